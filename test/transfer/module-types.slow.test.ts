@@ -396,31 +396,34 @@ test("below feature level 6, RESTORE and imports refuse both types, and write no
 });
 
 test.each([
-  ["never", false],
-  ["during the last run", true],
-  ["between two runs", true],
-  ["between two runs, and back during the last", true],
-])("import --follow reports whether the defaults of filters have changed: %s", async (when, mayDiffer) => {
-  await using copy = await startNode();
-  const settings = { "bf-initial-size": "1000" };
-  const snapshot = readFileSync(await exported(copy.client, "empty.rdb"));
-  using primary = scriptedPrimary(snapshot, [["BF.ADD", "seen", "a"]], settings);
-  const follow = (job: ReturnType<typeof testJob>, signal: string, sizeAtSignal: string) =>
-    followRedis(job, copy.client, primary.url, {
-      ...SERVER,
-      isReadOnly: false,
-      mayEmpty: async () => false,
-      caughtUp: async () => {
-        settings["bf-initial-size"] = sizeAtSignal;
-        job.stop.abort(new Error("interrupted", { cause: signal }));
-      },
-    });
-  await expect(follow(testJob(), "SIGTERM", when.startsWith("between") ? "50" : "1000")).rejects.toThrow();
-  const job = testJob();
-  const result = await follow(job, "SIGINT", when === "never" || when.includes("back") ? "1000" : "50");
-  expect(result.mayDiffer).toBe(mayDiffer);
-  expect(job.warnings).toEqual([
-    "continuing the import",
-    ...(mayDiffer ? [expect.stringMatching(/bf-\* settings .* may lack items/)] : []),
-  ]);
-});
+  ["never", "0.001", "0.001", false],
+  ["only in their spelling", "0.0010", "1e-3", false],
+  ["during the last run", "0.001", "0.1", true],
+  ["between two runs", "0.1", "0.1", true],
+  ["between two runs, and back during the last", "0.1", "0.001", true],
+])(
+  "import --follow reports whether the defaults of filters have changed: %s",
+  async (_when, between, last, mayDiffer) => {
+    await using copy = await startNode();
+    const settings = { "bf-error-rate": "0.001" };
+    const snapshot = readFileSync(await exported(copy.client, "empty.rdb"));
+    using primary = scriptedPrimary(snapshot, [["BF.ADD", "seen", "a"]], settings);
+    const follow = (job: ReturnType<typeof testJob>, signal: string, rateAtSignal: string) =>
+      followRedis(job, copy.client, primary.url, {
+        ...SERVER,
+        isReadOnly: false,
+        mayEmpty: async () => false,
+        caughtUp: async () => {
+          settings["bf-error-rate"] = rateAtSignal;
+          job.stop.abort(new Error("interrupted", { cause: signal }));
+        },
+      });
+    await expect(follow(testJob(), "SIGTERM", between)).rejects.toThrow("interrupted");
+    const job = testJob();
+    expect((await follow(job, "SIGINT", last)).mayDiffer).toBe(mayDiffer);
+    expect(job.warnings).toEqual([
+      "continuing the import",
+      ...(mayDiffer ? [expect.stringMatching(/bf-\* settings .* may lack items/)] : []),
+    ]);
+  },
+);

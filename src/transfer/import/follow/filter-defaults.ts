@@ -33,12 +33,12 @@ export async function filterDefaultsOf(link: RedisLink): Promise<FilterDefaults>
 
 /** A text that is equal for all defaults with which the import creates the same filters. */
 export function encodeFilterDefaults(defaults: FilterDefaults): string {
-  return [...(defaults ?? [])].flat().join(" ");
+  return Array.from(defaults ?? [], ([option, value]) => `${option} ${Number(value)}`).join(" ");
 }
 
 /** Redis does not propagate a change of its settings, so the import cannot tell which filters it affects. */
 export const CHANGED_DEFAULTS =
-  "the source's bf-* settings have changed since the import began, or differ between its primaries. Filters that were created during the import may have other sizes in the copy, and may lack items; compare BF.INFO in both servers";
+  "the source's bf-* settings have changed or become unreadable since the import began, or differ between its primaries. Filters that were created during the import may have other sizes in the copy, and may lack items; compare BF.INFO in both servers";
 
 /** Adds the settings to a command that may create a filter. The command's own options take precedence. */
 export function withFilterDefaults(args: Words, defaults: FilterDefaults): Words {

@@ -99,6 +99,7 @@ class Run {
   readonly #features: Features;
   readonly #replicas: RedisReplica[] = [];
   #hasCaughtUp = false;
+  #haveDefaultsChanged = false;
 
   constructor(outer: Job, client: Client, options: FollowOptions, result: FollowResult) {
     this.#outer = outer;
@@ -277,6 +278,7 @@ class Run {
   /** Returns when the target has all writes that the source had at Ctrl-C. */
   async #applyStreams(source: Source, applier: Applier): Promise<void> {
     const [job, replicas] = [this.#job, this.#replicas];
+    await this.#checkFilterDefaults(source);
     const findKeys = keyFinderOf(await this.#target.run<CommandInfo[]>(wordsOf("COMMAND")));
     const follower = new Follower({
       job,
@@ -304,24 +306,25 @@ class Run {
       await follower.catchUp();
       if (!(await follower.isSourceQuiet()))
         throw new JobError("UNAVAILABLE", `${source.name} still takes writes; stop the programs that write`);
-      const haveDefaultsChanged = await this.#haveFilterDefaultsChanged(source);
-      if (haveDefaultsChanged) job.warn(CHANGED_DEFAULTS);
-      this.#result.mayDiffer = applier.mayDiffer || haveDefaultsChanged;
+      await this.#checkFilterDefaults(source);
     } catch (cause) {
       if (!isUnreachable(cause)) throw cause;
       const advice = "Run the command again, or keep the copy as it is with --detach";
       throw new JobError(cause.code, `cannot complete the copy: ${cause.message}. ${advice}`, { cause });
     }
     this.#result.writes = follower.writes;
+    this.#result.mayDiffer = applier.mayDiffer || this.#haveDefaultsChanged;
   }
 
   /** Compares the settings at the start of the copy, at the start of this run, and on each primary now. */
-  async #haveFilterDefaultsChanged(source: Source): Promise<boolean> {
+  async #checkFilterDefaults(source: Source): Promise<void> {
+    if (this.#haveDefaultsChanged) return;
     const current = await Promise.all(
       source.primaries.map((_, primary) => source.currentFilterDefaults(primary)),
     );
     const used = encodeFilterDefaults(source.filterDefaults);
     const first = this.#target.state!.filterDefaults ?? used;
-    return used !== first || current.some((defaults) => encodeFilterDefaults(defaults) !== used);
+    this.#haveDefaultsChanged = [first, ...current.map(encodeFilterDefaults)].some((other) => other !== used);
+    if (this.#haveDefaultsChanged) this.#job.warn(CHANGED_DEFAULTS);
   }
 }
