@@ -4,7 +4,7 @@ import { Redis, type RedisOptions } from "ioredis";
 import { createSentinel } from "redis";
 import { nodeId } from "../../protocol/ids.ts";
 import { masterFor } from "../../src/server/redis/sentinel/master-for.ts";
-import { type TestCluster, withCluster } from "../support/cluster.ts";
+import { PATIENT_FLAGS, type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { pythonWithRedis } from "../support/prerequisites.ts";
@@ -37,7 +37,7 @@ async function masterOf(cluster: TestCluster, asked: NodeProcess): Promise<NodeP
 }
 
 test("clients keep working while each node is killed in turn", async () => {
-  await withCluster({ shards: "default" }, async (cluster) => {
+  await withCluster({ shards: "default", flags: PATIENT_FLAGS }, async (cluster) => {
     const writers = [
       ioredis(cluster),
       ioredis(cluster, { failoverDetector: true }),
@@ -75,7 +75,7 @@ test("clients keep working while each node is killed in turn", async () => {
 }, 90_000);
 
 test("subscribed clients leave a master that hangs, and a node without a majority names none", async () => {
-  await withCluster({ shards: "default" }, async (cluster) => {
+  await withCluster({ shards: "default", flags: PATIENT_FLAGS }, async (cluster) => {
     const old = (await masterOf(cluster, cluster.nodes[0]!))!;
     const [survivor, third] = cluster.others(old);
     const detecting = ioredis(cluster, { failoverDetector: true, sentinels: addressesOf([survivor!]) });
@@ -91,8 +91,11 @@ test("subscribed clients leave a master that hangs, and a node without a majorit
       await eventually("both clients use the new master", 20_000, () =>
         [detecting.stream.remotePort, other.getMasterNode()?.port].every((port) => port === master.port),
       );
-      await detecting.set("key", "1");
-      expect(await other.incr("key")).toBe(2);
+      // The writes are idempotent, because both clients resend a command if the master changes meanwhile.
+      await detecting.set("first", "1");
+      expect(await other.get("first")).toBe("1");
+      await other.set("second", "2");
+      expect(await detecting.get("second")).toBe("2");
 
       await eventually(
         "the old master is no replica",
