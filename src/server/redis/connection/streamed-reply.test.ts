@@ -70,12 +70,19 @@ test("a read that the leader has lost continues where it was", async () => {
   expect(await sendCommands(client!, [READ])).toEqual([WHOLE]);
 });
 
-test("a lost read whose beginning has changed closes the connection", async () => {
-  const [client] = await start(1);
-  const other = await RawClient.connect(nodes[0]!.port);
-  interrupt(() => sendCommands(other, [["LSET", "list", "1", "element X"]]), true);
-  await expect(sendCommands(client!, [READ])).rejects.toThrow("the connection ended");
-});
+test.each([
+  ["has another beginning", ["LSET", "list", "1", "element X"], "its keys have changed"],
+  ["fails", ["SET", "list", "text"], "WRONGTYPE"],
+])(
+  "a lost read that now %s closes the connection, and the log names the cause",
+  async (_what, write, cause) => {
+    const [client] = await start(1);
+    const other = await RawClient.connect(nodes[0]!.port);
+    interrupt(() => sendCommands(other, [write]), true);
+    await expect(sendCommands(client!, [READ])).rejects.toThrow("the connection ended");
+    expect(nodes[0]!.log.lines.join("\n")).toContain(`a long reply was interrupted: ${cause}`);
+  },
+);
 
 test("a transaction cannot pause, so its replies are limited", async () => {
   const [client] = await start(1);

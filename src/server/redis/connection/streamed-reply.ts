@@ -2,8 +2,11 @@ import { type CallResult, decodeResult } from "../../../../protocol/client/call-
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
 import { errorText } from "../../../redis/errors.ts";
 import type { LongReply } from "./list-reply.ts";
+
+const MINUS = 0x2d;
 
 export interface StreamedReplyDependencies {
   /** Requests the part that follows `cursor`. */
@@ -44,7 +47,7 @@ export class StreamedReply implements LongReply, ReplySink {
   reply(_requestId: number, response: ClientResponse): void {
     if (response.kind === "value" && response.value !== undefined) this.#accept(decodeResult(response.value));
     else if (this.#sent.bytes === 0) this.#part = errorText(response);
-    else this.#deps.abort(`a long reply was interrupted: ${errorText(response)}`);
+    else this.#interrupted(errorText(response));
     if (this.#isCancelled) this.cancel();
     else this.#deps.resume();
   }
@@ -81,11 +84,16 @@ export class StreamedReply implements LongReply, ReplySink {
     received.checksum = Bun.hash.crc32(bytes.subarray(0, skipped), received.checksum);
     received.bytes += skipped;
     if (received.bytes === sent.bytes ? received.checksum !== sent.checksum : cursor === 0) {
-      this.#deps.abort("a long reply was interrupted, and its keys have changed since");
+      const hasFailed = isFirst && bytes[0] === MINUS;
+      this.#interrupted(hasFailed ? fromUtf8(bytes.subarray(1, -2)) : "its keys have changed since it began");
       return;
     }
     this.#part = new Uint8Array(bytes.subarray(skipped));
     received.checksum = Bun.hash.crc32(this.#part, received.checksum);
     received.bytes += this.#part.length;
+  }
+
+  #interrupted(cause: string): void {
+    this.#deps.abort(`a long reply was interrupted: ${cause}`);
   }
 }
