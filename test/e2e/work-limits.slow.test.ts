@@ -3,7 +3,7 @@
  * covers every command.
  */
 import { describe, expect, test } from "bun:test";
-import { withCluster } from "../support/cluster.ts";
+import { PATIENT_FLAGS, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -158,11 +158,30 @@ describe("three nodes", () => {
   );
 
   test(
-    "clients that do not read their unions share a bounded amount of memory",
+    "a subscriber whose pattern exceeds the limit is disconnected, and the others get the message",
     async () => {
-      const members = numbers(40).map((n) => ["SADD", "big", n.padEnd(MIB, "x")]);
-      const [, leader] = await setUp(members);
-      const clients = await Promise.all(numbers(12).map(() => RespClient.connect(leader!.port)));
+      const [{ port }] = (await setUp()) as [NodeProcess];
+      using slow = await RespClient.connect(port);
+      using ordinary = await RespClient.connect(port);
+      using publisher = await RespClient.connect(port);
+      await slow.call("PSUBSCRIBE", `*${"a".repeat(20_000)}b`);
+      await ordinary.call("PSUBSCRIBE", "a*");
+      expect(await publisher.call("PUBLISH", "a".repeat(MIB), "news")).toBe(":1");
+      expect(await ordinary.next()).toEndWith("news");
+      expect(await slow.raw.end()).toBe("");
+    },
+    TEST_MS,
+  );
+});
+
+// One node, because a change of leader would restart the reads while their memory is still in use.
+test(
+  "clients that do not read their unions share a bounded amount of memory",
+  async () => {
+    await withCluster({ nodes: 1, shards: "default", flags: PATIENT_FLAGS }, async ({ nodes: [node] }) => {
+      using writer = await RespClient.connect(node!.port);
+      for (const n of numbers(40)) expect(await writer.call("SADD", "big", n.padEnd(MIB, "x"))).toBe(":1");
+      const clients = await Promise.all(numbers(12).map(() => RespClient.connect(node!.port)));
       const beginnings = await Promise.all(
         clients.map(async ({ raw }) => {
           raw.write("ZUNION 1 big\r\n");
@@ -181,32 +200,16 @@ describe("three nodes", () => {
       // The memory of a finished read is available again.
       expect(await admitted[0]!.call("ZUNION", "1", "big")).toStartWith("*40");
       for (const client of clients) client.raw.close();
-    },
-    TEST_MS,
-  );
-
-  test(
-    "a subscriber whose pattern exceeds the limit is disconnected, and the others get the message",
-    async () => {
-      const [{ port }] = (await setUp()) as [NodeProcess];
-      using slow = await RespClient.connect(port);
-      using ordinary = await RespClient.connect(port);
-      using publisher = await RespClient.connect(port);
-      await slow.call("PSUBSCRIBE", `*${"a".repeat(20_000)}b`);
-      await ordinary.call("PSUBSCRIBE", "a*");
-      expect(await publisher.call("PUBLISH", "a".repeat(MIB), "news")).toBe(":1");
-      expect(await ordinary.next()).toEndWith("news");
-      expect(await slow.raw.end()).toBe("");
-    },
-    TEST_MS,
-  );
-});
+    });
+  },
+  TEST_MS,
+);
 
 test(
   "a script survives a pause of its process that is longer than its limit",
   () =>
     withCluster(
-      { nodes: 1, shards: "default", flags: ["--script-cpu-ms", "1000"] },
+      { nodes: 1, shards: "default", flags: [...PATIENT_FLAGS, "--script-cpu-ms", "1000"] },
       async ({ nodes: [node] }) => {
         using client = await RespClient.connect(node!.port);
         expect(await client.call("EVAL", "while true do end", "0")).toStartWith(
