@@ -71,8 +71,8 @@ test("a read that the leader has lost continues where it was", async () => {
 });
 
 test.each([
-  ["has another beginning", ["LSET", "list", "1", "element X"], "its keys have changed"],
-  ["fails", ["SET", "list", "text"], "WRONGTYPE"],
+  ["has another beginning", ["LSET", "list", "1", "element X"], "has a different result"],
+  ["fails", ["SET", "list", "text"], "failed with WRONGTYPE"],
 ])(
   "a lost read that now %s closes the connection, and the log names the cause",
   async (_what, write, cause) => {
@@ -80,7 +80,9 @@ test.each([
     const other = await RawClient.connect(nodes[0]!.port);
     interrupt(() => sendCommands(other, [write]), true);
     await expect(sendCommands(client!, [READ])).rejects.toThrow("the connection ended");
-    expect(nodes[0]!.log.lines.join("\n")).toContain(`a long reply was interrupted: ${cause}`);
+    expect(nodes[0]!.log.lines.join("\n")).toContain(
+      `a long reply was interrupted: the repeated read ${cause}"`,
+    );
   },
 );
 

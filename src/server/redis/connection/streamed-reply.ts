@@ -84,8 +84,9 @@ export class StreamedReply implements LongReply, ReplySink {
     received.checksum = Bun.hash.crc32(bytes.subarray(0, skipped), received.checksum);
     received.bytes += skipped;
     if (received.bytes === sent.bytes ? received.checksum !== sent.checksum : cursor === 0) {
-      const hasFailed = isFirst && bytes[0] === MINUS;
-      this.#interrupted(hasFailed ? fromUtf8(bytes.subarray(1, -2)) : "its keys have changed since it began");
+      // Only the error's code is logged, because its text may contain a key.
+      const code = isFirst && bytes[0] === MINUS ? fromUtf8(bytes.subarray(1, -2)).split(" ")[0] : undefined;
+      this.#interrupted(`the repeated read ${code ? `failed with ${code}` : "has a different result"}`);
       return;
     }
     this.#part = new Uint8Array(bytes.subarray(skipped));
