@@ -98,7 +98,7 @@ for (const [name, { families, before, after, warnings }] of Object.entries(SOURC
       await using source = await startPeer(program!, ...SOURCE_OPTIONS);
       await run(source.client, before);
       await using follow = new FollowProcess(cluster(), source.url);
-      await follow.says(/caught up/);
+      await follow.caughtUp();
       for (let i = 0; i < PIPELINES; i++)
         for (const next of families)
           await source.client.pipeline(

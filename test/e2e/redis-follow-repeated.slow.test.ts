@@ -113,7 +113,7 @@ for (const name of ["Redis 8.8", "Valkey 9.1"]) {
       // The timeouts of blocking commands are checked `hz` times a second.
       await using source = await startPeer(program!, ...SOURCE_OPTIONS, "--hz", "500");
       await using follow = new FollowProcess(cluster(), source.url);
-      await follow.says(/caught up/);
+      await follow.caughtUp();
       for (const { type, words } of FORMS) {
         const text = words(["A", "B"]).map((word) => (typeof word === "string" ? word : fromUtf8(word)));
         const cases = Object.entries(STATES).flatMap(([state, prepare]) =>

@@ -42,7 +42,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
   test("FAILOVER chooses the real replica, and the import continues", async () => {
     await using primary = await start();
     await using follow = new FollowProcess(cluster(), primary.url);
-    await follow.says(/caught up/);
+    await follow.caughtUp();
     await using replica = await replicaOf(primary);
     await reports(replica, "master_link_status:up");
     expect(
@@ -57,7 +57,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
   test("FAILOVER does not choose the import of a server that has replicated nothing yet", async () => {
     await using primary = await start("--repl-ping-replica-period", "3600");
     await using follow = new FollowProcess(cluster(), primary.url);
-    await follow.says(/caught up/);
+    await follow.caughtUp();
     await run(primary.client, [["FAILOVER", "TIMEOUT", "300"]]);
     await reports(primary, "master_failover_state:no-failover");
     expect(await primary.client.call("SET", "k", "v")).toBe("+OK");
@@ -66,7 +66,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
   test("WAIT counts the import once the copy has the write, and SHUTDOWN does not wait for its timeout", async () => {
     await using primary = await start("--shutdown-timeout", "3600");
     await using follow = new FollowProcess(cluster(), primary.url);
-    await follow.says(/caught up/);
+    await follow.caughtUp();
     for (const count of ["1", "2", "3"]) {
       await run(primary.client, [["INCR", "n"]]);
       expect(await primary.client.call("WAIT", "1", `${WAIT_MS}`)).toBe(":1");
@@ -85,7 +85,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
   test("a Sentinel promotes the real replica, and the import continues with its address", async () => {
     await using primary = await start();
     await using first = new FollowProcess(cluster(), primary.url);
-    await first.says(/caught up/);
+    await first.caughtUp();
     await using replica = await replicaOf(primary);
     await reports(replica, "master_link_status:up");
     await run(primary.client, [
@@ -123,7 +123,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     await using redis = await start();
     await run(redis.client, [["CONFIG", "SET", "requirepass", "secret"]]);
     await using follow = new FollowProcess(cluster(), `redis://:secret@127.0.0.1:${redis.port}`);
-    await follow.says(/caught up/);
+    await follow.caughtUp();
     await run(redis.client, [
       ["CONFIG", "SET", "maxclients", "1"],
       ["CLIENT", "KILL", "TYPE", "replica"],
@@ -154,7 +154,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     test("late deadlines are reduced as in a snapshot", async () => {
       await using redis = await start();
       await using follow = new FollowProcess(cluster(), redis.url);
-      await follow.says(/caught up/);
+      await follow.caughtUp();
       await run(
         redis.client,
         [
@@ -184,7 +184,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     await run(redis.client, [["EVAL", fill, "0"]]);
     for (const deletion of ["GETDEL token", "UNLINK session", "HDEL hash "]) {
       await using follow = new FollowProcess(cluster(), redis.url);
-      await follow.says(/caught up/);
+      await follow.caughtUp();
       follow.process.kill("SIGINT");
       let count = 0;
       await eventually("the end of the import", WAIT_MS, async () => {
@@ -201,7 +201,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     await using replica = await replicaOf(primary);
     await reports(replica, "master_link_status:up");
     await using follow = new FollowProcess(cluster(), replica.url);
-    await follow.says(/caught up/);
+    await follow.caughtUp();
     // Redis 7.2 refuses HPEXPIRE.
     const fill = `
       for i = 1, 600 do
@@ -225,7 +225,7 @@ test.skipIf(usualPeer === undefined)(
     await run(redis.client, [["SET", "visits", "1"]]);
     {
       await using follow = new FollowProcess(cluster(), redis.url, "--read-only");
-      await follow.says(/caught up/);
+      await follow.caughtUp();
       expect(await write()).toStartWith("-READONLY");
     }
     await node!.kill();
@@ -244,7 +244,7 @@ test.skipIf(usualPeer === undefined)(
 
     await empty(cluster());
     await using abandoned = new FollowProcess(cluster(), redis.url, "--read-only");
-    await abandoned.says(/caught up/);
+    await abandoned.caughtUp();
     await abandoned.kill();
     expect((await cli(cluster().addresses(), "import", redis.url, "--detach")).code).toBe(0);
     expect(await write()).toBe(":502");
@@ -259,7 +259,7 @@ test.skipIf(usualPeer === undefined)(
     await run(redis.client, [["SET", "a", "1"]]);
     {
       await using follow = new FollowProcess(cluster(), redis.url);
-      await follow.says(/caught up/);
+      await follow.caughtUp();
     }
     await run(redis.client, Array(100).fill(["SET", "large", "x".repeat(10_000)]));
     await using again = new FollowProcess(cluster(), redis.url, "--read-only");
@@ -275,7 +275,7 @@ test.skipIf(usualPeer === undefined)(
     await using redis = await startPeer(usualPeer!, ...SOURCE_OPTIONS);
     {
       await using follow = new FollowProcess(cluster(), redis.url);
-      await follow.says(/caught up/);
+      await follow.caughtUp();
     }
     using client = await RespClient.connect(cluster().nodes[0]!.port);
     const keys = keyPerShard(4);
@@ -285,7 +285,7 @@ test.skipIf(usualPeer === undefined)(
       await run(client, [["MULTI"], swap, ["EXEC"]]);
     }
     await using again = new FollowProcess(cluster(), redis.url, "--read-only");
-    await again.says(/caught up/);
+    await again.caughtUp();
     const replies = await client.pipeline(keys.map((key) => ["SET", key, "own"]));
     await again.complete();
     expect(replies).toEqual(keys.map(() => expect.stringMatching(/^-READONLY/)));
@@ -305,7 +305,7 @@ test.skipIf(usualPeer === undefined)(
         ["DEL", "own"],
       ]);
     await using follow = new FollowProcess(cluster(), redis.url);
-    await follow.says(/caught up/);
+    await follow.caughtUp();
     for (const database of ["5", "6"])
       expect((await cli(cluster().addresses(), "keyspace", "drop", database, "--yes")).code).toBe(0);
     await run(redis.client, [
@@ -334,7 +334,7 @@ test.skipIf(usualPeer === undefined).each(["Ctrl-C", "a write"])(
       ["SET", "b", "1"],
     ]);
     await using follow = new FollowProcess(cluster(), redis.url);
-    await follow.says(/caught up/);
+    await follow.caughtUp();
     await cli(cluster().addresses(), "keyspace", "drop", "1", "--yes");
     if (event === "Ctrl-C") follow.process.kill("SIGINT");
     else await run(redis.client, [["SET", "c", "1"]]);

@@ -23,7 +23,7 @@ async function ask(...words: Word[]): Promise<string> {
 
 async function following(url: string, ...flags: string[]): Promise<FollowProcess> {
   const follow = new FollowProcess(cluster(), url, ...flags);
-  await follow.says(/caught up/).catch((error) => follow.kill().then(() => Promise.reject(error)));
+  await follow.caughtUp().catch((error) => follow.kill().then(() => Promise.reject(error)));
   return follow;
 }
 

@@ -54,7 +54,7 @@ describe.skipIf(redis8 === undefined)("with Redis 8.8", () => {
   test("a command of a module is named by the error and by the dry run", async () => {
     await using redis = await startPeer(redis8!, ...SOURCE_OPTIONS);
     await using follow = new FollowProcess(cluster(), redis.url);
-    await follow.says(/caught up/);
+    await follow.caughtUp();
     await run(redis.client, [["VADD", "vectors", "VALUES", "2", "1", "2", "a"]]);
     expect(await follow.exitCode()).toBe(1);
     expect(follow.err).toMatch(

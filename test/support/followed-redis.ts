@@ -35,13 +35,19 @@ export class FollowProcess extends CommandProcess {
     );
   }
 
-  /** Waits until the import has caught up, and presses Ctrl-C. */
-  async complete(): Promise<void> {
+  /** Waits until the import has caught up. Rejects with its output if it ends before that. */
+  async caughtUp(): Promise<void> {
     await eventually(
       "the import catches up",
       CATCH_UP_MS_MAX,
       () => this.out.includes("caught up") || this.process.exitCode !== null,
     );
+    await this.says(/caught up/);
+  }
+
+  /** Waits until the import has caught up, and presses Ctrl-C. */
+  async complete(): Promise<void> {
+    await this.caughtUp();
     this.process.kill("SIGINT");
     expect(await this.exitCode(), this.err).toBe(0);
   }
