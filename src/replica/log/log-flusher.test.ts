@@ -11,7 +11,10 @@ function setUp() {
     state.thread = thread;
     state.nowMs += state.syncMs;
   };
+  const warnings: unknown[] = [];
   const deps = {
+    log: { warn: (_message: string, fields: unknown) => warnings.push(fields) },
+    handOver: () => {},
     clock: { nowMs: () => state.nowMs },
     logStore: { hasGathered: true, flush: async () => syncOn("pool"), flushNow: () => syncOn("loop") },
     removals: { flushStarted: () => {}, flushEnded: () => {} },
@@ -32,7 +35,7 @@ function setUp() {
     while (flusher.isFlushing) await Promise.resolve();
     return state.thread;
   };
-  return { state, flush };
+  return { state, flush, flusher, warnings };
 }
 
 test("a node that is alone syncs on the event loop's thread while the last syncs were short", async () => {
@@ -52,4 +55,13 @@ test("a node of a cluster never blocks the event loop with a sync", async () => 
   const { state, flush } = setUp();
   state.isOnlyMember = false;
   for (let i = 0; i < 50; i++) expect(await flush()).toBe("pool");
+});
+
+test("the warning about a slow disk includes the sync that has not finished", async () => {
+  const { state, flush, flusher, warnings } = setUp();
+  state.syncMs = 0;
+  const flushed = flush();
+  for (let ms = 50; ms <= 250; ms += 50) flusher.tick(ms);
+  expect(warnings).toEqual([{ unfinishedSyncMs: 250, syncMs: null, spells: 1 }]);
+  await flushed;
 });

@@ -111,8 +111,12 @@ export class LogFlusher {
       this.#deps.log.info("the disk is fast again: this node may lead again");
       return;
     }
-    const { syncMs, spells } = this.#disk;
-    this.#deps.log.warn("the disk is slow: this node hands over leadership", { syncMs, spells });
+    const { unfinishedSyncMs, syncMs, spells } = this.#disk;
+    this.#deps.log.warn("the disk is slow: this node hands over leadership", {
+      unfinishedSyncMs,
+      syncMs,
+      spells,
+    });
     this.#deps.handOver();
   }
 

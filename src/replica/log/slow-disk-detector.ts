@@ -62,6 +62,11 @@ export class SlowDiskDetector {
     return this.#latency.status();
   }
 
+  /** How long the current sync has taken so far, rounded to ticks. It is 0 between syncs. */
+  get unfinishedSyncMs(): number {
+    return this.#beganMs === undefined ? 0 : this.#ticksUnderWay * this.#tickMs;
+  }
+
   get syncDurations(): DurationCounts {
     return this.#latency.total;
   }
@@ -115,8 +120,7 @@ export class SlowDiskDetector {
   }
 
   #isBad(): boolean {
-    if (this.#beganMs !== undefined && this.#ticksUnderWay * this.#tickMs >= this.#limits.slowSyncMs)
-      return true;
+    if (this.unfinishedSyncMs >= this.#limits.slowSyncMs) return true;
     let count = 0;
     for (const isSluggish of this.#sluggish) if (isSluggish) count++;
     return count > SLUGGISH_MAX;
