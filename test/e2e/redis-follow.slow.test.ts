@@ -128,6 +128,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     ]);
     await follow.complete();
     expect(follow.err).toContain('dividing a transaction that begins with SET on the key "1"');
+    expect(follow.err).toContain("the import continues with its parts");
     await expectCopyOf(usualPeer!, [redis], cluster());
   }, 90_000);
 

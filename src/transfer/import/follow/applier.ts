@@ -118,7 +118,7 @@ export class Applier {
     if (unit.writes.length === 1 && TRANSFERS.includes(first.name)) return this.#transfer(unit);
     if (!isDivided && first.id !== undefined)
       this.#job.warn(
-        `dividing a transaction that begins with ${describeWrite(first, unit.database)}: ${error}`,
+        `dividing a transaction that begins with ${describeWrite(first, unit.database)}, because the cluster cannot apply it at once (${error}); the import continues with its parts`,
       );
     if (unit.writes.length === 1 && isRestoring(first.args)) return this.#restoreInPieces(database, unit);
     // The transaction is no longer atomic, so parts above the usual size would only delay other clients.
