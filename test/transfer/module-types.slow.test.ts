@@ -11,7 +11,7 @@ import type { FileHandle } from "../../src/env/env.ts";
 import { exportFile } from "../../src/transfer/export/export.ts";
 import { EXPORT_FORMATS } from "../../src/transfer/export/formats.ts";
 import { RdbOutput } from "../../src/transfer/export/rdb-output.ts";
-import { followRedis } from "../../src/transfer/import/follow/follow.ts";
+import { detach, followRedis } from "../../src/transfer/import/follow/follow.ts";
 import { IMPORT_FORMATS } from "../../src/transfer/import/formats.ts";
 import { type ImportOptions, importItems } from "../../src/transfer/import/import.ts";
 import { ImportTally } from "../../src/transfer/import/import-tally.ts";
@@ -427,3 +427,25 @@ test.each([
     ]);
   },
 );
+
+test.each(["continues", "detaches"])("a run that %s the import recalls earlier warnings", async (action) => {
+  await using copy = await startNode({ shards: 2, groups: 2 });
+  using primary = scriptedPrimary(readFileSync(await exported(copy.client, "empty.rdb")), [
+    ["JSON.SET", "a", "$", "[5,6,7]"],
+    ["JSON.DEL", "a", "$[1,1]"],
+  ]);
+  const follow = (job: ReturnType<typeof testJob>, signal: string) =>
+    followRedis(job, copy.client, primary.url, {
+      ...SERVER,
+      isReadOnly: false,
+      mayEmpty: async () => false,
+      caughtUp: async () => job.stop.abort(new Error("interrupted", { cause: signal })),
+    });
+  for (let run = 0; run < 2; run++) await expect(follow(testJob(), "SIGTERM")).rejects.toThrow("interrupted");
+  const job = testJob();
+  if (action === "detaches") await detach(job, copy.client);
+  else expect((await follow(job, "SIGINT")).mayDiffer).toBe(true);
+  expect(job.warnings).toContainEqual(
+    expect.stringContaining("an earlier run warned that the copy may differ"),
+  );
+});

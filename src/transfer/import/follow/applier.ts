@@ -69,11 +69,6 @@ export class Applier {
     await this.#applyInLanes(independent);
   }
 
-  /** Whether a warning has said that the copy may differ from the source. */
-  get mayDiffer(): boolean {
-    return this.#namedKeys.size > 0;
-  }
-
   #warnOfDifference(write: Write, database: number): void {
     const named = this.#namedKeys;
     if (named.size === NAMED_KEYS_MAX) return;
@@ -82,6 +77,7 @@ export class Applier {
     const key = `${database} ${nameOfBytes(write.args[1]!)}`;
     if (named.has(key)) return;
     named.add(key);
+    this.#target.mayDiffer = true;
     this.#job.warn(`${describeWrite(write, database)} ${difference}`);
     if (named.size === NAMED_KEYS_MAX) this.#job.warn("further keys that may differ are not named");
   }

@@ -43,10 +43,12 @@ export interface FollowResult {
   /** The keys of the snapshots and the writes of the streams that this run has applied. */
   keys: number;
   writes: number;
-  /** Whether this run has warned of changes that the source may not have propagated. */
+  /** Whether this run or an earlier one has warned that the copy may differ from the source. */
   mayDiffer: boolean;
 }
 
+const EARLIER_WARNINGS =
+  "an earlier run warned that the copy may differ from the source; its output describes the affected keys";
 const CAUGHT_UP_MS = 1000;
 /** After this time, an interrupted load counts as abandoned, and the cluster may be in other use. */
 const ABANDONED_MS = 10 * 60_000;
@@ -83,6 +85,7 @@ export async function detach(job: Job, client: Client): Promise<boolean> {
     job.warn("the copy holds only a part of the snapshot");
   if (found === "broken") job.warn("the import marks are incomplete, so the copy may lack keys");
   if (!(await target.hasAllDatabases())) job.warn(`${DATABASE_DROPPED}, so its keys are missing`);
+  if (target.mayDiffer) job.warn(EARLIER_WARNINGS);
   await target.release();
   return found !== "none";
 }
@@ -134,7 +137,8 @@ class Run {
     if (typeof found === "object" && found.state.phase === "complete") {
       const time = new Date(found.state.savedMs).toISOString();
       this.#job.warn(`an earlier run completed the copy at ${time}; it lacks any later writes of the source`);
-      return target.release();
+      if (target.mayDiffer) this.#job.warn(EARLIER_WARNINGS);
+      return this.#finish();
     }
     if (source.isCluster)
       this.#job.warn(
@@ -165,7 +169,7 @@ class Run {
     await target.saveEverywhere();
     target.state = { ...target.state!, phase: "complete" };
     await target.save();
-    await target.release();
+    await this.#finish();
   }
 
   [Symbol.dispose](): void {
@@ -180,6 +184,11 @@ class Run {
     const { reason } = this.#outer.signal;
     if (!this.#hasCaughtUp || reason.cause === "SIGTERM") this.#stop.abort(reason);
   };
+
+  #finish(): Promise<void> {
+    this.#result.mayDiffer = this.#target.mayDiffer;
+    return this.#target.release();
+  }
 
   async #attach(source: Source, from: readonly Position[] | undefined): Promise<void> {
     const job = this.#job;
@@ -207,6 +216,7 @@ class Run {
     // An interrupted run may have made only some of the marks read-only.
     if (this.#target.isReadOnly) await this.#target.saveEverywhere();
     this.#job.warn("continuing the import");
+    if (this.#target.mayDiffer) this.#job.warn(EARLIER_WARNINGS);
   }
 
   async #holdsOtherCopy(source: Source): Promise<boolean> {
@@ -313,7 +323,6 @@ class Run {
       throw new JobError(cause.code, `cannot complete the copy: ${cause.message}. ${advice}`, { cause });
     }
     this.#result.writes = follower.writes;
-    this.#result.mayDiffer = applier.mayDiffer || this.#haveDefaultsChanged;
   }
 
   /** Compares the settings at the start of the copy, at the start of this run, and on each primary now. */
@@ -325,6 +334,8 @@ class Run {
     const used = encodeFilterDefaults(source.filterDefaults);
     const first = this.#target.state!.filterDefaults ?? used;
     this.#haveDefaultsChanged = [first, ...current.map(encodeFilterDefaults)].some((other) => other !== used);
-    if (this.#haveDefaultsChanged) this.#job.warn(CHANGED_DEFAULTS);
+    if (!this.#haveDefaultsChanged) return;
+    this.#job.warn(CHANGED_DEFAULTS);
+    this.#target.mayDiffer = true;
   }
 }

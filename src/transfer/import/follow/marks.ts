@@ -18,6 +18,8 @@ export interface CopyState {
   readonly keyspaces?: readonly number[];
   /** The result of `encodeFilterDefaults` when the copy began. Missing from marks before version 0.6.0. */
   readonly filterDefaults?: string;
+  /** Whether a run has warned that the copy may differ from the source. Missing before version 0.6.0. */
+  readonly mayDiffer?: boolean;
   /** By primary: all writes before this position are applied. */
   readonly positions: readonly Position[];
 }

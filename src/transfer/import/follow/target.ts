@@ -94,6 +94,8 @@ export class Target {
    * Whether the next marks make the cluster refuse other writes. Such a mark of an earlier run sets it too.
    */
   isReadOnly = false;
+  /** See `CopyState.mayDiffer`. The mark of any shard may be the only one that has recorded it. */
+  mayDiffer = false;
   readonly #job: Job;
   readonly #runner: RequestRunner;
   readonly #default: Database;
@@ -170,6 +172,7 @@ export class Target {
         if ((await this.#swap(this.#markOnly(key), mark, text)).kind === "applied") return found;
       }
     });
+    this.mayDiffer = marks.some((mark) => mark?.state.mayDiffer);
     const found = copyOf(marks);
     if (typeof found === "string" || found.state.phase === "complete") return found;
     for (const id of marks.flatMap((mark) => mark?.state.keyspaces ?? [])) this.#keyspaces.add(id);
@@ -186,6 +189,7 @@ export class Target {
     this.state = state;
     for (const mark of this.#marks) mark.applied = [];
     this.#keyspaces.clear();
+    this.mayDiffer = false;
     await this.saveEverywhere();
     for (const database of await this.existingDatabases()) await this.flush(database);
     await this.run(wordsOf("FUNCTION", "FLUSH"));
@@ -231,7 +235,7 @@ export class Target {
     const result = mark.lastWrite.then(async () => {
       this.#job.signal.throwIfAborted();
       const savedMs = Math.round(this.#job.env.clock.wallMs());
-      const state = { ...this.state!, savedMs, keyspaces: [...this.#keyspaces] };
+      const state = { ...this.state!, savedMs, keyspaces: [...this.#keyspaces], mayDiffer: this.mayDiffer };
       const applied = withRanges(beyond(state.positions, mark.applied), block.applied);
       const outcome = await this.#swap(block, mark, encodeMark({ state, applied }));
       if (outcome.kind === "overtaken") throw overtaken();
