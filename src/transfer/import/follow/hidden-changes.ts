@@ -7,6 +7,11 @@ import { nameOfBytes } from "../../../lib/bytes.ts";
 import { upper, type Words, type Write } from "./units.ts";
 
 /**
+ * What the regular expressions of Redis have and RE2 lacks: three flags, set operations and nested classes.
+ */
+const RUST_SYNTAX = /\(\?[imsU-]*[xuR]|&&|--|~~|\[\^?\]?[^[\]]*\[/;
+
+/**
  * How the copy of the write's key may differ from the source, as the rest of a sentence about the write.
  * `undefined`: the write gives no reason to doubt it. `write` must be a result of `formsOf`.
  */
@@ -34,12 +39,20 @@ function pathsOf(name: string, args: Words): readonly string[] {
 function mayEditDifferently(name: string, path: string): boolean {
   const descents = path.split("..").length - 1;
   if (name === "JSON.MERGE" && descents > 0) return true;
-  const mayRepeatElement = descents > 1 || /\d *,/.test(path);
+  const afterListedNames = path.split(/["'] *,/).slice(1);
+  const mayRepeatElement =
+    descents > 1 || /\d *,/.test(path) || afterListedNames.some((rest) => /\] *[.[]/.test(rest));
   if ((name === "JSON.DEL" || name === "JSON.FORGET") && mayRepeatElement) return true;
   const hasLeadingSpace = /[[(,=<>~] *["'] /.test(path);
-  const hasEscapeInPattern = /=~ *(["'])[^"'\\]*(?!\1)["'\\]/.test(path);
+  const hasOtherPattern = path.split("=~").slice(1).some(mayMatchDifferently);
   const laterFilters = path.split(/\[ *\?/).slice(2);
-  return hasLeadingSpace || hasEscapeInPattern || laterFilters.some((filter) => filter.includes("$"));
+  return hasLeadingSpace || hasOtherPattern || laterFilters.some((filter) => filter.includes("$"));
+}
+
+/** `rest` is the text after `=~`. Only a literal without escapes, quotes and `RUST_SYNTAX` is safe. */
+function mayMatchDifferently(rest: string): boolean {
+  const pattern = /^ *(["'])([^"'\\]*)\1/.exec(rest)?.[2];
+  return pattern === undefined || RUST_SYNTAX.test(pattern);
 }
 
 /**
