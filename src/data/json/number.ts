@@ -60,7 +60,7 @@ export function calculate(
     return result;
   }
   const [x, y] = [Number(a), Number(b)];
-  const result = operation === "add" ? x + y : operation === "multiply" ? x * y : x ** y;
+  const result = operation === "add" ? x + y : operation === "multiply" ? x * y : powerOfDouble(x, y);
   if (!Number.isFinite(result)) throw new JsonError("ERR result is not a number");
   return result;
 }
@@ -69,4 +69,27 @@ function power(base: bigint, exponent: bigint): bigint | undefined {
   if (exponent < 0n || exponent > 0xffff_ffffn) return undefined;
   // Beyond 64, only the parity matters: the result is 0, 1 or -1, or it overflows.
   return base ** (exponent > 64n ? 64n + (exponent % 2n) : exponent);
+}
+
+/**
+ * For whole exponents up to 1,000, Bun's `**` multiplies repeatedly and accumulates rounding errors, so that
+ * `10 ** 308` is not `1e308`. This function calculates those powers with 128 bits after the binary point.
+ */
+function powerOfDouble(base: number, exponent: number): number {
+  const estimate = base ** exponent;
+  const isMultiplied = Number.isInteger(exponent) && exponent > 2 && exponent <= 1000;
+  if (!isMultiplied || estimate === 0 || !Number.isFinite(estimate)) return estimate;
+  const [baseScale, scale] = [binaryExponentOf(base), binaryExponentOf(estimate)];
+  const significand = BigInt(base * 2 ** (128 - baseScale));
+  let product = 1n << 128n;
+  for (const bit of exponent.toString(2)) {
+    product = (product * product) >> 128n;
+    if (bit === "1") product = (product * significand) >> 128n;
+  }
+  return Number(product >> BigInt(scale - baseScale * exponent)) * 2 ** -128 * 2 ** scale;
+}
+
+function binaryExponentOf(value: number): number {
+  // The logarithm of the largest doubles is rounded up to 1024.
+  return Math.min(Math.floor(Math.log2(Math.abs(value))), 1023);
 }

@@ -90,6 +90,12 @@ test.each([
   ["NUMPOWBY", "-2", "63", "-9223372036854775808"],
   ["NUMPOWBY", "-1", "4294967295", "-1"],
   ["NUMPOWBY", "2", "4294967295", "-ERR numeric overflow"],
+  ["NUMPOWBY", "-2.3", "3", "-12.166999999999998"],
+  ["NUMPOWBY", "1.05", "360", "42476396.40868067"],
+  ["NUMPOWBY", "10.0", "308", "1e308"],
+  ["NUMPOWBY", "0.25", "537", "5e-324"],
+  ["NUMPOWBY", "0.0", "3", "0.0"],
+  ["NUMPOWBY", "10.0", "309", "-ERR result is not a number"],
   ["NUMPOWBY", "2", "-1", "-ERR numeric overflow"],
 ])("JSON.%s of %s and %s gives %s", async (name, value, operand, result) => {
   await client.call("JSON.SET", "k", "$", value);
