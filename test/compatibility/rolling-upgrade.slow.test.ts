@@ -133,7 +133,7 @@ describe.each(await releasedNodes())("$version", ({ commit, main, version, featu
     await untilRaised(client);
     await checkClusterData(client);
     await expect(nodes.join(main)).rejects.toThrow(
-      `n5 runs Flotilla ${version} (feature level ${featureLevel}), but the cluster uses feature level 6: start n5 with Flotilla 0.6.0 or later`,
+      `n5 runs Flotilla ${version} (feature level ${featureLevel}), but the cluster uses feature level 7: start n5 with Flotilla 0.7.0 or later`,
     );
   }, 90_000);
 });
