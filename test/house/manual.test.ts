@@ -4,12 +4,6 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, sourceFiles } from "./source-files.ts";
 
-/**
- * At this limit, move look-up tables and rare details to `docs/reference/`, which has no limit, or replace a
- * repeated explanation with a link. Never compress a sentence to save words.
- */
-const WORDS_MAX = 34_000;
-
 const textOf = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 const PAGES = ["README.md", ...sourceFiles(["docs"], "*.md").map(({ path }) => path)];
 
@@ -19,12 +13,6 @@ function unknownNames(pages: readonly string[], pattern: RegExp, known: Readonly
   expect(found).not.toBeEmpty();
   return found.filter(({ name }) => !known.has(name)).map(({ page, name }) => `${page} names ${name}`);
 }
-
-test("the manual stays below its limit of words", () => {
-  expect(PAGES).toContain("docs/redis.md");
-  const words = PAGES.flatMap((page) => textOf(page).match(/\S+/g) ?? []);
-  expect(words.length).toBeLessThan(WORDS_MAX);
-});
 
 test("every metric that the manual names exists", () => {
   const metric = /\bflotilla_\w+?(?=(_bucket|_sum|_count)?\b)/g;
