@@ -21,8 +21,10 @@ import { RELEASES, releasedSources } from "./earlier-release.ts";
 
 setDefaultTimeout(90_000);
 
-/** Earlier releases have no scans with types, watches, exports or backups. */
-const RELEASED = await releasedSources(RELEASES.filter(({ featureLevel }) => featureLevel >= 3));
+/** Earlier releases have no scans with types, watches, exports or backups. Later ones know both types. */
+const RELEASED = await releasedSources(
+  RELEASES.filter(({ featureLevel }) => featureLevel >= 3 && featureLevel < 6),
+);
 
 const nodes = await startMemoryNodes(2, { timings: { tickMs: 20 } });
 const firewall = await TcpProxy.listen(nodes[0]!.port);

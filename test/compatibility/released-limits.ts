@@ -1,4 +1,4 @@
-/** What `limits` and `backup-limits` of version 0.5.0 hold. `released/README.md` describes them. */
+/** What `limits` and `backup-limits` hold. `released/README.md` describes them. */
 import { expect } from "bun:test";
 import type { Client } from "../../src/client/client.ts";
 import { eventually } from "../support/eventually.ts";

@@ -19,6 +19,7 @@ import { ACROSS_CLUSTER, checkAcrossData } from "./released-accounts.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkCollectionData, TYPES_PORT } from "./released-collections.ts";
 import { checkClusterData, engineEntries, LATER_MS, unpackReleased } from "./released-data.ts";
+import { checkDocumentData, DOCUMENTS_PORT } from "./released-documents.ts";
 import { checkLimitedData, LIMITS_PORT } from "./released-limits.ts";
 import { restoredNode } from "./restored-node.ts";
 
@@ -221,20 +222,65 @@ test.each(COMMITS.slice(3))(
   90_000,
 );
 
-test("a cluster of 0.5.0 that was killed while it evicted keeps its limits and their counters", async () => {
-  using data = await unpackReleased("6c03f0f", "limits");
-  await using cluster = new ReleasedCluster(data.path, { basePort: LIMITS_PORT });
-  for (const _ of [1, 2]) {
-    await cluster.start();
-    const client = await cluster.connect();
-    await checkLimitedData(client);
-    expect((await client.status()).splitting?.autoSplit).toBe(false);
-    await cluster.stop();
-  }
-}, 90_000);
+test.each(COMMITS.slice(4))(
+  "a cluster of %s that was killed while it evicted keeps its limits and their counters",
+  async (release) => {
+    using data = await unpackReleased(release, "limits");
+    await using cluster = new ReleasedCluster(data.path, { basePort: LIMITS_PORT });
+    for (const _ of startsOf(release, [1, 2])) {
+      await cluster.start();
+      const client = await cluster.connect();
+      await checkLimitedData(client);
+      expect((await client.status()).splitting?.autoSplit).toBe(false);
+      await cluster.stop();
+    }
+  },
+  90_000,
+);
 
-test("a backup of 0.5.0 with size limits can be restored", async () => {
-  using data = await unpackReleased("6c03f0f", "backup-limits");
-  await using copy = await restoredNode(new DirectoryStore(data.path));
-  await checkLimitedData(copy.client);
-}, 90_000);
+test.each(COMMITS.slice(4))(
+  "a backup of %s with size limits can be restored",
+  async (release) => {
+    using data = await unpackReleased(release, "backup-limits");
+    await using copy = await restoredNode(new DirectoryStore(data.path));
+    await checkLimitedData(copy.client);
+  },
+  90_000,
+);
+
+test.each(COMMITS.slice(5))(
+  "a killed cluster of %s with documents and filters returns the element of its open receipt",
+  async (release) => {
+    using data = await unpackReleased(release, "documents");
+    await using cluster = new ReleasedCluster(data.path, { basePort: DOCUMENTS_PORT });
+    for (const _ of startsOf(release, [1, 2])) {
+      await cluster.start();
+      await checkDocumentData(await cluster.connect());
+      await cluster.stop();
+    }
+  },
+  120_000,
+);
+
+test.each(COMMITS.slice(5))(
+  "a backup of %s with documents, filters and redelivery can be restored",
+  async (release) => {
+    using data = await unpackReleased(release, "backup-documents");
+    await using copy = await restoredNode(new DirectoryStore(data.path));
+    await checkDocumentData(copy.client);
+  },
+  90_000,
+);
+
+test.each(COMMITS.slice(5))(
+  "an export of %s with documents and filters can be imported",
+  async (release) => {
+    using data = await unpackReleased(release, "export-documents.jsonl");
+    await withCluster({ nodes: 1 }, async (cluster) => {
+      expect(await cli(cluster.addresses(), "import", data.path)).toMatchObject({ code: 0 });
+      // An export does not record the option `redeliver`.
+      await checkDocumentData(await cluster.connect(), { redelivers: false });
+    });
+  },
+  90_000,
+);

@@ -183,7 +183,8 @@ test("a restore keeps the option, or warns if the cluster's feature level lacks 
   expect(await source.redelivering()).toEqual(["default", "1"]);
 });
 
-const RELEASED = await releasedSources(RELEASES);
+/** The releases that do not know the option. */
+const RELEASED = await releasedSources(RELEASES.filter(({ featureLevel }) => featureLevel < 6));
 
 test.each(RELEASED)("the client of $version reads metadata that has the option", async ({ root }) => {
   const { addresses, admin } = await start();
