@@ -607,6 +607,9 @@ export class Client {
   /**
    * Splits a Raft group so that a new group begins at `shard`. Groups never merge. `force` splits a pinned
    * group too.
+   *
+   * The first split weakens the order of pipelined Redis commands in database 0, unless the nodes run with
+   * `--pipeline-order connection`.
    */
   async splitGroup(shard: number, options: { readonly force?: boolean } = {}): Promise<void> {
     await this.#runner.run(

@@ -17,6 +17,7 @@ import {
   isAtomicAcrossGroups,
   lowerReplicaCount,
   saferReplicaCount,
+  WEAKER_ORDER,
 } from "./growth.ts";
 import { checkImport } from "./imports.ts";
 import { checkKeyspaces } from "./keyspace-sizes.ts";
@@ -253,8 +254,8 @@ function* checkGroups(status: ClusterStatus): Iterable<Finding> {
     null,
     "some nodes are only spares: the only Raft group is pinned, as clients use several shards atomically",
     isAtomicAcrossGroups(status.featureLevel)
-      ? "Atomic steps across groups are slower, unless their keys share a {hash tag}. To use all nodes, run: flotilla split"
-      : "To use all nodes, give related keys a {hash tag}, then run: flotilla split",
+      ? `Atomic steps across groups are slower, unless their keys share a {hash tag}. ${WEAKER_ORDER} To use all nodes, run: flotilla split`
+      : `${WEAKER_ORDER} To use all nodes, give related keys a {hash tag}, then run: flotilla split`,
   );
 }
 

@@ -27,11 +27,19 @@ export function canReplace(featureLevel = 1): boolean {
   return featureLevel >= levelOf("replacements").level;
 }
 
-/** What changes for clients when the only group splits, as a sentence. */
+/** `WEAKER_ORDER` in lines that fit a terminal. */
+export const WEAKER_ORDER_LINES: readonly string[] = [
+  "Several Raft groups weaken the order of pipelined commands in database 0:",
+  "across groups, the order holds only with --pipeline-order connection.",
+];
+
+/** Every message that announces the first split includes this sentence, because no error reveals the loss. */
+export const WEAKER_ORDER: string = WEAKER_ORDER_LINES.join(" ");
+
+/** What changes for clients when the only group splits, as sentences. */
 export function costOfSplit(featureLevel: number | undefined): string {
-  return isAtomicAcrossGroups(featureLevel)
-    ? "After the split, a transaction, script or atomic batch is slower unless its keys share a {hash tag} or are in a database from 1 to 15."
-    : "After the split, a transaction, script or atomic batch fails with CROSSSLOT unless its keys share a {hash tag} or are in a database from 1 to 15.";
+  const effect = isAtomicAcrossGroups(featureLevel) ? "is slower" : "fails with CROSSSLOT";
+  return `After the split, a transaction, script or atomic batch ${effect} unless its keys share a {hash tag} or are in a database from 1 to 15. ${WEAKER_ORDER}`;
 }
 
 /** How many of a group's voters may fail. */

@@ -9,8 +9,9 @@ import { shardId } from "../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Get } from "../../protocol/messages.ts";
 import { upgradeOf } from "../cluster/membership/feature-levels.ts";
 import { LOCK_FILE } from "../cluster/membership/identity.ts";
-import { currentSettings } from "../cluster/system/cluster-metadata.ts";
+import { currentSettings, groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { type Env, FileError, type Listener } from "../env/env.ts";
+import { WEAKER_ORDER } from "../health/growth.ts";
 import { LogDamageError, LogSyncError } from "../replica/log/log-errors.ts";
 import type { NodeConfig } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
@@ -127,6 +128,8 @@ class Node implements FlotillaNode {
         { configured, replicas },
       );
     }
+    if (groupsOf(membership.metadata.shards).length > 1 && this.#services.settings.pipelineOrder === "group")
+      this.#services.env.log.info(WEAKER_ORDER);
     const { isOpen, isExposed } = this.#services.accessStatus;
     if (isOpen && membership.metadata.users.length > 0) {
       this.#services.env.log.warn(

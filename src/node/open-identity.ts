@@ -1,6 +1,7 @@
 import { requiredIn } from "../../protocol/requirements.ts";
 import { type Identity, readIdentity, writeIdentity } from "../cluster/membership/identity.ts";
 import { findCluster, joinCluster, metadataOfJoined } from "../cluster/membership/joining.ts";
+import { WEAKER_ORDER } from "../health/growth.ts";
 import { addressOf } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
 import { isShortage } from "../storage/storage-error.ts";
@@ -77,7 +78,7 @@ async function join(services: Services, identity: Identity, isStopping: () => bo
       metadata.nodes[node]?.replaces !== replaces
     )
       services.env.log.warn(
-        `--replaces has no effect, because ${node} has already joined as an additional node. Before ${replaces} runs beside it and the Raft groups split, run: flotilla replace ${replaces} ${node}`,
+        `--replaces has no effect, because ${node} has already joined as an additional node, which can cause a split. ${WEAKER_ORDER} Before ${replaces} runs beside it and the Raft groups split, run: flotilla replace ${replaces} ${node}`,
       );
     return identity;
   }
@@ -103,6 +104,8 @@ async function join(services: Services, identity: Identity, isStopping: () => bo
   const joined = { ...identity, metadata: metadataOfJoined(cluster, request), lastStart: services.lastStart };
   writeIdentity(services.env.fs, services.config.dataDirectory, joined);
   // A system group that an earlier version leads explains nothing.
-  services.options.onJoined?.(cluster.explanation ?? '"flotilla status" shows whether it will split.');
+  services.options.onJoined?.(
+    cluster.explanation ?? `"flotilla status" shows whether it will split. ${WEAKER_ORDER}`,
+  );
   return joined;
 }

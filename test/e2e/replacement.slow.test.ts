@@ -128,7 +128,7 @@ test("a cluster grows to five nodes and shrinks again with one group", async () 
     expect(cluster.node("n5").lines.join("\n")).toContain("will not split, because auto-split is off");
     expect(cluster.node("n5").lines.join("\n")).not.toContain("secret");
     await shows("status", "to use all 5 nodes");
-    const refusal = { code: 1, errors: expect.stringContaining("will split") };
+    const refusal = { code: 1, errors: expect.stringMatching(/will split.*--pipeline-order connection/) };
     expect(await run("auto-split", "on")).toMatchObject(refusal);
     const added = ["n4", "n5"].map((id) => cluster.node(id));
     for (const node of added) await node.kill();
@@ -140,7 +140,9 @@ test("a cluster grows to five nodes and shrinks again with one group", async () 
       POLL_MS,
     );
     expect(await run("auto-split", "on")).toMatchObject(refusal);
-    for (const node of added) await node.start();
+    const n4 = cluster.withFlags("n4", "--join", cluster.node("n1").address, "--replaces", "n3");
+    for (const { id } of added) await cluster.node(id).start();
+    expect(n4.lines.join("\n")).toMatch(/--replaces has no effect.*--pipeline-order connection/);
     await shows("status", "to use all 5 nodes");
 
     await run("replicas", "5");

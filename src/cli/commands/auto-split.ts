@@ -2,7 +2,7 @@
 
 import { levelOf } from "../../../protocol/features.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
-import { canReplace, costOfSplit } from "../../health/growth.ts";
+import { canReplace, costOfSplit, WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { withoutReplaced } from "../../health/replacements.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type Options, UsageError } from "../command.ts";
@@ -18,6 +18,8 @@ export const AUTO_SPLIT_COMMAND: Command = {
     "While auto-split is on, the Raft groups split permanently when the cluster has",
     "more nodes than replicas. If turning it on would split groups at once, the",
     "command asks first. The command split works whether auto-split is on or off.",
+    "",
+    ...WEAKER_ORDER_LINES,
   ],
   examples: ["auto-split", "auto-split off"],
   takesKeys: false,

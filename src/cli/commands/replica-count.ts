@@ -8,7 +8,7 @@ import { REPLICAS_MAX } from "../../../protocol/limits.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { FlotillaError } from "../../client/client.ts";
 import { bytes, duration } from "../../health/figures.ts";
-import { canChangeReplicas, lowerReplicaCount } from "../../health/growth.ts";
+import { canChangeReplicas, lowerReplicaCount, WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { withoutReplaced } from "../../health/replacements.ts";
 import { counted } from "../../lib/counted.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
@@ -30,6 +30,8 @@ export const REPLICA_COUNT_COMMAND: Command = {
     "You may ask for more replicas than there are nodes. With fewer replicas than",
     "nodes, the Raft groups split permanently, so the command asks first. They do not",
     "split if auto-split is off, or if the only group is pinned.",
+    "",
+    ...WEAKER_ORDER_LINES,
   ],
   examples: ["replicas", "replicas 5", "replicas 3 --yes"],
   takesKeys: false,

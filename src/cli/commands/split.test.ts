@@ -6,6 +6,7 @@ import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { connect } from "../../client/client.ts";
+import { WEAKER_ORDER } from "../../health/growth.ts";
 import { failureText } from "../failure.ts";
 import { Repl } from "../repl.ts";
 import { ringReply } from "../views/ring.ts";
@@ -89,14 +90,34 @@ test.each([
   expect(await run(line)).toContain(reason);
 });
 
+test.each(["split", "auto-split", "replicas"])("the help of %s warns of the weaker order", async (name) => {
+  expect((await run(`help ${name}`)).replace(/\s+/g, " ")).toContain(WEAKER_ORDER);
+});
+
+test("doctor warns of the weaker order when it suggests the first split", async () => {
+  const status = await store.status();
+  for (const featureLevel of [3, 4]) {
+    const pinned: ClusterStatus = {
+      ...status,
+      featureLevel,
+      splitting: { ...status.splitting!, reason: "pinned" },
+    };
+    expect(doctorReply(pinned, 0).text(look).replace(/\s+/g, " ")).toContain(WEAKER_ORDER);
+  }
+});
+
 test("leaving one group needs a confirmation, and a pin needs one without a terminal too", async () => {
   expect(await run("split", "n")).toMatch(/cannot be undone.*\nSplit\? .*\nnothing was changed$/);
+  expect(await run("split", "n")).toContain(`${WEAKER_ORDER}\nSplit?`);
   await run("mput a 1 b 2 --atomic");
   for (const { port } of nodes) {
     const status = () => store.status({ address: `127.0.0.1:${port}` });
     await eventually("the pin", WAIT_MS, async () => (await status()).splitting?.isPinned);
   }
   expect(await run("status")).toContain("pinned");
+  expect(await store.splitGroup(32).catch(String)).toEndWith(
+    "--pipeline-order connection; nothing was changed",
+  );
   expect(await run("split")).toEndWith("the group is pinned; --yes splits it anyway");
   expect(await run("split", "n")).toEndWith("Remove the pin and split? (y/N) \nnothing was changed");
   await expectGroups("0-63");
@@ -113,6 +134,12 @@ test("later splits ask nothing, and repeating a command does not split again", a
   expect(await run("status")).toContain(
     "groups: 4, so atomic steps are fastest on keys with the same {hash tag}",
   );
+});
+
+test("a node that becomes ready in a cluster with several groups logs the weaker order", async () => {
+  const { node, log } = nodes[0]!;
+  await node.ready();
+  expect(log.lines.join("\n")).toContain(WEAKER_ORDER);
 });
 
 test("split without arguments says how to split further", async () => {

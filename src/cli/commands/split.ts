@@ -7,7 +7,7 @@ import { onePerGroup, rangeOf, shardsLabel } from "../../../protocol/client/shar
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { formatRange, type ShardRange, shardRange, widthOf } from "../../../protocol/shard-range.ts";
 import { FlotillaError } from "../../client/client.ts";
-import { costOfSplit, isAtomicAcrossGroups } from "../../health/growth.ts";
+import { costOfSplit, isAtomicAcrossGroups, WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
 import { failureJson } from "../failure.ts";
@@ -30,6 +30,8 @@ export const SPLIT_COMMAND: Command = {
     "while the cluster is below feature level 4. Keys stay in one group if they have",
     "the same {hash tag}, or are in the same Redis database from 1 to 15. Repeating",
     "the command is safe, because it does not split the group again.",
+    "",
+    ...WEAKER_ORDER_LINES,
   ],
   examples: ["split", "split 32-63", "split --at 8"],
   takesKeys: false,

@@ -39,7 +39,12 @@ function dryRun(metadata: ClusterMetadata, replicas: number): string {
 test.each<[string, ClusterMetadata, number, RegExp]>([
   ["more replicas than nodes", THREE, 5, /^$/],
   ["the same number", FIVE, 5, /^$/],
-  ["fewer replicas than nodes", FIVE, 3, /^the cluster will split into 4 Raft groups.* is slower unless/],
+  [
+    "fewer replicas than nodes",
+    FIVE,
+    3,
+    /^the cluster will split into 4 Raft groups.* is slower unless.*--pipeline-order/,
+  ],
   ["fewer replicas in a pinned group", PINNED, 3, /^$/],
   ["fewer replicas in a fixed group", withReplicas(oneGroup(5, 1), 5), 3, /^$/],
   ["a single replica", PINNED, 1, /^with 1 replica, .* a lost disk loses data\.$/],

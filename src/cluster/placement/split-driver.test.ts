@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { firstShardsOf, oneGroup, reported } from "../../../test/support/group-metadata.ts";
+import { WEAKER_ORDER } from "../../health/growth.ts";
 import { type ClusterMetadata, groupsOf, type SystemCommand } from "../system/cluster-metadata.ts";
 import { applied } from "../system/system-machine.ts";
 import { SETTLE_MS, SplitDriver } from "./split-driver.ts";
@@ -8,7 +9,7 @@ import { type SplitReason, splitChoice } from "./split-policy.ts";
 import { decideSplit } from "./split-request.ts";
 
 function setUp(metadata: ClusterMetadata, down = "") {
-  const state = { metadata, down, nowMs: 0 };
+  const state = { metadata, down, nowMs: 0, logged: [] as string[] };
   const isResponsive = (node: string) => node !== state.down;
   const propose = (command: SystemCommand) => {
     state.metadata = applied(state.metadata, command);
@@ -16,7 +17,7 @@ function setUp(metadata: ClusterMetadata, down = "") {
   const clock = { nowMs: () => state.nowMs, wallMs: () => state.nowMs };
   const driver = new SplitDriver({
     clock,
-    log: { info: () => {} },
+    log: { info: (message) => void state.logged.push(message) },
     metadata: () => state.metadata,
     isResponsive,
     isApplied: () => true,
@@ -57,6 +58,8 @@ test.each([
   expect(firstShardsOf(state.metadata)).toEqual(
     Array.from({ length: groups }, (_, at) => (at * 64) / groups),
   );
+  // Only the first split changes the order of pipelines.
+  expect(state.logged.filter((message) => message === WEAKER_ORDER)).toHaveLength(1);
 });
 
 test.each<[string, ClusterMetadata, string, SplitReason]>([

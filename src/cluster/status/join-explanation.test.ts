@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { featureLevel } from "../../../protocol/features.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import { oneGroup, reported } from "../../../test/support/group-metadata.ts";
+import { WEAKER_ORDER } from "../../health/growth.ts";
 import { NO_MEMBERS } from "../../raft/configuration.ts";
 import { placementInput } from "../placement/placement.ts";
 import type { ClusterMetadata } from "../system/cluster-metadata.ts";
@@ -34,6 +35,13 @@ test("a node beside a pinned group is a spare, and names more replicas only wher
   expect(explain(pinned(4))).not.toContain("flotilla replicas");
   expect(explain(pinned(5))).toContain('To survive 2 failures, run "flotilla replicas 5".');
   expect(explain(pinned(5), { level: 3 })).not.toContain("flotilla replicas");
+});
+
+test("a node that announces or suggests the first split warns of the weaker order", () => {
+  expect(explain(oneGroup(4))).toContain(WEAKER_ORDER);
+  expect(explain(oneGroup(4), { level: 3 })).toContain(WEAKER_ORDER);
+  expect(explain(oneGroup(4), { down: "n2" })).toContain(WEAKER_ORDER);
+  expect(explain(pinned(4))).toContain(WEAKER_ORDER);
 });
 
 test("a fixed number of groups is named as the reason", () => {

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { featureLevel } from "../../../protocol/features.ts";
 import { logIndex, nodeId, term } from "../../../protocol/ids.ts";
 import { evenRangeOf } from "../../../protocol/shard-range.ts";
+import { WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { NO_METADATA, type ReplicaSet } from "../system/cluster-metadata.ts";
 import { splittingStatus } from "./splitting-status.ts";
 
@@ -40,9 +41,10 @@ function explanation({
   return splittingStatus(metadata, (node) => node !== down)!.explanation.join("\n");
 }
 
+const ORDER = WEAKER_ORDER_LINES.map((line) => `\n  ${line}`).join("");
+
 test.each([
   ["automatic and permanent, with more than 3 nodes", {}],
-  ["pinned, as clients use several shards atomically", { isPinned: true }],
   [
     "to use all 4 nodes, give related keys a {hash tag}, then run: flotilla split",
     { isPinned: true, nodes: 4, level: 3 },
@@ -50,12 +52,19 @@ test.each([
   ["to use all 4 nodes, run: flotilla split; steps across groups are slower", { isPinned: true, nodes: 4 }],
   ["automatic and permanent, with more than 5 nodes", { nodes: 5, replicas: 5 }],
   ["only on request (created with --groups 2)", { isFixed: true, groups: 2, nodes: 6 }],
-  ["only on request (auto-split is off)", { autoSplit: false }],
-  ["only on request (auto-split is off); the group is pinned", { autoSplit: false, isPinned: true }],
   ["in progress, to 4 groups for 5 nodes", { nodes: 5 }],
   ["waiting for all replicas; start or replace n2", { nodes: 5, down: "n2" }],
   ["none is needed for 3 nodes", { groups: 2 }],
   ["each shard has its own group", { groups: 8 }],
+])("splits: %s; pipelines have a weaker order", (text, cluster) => {
+  expect(explanation(cluster)).toEndWith(text + ORDER);
+});
+
+test.each([
+  ["pinned, as clients use several shards atomically", { isPinned: true }],
+  ["only on request (created with --groups 1)", { isFixed: true }],
+  ["only on request (auto-split is off)", { autoSplit: false }],
+  ["only on request (auto-split is off); the group is pinned", { autoSplit: false, isPinned: true }],
 ])("splits: %s", (text, cluster) => {
   expect(explanation(cluster)).toEndWith(text);
 });

@@ -1,6 +1,11 @@
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { SplittingStatus } from "../../../protocol/messages.ts";
-import { failuresSurvivedBy, isAtomicAcrossGroups, saferReplicaCount } from "../../health/growth.ts";
+import {
+  failuresSurvivedBy,
+  isAtomicAcrossGroups,
+  saferReplicaCount,
+  WEAKER_ORDER_LINES,
+} from "../../health/growth.ts";
 import { counted } from "../../lib/counted.ts";
 import { type SplitChoice, splitChoice } from "../placement/split-policy.ts";
 import { type ClusterMetadata, currentSettings, groupsOf } from "../system/cluster-metadata.ts";
@@ -24,11 +29,19 @@ export function splittingStatus(
     reason: choice.reason,
   };
   const isSafe = isAtomicAcrossGroups(metadata.featureLevel.level);
+  const settings = currentSettings(metadata);
+  // The outlook of such a cluster neither announces a split nor suggests one.
+  const staysWhole =
+    groups === 1 &&
+    (settings.shards === 1 ||
+      choice.reason === "fixed" ||
+      (choice.reason === "enoughGroups" && (facts.isPinned || !autoSplit)));
   return {
     ...facts,
     explanation: [
       `groups: ${groups}, so ${consequence(groups, isSafe)}`,
-      ...outlook(facts, choice, currentSettings(metadata), isSafe),
+      ...outlook(facts, choice, settings, isSafe),
+      ...(staysWhole ? [] : WEAKER_ORDER_LINES.map((line) => `  ${line}`)),
     ],
   };
 }

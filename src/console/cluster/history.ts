@@ -6,6 +6,7 @@ import { useCallback, useEffect, useMemo, useState } from "preact/hooks";
 import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
+import { WEAKER_ORDER } from "../../health/growth.ts";
 import type { Overview } from "../../health/overview.ts";
 import {
   type ClusterHistory,
@@ -130,9 +131,11 @@ function* nodeChanges(before: ClusterStatus, after: ClusterStatus): Iterable<str
   }
 }
 
-function* groupChanges(before: ClusterStatus, after: ClusterStatus): Iterable<string> {
-  if (after.shards.length > before.shards.length)
-    yield `Raft groups split; the cluster now has ${after.shards.length}.`;
+export function* groupChanges(before: ClusterStatus, after: ClusterStatus): Iterable<string> {
+  if (after.shards.length > before.shards.length) {
+    const cost = before.shards.length === 1 ? ` ${WEAKER_ORDER}` : "";
+    yield `Raft groups split; the cluster now has ${after.shards.length}.${cost}`;
+  }
   const earlier = new Map(before.shards.map((group) => [group.shard, group]));
   const changed = after.shards.filter(({ shard, leader, term }) => {
     const known = earlier.get(shard);
