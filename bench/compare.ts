@@ -4,6 +4,9 @@
  *
  * - redis: one node in the text protocol. Needs redis-server and redis-benchmark.
  *
+ * - redis-pipelines: one node under pipelines that mix commands, and under 100 callers that share one ioredis
+ *   connection. Needs redis-server.
+ *
  * - redis-replicas: three nodes beside a Redis primary with two replicas, whose clients wait with WAITAOF.
  *   Needs redis-server 7.2.
  *
@@ -20,8 +23,8 @@
  * - engines: the embedded engine beside LevelDB and LMDB, which `bun install` brings, and RocksDB if there is
  *   db_bench.
  *
- * With `--baseline`, another checkout takes turns with both sides under the loads of redis, redis-replicas
- * and etcd, and in a few more rows.
+ * With `--baseline`, another checkout takes turns with both sides under the loads of redis, redis-pipelines,
+ * redis-replicas and etcd, and in a few more rows.
  *
  * It starts the servers on free loopback ports and stops them. Both sides are warmed up, and take turns.
  * Rates depend on what else the machine does; processor time per operation holds on a busy machine, too.
@@ -36,6 +39,7 @@ import { compareFailovers } from "./compare/failover.ts";
 import { besideEtcdGateway } from "./compare/http.ts";
 import { besideKvrocks } from "./compare/kvrocks.ts";
 import { measureLogGrowth } from "./compare/log-growth.ts";
+import { compareMixedPipelines } from "./compare/mixed-pipelines.ts";
 import { type Comparison, failoverTable, resultOf, textTable } from "./compare/report.ts";
 import {
   besideEngines,
@@ -48,7 +52,16 @@ import type { EngineName } from "./engine/benchmarks.ts";
 import { rocksdbIsThere } from "./engine/rocksdb.ts";
 import { whole } from "./whole-number.ts";
 
-const PEERS = ["redis", "redis-replicas", "kvrocks", "etcd", "etcd-http", "groups", "engines"] as const;
+const PEERS = [
+  "redis",
+  "redis-pipelines",
+  "redis-replicas",
+  "kvrocks",
+  "etcd",
+  "etcd-http",
+  "groups",
+  "engines",
+] as const;
 type Peer = (typeof PEERS)[number];
 
 interface Options {
@@ -93,7 +106,11 @@ async function main(args: readonly string[]): Promise<number> {
       "measure clusters with these numbers of shards and one Raft group per shard, instead of the default cluster",
       (text) => text.split(",").map(whole(1, 1000)),
     )
-    .option("--json", "print a line of JSON for each row");
+    .option("--json", "print a line of JSON for each row")
+    .addHelpText(
+      "after",
+      "\nAll servers keep their data below $TMPDIR. Set it to measure on another file system.",
+    );
   try {
     command.parse([...args], { from: "user" });
   } catch (error) {
@@ -153,7 +170,8 @@ async function compareWith(peer: Peer, effort: Effort): Promise<Comparison[]> {
     const others: EngineName[] = ["classic-level", "lmdb"];
     return await besideEngines(effort, rocksdbIsThere() ? [...others, "rocksdb"] : others);
   }
-  const programs = peer.startsWith("etcd") ? ["etcd"] : ["redis-server", "redis-benchmark"];
+  const programs = peer.startsWith("etcd") ? ["etcd"] : ["redis-server"];
+  if (peer === "redis" || peer === "kvrocks") programs.push("redis-benchmark");
   if (peer === "kvrocks") programs.push("kvrocks", "redis-cli");
   const missing = programs.filter((program) => Bun.which(program) === null);
   if (missing.length > 0) {
@@ -164,6 +182,7 @@ async function compareWith(peer: Peer, effort: Effort): Promise<Comparison[]> {
   if (peer === "etcd-http") return await besideEtcdGateway(effort);
   if (peer === "kvrocks") return await besideKvrocks(effort);
   if (peer === "redis") return await besideRedis(effort);
+  if (peer === "redis-pipelines") return await compareMixedPipelines(effort);
   const comparisons: Comparison[] = [];
   for (const shards of effort.shards)
     comparisons.push(...(await (peer === "etcd" ? besideEtcd : besideReplicatedRedis)(shards, effort)));

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { rateIn } from "./redis-benchmark.ts";
-import { resultOf, textTable } from "./report.ts";
+import { resultOf, type Sample, textTable } from "./report.ts";
 
 test("each round has its own ratio, so that a slow round does not change the result", () => {
   const result = resultOf({
@@ -27,6 +27,14 @@ test("a program that does not tell its processor time is compared by its rate on
   const result = resultOf({ what: "scan", peer: "rocksdb", rounds });
   expect(result.cpuRatio).toBeUndefined();
   expect(result.rateRatio.median).toBe(2);
+});
+
+test("a load with a duration also shows how many times as long Flotilla takes", () => {
+  const sample = (runMs: number): Sample => ({ opsPerSecond: 1000 / runMs, cpuMicros: 1, runMs });
+  const rounds = [4, 6, 10].map((ms) => ({ ours: sample(ms), peers: sample(2) }));
+  expect(textTable([resultOf({ what: "GET, DEL", peer: "redis", rounds })])).toMatch(
+    /times as long.*GET, DEL +redis +6\.00 +2\.00 +3\.00 +2\.00 to 5\.00/s,
+  );
 });
 
 test("the rate of a command is read from the output of redis-benchmark", () => {

@@ -11,6 +11,8 @@ export interface Sample {
   /** The same for the busiest node alone, and for the process of the clients. */
   readonly busiestCpuMicros?: number | undefined;
   readonly clientCpuMicros?: number | undefined;
+  /** The mean duration of one run, for a load that repeats a fixed amount of work. */
+  readonly runMs?: number | undefined;
 }
 
 /** What was measured, and beside which program. */
@@ -66,6 +68,7 @@ function medianOf(samples: readonly Sample[]): Sample {
     cpuMicros: of("cpuMicros"),
     busiestCpuMicros: of("busiestCpuMicros"),
     clientCpuMicros: of("clientCpuMicros"),
+    runMs: of("runMs"),
   };
 }
 
@@ -102,7 +105,19 @@ export function textTable(results: readonly Result[]): string {
       ...spreadTexts(rateRatio),
     ]);
   }
-  return `${table.toString()}\n${LEGEND}${processTable(results)}`;
+  return `${table.toString()}\n${LEGEND}${processTable(results)}${timeTable(results)}`;
+}
+
+function timeTable(results: readonly Result[]): string {
+  const rows = results.filter(({ ours }) => ours.runMs !== undefined);
+  if (rows.length === 0) return "";
+  const head = ["what", "beside", "ours, ms", "theirs", "times as long", "min to max"];
+  const table = plainTable(head, {}, { right: [2, 3, 4, 5] });
+  for (const { what, peer, ours, peers, rateRatio } of rows) {
+    const timeRatio = { median: 1 / rateRatio.median, min: 1 / rateRatio.max, max: 1 / rateRatio.min };
+    table.push([what, peer, digits(ours.runMs!), digits(peers.runMs!), ...spreadTexts(timeRatio)]);
+  }
+  return `\n\n${table.toString()}`;
 }
 
 function processTable(results: readonly Result[]): string {

@@ -88,7 +88,7 @@ export async function besideRedis(effort: Effort): Promise<Comparison[]> {
   return comparisons;
 }
 
-async function startBaseline(
+export async function startBaseline(
   count: number,
   shards: number | undefined,
   { baseline }: Effort,
