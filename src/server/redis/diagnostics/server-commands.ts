@@ -51,7 +51,7 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
     arity: 1,
     flags: ["loading", "stale", "fast"],
     tips: ["nondeterministic_output"],
-    summary: "Returns the node's time since the Unix epoch: seconds, and microseconds within the second.",
+    summary: "Returns the cluster's time since the Unix epoch: seconds, and microseconds within the second.",
     translate: time,
   },
   {
