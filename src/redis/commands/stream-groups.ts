@@ -1,5 +1,6 @@
 /** XGROUP. */
-import { Group, UNKNOWN } from "../../data/stream/group.ts";
+import { type Consumer, Group, UNKNOWN } from "../../data/stream/group.ts";
+import type { StreamId } from "../../data/stream/id.ts";
 import { Stream } from "../../data/stream/stream.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName, shownText } from "../arguments.ts";
@@ -76,17 +77,14 @@ const SUBCOMMANDS = collectionCommands("stream", "stream", [
     flags: ["write"],
     keys: [keyAt(2, "RW", "delete")],
     summary: "Deletes a consumer and its pending entries, and returns their number.",
-    differences: [
-      "With an empty consumer name, the command also drops the pending entries that `XNACK` has " +
-        "released. Redis keeps those entries.",
-    ],
     howToDivide: ACKNOWLEDGE_FIRST,
     syntax: "key group consumer",
     execute: (transaction, args, reply) => {
       const group = namedGroup(transaction, args);
       const consumer = group.consumer(args[4]!);
       if (consumer === undefined) return reply.integer(0);
-      const pending = group.deleteConsumer(consumer);
+      const pending =
+        consumer.name.length === 0 ? deleteUnlessReleased(group, consumer) : group.deleteConsumer(consumer);
       group.stream.save("xgroup-delconsumer");
       reply.integer(pending);
     },
@@ -114,6 +112,22 @@ function create(transaction: Transaction, args: Arguments, reply: Reply): void {
   Group.create(stream, args[3]!, id, entriesRead);
   stream.save("xgroup-create");
   reply.simple("OK");
+}
+
+/**
+ * Deletes the pending entries of the consumer with the empty name, and returns their number. The entries that
+ * XNACK has released stay, because they have no consumer in Redis. The consumer stays to hold them.
+ */
+function deleteUnlessReleased(group: Group, consumer: Consumer): number {
+  const owned = group.pendingOf(consumer);
+  const delivered: StreamId[] = [];
+  for (const cursor = owned.range(); cursor.next(); ) {
+    const id = owned.keyOf(cursor);
+    if (group.findPending(id)!.deliveredMs !== 0) delivered.push(id);
+  }
+  if (delivered.length === owned.size) return group.deleteConsumer(consumer);
+  for (const id of delivered) group.acknowledge(id);
+  return delivered.length;
 }
 
 function parseOptions(args: Arguments, isCreate: boolean): { createsStream: boolean; entriesRead: number } {

@@ -36,7 +36,8 @@ export const STREAM_RELEASE_COMMANDS = collectionCommands("stream", "stream", [
     feature: "redis8",
     summary: "Releases pending entries, so that any consumer can claim them at once. Returns their number.",
     differences: [
-      "The released entries belong to a consumer with an empty name.",
+      "The released entries belong to a consumer with an empty name, which `XINFO` lists. `XGROUP DELCONSUMER` " +
+        "keeps that consumer while it has such entries.",
       "`FATAL` sets the delivery count of an entry to 2^53 - 1.",
     ],
     syntax: `key group (SILENT | FAIL | FATAL) ${IDS_SYNTAX} [RETRYCOUNT count:integer] [FORCE]`,

@@ -200,6 +200,15 @@ test("an entry that XNACK has released can be claimed at once", async () => {
   expect(await redis("XPENDING s g - + 1 d")).toEndWith(` ${Number.MAX_SAFE_INTEGER}`);
 });
 
+test("deleting the consumer with the empty name keeps the entries that XNACK has released", async () => {
+  const redis = await connect();
+  await redis(...additions(3), "XGROUP CREATE s g 0", "XREADGROUP GROUP g c COUNT 2 STREAMS s >");
+  await redis("XREADGROUP GROUP g  STREAMS s >", "XNACK s g FAIL IDS 1 1-1");
+  expect(await redis("XGROUP DELCONSUMER s g ")).toBe("1");
+  expect(await redis("XAUTOCLAIM s g d 0 0 JUSTID")).toBe("0-0 1-0 1-1");
+  expect(await redis("XGROUP DELCONSUMER s g ", "XGROUP CREATECONSUMER s g ")).toBe("1");
+});
+
 test("all readers get an entry after `$`, but only one consumer of each group", async () => {
   const redis = await connect();
   await redis("XADD s 1 f old", "XGROUP CREATE s g $", "XGROUP CREATE s h $");
