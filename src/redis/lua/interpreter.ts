@@ -303,7 +303,7 @@ export class LuaInterpreter {
         setFunctions(stack, library);
       });
     }
-    stack.setField("cjson", () => this.#json.pushInstance());
+    stack.setField("cjson", () => this.#json.pushShared());
     module.lua_settop(state, 0);
   }
 

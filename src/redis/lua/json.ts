@@ -6,13 +6,14 @@ import { badArgument } from "./lua-error.ts";
 import { FIRST_UPVALUE } from "./lua-module.ts";
 import type { LuaStack } from "./lua-values.ts";
 
-/** The library `cjson`. Each instance has its own settings, which last until the script ends. */
+/**
+ * The library `cjson`. The settings of the global instance last until the script ends. An instance from
+ * `cjson.new` keeps its settings in Lua's heap, because a function library may use it in later calls.
+ */
 export class JsonLibrary {
   readonly #stack: LuaStack;
   readonly #pointers = new Map<string, number>();
-  /** By the number of the instance, which its functions have as their upvalue. */
-  readonly #settings = new Map<number, JsonSettings>();
-  #instances = 0;
+  #sharedSettings = DEFAULT_JSON_SETTINGS;
 
   constructor(stack: LuaStack) {
     this.#stack = stack;
@@ -26,21 +27,38 @@ export class JsonLibrary {
         return 1;
       });
     }
-    for (const name of Object.keys(SETTING_FUNCTIONS))
-      define(name, () => configure(stack, name, this.#ownSettings()));
+    for (const name of Object.keys(SETTING_FUNCTIONS)) {
+      define(name, () => {
+        const settings = { ...this.#ownSettings() };
+        const results = configure(stack, name, settings);
+        this.#keep(settings);
+        return results;
+      });
+    }
     define("new", () => {
-      this.pushInstance();
+      stack.pushTable();
+      const holder = stack.top;
+      this.#pushInstance(() => stack.pushCopy(holder));
       return 1;
     });
   }
 
-  pushInstance(): void {
+  /** Pushes the global `cjson`, which all scripts share. */
+  pushShared(): void {
+    this.#pushInstance(() => this.#stack.pushNil());
+  }
+
+  reset(): void {
+    this.#sharedSettings = DEFAULT_JSON_SETTINGS;
+  }
+
+  /** `pushUpvalue` pushes nil, or the table whose first item holds the instance's settings as JSON. */
+  #pushInstance(pushUpvalue: () => void): void {
     const stack = this.#stack;
-    const instance = this.#instances++;
     stack.pushTable();
     for (const [name, pointer] of this.#pointers) {
       stack.setField(name, () => {
-        stack.pushNumber(instance);
+        pushUpvalue();
         stack.module.lua_pushcclosure(stack.state, pointer, 1);
       });
     }
@@ -49,15 +67,27 @@ export class JsonLibrary {
     stack.setField("_VERSION", () => stack.pushText("2.1.0"));
   }
 
-  reset(): void {
-    if (this.#settings.size > 0) this.#settings.clear();
+  /** The settings of the instance whose function is running. */
+  #ownSettings(): Readonly<JsonSettings> {
+    const stack = this.#stack;
+    stack.pushCopy(FIRST_UPVALUE);
+    let settings = stack.isAbsent(-1) ? this.#sharedSettings : DEFAULT_JSON_SETTINGS;
+    if (!stack.isAbsent(-1) && stack.pushItem(1)) {
+      settings = JSON.parse(stack.latin1(-1));
+      stack.pop(1);
+    }
+    stack.pop(1);
+    return settings;
   }
 
-  /** The settings of the instance whose function is running. */
-  #ownSettings(): JsonSettings {
-    const instance = this.#stack.module.lua_tonumber(this.#stack.state, FIRST_UPVALUE);
-    const settings = this.#settings.get(instance) ?? { ...DEFAULT_JSON_SETTINGS };
-    this.#settings.set(instance, settings);
-    return settings;
+  #keep(settings: JsonSettings): void {
+    const stack = this.#stack;
+    stack.pushCopy(FIRST_UPVALUE);
+    if (stack.isAbsent(-1)) this.#sharedSettings = settings;
+    else {
+      stack.pushText(JSON.stringify(settings));
+      stack.setItem(1);
+    }
+    stack.pop(1);
   }
 }

@@ -86,6 +86,12 @@ const COMMANDS: readonly (readonly Word[])[] = [
     words(`FCALL_RO ${line}`),
   ]),
   ["EVAL", "return 1", "1", "k", "secret"],
+  load(
+    library(
+      `local json ${register("if not json then json = cjson.new() json.encode_number_precision(2) end return {json.encode(1234), cjson.encode(1234)}")}`,
+    ),
+  ),
+  ...["FCALL f 0", "FCALL f 0"].map(words),
   ...BODIES.flatMap((body) => [load(library(register(body))), words("FCALL F 1 k 5")]),
   load(library(`local r = redis ${register("r.register_function('g', r.log)")}`)),
   ...["FCALL f 0", "FCALL_RO f 0"].map(words),
