@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
+import { errorResponse } from "../../protocol/errors.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyPerShard, split } from "../support/server/groups.ts";
 import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
@@ -139,6 +140,18 @@ test.each(["a follower", "no replica"])(
     expect(await eventsUntilEnd(all[at]!)).toEqual(["set k"]);
   },
 );
+
+test("PUBSUB fails instead of leaving out the subscribers of an overloaded node", async () => {
+  const [client, subscriber] = await start(3);
+  await subscriber!.call("SUBSCRIBE", "a");
+  nodes[0]!.handler.askRedisClients = (_request, sink, requestId) =>
+    sink.reply(requestId, errorResponse("OVERLOADED", "too many requests"));
+  const commands = ["PUBSUB NUMSUB a b", "PUBSUB CHANNELS", "PUBSUB NUMPAT", "PING"];
+  expect(await client!.pipeline(commands.map((line) => line.split(" ")))).toEqual([
+    ...Array(3).fill(expect.stringMatching(/^-TRYAGAIN /)),
+    "+PONG",
+  ]);
+});
 
 test("with MOVED, only the leader of a key reports its events", async () => {
   const subscribers = await start(3, { redirect: "moved" });

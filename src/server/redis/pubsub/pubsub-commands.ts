@@ -77,7 +77,8 @@ export const PUBSUB_COMMANDS: readonly CommandRow[] = [
     differences: [
       "These commands cover the subscribers on all nodes. With `--redirect moved`, they cover only " +
         "the node that you are connected to.",
-      "Nodes that are unreachable or overloaded are left out, without an error.",
+      "Nodes that are unreachable are left out, without an error. If a node is overloaded, the command " +
+        "fails with `TRYAGAIN`.",
       "In a script, these commands count only the subscribers on the node that runs the script.",
     ],
     subcommands: [
@@ -257,9 +258,15 @@ function countEach(context: CommandContext, args: Arguments, position: number, t
   const counts: number[] = [];
   // One more than the channels, until all were asked about.
   let missing = channels.length + 1;
-  const arrived = (): void => {
+  let refusal: string | undefined;
+  const arrived = (error?: string): void => {
+    refusal ??= error;
     missing--;
     if (missing > 0) return;
+    if (refusal !== undefined) {
+      context.error(position, refusal);
+      return;
+    }
     const writer = context.begin(position);
     writer.arrayHeader(2 * channels.length);
     for (const [i, channel] of channels.entries()) {
@@ -270,10 +277,11 @@ function countEach(context: CommandContext, args: Arguments, position: number, t
   };
   for (const [i, channel] of channels.entries()) {
     context.server.work.charge(channel.length);
-    countSubscribers(context, position, topic, escapeGlob(channel), (found) => {
+    const counted = (found: ReadonlyMap<string, number>): void => {
       counts[i] = found.values().next().value ?? 0;
       arrived();
-    });
+    };
+    countSubscribers(context, position, topic, escapeGlob(channel), counted, arrived);
   }
   arrived();
 }
@@ -281,7 +289,8 @@ function countEach(context: CommandContext, args: Arguments, position: number, t
 /**
  * Counts the subscribers of everything that matches the glob `pattern`, on all nodes. Cluster clients ask
  * each node themselves, so they get the counts of this one, as from Redis Cluster. The names have one
- * character for each byte. If another node refuses the work, its error becomes the reply at `position`.
+ * character for each byte. If another node refuses the work, `fail` gets its error, and by default replies
+ * with it.
  */
 function countSubscribers(
   context: CommandContext,
@@ -289,6 +298,7 @@ function countSubscribers(
   topic: Topic,
   pattern: Uint8Array,
   done: (counts: ReadonlyMap<string, number>) => void,
+  fail = (refusal: string): void => context.error(position, refusal),
 ): void {
   const { server } = context;
   const counts = new Map<string, number>();
@@ -299,10 +309,11 @@ function countSubscribers(
   for (const [name, count] of server.subscriptions.list(topic, pattern)) add(name, count);
   let refusal: string | undefined;
   const collect = (response: ClientResponse): void => {
-    if (response.kind === "error" && response.error === "TOO_LARGE") refusal = errorText(response);
+    if (response.kind === "error" && (response.error === "TOO_LARGE" || response.error === "OVERLOADED"))
+      refusal = errorText(response);
     else readCounts(response, add);
   };
-  const finish = (): void => (refusal === undefined ? done(counts) : context.error(position, refusal));
+  const finish = (): void => (refusal === undefined ? done(counts) : fail(refusal));
   if (server.redirect === "moved") finish();
   else askOtherNodes(server, topic, pattern, NOTHING, collect, finish);
 }
