@@ -141,6 +141,31 @@ test.each(["a follower", "no replica"])(
   },
 );
 
+test("a node that has lost events disconnects their subscribers, and no others", async () => {
+  const all = await start(4);
+  const { replicas } = (await nodes[0]!.handler.ownTopology()).shards[0]!;
+  const at = nodes.findIndex((_, i) => !replicas.some((id) => id === `n${i + 1}`));
+  const [subscriber, writer] = [all[at]!, all[(at + 1) % 4]!];
+  const [ofPattern, ofNews] = [await connect(nodes[at]!), await connect(nodes[at]!)];
+  await subscriber.call("SUBSCRIBE", "__keyevent@0__:set");
+  await ofPattern.call("PSUBSCRIBE", "__keyspace@0__:*");
+  await ofNews.call("SUBSCRIBE", "news");
+  // The replies that carry the event do not reach the node.
+  const { handler } = nodes[at]!;
+  handler.askRedisClients = (request, sink, requestId) => {
+    const reply: typeof sink.reply = (id, response) => {
+      const hasEvent = response.kind === "value" && Buffer.from(response.value ?? []).includes("lost");
+      sink.reply(id, hasEvent ? { ...response, value: new Uint8Array(0) } : response);
+    };
+    handler.release({ request, sink: { reply }, requestId, routing: "forward" });
+  };
+  await eventually("the subscribers are disconnected", 10_000, async () => {
+    await writer.call("SET", "lost", "1");
+    return subscriber.raw.over && ofPattern.raw.over;
+  });
+  expect(await writer.call("PUBLISH", "news", "end")).toBe(":1");
+});
+
 test("PUBSUB fails instead of leaving out the subscribers of an overloaded node", async () => {
   const [client, subscriber] = await start(3);
   await subscriber!.call("SUBSCRIBE", "a");

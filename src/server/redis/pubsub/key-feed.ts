@@ -24,6 +24,8 @@ export interface FeedConsumer {
   deliver(events: readonly NamedEvent[]): void;
   /** Keys may have changed without an event. */
   missed?(): void;
+  /** The feed has skipped changes for good. Unlike `missed`, this is not called for a mere delay. */
+  skipped?(): void;
 }
 
 const CHECK_MS = 100;
@@ -138,7 +140,11 @@ export class KeyFeed {
         clock,
         databaseOf: (keyspace) => keyEvents.databaseOf(keyspace),
         deliver: (events) => this.#consumer.deliver(events),
-        missed: () => this.#consumer.missed?.(),
+        missed: () => {
+          this.#consumer.missed?.();
+          // Older nodes report no revisions, so a gap in the revisions proves nothing during an upgrade.
+          if (this.#server.features.isActive("effects")) this.#consumer.skipped?.();
+        },
       });
       this.#read();
     }

@@ -68,7 +68,8 @@ export class KeyNotifications {
       this.#feed = undefined;
     } else if (this.#feed === undefined) {
       const deliver = (events: readonly NamedEvent[]): void => this.#publish(events);
-      this.#feed = new KeyFeed(this.#server, `notifications ${++this.#feeds}`, wish, { deliver });
+      const skipped = (): void => this.#disconnectSubscribers();
+      this.#feed = new KeyFeed(this.#server, `notifications ${++this.#feeds}`, wish, { deliver, skipped });
     } else this.#feed.follow(wish);
     if (this.#feed === undefined) ready();
     else this.#feed.whenReady(ready);
@@ -80,6 +81,17 @@ export class KeyNotifications {
     this.#local = wish && { wish, take: (segments) => this.#publish(keyEvents.ownEvents(segments, wish)) };
     if (this.#local !== undefined) keyEvents.add(this.#local);
     if (before !== undefined) keyEvents.remove(before);
+  }
+
+  /**
+   * A subscriber of Redis misses events only while it is disconnected, so that is how it learns of a loss.
+   */
+  #disconnectSubscribers(): void {
+    for (const topic of ["channels", "patterns"] as const)
+      for (const { connection } of this.#server.subscriptions.where(topic, (name) =>
+        this.isAboutKeys(topic, name),
+      ))
+        connection.disconnect("this node has lost keyspace notifications that it subscribed to");
   }
 
   #wanted(): Wish | undefined {

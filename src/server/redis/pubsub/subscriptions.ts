@@ -96,6 +96,12 @@ export class Subscriptions {
     return new Set([...(this.subscribersOf(channel) ?? []), ...byPattern]);
   }
 
+  /** The clients that have subscribed to a name for which `matches` returns `true`. */
+  where(topic: Topic, matches: (name: Uint8Array) => boolean): ReadonlySet<Subscriber> {
+    const matching = [...this.#topics[topic].values()].filter(({ name }) => matches(name));
+    return new Set(matching.flatMap(({ subscribers }) => [...subscribers]));
+  }
+
   has(subscriber: Subscriber): boolean {
     return this.#ofSubscriber.has(subscriber);
   }
