@@ -3,7 +3,7 @@
  * encoding the pipeline form. The older encoding of version 0.2.0 is in `single-step-codec.ts`.
  */
 
-import { utf8 } from "../../src/lib/bytes.ts";
+import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";
 import { isNodeId, type NodeId, type ShardId, shardId } from "../ids.ts";
 import type { Call } from "./data-messages.ts";
@@ -27,13 +27,16 @@ export interface Pipeline {
   readonly steps: readonly Step[];
   /** Set if the pipeline is a single step that may block, such as BLPOP. */
   readonly ticket?: Ticket | undefined;
-  /** Set if the pipeline is a single read whose reply may come in parts. 0 requests the first part. */
+  /**
+   * Set if the first step is a read whose reply may come in parts. 0 requests the first part. Further steps
+   * need feature level 7, and are not executed if the read pauses.
+   */
   readonly cursor?: number | undefined;
   /** Asks the leader to report which keys the scripts have read and written. CLIENT TRACKING needs them. */
   readonly wantsScriptKeys?: boolean | undefined;
   /**
-   * Set if a query that has already run is sent again, so that statistics and MONITOR count it only once.
-   * Needs feature level 5.
+   * Versions 0.5.0 and 0.6.0 set this if they send a query again that has already run, so that statistics and
+   * MONITOR count it only once.
    */
   readonly isRepeat?: boolean | undefined;
   /**
@@ -133,6 +136,8 @@ export interface PublishedMessage {
   readonly topic: Channels;
   readonly channel: Uint8Array;
   readonly content: Uint8Array;
+  /** The index of the step that has published the message. A leader before version 0.7.0 omits it. */
+  readonly step?: number | undefined;
 }
 
 const PUBLISH = { channels: utf8("publish"), shardChannels: utf8("spublish") } as const;
@@ -296,14 +301,15 @@ function readScript(reader: CborReader): Pipeline["scripts"][number] {
   return { sha: reader.text(), text: reader.bytesOrNil() };
 }
 
-export function writeMessage(writer: ByteWriter, { topic, channel, content }: PublishedMessage): void {
-  writeList(writer, [PUBLISH[topic], channel, content]);
+export function writeMessage(writer: ByteWriter, { topic, channel, content, step }: PublishedMessage): void {
+  // Earlier versions ignore a fourth item, provided that it is a byte string.
+  writeList(writer, [PUBLISH[topic], channel, content, ...(step === undefined ? [] : [utf8(`${step}`)])]);
 }
 
 export function readMessage(reader: CborReader): PublishedMessage {
-  const [name, channel, content] = readList(reader);
+  const [name, channel, content, step] = readList(reader);
   const topic = name!.length === PUBLISH.channels.length ? "channels" : "shardChannels";
-  return { topic, channel: channel!, content: content! };
+  return { topic, channel: channel!, content: content!, step: step && Number(fromUtf8(step)) };
 }
 
 export function readCommand(reader: CborReader): Arguments {

@@ -47,7 +47,7 @@ export function decodeStep(request: EncodedPipeline): Step {
 }
 
 export function encodeStepResult(writer: ByteWriter, { replies, messages }: CallResult): void {
-  for (const message of messages) writeMessage(writer, message);
+  for (const message of messages) writeMessage(writer, { ...message, step: undefined });
   writer.append(replies[0]!);
 }
 

@@ -27,7 +27,7 @@ export interface CommandRow {
   /** The number of arguments, including the command's name. `-n` means at least n. */
   readonly arity: number;
   /**
-   * Redis' command flags. `write` and `readonly` also decide which earlier commands this command waits for.
+   * Redis' command flags. `write` and `readonly` also decide how a connection orders the command.
    */
   readonly flags: readonly CommandFlag[];
   /** The positions of the keys among the arguments. Omitted for a command without keys. */
@@ -38,15 +38,17 @@ export interface CommandRow {
    */
   readonly keyUse?: (args: Arguments) => KeyUse;
   /**
-   * The command waits for the replies to all earlier commands of its connection, and later commands wait for
-   * its reply. Set this if the command changes how the connection works, or reads keys that it does not name.
+   * The command changes how the connection works, or uses a whole database. It runs alone whatever its flags,
+   * and MULTI cannot postpone it to the end of a block.
    */
   readonly isBarrier?: true;
-  /** The command waits for all earlier writes of its connection, whatever their keys. */
-  readonly followsWrites?: true;
+  /** The command may read keys that its arguments do not name, as SORT does with BY. */
+  readonly hasUnnamedKeys?: true;
+  /** The command sends a message to subscribers. */
+  readonly publishes?: true;
   /**
-   * Set for a write that also reads keys, such as COPY. The command then waits for its connection's earlier
-   * writes of those keys, as a read does.
+   * Set for a write that also reads keys, such as COPY. In a leaderless keyspace, the command then waits for
+   * its connection's earlier writes of those keys, as a read does.
    */
   readonly alsoReads?: true;
   /**
@@ -209,18 +211,13 @@ export const CATEGORIES = [
 export type CommandCategory = (typeof CATEGORIES)[number];
 
 /**
- * Decides which earlier commands of its connection a command waits for. Several commands are in flight at
- * once, but as in Redis, a GET after a SET of the same key must return the new value.
+ * What a command uses, which decides how its connection keeps it in order:
  *
- * - `none` touches no data.
- * - `readKeys` waits for writes of its keys, and `readAll` for writes of any key.
- * - `writeKeys` waits for reads of its keys, and `updateKeys` for both reads and writes of them.
- * - `afterWrites` waits for all writes, as PUBLISH must, because its message may announce them.
- * - `barrier` waits for all earlier commands, and all later ones wait for it.
- *
- * The connection's `Scheduler` decides whether two writes of one key may be in flight together.
+ * - `readKeys`, `writeKeys` and `updateKeys` (both) use the keys that they name, and can share a request.
+ * - `publish` waits for the earlier commands, because its message may announce their writes.
+ * - `none` uses no data, `readAll` reads any key, and `barrier` stands for `CommandRow.isBarrier`.
  */
-export type Access = "none" | "afterWrites" | "readKeys" | "writeKeys" | "updateKeys" | "readAll" | "barrier";
+export type Access = "none" | "publish" | "readKeys" | "writeKeys" | "updateKeys" | "readAll" | "barrier";
 
 /** A command as the server uses it: its declaration (`row`), and the properties derived from that. */
 export interface Command {
@@ -314,6 +311,11 @@ export function ignoresValues({ row, isDivisible }: Command, spec: KeySpec, args
   return isDivisible || spec.flags[0] === "OW" || spec.flags[0] === "RM";
 }
 
+/** Whether the command is PUBLISH, or runs a script that may call it. */
+export function mayPublish({ access, isScript, isWrite }: Command): boolean {
+  return access === "publish" || (isScript && isWrite);
+}
+
 /** Returns the subcommand or variant that `args` select, or else `command` itself. */
 export function commandIn<Found extends Command>(command: Found, args: Arguments): Found {
   if (command.variant !== undefined) return command.row.variant!.matches(args) ? command.variant : command;
@@ -322,9 +324,9 @@ export function commandIn<Found extends Command>(command: Found, args: Arguments
   return subcommand !== undefined && hasArity(args, subcommand.arity) ? subcommand : command;
 }
 
-function accessOf({ isBarrier, followsWrites, alsoReads, flags }: CommandRow, hasKeys: boolean): Access {
+function accessOf({ isBarrier, publishes, alsoReads, flags }: CommandRow, hasKeys: boolean): Access {
   if (isBarrier) return "barrier";
-  if (followsWrites) return "afterWrites";
+  if (publishes) return "publish";
   if (flags.includes("write")) return alsoReads ? "updateKeys" : "writeKeys";
   if (flags.includes("readonly")) return hasKeys ? "readKeys" : "readAll";
   return "none";

@@ -5,6 +5,8 @@
  * changed. If none has, all keys had their values at the moment between the two rounds. The second round
  * waits for locks, so it cannot miss a transaction that was committed before that moment, and that some group
  * has yet to apply. The first round need not be current, so it uses this node's replicas.
+ *
+ * Neighboring GETs and MGETs of a pipeline share one double read, and so take effect at the same moment.
  */
 import { decodeResult } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
@@ -26,7 +28,9 @@ const ROUNDS_MAX = 4;
 
 export class DoubleRead {
   readonly #context: CommandContext;
-  readonly #pending: PendingCommand;
+  readonly #commands: readonly PendingCommand[];
+  /** The command whose step reads the keys. */
+  readonly #name: string;
   readonly #fallBack: () => void;
   readonly #parts: readonly GroupKeys[];
   /** Of the previous round, for each part. */
@@ -34,14 +38,16 @@ export class DoubleRead {
   #reservedBytes = 0;
 
   /**
-   * Replies to the command, or calls `fallBack` if the keys keep changing, a group has split or the values
-   * are too large.
+   * Replies to the commands, or calls `fallBack` if the keys keep changing, a group has split, the values are
+   * too large, or a GET may have met a collection.
    */
-  constructor(context: CommandContext, pending: PendingCommand, fallBack: () => void) {
+  constructor(context: CommandContext, commands: readonly PendingCommand[], fallBack: () => void) {
     this.#context = context;
-    this.#pending = pending;
+    this.#commands = commands;
+    this.#name = commands.length > 1 ? "mget" : commands[0]!.command.name;
     this.#fallBack = fallBack;
-    this.#parts = keysByGroup(context.server.cluster.groupsOf(context.database), pending.keys!);
+    const keys = commands.flatMap(({ key, keys }) => keys ?? [key!]);
+    this.#parts = keysByGroup(context.server.cluster.groupsOf(context.database), keys);
     this.#read(1);
   }
 
@@ -49,8 +55,7 @@ export class DoubleRead {
     const known = this.#reads;
     const query = {
       consistency: round === 1 ? "stale" : "linearizable",
-      stepOf: (keys: readonly Uint8Array[], part: number) =>
-        versionedRead(this.#pending.command.name, keys, known[part]),
+      stepOf: (keys: readonly Uint8Array[], part: number) => versionedRead(this.#name, keys, known[part]),
       parse: (response: ClientResponse, part: number) =>
         this.#collect(parse(response, known[part]), known[part]),
     } as const;
@@ -66,30 +71,51 @@ export class DoubleRead {
   /** Counts the values toward the connection's limit. */
   #collect(result: Result, known: VersionedRead | undefined): Result {
     if (typeof result !== "object" || result === known) return result;
-    const bytes = bytesOf(result) - bytesOf(known);
+    const bytes = bytesOf(result.values) - bytesOf(known?.values ?? []);
     this.#reservedBytes += bytes;
-    return this.#context.reserve(bytes) || bytes <= 0 ? result : this.#context.tooManyBytes;
+    if (this.#context.reserve(bytes) || bytes <= 0) return result;
+    return this.#commands.length > 1 ? undefined : this.#context.tooManyBytes;
   }
 
   #reply(): void {
-    const { command, keys, position } = this.#pending;
     const context = this.#context;
-    if (command.name !== "mget") {
-      context.begin(position).integer(this.#reads.reduce((sum, { existing }) => sum + existing, 0));
+    const existing = this.#reads.reduce((sum, read) => sum + read.existing, 0);
+    if (this.#name !== "mget") {
+      const { position } = this.#commands[0]!;
+      context.begin(position).integer(existing);
       context.end(position);
       return;
     }
-    const values = new Array<Uint8Array | undefined>(keys!.length);
-    for (const [part, { indexes }] of this.#parts.entries())
-      for (const [at, value] of this.#reads[part]!.values.entries()) values[indexes[at]!] = value;
+    const values: (Uint8Array | undefined)[] = [];
+    let strings = 0;
+    for (const [part, { indexes }] of this.#parts.entries()) {
+      for (const [at, value] of this.#reads[part]!.values.entries()) {
+        values[indexes[at]!] = value;
+        if (value !== undefined) strings++;
+      }
+    }
+    if (strings < existing && this.#commands.some(({ keys }) => keys === undefined)) {
+      this.#giveUp(undefined);
+      return;
+    }
     for (const value of values) context.server.times.lookedUp(value !== undefined);
-    context.list(position, values, this.#reservedBytes);
+    for (const { keys, position } of this.#commands) {
+      const own = values.splice(0, keys?.length ?? 1);
+      if (keys !== undefined) {
+        context.list(position, own, bytesOf(own));
+        continue;
+      }
+      context.reserve(-bytesOf(own));
+      if (own[0] === undefined) context.begin(position).nullBulk();
+      else context.begin(position).bulk(own[0]);
+      context.end(position);
+    }
   }
 
   #giveUp(error: string | undefined): void {
     this.#context.reserve(-this.#reservedBytes);
     if (error === undefined) this.#fallBack();
-    else this.#context.error(this.#pending.position, error);
+    else for (const { position } of this.#commands) this.#context.error(position, error);
   }
 }
 
@@ -101,6 +127,6 @@ function parse(response: ClientResponse, known: VersionedRead | undefined): Resu
   return mayFallBack ? undefined : errorText(response);
 }
 
-function bytesOf(read: VersionedRead | undefined): number {
-  return read?.values.reduce((sum, value) => sum + (value?.length ?? 0), 0) ?? 0;
+function bytesOf(values: VersionedRead["values"]): number {
+  return values.reduce((sum, value) => sum + (value?.length ?? 0), 0);
 }

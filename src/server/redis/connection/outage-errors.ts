@@ -17,6 +17,10 @@ export const CLOSE = Symbol("close");
 
 const NOTHING_DONE = /^(CLUSTERDOWN|TRYAGAIN) /;
 
+export function isOutage(error: string): boolean {
+  return translateOutage(error) !== undefined;
+}
+
 /**
  * Returns what the mode `reconnect` reports for an error of the node, or `undefined` if the error is not an
  * outage. LOADING promises that nothing was done, so an unknown outcome must close the connection instead.

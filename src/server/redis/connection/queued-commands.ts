@@ -1,7 +1,7 @@
 import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import { type Command, keysIn } from "../../../redis/command.ts";
+import { type Command, keysIn, mayPublish } from "../../../redis/command.ts";
 import { readsFunctions } from "../functions/function-cache.ts";
 
 /** The commands that a connection has queued since MULTI. */
@@ -11,8 +11,7 @@ export class QueuedCommands {
   /** A command was rejected, so EXEC must fail. */
   isAborted = false;
   isReadOnly = true;
-  /** A command such as PUBLISH must follow the connection's earlier writes to all groups. */
-  followsWrites = false;
+  mayPublish = false;
   readsFunctions = false;
   /** How many of the commands run on the client's node; see `mixed-block.ts`. */
   localCount = 0;
@@ -27,7 +26,7 @@ export class QueuedCommands {
     if (isLocalInMulti(command)) this.localCount++;
     this.isReadOnly &&= !command.isWrite;
     this.readsFunctions ||= readsFunctions(command);
-    this.followsWrites ||= command.access === "afterWrites";
+    this.mayPublish ||= mayPublish(command);
     for (const key of keysIn(command, args)) this.keys.push(key);
     return undefined;
   }

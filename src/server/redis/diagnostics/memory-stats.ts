@@ -17,7 +17,6 @@ export const MEMORY_STATS: CommandRow = {
     "The reply has only the fields `peak.allocated`, `total.allocated`, `keys.count`, " +
       "`fragmentation.bytes`, `peak.percentage` and `fragmentation`.",
   ],
-  followsWrites: true,
   run: async (context, _args, position) => {
     const databases = await context.server.keyCounts.latest();
     writeStats(context.begin(position), context.server, databases);

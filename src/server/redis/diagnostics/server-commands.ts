@@ -31,7 +31,6 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
       "The node reports `cluster_enabled:1`, unless it was started with `--report-standalone`.",
     ],
     syntax: "[section ...]",
-    followsWrites: true,
     run: info,
     feature: "effects",
     execute: (_transaction, args, reply, { node, database }) =>

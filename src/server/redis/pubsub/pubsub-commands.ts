@@ -195,7 +195,7 @@ function publishCommand(name: string, topic: Channels, syntax: string, summary: 
     name,
     arity: 3,
     flags: ["pubsub", "loading", "stale", "fast"],
-    followsWrites: true,
+    publishes: true,
     summary,
     syntax: `${syntax} message`,
     run: (context, args, position) =>
