@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import {
   decodeResult,
@@ -67,13 +67,15 @@ test("an aborted step loses its writes and messages, and the other steps keep th
   });
 });
 
-test("a pipeline ends before a read with a long reply, unless that is its first step", async () => {
-  await server.handler.put("long", utf8("x".repeat(20_000)));
-  expect((await send(["INCR a", "GET long", "INCR a"].map(command))).replies).toEqual([":1"]);
-  expect((await sendAll(["GET long", "INCR a"].map(command))).replies).toEqual([
-    `$20000\r\n${"x".repeat(20_000)}`,
-    ":2",
-  ]);
+test.each([
+  [20_000, "INCR a; GET long", 1],
+  [20_000, "GET long; INCR a", 2],
+  [20_000, "INCR a; GET long; INCR a", 3],
+  [300_000, "INCR a; GET long; INCR a", 1],
+])("with a value of %d bytes, the call %s executes %d steps", async (bytes, steps, executed) => {
+  await server.handler.put("long", utf8("x".repeat(bytes)));
+  using _frozen = spyOn(performance, "now").mockReturnValue(performance.now());
+  expect((await send(steps.split("; ").map(command))).replies).toHaveLength(executed);
 });
 
 test.each([

@@ -57,7 +57,8 @@ test.each(["UNAVAILABLE", "OVERLOADED"] as const)("with reconnect, %s becomes LO
   const { server, send } = await start({ redisOutage: "reconnect", timings: { blockingOutageMs: 0 } });
   fail(server, error);
   const commands = ["GET a", "SET a 1", "LPUSH q x", "EVAL return(1) 0", "KEYS *", "FLUSHALL", "BLPOP q 0"];
-  expect(await send(...commands, "PING")).toEqual([...commands.map(() => LOADING), "+PONG\r\n"]);
+  for (const command of commands) expect(await send(command, "PING")).toEqual([LOADING, "+PONG\r\n"]);
+  expect(await send("GET a", "SET a 1")).toEqual([LOADING, expect.stringMatching(/^-LOADING an earlier/)]);
   expect((await send("MULTI", "INCR a", "EXEC")).at(-1)).toBe(LOADING);
   expect((await send("MULTI", "INCR a", "CLIENT SETNAME n", "EXEC")).at(-1)).toBe(LOADING);
 });

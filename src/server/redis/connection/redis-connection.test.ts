@@ -1,4 +1,5 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { pipelineOf } from "../../../../protocol/client/local-pipeline.ts";
 import { THIS_PROGRAM } from "../../../../protocol/features.ts";
 import { BATCH_KEYS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { testSeed } from "../../../../test/support/seed.ts";
@@ -7,11 +8,13 @@ import type { HeldRequest } from "../../../../test/support/server/interceptor.ts
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { answerInAnyOrder } from "../../../../test/support/server/slow-store.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { systemClock } from "../../../env/system-clock.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { seededRandom } from "../../../lib/prng.ts";
+import { Admission } from "./admission.ts";
 
 const start = serverPerTest();
 const hold = (server: MemoryNode): HeldRequest[] => {
@@ -23,13 +26,13 @@ const hold = (server: MemoryNode): HeldRequest[] => {
 test("replies have the order of the commands, whatever the order of the responses", async () => {
   const seed = testSeed("answers in random order");
   const random = seededRandom(seed);
-  const server = await start();
-  const held = hold(server);
+  const server = await start({}, { shards: 8 });
   await server.handler.putAll(100, (i) => [`k${i}`, utf8(`v${i}`)]);
+  answerInAnyOrder(server.handler, random);
+  hold(server);
   const client = await RawClient.connect(server.port);
   let sent = "";
   let expected = "";
-  let asked = 0;
   for (let i = 0; i < 100; i++) {
     const kind = random.below(5);
     if (kind === 0) {
@@ -39,20 +42,14 @@ test("replies have the order of the commands, whatever the order of the response
       sent += `nonsense ${i}\r\n`;
       expected += `-ERR unknown command 'nonsense', with args beginning with: '${i}' \r\n`;
     } else if (kind === 2) {
-      sent += `EXISTS k${i} nothing k${i}\r\n`;
+      sent += `EXISTS k${i} {k${i}}none k${i}\r\n`;
       expected += ":2\r\n";
-      asked += 1;
     } else {
       sent += `GET k${i}\r\n`;
       expected += `$${`v${i}`.length}\r\nv${i}\r\n`;
-      asked += 1;
     }
   }
   client.write(sent);
-  await waitFor(() => held.length === asked);
-  expect(held.every(({ routing }) => routing === "forward")).toBe(true);
-  server.handler.held = undefined;
-  while (held.length > 0) server.handler.release(held.splice(random.below(held.length), 1)[0]!);
   expect(await client.expect(expected)).toBe(expected);
 });
 
@@ -69,26 +66,6 @@ test("a reply waits for those of earlier commands", async () => {
   server.handler.release(held[0]!);
   expect(await client.expect("$-1\r\n+PONG\r\n")).toBe("$-1\r\n+PONG\r\n");
 });
-
-test.each([
-  ["GET a", "$1\r\n1\r\n"],
-  ["EXISTS a b", ":1\r\n"],
-])(
-  "%s is repeated if it overtakes an earlier read, so values do not go back in time",
-  async (command, reply) => {
-    const server = await start();
-    const held = hold(server);
-    const client = await RawClient.connect(server.port);
-    client.write(`${command}\r\n`.repeat(3));
-    await waitFor(() => held.length === 3);
-    server.handler.held = undefined;
-    for (const later of held.slice(1)) server.handler.release(later);
-    await server.handler.put("a", utf8("1"));
-    server.handler.release(held[0]!);
-    const expected = reply.repeat(3);
-    expect(await client.expect(expected)).toBe(expected);
-  },
-);
 
 test("HELLO changes the protocol after the replies of earlier commands", async () => {
   const server = await start();
@@ -163,10 +140,9 @@ test("a client that sent FIN still gets all replies", async () => {
   const client = await RawClient.connect(server.port);
   client.write("GET a\r\n".repeat(10));
   client.shutdown();
-  for (let i = 0; i < 10; i++) {
-    await waitFor(() => held.length > i);
-    server.handler.release(held[i]!);
-  }
+  await waitFor(() => held.length === 1);
+  server.handler.held = undefined;
+  server.handler.release(held[0]!);
   expect(await client.end()).toBe("$-1\r\n".repeat(10));
 });
 
@@ -176,9 +152,9 @@ test("CLIENT REPLY OFF, ON and SKIP suppress the right replies", async () => {
   const client = await RawClient.connect(server.port);
   client.write("CLIENT REPLY SKIP\r\nGET a\r\nGET b\r\nCLIENT REPLY OFF\r\nPING\r\nnonsense\r\nGET c\r\n");
   client.write("CLIENT REPLY ON\r\nECHO on\r\n");
-  await waitFor(() => held.length === 3);
+  await waitFor(() => held.length === 1);
   server.handler.held = undefined;
-  for (const executed of held.reverse()) server.handler.release(executed);
+  server.handler.release(held[0]!);
   expect(await client.expect("$-1\r\n+OK\r\n$2\r\non\r\n")).toBe("$-1\r\n+OK\r\n$2\r\non\r\n");
   client.write("CLIENT REPLY OFF\r\nRESET\r\nPING\r\n");
   expect(await client.expect("+RESET\r\n+PONG\r\n")).toBe("+RESET\r\n+PONG\r\n");
@@ -189,10 +165,10 @@ test("commands beyond the limit of requests in flight wait", async () => {
   const held = hold(server);
   const client = await RawClient.connect(server.port);
   client.write(Array.from({ length: 50 }, (_, i) => `GET k${i}\r\n`).join(""));
-  await waitFor(() => held.length >= 5);
-  expect(held.length).toBeLessThanOrEqual(7);
-  for (let i = 0; i < 50; i++) {
+  for (let i = 0; i < 10; i++) {
     await waitFor(() => held.length > i);
+    const { request } = held[i]!;
+    expect(request.kind === "query" && pipelineOf(request).steps.length).toBe(5);
     server.handler.release(held[i]!);
   }
   expect(await client.expect("$-1\r\n".repeat(50))).toBe("$-1\r\n".repeat(50));
@@ -238,20 +214,19 @@ test("a client that reads late gets all replies, in order", async () => {
   }
 });
 
-test("large values whose responses come at once and in any order are sent completely and in order", async () => {
+test("large values whose responses come in any order are sent completely and in order", async () => {
   const seed = testSeed("values in random order");
   const random = seededRandom(seed);
-  const server = await start({ replyBytesPause: 64 * 1024, replyBytesMax: 65 * 1024 * 1024 });
+  const server = await start({ replyBytesPause: 64 * 1024, replyBytesMax: 65 * 1024 * 1024 }, { shards: 8 });
   const { handler } = server;
   const bytes = 512 * 1024;
   await handler.putAll(7, (i) => [`k${i}`, new Uint8Array(bytes).fill(i)]);
-  const held = hold(server);
+  answerInAnyOrder(handler, random);
+  hold(server);
   const client = await RawClient.connect(server.port);
   client.pause();
   client.write(Array.from({ length: 200 }, (_, i) => `GET k${i % 7}\r\nEXISTS k${i % 7}\r\n`).join(""));
-  await waitFor(() => held.length === 400);
-  handler.held = undefined;
-  while (held.length > 0) handler.release(held.splice(random.below(held.length), 1)[0]!);
+  await waitFor(() => server.server.queues.find(({ name }) => name === "unreadAnswers")!.used > 0);
   client.write("PING\r\n");
   client.resume();
   for (let i = 0; i < 200; i++) {
@@ -263,7 +238,7 @@ test("large values whose responses come at once and in any order are sent comple
   expect(await client.expect("+PONG\r\n")).toBe("+PONG\r\n");
 });
 
-test("a write waits for an earlier read of its key that has to be repeated", async () => {
+test("a write waits for an earlier read of its key that waits for the client", async () => {
   const server = await start({ replyBytesPause: 64 * 1024 });
   const { handler } = server;
   const first = new Uint8Array(8 * 1024 * 1024).fill(1);
@@ -273,7 +248,7 @@ test("a write waits for an earlier read of its key that has to be repeated", asy
   const client = await RawClient.connect(server.port);
   client.pause();
   client.write("GET a\r\nGET b\r\nSET b new\r\nGET b\r\n");
-  await waitFor(() => held.length === 2);
+  await waitFor(() => held.length === 1);
   handler.held = undefined;
   for (const executed of held) handler.release(executed);
   client.resume();
@@ -299,22 +274,15 @@ test("a command whose reply would be too large is answered with an error", async
 });
 
 test.each([LEVEL_3, THIS_PROGRAM])(
-  "the limit of gathered bytes applies to all commands of a connection together, at level $featureLevel",
+  "pipelined MGETs across groups may exceed the limit of gathered bytes together, at level $featureLevel",
   async (program) => {
-    const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 }, { shards: 2, program });
+    const server = await start({ replyBytesPause: 30_000, gatherBytesMax: 100_000 }, { shards: 2, program });
     const keys = ["{a}1", "{a}2", "{a}3"];
-    for (const key of keys) await server.handler.put(key, new Uint8Array(60_000));
-    const held = hold(server);
+    for (const key of keys) await server.handler.put(key, utf8("x".repeat(60_000)));
     const client = await RawClient.connect(server.port);
     client.write(keys.map((key) => `MGET ${key} {b}no${key}\r\n`).join(""));
-    await waitFor(() => held.length === 6);
-    server.handler.held = undefined;
-    const isLong = ({ request }: (typeof held)[number]) => "key" in request && request.key.length === 4;
-    for (const executed of [...held.filter(isLong), ...held.filter((read) => !isLong(read))])
-      server.handler.release(executed);
-    await client.take("*2\r\n$60000\r\n".length + 60_002 + "$-1\r\n".length);
-    const refusal = "-ERR the replies of this connection would be larger than 100000 bytes\r\n";
-    expect(await client.expect(refusal.repeat(2))).toBe(refusal.repeat(2));
+    const expected = `*2\r\n$60000\r\n${"x".repeat(60_000)}\r\n$-1\r\n`.repeat(3);
+    expect(await client.expect(expected)).toBe(expected);
   },
 );
 
@@ -361,7 +329,7 @@ test("keys of the greatest length work, also as a scan's cursor, and longer ones
 });
 
 test.each([
-  ["a long pipeline", Array.from({ length: BATCH_KEYS_MAX + 1 }, (_, i) => `GET k${i}\r\n`).join("")],
+  ["a long pipeline", "GET k\r\n".repeat(BATCH_KEYS_MAX + 1)],
   [
     "a command on many keys",
     `MGET ${Array.from({ length: BATCH_KEYS_MAX + 1 }, (_, i) => `k${i}`).join(" ")}\r\n`,
@@ -369,19 +337,29 @@ test.each([
 ])("%s is executed in time slices, between which other clients are served", async (_what, text) => {
   const clock = systemClock();
   const { port, handler } = await start({}, { clock });
-  /** How many requests were executed between two callbacks of the clock. */
+  /** How many reads were started between two callbacks of the clock. */
   const steps: number[] = [];
   let executed = 0;
+  const count = (): void => {
+    if (executed++ > 0) return;
+    clock.endOfTurn(() => {
+      steps.push(executed);
+      executed = 0;
+    });
+  };
   const execute = handler.execute.bind(handler);
   handler.execute = (request, ...rest) => {
-    if (request.kind === "get" && executed++ === 0) {
-      clock.endOfTurn(() => {
-        steps.push(executed);
-        executed = 0;
-      });
-    }
+    if (request.kind === "get" && text.startsWith("MGET")) count();
     execute(request, ...rest);
   };
+  const { admit } = Admission.prototype;
+  using _counted = spyOn(Admission.prototype, "admit").mockImplementation(function (
+    this: Admission,
+    ...args
+  ) {
+    if (args[0].name === "get") count();
+    return admit.apply(this, args);
+  });
   const client = await RawClient.connect(port);
   client.write(text);
   await waitFor(() => steps.reduce((sum, count) => sum + count, 0) === BATCH_KEYS_MAX + 1);
