@@ -4,12 +4,13 @@
  */
 import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { isCoordinated } from "../../../../protocol/client/coordinated.ts";
-import { pipelineOf } from "../../../../protocol/client/local-pipeline.ts";
+import { type LocalCall, pipelineOf } from "../../../../protocol/client/local-pipeline.ts";
 import { errorResponse } from "../../../../protocol/errors.ts";
 import type { ClientRequest } from "../../../../protocol/messages.ts";
 import { testSeed } from "../../../../test/support/seed.ts";
 import { split } from "../../../../test/support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
+import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { turnClock } from "../../../../test/support/server/turn-clock.ts";
@@ -17,6 +18,7 @@ import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { seededRandom } from "../../../lib/prng.ts";
 import { WriteGate } from "../../../net/write-gate.ts";
 import { Execution } from "../../../redis/runner/execution.ts";
+import { Participant } from "../../../replica/locks/participant.ts";
 import { Scheduler } from "./scheduler.ts";
 
 const start = serverPerTest();
@@ -334,6 +336,64 @@ test.each(["group", "connection"] as const)(
     ]);
   },
 );
+
+test("pipelines that wait for the coordinator do not delay another client's MSET", async () => {
+  const { port, handler } = await start({}, { shards: 2, pipelineOrder: "connection" });
+  const clients = await Promise.all(Array.from({ length: 10 }, () => RespClient.connect(port)));
+  using other = await RespClient.connect(port);
+  using enqueue = spyOn(Scheduler.prototype, "enqueue");
+  handler.held = [];
+  const { held } = handler;
+  const commands = Array(100).fill(parse("INCR a; INCR b")).flat();
+  const replies = Promise.all(clients.map((client) => client.pipeline(commands)));
+  await waitFor(() => enqueue.mock.calls.length === 2000);
+  const written = other.call("MSET", "{a}x", "1", "{b}x", "1");
+  const steps = (): number[] => held.map(({ request }) => pipelineOf(request as LocalCall).steps.length);
+  await waitFor(() => steps().includes(1));
+  expect(steps()).toEqual([200, 200, 1]);
+  handler.held = undefined;
+  for (const request of held) handler.release(request);
+  expect(await written).toBe("+OK");
+  await replies;
+  expect(await other.call("MGET", "a", "b")).toBe(`*2\r\n${bulk("1000")}\r\n${bulk("1000")}`);
+  for (const client of clients) client.raw.close();
+});
+
+test("BLPOP gets an element although its key is locked whenever it reaches the leader", async () => {
+  const clock = pushableClock();
+  const { port, handler } = await start({}, { shards: 2, pipelineOrder: "connection", clock });
+  using producer = await RespClient.connect(port);
+  using worker = await RespClient.connect(port);
+  // Each batch holds its locks for long, and the worker's request arrives just after they were taken.
+  const { lock, finish } = Participant.prototype;
+  const pops: (() => void)[] = [];
+  using _lock = spyOn(Participant.prototype, "lock").mockImplementation(function (
+    this: Participant,
+    ...args
+  ) {
+    for (const pop of pops.splice(0)) clock.endOfTurn(pop);
+    return lock.apply(this, args);
+  });
+  using _slow = spyOn(Participant.prototype, "finish").mockImplementation(function (
+    this: Participant,
+    ...args
+  ) {
+    clock.push(150);
+    return finish.apply(this, args);
+  });
+  const execute = handler.execute.bind(handler);
+  handler.execute = (request, ...rest) => {
+    if (request.kind !== "call" || isCoordinated(request)) execute(request, ...rest);
+    else pops.push(() => execute(request, ...rest));
+  };
+  let popped: string | undefined;
+  void worker.call("BLPOP", "b", "0").then((reply) => {
+    popped = reply;
+  });
+  for (let round = 0; round < 20 && popped === undefined; round++)
+    await producer.pipeline(parse("INCR a; RPUSH b job; INCR a; RPUSH b job"));
+  expect(popped).toBe(`*2\r\n${bulk("b")}\r\n${bulk("job")}`);
+});
 
 test("a user who may not run MGET can pipeline GETs across groups", async () => {
   const { port } = await start({}, { shards: 2, pipelineOrder: "connection" });

@@ -1,0 +1,38 @@
+/** The steps in flight. A larger batch is sent when no other one is in flight. */
+const STEPS_MAX = 512;
+
+/**
+ * Bounds the pipelined steps that the connections of a node have at the coordinator. With `--pipeline-order
+ * connection`, every pipeline may go there. Without a bound, they would fill the coordinator's queue and hold
+ * many locks for long, so that the requests of other clients time out. Batches wait here in the order of
+ * their arrival, and their timeout has not begun yet.
+ */
+export class GuestGate {
+  readonly #later: (callback: () => void) => void;
+  readonly #waiting: { readonly steps: number; readonly send: () => void }[] = [];
+  #steps = 0;
+
+  constructor(later: (callback: () => void) => void) {
+    this.#later = later;
+  }
+
+  /** Calls `send` when there is room. Call `leave` when the batch has its response. */
+  enter(steps: number, send: () => void): void {
+    this.#waiting.push({ steps, send });
+    this.#admit();
+  }
+
+  leave(steps: number): void {
+    this.#steps -= steps;
+    if (this.#waiting.length > 0) this.#later(this.#admit);
+  }
+
+  readonly #admit = (): void => {
+    for (let next = this.#waiting[0]; next !== undefined; next = this.#waiting[0]) {
+      if (this.#steps > 0 && this.#steps + next.steps > STEPS_MAX) return;
+      this.#waiting.shift();
+      this.#steps += next.steps;
+      next.send();
+    }
+  };
+}
