@@ -75,6 +75,8 @@ export class SplitChecks {
   readonly #ends = new Map<Replica, ShardId>();
   readonly #withData = new Set<Replica>();
   readonly #innerShards = new Set<number>();
+  /** The shards at which a group begins or ends. */
+  readonly #boundaries = new Set<number>();
 
   constructor(options: SplitChecksOptions) {
     this.#options = options;
@@ -83,6 +85,13 @@ export class SplitChecks {
   /** Whether the shard has ever been in one group with the shard before it. */
   isInnerShard(shard: number): boolean {
     return this.#innerShards.has(shard);
+  }
+
+  /** The shards that no split has separated from `shard` so far, on any node. */
+  groupOf(shard: number): readonly ShardId[] {
+    const first = Math.max(0, ...[...this.#boundaries].filter((at) => at <= shard));
+    const end = Math.min(this.#options.shards, ...[...this.#boundaries].filter((at) => at > shard));
+    return shardsIn(shardRange(first, end));
   }
 
   inheritedTerm(group: GroupId): number | undefined {
@@ -163,12 +172,14 @@ export class SplitChecks {
     history(child).inherit(history(parent), index);
     this.#progress.set(child, progressOf(machine, replica));
     this.counts.splits++;
+    this.#boundaries.add(at);
     this.#splits.push({ parent, index, at, appliedBy: new Set(), isRecorded: false });
     return this.#splits.at(-1)!;
   }
 
   #checkNew(machine: SimulatedMachine, replica: Replica, fail: Fail): void {
     const { first, end } = replica.shards;
+    this.#boundaries.add(first).add(end);
     for (let shard = first + 1; shard < end; shard++) this.#innerShards.add(shard);
     for (const other of machine.components!.host.replicas) {
       if (other === replica || other.group === SYSTEM_GROUP) continue;

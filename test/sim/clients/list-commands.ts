@@ -9,6 +9,7 @@ import type { Reply } from "./redis-replies.ts";
 export interface ListCommand {
   readonly words: readonly string[];
   readonly keys: readonly string[];
+  readonly message?: string;
   /** The operations if the reply is unknown. */
   readonly writes: readonly ListOperation[];
   /** The operations, given the reply. */
@@ -21,6 +22,10 @@ const ACTIVE_KEYS = 4;
 const ELEMENTS_MAX = 40;
 const LONG_ELEMENT_BYTES = 1100;
 const TTL_MS_MAX = 100;
+/** Together, these members exceed the size at which most runs pause a read. */
+const MEMBERS = [..."abcdefgh"].map((letter) => letter.repeat(300));
+
+export const CHANNEL = "announcements";
 
 /**
  * Every second key is only appended to, which leaves complete evidence. The others are also set, deleted and
@@ -37,6 +42,7 @@ export class ListCommands {
   readonly #active: { readonly key: string; elements: number }[];
   #serial = 0;
   readonly #hasHashTag: boolean;
+  #hasLongKey = false;
 
   constructor(random: Random, hasHashTag: boolean) {
     this.#hasHashTag = hasHashTag;
@@ -56,9 +62,16 @@ export class ListCommands {
     return this.#random.below(5) < 2 ? this.read() : this.write();
   }
 
-  write(): ListCommand {
+  /** Two pipelines that each write one key, and then read the key that the other one writes. */
+  crossing(): readonly (readonly ListCommand[])[] {
+    const first = this.#random.below(ACTIVE_KEYS);
+    const second = (first + 1 + this.#random.below(ACTIVE_KEYS - 1)) % ACTIVE_KEYS;
+    const writes = [this.write(first), this.write(second)];
+    return writes.map((write, at) => [write, readOf(writes[1 - at]!.keys.slice(0, 1))]);
+  }
+
+  write(at = this.#random.below(ACTIVE_KEYS)): ListCommand {
     const random = this.#random;
-    const at = random.below(ACTIVE_KEYS);
     const active = this.#active[at]!;
     const { key } = active;
     const element = this.#newElement(active.elements === 0 && random.below(2) === 0);
@@ -91,6 +104,31 @@ export class ListCommands {
     }
   }
 
+  publish(): ListCommand {
+    const message = `m${this.#serial++}`;
+    return { ...blindWrite(["PUBLISH", CHANNEL, message]), message };
+  }
+
+  /** Reads a constant sorted set, whose reply pauses a query or ends a batch. Creates it if it is missing. */
+  longRead(): ListCommand {
+    const key = this.#keyOf("long");
+    if (!this.#hasLongKey) {
+      this.#hasLongKey = true;
+      return blindWrite(["ZADD", key, ...MEMBERS.flatMap((member) => ["0", member])]);
+    }
+    const operationsOf = (reply: Reply) => {
+      this.#hasLongKey = String(reply) !== "";
+      if (this.#hasLongKey && String(reply) !== String(MEMBERS))
+        throw new Error(`ZRANGE got the malformed reply ${String(reply).slice(0, 300)}`);
+      return [];
+    };
+    return { ...blindWrite(["ZRANGE", key, "0", "-1"]), operationsOf };
+  }
+
+  #keyOf(name: string | number): string {
+    return `a${this.#hasHashTag ? "{l}" : "_"}${name}`;
+  }
+
   /** Sets or deletes a key together with the other one that may be overwritten. */
   #overwriteBoth(set: Extract<ListOperation, { kind: "set" }>): ListCommand {
     const other = this.#active.find(({ key }, at) => at % 2 === 1 && key !== set.key)!.key;
@@ -107,7 +145,7 @@ export class ListCommands {
   }
 
   #newKey(): { readonly key: string; elements: number } {
-    this.keys.push(`a${this.#hasHashTag ? "{l}" : "_"}${this.keys.length}`);
+    this.keys.push(this.#keyOf(this.keys.length));
     return { key: this.keys.at(-1)!, elements: 0 };
   }
 

@@ -57,6 +57,11 @@ export class RedisConnection implements ConnectionHandler {
     return await this.#expect(commands.length, timeoutMs);
   }
 
+  /** Resolves to the next message of a subscription. Closes the connection if none arrives in time. */
+  async receive(timeoutMs: number): Promise<Reply | typeof NO_REPLY> {
+    return this.#isOpen ? (await this.#expect(1, timeoutMs))[0] : NO_REPLY;
+  }
+
   /**
    * Sends an empty line, which has no reply. Like a TCP keepalive, it closes a connection that the node no
    * longer knows.

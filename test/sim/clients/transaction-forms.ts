@@ -6,6 +6,7 @@ import { ErrorReply, type Reply } from "./redis-replies.ts";
 export interface TransactionRequest {
   readonly form: string;
   readonly commands: readonly (readonly string[])[];
+  readonly message?: string | undefined;
   /** The operations if the reply is unknown. */
   readonly writes: readonly ListOperation[];
   /** The operations, given the reply to the last command. Throws if the reply is malformed. */
@@ -30,14 +31,15 @@ export const FLUSH: TransactionRequest = {
   operationsOf: () => [],
 };
 
-export function single({ words, writes, operationsOf }: ListCommand): TransactionRequest {
-  return { form: words[0]!, commands: [words], writes, operationsOf };
+export function single({ words, message, writes, operationsOf }: ListCommand): TransactionRequest {
+  return { form: words[0]!, commands: [words], message, writes, operationsOf };
 }
 
 export function multi(commands: readonly ListCommand[]): TransactionRequest {
   return {
     form: "MULTI",
     commands: [["MULTI"], ...commands.map(({ words }) => words), ["EXEC"]],
+    message: commands.at(-1)!.message,
     writes: commands.flatMap(({ writes }) => writes),
     operationsOf: (reply) => operationsOfAll(commands, reply),
   };
@@ -61,6 +63,7 @@ export function script(
   return {
     form: declaresKeys ? name : `${name} with undeclared keys`,
     commands: [[name, SCRIPT, String(keys.length), ...keys, ...argv]],
+    message: commands.at(-1)!.message,
     writes,
     operationsOf: (reply) => {
       if (!Array.isArray(reply) || reply.at(-1) !== "x".repeat(paddingBytes)) throw malformed(reply);

@@ -1,6 +1,7 @@
 import type { Random } from "../../../src/lib/prng.ts";
 import type { NodeOptions } from "../../../src/node/node-options.ts";
 import { DEFAULT_SNAPSHOT_SIZES, type SnapshotSizes } from "../../../src/replica/snapshot/snapshot-format.ts";
+import type { PipelineOrder } from "../../../src/server/redis/context.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
 import { DAMAGING, FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts";
 import type { Scenario } from "../scenarios/scenarios.ts";
@@ -64,6 +65,7 @@ export interface Profile {
   readonly watch?: WatchProfile;
   /** With it, the clients of job queues replace all others. */
   readonly queues?: QueuesProfile;
+  readonly pipelineOrder?: PipelineOrder;
   /** Without it, no request waits for a read from the disk. */
   readonly cold?: ColdProfile;
   readonly sizes: Pick<

@@ -43,6 +43,15 @@ const inTurn = (...texts: string[]): Sample[] => texts.map((text, number) => [te
 const pipelined = (...texts: string[]): Sample[] => texts.map((text) => [text, { connection: "p" }]);
 const unknown = (text: string): Sample => [text, { ...at(-1), outcome: "unknown" }];
 
+/** A transaction of the connection `p` on one shard. Its lane has the shards 0 and 1 by default. */
+const onShard = (shard: number, text: string, changes: Partial<ListTransaction> = {}): Sample => [
+  text,
+  { connection: "p", order: { shards: [shard], lane: [0, 1] }, ...changes },
+];
+const PUBLISH: Sample = ["read z", { connection: "p", message: "m" }];
+const announced = (text: string): Sample => [text, { heard: "m" }];
+const REVERSED = "read x, read y 2";
+
 const LACKS = /lacks an acknowledged write/;
 
 test.each<[string, RegExp, Sample[]]>([
@@ -61,6 +70,18 @@ test.each<[string, RegExp, Sample[]]>([
   ["reordered writes of a pipeline", /pipeline x/, [...pipelined("append x 1", "append x 2"), "read x 2 1"]],
   ["a read that overtakes a write", /pipeline x/, pipelined("append x 1", "read x")],
   ["a write that overtakes a read", /pipeline x/, pipelined("read x 1", "append x 1")],
+  ["reordered writes of a lane", /lane/, [onShard(0, "append x 1"), onShard(1, "append y 2"), REVERSED]],
+  [
+    "an unknown write that overtakes its lane",
+    /lane/,
+    [onShard(0, "append x 1"), onShard(1, "append y 2", { outcome: "unknown" }), REVERSED],
+  ],
+  ["an early message", /message/, [...pipelined("append x 1"), PUBLISH, announced("read x")]],
+  [
+    "a message without its write",
+    /message/,
+    [["append x 1", { message: "m", outcome: "unknown" }], announced("read x")],
+  ],
   ["a duplicate append", /duplicate write/, ["append x 1", "append x 2", "read x 1 2 1"]],
   ["a duplicate set", LACKS, ["set x 1", ...inTurn("read x 1", "set x 2", "read x 1")]],
   ["an append repeated after a set", /incompatible/, ["append x 1", "set x 2", "read x 1", "read x 2 1"]],
@@ -85,6 +106,21 @@ test.each<[string, RegExp, Sample[]]>([
   ["a wrong length", /wrong reply 1 instead of 2/, ["append x a 1", "append x b 1", "read x a b"]],
 ])("the checker finds %s", (_name, message, samples) => {
   expect(() => check(samples)).toThrow(message);
+});
+
+test.each<[string, Sample[]]>([
+  ["reordered lanes", [onShard(0, "append x 1"), onShard(2, "append y 2"), REVERSED]],
+  [
+    "a late write with an unknown outcome",
+    [onShard(0, "append x 1", { outcome: "unknown" }), onShard(1, "append y 2"), REVERSED, "read x 1"],
+  ],
+  [
+    "a message before an unknown write",
+    [onShard(0, "append x 1", { outcome: "unknown" }), PUBLISH, announced("read x"), "read x 1"],
+  ],
+  ["a message before a later write", [PUBLISH, ...pipelined("append x 1"), announced("read x")]],
+])("the checker accepts %s", (_name, samples) => {
+  expect(() => check(samples)).not.toThrow();
 });
 
 test("a cycle shows its transactions and the reason for each step", () => {
