@@ -19,6 +19,7 @@ import { LEADERLESS_MUTANTS } from "./leaderless.ts";
 import { LOG_STORE_MUTANTS } from "./log-store.ts";
 import type { Mutant } from "./mutant.ts";
 import { PAGE_CACHE_MUTANTS } from "./page-caches.ts";
+import { PIPELINE_MUTANTS } from "./pipelines.ts";
 import { PLACEMENT_MUTANTS } from "./placement.ts";
 import { RECOVERY_MUTANTS } from "./recovery.ts";
 import { FOUND_MUTANTS } from "./regressions.ts";
@@ -50,6 +51,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REPLICA_MUTANTS,
   ...SPLIT_MUTANTS,
   ...TRANSACTION_MUTANTS,
+  ...PIPELINE_MUTANTS,
   ...PLACEMENT_MUTANTS,
   ...CLIENT_MUTANTS,
   ...DISK_DAMAGE_MUTANTS,

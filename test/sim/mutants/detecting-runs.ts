@@ -77,6 +77,17 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "child-starts-at-revision-1",
     "child-loses-its-sessions",
   ],
+  "--scenario transactions --faults none": [
+    "read-skips-the-queue",
+    "second-batch-leaves-before-the-first-replies",
+    "rest-of-a-batch-loses-its-place",
+    "query-continues-after-a-paused-step",
+    "lane-passes-a-command-across-groups",
+    "group-keeps-only-the-order-per-key",
+    "pipeline-order-is-ignored",
+    "publish-skips-the-queue",
+    "message-of-a-script-overtakes-publish",
+  ],
   "--scenario leader-loss --no-leaderless": [
     "election-without-prevote",
     "leader-stays-without-a-majority",

@@ -160,11 +160,12 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "src/server/redis/connection/outage-errors.test.ts": {
     "timeout-becomes-loading": "TIMEOUT waits for an earlier reply",
   },
-  "src/server/redis/connection/group-queue.test.ts": {
-    "rest-of-a-batch-loses-its-place": "rest of a batch",
-  },
-  "src/server/redis/connection/read-order.test.ts": {
-    "pipelined-reads-go-back-in-time": "overtakes an earlier read",
+  "src/server/redis/connection/lanes.test.ts": {
+    "pipelined-reads-go-back-in-time": "a read waits for the read in flight",
+    "read-overtakes-a-double-read": "a read waits for a read across groups",
+    "lanes-change-with-batches-in-flight": "after a split",
+    "publish-follows-a-failed-write": "a message behind a write",
+    "older-leader-gets-several-steps-with-a-cursor": "may pause only from level 7",
   },
   "src/server/server.test.ts": {
     "stopping-node-reports-too-many-clients":
@@ -280,7 +281,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "kept-collection-ignores-a-lock": "a collection that the leader keeps in memory",
     "write-overtakes-one-that-waits-for-a-lock": "does not overtake an earlier write of its key",
     "double-read-ignores-deletes": "MGET finds a value that moves away",
-    "read-overtakes-a-double-read": "no older value than the MGET across groups",
     "write-overtakes-an-undeclared-key": "keep their order on the undeclared key of a script",
   },
   "test/sim/cluster/overlapping-batches.test.ts": {

@@ -69,9 +69,9 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "pipelined-reads-go-back-in-time",
-    "src/server/redis/connection/read-order.ts",
-    "if (read.previous === undefined) return true;",
-    "return true;",
+    "src/server/redis/connection/batches.ts",
+    "if (pending.stage === undefined) continue;",
+    'if (pending.stage === undefined || (pending.stage === "sent" && !pending.writes)) continue;',
   ),
   mutant(
     "client-fails-on-an-unlisted-leader",

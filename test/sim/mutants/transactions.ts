@@ -6,7 +6,6 @@ const FETCHED_KEYS = "src/coordinator/fetched-keys.ts";
 const PARTICIPANT = "src/replica/locks/participant.ts";
 const MACHINE = "src/replica/state/key-value-machine.ts";
 const SCOPE = "src/replica/group-scope.ts";
-const SCHEDULER = "src/server/redis/connection/scheduler.ts";
 
 const FINISH_RECORDS = "for (const record of records) this.finisher.add(record);";
 const FENCE = "this.finisher.add(abortOf({ generation, number: 0 },";
@@ -156,13 +155,6 @@ const OF_READS: readonly Mutant[] = [
     "src/replica/read/read-transaction.ts",
     "this.#data.watched(shard).deletedAt",
     "0",
-  ),
-  mutant("read-overtakes-a-double-read", SCHEDULER, "if (this.#mayOvertakeRead(next))", "if (false)"),
-  mutant(
-    "write-overtakes-an-undeclared-key",
-    SCHEDULER,
-    "if (this.#mayMeetInOtherGroup(next))",
-    "if (false)",
   ),
 ];
 

@@ -116,11 +116,5 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
     "    data.revision = revision;\n",
     "",
   ),
-  mutant(
-    "rest-of-a-batch-loses-its-place",
-    "src/server/redis/connection/group-queue.ts",
-    "[...rest, ...this.#waiting].sort((a, b) => (isBefore(a.position, b.position) ? -1 : 1))",
-    "[...this.#waiting, ...rest]",
-  ),
   ...UPGRADE_MUTANTS,
 ];

@@ -1,0 +1,76 @@
+/** Bugs in the order of a Redis connection's commands and messages. */
+import { type Mutant, mutant } from "./mutant.ts";
+
+const SCHEDULER = "src/server/redis/connection/scheduler.ts";
+const BATCHES = "src/server/redis/connection/batches.ts";
+const DISPATCHER = "src/server/redis/connection/dispatcher.ts";
+
+const ENQUEUE = 'if (timing === "queued")';
+const EXCLUDE = "isExclusive ||= isSpanning || pending.mayLeaveGroup;";
+
+export const PIPELINE_MUTANTS: readonly Mutant[] = [
+  mutant("read-skips-the-queue", DISPATCHER, ENQUEUE, 'if (timing === "queued" && command.name !== "get")'),
+  {
+    name: "second-batch-leaves-before-the-first-replies",
+    file: SCHEDULER,
+    edits: [
+      { find: ' && (this.#inFlight === 0 || this.#order !== "connection")', replace: "" },
+      {
+        find: "batchesByGroup(queue, rules)",
+        replace: 'batchesByGroup(queue.filter(({ stage }) => stage !== "sent"), rules)',
+      },
+    ],
+  },
+  mutant(
+    "rest-of-a-batch-loses-its-place",
+    SCHEDULER,
+    "for (const pending of rest) {",
+    "for (const pending of rest) {\nthis.#queue.push(...this.#queue.splice(this.#queue.indexOf(pending), 1));",
+  ),
+  mutant(
+    "query-continues-after-a-paused-step",
+    "src/redis/runner/runner.ts",
+    "commands.length - 1 || execution.paused !== undefined;",
+    "commands.length - 1;",
+  ),
+  mutant(
+    "lanes-change-with-batches-in-flight",
+    SCHEDULER,
+    "if (this.#inFlight === 0) this.#chooseLanes(groups);",
+    "if (this.#inFlight === 0) this.#chooseLanes(groups);\nthis.#groups = groups;",
+  ),
+  mutant(
+    "lane-passes-a-command-across-groups",
+    BATCHES,
+    EXCLUDE,
+    'isExclusive ||= (isSpanning && pending.plan !== "coordinated") || pending.mayLeaveGroup;',
+  ),
+  mutant(
+    "read-overtakes-a-double-read",
+    BATCHES,
+    EXCLUDE,
+    'isExclusive ||= (isSpanning && pending.plan !== "doubleRead") || pending.mayLeaveGroup;',
+  ),
+  mutant("write-overtakes-an-undeclared-key", BATCHES, EXCLUDE, "isExclusive ||= isSpanning;"),
+  mutant("group-keeps-only-the-order-per-key", SCHEDULER, "if (!sendsPipelines(client))", "if (true)"),
+  mutant("pipeline-order-is-ignored", SCHEDULER, 'server.pipelineOrder === "connection"', "false"),
+  mutant("publish-skips-the-queue", DISPATCHER, ENQUEUE, 'if (timing === "queued" && !pending.isPublish)'),
+  mutant(
+    "publish-follows-a-failed-write",
+    SCHEDULER,
+    "!pending.writes && !pending.mayPublish",
+    "!pending.writes",
+  ),
+  mutant(
+    "message-of-a-script-overtakes-publish",
+    DISPATCHER,
+    "if (first === this.#barrier) this.publish(first);",
+    "for (const step of pipeline) {\nthis.publish(step);\nstep.messages = undefined;\n}",
+  ),
+  mutant(
+    "older-leader-gets-several-steps-with-a-cursor",
+    "src/server/redis/connection/requests.ts",
+    '(queued.length === 1 || server.features.isActive("orderedPipelines"))',
+    "true",
+  ),
+];
