@@ -185,9 +185,19 @@ export const READ_REQUESTS = {
     },
     decode(reader) {
       const more = expectKeyBody(reader, 5);
-      const commands = decodeCommands(reader);
+      const { key, commands, isTransaction, isPipeline, protocolVersion } = decodeCommands(reader);
       const consistency = decodeConsistency(reader);
-      return { kind: "query", ...commands, consistency, keyspace: decodeKeyspace(reader, more) };
+      const keyspace = decodeKeyspace(reader, more);
+      return {
+        kind: "query",
+        key,
+        commands,
+        isTransaction,
+        isPipeline,
+        protocolVersion,
+        consistency,
+        keyspace,
+      };
     },
   },
   openSnapshot: {
