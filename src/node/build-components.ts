@@ -21,8 +21,10 @@ import { Restores } from "../cluster/restores.ts";
 import { DiskLoadMonitor } from "../cluster/status/disk-load-monitor.ts";
 import { KeyspaceMeter } from "../cluster/status/keyspace-meter.ts";
 import { ReadinessCheck } from "../cluster/status/readiness.ts";
+import { groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { SystemMachine } from "../cluster/system/system-machine.ts";
 import type { FileLock } from "../env/env.ts";
+import { WEAKER_ORDER } from "../health/growth.ts";
 import { DEFAULT_REPAIR } from "../leaderless/repair.ts";
 import { EntrySpacing } from "../replica/entry-spacing.ts";
 import { ChangeFeed } from "../replica/feed/change-feed.ts";
@@ -99,7 +101,10 @@ export async function buildComponents(
     // the reply does not wait for the next tick.
     if (metadata.functions !== membership.metadata.functions)
       env.clock.endOfTurn(() => services.components?.router.metadataChanged());
+    const hadOneGroup = groupsOf(membership.metadata.shards).length === 1;
     if (membership.learn(metadata)) identityFile.saveMetadata(membership.savedMetadata);
+    const isFirstSplit = hadOneGroup && groupsOf(membership.metadata.shards).length > 1;
+    if (isFirstSplit && services.settings.pipelineOrder === "group") env.log.info(WEAKER_ORDER);
     if (membership.knowsUsers && services.inherit(requiredIn(membership.metadata.requirements))) {
       identityFile.saveLastStart(services.lastStart);
     }

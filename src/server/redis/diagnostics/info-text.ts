@@ -75,6 +75,7 @@ function versionFields(asker: InfoAsker): readonly Field[] {
     ["tcp_port", server.port],
     ["flotilla_version", server.info.version],
     ["flotilla_redis_outage", server.outage.mode],
+    ["flotilla_pipeline_order", server.pipelineOrder],
   ];
 }
 
