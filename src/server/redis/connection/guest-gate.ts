@@ -9,30 +9,36 @@ const STEPS_MAX = 512;
  */
 export class GuestGate {
   readonly #later: (callback: () => void) => void;
-  readonly #waiting: { readonly steps: number; readonly send: () => void }[] = [];
+  readonly #waiting: { readonly steps: number; readonly send: (isDelayed: boolean) => void }[] = [];
   #steps = 0;
+  #hasSeenOutage = false;
 
   constructor(later: (callback: () => void) => void) {
     this.#later = later;
   }
 
-  /** Calls `send` when there is room. Call `leave` when the batch has its response. */
-  enter(steps: number, send: () => void): void {
+  /** Calls `send` when there is room. `isDelayed` is true after an outage. Call `leave` at the response. */
+  enter(steps: number, send: (isDelayed: boolean) => void): void {
     this.#waiting.push({ steps, send });
     this.#admit();
   }
 
-  leave(steps: number): void {
+  /** After an outage, all waiting batches are sent. Otherwise they would time out one after the other. */
+  leave(steps: number, isOutage: boolean): void {
     this.#steps -= steps;
-    if (this.#waiting.length > 0) this.#later(this.#admit);
+    if (this.#waiting.length === 0) return;
+    this.#hasSeenOutage ||= isOutage;
+    this.#later(this.#admit);
   }
 
   readonly #admit = (): void => {
+    const isDelayed = this.#hasSeenOutage;
+    this.#hasSeenOutage = false;
     for (let next = this.#waiting[0]; next !== undefined; next = this.#waiting[0]) {
-      if (this.#steps > 0 && this.#steps + next.steps > STEPS_MAX) return;
+      if (!isDelayed && this.#steps > 0 && this.#steps + next.steps > STEPS_MAX) return;
       this.#waiting.shift();
       this.#steps += next.steps;
-      next.send();
+      next.send(isDelayed);
     }
   };
 }

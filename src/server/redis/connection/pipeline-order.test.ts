@@ -16,6 +16,7 @@ import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { turnClock } from "../../../../test/support/server/turn-clock.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { seededRandom } from "../../../lib/prng.ts";
+import { BufferedConnection } from "../../../net/buffered-connection.ts";
 import { WriteGate } from "../../../net/write-gate.ts";
 import { Execution } from "../../../redis/runner/execution.ts";
 import { Participant } from "../../../replica/locks/participant.ts";
@@ -162,14 +163,14 @@ test.each([
   expect(await messagesOf(subscriber)).toEqual(messages);
 });
 
-test("600 steps of 0.1 ms each take at most five commits, even if the first one is slow", async () => {
+test("600 steps of 0.3 ms each take at most five commits, even if the first one is slow", async () => {
   const clock = turnClock();
   let addedMs = 0;
   const node = await start({}, { clock: { ...clock, nowMs: () => clock.nowMs() + addedMs } });
   using client = await RespClient.connect(node.port);
   const { savepoint } = Execution.prototype;
   using _slow = spyOn(Execution.prototype, "savepoint").mockImplementation(function (this: never) {
-    addedMs += addedMs === 0 ? 30 : 0.1;
+    addedMs += addedMs === 0 ? 30 : 0.3;
     savepoint.call(this);
   });
   const requests = requestsOf(node);
@@ -213,6 +214,36 @@ test.each(["PUBLISH news 1", "MULTI; INCR b; PUBLISH news 1; EXEC", `EVAL ${ANNO
     expect(lastLine(await subscriber.next())).toBe("1");
   },
 );
+
+test.each([
+  "MULTI; INCR a; PUBLISH news 1; EXEC; MULTI; INCR b; PUBLISH news 2; EXEC",
+  `EVAL ${ANNOUNCE} 1 a 1; EVAL ${ANNOUNCE} 1 b 2`,
+  `EVAL ${ANNOUNCE} 1 a 1; PUBLISH news 2`,
+])("messages keep their order if the leader does not name their steps: %s", async (pipeline) => {
+  const { port } = await start({}, { shards: 2, program: LEVEL_6, clock: turnClock() });
+  using client = await RespClient.connect(port);
+  using subscriber = await subscribe(port);
+  const { publish } = Execution.prototype;
+  using _old = spyOn(Execution.prototype, "publish").mockImplementation(function (this: Execution, message) {
+    const receivers = publish.call(this, message);
+    this.messages[this.messages.length - 1] = message;
+    return receivers;
+  });
+  await client.pipeline(parse(`SCRIPT LOAD ${ANNOUNCE}; ${pipeline}; SET a 5; PUBLISH news end`));
+  expect(await messagesOf(subscriber)).toEqual(["1", "2"]);
+});
+
+test("INFO shows the setting", async () => {
+  using client = await RespClient.connect((await start({}, { pipelineOrder: "connection" })).port);
+  expect(await client.call("INFO", "server")).toContain("flotilla_pipeline_order:connection\r\n");
+});
+
+test("a node logs that the first split weakens the order", async () => {
+  const node = await start({}, { shards: 4, groups: 1 });
+  await split(node, 2);
+  await split(node, 1);
+  expect(node.log.lines.filter((line) => line.includes("--pipeline-order connection"))).toHaveLength(1);
+});
 
 test("a transaction that runs alone publishes its messages", async () => {
   const { port } = await start();
@@ -356,6 +387,26 @@ test("pipelines that wait for the coordinator do not delay another client's MSET
   expect(await written).toBe("+OK");
   await replies;
   expect(await other.call("MGET", "a", "b")).toBe(`*2\r\n${bulk("1000")}\r\n${bulk("1000")}`);
+  for (const client of clients) client.raw.close();
+});
+
+test("after an outage, the waiting batches are sent together, except those of clients that have left", async () => {
+  const { port, handler, server } = await start({}, { shards: 2, pipelineOrder: "connection" });
+  const clients = await Promise.all(Array.from({ length: 5 }, () => RespClient.connect(port)));
+  using enqueue = spyOn(Scheduler.prototype, "enqueue");
+  using ended = spyOn(BufferedConnection.prototype, "ended");
+  handler.held = [];
+  const { held } = handler;
+  for (const [at, client] of clients.entries()) {
+    client.raw.write("INCR a\r\nINCR b\r\n".repeat(150));
+    await waitFor(() => enqueue.mock.calls.length === 300 * (at + 1));
+  }
+  clients[1]!.raw.shutdown();
+  await waitFor(() => ended.mock.calls.length === 1);
+  expect(held).toHaveLength(1);
+  held[0]!.sink.reply(held[0]!.requestId, errorResponse("UNAVAILABLE", "why"));
+  await waitFor(() => server.connections === 4);
+  expect(held).toHaveLength(4);
   for (const client of clients) client.raw.close();
 });
 
