@@ -6,7 +6,7 @@ import { groupChanges } from "./history.ts";
 function withGroups(length: number): ClusterStatus {
   return {
     shards: Array.from({ length }, (_, shard) => ({ shard, leader: "n1", term: 1 })),
-  } as ClusterStatus;
+  } as unknown as ClusterStatus;
 }
 
 test("only the event of the first split warns of the weaker order", () => {
