@@ -1,5 +1,6 @@
 /** A run that is discarded because it needs the disk leaves nothing behind, and wastes little time. */
 import { afterEach, expect, spyOn, test } from "bun:test";
+import { pipelineOf } from "../../protocol/client/local-pipeline.ts";
 import type { Clock } from "../../src/env/env.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { RedisRunner } from "../../src/redis/runner/runner.ts";
@@ -147,7 +148,7 @@ test.each([
 const UNION = ["ZUNION", "1", "z"];
 /** Ways in which a node never asks for the second part of a reply. */
 const ABANDONED: Readonly<Record<string, (client: RespClient, round: number) => Promise<unknown>>> = {
-  "overtakes a cold read": (client, round) => client.pipeline([["GET", KEYS[30 * round]!], UNION]),
+  "follows a cold read": (client, round) => client.pipeline([["GET", KEYS[30 * round]!], UNION]),
   "is not wanted": async (client) => {
     client.raw.write(`CLIENT REPLY SKIP\r\n${UNION.join(" ")}\r\n`);
     await client.call("SET", "z:after", "1");
@@ -222,12 +223,16 @@ test("a woken client keeps its place in line while its command waits for the dis
 test("deep pipelines of cold reads wait in their connections, where they have no timeout", async () => {
   const client = await start([], { timings: { tickMs: 5, requestTimeoutMs: 60_000 } });
   const readers = await Promise.all(listOf(20, connect));
-  const { reads } = node.memory.node.components!.host.replicas[1]!;
+  using execute = spyOn(node.memory.handler, "execute");
+  const sentReads = (): number =>
+    execute.mock.calls
+      .map(([sent]) => (sent.kind === "query" ? pipelineOf(sent).steps.length : Number(sent.kind === "get")))
+      .reduce((sum, steps) => sum + steps, 0);
   node.stall();
   const replies = Promise.all(readers.map((reader) => reader.pipeline(KEYS.map((key) => ["STRLEN", key]))));
-  await eventually("the node is crowded", 30_000, () => reads.waiting >= 1024);
+  await eventually("the node is crowded", 30_000, () => sentReads() >= 1024);
   for (let i = 0; i < 10; i++) await client.call("PING");
-  expect(reads.waiting).toBeLessThanOrEqual(1024 + 4 * readers.length);
+  expect(sentReads()).toBeLessThanOrEqual(1024 + 4 * readers.length);
   node.resume();
   expect(new Set((await replies).flat())).toEqual(new Set([":100"]));
 });
