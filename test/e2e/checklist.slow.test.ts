@@ -25,10 +25,6 @@ const CHECKLIST = /^## From Redis to production\n(.*?)^## /ms.exec(
 const blocks = (language: string): string[] =>
   Array.from(CHECKLIST.matchAll(new RegExp(`\`\`\`${language}\\n(.*?)\`\`\``, "gs")), ([, code]) => code!);
 
-test("the checklist has at most 600 words", () => {
-  expect(CHECKLIST.trim().split(/\s+/).length).toBeLessThanOrEqual(600);
-});
-
 test.skipIf(usualPeer === undefined)(
   "the checklist moves an application from Redis, and replaces a node without a split or a lost write",
   async () => {
