@@ -27,11 +27,6 @@ export interface OverloadOptions {
 /** Keys that do not exist. */
 const KEYS = 16;
 const EXPECTED_BYTES_MAX = 500;
-/**
- * A single request may exceed the bound of the forwarder. The largest of any client changes a collection
- * three times, by 16 KiB each.
- */
-const SINGLE_REQUEST_BYTES_MAX = 64 * 1024;
 
 /** Sends requests in waves until the time is over. The trace then gets the number of rejected requests. */
 export function overload(options: OverloadOptions): void {
@@ -41,6 +36,9 @@ export function overload(options: OverloadOptions): void {
   const untilMs = clock.nowMs() + durationMs;
   let [asked, refused, under] = [0, 0, 0];
   const wave = (): void => {
+    const forwardedBytes = machines.map(
+      (each) => each.status()?.queues.find(({ name }) => name === "forwardedRequests")?.used ?? 0,
+    );
     for (let i = 0; i < waveSize; i++) {
       asked++;
       under++;
@@ -51,7 +49,7 @@ export function overload(options: OverloadOptions): void {
           trace(`${machine.name} rejected ${refused} of ${asked} requests`);
       });
     }
-    for (const each of machines) checkQueues(each);
+    for (const [at, each] of machines.entries()) checkQueues(each, forwardedBytes[at]!);
     if (clock.nowMs() < untilMs) after(pauseMs, wave);
   };
   wave();
@@ -65,9 +63,13 @@ function request(random: Random): ClientRequest {
   return { kind: "compareAndSet", stamp: NO_SESSION, key, expected, value: undefined };
 }
 
-function checkQueues(machine: SimulatedMachine): void {
+/**
+ * A large request of another client may exceed the bound of the forwarder if it is alone. The requests of a
+ * wave are small, so they must not add to `forwardedBytes`, which the forwarder held before the wave.
+ */
+function checkQueues(machine: SimulatedMachine, forwardedBytes: number): void {
   for (const { name, used, max } of machine.status()?.queues ?? []) {
-    if (used > (name === "forwardedRequests" ? Math.max(max, SINGLE_REQUEST_BYTES_MAX) : max))
+    if (used > (name === "forwardedRequests" ? Math.max(max, forwardedBytes) : max))
       machine.failures.push(`${machine.name} has a queue over its bound: ${name} holds ${used} of ${max}`);
   }
 }
