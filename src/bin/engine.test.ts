@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { open } from "../storage/open.ts";
 
-const MAIN = new URL("./engine.ts", import.meta.url).pathname;
+const MAIN = join(import.meta.dir, "engine.ts");
 const root = mkdtempSync(join(tmpdir(), "flotilla-engine-command-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 

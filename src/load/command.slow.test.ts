@@ -1,10 +1,11 @@
 /** Runs the real command and checks its last line and its exit code. */
 import { expect, test } from "bun:test";
+import { join } from "node:path";
 import { nodeId } from "../../protocol/ids.ts";
 import { startFakeNode } from "../../test/support/load/fake-node.ts";
 import { topologyNode } from "../../test/support/topology-node.ts";
 
-const COMMAND = new URL("../../bench/load.ts", import.meta.url).pathname;
+const COMMAND = join(import.meta.dir, "../../bench/load.ts");
 
 async function load(...args: string[]): Promise<{ exitCode: number; stdout: string; stderr: string }> {
   const child = Bun.spawn([process.execPath, COMMAND, ...args], { stdout: "pipe", stderr: "pipe" });

@@ -105,7 +105,7 @@ test.each([
     // An older program must not repair it either.
     const child = Bun.spawnSync([
       process.execPath,
-      new URL("../bin/engine.ts", import.meta.url).pathname,
+      join(import.meta.dir, "../bin/engine.ts"),
       "repair",
       directory,
       "--yes",
