@@ -17,8 +17,10 @@ export const systemUsage: ResourceUsage = {
   },
   diskSpace(directory) {
     try {
-      const { bavail, blocks, bsize } = statfsSync(directory);
-      return blocks > 0 ? { freeBytes: bavail * bsize, totalBytes: blocks * bsize } : undefined;
+      const { bavail, blocks, bsize, frsize } = statfsSync(directory);
+      // On Linux, `bsize` is only the preferred size of a transfer, and can be far larger than a block.
+      const blockBytes = frsize || bsize;
+      return blocks > 0 ? { freeBytes: bavail * blockBytes, totalBytes: blocks * blockBytes } : undefined;
     } catch {
       // The status must remain available when the disk fails.
       return undefined;
