@@ -33,6 +33,9 @@ import { type NodeOutput, nodeOutput } from "./node-output.ts";
 
 /** A node that has no majority for so long after its start says why. */
 const EXPLAIN_EVERY_MS = 3_000;
+/** On macOS, only `F_FULLFSYNC` flushes the drive's cache, and Bun's syncs do not use it. */
+const MACOS_WARNING =
+  "macOS is for development only: syncs leave data in the drive's cache, so a power loss can lose acknowledged writes or damage the data directory. Use Linux in production";
 
 export async function runNode(argv: readonly string[], requests: StopRequests): Promise<void> {
   // The error waits until the log format is known.
@@ -63,6 +66,7 @@ export async function runNode(argv: readonly string[], requests: StopRequests): 
   process.umask(process.umask() | 0o027);
   const { config } = parsed;
   for (const warning of parsed.warnings) log.warn(warning);
+  if (process.platform === "darwin") log.warn(MACOS_WARNING);
   process.on("uncaughtException", (error) => die(log, error));
   process.on("unhandledRejection", (reason) => die(log, reason));
   if (parsed.stopWithStdin) requests.followStandardInput();
