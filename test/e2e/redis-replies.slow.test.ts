@@ -8,7 +8,7 @@ import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { compareWithRedis } from "../support/server/random/compare.ts";
 import { REDIS_CASES } from "../support/server/redis-cases.ts";
-import { startRedisServer } from "../support/server/redis-server.ts";
+import { REDIS_7, startRedisServer } from "../support/server/redis-server.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const cluster = sharedCluster({ shards: 4 });
@@ -34,15 +34,11 @@ test.each([1, 4])(
   90_000,
 );
 
-const redisServer = Bun.which("redis-server");
-console.log(
-  `redis: redis-server ${redisServer === null ? "is missing, its test does not run" : `is ${redisServer}`}`,
-);
-test.skipIf(redisServer === null).each(["0", "1"] as const)(
+test.skipIf(REDIS_7 === null).each(["0", "1"] as const)(
   "random commands through two nodes have Redis' replies, in database %s",
   async (database) => {
     const seed = testSeed("random commands");
-    const redis = await startRedisServer(redisServer!);
+    const redis = await startRedisServer(REDIS_7!);
     const ports = cluster()
       .nodes.slice(1)
       .map(({ port }) => port);

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { Client, FlotillaError } from "../../src/client/client.ts";
 import { peerNamed } from "../support/server/redis-peers.ts";
-import { hasRedis72, type RedisServer, startRedisServer } from "../support/server/redis-server.ts";
+import { hasRedis72, REDIS_7, type RedisServer, startRedisServer } from "../support/server/redis-server.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { recordedWarnings } from "../support/warnings.ts";
@@ -41,13 +41,12 @@ const TIMEOUTS = { requestTimeoutMs: 30_000, quietMs: 30_000, silenceMs: 30_000 
 
 const cluster = sharedCluster({ nodes: 3, shards: 2 });
 recordedWarnings();
-const program = Bun.which("redis-server");
 const newerProgram = peerNamed("Redis 8.8");
 let redis: RedisServer | undefined;
 let newerRedis: RedisServer | undefined;
 beforeAll(async () => {
-  if (program === null) return;
-  redis = await startRedisServer(program);
+  if (REDIS_7 === null) return;
+  redis = await startRedisServer(REDIS_7);
   newerRedis = newerProgram && (await startRedisServer(newerProgram.path));
   for (const { port } of [redis, ...cluster().nodes]) {
     using connection = await RespClient.connect(port);
@@ -135,7 +134,7 @@ describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
     expect((await Promise.all(differences)).flat()).toEqual([]);
   }
 
-  test.skipIf(program === null).each(statesIn(kind))("Redis commands on keys that are %s", (state) =>
+  test.skipIf(REDIS_7 === null).each(statesIn(kind))("Redis commands on keys that are %s", (state) =>
     compare(state, state, ({ type }) => {
       // To save time, commands on collections meet all states only in the default keyspace.
       if (type !== "string" && kind !== "default" && state !== (isRaft ? "expiring" : "present")) return [];
@@ -155,7 +154,7 @@ describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
   );
 });
 
-test.skipIf(program === null)(
+test.skipIf(REDIS_7 === null)(
   "what the commands wrote survives a crash of all nodes",
   async () => {
     const { nodes } = cluster();

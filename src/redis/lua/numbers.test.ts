@@ -4,12 +4,11 @@
  */
 import { expect, test } from "bun:test";
 import { testSeed } from "../../../test/support/seed.ts";
-import { startRedisServer } from "../../../test/support/server/redis-server.ts";
+import { REDIS_7, startRedisServer } from "../../../test/support/server/redis-server.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { scriptHost } from "../../../test/support/server/script-host.ts";
 import { seededRandom } from "../../lib/prng.ts";
 
-const program = Bun.which("redis-server");
 const random = seededRandom(testSeed("numbers.test.ts"));
 const pick = (items: string | readonly string[]): string => items[random.below(items.length)]!;
 const some = (items: string, most: number): string =>
@@ -97,11 +96,11 @@ const scriptFor = (expression: string): string => `
   end
   return show(${expression})`;
 
-test.skipIf(program === null || process.arch !== "x64")(
+test.skipIf(REDIS_7 === null || process.arch !== "x64")(
   "library functions convert numbers as Redis does",
   async () => {
     const run = scriptHost();
-    const redis = await startRedisServer(program!);
+    const redis = await startRedisServer(REDIS_7!);
     try {
       using client = await RespClient.connect(redis.port);
       const differences: string[][] = [];

@@ -5,8 +5,11 @@ import { freePorts } from "../free-port.ts";
 import { RawClient } from "./raw-client.ts";
 
 const program = Bun.which("redis-server");
+const version = program === null ? "" : Bun.spawnSync([program, "--version"]).stdout.toString();
 /** Whether the redis-server on the PATH is the version whose replies Flotilla follows. */
-export const hasRedis72 = program !== null && Bun.spawnSync([program, "--version"]).stdout.includes("v=7.2.");
+export const hasRedis72 = version.includes("v=7.2.");
+/** The redis-server on the PATH, if it is 7.0 or 7.2. Other versions differ in many replies and encodings. */
+export const REDIS_7 = /v=7\.[02]\./.test(version) ? program : null;
 
 /** A real redis-server. `path`: the program. */
 export interface RedisServer {

@@ -11,7 +11,7 @@ import type { ClientRequest, ShardPlace, Topology } from "../../../../protocol/m
 import { eventually } from "../../../../test/support/eventually.ts";
 import { LEVEL_3 } from "../../../../test/support/server/groups.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
-import { hasRedis72 } from "../../../../test/support/server/redis-server.ts";
+import { hasRedis72, REDIS_7 } from "../../../../test/support/server/redis-server.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { topologyNode } from "../../../../test/support/topology-node.ts";
 import { clusterInfoText, rangesByHolders, slotRanges } from "./cluster-views.ts";
@@ -309,7 +309,7 @@ const COMMANDS = [
   "info cluster",
   "config get cluster-enabled",
 ];
-describe.skipIf(Bun.which("redis-server") === null)("redis-server in cluster mode", () => {
+describe.skipIf(REDIS_7 === null)("redis-server in cluster mode", () => {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-redis-cluster-"));
   let server: Bun.Subprocess | undefined;
   let started: Promise<number> | undefined;
@@ -330,7 +330,7 @@ describe.skipIf(Bun.which("redis-server") === null)("redis-server in cluster mod
       const port = 20_000 + Math.floor(Math.random() * 20_000);
       const options = ["--port", port, "--cluster-enabled", "yes", "--save", "", "--dir", directory];
       const args = [...options, "--bind", "127.0.0.1", "--cluster-announce-ip", "127.0.0.1"].map(String);
-      server = Bun.spawn([Bun.which("redis-server")!, ...args], { stdout: "ignore" });
+      server = Bun.spawn([REDIS_7!, ...args], { stdout: "ignore" });
       let client: RawClient | undefined;
       while (client === undefined && server.exitCode === null) {
         client = await RawClient.connect(port).catch(() => undefined);

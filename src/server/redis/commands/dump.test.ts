@@ -3,7 +3,7 @@ import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { FOREIGN_PAYLOADS } from "../../../../test/support/server/foreign-payloads.ts";
 import { LEVEL_3 } from "../../../../test/support/server/groups.ts";
 import { compressedRun, countPart, payloadOf } from "../../../../test/support/server/rdb-payloads.ts";
-import { type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
+import { REDIS_7, type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
 import { RespClient, type Word } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { utf8 } from "../../../lib/bytes.ts";
@@ -11,7 +11,6 @@ import { BUILT_ELEMENTS_MAX } from "../../../redis/rdb/build-limit.ts";
 import { encodePayload, resultOf } from "../../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE } from "../../../redis/rdb/value.ts";
 
-const program = Bun.which("redis-server");
 const start = serverPerTest();
 
 const REDIS_OPTIONS = ["--enable-debug-command", "local", "--sanitize-dump-payload", "yes"];
@@ -58,14 +57,14 @@ async function dumpOf(client: RespClient, key: string): Promise<Uint8Array> {
   return Buffer.from(reply.slice(reply.indexOf("\n") + 1), "latin1");
 }
 
-describe.skipIf(program === null)("beside redis-server", () => {
+describe.skipIf(REDIS_7 === null)("beside redis-server", () => {
   let redis: RedisServer | undefined;
   afterAll(() => redis?.stop());
 
   test.each(Object.entries(VALUES))(
     "DUMP, RESTORE and COPY to another database keep the content: %s",
     async (_name, commands) => {
-      redis ??= await startRedisServer(program!, ...REDIS_OPTIONS);
+      redis ??= await startRedisServer(REDIS_7!, ...REDIS_OPTIONS);
       using theirs = await RespClient.connect(redis.port);
       using ours = await RespClient.connect((await start()).port);
       for (const client of [theirs, ours]) {
@@ -86,7 +85,7 @@ describe.skipIf(program === null)("beside redis-server", () => {
   );
 
   test("a stream keeps its counters, groups, consumers and pending entries", async () => {
-    redis ??= await startRedisServer(program!, ...REDIS_OPTIONS);
+    redis ??= await startRedisServer(REDIS_7!, ...REDIS_OPTIONS);
     using theirs = await RespClient.connect(redis.port);
     using ours = await RespClient.connect((await start()).port);
     const groups = [

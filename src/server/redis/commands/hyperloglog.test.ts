@@ -1,19 +1,18 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { testSeed } from "../../../../test/support/seed.ts";
-import { type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
+import { REDIS_7, type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
 import { RespClient, type Word } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { seededRandom } from "../../../lib/prng.ts";
 
-const program = Bun.which("redis-server");
 const start = serverPerTest();
 
-describe.skipIf(program === null)("HyperLogLogs are those of Redis", () => {
+describe.skipIf(REDIS_7 === null)("HyperLogLogs are those of Redis", () => {
   let redis: RedisServer | undefined;
   afterAll(() => redis?.stop());
 
   async function compare(commands: readonly (readonly Word[])[]): Promise<void> {
-    redis ??= await startRedisServer(program!);
+    redis ??= await startRedisServer(REDIS_7!);
     using theirs = await RespClient.connect(redis.port);
     using ours = await RespClient.connect((await start()).port);
     await theirs.call("FLUSHALL");

@@ -9,16 +9,14 @@ import { compareWithRedis, sendBoth, sendCommands } from "../../../../test/suppo
 import { LIBRARY_SCRIPTS } from "../../../../test/support/server/random/library-scripts.ts";
 import { randomUntaggedPipeline } from "../../../../test/support/server/random/pipeline.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
-import { type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
+import { REDIS_7, type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
 import { answerInAnyOrder } from "../../../../test/support/server/slow-store.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { seededRandom } from "../../../lib/prng.ts";
 
-const program = Bun.which("redis-server");
-if (program === null) console.log("redis-server is not on PATH: random commands are not compared with it");
 const start = serverPerTest();
 
-describe.skipIf(program === null)("random commands have Redis' replies", () => {
+describe.skipIf(REDIS_7 === null)("random commands have Redis' replies", () => {
   let redis: RedisServer | undefined;
   afterAll(() => redis?.stop());
 
@@ -29,7 +27,7 @@ describe.skipIf(program === null)("random commands have Redis' replies", () => {
     "in %s, with %s",
     async (version, store) => {
       const seed = testSeed("random commands");
-      redis ??= await startRedisServer(program!);
+      redis ??= await startRedisServer(REDIS_7!);
       const { port, handler } = await start();
       if (store.includes("any order")) answerInAnyOrder(handler, seededRandom(seed));
       await compareWithRedis(
@@ -45,14 +43,14 @@ describe.skipIf(program === null)("random commands have Redis' replies", () => {
 
   test("without hash tags, on 64 shards in one group", async () => {
     const random = seededRandom(testSeed("untagged commands"));
-    redis ??= await startRedisServer(program!);
+    redis ??= await startRedisServer(REDIS_7!);
     const { port } = await start({}, { shards: 64, groups: 1 });
     const runs = rounds(70, 200);
     await compareWithRedis(random, "3", redis.port, [port, port], runs, "0", randomUntaggedPipeline);
   });
 
   test("also for everything that scripts find in Lua", async () => {
-    redis ??= await startRedisServer(program!);
+    redis ??= await startRedisServer(REDIS_7!);
     const { port } = await start();
     for (const version of ["2", "3"]) {
       const pair = { theirs: await RawClient.connect(redis.port), ours: await RawClient.connect(port) };
@@ -67,7 +65,7 @@ describe.skipIf(program === null)("random commands have Redis' replies", () => {
   });
 
   test("and each takes the dumps of the other", async () => {
-    redis ??= await startRedisServer(program!);
+    redis ??= await startRedisServer(REDIS_7!);
     const clients = [await RawClient.connect(redis.port), await RawClient.connect((await start()).port)];
     const random = seededRandom(1);
     const noise = Array.from({ length: 20_000 }, () => String.fromCharCode(random.below(256))).join("");

@@ -3,50 +3,26 @@
  * logged.
  */
 import { afterAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { REDIS_CASES } from "../../../../test/support/server/redis-cases.ts";
+import { REDIS_7, type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 
-const found = Object.fromEntries(
-  ["redis-server", "redis-cli", "redis-benchmark"].map((tool) => [tool, Bun.which(tool)]),
-);
+const found = Object.fromEntries(["redis-cli", "redis-benchmark"].map((tool) => [tool, Bun.which(tool)]));
 for (const [tool, path] of Object.entries(found)) {
   if (path === null) console.log(`${tool} is not on PATH: its tests are skipped`);
 }
 
 const start = serverPerTest();
 
-describe.skipIf(!found["redis-server"])("redis-server", () => {
-  const directory = mkdtempSync(join(tmpdir(), "flotilla-redis-"));
-  const socket = join(directory, "socket");
-  let server: Bun.Subprocess | undefined;
-  afterAll(async () => {
-    server?.kill();
-    await server?.exited;
-    rmSync(directory, { recursive: true });
-  });
+describe.skipIf(REDIS_7 === null)("redis-server", () => {
+  let redis: RedisServer | undefined;
+  afterAll(() => redis?.stop());
 
   test("has the replies of `REDIS_CASES`", async () => {
-    const port = await freePort();
-    const options = [
-      "--port",
-      port,
-      "--unixsocket",
-      socket,
-      "--save",
-      "",
-      "--bind",
-      "127.0.0.1",
-      "--dir",
-      directory,
-    ];
-    server = Bun.spawn([found["redis-server"]!, ...options.map(String)], { stdout: "ignore" });
-    let client: RawClient | undefined;
-    while (client === undefined) client = await RawClient.connect(port).catch(() => undefined);
+    redis = await startRedisServer(REDIS_7!);
+    const client = await RawClient.connect(redis.port);
     for (const [command, reply] of REDIS_CASES) {
       client.write(`${command}\r\n`);
       // Redis returns KEYS in any order.
@@ -129,10 +105,3 @@ describe("Bun's RedisClient", () => {
     await waitFor(() => server.connections === 0);
   });
 });
-
-async function freePort(): Promise<number> {
-  const listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
-  const { port } = listener;
-  listener.stop(true);
-  return port;
-}

@@ -3,7 +3,7 @@ import { nodeId } from "../../../../protocol/ids.ts";
 import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
-import { startRedisServer } from "../../../../test/support/server/redis-server.ts";
+import { REDIS_7, startRedisServer } from "../../../../test/support/server/redis-server.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
@@ -30,11 +30,8 @@ function shown(monitor: RawClient): string[] {
   return lines.map((line) => line.replace(/^\+\d{10}\.\d{6} \[(\S+) 127\.0\.0\.1:\d+\]/, "[$1]"));
 }
 
-const redis = Bun.which("redis-server");
-if (redis === null) console.log("redis-server is not on PATH: MONITOR and SLOWLOG are not compared with it");
-
-test.skipIf(redis === null)("MONITOR and SLOWLOG show what Redis shows", async () => {
-  const theirs = await startRedisServer(redis!);
+test.skipIf(REDIS_7 === null)("MONITOR and SLOWLOG show what Redis shows", async () => {
+  const theirs = await startRedisServer(REDIS_7!);
   try {
     const found: unknown[] = [];
     for (const port of [theirs.port, (await start()).port]) {

@@ -1,14 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import { FUNCTIONS_MAX, LIBRARY_BYTES_MAX } from "../../../../protocol/client/function-libraries.ts";
 import { compressedRun, payloadOf } from "../../../../test/support/server/rdb-payloads.ts";
-import { startRedisServer } from "../../../../test/support/server/redis-server.ts";
+import { REDIS_7, startRedisServer } from "../../../../test/support/server/redis-server.ts";
 import { RespClient, type Word } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { dumpOfCodes } from "../../../redis/rdb/function-dump.ts";
 
 const start = serverPerTest();
-const program = Bun.which("redis-server");
 
 const library = (body: string, name = "lib") => `#!lua name=${name}\n${body}`;
 const register = (body: string, name = "f") =>
@@ -123,9 +122,9 @@ test("a library may name the Redis API `server`, as on Valkey", async () => {
   );
 });
 
-describe.skipIf(program === null)("beside redis-server", () => {
+describe.skipIf(REDIS_7 === null)("beside redis-server", () => {
   async function connectBoth(stack: AsyncDisposableStack) {
-    const redis = await startRedisServer(program!);
+    const redis = await startRedisServer(REDIS_7!);
     stack.defer(() => redis.stop());
     return {
       theirs: stack.use(await RespClient.connect(redis.port)),
