@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { closeSync, fsyncSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { eventually } from "../../test/support/eventually.ts";
+import { hasPreadv2 } from "../../test/support/prerequisites.ts";
 import { bunFileSystem } from "./bun-fs.ts";
 import { LinuxCachedReads } from "./cached-reads.ts";
 
@@ -26,7 +27,7 @@ test("a file returns its fetched bytes without waiting, or shows that its system
   expect(file.cached).toBeUndefined();
 });
 
-test.if(process.platform === "linux")("the kernel loads a range whose fetch was started", async () => {
+test.if(hasPreadv2)("the kernel loads a range whose fetch was started", async () => {
   const POSIX_FADV_DONTNEED = 4;
   const position = 512 * 1024;
   const { mincore, posix_fadvise } = dlopen("libc.so.6", {

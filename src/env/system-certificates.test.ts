@@ -17,9 +17,9 @@ function issue(name: string, issuer: string, days: number, ...extensions: string
   const openssl = (line: string): unknown =>
     execFileSync("openssl", line.split(" "), { cwd: own.directory, stdio: "pipe" });
   writeFileSync(join(own.directory, "extensions"), extensions.join("\n"));
-  openssl(
-    `req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${name} -keyout ${name}.key -out request`,
-  );
+  // With `req -newkey ec`, LibreSSL writes explicit curve parameters, which Bun rejects.
+  openssl(`ecparam -name prime256v1 -genkey -noout -out ${name}.key`);
+  openssl(`req -new -key ${name}.key -subj /CN=${name} -out request`);
   openssl(
     `x509 -req -in request -CA ${issuer}.crt -CAkey ${issuer}.key -CAcreateserial -days ${days} -extfile extensions -out ${name}.crt`,
   );

@@ -1,6 +1,7 @@
 import { afterAll, afterEach, expect, test } from "bun:test";
 import { TestCertificates } from "../../test/support/certificates.ts";
 import { within } from "../../test/support/eventually.ts";
+import { hasSecondLoopback } from "../../test/support/prerequisites.ts";
 import { bunTransport } from "./bun-transport.ts";
 import { createNodeCertificate, createUserCertificate } from "./certificate-authority.ts";
 import type { Connection, ConnectionHandler, Encryption, Listener } from "./env.ts";
@@ -115,21 +116,24 @@ test.each<readonly [string, () => TlsTexts, RegExp]>([
   expect(echo.seen).toEqual([undefined]);
 });
 
-test("a node that has moved to another host is still trusted, by its name", async () => {
-  const moved = "127.0.0.2";
-  const listener = await bunTransport(200, source(own.texts("n1"))).listen(moved, 0, new Echo());
-  listeners.push(listener);
-  const { promise, resolve, reject } = Promise.withResolvers<Encryption | undefined>();
-  bunTransport(200, source(own.texts())).connect(moved, listener.port, {
-    opened: (connection) => {
-      resolve(connection.encryption);
-      connection.destroy();
-    },
-    received: () => {},
-    closed: (_connection, error) => reject(error),
-  });
-  expect(await promise).toEqual({ names: ["flotilla:node:n1"], fault: undefined });
-});
+test.if(hasSecondLoopback)(
+  "a node that has moved to another host is still trusted, by its name",
+  async () => {
+    const moved = "127.0.0.2";
+    const listener = await bunTransport(200, source(own.texts("n1"))).listen(moved, 0, new Echo());
+    listeners.push(listener);
+    const { promise, resolve, reject } = Promise.withResolvers<Encryption | undefined>();
+    bunTransport(200, source(own.texts())).connect(moved, listener.port, {
+      opened: (connection) => {
+        resolve(connection.encryption);
+        connection.destroy();
+      },
+      received: () => {},
+      closed: (_connection, error) => reject(error),
+    });
+    expect(await promise).toEqual({ names: ["flotilla:node:n1"], fault: undefined });
+  },
+);
 
 test("bytes that are no handshake end the connection, and the listener goes on", async () => {
   const { port } = await listen();

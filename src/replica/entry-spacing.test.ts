@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { hasSchedstat } from "../../test/support/prerequisites.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { systemUsage } from "../env/system-usage.ts";
 import { EntrySpacing } from "./entry-spacing.ts";
@@ -27,7 +28,7 @@ test("there is no spacing while the times are unknown, or after a pause in the l
   expect([0, 100, 200, 300, 400, 9000].map((nowMs) => spacing.spacingMs(nowMs))).toEqual([0, 2, 0, 0, 2, 0]);
 });
 
-test.if(process.platform === "linux")("the system counts the time in which this thread runs", () => {
+test.if(hasSchedstat)("the system counts the time in which this thread runs", () => {
   const clock = systemClock();
   const before = systemUsage.threadTimes()!;
   for (const endMs = clock.cpuMs!() + 50; clock.cpuMs!() < endMs; );

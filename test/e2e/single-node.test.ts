@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { withCluster } from "../support/cluster.ts";
+import { hasSchedstat } from "../support/prerequisites.ts";
 import { loopCpuMs } from "../support/watched-command.ts";
 
 /** The goal is one second, with more time for a slow processor. */
@@ -12,7 +13,6 @@ const FLAGS = ["--election-timeout-ms", "60000", "--request-timeout-ms", "240000
 test("a single node acknowledges a write soon after its start, and keeps it", async () => {
   await withCluster({ nodes: 1, flags: FLAGS }, async (cluster) => {
     const [node] = cluster.nodes as [(typeof cluster.nodes)[0]];
-    const idleMib = node.residentBytes() / (1024 * 1024);
     const first = await cluster.connect();
     await first.put("kept", "by one");
     for (const signal of ["SIGTERM", "SIGKILL"] as const) {
@@ -24,10 +24,9 @@ test("a single node acknowledges a write soon after its start, and keeps it", as
       await client.put("first", "write");
       const writesMs = performance.now() - startedAt;
       console.log(
-        `alone: listens after ${listensMs.toFixed(0)} ms, first write acknowledged after ${writesMs.toFixed(0)} ms; ` +
-          `${idleMib.toFixed(0)} MiB resident when idle`,
+        `alone: listens after ${listensMs.toFixed(0)} ms, first write acknowledged after ${writesMs.toFixed(0)} ms`,
       );
-      expect(loopCpuMs(node)).toBeLessThan(SERVING_CPU_MS_MAX);
+      if (hasSchedstat) expect(loopCpuMs(node)).toBeLessThan(SERVING_CPU_MS_MAX);
       expect(fromUtf8((await client.get("kept"))!)).toBe("by one");
     }
   });

@@ -1,5 +1,5 @@
 import { afterAll, expect } from "bun:test";
-import { type Browser, chromium, type Locator, type Page } from "playwright-core";
+import type { Browser, Locator, Page } from "playwright-core";
 import { eventually } from "./eventually.ts";
 
 /** Tests of the console are skipped without it. */
@@ -36,6 +36,8 @@ export function sharedBrowser(): Visit {
   let browser: Browser | undefined;
   afterAll(() => browser?.close());
   return async (url, body, width = 1280) => {
+    // Playwright takes a second to load, and `prerequisites.ts` imports this file without needing it.
+    const { chromium } = await import("playwright-core");
     browser ??= await chromium.launch({ executablePath: CHROMIUM!, args: FLAGS });
     const page = await browser.newPage({ viewport: { width, height: 900 } });
     const faults: string[] = [];

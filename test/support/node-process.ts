@@ -14,7 +14,6 @@ const STOP_MS_MAX = 20_000;
 const OUTPUT_LINES_MAX = 5000;
 /** The unit of processor time in /proc. */
 const TICKS_PER_SECOND = 100;
-const PAGE_BYTES = 4096;
 
 /** How a process ended. */
 export interface Exit {
@@ -148,8 +147,7 @@ export class NodeProcess {
 
   /** The resident memory of the process in bytes. Linux only. */
   residentBytes(): number {
-    const pages = readFileSync(`/proc/${this.pid}/statm`, "utf8").split(" ")[1];
-    return Number(pages) * PAGE_BYTES;
+    return 1024 * Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${this.pid}/status`, "utf8"))![1]);
   }
 
   /** The processor time of the process in seconds. Linux only. */

@@ -2,6 +2,8 @@
  * What some tests need from the machine. Without it, they are skipped or leave out a part. `.ci/install.sh`
  * installs the programs.
  */
+import { dlopen } from "bun:ffi";
+import { readFileSync } from "node:fs";
 import { RELEASES } from "../compatibility/earlier-release.ts";
 import { ROOT } from "../house/source-files.ts";
 import { CHROMIUM } from "./browser.ts";
@@ -29,6 +31,30 @@ export function pythonWithDjango(): string | undefined {
 
 export const hasJobQueues = onPath("sidekiq", "celery", "rq", "setpriv");
 
+/** Whether the kernel reports the CPU time of each thread, as Linux does with `CONFIG_SCHED_INFO`. */
+export const hasSchedstat = probe(() => !readFileSync("/proc/self/schedstat", "utf8").startsWith("0 "));
+
+/** macOS has no `preadv2`, and musl has it since 1.2.5. */
+export const hasPreadv2 = probe(() => {
+  dlopen("libc.so.6", { preadv2: { args: [] } }).close();
+  return true;
+});
+
+/** By default, the only IPv4 loopback address of macOS is 127.0.0.1. */
+export const hasSecondLoopback = probe(() => {
+  Bun.listen({ hostname: "127.0.0.2", port: 0, socket: { data() {} } }).stop(true);
+  return true;
+});
+
+/** Probes use none of Flotilla's code, so that a bug cannot skip its own test. */
+function probe(hasFeature: () => boolean): boolean {
+  try {
+    return hasFeature();
+  } catch {
+    return false;
+  }
+}
+
 /** A sentence for each prerequisite that this machine lacks, which names the tests that need it. */
 export function missingPrerequisites(): string[] {
   const peers = furtherPeers().map(({ name }) => name);
@@ -49,6 +75,9 @@ export function missingPrerequisites(): string[] {
     ["Django and django-redis", pythonWithDjango() !== undefined, "a cache beside a job queue"],
     ["sidekiq, celery, rq and setpriv", hasJobQueues, "job queues under faults"],
     ["python3", onPath("python3"), "a node whose output is not read"],
+    ["schedstat in /proc", hasSchedstat, "the CPU time of a thread"],
+    ["preadv2 in the C library", hasPreadv2, "reads from the page cache"],
+    ["the loopback address 127.0.0.2", hasSecondLoopback, "a node on another host"],
     ["permission to mount in a user namespace", canMount(), "full disks"],
     ["permission to create a process namespace", succeeds("unshare", "-Urpf", "true"), "a node as process 1"],
     ["ip and permission to create network namespaces", canRunContainers(), "the deployment files"],
