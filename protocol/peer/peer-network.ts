@@ -37,8 +37,9 @@ export interface PeerNetwork {
   /** Reports the members of shards to `node`. The report is lost if there is no connection. */
   report(node: NodeId, reports: readonly ConfigurationReport[]): void;
   /**
-   * How many milliseconds ago this node last heard from `node`. Each call makes pings to `node` more frequent
-   * for a while, so the result is accurate only if this is called several times a second.
+   * How long this node has run without hearing from `node`. Its own stalls do not count. Each call makes
+   * pings to `node` more frequent for a while, so the result is accurate only if this is called several times
+   * a second.
    */
   silentMs(node: NodeId): number;
 }

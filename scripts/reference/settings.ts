@@ -11,12 +11,7 @@ import {
 } from "../../src/settings/plain-settings.ts";
 import { SECURITY_SETTINGS } from "../../src/settings/security-settings.ts";
 import { flagOf, type Setting } from "../../src/settings/setting.ts";
-import {
-  DEFAULT_TIMING_OPTIONS,
-  MULTIPLES_OF_TICK,
-  TIMING_RULES,
-  TIMING_SETTINGS,
-} from "../../src/settings/timings.ts";
+import { MULTIPLES_OF_TICK, TIMING_RULES, TIMING_SETTINGS } from "../../src/settings/timings.ts";
 import { helpText, sentence } from "./help-text.ts";
 import { anchor, blocks, code, list, table } from "./markdown.ts";
 
@@ -47,7 +42,7 @@ const SECTIONS: readonly Section[] = [
   {
     heading: "Timings",
     introduction:
-      "Some timings limit each other, as their ranges say. A node with timings that break such a rule does not start, and its message names the rule.",
+      "For slow machines or a slow network, raise only `--election-timeout-ms`: the timings that depend on it follow, unless you set them. Some timings limit each other, as their ranges say. A node with timings that break such a rule does not start, and its message names the rule.",
     rows: TIMING_SETTINGS,
   },
 ];
@@ -127,23 +122,18 @@ function entryOf(key: string, row: Setting<unknown>): string {
 }
 
 function defaultOf(row: Setting<unknown>): string {
-  return row.default === undefined ? helpText(row.defaultText ?? "not set") : code(String(row.default));
+  if (row.defaultText !== undefined) return helpText(row.defaultText);
+  return row.default === undefined ? "not set" : code(String(row.default));
 }
 
 const linkTo = (key: string): string => `[${code(`--${flagOf(key)}`)}](#${anchor(flagOf(key))})`;
 
-/** How other timings limit this one, with the bounds that follow from their defaults. */
+/** How other timings limit this one. */
 function rulesOf(key: string): string[] {
-  const rules = TIMING_RULES.flatMap(({ longer, times, shorter }) => {
-    const factor = times === 1 ? "at least" : `at least ${times} times`;
-    if (key === longer) {
-      const min = times * DEFAULT_TIMING_OPTIONS[shorter];
-      return `The value must be ${factor} ${linkTo(shorter)}, which means at least ${min} by default.`;
-    }
-    const max = Math.floor(DEFAULT_TIMING_OPTIONS[longer] / times);
-    const share = times === 1 ? "this value" : `${times} times this value`;
-    return key === shorter ? `To go above ${max}, also raise ${linkTo(longer)} to at least ${share}.` : [];
-  });
+  const rules = TIMING_RULES.filter(({ longer }) => longer === key).map(
+    ({ times, shorter }) =>
+      `The value must be at least ${times === 1 ? "" : `${times} times `}${linkTo(shorter)}.`,
+  );
   const isInTicks = MULTIPLES_OF_TICK.some((each) => each === key);
   return isInTicks ? [`The value must be a multiple of ${linkTo("tickMs")}.`, ...rules] : rules;
 }

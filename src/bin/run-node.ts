@@ -28,7 +28,7 @@ import { LostEntriesError } from "../raft/lost-entries.ts";
 import { addressOf, type NodeConfig } from "../settings/config.ts";
 import { withDefaults } from "../settings/plain-settings.ts";
 import { StartError } from "../settings/start-error.ts";
-import { DEFAULT_TIMING_OPTIONS, timingsOf } from "../settings/timings.ts";
+import { completeTimings, timingsOf } from "../settings/timings.ts";
 import { type NodeOutput, nodeOutput } from "./node-output.ts";
 
 /** A node that has no majority for so long after its start says why. */
@@ -221,7 +221,7 @@ function nodesIn(directory: string): readonly LocalNode[] {
 }
 
 async function stopInTime(node: FlotillaNode, log: Log, { timings }: NodeConfig): Promise<void> {
-  const { stopMsMax } = timingsOf({ ...DEFAULT_TIMING_OPTIONS, ...timings });
+  const { stopMsMax } = timingsOf(completeTimings(timings));
   const deadline = setTimeout(() => {
     log.error("could not stop in time; exiting", { afterMs: stopMsMax });
     process.exit(EXIT_CODES.failed);

@@ -16,7 +16,7 @@ test("a longer election timeout slows down the failure detection, and a shorter 
     const slow = gossipOptions(
       timingsOf({
         ...DEFAULT_TIMING_OPTIONS,
-        electionTimeoutMs: 500 * factor,
+        electionTimeoutMs: 1_000 * factor,
         requestTimeoutMs: 5_000 * factor,
         idleMs: 2_000 * factor,
       }),

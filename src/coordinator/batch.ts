@@ -133,19 +133,19 @@ export class CoordinatorBatch {
 
   async #runRounds(): Promise<void> {
     const { deps, isOver } = this.#context;
-    const { clock } = deps.env;
+    const { host } = deps;
     const { runs } = this;
-    const startedMs = clock.nowMs();
+    const startedMs = host.runningMs;
     const isShared = this.#requests.length > 1 || hasSeveralSteps(this.#requests[0]!);
     await this.#fetch(this.#requests.map(({ declared, search }) => declared.concat(search.found)));
     this.#setTime();
     for (let round = 1; !isOver(); round++) {
-      const roundStartedMs = clock.nowMs();
+      const roundStartedMs = host.runningMs;
       await this.#runRemaining(guessesAfter(isShared ? round - 1 : (this.#requests[0]?.search.rounds ?? 0)));
       const firstRun = runs.list[0];
       await this.#fetchMisses();
       if (runs.list.length === this.#requests.length) return;
-      const nowMs = clock.nowMs();
+      const nowMs = host.runningMs;
       const roundMs = nowMs - roundStartedMs;
       const first = this.#requests[0]!;
       const found = firstRun?.pending === first ? [...firstRun.misses.guesses.values()] : [];

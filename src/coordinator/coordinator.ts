@@ -71,14 +71,13 @@ export class Coordinator {
   status(): CoordinatorStatus | undefined {
     const generation = this.#generation;
     if (generation === undefined) return undefined;
-    const nowMs = this.#deps.env.clock.nowMs();
     return {
       waiting: generation.waiting,
       recentSteps: this.stats.steps - this.#stepsAtMinutes[0],
       backlogShare: this.stats.backlog.share,
       awaited: Array.from(generation.finisher.awaited, ([shard, sinceMs]) => ({
         shard,
-        ageMs: nowMs - sinceMs,
+        ageMs: this.#deps.host.runningMs - sinceMs,
       })),
     };
   }

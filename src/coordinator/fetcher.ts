@@ -55,14 +55,14 @@ export class Fetcher {
    * more data once the batch has reached its size limit.
    */
   async fetch(needs: readonly Need[]): Promise<void> {
-    const { env, host } = this.#deps;
+    const { host } = this.#deps;
     const parts = byGroup(this.#deps, withoutDuplicates(needs, host.budget.work), ({ shard }) => shard);
     await Promise.all(
       parts.map(async (part) => {
         for (let start = 0; start < part.length; ) {
           const request = requestAt(part, start);
           start += request.length;
-          await this.#fetchAll(request, env.clock.nowMs());
+          await this.#fetchAll(request, host.runningMs);
           if (request.some(({ shard }) => this.silent.has(shard))) return this.#giveUp(part.slice(start));
         }
       }),
@@ -86,8 +86,7 @@ export class Fetcher {
   }
 
   async #fetchFromGroup(needs: readonly Need[], progressMs: number, isRetry: boolean): Promise<void> {
-    const { env, features } = this.#deps;
-    const { clock } = env;
+    const { host, features } = this.#deps;
     const sent = features.isActive("keyHeads") ? needs.map((need) => this.#keys.orHead(need)) : needs;
     for (const { shard } of sent) this.shards.add(shard);
     const id = this.#id;
@@ -103,8 +102,8 @@ export class Fetcher {
     );
     const rest = response === undefined ? needs : this.#accept(needs, new CborReader(response));
     if (rest.length === 0) return;
-    if (rest.length < needs.length) return await this.#fetchAll(rest, clock.nowMs());
-    if (clock.nowMs() - progressMs >= this.#silentMs) return this.#giveUp(rest);
+    if (rest.length < needs.length) return await this.#fetchAll(rest, host.runningMs);
+    if (host.runningMs - progressMs >= this.#silentMs) return this.#giveUp(rest);
     // A group refuses to lock keys while the previous batch still holds locks there. The old locks are
     // usually gone by the time the refusal arrives, so the first retry is immediate.
     if (isRetry || response === undefined) await pause(this.#deps, RETRY_MS);

@@ -30,6 +30,7 @@ interface Finish {
    * for their acknowledgement.
    */
   readonly silent: ReadonlySet<ShardId>;
+  /** On the clock `ReplicaHost.runningMs`, like all times of the finisher. */
   readonly sinceMs: number;
 }
 
@@ -103,7 +104,7 @@ export class Finisher {
   add(record: Outcome, silent = NO_SHARDS): void {
     this.#deps.host.budget.work.keepAlive();
     const mutations = decodeMutations(record.mutations);
-    const sinceMs = this.#deps.env.clock.nowMs();
+    const sinceMs = this.#deps.host.runningMs;
     this.#finishes.push({
       record,
       mutations,
@@ -128,7 +129,7 @@ export class Finisher {
   }
 
   #isOld({ sinceMs }: Finish): boolean {
-    return this.#deps.env.clock.nowMs() >= sinceMs + this.#deps.timings.silentMs;
+    return this.#deps.host.runningMs >= sinceMs + this.#deps.timings.silentMs;
   }
 
   #isOverdue(finish: Finish, shard: ShardId): boolean {

@@ -1,6 +1,7 @@
 import type { Need, ParticipantRequest } from "../../protocol/client/participant-requests.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
+import { runningTimeout } from "../lib/running-time.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 
 /** The pause before a request that has achieved nothing is sent again. */
@@ -45,7 +46,8 @@ export function exchange(
   timeoutMs?: number,
 ): Promise<Uint8Array | undefined> {
   return new Promise((resolve) => {
-    const timer = timeoutMs === undefined ? undefined : env.clock.timer(timeoutMs, () => resolve(undefined));
+    const timer =
+      timeoutMs === undefined ? undefined : runningTimeout(env.clock, timeoutMs, () => resolve(undefined));
     const reply = (_id: number, response: ClientResponse): void => {
       timer?.cancel();
       resolve(

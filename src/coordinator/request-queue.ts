@@ -252,7 +252,7 @@ export class RequestQueue {
    * long.
    */
   expire(): void {
-    const { env, groupOf, timings } = this.#deps;
+    const { env, groupOf, host, timings } = this.#deps;
     const nowMs = env.clock.nowMs();
     const failed: (readonly [PendingRequest, ErrorResponse])[] = [];
     this.#remove((pending) => {
@@ -263,7 +263,8 @@ export class RequestQueue {
         pending.notBeforeMs > 0 ? this.#roomFoundMs.get(pending.request.keyspace) : undefined;
       const isEvicting = roomFoundMs !== undefined && roomFoundMs > pending.startedMs;
       const waitMs = behind === undefined && !isEvicting ? PATIENCE * timings.waitMs : timings.waitMs;
-      if (Math.min(pending.startedMs, behind?.sinceMs ?? pending.startedMs) >= nowMs - waitMs) return false;
+      const behindMs = behind === undefined ? 0 : host.runningMs - behind.sinceMs;
+      if (Math.max(nowMs - pending.startedMs, behindMs) <= waitMs) return false;
       if (isEvicting && behind === undefined && mayKeepWaiting(pending.sink, pending.requestId)) {
         pending.startedMs = nowMs;
         return false;

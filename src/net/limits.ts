@@ -58,6 +58,8 @@ export interface ServerLimits {
   readonly stopMsMax: number;
   /** How often deadlines are checked, and so how precisely they are kept. */
   readonly sweepMs: number;
+  /** Time between two checks beyond this is a stall of this node, and does not count as a peer's silence. */
+  readonly sweepGapMsMax: number;
   /**
    * Redis protocol: most bytes that the commands of one connection may gather for replies over many keys
    * (MGET, KEYS, SCANRANGE), together with its unread replies.
@@ -89,7 +91,9 @@ export interface ServerLimits {
   readonly peerPingMs: number;
   /** After this silence any other peer is pinged. */
   readonly peerIdlePingMs: number;
-  /** After this silence the connection to a peer is closed and opened again. */
+  /**
+   * After this silence the connection to a peer is closed and opened again. See `NodeTimings.peerSilentMs`.
+   */
   readonly peerSilentMsMax: number;
   /**
    * The first wait before connecting again. It doubles up to `reconnectMsMax`; jitter shortens each by up to
@@ -123,6 +127,7 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   unreadReplyMsMax: 30_000,
   stopMsMax: 3_000,
   sweepMs: 100,
+  sweepGapMsMax: 200,
   gatherBytesMax: 64 * MIB,
   heldBytesMax: 256 * MIB,
   scanCursorsMax: 16_384,

@@ -126,7 +126,7 @@ export function buildRouter(
     send: (request, sink) => coordinatorRouter.toParticipant(request, sink, 0, "forward"),
     runner: services.server.commandRunner,
     features,
-    timings: { silentMs: 2 * forwarding.limits.silentMs, waitMs: services.timings.forwardWaitMs },
+    timings: { silentMs: services.timings.silentGroupMs, waitMs: services.timings.forwardWaitMs },
     waitingRequestsMax: services.waiting.requestsMax,
     refused: dependencies.keyspaceMeter.refused,
     sampler: {

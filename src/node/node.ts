@@ -15,7 +15,7 @@ import { WEAKER_ORDER } from "../health/growth.ts";
 import { LogDamageError, LogSyncError } from "../replica/log/log-errors.ts";
 import type { NodeConfig } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
-import { DEFAULT_TIMING_OPTIONS, faultOfTimings } from "../settings/timings.ts";
+import { completeTimings, faultOfTimings } from "../settings/timings.ts";
 import { makeDurableDirectory } from "../storage/files/durable-directory.ts";
 import { StorageError } from "../storage/storage-error.ts";
 import { buildComponents } from "./build-components.ts";
@@ -78,7 +78,7 @@ class Node implements FlotillaNode {
   }
 
   async #start(): Promise<void> {
-    const invalid = faultOfTimings({ ...DEFAULT_TIMING_OPTIONS, ...this.#services.config.timings });
+    const invalid = faultOfTimings(completeTimings(this.#services.config.timings));
     if (invalid !== undefined) throw new StartError(invalid);
     const listener = await this.#listen();
     try {

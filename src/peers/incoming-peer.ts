@@ -21,6 +21,7 @@ import {
 } from "../../protocol/peer/peer-codec.ts";
 import type { GroupMessage, PeerHello } from "../../protocol/peer/peer-messages.ts";
 import type { Connection } from "../env/env.ts";
+import { RunningTime } from "../lib/running-time.ts";
 import { Backpressure } from "../net/backpressure.ts";
 import type { Flushable, FlushQueue } from "../net/flush-queue.ts";
 import { failureResponse } from "../net/request-failure.ts";
@@ -29,7 +30,6 @@ import { ForwardedReads } from "./forwarded-reads.ts";
 import { checkHello, expectHello } from "./peer-hello.ts";
 import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeersDependencies } from "./peers-dependencies.ts";
-import { Silence } from "./silence.ts";
 
 /** The id in a pong that answers no ping. Pings are numbered from 1. */
 const NO_PING = 0;
@@ -80,8 +80,10 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   #isQueued = false;
   #stopping = false;
   #closed = false;
+  readonly #running: RunningTime;
   readonly #acceptedMs: number;
-  readonly #silence: Silence;
+  /** The running time at which bytes last arrived. */
+  #heardMs = 0;
   /** The Raft messages being decoded were sent at this time or later, by this node's monotonic clock. */
   #dateMs = 0;
 
@@ -99,7 +101,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#reads = new ForwardedReads(this, deps.env.clock, deps.limits);
     this.#deliver = (group, message) => deps.listener.received(group, message, this.#dateMs);
     this.#acceptedMs = deps.env.clock.nowMs();
-    this.#silence = new Silence(this.#acceptedMs, deps.limits.peerIdlePingMs);
+    this.#running = new RunningTime(this.#acceptedMs, deps.limits.sweepGapMsMax);
   }
 
   get hello(): PeerHello | undefined {
@@ -125,7 +127,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   received(bytes: Uint8Array): void {
     if (this.#closed) return;
     if (this.#node !== undefined) {
-      this.#silence.end();
+      this.#heardMs = this.#running.at(this.#deps.env.clock.nowMs());
       this.#events.heard(this.#node);
     }
     try {
@@ -199,9 +201,11 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     if (this.#closed) return;
     const { limits } = this.#deps;
     this.#reads.expire(nowMs);
+    this.#running.tick(nowMs);
     // Before the peer is admitted, the timeout runs from the start of the connection. Afterwards it runs from
     // the peer's last bytes, because even an idle peer sends pings.
-    const silentMs = this.#node === undefined ? nowMs - this.#acceptedMs : this.#silence.check(nowMs);
+    const silentMs =
+      this.#node === undefined ? nowMs - this.#acceptedMs : this.#running.at(nowMs) - this.#heardMs;
     const silentMsMax = this.#node === undefined ? limits.peerHandshakeMsMax : limits.peerSilentMsMax;
     const reason =
       silentMs > silentMsMax

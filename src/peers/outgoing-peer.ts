@@ -35,6 +35,7 @@ import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
 import type { Connection, ConnectionHandler, Timer } from "../env/env.ts";
 import { formatAddress } from "../lib/address.ts";
 import { concatBytes } from "../lib/bytes.ts";
+import { RunningTime } from "../lib/running-time.ts";
 import type { Flushable, FlushQueue } from "../net/flush-queue.ts";
 import { ForwardTable } from "./forward-table.ts";
 import { LONG_BYTES, LongMessages, type MessageStream } from "./long-messages.ts";
@@ -42,7 +43,6 @@ import { MessageDates } from "./message-dates.ts";
 import { checkHello, expectHello } from "./peer-hello.ts";
 import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeerAddress, PeersDependencies } from "./peers-dependencies.ts";
-import { Silence } from "./silence.ts";
 
 /** How long this node pings the peer more often after a caller has read `OutgoingPeer.silentMs`. */
 const WATCHED_MS = 1_000;
@@ -100,7 +100,12 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #connectionHeardMs = 0;
   /** When bytes last arrived from the admitted peer, on this connection or on the one that it opened. */
   #nodeHeardMs: number | undefined;
-  #silence: Silence;
+  /** Silence is measured on this clock, so that a stall of this node does not count. */
+  readonly #running: RunningTime;
+  /** `#nodeHeardMs` in running time. */
+  #nodeSilentSinceMs = Number.NEGATIVE_INFINITY;
+  /** The running time at which the peer last sent bytes on this connection, or read a part of a backlog. */
+  #connectionSilentSinceMs = 0;
   /** All bytes written to this connection. */
   #sentBytes = 0;
   /** At the last periodic check: how many of `#sentBytes` were still in the send queue. */
@@ -112,7 +117,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #pingNumber = 0;
   /** When `silentMs` was last read. Each read makes this node ping the peer more often for `WATCHED_MS`. */
   #askedMs = Number.NEGATIVE_INFINITY;
-  /** When the current period of frequent pings began. */
+  /** The running time at which the current period of frequent pings began. */
   #watchedSinceMs = 0;
   /** The last logged reason for a failure. Repeated failures with the same reason are not logged again. */
   #loggedReason = "";
@@ -132,7 +137,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#forwards = new ForwardTable(node, deps.limits);
     this.dates = new MessageDates(deps.env);
     this.#retryMs = deps.limits.reconnectMsMin;
-    this.#silence = new Silence(0, 0);
+    this.#running = new RunningTime(deps.env.clock.nowMs(), deps.limits.sweepGapMsMax);
   }
 
   /**
@@ -182,7 +187,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   /**
-   * How long nothing has arrived from the peer, on either connection.
+   * How long nothing has arrived from the peer, on either connection. Stalls of this node do not count.
    *
    * Reading this property makes this node ping the peer more often for the next `WATCHED_MS`. Time before
    * these frequent pings began does not count as silence, because a healthy peer may send nothing unless it
@@ -190,15 +195,16 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
    */
   get silentMs(): number {
     const nowMs = this.#deps.env.clock.nowMs();
-    if (!this.#isWatched(nowMs)) this.#watchedSinceMs = nowMs;
+    const runningMs = this.#running.at(nowMs);
+    if (!this.#isWatched(nowMs)) this.#watchedSinceMs = runningMs;
     this.#askedMs = nowMs;
     if (this.#nodeHeardMs === undefined) return Number.POSITIVE_INFINITY;
-    return nowMs - Math.max(this.#nodeHeardMs, this.#watchedSinceMs);
+    return runningMs - Math.max(this.#nodeSilentSinceMs, this.#watchedSinceMs);
   }
 
   /** Like `silentMs`, but causes no pings, and includes the time in which the peer was rarely pinged. */
   get unheardMs(): number {
-    return this.#deps.env.clock.nowMs() - (this.#nodeHeardMs ?? Number.NEGATIVE_INFINITY);
+    return this.#running.at(this.#deps.env.clock.nowMs()) - this.#nodeSilentSinceMs;
   }
 
   /** Tells the peer whether this node is ready for clients, now and on each later connection. */
@@ -208,9 +214,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.ping();
   }
 
-  /** Records that bytes have arrived on the connection that the peer opened to this node. */
-  heard(): void {
-    this.#nodeHeardMs = this.#deps.env.clock.nowMs();
+  /** Records that bytes have arrived from the admitted peer, on either connection. */
+  heard(nowMs = this.#deps.env.clock.nowMs()): void {
+    this.#nodeHeardMs = nowMs;
+    this.#nodeSilentSinceMs = this.#running.at(nowMs);
   }
 
   /** Reconnects without waiting for the backoff, because the peer is known to be up. */
@@ -365,11 +372,13 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
 
   sweep(): void {
     const nowMs = this.#deps.env.clock.nowMs();
+    this.#running.tick(nowMs);
     this.#forwards.expire(nowMs);
     const { limits } = this.#deps;
     if (this.#phase === "ready") {
-      this.#noticeProgress(this.#connection!.queuedBytes);
-      const silentMs = this.#silence.check(nowMs);
+      const runningMs = this.#running.at(nowMs);
+      this.#noticeProgress(this.#connection!.queuedBytes, runningMs);
+      const silentMs = runningMs - this.#connectionSilentSinceMs;
       if (silentMs > limits.peerSilentMsMax) {
         this.#lose(`nothing was heard for ${Math.round(silentMs)} ms`);
         return;
@@ -397,8 +406,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       if (rest === undefined || this.#connection === undefined) return;
       this.#connectionHeardMs = this.#deps.env.clock.nowMs();
       // Until the peer's hello, the bytes may come from another node that has taken over the address.
-      if (this.#phase === "ready") this.#nodeHeardMs = this.#connectionHeardMs;
-      this.#silence.end();
+      if (this.#phase === "ready") this.heard(this.#connectionHeardMs);
+      this.#connectionSilentSinceMs = this.#running.at(this.#connectionHeardMs);
       this.#reader.push(rest);
       // Handling a frame may end the connection.
       while (this.#connection === connection) {
@@ -424,7 +433,6 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #connect(): void {
     this.#phase = "connecting";
     this.#startedMs = this.#deps.env.clock.nowMs();
-    this.#silence = new Silence(this.#startedMs, this.#deps.limits.peerIdlePingMs);
     this.#sentBytes = 0;
     this.#queuedBytes = 0;
     this.#takenBytes = 0;
@@ -532,7 +540,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       return;
     }
     this.#phase = "ready";
-    this.#nodeHeardMs = this.#connectionHeardMs;
+    this.heard(this.#connectionHeardMs);
     this.#hello = hello;
     this.#takesParts = this.#supports("messageParts");
     this.#takesAges = this.#supports("commitAges");
@@ -645,9 +653,9 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
    * Sent bytes prove nothing if there was no backlog: the operating system accepts bytes even for a dead peer
    * until the socket's buffer is full.
    */
-  #noticeProgress(queuedBytes: number): void {
+  #noticeProgress(queuedBytes: number, runningMs: number): void {
     const takenBytes = this.#sentBytes - queuedBytes;
-    if (this.#queuedBytes > 0 && takenBytes > this.#takenBytes) this.#silence.end();
+    if (this.#queuedBytes > 0 && takenBytes > this.#takenBytes) this.#connectionSilentSinceMs = runningMs;
     this.#queuedBytes = queuedBytes;
     this.#takenBytes = takenBytes;
   }

@@ -29,6 +29,7 @@ import type { ShardRange } from "../../protocol/shard-range.ts";
 import { type WorkLimits, WorkMeter } from "../data/work-meter.ts";
 import type { Env, Timer } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
+import { RunningTime } from "../lib/running-time.ts";
 import type { Members } from "../raft/configuration.ts";
 import type { Engine } from "../storage/engine.ts";
 import { ActiveReplicas } from "./active-replicas.ts";
@@ -108,6 +109,8 @@ const GATHERED_BYTES_MAX = 64 * 1024 * 1024;
 const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
 const LATE_TICKS = 1.5;
+/** The node counts as stalled after this many tick intervals without a tick or a call of `keepAlive`. */
+const STALL_TICKS = 4;
 /**
  * Once long work has blocked the event loop for this fraction of `silentLeaderMs`, the node wakes its
  * quiescent replicas (`Replica.keepAlive` says why). That is well within an election timeout.
@@ -157,14 +160,14 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   /** The time at which the next tick counts as late, so that `keepAlive` must send the heartbeats instead. */
   #keepAliveAtMs = 0;
   #tickedAtMs = 0;
-  /** The time spent on Redis commands since the last tick. */
-  #busyMs = 0;
+  readonly #running: RunningTime;
   /** When this node last began to hand over its leaderships because its disk was full. */
   #handedOverMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: HostDependencies) {
     this.#deps = deps;
     const { engine, env, logStore, self, timings } = deps;
+    this.#running = new RunningTime(env.clock.nowMs(), STALL_TICKS * timings.tickMs);
     this.budget = new TurnBudget(
       env.clock,
       new WorkMeter(env.clock, deps.workLimits, () => this.keepAlive()),
@@ -318,16 +321,26 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#isApplying;
   }
 
+  /** A clock that stands still while the process is stalled. Long commands do not stop it. */
+  get runningMs(): number {
+    return this.#running.at(this.#deps.env.clock.nowMs());
+  }
+
   /** The reason why this node refuses writes, or `undefined` if it accepts them. */
   get readOnlyReason(): string | undefined {
     return this.#flusher.diskFull ?? this.#deps.engine.readOnlyReason;
   }
 
   /**
-   * Whether this node declines to lead, because its disk is slow or full or it is stopping. The node reports
-   * this state to its peers.
+   * Whether this node asks its peers to transfer no leadership to it. A node does so before its disk counts
+   * as slow. So if all disks slow down together, their nodes find no successors, and the leaders stay.
    */
   get declinesToLead(): boolean {
+    return this.#flusher.disk.isSuspect || this.#mustHandOver;
+  }
+
+  /** Whether this node gives up its leaderships, because its disk is slow or full or it is stopping. */
+  get #mustHandOver(): boolean {
     return this.#flusher.disk.isSlow || this.#isStopping || this.readOnlyReason !== undefined;
   }
 
@@ -336,7 +349,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
    * at once.
    */
   isHandingOver(replica: Replica): boolean {
-    return this.declinesToLead && this.#balancer.successor(replica) !== undefined;
+    return this.#mustHandOver && this.#balancer.successor(replica) !== undefined;
   }
 
   /** The latency of the log's syncs, and whether it is too high for a leader. */
@@ -509,13 +522,11 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   /**
    * Starts a new time budget for commands, and records how long the commands of the previous budget ran.
-   * While commands run, the node cannot notice a finished sync or a peer's message. So their time must not
-   * count toward detecting a slow disk or a silent peer.
+   * While commands run, the node cannot notice a finished sync. So their time must not
+   * count toward detecting a slow disk.
    */
   #renewBudget(): void {
-    const spentMs = this.budget.renew();
-    this.#flusher.wasBusy(spentMs);
-    this.#busyMs += spentMs;
+    this.#flusher.wasBusy(this.budget.renew());
   }
 
   /**
@@ -539,6 +550,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     const nowMs = env.clock.nowMs();
     if (nowMs < this.#keepAliveAtMs || this.#stopped || !mayTakePart()) return;
     this.#keepAliveAtMs = nowMs + timings.tickMs;
+    this.#running.tick(nowMs);
     const wakes = nowMs - this.#tickedAtMs >= timings.silentLeaderMs * WAKE_AT_SILENCE;
     for (const replica of this.#replicas) replica.keepAlive(wakes);
     network.keepAlive();
@@ -582,6 +594,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     const nowMs = this.#deps.env.clock.nowMs();
     this.#keepAliveAtMs = nowMs + LATE_TICKS * this.#deps.timings.tickMs;
     this.#tickedAtMs = nowMs;
+    this.#running.tick(nowMs);
     const expireBeforeMs = nowMs - this.#deps.timings.requestTimeoutMs;
     const mayTakePart = this.#deps.mayTakePart();
     this.pacer.update();
@@ -591,7 +604,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       // of that wait, so retry on every tick.
       if (replica.hasQueuedWrites) this.wake(replica);
       if (replica.isIdle) this.#active.rest(replica, replica.leader ?? this.#deps.self);
-      else if (replica.isQuiescent && this.#isSilent(replica.leader)) replica.unreachable(replica.leader!);
+      else if (replica.hasQuiescentLeader && this.#isSilent(replica.leader))
+        replica.unreachable(replica.leader!);
     }
     for (const [leader, replicas] of this.#active.resting) {
       // `#isSilent` makes the network ping the node, so call it only if a replica here follows that leader.
@@ -603,7 +617,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
         replica.expireKeys();
         replica.enforceLimits();
       }
-    this.#busyMs = 0;
     this.#deps.stats.tick(nowMs);
     this.#flusher.tick(nowMs);
     for (const replica of this.#changingMembers) this.#followMembersOf(replica);
@@ -633,7 +646,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   #isSilent(leader: NodeId | undefined): boolean {
     const { network, self, timings } = this.#deps;
     if (leader === undefined || leader === self) return false;
-    return network.silentMs(leader) - this.#busyMs >= timings.silentLeaderMs;
+    return network.silentMs(leader) >= timings.silentLeaderMs;
   }
 
   #maintain(nowMs: number): void {
@@ -645,7 +658,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       replica.maintain(seals.flushedIndex(replica.group), this.history.oldestSegment, mayForget);
     }
     this.followMembers();
-    if (this.declinesToLead) this.#transferAll();
+    if (this.#mustHandOver) this.#transferAll();
     else
       for (const { replica, to } of this.#balancer.toTransfer(this.#replicas, nowMs))
         replica.transferLeadership(to);

@@ -109,10 +109,11 @@ const REWRITTEN_BYTES_PER_TURN = 32 * 1024 * 1024;
 const UNAPPLIED_BYTES_MAX = 1024 * 1024;
 /**
  * How many election timeouts a deposed leader waits to learn whether its writes were committed. It waits for
- * `SLOW_DISK_TIMEOUTS` instead while its own log is being flushed.
+ * `SLOW_DISK_TIMEOUTS` instead while its own log is being flushed. If its disk hangs, that still leaves time
+ * to repeat the writes on the next leader.
  */
 const LEARNING_TIMEOUTS = 0.5;
-const SLOW_DISK_TIMEOUTS = 5;
+const SLOW_DISK_TIMEOUTS = 1.5;
 /**
  * For this long after a stale read, a follower asks its leader for the commit index as soon as it has new
  * entries. The follower would otherwise apply those entries only after the next append or heartbeat.
@@ -163,6 +164,7 @@ export class Replica {
   #idleTicks = 0;
   /** For how many ticks this replica has had unanswered writes since it lost its leadership. */
   #deposedTicks = 0;
+  #hasQuiescentLeader = false;
   #lastStaleReadMs = Number.NEGATIVE_INFINITY;
 
   /**
@@ -409,6 +411,7 @@ export class Replica {
     }
     if (message.kind === "append") this.splits.pending?.received(message.entries, this.#state.index);
     this.#core.step(message);
+    if (message.from === this.leader) this.#hasQuiescentLeader = this.isQuiescent;
   }
 
   /**
@@ -511,7 +514,7 @@ export class Replica {
   }
 
   /**
-   * Ticks the Raft core. After a loss of leadership, also fails the writes that are still unanswered.
+   * Ticks the Raft core. After a loss of leadership, also fails the requests that are still unanswered.
    *
    * If the leader stepped down for lack of a majority, the writes fail at once. Otherwise they wait briefly,
    * because the next leader's entries usually arrive within milliseconds and show which writes were
@@ -522,8 +525,11 @@ export class Replica {
     this.#core.tick();
     this.#memberChanges.tick();
     this.splits.proposer?.tick();
-    if (this.isLeader || this.#writes.waiting === 0) this.#deposedTicks = 0;
-    else if (led || ++this.#deposedTicks >= this.#ticksToLearn) this.#writes.leadershipLost();
+    if (this.isLeader || (this.#writes.waiting === 0 && !this.#reads.hasQueued)) this.#deposedTicks = 0;
+    else if (led || ++this.#deposedTicks >= this.#ticksToLearn) {
+      this.#writes.leadershipLost();
+      this.#reads.leadershipLost();
+    }
   }
 
   /**
@@ -539,6 +545,14 @@ export class Replica {
   /** Whether the group is quiescent: it has no work, and its leader sends no heartbeats. */
   get isQuiescent(): boolean {
     return this.#core.quiescent;
+  }
+
+  /**
+   * Whether the leader's last message made the group quiescent. This follower may have woken up since, but
+   * its election timer then lacks the silence before that.
+   */
+  get hasQuiescentLeader(): boolean {
+    return this.#hasQuiescentLeader;
   }
 
   /** Whether this replica needs no ticks until something wakes it. */

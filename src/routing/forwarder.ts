@@ -46,11 +46,6 @@ export class Forwarder {
   readonly #queues = new Map<Mode, (ForwardingQueue | undefined)[]>();
   readonly #sessions = new Map<ShardId, WriteSession>();
   #isRetryScheduled = false;
-  /**
-   * How late the retry timer has fired. It is 0 outside the timer's callback. A late timer means that this
-   * node was too busy to read from its peers, so the delay does not count as silence of a peer.
-   */
-  #stalledMs = 0;
   #heldBytes = 0;
 
   constructor(deps: ForwarderDependencies) {
@@ -59,7 +54,7 @@ export class Forwarder {
     this.#turn = new TurnClock(clock);
     this.#queueDeps = {
       ...deps,
-      isSilent: (node) => network.silentMs(node) - this.#stalledMs >= limits.silentMs,
+      isSilent: (node) => network.silentMs(node) >= limits.silentMs,
       scheduleRetry: () => this.#scheduleRetry(),
       sessionOf: (shard) => this.#sessionOf(shard),
       divide: (mode, queue, waiting) => this.#divide(mode, queue, waiting),
@@ -152,12 +147,9 @@ export class Forwarder {
     if (this.#isRetryScheduled) return;
     this.#isRetryScheduled = true;
     const { clock, limits } = this.#deps;
-    const dueMs = clock.nowMs() + limits.retryMs;
     clock.timer(limits.retryMs, () => {
       this.#isRetryScheduled = false;
-      this.#stalledMs = Math.max(0, clock.nowMs() - dueMs);
       for (const queues of this.#queues.values()) for (const queue of new Set(queues)) queue?.retry();
-      this.#stalledMs = 0;
     });
   }
 }

@@ -9,7 +9,10 @@ export interface Setting<Value> extends Syntax<Value> {
   readonly details?: string;
   /** The value where none is set. */
   readonly default?: NoInfer<Value>;
-  /** Describes a default that depends on the machine or on other settings, in place of `default`. */
+  /**
+   * Describes a default that depends on the machine or on other settings. The help shows it in place of
+   * `default`.
+   */
   readonly defaultText?: string;
   /** What a user gives up by setting, raising or lowering it: sentences in Markdown. */
   readonly cost: string;

@@ -1,6 +1,7 @@
 /**
- * The timings of a node. Users set those of `TIMING_SETTINGS`; `timingsOf` derives what the parts of a node
- * need. Nothing adapts by itself: an operator knows the network and the disks.
+ * The timings of a node. Users set some of `TIMING_SETTINGS`, and `completeTimings` chooses the others to
+ * fit. `timingsOf` then derives what the parts of a node need. `docs/internals/decisions/stalls.md` explains
+ * the defaults.
  */
 import { assert } from "../lib/assert.ts";
 import { isLeaseSafe } from "../raft/lease.ts";
@@ -14,6 +15,8 @@ const DRIFT_PERCENT_MAX = 40;
 const HEARTBEATS_PER_ELECTION = 3;
 /** The longest election timeout, which is twice the shortest, and another election after it. */
 const ELECTIONS_PER_REQUEST = 4;
+/** The default election timeout before 0.7.0. Some settings still need it; see `defaultElectionTimeoutMs`. */
+const SHORT_ELECTION_TIMEOUT_MS = 500;
 
 /** The length of a lease follows from the tick and the election timeout, and nodes compare it. */
 const ONLY_WITHOUT_LEASES =
@@ -35,20 +38,24 @@ export const TIMING_SETTINGS = {
   },
   heartbeatMs: {
     ...milliseconds(100),
+    defaultText: "100, but at most a third of --election-timeout-ms",
     help: "interval at which a leader sends heartbeats to its followers",
     cost: "A shorter interval uses more CPU time and network bandwidth. A longer interval needs a longer election timeout.",
     rollingRestart:
       "Yes. If the new interval needs a longer election timeout, raise that timeout on all nodes first. Give all nodes the same value.",
   },
   electionTimeoutMs: {
-    ...milliseconds(500),
-    help: "a follower starts an election if it hears nothing from its leader for this long, plus a random delay",
-    details: "Raise the timeout if leaders change often because the network or the disks are slow.",
+    ...milliseconds(1_000),
+    defaultText: "1000, but 500 with leases or if another timing is set too short for 1000",
+    help: "a follower starts an election if it hears nothing from its leader for this long, plus a short delay",
+    details:
+      "Raise the timeout if leaders change often because the machines stall, or because the network or the disks are slow. Above 1000, the times after which a peer counts as down and a disk as slow grow in proportion.",
     cost: "With a longer timeout, requests wait longer for a new leader after a machine or its network fails. With a shorter timeout, brief delays cause needless elections.",
     rollingRestart: ONLY_WITHOUT_LEASES,
   },
   requestTimeoutMs: {
     ...milliseconds(5_000),
+    defaultText: "5000, but at least 5 times --election-timeout-ms",
     help: "how long a request may wait inside this node before it fails",
     cost: "With a longer timeout, clients wait longer for an error during an outage, and waiting requests hold memory for longer.",
     rollingRestart: SAME_ON_ALL_NODES,
@@ -61,12 +68,14 @@ export const TIMING_SETTINGS = {
   },
   idleMs: {
     ...milliseconds(2_000),
+    defaultText: "2000, but at least --election-timeout-ms",
     help: "a Raft group that gets no request for this long stops sending heartbeats until its next request",
     cost: "With a longer time, idle groups use more CPU time and network bandwidth for heartbeats.",
     rollingRestart: SAME_ON_ALL_NODES,
   },
   lostAfterMs: {
     ...milliseconds(300_000),
+    defaultText: "300000, but at least 4 times --election-timeout-ms",
     help: "when a node has been down for this long, the cluster copies its shards to other nodes",
     details: "The cluster can do this only if it has more nodes than replicas.",
     cost: "With a shorter time, a slow restart makes the cluster copy data needlessly. With a longer time, the cluster runs with fewer copies for longer after a real loss.",
@@ -169,6 +178,36 @@ function milliseconds(byDefault: number, min = 1): Omit<Timing, "help" | "cost" 
   };
 }
 
+/** Adds the timings that are not given. Those that depend on the election timeout follow it. */
+export function completeTimings(given: Partial<TimingOptions> = {}): TimingOptions {
+  const defaults = DEFAULT_TIMING_OPTIONS;
+  const { tickMs = defaults.tickMs, electionTimeoutMs = defaultElectionTimeoutMs(given) } = given;
+  const heartbeatTicksMax = Math.max(1, Math.floor(electionTimeoutMs / HEARTBEATS_PER_ELECTION / tickMs));
+  const elections = (count: number): number => Math.min(count * electionTimeoutMs, TIME_MS_MAX);
+  return {
+    ...defaults,
+    electionTimeoutMs,
+    heartbeatMs: Math.min(defaults.heartbeatMs, heartbeatTicksMax * tickMs),
+    requestTimeoutMs: Math.max(defaults.requestTimeoutMs, elections(5)),
+    idleMs: Math.max(defaults.idleMs, electionTimeoutMs),
+    lostAfterMs: Math.max(defaults.lostAfterMs, elections(ELECTIONS_PER_REQUEST)),
+    ...given,
+  };
+}
+
+/**
+ * Settings that worked before 0.7.0 must keep working. So the short timeout stays if a given timing is too
+ * short for the usual one. It also stays with leases, because nodes with leases of different lengths refuse
+ * each other, which would prevent a rolling upgrade.
+ */
+function defaultElectionTimeoutMs(given: Partial<TimingOptions>): number {
+  const usual = { ...DEFAULT_TIMING_OPTIONS, ...given };
+  const isTooLong = TIMING_RULES.some(
+    ({ longer, times, shorter }) => shorter === "electionTimeoutMs" && usual[longer] < times * usual[shorter],
+  );
+  return isTooLong || usual.leaseDriftPercent > 0 ? SHORT_ELECTION_TIMEOUT_MS : usual.electionTimeoutMs;
+}
+
 /** Which rule these timings break, with the names of the flags and their values; `undefined` if none. */
 export function faultOfTimings(options: TimingOptions): string | undefined {
   const name = (key: keyof TimingOptions) => `--${flagOf(key)} (${options[key]})`;
@@ -229,6 +268,12 @@ export interface NodeTimings {
    * notice.
    */
   readonly silentLeaderMs: number;
+  /**
+   * A node closes its connections to a peer after this silence, which starts an election if the peer leads.
+   */
+  readonly peerSilentMs: number;
+  /** The coordinator postpones the requests that need a group after this time without its response. */
+  readonly silentGroupMs: number;
   /** How long a request may wait inside a node. */
   readonly requestTimeoutMs: number;
   /** How long a request that must be forwarded may wait for a known leader. */
@@ -247,10 +292,10 @@ export interface NodeTimings {
   readonly handoverMs: number;
   /** The preferred leaders of a new cluster campaign this long after a majority is connected. */
   readonly settleMs: number;
-  /**
-   * A node gives up its leaderships after one log sync this slow, or when most syncs take a quarter of it.
-   */
+  /** A node gives up its leaderships after one log sync this slow. */
   readonly slowSyncMs: number;
+  /** A node gives up its leaderships when most log syncs take this long. */
+  readonly sluggishSyncMs: number;
   /** A node takes leaderships back after this long without a slow sync. */
   readonly calmMs: number;
   /** How long a node waits for the status of the others. */
@@ -267,12 +312,17 @@ export function timingsOf(options: TimingOptions): NodeTimings {
     isLeaseSafe(leaseMs, tickMs - 1, electionTimeoutMs / tickMs, options.leaseDriftPercent / 100),
     `a lease of ${leaseMs} ms outlives the promises that it relies on`,
   );
+  // A longer election timeout makes a node more patient with peers and disks. A shorter one only speeds up
+  // elections.
+  const patienceMs = Math.max(electionTimeoutMs, DEFAULT_TIMING_OPTIONS.electionTimeoutMs);
   return {
     tickMs,
     heartbeatTicks: heartbeatMs / tickMs,
     electionTicks: electionTimeoutMs / tickMs,
     quiesceTicks: idleMs / tickMs,
     silentLeaderMs: 1.5 * electionTimeoutMs,
+    peerSilentMs: 2 * patienceMs,
+    silentGroupMs: Math.min(patienceMs, 2 * electionTimeoutMs),
     requestTimeoutMs,
     forwardWaitMs: requestTimeoutMs / 2,
     leaseMs,
@@ -280,10 +330,11 @@ export function timingsOf(options: TimingOptions): NodeTimings {
     maintenanceMs: 1_000,
     lostAfterMs: options.lostAfterMs,
     diskFullRetryMs: 500,
-    handoverMs: Math.max(2_000, 2 * electionTimeoutMs),
+    handoverMs: 2 * patienceMs,
     settleMs: 200,
-    slowSyncMs: electionTimeoutMs / 2,
-    calmMs: 10 * electionTimeoutMs,
+    slowSyncMs: Math.min(2 * patienceMs, requestTimeoutMs / 2),
+    sluggishSyncMs: patienceMs / 16,
+    calmMs: 5 * patienceMs,
     statusTimeoutMs: 1_000,
     // A stopping node waits for the requests that are under way.
     stopMsMax: requestTimeoutMs + 10_000,

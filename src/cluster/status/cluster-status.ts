@@ -13,6 +13,7 @@ import type { MemberState, NodeLoad } from "../../../protocol/peer/gossip-messag
 import type { PeerNetwork } from "../../../protocol/peer/peer-network.ts";
 import type { ClusterRequirements } from "../../../protocol/requirements.ts";
 import type { Clock, Timer } from "../../env/env.ts";
+import { runningTimeout } from "../../lib/running-time.ts";
 import type { GroupReplicas } from "../../placement/plan.ts";
 import type { KnownNode, Membership } from "../membership/membership.ts";
 import { type Held, heldBy, movesOf } from "../placement/shard-moves.ts";
@@ -105,7 +106,7 @@ export class StatusCollector implements ReplySink {
     this.#requestId = deps.requestId;
     this.#isRemoved = deps.isRemoved;
     this.#missing = members.length;
-    this.#timer = deps.clock.timer(deps.deadlineMs, () => this.#answer());
+    this.#timer = runningTimeout(deps.clock, deps.deadlineMs, () => this.#answer());
     for (const [index, member] of members.entries()) {
       if (member.id === own.id || isGone(member.state)) this.#arrived();
       else network.forward(member.id, { kind: "status", scope: "node" }, this, index);

@@ -26,9 +26,9 @@ export interface ReadinessDependencies {
  * A replica counts as caught up for this many election timeouts after it last was, so that a failover does
  * not make nodes unready.
  */
-const GRACE_ELECTIONS = 10;
+const GRACE_ELECTIONS = 5;
 /** Several intervals of `observe`. */
-const GRACE_MS_MIN = 3_000;
+const GRACE_MS_MIN = 5_000;
 
 /**
  * Decides whether the cluster can rely on this node for its majorities, so that another node may be stopped.

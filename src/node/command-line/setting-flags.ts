@@ -9,7 +9,7 @@ import {
 import { type GivenSettings, PLAIN_KEYS, withDefaults } from "../../settings/plain-settings.ts";
 import { flagOf, type Setting, SettingError } from "../../settings/setting.ts";
 import {
-  DEFAULT_TIMING_OPTIONS,
+  completeTimings,
   faultOfTimings,
   TIMING_SETTINGS,
   type TimingOptions,
@@ -29,7 +29,7 @@ export function addSettingFlags(command: Command, keys: readonly SettingKey[] = 
       continue;
     }
     const flag = `--${flagOf(key)} <${placeholder}>`;
-    const byDefault = row.default ?? row.defaultText;
+    const byDefault = row.defaultText ?? row.default;
     const text = byDefault === undefined ? help : `${help} (default: ${byDefault})`;
     if (isRepeatable === true) {
       command.option(flag, text, (value: string, earlier?: string) =>
@@ -128,10 +128,9 @@ export class Settings {
 
   /** All timings. Throws `Stop` if they contradict each other. */
   timings(): TimingOptions {
-    const timings: Record<keyof TimingOptions, number> = { ...DEFAULT_TIMING_OPTIONS };
-    for (const key of Object.keys(TIMING_SETTINGS) as (keyof TimingOptions)[]) {
-      timings[key] = this.getOrDefault(key);
-    }
+    const keys = Object.keys(TIMING_SETTINGS) as (keyof TimingOptions)[];
+    const given = keys.filter((key) => this.textOf(key) !== undefined).map((key) => [key, this.get(key)]);
+    const timings = completeTimings(Object.fromEntries(given));
     const fault = faultOfTimings(timings);
     if (fault !== undefined) throw new Stop(fault);
     return timings;

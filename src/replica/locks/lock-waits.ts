@@ -11,6 +11,11 @@ export interface WaitingRequest {
 
 const REQUESTS_MAX = 65_536;
 const BYTES_MAX = 64 * 1024 * 1024;
+/**
+ * A stall of this node can use up the time that a request may wait for a lock. So the lock must also stay for
+ * this many ticks, of which a stalled node runs none.
+ */
+const TICKS_MIN = 10;
 
 /**
  * The reads or the writes of a group that have met a lock, in the order of their arrival. They wait outside
@@ -24,6 +29,7 @@ export class LockWaits<Request extends WaitingRequest> {
   readonly #stats: Pick<RequestStats, "errors">;
   #requests: Request[] = [];
   #bytes = 0;
+  #ticks = 0;
   #failsFast = false;
 
   constructor(stats: Pick<RequestStats, "errors">) {
@@ -50,16 +56,20 @@ export class LockWaits<Request extends WaitingRequest> {
     const requests = this.#requests;
     this.#requests = [];
     this.#bytes = 0;
+    this.#ticks = 0;
     this.#failsFast = false;
     return requests;
   }
 
   /**
-   * Fails all requests if the first one arrived before `startedBeforeMs`. The later ones must fail too: a
-   * client repeats a refused write, and its next write of that key would otherwise be applied first.
+   * To be called with each tick. `startedBeforeMs` is one request timeout ago. Fails all requests if the
+   * first one has waited too long. The later ones must fail too: a client repeats a refused write, and its
+   * next write of that key would otherwise be applied first.
    */
-  expire(startedBeforeMs: number): void {
-    if (this.count === 0 || this.#requests[0]!.startedMs >= startedBeforeMs) return;
+  expire(startedBeforeMs: number, nowMs: number): void {
+    if (this.count === 0) return;
+    const oldestMs = ++this.#ticks < TICKS_MIN ? startedBeforeMs : lockDeadlineOf(startedBeforeMs, nowMs);
+    if (this.#requests[0]!.startedMs >= oldestMs) return;
     const requests = this.resume();
     this.#failsFast = true;
     this.#fail(requests);

@@ -64,7 +64,7 @@ export class WaitingWrites<Queued extends Write> {
 
   /** See `LockWaits.expire`. */
   expire(startedBeforeMs: number): void {
-    this.#waits.expire(startedBeforeMs);
+    this.#waits.expire(startedBeforeMs, this.#clock.nowMs());
   }
 }
 

@@ -20,7 +20,13 @@ function setUp() {
     removals: { flushStarted: () => {}, flushEnded: () => {} },
     guard: (work: () => void) => work(),
   } as unknown as LogFlusherDependencies;
-  const flusher = new LogFlusher(deps, { tickMs: 50, diskFullRetryMs: 500, slowSyncMs: 250, calmMs: 5000 });
+  const flusher = new LogFlusher(deps, {
+    tickMs: 50,
+    diskFullRetryMs: 500,
+    slowSyncMs: 250,
+    sluggishSyncMs: 62.5,
+    calmMs: 5000,
+  });
   const shard = {
     get isOnlyMember() {
       return state.isOnlyMember;

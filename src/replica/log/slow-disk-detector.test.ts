@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
+import { DEFAULT_TIMINGS } from "../../settings/timings.ts";
 import { SlowDiskDetector } from "./slow-disk-detector.ts";
 
-const TICK_MS = 50;
-const LIMITS = { slowSyncMs: 250, calmMs: 5_000 };
+const TICK_MS = DEFAULT_TIMINGS.tickMs;
 
 /** A disk whose syncs take as long as the test says. Ticks come as time passes. */
 class Disk {
-  readonly pace = new SlowDiskDetector(LIMITS, TICK_MS);
-  nowMs = 1_000;
+  readonly pace = new SlowDiskDetector(DEFAULT_TIMINGS, TICK_MS);
+  nowMs = 0;
 
   pass(ms: number): void {
     for (const untilMs = this.nowMs + ms; this.nowMs < untilMs; ) {
@@ -31,7 +31,7 @@ test("a disk with occasional slow syncs is fast", () => {
   const disk = new Disk();
   for (let i = 0; i < 20; i++) {
     disk.sync(20, 3);
-    disk.sync(200);
+    disk.sync(1_950);
   }
   expect(disk.pace.isSlow).toBe(false);
   expect(disk.pace.spells).toBe(0);
@@ -41,7 +41,7 @@ test("a disk with occasional slow syncs is fast", () => {
 test("a disk that hangs is slow before its sync ends", () => {
   const disk = new Disk();
   disk.pace.syncBegan(disk.nowMs);
-  disk.pass(200);
+  disk.pass(1_950);
   expect(disk.pace.isSlow).toBe(false);
   disk.pass(50);
   expect(disk.pace.isSlow).toBe(true);
@@ -63,14 +63,33 @@ test("a suspended process does not blame its disk", () => {
     disk.nowMs += 3_000;
     disk.pace.tick(disk.nowMs);
     disk.pace.syncEnded(disk.nowMs);
-    disk.sync(10, 2);
   }
-  expect(disk.pace.isSlow).toBe(false);
+  expect(disk.pace.spells).toBe(0);
+});
+
+test("a few long syncs in a row make a disk slow, unless they are far apart", () => {
+  const disk = new Disk();
+  disk.sync(1_500, 2);
+  disk.pass(5_000);
+  disk.sync(1_500, 2);
+  expect(disk.pace.spells).toBe(0);
+  disk.sync(1_500);
+  expect(disk.pace.isSlow).toBe(true);
+});
+
+test("a disk is suspect before it is slow, and not once it has been calm", () => {
+  const disk = new Disk();
+  disk.sync(100, 4);
+  expect(disk.pace.isSuspect).toBe(false);
+  disk.sync(100);
+  expect([disk.pace.isSuspect, disk.pace.isSlow]).toEqual([true, false]);
+  disk.pass(5_000);
+  expect(disk.pace.isSuspect).toBe(false);
 });
 
 test("a slow disk is fast again after a while without sluggish syncs", () => {
   const disk = new Disk();
-  disk.sync(300);
+  disk.sync(2_000);
   disk.pass(4_000);
   disk.sync(100);
   disk.pass(4_800);
@@ -82,7 +101,7 @@ test("a slow disk is fast again after a while without sluggish syncs", () => {
 test("a disk that is soon slow again needs twice as long, until it has been fast for long", () => {
   const disk = new Disk();
   const slowMs = () => {
-    disk.sync(300);
+    disk.sync(2_000);
     expect(disk.pace.isSlow).toBe(true);
     const sinceMs = disk.nowMs;
     while (disk.pace.isSlow) disk.pass(TICK_MS);
@@ -98,6 +117,6 @@ test("a failed sync does not count", () => {
   const disk = new Disk();
   disk.pace.syncBegan(disk.nowMs);
   disk.pace.syncFailed();
-  disk.pass(1_000);
+  disk.pass(3_000);
   expect(disk.pace.isSlow).toBe(false);
 });

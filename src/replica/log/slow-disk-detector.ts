@@ -1,13 +1,15 @@
 import type { LatencyStatus } from "../../../protocol/messages.ts";
 import type { DurationCounts } from "../../lib/duration-histogram.ts";
+import { RunningTime } from "../../lib/running-time.ts";
 import { WindowedLatency } from "../windowed-latency.ts";
 
 export interface SlowDiskLimits {
   /**
-   * The disk counts as slow if one sync takes this long. It also counts as slow if most of the recent syncs
-   * were sluggish, which means that they took at least a quarter of this time.
+   * The disk counts as slow if one sync takes this long, or if consecutive sluggish syncs take twice as long.
    */
   readonly slowSyncMs: number;
+  /** A sync that takes this long is _sluggish_. The disk counts as slow if most of the recent syncs were. */
+  readonly sluggishSyncMs: number;
   /**
    * A slow disk counts as fast again after this long without a sluggish sync. The time doubles if the disk
    * soon becomes slow again.
@@ -17,8 +19,8 @@ export interface SlowDiskLimits {
 
 /** The number of recent syncs that the detector remembers. */
 const SYNCS_KEPT = 16;
-/** The disk counts as slow if more than this many recent syncs took a quarter of `slowSyncMs` or longer. */
-const SLUGGISH_MAX = 8;
+/** The disk counts as slow if this many of the recent syncs were sluggish. */
+const SLUGGISH_SYNCS = 9;
 /** The maximum factor by which `calmMs` grows. */
 const CALM_FACTOR_MAX = 64;
 /** The length of one window of the sync latency statistics. */
@@ -28,20 +30,23 @@ const WINDOW_MS = 30_000;
  * Detects that this node's disk is too slow for a leader. All clients of a group wait for its leader's log
  * syncs. If a node with a faster disk led the group, a majority could commit without the slow disk.
  *
- * A sync's duration is capped by the number of ticks that ran during the sync. A suspended process runs no
- * ticks, so a suspension is not mistaken for a slow disk.
+ * Syncs are measured in running time, so a stalled or throttled process does not blame its disk.
  */
 export class SlowDiskDetector {
   readonly #limits: SlowDiskLimits;
-  readonly #tickMs: number;
+  readonly #running: RunningTime;
   readonly #latency = new WindowedLatency();
   #windowStartedMs = 0;
   #beganMs: number | undefined;
-  #ticksUnderWay = 0;
+  #beganRunningMs = 0;
+  #unfinishedSyncMs = 0;
+  /** The total duration of the sluggish syncs since the last fast one. */
+  #sluggishMs = 0;
   /** Whether each of the last syncs was sluggish: a ring buffer. */
   readonly #sluggish: boolean[] = new Array(SYNCS_KEPT).fill(false);
   #at = 0;
   #isSlow = false;
+  #isSuspect = false;
   #lastBadMs = Number.NEGATIVE_INFINITY;
   #wellSinceMs = Number.NEGATIVE_INFINITY;
   #calmFactor = 1;
@@ -50,11 +55,16 @@ export class SlowDiskDetector {
 
   constructor(limits: SlowDiskLimits, tickMs: number) {
     this.#limits = limits;
-    this.#tickMs = tickMs;
+    this.#running = new RunningTime(0, tickMs);
   }
 
   get isSlow(): boolean {
     return this.#isSlow;
+  }
+
+  /** Whether the disk has recently come at least halfway to counting as slow. */
+  get isSuspect(): boolean {
+    return this.#isSuspect;
   }
 
   /** The latency of syncs, in milliseconds. */
@@ -62,9 +72,9 @@ export class SlowDiskDetector {
     return this.#latency.status();
   }
 
-  /** How long the current sync has taken so far, rounded to ticks. It is 0 between syncs. */
+  /** How long the current sync had taken at the last tick, or 0 if there was none. */
   get unfinishedSyncMs(): number {
-    return this.#beganMs === undefined ? 0 : this.#ticksUnderWay * this.#tickMs;
+    return Math.round(this.#unfinishedSyncMs);
   }
 
   get syncDurations(): DurationCounts {
@@ -73,18 +83,16 @@ export class SlowDiskDetector {
 
   syncBegan(nowMs: number): void {
     this.#beganMs = nowMs;
-    this.#ticksUnderWay = 0;
+    this.#beganRunningMs = this.#running.at(nowMs);
   }
 
   syncEnded(nowMs: number): void {
     const tookMs = nowMs - this.#beganMs!;
     this.#beganMs = undefined;
     this.#latency.record(tookMs);
-    // A suspended process runs no ticks. So count only the time that ticks have covered, and a suspension
-    // will not look like a slow sync. The two extra ticks cover the partial intervals at the start and at the
-    // end.
-    const seenMs = Math.min(tookMs, (this.#ticksUnderWay + 2) * this.#tickMs);
-    const isSluggish = seenMs >= this.#limits.slowSyncMs / 4;
+    const seenMs = Math.min(tookMs, this.#running.at(nowMs) - this.#beganRunningMs);
+    const isSluggish = seenMs >= this.#limits.sluggishSyncMs;
+    this.#sluggishMs = isSluggish ? this.#sluggishMs + seenMs : 0;
     if (isSluggish) this.#lastBadMs = nowMs;
     this.#sluggish[this.#at] = isSluggish;
     this.#at = (this.#at + 1) % SYNCS_KEPT;
@@ -109,21 +117,30 @@ export class SlowDiskDetector {
       this.#latency.rotate();
       this.#windowStartedMs = nowMs;
     }
-    if (this.#beganMs !== undefined && ++this.#ticksUnderWay * this.#tickMs >= this.#limits.slowSyncMs / 4) {
-      this.#lastBadMs = nowMs;
-    }
-    if (this.#isSlow ? !this.#isCalm(nowMs) : !this.#isBad()) return false;
+    this.#running.tick(nowMs);
+    this.#unfinishedSyncMs = this.#beganMs === undefined ? 0 : this.#running.at(nowMs) - this.#beganRunningMs;
+    if (this.#unfinishedSyncMs >= this.#limits.sluggishSyncMs) this.#lastBadMs = nowMs;
+    const isCalm = this.#isCalm(nowMs);
+    if (isCalm) this.#sluggishMs = 0;
+    const slowness = isCalm ? 0 : this.#slowness();
+    this.#isSuspect = slowness >= 0.5;
+    if (this.#isSlow ? !isCalm : slowness < 1) return false;
     this.#isSlow = !this.#isSlow;
     if (this.#isSlow) this.#noteSpell(nowMs);
     else this.#wellSinceMs = nowMs;
     return true;
   }
 
-  #isBad(): boolean {
-    if (this.unfinishedSyncMs >= this.#limits.slowSyncMs) return true;
+  /** How close the disk is to the nearest limit of `SlowDiskLimits`. It counts as slow at 1. */
+  #slowness(): number {
+    const { slowSyncMs } = this.#limits;
     let count = 0;
     for (const isSluggish of this.#sluggish) if (isSluggish) count++;
-    return count > SLUGGISH_MAX;
+    return Math.max(
+      this.#unfinishedSyncMs / slowSyncMs,
+      this.#sluggishMs / (2 * slowSyncMs),
+      count / SLUGGISH_SYNCS,
+    );
   }
 
   #isCalm(nowMs: number): boolean {

@@ -25,7 +25,7 @@ import type { DiskWait } from "../../storage/table/disk-wait.ts";
 import type { AppliedState } from "../applied-state.ts";
 import { MISSED_RUNS_MAX, ON_DISK, Parked, type ParkedRequest } from "../disk/parked.ts";
 import { LOCKED } from "../locks/lock-table.ts";
-import { LockWaits, lockDeadlineOf, type WaitingRequest } from "../locks/lock-waits.ts";
+import { LockWaits, type WaitingRequest } from "../locks/lock-waits.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { notLeader, type WriteQueue } from "../write/write-queue.ts";
 import { COUNTED_ENTRIES_PER_SLICE } from "./count-keys.ts";
@@ -143,6 +143,11 @@ export class ReadPath {
 
   get waitingForLocks(): number {
     return this.#locked?.waits.count ?? 0;
+  }
+
+  /** Whether any read waits for its ReadIndex to be confirmed or applied. */
+  get hasQueued(): boolean {
+    return this.#queue.waiting > 0;
   }
 
   get hasPostponed(): boolean {
@@ -388,8 +393,15 @@ export class ReadPath {
   /** Answers reads that arrived before `startedBeforeMs` with an error. */
   expire(startedBeforeMs: number): void {
     this.#deps.stats.errors += this.#queue.expire(startedBeforeMs);
-    this.#locked?.waits.expire(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
+    this.#locked?.waits.expire(startedBeforeMs, this.#deps.clock.nowMs());
     this.#refuseParked(startedBeforeMs, ON_DISK);
+  }
+
+  /**
+   * Fails the confirmed reads that still wait for this node's disk, so that the next leader can serve them.
+   */
+  leadershipLost(): void {
+    this.#deps.stats.errors += this.#queue.expire(Number.POSITIVE_INFINITY);
   }
 
   /** Refuses all waiting reads. To be called when the replica is removed. */

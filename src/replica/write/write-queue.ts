@@ -424,7 +424,7 @@ export class WriteQueue {
   expire(startedBeforeMs: number): void {
     if (this.waitingForLocks > 0) {
       if (!this.#core.acceptsProposals || this.#deps.executor!.locks.isEmpty) this.#resumeLocked(0);
-      else this.#locked!.expire(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
+      else this.#locked!.expire(startedBeforeMs);
     }
     this.#renewWritesWithoutRoom(startedBeforeMs);
     // `takeOlder` also returns the younger writes that are parked behind a timed-out write. These must fail

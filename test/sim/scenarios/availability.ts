@@ -3,9 +3,9 @@ import type { GroupLogStatus } from "../../../protocol/messages.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import type { Random } from "../../../src/lib/prng.ts";
-import { DEFAULT_TIMINGS } from "../../../src/settings/timings.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import { SteadyWriter } from "../clients/steady-writer.ts";
+import { RUN_TIMINGS } from "../runs/run-timings.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import type { LinkState, MemoryNetwork } from "../world/network.ts";
 
@@ -31,12 +31,12 @@ const SERVED_MS = 1000;
  * Within an election timeout and a half, a leader that is cut off steps down or hears the next leader, and
  * tells its clients.
  */
-const TOLD_MS = (1.5 * DEFAULT_TIMINGS.electionTicks + 4) * DEFAULT_TIMINGS.tickMs;
+const TOLD_MS = (1.5 * RUN_TIMINGS.electionTicks + 4) * RUN_TIMINGS.tickMs;
 /**
  * An election timeout until the leader steps down, if its followers still hear it, the longest one, and the
  * election.
  */
-const ELECTED_MS = 3 * DEFAULT_TIMINGS.electionTicks * DEFAULT_TIMINGS.tickMs + 200;
+const ELECTED_MS = 3 * RUN_TIMINGS.electionTicks * RUN_TIMINGS.tickMs + 200;
 /** Longest duration of one step. */
 const STEP_MS = 7500;
 const REST_MS_MAX = 300;

@@ -11,9 +11,9 @@ import type { GroupLogStatus } from "../../../protocol/messages.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import { DEFAULT_SERVER_LIMITS } from "../../../src/net/limits.ts";
-import { DEFAULT_TIMINGS } from "../../../src/settings/timings.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import { shardOf } from "../clients/keys.ts";
+import { RUN_TIMINGS } from "../runs/run-timings.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import type { MemoryNetwork } from "../world/network.ts";
 
@@ -35,12 +35,12 @@ export interface QuiescedLeaderOptions {
 /** Clocks may run faster or slower by this factor. */
 const DRIFT = 0.1;
 /** All groups are quiescent after this time without a request. */
-const ASLEEP_MS = (1.5 * DEFAULT_TIMINGS.quiesceTicks * DEFAULT_TIMINGS.tickMs) / (1 - DRIFT);
+const ASLEEP_MS = (1.5 * RUN_TIMINGS.quiesceTicks * RUN_TIMINGS.tickMs) / (1 - DRIFT);
 /** By then a node that is cut off has closed its connections, and an election timeout has passed since. */
 const KNOWS_MS =
   (DEFAULT_SERVER_LIMITS.peerSilentMsMax +
     2 * DEFAULT_SERVER_LIMITS.sweepMs +
-    (DEFAULT_TIMINGS.electionTicks + 2) * DEFAULT_TIMINGS.tickMs) /
+    (RUN_TIMINGS.electionTicks + 2) * RUN_TIMINGS.tickMs) /
   (1 - DRIFT);
 
 export class QuiescedLeader {

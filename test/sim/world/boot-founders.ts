@@ -5,7 +5,7 @@ import { type MachineOptions, SimulatedMachine } from "./machine.ts";
 
 type Choices = Pick<
   MachineOptions,
-  "network" | "random" | "shards" | "groups" | "replicas" | "leaseDriftPercent" | "coldDisk"
+  "network" | "random" | "shards" | "groups" | "replicas" | "leaseDriftPercent" | "timings" | "coldDisk"
 > &
   Partial<Pick<MachineOptions, "sizes">> &
   Partial<Pick<SimulatedMachine, "program">>;

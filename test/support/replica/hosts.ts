@@ -41,6 +41,7 @@ export const TIMINGS = {
   handoverMs: 2000,
   settleMs: 200,
   slowSyncMs: 250,
+  sluggishSyncMs: 62.5,
   calmMs: 5000,
 };
 const LIMITS = { entryBytesMax: 1 << 20, waitingRequestsMax: 1000, electionTicks: 10, quiesceTicks: 40 };
