@@ -13,7 +13,7 @@
  * - kvrocks: one node beside Kvrocks and Redis, on one hot key and on many keys. Needs kvrocks, redis-server,
  *   redis-cli and redis-benchmark.
  *
- * - etcd: three nodes, under load and after `kill -9` of the leader. Needs etcd.
+ * - etcd: three nodes, under load, and after the leader is killed or falls silent. Needs etcd.
  *
  * - etcd-http: the same clusters through the HTTP API, beside etcd's HTTP gateway. Needs etcd.
  *
@@ -98,7 +98,7 @@ async function main(args: readonly string[]): Promise<number> {
       whole(1, 1000),
       10,
     )
-    .option("--kills <n>", "how often each leader is killed", whole(1, 1000), 9)
+    .option("--kills <n>", "how often each leader is killed or frozen", whole(1, 1000), 9)
     .option("--rounds <n>", "how often each measurement is repeated", whole(1, 1000), 3)
     .option("--scale <n>", "how much longer each measurement is", whole(1, 1000), 1)
     .option(

@@ -1,6 +1,6 @@
 /**
- * The time from `kill -9` of the leader until every key is writable. Both clusters have default timeouts, and
- * are under write load until the kill. Only writes that start after the signal count.
+ * The time from the loss of the leader until every key is writable. Both clusters have default timeouts. Only
+ * writes that start after the signal count.
  */
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import { connect } from "../../src/client/client.ts";
@@ -19,11 +19,21 @@ import {
 import { type Effort, NODES, nameOfCluster } from "./subjects.ts";
 
 const LOAD_CLIENTS = 16;
-const LOAD_MS = 2000;
+/** Long enough for a restarted node to get its leaderships back. */
+const LOAD_MS = 4000;
 const ETCD_PROBE_MS = 5;
 const FAILOVER_MS_MAX = 30_000;
+/** Long enough for Flotilla's groups to stop their heartbeats. */
+const IDLE_MS = 4000;
 
-/** A client that is connected before the kill. */
+/** A frozen process keeps its connections open, like a machine that has lost its power or its network. */
+const LOSSES = [
+  { name: "kill -9 of the leader", signal: "kill", isIdle: false },
+  { name: "silent leader, under load", signal: "pause", isIdle: false },
+  { name: "silent leader, idle", signal: "pause", isIdle: true },
+] as const;
+
+/** A client that is connected before the loss. */
 interface Probe extends Disposable {
   readonly leader: ServerProcess;
   /** Resolves when every key is writable. */
@@ -32,8 +42,10 @@ interface Probe extends Disposable {
 
 export async function compareFailovers(kills: number, effort: Effort): Promise<FailoverResult[]> {
   const results: FailoverResult[] = [];
-  for (const shards of effort.shards) {
-    const what = `${nameOfCluster(shards)}: kill -9 of the leader`;
+  for (const [shards, loss] of effort.shards.flatMap((shards) =>
+    LOSSES.map((loss) => [shards, loss] as const),
+  )) {
+    const what = `${nameOfCluster(shards)}: ${loss.name}`;
     if (!effort.rows.test(what)) continue;
     await using flotilla = await startFlotilla(NODES, { shards });
     await using etcd = await startEtcd(NODES);
@@ -41,8 +53,8 @@ export async function compareFailovers(kills: number, effort: Effort): Promise<F
     const peers: number[] = [];
     for (let kill = 1; kill <= kills; kill++) {
       effort.tell(`${what}: ${kill} of ${kills}`);
-      peers.push(await timeFailover(etcd, "etcd", () => probeEtcd(etcd)));
-      ours.push(await timeFailover(flotilla, "binary", () => probeFlotilla(flotilla)));
+      peers.push(await timeFailover(etcd, "etcd", loss, () => probeEtcd(etcd)));
+      ours.push(await timeFailover(flotilla, "binary", loss, () => probeFlotilla(flotilla)));
     }
     results.push({ what, peer: "etcd", oursMs: spreadOf(ours), peersMs: spreadOf(peers) });
   }
@@ -52,17 +64,22 @@ export async function compareFailovers(kills: number, effort: Effort): Promise<F
 async function timeFailover(
   servers: Servers,
   protocol: ClusterLoad["protocol"],
+  { signal, isIdle }: (typeof LOSSES)[number],
   openProbe: () => Promise<Probe>,
 ): Promise<number> {
   const load = await startLoad(servers, { protocol, workload: "put", clients: LOAD_CLIENTS });
   await Bun.sleep(LOAD_MS);
   using probe = await openProbe();
+  if (isIdle) {
+    load[Symbol.dispose]();
+    await Bun.sleep(IDLE_MS);
+  }
   const startMs = performance.now();
-  const killed = probe.leader.kill();
-  load[Symbol.dispose]();
+  const killed = probe.leader[signal]();
+  if (!isIdle) load[Symbol.dispose]();
   await within("a write after the kill", FAILOVER_MS_MAX, probe.write());
   const elapsedMs = performance.now() - startMs;
-  await killed;
+  await (killed ?? probe.leader.kill());
   await probe.leader.start();
   return elapsedMs;
 }
