@@ -234,7 +234,8 @@ describe("a slow disk", () => {
   test("makes a leader hand over until the disk has been fast for a while", async () => {
     const hosts = await settled();
     const n1 = hosts.of("n1");
-    n1.syncMs = 2_000;
+    // The sync ends after the transfer, while the former leader still waits for the outcome of its write.
+    n1.syncMs = 900;
     const first = n1.put(3, "k", "v");
     await hosts.pass(20);
     const second = n1.put(3, "k", "v");

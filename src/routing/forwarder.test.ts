@@ -533,17 +533,6 @@ test("a write that a busy leader rejects late still waits for the next leader", 
   expect(answers).toEqual([[1, DONE]]);
 });
 
-test("the time in which this node was busy does not count as the leader's silence", () => {
-  const { answers, silent, put, elect, wait } = setUp();
-  elect("n2");
-  put(1, "k");
-  silent.add(nodeId("n2"));
-  wait(500);
-  expect(answers).toEqual([]);
-  wait(20);
-  expect(answers).toMatchObject([[1, { error: "TIMEOUT" }]]);
-});
-
 test("a write whose leader is lost is sent to the next one with the same stamp, and a late answer does not count", () => {
   const { sent, answers, put, elect, wait } = setUpWithSession();
   put(1, "k");

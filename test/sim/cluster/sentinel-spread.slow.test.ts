@@ -6,6 +6,7 @@ import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { masterFor } from "../../../src/server/redis/sentinel/master-for.ts";
 import { memberAt } from "../../../src/settings/config.ts";
+import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
 import { testSeed } from "../../support/seed.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { type NO_REPLY, RedisConnection } from "../clients/redis-connection.ts";
@@ -14,6 +15,7 @@ import { type MachineOptions, SimulatedMachine } from "../world/machine.ts";
 import { MemoryNetwork } from "../world/network.ts";
 
 const LIMIT_MS = 60_000;
+const HANGING_MS = DEFAULT_TIMING_OPTIONS.electionTimeoutMs + 100;
 const ASK = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"];
 const ALL = ["n1", "n2", "n3", "n4", "n5"];
 /** Two hosts for each node. */
@@ -186,7 +188,7 @@ async function start(): Promise<Cluster> {
 
 test.each([
   ["is killed", 50, (machine: SimulatedMachine) => machine.end("killed")],
-  ["hangs", 600, (machine: SimulatedMachine) => machine.pause()],
+  ["hangs", HANGING_MS, (machine: SimulatedMachine) => machine.pause()],
 ])("a node that %s moves only its clients, and its return causes no event", async (_case, afterMs, fail) => {
   const cluster = await start();
   const lost = cluster.machines.find((machine) => machine.components!.host.systemReplica!.isLeader)!;
@@ -209,7 +211,7 @@ test("a node that no client has asked yet agrees with the others about a hanging
   const cluster = new Cluster(5);
   await cluster.wait(6_000);
   cluster.machine("n3").pause();
-  await cluster.wait(600);
+  await cluster.wait(HANGING_MS);
   await cluster.expectSpread(except("n3"));
 });
 
