@@ -3,8 +3,8 @@
  * the number of passed and failed tests. Every process's output, its JUnit report and the timings stay in
  * `build/tests`.
  *
- * The tests generate their inputs from one seed, which is printed. `SEED=<seed>` in the environment repeats
- * those inputs, but not the timing of real processes.
+ * The tests generate their inputs from the seed 1, or from `SEED` in the environment. A seed repeats the
+ * inputs, but not the timing of real processes.
  *
  * Skipped tests are listed with the prerequisites that the machine lacks. With `FLOTILLA_TEST_NO_SKIPS=1`,
  * either fails the run.
@@ -15,6 +15,7 @@ import { join, normalize, relative } from "node:path";
 import { Command, Option } from "commander";
 import { missingPrerequisites } from "../test/support/prerequisites.ts";
 import { PROGRAMS } from "../test/support/programs.ts";
+import { testSeed } from "../test/support/seed.ts";
 import { compile } from "./bundle.ts";
 import { isSlow, type Part, partsOf } from "./tests/parts.ts";
 import { type Outcome, runPart } from "./tests/run-part.ts";
@@ -54,8 +55,7 @@ const { suite = paths.length > 0 ? "all" : "quick", updateTimings } = command.op
 }>();
 if (updateTimings && paths.length > 0) command.error("error: --update-timings takes no paths");
 
-const seed = process.env.SEED ?? String(crypto.getRandomValues(new Uint32Array(1))[0]! >>> 1);
-console.log(`seed ${seed} (SEED=${seed} repeats it)`);
+const seed = testSeed("tests");
 
 const maySkip = process.env.FLOTILLA_TEST_NO_SKIPS !== "1";
 const missing = missingPrerequisites();
@@ -86,7 +86,6 @@ async function runParts(parts: readonly Part[]): Promise<Outcome[]> {
   for (const name of PROGRAMS) await compile(`src/bin/${name}.ts`, join(programs, name));
   const environment = {
     ...process.env,
-    SEED: seed,
     FLOTILLA_TEST_PROGRAMS: programs,
     // Messages name commands as the user would type them. Expect the same ones under npm as under Bun.
     npm_config_user_agent: `bun/${Bun.version}`,

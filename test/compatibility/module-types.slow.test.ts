@@ -8,12 +8,12 @@ import { bunTransport } from "../../src/env/bun-transport.ts";
 import type { Transport } from "../../src/env/env.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
-import { seededRandom } from "../../src/lib/prng.ts";
 import { ROOT } from "../house/source-files.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { DOCUMENT, LEVEL_5, startNode, stateOf } from "../support/module-keys.ts";
+import { nextRandom } from "../support/seed.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { testJob } from "../support/test-job.ts";
@@ -44,7 +44,7 @@ describe("a client that scans and watches through any node", () => {
         bunTransport().connect(host, to === port ? port : firewall.port, handler),
     };
     const options = { addresses: [`127.0.0.1:${port}`], requestTimeoutMs: 30_000 };
-    return library.Client.open(options, { clock: systemClock(), random: seededRandom(port), transport });
+    return library.Client.open(options, { clock: systemClock(), random: nextRandom(), transport });
   }
 
   test.each([
