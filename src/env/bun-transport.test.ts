@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import { Side } from "../../test/support/connection-side.ts";
+import { freePorts } from "../../test/support/free-port.ts";
 import { bunTransport } from "./bun-transport.ts";
 import { type Connection, type ConnectionHandler, ListenError, type Listener } from "./env.ts";
 
@@ -259,7 +260,7 @@ describe("closing", () => {
 
   test("connections outlive their listener", async () => {
     const server = new Side();
-    const listener = await transport.listen(HOST, 0, server);
+    const listener = await transport.listen(HOST, freePorts(1)[0]!, server);
     const client = new Side();
     const connection = transport.connect(HOST, listener.port, client);
     await server.until(() => server.connection !== undefined);
@@ -276,16 +277,15 @@ describe("closing", () => {
 
 describe("connecting and listening", () => {
   test("a refused connection is closed with the reason, without being open before", async () => {
-    const listener = await transport.listen(HOST, 0, new Side());
-    listener.close();
+    const port = freePorts(1)[0]!;
     const client = new Side();
-    const connection = transport.connect(HOST, listener.port, client);
-    expect(connection.remote).toBe(`${HOST}:${listener.port}`);
+    const connection = transport.connect(HOST, port, client);
+    expect(connection.remote).toBe(`${HOST}:${port}`);
     await client.until(() => client.closes.length > 0);
     await anotherRoundTrip();
     expect(client.events).toEqual(["closed"]);
     expect(client.closes.map((error) => error?.message)).toEqual([
-      `cannot connect to ${HOST}:${listener.port}: connection refused`,
+      `cannot connect to ${HOST}:${port}: connection refused`,
     ]);
   });
 

@@ -1,6 +1,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { TestCertificates } from "../../test/support/certificates.ts";
 import { Side } from "../../test/support/connection-side.ts";
+import { freePorts } from "../../test/support/free-port.ts";
 import { bunTransport } from "./bun-transport.ts";
 import type { Connection } from "./env.ts";
 import { netTransport } from "./net-transport.ts";
@@ -77,15 +78,14 @@ test("the end of the other side is reported, and a reset as an error", async () 
 });
 
 test("a refused connection is closed with the address and the reason", async () => {
-  const listener = await bunTransport().listen(HOST, 0, new Side());
-  listener.close();
+  const port = freePorts(1)[0]!;
   const client = new Side();
-  netTransport().connect(HOST, listener.port, client);
+  netTransport().connect(HOST, port, client);
   await client.until(() => client.closes.length > 0);
   expect(client.events).toEqual(["closed"]);
   expect(client.closes[0]).toMatchObject({
     code: "ECONNREFUSED",
-    message: `cannot connect to ${HOST}:${listener.port}: connection refused`,
+    message: `cannot connect to ${HOST}:${port}: connection refused`,
   });
 });
 

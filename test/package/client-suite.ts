@@ -22,15 +22,6 @@ async function errorOf(promise: Promise<unknown>): Promise<FlotillaError> {
   return error;
 }
 
-/** An address at which nothing listens. */
-async function closedAddress(): Promise<string> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as { port: number };
-  await new Promise((resolve) => server.close(resolve));
-  return `127.0.0.1:${port}`;
-}
-
 test("getText keeps a leading U+FEFF, and works as a callback", async () => {
   await store.put("suite:bom", "\ufeffa,b");
   const texts = Array.from(["suite:bom", "suite:none"], store.getText as never, store);
@@ -122,7 +113,7 @@ test("an error has the line of the call, also among many calls", async () => {
 });
 
 test("connecting fails at once where nothing listens, and names the addresses", async () => {
-  const closed = [await closedAddress(), await closedAddress()];
+  const closed = process.env.CLOSED_ADDRESSES!.split(",");
   // This timeout is longer than the suite may take.
   const error = await errorOf(connect({ addresses: closed, requestTimeoutMs: 600_000 }));
   equal(error.message, `cannot connect to a cluster at ${closed.join(", ")}: connection refused`);

@@ -1,6 +1,7 @@
 /** The client library of the built package, on Node and on Bun. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
+import { freePorts } from "../support/free-port.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { PROGRAM_MS_MAX, Project, RUNTIMES } from "./runtimes.ts";
 
@@ -18,7 +19,8 @@ describe.each(RUNTIMES)("on %s", (runtime) => {
   test(
     "the suite passes",
     async () => {
-      const env = { ADDRESSES: cluster().addresses().join(",") };
+      const closed = freePorts(2).map((port) => `127.0.0.1:${port}`);
+      const env = { ADDRESSES: cluster().addresses().join(","), CLOSED_ADDRESSES: closed.join(",") };
       const { code, output } = await project.run(runtime, "suite.mjs", { env, asTests: true });
       expect(code === 0 ? "" : output).toBe("");
     },

@@ -5,6 +5,7 @@
  */
 import { createServer, connect as openSocket, type Server, type Socket } from "node:net";
 import { assert } from "../../src/lib/assert.ts";
+import { freePorts } from "./free-port.ts";
 
 /**
  * Decides about bytes on their way back to the caller. `greeting` has the first bytes that the caller sent,
@@ -30,8 +31,8 @@ export class TcpProxy {
     server.on("connection", (socket) => this.#accept(socket));
   }
 
-  /** Listens on `host` and `port` (0: a free one) and forwards everything to `targetPort` of 127.0.0.1. */
-  static async listen(targetPort: number, host = "127.0.0.1", port = 0): Promise<TcpProxy> {
+  /** Listens on `host` and `port`, and forwards everything to `targetPort` of 127.0.0.1. */
+  static async listen(targetPort: number, host = "127.0.0.1", port = freePorts(1)[0]!): Promise<TcpProxy> {
     const server = createServer({ allowHalfOpen: true });
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     server.once("error", reject);
