@@ -13,6 +13,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join, normalize, relative } from "node:path";
 import { Command, Option } from "commander";
+import { HANG_MS } from "../test/support/hang-limit.ts";
 import { missingPrerequisites } from "../test/support/prerequisites.ts";
 import { PROGRAMS } from "../test/support/programs.ts";
 import { testSeed } from "../test/support/seed.ts";
@@ -26,6 +27,8 @@ const ROOT = join(import.meta.dir, "..");
 const SLOWEST_SHOWN = 10;
 /** The duration to assume for a new part when its time limit is set. */
 const NEW_PART_SECONDS = 150;
+/** How many times its usual duration a part may take on a slow machine whose cores are all busy. */
+const SLOWDOWN_MAX = 10;
 
 /** The kinds of runs, with the files that each selects. */
 const SUITES = {
@@ -92,7 +95,7 @@ async function runParts(parts: readonly Part[]): Promise<Outcome[]> {
   };
   const outcomes: Outcome[] = [];
   const run = async (part: Part): Promise<void> => {
-    const msMax = (120 + 4 * (part.usualSeconds ?? NEW_PART_SECONDS)) * 1000;
+    const msMax = HANG_MS + SLOWDOWN_MAX * (part.usualSeconds ?? NEW_PART_SECONDS) * 1000;
     const outcome = await runPart(part, { root: ROOT, results, environment, msMax });
     const hasFailed = outcome.report.failed > 0;
     if (hasFailed) console.log(readFileSync(outcome.log, "utf8"));

@@ -2,16 +2,21 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { HANG_MS, HANGING_WAIT_MS } from "../../test/support/hang-limit.ts";
 import { runPart } from "./run-part.ts";
 
+const PRELOAD = join(import.meta.dir, "../../test/support/preload.ts");
+
 /** Runs a part whose files have these texts. */
-async function run(texts: string[], msMax = 20_000) {
+async function run(texts: string[], { msMax = HANGING_WAIT_MS, hangMs = HANG_MS } = {}) {
   const root = mkdtempSync(join(tmpdir(), "flotilla-part-"));
   try {
     const selection = texts.map((_, i) => `./${i}.test.ts`);
     for (const [i, text] of texts.entries())
-      writeFileSync(join(root, selection[i]!), `import { test } from "bun:test";\n${text}`);
-    const options = { root, results: root, environment: process.env, msMax };
+      writeFileSync(join(root, selection[i]!), `import { beforeAll, test } from "bun:test";\n${text}`);
+    writeFileSync(join(root, "bunfig.toml"), `test.preload = ${JSON.stringify([PRELOAD])}`);
+    const environment = { ...process.env, FLOTILLA_TEST_HANG_MS: String(hangMs) };
+    const options = { root, results: root, environment, msMax };
     const outcome = await runPart({ name: "a/part", selection, usualSeconds: undefined }, options);
     return { ...outcome, output: readFileSync(outcome.log, "utf8") };
   } finally {
@@ -45,7 +50,16 @@ test.each([
   expect(report.failures).toHaveLength(1);
 });
 
+test("the hang limit ends tests and hooks in every file of a part", async () => {
+  const hangs = 'test("hangs", () => new Promise(() => {}));';
+  // Bun's own limit would let this hook pass.
+  const slowHook = `beforeAll(() => Bun.sleep(4000)); ${PASSES}`;
+  const { report, output } = await run([hangs, hangs, slowHook], { hangMs: 50 });
+  expect(output.match(/timed out after 50ms/g)).toHaveLength(2);
+  expect(report).toMatchObject({ passed: 0, failed: 3 });
+});
+
 test("an endless loop is killed, and fails its part", async () => {
-  const { report } = await run(['test("loops", () => { for (;;); });'], 300);
+  const { report } = await run(['test("loops", () => { for (;;); });'], { msMax: 300 });
   expect(report.failures).toEqual([expect.stringContaining("a/part: the process ended with SIGKILL")]);
 });

@@ -9,7 +9,7 @@ export interface PartOptions {
   /** The directory for the part's output and its JUnit report. */
   readonly results: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** The process is killed after this time. A test's own time limit cannot interrupt an endless loop. */
+  /** The process is killed after this time. The hang limit of a test cannot interrupt an endless loop. */
   readonly msMax: number;
 }
 
@@ -23,14 +23,11 @@ export interface Outcome {
   readonly log: string;
 }
 
-/** The time limit of a test that states none. Bun's default, 5 s, is too short for real processes. */
-const TEST_MS_MAX = 90_000;
-
 /** Runs a part in a process of its own. A process that fails outside of a test counts as one failed test. */
 export async function runPart({ name, selection }: Part, options: PartOptions): Promise<Outcome> {
   const stem = join(options.results, name.replaceAll(/[^\w.]+/g, "-"));
   const [log, xml] = [`${stem}.log`, `${stem}.xml`];
-  const flags = [`--timeout=${TEST_MS_MAX}`, "--reporter=junit", `--reporter-outfile=${xml}`];
+  const flags = ["--reporter=junit", `--reporter-outfile=${xml}`];
   const output = openSync(log, "w");
   const startedMs = performance.now();
   const child = Bun.spawn([process.execPath, "test", ...flags, ...selection], {

@@ -8,7 +8,8 @@ import { type Mutant, plant } from "./mutant.ts";
 const ROOT = join(import.meta.dir, "../../..");
 /** Without `bunfig.toml`, fast-check would ignore `SEED`. */
 const PARTS = ["src", "protocol", "test", "package.json", "tsconfig.json", "bunfig.toml"];
-const TEST_MS_MAX = 120_000;
+/** Many planted bugs make their test hang, so the usual limit would make the hunt slow. */
+const HANG_MS = 120_000;
 
 /** A run or a test that has failed. */
 export interface Failure {
@@ -54,13 +55,14 @@ export class MutantTree implements Disposable {
    * load.
    */
   async test(file: string, name: string, seed: number): Promise<Failure | undefined> {
-    const flags = ["--bail", `--timeout=${TEST_MS_MAX}`, "-t", RegExp.escape(name)];
+    const flags = ["--bail", "-t", RegExp.escape(name)];
     const child = Bun.spawn([process.execPath, "test", ...flags, `./${file}`], {
       cwd: this.#directory,
       env: {
         ...process.env,
         SEED: String(seed),
         NO_COLOR: "1",
+        FLOTILLA_TEST_HANG_MS: String(HANG_MS),
         // A random test may need all its rounds to find the bug.
         FLOTILLA_TEST_NIGHTLY: "1",
         // Compiled programs would lack the planted bug.
