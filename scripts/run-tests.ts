@@ -10,7 +10,7 @@
  * either fails the run.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { tmpdir, totalmem } from "node:os";
 import { join, normalize, relative } from "node:path";
 import { Command, Option } from "commander";
 import { HANG_MS } from "../test/support/hang-limit.ts";
@@ -20,7 +20,7 @@ import { testSeed } from "../test/support/seed.ts";
 import { compile } from "./bundle.ts";
 import { isSlow, type Part, partsOf } from "./tests/parts.ts";
 import { type Outcome, runPart } from "./tests/run-part.ts";
-import { schedule, THIS_MACHINE } from "./tests/schedule.ts";
+import { poolSize, schedule } from "./tests/schedule.ts";
 import { readUsualSeconds, timingTable, writeUsualSeconds } from "./tests/timings.ts";
 
 const ROOT = join(import.meta.dir, "..");
@@ -102,7 +102,8 @@ async function runParts(parts: readonly Part[]): Promise<Outcome[]> {
     const progress = `${outcomes.push(outcome)}/${parts.length}`;
     console.log(`${hasFailed ? "FAIL" : "ok  "} ${progress} ${part.name} (${outcome.seconds.toFixed(1)} s)`);
   };
-  await schedule(parts, run, THIS_MACHINE);
+  const memoryBytes = Math.min(totalmem(), process.constrainedMemory() || totalmem());
+  await schedule(parts, run, poolSize(navigator.hardwareConcurrency, memoryBytes));
   rmSync(programs, { recursive: true });
   return outcomes;
 }

@@ -1,23 +1,26 @@
 import { expect, test } from "bun:test";
-import { schedule } from "./schedule.ts";
+import { TIMING_LANE } from "../../test/support/lanes.ts";
+import { poolSize, schedule } from "./schedule.ts";
 
-const nextTurn = () => new Promise<void>((resolve) => setImmediate(resolve));
+test("tests of function share the pool, and tests of timing run alone", async () => {
+  const [first, second] = TIMING_LANE as [string, string];
+  const parts = [first, "a", "b", second, "c"].map((name) => ({ name }));
+  const running = new Set<string>();
+  const atEachStart: string[][] = [];
+  const run = async ({ name }: { name: string }): Promise<void> => {
+    atEachStart.push([...running.add(name)]);
+    await new Promise((resolve) => setImmediate(resolve));
+    running.delete(name);
+  };
+  await schedule(parts, run, 2);
+  expect(atEachStart).toEqual([["a"], ["a", "b"], ["b", "c"], [first], [second]]);
+});
 
 test.each([
-  ["busy", 0.1, 2],
-  ["idle", 0.5, 4],
-])("on two %s cores, all parts run in order, and the expected number at a time", async (_, idle, most) => {
-  const parts = [1, 2, 3, 4, 5, 6, 7];
-  const ended: number[] = [];
-  const counts: number[] = [];
-  let running = 0;
-  const run = async (part: number): Promise<void> => {
-    counts.push(++running);
-    for (let turn = 0; turn < 20; turn++) await nextTurn();
-    running--;
-    ended.push(part);
-  };
-  await schedule(parts, run, { cores: 2, idleShare: () => nextTurn().then(() => idle) });
-  expect(ended).toEqual(parts);
-  expect(Math.max(...counts)).toBe(most);
+  [2, 16, 3],
+  [16, 8, 4],
+  [4, 1, 1],
+  [128, 512, 12],
+])("with %i cores and %i GiB, the pool has the size %i", (cores, gibibytes, size) => {
+  expect(poolSize(cores, gibibytes * 1024 ** 3)).toBe(size);
 });

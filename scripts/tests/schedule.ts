@@ -1,54 +1,29 @@
-/**
- * Decides when each part starts.
- *
- * Tests of real clusters wait for much of their time, so one part per core would leave the cores idle. But
- * the timeouts of nodes and clients run in wall time, and expire when too many processes compete for the
- * cores. How many parts fit depends on the parts and on the speed of the machine, so the idle time decides.
- */
-import { cpus } from "node:os";
+/** Decides when each part starts. `test/support/lanes.ts` explains the two lanes. */
+import { PORT_OWNERS_MAX } from "../../test/support/free-port.ts";
+import { TIMING_LANE } from "../../test/support/lanes.ts";
 
-const PARTS_PER_CORE_MAX = 2;
-const SAMPLE_MS = 1000;
-const IDLE_SHARE_MIN = 0.25;
-
-export interface Machine {
-  readonly cores: number;
-  /** Measures for a moment, and resolves to the share of the cores' time that was idle. */
-  idleShare(): Promise<number>;
-}
-
-export const THIS_MACHINE: Machine = {
-  cores: navigator.hardwareConcurrency,
-  async idleShare() {
-    const before = idleMsPerCore();
-    const startedMs = performance.now();
-    await Bun.sleep(SAMPLE_MS);
-    return (idleMsPerCore() - before) / (performance.now() - startedMs);
-  },
-};
-
-function idleMsPerCore(): number {
-  const all = cpus();
-  return all.reduce((sum, { times }) => sum + times.idle, 0) / all.length;
-}
+/** The memory to allow for a test process and its nodes. */
+const PART_BYTES = 2 * 1024 ** 3;
 
 /**
- * Starts the parts in order. One per core always runs, and more start only while the cores have idle time.
+ * How many parts run at once. Tests of clusters wait for much of their time, so there is one part more than
+ * there are cores. Half of the ports remain for the tests' child processes, and for a second run.
  */
-export async function schedule<Part>(
+export function poolSize(cores: number, memoryBytes: number): number {
+  return Math.max(1, Math.floor(Math.min(cores + 1, memoryBytes / PART_BYTES, PORT_OWNERS_MAX / 2)));
+}
+
+/** Runs the tests of function in order, `size` parts at a time. Then runs each test of timing alone. */
+export async function schedule<Part extends { readonly name: string }>(
   parts: readonly Part[],
   run: (part: Part) => Promise<void>,
-  machine: Machine,
+  size: number,
 ): Promise<void> {
-  const running = new Set<Promise<void>>();
-  for (const part of parts) {
-    while (running.size >= machine.cores) {
-      // The end of a part ends the wait too, without a measurement.
-      const idleShare = await Promise.race([machine.idleShare(), ...running]);
-      if ((idleShare ?? 0) >= IDLE_SHARE_MIN && running.size < PARTS_PER_CORE_MAX * machine.cores) break;
-    }
-    const ended: Promise<void> = run(part).then(() => void running.delete(ended));
-    running.add(ended);
-  }
-  await Promise.all(running);
+  const timing = parts.filter(({ name }) => TIMING_LANE.includes(name));
+  const waiting = parts.filter((part) => !timing.includes(part));
+  const work = async (): Promise<void> => {
+    while (waiting.length > 0) await run(waiting.shift()!);
+  };
+  await Promise.all(Array.from({ length: size }, work));
+  for (const part of timing) await run(part);
 }

@@ -9,6 +9,9 @@ const BLOCK_PORTS = 200;
 const BLOCKS = 50;
 /** The released nodes remember ports of this block, which `test/compatibility/map-ports.ts` redirects. */
 const RELEASED_BLOCK = 17_400;
+const CLAIMS_MAX = 2;
+/** How many processes can hold ports at the same time. */
+export const PORT_OWNERS_MAX = Math.floor((BLOCKS - 1) / CLAIMS_MAX);
 
 /**
  * A process owns a block while it listens on the first port. It keeps its previous block too, whose ports a
@@ -42,7 +45,7 @@ function claimBlock(): void {
     const claim = nextPort === RELEASED_BLOCK ? undefined : tryListen(nextPort);
     if (claim === undefined) continue;
     claim.unref();
-    if (claims.push(claim) > 2) claims.shift()!.stop(true);
+    if (claims.push(claim) > CLAIMS_MAX) claims.shift()!.stop(true);
     nextPort++;
     return;
   }
