@@ -18,9 +18,10 @@ import { missingPrerequisites } from "../test/support/prerequisites.ts";
 import { PROGRAMS } from "../test/support/programs.ts";
 import { testSeed } from "../test/support/seed.ts";
 import { compile } from "./bundle.ts";
-import { isSlow, type Part, partsOf } from "./tests/parts.ts";
+import { type Part, partsOf } from "./tests/parts.ts";
 import { type Outcome, runPart } from "./tests/run-part.ts";
 import { poolSize, schedule } from "./tests/schedule.ts";
+import { STAGES, testFiles } from "./tests/stages.ts";
 import { readUsualSeconds, timingTable, writeUsualSeconds } from "./tests/timings.ts";
 
 const ROOT = join(import.meta.dir, "..");
@@ -30,30 +31,17 @@ const NEW_PART_SECONDS = 150;
 /** How many times its usual duration a part may take on a slow machine whose cores are all busy. */
 const SLOWDOWN_MAX = 10;
 
-/** The kinds of runs, with the files that each selects. */
-const SUITES = {
-  quick: (file) => !isSlow(file),
-  slow: isSlow,
-  seeded: (file) => /testSeed|fast-check|like-redis|rounds\.ts/.test(readFileSync(join(ROOT, file), "utf8")),
-  all: () => true,
-} satisfies Record<string, (file: string) => boolean>;
-
-const suiteOption = (suite: keyof typeof SUITES, help: string): Option =>
-  new Option(`--${suite}`, help).implies({ suite });
-
 const command = new Command("run-tests")
   .description("Run the quick tests, or all tests in the given files and folders.")
   .argument("[paths...]")
-  .addOption(suiteOption("slow", "run the files named *.slow.test.ts"))
-  .addOption(suiteOption("seeded", "run the files whose inputs depend on the seed or on a number of rounds"))
-  .addOption(suiteOption("all", "run the quick and the slow tests"))
+  .addOption(new Option("--stage <name>", "run the tests of this stage").choices(Object.keys(STAGES)))
   .addOption(
-    new Option("--update-timings", "run all tests, and record their durations").implies({ suite: "all" }),
+    new Option("--update-timings", "run all tests, and record their durations").implies({ stage: "all" }),
   )
   .parse();
 const paths = command.args.map(normalize);
-const { suite = paths.length > 0 ? "all" : "quick", updateTimings } = command.opts<{
-  suite?: keyof typeof SUITES;
+const { stage = paths.length > 0 ? "all" : "quick", updateTimings } = command.opts<{
+  stage?: string;
   updateTimings?: true;
 }>();
 if (updateTimings && paths.length > 0) command.error("error: --update-timings takes no paths");
@@ -67,13 +55,14 @@ if (!maySkip && missing.length > 0) {
   process.exit(1);
 }
 
-const allFiles = [...new Bun.Glob("{bench,protocol,scripts,src,test}/**/*.test.ts").scanSync(ROOT)];
+const { has, releases } = STAGES[stage]!;
+const allFiles = testFiles();
 for (const path of paths)
   if (!allFiles.some((file) => file.startsWith(path))) command.error(`error: there are no tests in ${path}`);
 const files = allFiles
   .filter((file) => paths.length === 0 || paths.some((path) => file.startsWith(path)))
-  .filter(SUITES[suite]);
-const results = join(ROOT, "build/tests", suite);
+  .filter(has);
+const results = join(ROOT, "build/tests", stage);
 rmSync(results, { recursive: true, force: true });
 mkdirSync(results, { recursive: true });
 
@@ -90,6 +79,7 @@ async function runParts(parts: readonly Part[]): Promise<Outcome[]> {
   const environment = {
     ...process.env,
     FLOTILLA_TEST_PROGRAMS: programs,
+    FLOTILLA_TEST_RELEASES: releases?.map(({ version }) => version).join(),
     // Messages name commands as the user would type them. Expect the same ones under npm as under Bun.
     npm_config_user_agent: `bun/${Bun.version}`,
   };

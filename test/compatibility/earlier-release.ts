@@ -52,6 +52,11 @@ export const RELEASES = [
 
 export type Release = (typeof RELEASES)[number];
 
+/** The releases that the current stage of CI selects (`scripts/tests/stages.ts`). Otherwise, all of them. */
+export const RELEASES_OF_STAGE = RELEASES.filter(
+  ({ version }) => process.env.FLOTILLA_TEST_RELEASES?.split(",").includes(version) ?? true,
+);
+
 export type ReleasedSource = Release &
   Disposable & {
     /** The root directory of the package. */

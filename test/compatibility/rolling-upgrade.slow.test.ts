@@ -14,6 +14,7 @@ import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { startWorkload } from "../support/workload.ts";
+import { RELEASES_OF_STAGE } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkClusterData, unpackReleased } from "./released-data.ts";
 import { checkDeadlines, writeDeadlines } from "./released-deadlines.ts";
@@ -67,7 +68,9 @@ async function checkCollections(port: number, areAvailable: boolean): Promise<vo
   }
 }
 
-describe.each(await releasedNodes())("$version", ({ commit, main, version, featureLevel }) => {
+const RELEASED = await releasedNodes(RELEASES_OF_STAGE);
+
+describe.each(RELEASED)("$version", ({ commit, main, version, featureLevel }) => {
   test.each(chosen.map((order) => ({ order, names: order.map(idOf).join(", ") })))(
     "is upgraded under load in the order $names, and a node is killed in between",
     async ({ order }) => {

@@ -1,0 +1,20 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  stage:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [components, e2e, generated, compatibility, timing, seeded, simulator, planted-bugs]
+    uses: ./.github/workflows/script.yml
+    with:
+      script: nightly
+      stage: ${{ matrix.stage }}

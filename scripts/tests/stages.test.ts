@@ -1,0 +1,39 @@
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { RELEASES } from "../../test/compatibility/earlier-release.ts";
+import { ROOT, withoutCommentsAndStrings } from "../../test/house/source-files.ts";
+import { TIMING_LANE } from "../../test/support/lanes.ts";
+import { isSlow } from "./parts.ts";
+import { COVERING_STAGES, GATE, type Stage, testFiles } from "./stages.ts";
+
+const FILES = testFiles();
+const textOf = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+
+test("every test file is in exactly one stage, and so is each release of a test of upgrades", () => {
+  for (const file of FILES) {
+    const stages = Object.values<Stage>(COVERING_STAGES).filter(({ has }) => has(file));
+    if (withoutCommentsAndStrings(textOf(file)).includes("RELEASES_OF_STAGE")) {
+      const commits = stages.flatMap(({ releases = RELEASES }) => releases.map(({ commit }) => commit));
+      expect(commits.sort(), file).toEqual(RELEASES.map(({ commit }) => commit).sort());
+    } else {
+      expect(stages, `the stages of ${file}`).toHaveLength(1);
+    }
+  }
+});
+
+test("the scripts of CI run every stage, and the workflow has a job for each nightly stage", () => {
+  const listOf = (name: string): string[] =>
+    new RegExp(`^${name}=\\((.*)\\)$`, "m").exec(textOf(".ci/nightly"))![1]!.split(" ");
+  expect(textOf(".ci/run")).toMatch(/^npm test\n.* --stage gate$/m);
+  expect(["quick", "gate", ...listOf("long")]).toEqual(Object.keys(COVERING_STAGES));
+  expect(Bun.YAML.parse(textOf(".github/workflows/nightly.yml"))).toHaveProperty(
+    "jobs.stage.strategy.matrix.stage",
+    [...listOf("long"), ...listOf("searches")],
+  );
+});
+
+test("the gate names only existing tests, and the timing lane only existing long tests", () => {
+  expect(GATE.filter((path) => !FILES.some((file) => file.startsWith(path)))).toEqual([]);
+  expect(TIMING_LANE.filter((file) => !FILES.includes(file) || !isSlow(file))).toEqual([]);
+});

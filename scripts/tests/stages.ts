@@ -1,0 +1,102 @@
+/**
+ * Which test files run when. `.ci/run` runs the stages `quick` and `gate` for every change. `.ci/nightly` runs
+ * the others.
+ */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { RELEASES, type Release } from "../../test/compatibility/earlier-release.ts";
+import { ROOT } from "../../test/house/source-files.ts";
+import { TIMING_LANE } from "../../test/support/lanes.ts";
+import { isSlow } from "./parts.ts";
+
+/** Each promise of the README, and the test that checks it with real processes for every change. */
+const PROMISES = {
+  "no acknowledged write is lost, and every later read sees it": "test/e2e/faults.slow.test.ts",
+  "Redis' data types and transactions": "test/e2e/redis-replies.slow.test.ts",
+  "Lua scripts": "test/e2e/redis-scripts.test.ts",
+  "pub/sub, and any Redis client on any node": "test/e2e/redis.test.ts",
+  "Sentinel clients switch to another node": "test/e2e/redis-sentinel.slow.test.ts",
+  "Cluster clients switch to another node": "test/e2e/redis-cluster.slow.test.ts",
+  "one command starts three nodes, and Ctrl-C stops them": "test/e2e/process.slow.test.ts",
+  "the web console and the tour show a failover": "test/console/demo.slow.test.ts",
+  "the command line": "test/e2e/cli.slow.test.ts",
+  "the prompt": "test/e2e/prompt.test.ts",
+  "the HTTP API": "test/e2e/http.test.ts",
+  "the checklist migrates an application from Redis": "test/e2e/checklist.slow.test.ts",
+  "the data may be larger than the memory that caches it": "test/e2e/engine-settings.slow.test.ts",
+  "nodes join and leave without downtime": "test/e2e/elastic.slow.test.ts",
+  "JSON documents and Bloom filters": "test/compatibility/stored-data.slow.test.ts",
+  "a cache with a size limit beside durable data": "test/e2e/cache.slow.test.ts",
+  "Sidekiq, Celery and RQ": "bench/queues/queues.slow.test.ts",
+  "redelivery of popped jobs": "test/e2e/redelivery.slow.test.ts",
+  "named keyspaces": "test/e2e/keyspaces.slow.test.ts",
+  "a keyspace stays available when most nodes are down": "test/e2e/keyspace-without-majority.slow.test.ts",
+  "locks, conditional transactions and watches": "test/e2e/coordination.slow.test.ts",
+  TLS: "test/e2e/tls.slow.test.ts",
+  users: "test/e2e/users.slow.test.ts",
+  "point-in-time restore": "test/e2e/point-in-time.slow.test.ts",
+  "Prometheus metrics": "test/e2e/monitoring.test.ts",
+  "the example of the client library": "test/e2e/documentation.test.ts",
+};
+
+/** These files test the releases that their stage selects. */
+const UPGRADES = [
+  "test/compatibility/upgrade.slow.test.ts",
+  "test/compatibility/rolling-upgrade.slow.test.ts",
+];
+
+/** The files and folders whose long tests run for every change. */
+export const GATE = [
+  "test/package/",
+  "test/compatibility/stored-data.slow.test.ts",
+  ...UPGRADES,
+  "test/sim/cluster/",
+  "test/sim/documents.slow.test.ts",
+  "test/sim/runs.slow.test.ts",
+  ...Object.values(PROMISES),
+];
+
+export interface Stage {
+  readonly has: (file: string) => boolean;
+  /** The releases that the tests of upgrades start from. Default: all. */
+  readonly releases?: readonly Release[];
+}
+
+/** Between them, these stages run every test once. */
+export const COVERING_STAGES = {
+  quick: { has: (file) => !isSlow(file) },
+  gate: { has: (file) => isSlow(file) && isIn(file, GATE), releases: RELEASES.slice(-1) },
+  components: { has: (file) => remainsIn(file, ["bench/", "src/", "test/node/", "test/sim/", "test/soak."]) },
+  e2e: { has: (file) => remainsIn(file, ["test/backup/", "test/console/", "test/e2e/", "test/transfer/"]) },
+  generated: { has: (file) => remainsIn(file, ["test/generated/"]) },
+  compatibility: {
+    has: (file) => remainsIn(file, ["test/compatibility/"]) || UPGRADES.includes(file),
+    releases: RELEASES.slice(0, -1),
+  },
+  timing: { has: (file) => TIMING_LANE.includes(file) && !isIn(file, GATE) },
+} satisfies Record<string, Stage>;
+
+/** Matches the text of tests whose inputs depend on the seed or on a number of rounds. */
+const SEEDED = /testSeed|fast-check|like-redis|rounds\.ts/;
+
+export const STAGES: Readonly<Record<string, Stage>> = {
+  ...COVERING_STAGES,
+  // Many quick tests get the seed only through their nodes in memory.
+  seeded: { has: (file) => !isSlow(file) || SEEDED.test(readFileSync(join(ROOT, file), "utf8")) },
+  all: { has: () => true },
+};
+
+/** The paths of all test files, from the root of the repository. */
+export function testFiles(): string[] {
+  const folders = readdirSync(ROOT).filter((name) => !/\.|^(build|data|dist|node_modules)$/.test(name));
+  return [...new Bun.Glob(`{${folders}}/**/*.test.ts`).scanSync(ROOT)];
+}
+
+function isIn(file: string, paths: readonly string[]): boolean {
+  return paths.some((path) => file.startsWith(path));
+}
+
+/** Whether `file` is a long test of function in one of `paths` that the gate leaves to the night. */
+function remainsIn(file: string, paths: readonly string[]): boolean {
+  return isSlow(file) && isIn(file, paths) && !isIn(file, [...GATE, ...TIMING_LANE]);
+}
