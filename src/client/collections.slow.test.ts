@@ -1,7 +1,8 @@
 /** The library and Redis' key listings on the keys of collections, with real nodes. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { slotOf } from "../../protocol/slots.ts";
-import { type MemoryNode, PATIENT_CLIENT, startMemoryNodes } from "../../test/support/server/memory-node.ts";
+import { laneTimeouts } from "../../test/support/lanes.ts";
+import { type MemoryNode, startMemoryNodes } from "../../test/support/server/memory-node.ts";
 import { RespClient } from "../../test/support/server/resp-client.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { type Client, connect, type ScanOptions } from "./client.ts";
@@ -13,7 +14,7 @@ describe.each([1, 2])("with %d groups", (groups) => {
 
   beforeAll(async () => {
     nodes = await startMemoryNodes(2, { shards: 4, groups });
-    client = await connect(`127.0.0.1:${nodes[0]!.port}`, PATIENT_CLIENT);
+    client = await connect(`127.0.0.1:${nodes[0]!.port}`, laneTimeouts().client);
     redis = await RespClient.connect(nodes[1]!.port);
     await redis.pipeline([
       ["HSET", "{k}h", "f", "v"],

@@ -16,8 +16,9 @@ import { connect } from "../../src/client/client.ts";
 import { Client } from "../../src/client/cluster-client.ts";
 import { backupJob, openTarget, savedStrings, TestStore, takeBackup } from "../support/backups.ts";
 import { untilCurrent } from "../support/followed-backup.ts";
+import { laneTimeouts } from "../support/lanes.ts";
 import { keyPerShard } from "../support/server/groups.ts";
-import { PATIENT_CLIENT, startMemoryNodes } from "../support/server/memory-node.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 setDefaultTimeout(90_000);
@@ -28,7 +29,7 @@ const ITEMS = Array.from({ length: 300 }, (_, n) => `item ${n}`.padEnd(60, "."))
 
 async function startNode(groups = SHARDS) {
   const { node, port } = (await startMemoryNodes(1, { shards: SHARDS, groups }))[0]!;
-  const client = await connect(`127.0.0.1:${port}`, PATIENT_CLIENT);
+  const client = await connect(`127.0.0.1:${port}`, laneTimeouts().client);
   const redis = await RespClient.connect(port);
   const multi = async (...commands: string[][]): Promise<void> =>
     expect((await redis.pipeline([["MULTI"], ...commands, ["EXEC"]])).at(-1)).toStartWith(

@@ -917,7 +917,7 @@ test("a second run completes an interrupted one across a failover, and a large k
   const count = 30_000;
   using store = new TestStore();
   await withCluster({ shards: 4, groups: 2 }, async (cluster) => {
-    const client = await cluster.connect({ requestTimeoutMs: 30_000 });
+    const client = await cluster.connect();
     await client.putMany(Array.from({ length: count }, (_, n) => [`in:${n}`, String(n)]));
     // The list exceeds the limit of DUMP.
     for (let n = 0; n < 18; n++)

@@ -13,13 +13,14 @@ import { totalOf } from "../../src/leaderless/core/counter.ts";
 import { decodeRecord } from "../../src/leaderless/core/record-format.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { backupJob, openTarget, savedStrings, TestStore, takeBackup } from "../support/backups.ts";
-import { PATIENT_CLIENT, startMemoryNodes } from "../support/server/memory-node.ts";
+import { laneTimeouts } from "../support/lanes.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
 
 setDefaultTimeout(90_000);
 
 async function startNode() {
   const [only] = await startMemoryNodes(1, { shards: 8, groups: 2 });
-  const client = await connect(`127.0.0.1:${only!.port}`, PATIENT_CLIENT);
+  const client = await connect(`127.0.0.1:${only!.port}`, laneTimeouts().client);
   const stop = async (): Promise<void> => {
     client.close();
     await only!.node.stop();

@@ -7,14 +7,12 @@ import type { Transport } from "../../src/env/env.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { systemRandom } from "../../src/env/system-random.ts";
 import { freePorts } from "../support/free-port.ts";
+import { laneTimeouts } from "../support/lanes.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { preloading } from "../support/programs.ts";
 
 /** Preloaded into a process, it maps ports as its environment variable `PORTS` says. */
 export const MAP_PORTS = join(import.meta.dir, "map-ports.ts");
-
-/** A busy machine must neither cause elections nor fail requests. Every release has these flags. */
-const TIMING_FLAGS = ["--election-timeout-ms", "2000", "--request-timeout-ms", "20000"];
 
 export class ReleasedCluster implements AsyncDisposable {
   /** The ports that the nodes remember. */
@@ -89,7 +87,7 @@ export class ReleasedCluster implements AsyncDisposable {
     };
     const addresses = this.#remembered.map((port) => `127.0.0.1:${port}`);
     const client = await library.open(
-      { addresses, requestTimeoutMs: 30_000 },
+      { addresses, ...laneTimeouts().client },
       { clock: systemClock(), transport, random: systemRandom() },
     );
     this.#clients.push(client);
@@ -112,7 +110,7 @@ export class ReleasedCluster implements AsyncDisposable {
     more: readonly string[] = [],
   ): NodeProcess {
     const id = `n${index + 1}`;
-    const args = ["--data", join(this.#directory, id), ...TIMING_FLAGS, ...this.#flags, ...more];
+    const args = ["--data", join(this.#directory, id), ...this.#flags, ...more];
     return new NodeProcess(id, port, args, ["env", `PORTS=${this.ports}`, ...preloading(MAP_PORTS)]);
   }
 }

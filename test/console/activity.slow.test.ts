@@ -18,7 +18,7 @@ const RECORD_LABELS = `{
 }`;
 
 describe.skipIf(CHROMIUM === null)("activity", () => {
-  const cluster = sharedCluster({ nodes: 2, shards: 1, http: true, keepsTimeouts: true });
+  const cluster = sharedCluster({ nodes: 2, shards: 1, http: true });
   const visit = sharedBrowser();
   const url = (path = ""): string => `http://127.0.0.1:${cluster().node("n1").httpPort}/${path}`;
 

@@ -10,7 +10,7 @@ import { NO_SESSION } from "../../protocol/messages.ts";
 import type { ClusterBusiest } from "../../src/health/busiest.ts";
 import type { ClusterHistory } from "../../src/health/request-history.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
-import { PATIENT_FLAGS, withCluster } from "../support/cluster.ts";
+import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { HttpClient } from "../support/http-client.ts";
 import { askNode } from "../support/raw-connection.ts";
@@ -96,7 +96,7 @@ test("a user sees only the keys that they may read and list, and no arguments", 
   const secretFile = join(directory, "secret");
   writeFileSync(secretFile, "5eed".repeat(16));
   await withCluster(
-    { nodes: 2, shards: 1, http: true, flags: [...PATIENT_FLAGS, "--cluster-secret-file", secretFile] },
+    { nodes: 2, shards: 1, http: true, flags: ["--cluster-secret-file", secretFile] },
     async (cluster) => {
       const admin = await cluster.connect();
       await admin.createKeyspace("other");

@@ -4,7 +4,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CLI, cli } from "../support/cli.ts";
-import { PATIENT_FLAGS, withCluster } from "../support/cluster.ts";
+import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 
 test("a command that prints nothing does not change the file that its output is appended to", async () => {
@@ -96,7 +96,7 @@ test("put, get and status, with a majority and without", async () => {
 }, 90_000);
 
 test("commands on members, leaders and logs", async () => {
-  await withCluster({ shards: 2, flags: PATIENT_FLAGS }, async (cluster) => {
+  await withCluster({ shards: 2 }, async (cluster) => {
     const at = cluster.addresses();
     const members = JSON.parse((await cli(at, "members", "--json")).output);
     expect(members).toMatchObject({ groups: 3, changing: 0 });

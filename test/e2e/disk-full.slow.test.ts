@@ -1,7 +1,7 @@
 /** Nodes with disks that are really full, in a cluster under load. */
 import { expect, test } from "bun:test";
 import { type Client, FlotillaError } from "../../src/client/client.ts";
-import { PATIENT_FLAGS, type TestCluster, withCluster } from "../support/cluster.ts";
+import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
@@ -100,7 +100,7 @@ test.skipIf(!canMount())(
   async () => {
     const diskBytes = { n1: DISK_BYTES, n2: DISK_BYTES, n3: DISK_BYTES };
     // Nodes with full disks cannot record votes, so a group that loses its leader stays unavailable.
-    await withCluster({ shards: SHARDS, diskBytes, flags: PATIENT_FLAGS }, async (cluster) => {
+    await withCluster({ shards: SHARDS, diskBytes }, async (cluster) => {
       const clients = await Promise.all(Array.from({ length: CLIENTS }, () => cluster.connect()));
       const workload = startWorkload(clients, { seed: SEED + 1, pauseMsMax: 30 });
       const client = await cluster.connect({ requestTimeoutMs: 2000 });

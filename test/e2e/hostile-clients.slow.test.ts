@@ -28,7 +28,7 @@ const MIB = 1024 * 1024;
 afterAll(() => backgroundClient.stop());
 
 /** All tests share one cluster, since hostile input must not have lasting effects either. */
-const cluster = sharedCluster({ shards: 4, keepsTimeouts: true });
+const cluster = sharedCluster({ shards: 4 });
 let node: NodeProcess;
 let backgroundClient: BackgroundClient;
 

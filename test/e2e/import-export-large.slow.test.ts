@@ -4,11 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Client, CommandArgument } from "../../src/client/client.ts";
 import { cli } from "../support/cli.ts";
-import { PATIENT_CLIENT } from "../support/server/memory-node.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { storedData } from "../support/stored-data.ts";
 
-const cluster = sharedCluster({ nodes: 1, shards: 4, flags: ["--request-timeout-ms", "30000"] });
+const cluster = sharedCluster({ nodes: 1, shards: 4 });
 const directory = mkdtempSync(join(tmpdir(), "flotilla-import-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -39,7 +38,7 @@ async function fillStream(client: Client, key: string, length: number, text: str
 }
 
 test("large collections and streams with groups come back unchanged, and only whole", async () => {
-  const client = await cluster().connect(PATIENT_CLIENT);
+  const client = await cluster().connect();
   for (const name of ["large", "large-copy"]) await client.createKeyspace(name);
   const [from, to] = [await client.keyspace("large"), await client.keyspace("large-copy")];
   const members = range(6000).map((at) => `${at}`.padEnd(750, "."));
@@ -83,7 +82,7 @@ test("large collections and streams with groups come back unchanged, and only wh
 }, 180_000);
 
 test("collections with one element of the largest size come back unchanged", async () => {
-  const client = await cluster().connect(PATIENT_CLIENT);
+  const client = await cluster().connect();
   for (const name of ["largest", "largest-copy"]) await client.createKeyspace(name);
   const [from, to] = [await client.keyspace("largest"), await client.keyspace("largest-copy")];
   const element = "x".repeat(8 * 2 ** 20);

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { ENGINE_LIMITS } from "../../src/replica/state/engine-keys.ts";
 import { open } from "../../src/storage/open.ts";
-import { PATIENT_FLAGS, withCluster } from "../support/cluster.ts";
+import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 import type { NodeProcess } from "../support/node-process.ts";
@@ -17,7 +17,7 @@ import { RawConnection } from "../support/raw-connection.ts";
 const SHARDS = 4;
 
 test("the same keys in several keyspaces, through every interface", async () => {
-  await withCluster({ shards: SHARDS, flags: PATIENT_FLAGS }, async (cluster) => {
+  await withCluster({ shards: SHARDS }, async (cluster) => {
     const client = await cluster.connect();
     expect(await client.listKeyspaces()).toEqual([]);
     await client.createKeyspace("orders");

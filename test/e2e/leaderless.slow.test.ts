@@ -6,7 +6,7 @@ import { RedisClient } from "bun";
 import { KEY_BYTES_MAX } from "../../protocol/limits.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { cli } from "../support/cli.ts";
-import { PATIENT_FLAGS, withCluster } from "../support/cluster.ts";
+import { withCluster } from "../support/cluster.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { codeOf } from "../support/outcome.ts";
 
@@ -42,7 +42,7 @@ test("any node takes reads and writes, through every interface", async () => {
 }, 90_000);
 
 test("concurrent values and counters", async () => {
-  await withCluster({ shards: 2, flags: PATIENT_FLAGS }, async (cluster) => {
+  await withCluster({ shards: 2 }, async (cluster) => {
     const client = await cluster.connect();
     await client.createKeyspace("carts", { mode: "quorum", conflicts: "siblings" });
     await client.createKeyspace("likes", { mode: "quorum", conflicts: "counter" });
@@ -70,7 +70,7 @@ test("concurrent values and counters", async () => {
 }, 90_000);
 
 test("the command line, the prompt and Redis clients use leaderless keyspaces like others", async () => {
-  await withCluster({ shards: 2, flags: PATIENT_FLAGS }, async (cluster) => {
+  await withCluster({ shards: 2 }, async (cluster) => {
     const addresses = cluster.addresses();
     const run = async (...args: string[]) => {
       const { code, errors, output } = await cli(addresses, ...args);

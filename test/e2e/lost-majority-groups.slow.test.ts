@@ -53,7 +53,7 @@ test.each([
       cpSync(n1.dataDirectory, image, { recursive: true });
       n1.resume();
 
-      const client = await cluster.connect({ requestTimeoutMs: WAIT_MS });
+      const client = await cluster.connect();
       for (const at of [4, 6]) await client.splitGroup(at);
       await putAll(cluster, "new");
       if (hasChild) await client.addReplica("n4", { shard: 5 });
@@ -96,7 +96,7 @@ test("a group without survivors restarts empty, and can split and gain members a
     expect(await getAll(cluster)).toEqual(KEYS.map((_, shard) => (shard < 4 ? "old" : undefined)));
 
     await putAll(cluster, "new");
-    const client = await cluster.connect({ requestTimeoutMs: WAIT_MS });
+    const client = await cluster.connect();
     await client.splitGroup(6);
     for (const { id } of survivors) await client.addReplica(id);
     expect(await getAll(cluster)).toEqual(KEYS.map(() => "new"));

@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import type { ClusterStatus } from "../../protocol/messages.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
-import { PATIENT_FLAGS, type TestCluster, withCluster } from "../support/cluster.ts";
+import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
 import type { NodeProcess } from "../support/node-process.ts";
@@ -149,7 +149,7 @@ test("a node finds the others after all their addresses changed; a node with a l
 }, 90_000);
 
 test("an operator transfers leadership and reads the log of a group", async () => {
-  await withCluster({ shards: SHARDS, flags: PATIENT_FLAGS }, async (cluster) => {
+  await withCluster({ shards: SHARDS }, async (cluster) => {
     const operator = await cluster.connect();
     for (const to of ["n1", "n2", "n3"]) {
       expect(await operator.transferLeader(to, { shard: 2 })).toBe(true);

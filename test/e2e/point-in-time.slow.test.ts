@@ -9,7 +9,7 @@ import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { cli } from "../support/cli.ts";
-import { PATIENT_FLAGS, type TestCluster, withCluster } from "../support/cluster.ts";
+import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { followBackup, untilCurrent } from "../support/followed-backup.ts";
 import { pace } from "../support/pace.ts";
@@ -23,7 +23,6 @@ const BALANCE = 1000;
 /** The longest pause of a bank between two transfers. */
 const PAUSE_MS_MAX = 200;
 const STEP_MS_MAX = 30_000;
-const PATIENT = { requestTimeoutMs: STEP_MS_MAX };
 /** 60% of it exceed the 4 MiB that a restore sends before it waits for a reply. */
 const FILLER = { count: 4200, value: "filler".repeat(300) };
 const ALL = ["on", "allkeys", "allchannels", "+@all"];
@@ -76,7 +75,7 @@ test("a backup during transfers, a failover and a split has the right sums at ev
   const moments: { timeMs: number; least: number; most: number }[] = [];
   let [begun, acknowledged] = [0, 0];
   await withCluster({ shards: SHARDS, groups: 1 }, async (cluster) => {
-    const client = await cluster.connect(PATIENT);
+    const client = await cluster.connect();
     await client.putMany(banks.flatMap(accountsOf).map((account) => [account, String(BALANCE)]));
     await addFiller(client);
     let isDone = false;
@@ -137,7 +136,7 @@ test("a backup during transfers, a failover and a split has the right sums at ev
     await withCluster({ nodes: 1, shards: SHARDS, groups: 2 ** (n % 4) }, async (cluster) => {
       const ran = await cli(cluster.addresses(), "restore", store.location, "--until", formatTime(timeMs));
       expect(ran).toMatchObject({ code: 0, output: expect.stringContaining(formatTime(timeMs)) });
-      const client = await cluster.connect(PATIENT);
+      const client = await cluster.connect();
       expect(await audit(client)).toBeWithin(least, most + 1);
       await expectFiller(client);
     });
@@ -151,25 +150,25 @@ test("a restore survives a node's death, stays interrupted across a restart, and
   writeFileSync(secretFile, `${"5eed".repeat(16)}\n`, { mode: 0o600 });
   const flags = ["--cluster-secret-file", secretFile];
   await withCluster({ nodes: 1, shards: SHARDS, flags }, async (cluster) => {
-    const client = await cluster.connect(PATIENT);
+    const client = await cluster.connect();
     await addFiller(client);
     await client.setUser("admin", [...ALL, ">old"]);
     await client.setUser("reader", ["on", ">secret", "~filler:*", "+get"]);
     await client.setUser("default", ["off"]);
-    await takeBackup(await cluster.connect({ ...PATIENT, user: "admin", password: "old" }), store);
+    await takeBackup(await cluster.connect({ user: "admin", password: "old" }), store);
   });
 
-  await withCluster({ nodes: 2, shards: SHARDS, flags: PATIENT_FLAGS }, async (cluster) => {
+  await withCluster({ nodes: 2, shards: SHARDS }, async (cluster) => {
     const refused = await cli(cluster.addresses(), "restore", store.location);
     expect(refused).toMatchObject({ code: 1, errors: expect.stringContaining("--skip-users") });
     expect(await cli(cluster.addresses(), "restore", store.location, "--skip-users")).toMatchObject({
       code: 0,
     });
-    await expectFiller(await cluster.connect(PATIENT));
+    await expectFiller(await cluster.connect());
   });
 
   await withCluster({ shards: SHARDS, groups: 1, flags, http: true }, async (cluster) => {
-    const client = await cluster.connect(PATIENT);
+    const client = await cluster.connect();
     await client.setUser("admin", [...ALL, ">new"]);
     await expect(restore(store, client, restoreJobThat(interrupt))).rejects.toThrow("interrupted");
     await restartAll(cluster);
@@ -184,8 +183,8 @@ test("a restore survives a node's death, stays interrupted across a restart, and
       restoreJobThat(() => void leader.kill("SIGKILL")),
     );
     expect(leader.isAlive).toBe(false);
-    await expectFiller(await cluster.connect({ ...PATIENT, user: "admin", password: "new" }));
-    const reader = await cluster.connect({ ...PATIENT, user: "reader", password: "secret" });
+    await expectFiller(await cluster.connect({ user: "admin", password: "new" }));
+    const reader = await cluster.connect({ user: "reader", password: "secret" });
     expect(await reader.getText("filler:1")).toBe(FILLER.value);
     await expect(reader.put("filler:1", "x")).rejects.toMatchObject({ code: "DENIED" });
     expect((await cli(cluster.addresses(), "get", "filler:1")).errors).toContain("authenticate");

@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { Cluster } from "ioredis";
 import { createCluster } from "redis";
-import { PATIENT_FLAGS, type TestCluster, withCluster } from "../support/cluster.ts";
+import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { pythonWithRedis } from "../support/prerequisites.ts";
 
@@ -112,7 +112,7 @@ test.each(["forward", "moved"])(
   "--redirect %s",
   async (redirect) => {
     await withCluster(
-      { shards: redirect === "forward" ? "default" : 8, flags: [...PATIENT_FLAGS, "--redirect", redirect] },
+      { shards: redirect === "forward" ? "default" : 8, flags: ["--redirect", redirect] },
       async (cluster) => {
         for (const [name, open] of Object.entries(CLIENTS)) {
           const client = await open(cluster);

@@ -16,7 +16,6 @@ const SHARDS = 8;
 const shared = sharedCluster({
   nodes: 5,
   shards: SHARDS,
-  keepsTimeouts: true,
   flags: ["--redirect", "moved"],
 });
 

@@ -1,7 +1,7 @@
 /** Keyspace notifications: a client of one node learns what happens to the keys of the others. */
 import { expect, test } from "bun:test";
 import { createClient } from "redis";
-import { PATIENT_FLAGS, withCluster } from "../support/cluster.ts";
+import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 
 /** Commands, and the events that redis-server has for them, each as `key event`. */
@@ -27,7 +27,7 @@ const CASES: readonly (readonly [command: string, ...events: string[]])[] = [
 ];
 
 test("clients that subscribe to keys hear of their changes on all nodes, and of keys that expire", async () => {
-  await withCluster({ shards: "default", flags: PATIENT_FLAGS }, async (cluster) => {
+  await withCluster({ shards: "default" }, async (cluster) => {
     const [first, second] = cluster.nodes.map(({ port }) => `redis://127.0.0.1:${port}/1`);
     const writer = await createClient({ url: second! }).connect();
     const subscriber = await createClient({ url: first! }).connect();

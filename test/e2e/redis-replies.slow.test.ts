@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
-import { PATIENT_FLAGS, withCluster } from "../support/cluster.ts";
+import { withCluster } from "../support/cluster.ts";
 import { RawConnection } from "../support/raw-connection.ts";
 import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
@@ -19,7 +19,7 @@ const CLUSTER_CASES = REDIS_CASES.filter(([line]) => !line.startsWith("wait "));
 test.each([1, 4])(
   "every command replies like Redis, with %i shards",
   async (shards) => {
-    await withCluster({ shards, flags: PATIENT_FLAGS }, async (fresh) => {
+    await withCluster({ shards }, async (fresh) => {
       const connection = await RawConnection.open(fresh.nodes[1]!.port);
       let before = 0;
       for (const [line, reply] of CLUSTER_CASES) {

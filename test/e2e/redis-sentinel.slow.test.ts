@@ -4,7 +4,7 @@ import { Redis, type RedisOptions } from "ioredis";
 import { createSentinel } from "redis";
 import { nodeId } from "../../protocol/ids.ts";
 import { masterFor } from "../../src/server/redis/sentinel/master-for.ts";
-import { PATIENT_FLAGS, type TestCluster, withCluster } from "../support/cluster.ts";
+import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { pythonWithRedis } from "../support/prerequisites.ts";
@@ -37,7 +37,7 @@ async function masterOf(cluster: TestCluster, asked: NodeProcess): Promise<NodeP
 }
 
 test("clients keep working while each node is killed in turn", async () => {
-  await withCluster({ shards: "default", flags: PATIENT_FLAGS }, async (cluster) => {
+  await withCluster({ shards: "default" }, async (cluster) => {
     const writers = [
       ioredis(cluster),
       ioredis(cluster, { failoverDetector: true }),
@@ -75,7 +75,7 @@ test("clients keep working while each node is killed in turn", async () => {
 }, 90_000);
 
 test("subscribed clients leave a master that hangs, and a node without a majority names none", async () => {
-  await withCluster({ shards: "default", flags: PATIENT_FLAGS }, async (cluster) => {
+  await withCluster({ shards: "default" }, async (cluster) => {
     const old = (await masterOf(cluster, cluster.nodes[0]!))!;
     const [survivor, third] = cluster.others(old);
     const detecting = ioredis(cluster, { failoverDetector: true, sentinels: addressesOf([survivor!]) });
@@ -150,9 +150,7 @@ function startCounters(cluster: TestCluster, node: NodeProcess, sentinels: reado
 }
 
 test("five nodes spread clients by host, and a hanging or killed node moves only its own", async () => {
-  // With this timeout, a busy machine rarely makes a node seem to hang.
-  const flags = ["--election-timeout-ms", "1000"];
-  await withCluster({ nodes: 5, shards: "default", flags }, async (cluster) => {
+  await withCluster({ nodes: 5, shards: "default" }, async (cluster) => {
     const home = homeOf(cluster, "127.0.0.1");
     const [killed, third] = cluster.others(home) as [NodeProcess, NodeProcess];
     // node-redis does not notice if its sentinel hangs, so this is the last node that it would ask.

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { cli } from "../support/cli.ts";
-import { PATIENT_FLAGS, type TestCluster, withCluster } from "../support/cluster.ts";
+import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { askNode } from "../support/raw-connection.ts";
@@ -45,7 +45,7 @@ async function untilHeld(
 }
 
 test("a learner serves stale reads, is promoted and demoted, and loses its replica", async () => {
-  await withCluster({ nodes: 4, shards: 1, flags: PATIENT_FLAGS }, async (cluster) => {
+  await withCluster({ nodes: 4, shards: 1 }, async (cluster) => {
     const at = cluster.addresses();
     expect((await cli(at, "put", "a", "1")).code).toBe(0);
     const { voters } = await eventually(

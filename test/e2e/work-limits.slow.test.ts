@@ -3,7 +3,7 @@
  * covers every command.
  */
 import { describe, expect, test } from "bun:test";
-import { PATIENT_FLAGS, withCluster } from "../support/cluster.ts";
+import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -22,13 +22,13 @@ const STREAM = [
 ];
 /** 500 million comparisons, and no result that could reach a limit of its size first. */
 const DIFFERENCE = ["ZDIFFSTORE", "d", "5000", ...times(5000, "z")];
+/** On a slow machine, two seconds of CPU time may outlast the default timeout. */
+const LONG_REQUESTS = ["--request-timeout-ms", "60000"];
 
 describe("three nodes", () => {
-  // On a busy machine, two seconds of CPU time may outlast the default timeout.
   const cluster = sharedCluster({
     shards: "default",
-    keepsTimeouts: true,
-    flags: ["--request-timeout-ms", "60000"],
+    flags: LONG_REQUESTS,
   });
 
   /** A follower, the leader, and the other follower, after the commands have run on an empty database. */
@@ -178,7 +178,7 @@ describe("three nodes", () => {
 test(
   "clients that do not read their unions share a bounded amount of memory",
   async () => {
-    await withCluster({ nodes: 1, shards: "default", flags: PATIENT_FLAGS }, async ({ nodes: [node] }) => {
+    await withCluster({ nodes: 1, shards: "default", flags: LONG_REQUESTS }, async ({ nodes: [node] }) => {
       using writer = await RespClient.connect(node!.port);
       for (const n of numbers(40)) expect(await writer.call("SADD", "big", n.padEnd(MIB, "x"))).toBe(":1");
       const clients = await Promise.all(numbers(12).map(() => RespClient.connect(node!.port)));
@@ -209,7 +209,7 @@ test(
   "a script survives a pause of its process that is longer than its limit",
   () =>
     withCluster(
-      { nodes: 1, shards: "default", flags: [...PATIENT_FLAGS, "--script-cpu-ms", "1000"] },
+      { nodes: 1, shards: "default", flags: [...LONG_REQUESTS, "--script-cpu-ms", "1000"] },
       async ({ nodes: [node] }) => {
         using client = await RespClient.connect(node!.port);
         expect(await client.call("EVAL", "while true do end", "0")).toStartWith(

@@ -97,7 +97,7 @@ test.each(Object.keys(SIGNATURES))(
   "%s succeeds or is refused, and disturbs no other call",
   async (method) => {
     // A new client has no sessions yet, so its first writes take another path than later ones.
-    using client: Client = await cluster().connect({ requestTimeoutMs: 30_000 });
+    using client: Client = await cluster().connect();
     const keyspaces = await Promise.all(KEYSPACE_KINDS.map((kind) => client.keyspace(kind)));
     const counter = `valid calls beside ${method}`;
     const unexpected: string[] = [];

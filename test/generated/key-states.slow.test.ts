@@ -37,7 +37,7 @@ const PATHS = ["alone", "multi", "script"] as const;
 /**
  * On a busy machine the client must not repeat a leaderless write: a repeated deletion reports a missing key.
  */
-const TIMEOUTS = { requestTimeoutMs: 30_000, quietMs: 30_000, silenceMs: 30_000 };
+const TIMEOUTS = { quietMs: 30_000 };
 
 const cluster = sharedCluster({ nodes: 3, shards: 2 });
 recordedWarnings();

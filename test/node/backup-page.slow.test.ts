@@ -10,7 +10,8 @@ import { TestStore } from "../support/backups.ts";
 import { CLI } from "../support/cli.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { untilCurrent } from "../support/followed-backup.ts";
-import { PATIENT_CLIENT, startMemoryNodes } from "../support/server/memory-node.ts";
+import { laneTimeouts } from "../support/lanes.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
 
 const PAGE = readFileSync(join(import.meta.dir, "../../docs/backup.md"), "utf8");
 const STEPS = [...PAGE.matchAll(/^flotilla ((?:backup|restore|start) .*)$/gm)].map((match) => match[1]!);
@@ -24,7 +25,7 @@ test("the steps of the page bring back a key, also after a FLUSHALL", async () =
   const start = async (documentedPort: string): Promise<Client> => {
     const { node, port } = (await startMemoryNodes(1, { shards: 64, groups: 1 }))[0]!;
     const address = `127.0.0.1:${port}`;
-    const client = await connect(address, PATIENT_CLIENT);
+    const client = await connect(address, laneTimeouts().client);
     cleanup.defer(() => node.stop());
     cleanup.defer(() => client.close());
     clusters.set(documentedPort, { address, client });

@@ -7,8 +7,9 @@ import { type Client, connect } from "../../src/client/client.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { eventually } from "../support/eventually.ts";
+import { laneTimeouts } from "../support/lanes.ts";
 import { testSeed } from "../support/seed.ts";
-import { type MemoryNode, PATIENT_CLIENT, startMemoryNodes } from "../support/server/memory-node.ts";
+import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 const SEED = testSeed("full-caches.slow.test.ts");
@@ -38,7 +39,10 @@ async function start(
     timings: { tickMs: 5, requestTimeoutMs: 60_000 },
     secrets: () => ["s".repeat(32)],
   });
-  admin = await connect({ addresses: nodes.map(({ port }) => `127.0.0.1:${port}`), ...PATIENT_CLIENT });
+  admin = await connect({
+    addresses: nodes.map(({ port }) => `127.0.0.1:${port}`),
+    ...laneTimeouts().client,
+  });
   await admin.limitKeyspace(name, { bytes, whenFull });
   const knows = ({ node }: MemoryNode) => node.components!.keyspaces.limits.size > 0;
   await eventually("all nodes know the limit", 30_000, () => nodes.every(knows));

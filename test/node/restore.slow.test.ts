@@ -11,9 +11,10 @@ import { TestStore, takeBackup } from "../support/backups.ts";
 import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { followBackup, untilCurrent } from "../support/followed-backup.ts";
+import { laneTimeouts } from "../support/lanes.ts";
 import { interrupt, restoreJobThat } from "../support/restore-job.ts";
 import { keyPerShard } from "../support/server/groups.ts";
-import { type MemoryNodeOptions, PATIENT_CLIENT, startMemoryNodes } from "../support/server/memory-node.ts";
+import { type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
 import { storedData } from "../support/stored-data.ts";
 import { testJob } from "../support/test-job.ts";
 
@@ -37,7 +38,7 @@ async function startCluster(
     ...options,
   });
   const address = `127.0.0.1:${nodes[0]!.port}`;
-  const client = await connect(address, PATIENT_CLIENT);
+  const client = await connect(address, laneTimeouts().client);
   stops.push(async () => {
     await client.close();
     for (const { node } of nodes) await node.stop();

@@ -5,13 +5,9 @@ import { groupId } from "../../protocol/ids.ts";
 import { type Client, connect } from "../../src/client/client.ts";
 import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
+import { laneTimeouts } from "../support/lanes.ts";
 import { codeOf } from "../support/outcome.ts";
-import {
-  type MemoryNode,
-  type MemoryNodeOptions,
-  PATIENT_CLIENT,
-  startMemoryNodes,
-} from "../support/server/memory-node.ts";
+import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 const LIMIT = 1024 * 1024;
@@ -34,7 +30,7 @@ async function start(count = 1, options: MemoryNodeOptions = {}): Promise<void> 
     engine: { memtableBytes: 512 * 1024 },
     ...options,
   });
-  admin = await connect({ addresses: addresses(), ...PATIENT_CLIENT });
+  admin = await connect({ addresses: addresses(), ...laneTimeouts().client });
 }
 
 const addresses = () => nodes.map(({ port }) => `127.0.0.1:${port}`);

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { NO_SESSION } from "../../protocol/messages.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
-import { PATIENT_FLAGS, withCluster } from "../support/cluster.ts";
+import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 import { BinaryClient } from "../support/server/binary-client.ts";
@@ -75,7 +75,7 @@ test("a write to several groups is withdrawn if none of them has a leader", asyn
 }, 90_000);
 
 test("a client that closes its side without waiting gets its writes applied on a healthy cluster", async () => {
-  await withCluster({ flags: PATIENT_FLAGS }, async (cluster) => {
+  await withCluster({}, async (cluster) => {
     const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
     for (const { port } of cluster.nodes) {
       using client = await RespClient.connect(port);

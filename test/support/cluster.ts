@@ -12,6 +12,7 @@ import { type Client, type ClientOptions, type ClientTls, connect } from "../../
 import { assert } from "../../src/lib/assert.ts";
 import { eventually } from "./eventually.ts";
 import { freePorts } from "./free-port.ts";
+import { laneTimeouts } from "./lanes.ts";
 import { NodeProcess } from "./node-process.ts";
 import { onSmallDisk } from "./small-disk.ts";
 import { type ReplyFilter, TcpProxy } from "./tcp-proxy.ts";
@@ -38,12 +39,6 @@ export interface ClusterSpec {
   /** By node id: a command that replaces itself with the node's. */
   readonly wrappers?: Readonly<Record<string, readonly string[]>>;
 }
-
-/**
- * Timeouts for tests that expect every request to succeed. With the defaults, a busy machine causes elections
- * and lets large commands time out. The first election does not wait for the election timeout.
- */
-export const PATIENT_FLAGS = ["--election-timeout-ms", "2000", "--request-timeout-ms", "30000"] as const;
 
 /** Longest time until every shard of a cluster with a majority has a leader that serves. */
 const SERVING_MS_MAX = 15_000;
@@ -214,7 +209,7 @@ export class TestCluster {
 
   /** Connects a client. It is closed with the cluster at the latest. */
   async connect(options: Partial<ClientOptions> = {}): Promise<Client> {
-    const client = await connect({ addresses: this.addresses(), ...options });
+    const client = await connect({ addresses: this.addresses(), ...laneTimeouts().client, ...options });
     this.#clients.push(client);
     return client;
   }
@@ -243,7 +238,7 @@ export class TestCluster {
 
   async #observing(): Promise<Client> {
     const options = this.#tls === undefined ? {} : { tls: this.#tls };
-    this.#observer ??= await this.connect({ requestTimeoutMs: 3_000, ...options });
+    this.#observer ??= await this.connect({ requestTimeoutMs: 3_000, ...laneTimeouts().client, ...options });
     return this.#observer;
   }
 

@@ -3,6 +3,7 @@ import { extname } from "node:path";
 import type { Subprocess } from "bun";
 import { assert } from "../../src/lib/assert.ts";
 import { within } from "./eventually.ts";
+import { laneTimeouts } from "./lanes.ts";
 import { commandOf } from "./programs.ts";
 
 /**
@@ -36,14 +37,22 @@ export class NodeProcess {
   #paused = false;
 
   /**
-   * `args` are the node's flags without `--id` and `--port`. `wrapper` is a command that replaces itself with
+   * `args` are the node's flags without `--id` and `--port`. They override the timeouts of the lane. `wrapper` is a command that replaces itself with
    * the node's.
    */
   constructor(id: string, port: number, args: readonly string[], wrapper: readonly string[] = []) {
     this.id = id;
     this.port = port;
     this.#wrapper = wrapper;
-    this.#arguments = ["--id", id, "--port", String(port), "--stop-with-stdin", ...args];
+    this.#arguments = [
+      "--id",
+      id,
+      "--port",
+      String(port),
+      "--stop-with-stdin",
+      ...laneTimeouts().flags,
+      ...args,
+    ];
   }
 
   /** The address of the node. */

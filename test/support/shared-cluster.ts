@@ -1,10 +1,5 @@
 import { afterAll, beforeAll } from "bun:test";
-import { type ClusterSpec, PATIENT_FLAGS, type TestCluster, withCluster } from "./cluster.ts";
-
-interface SharedClusterSpec extends ClusterSpec {
-  /** Leaves out `PATIENT_FLAGS`, for tests of timeouts, elections or stalls. One node never gets them. */
-  readonly keepsTimeouts?: boolean;
-}
+import { type ClusterSpec, type TestCluster, withCluster } from "./cluster.ts";
 
 /** Longest time for starting or stopping a cluster. */
 const HOOK_MS_MAX = 40_000;
@@ -13,15 +8,13 @@ const HOOK_MS_MAX = 40_000;
  * Starts one cluster for all tests of the calling file, and returns a function that gives it to running
  * tests. The tests must leave the cluster as they found it. A cluster per test would cost seconds.
  */
-export function sharedCluster(spec: SharedClusterSpec): () => TestCluster {
-  const timeouts = spec.nodes === 1 || spec.keepsTimeouts ? [] : PATIENT_FLAGS;
-  const flags = [...timeouts, ...(spec.flags ?? [])];
+export function sharedCluster(spec: ClusterSpec): () => TestCluster {
   const over = Promise.withResolvers<void>();
   let running: Promise<void>;
   let shared: TestCluster;
   beforeAll(async () => {
     const started = Promise.withResolvers<void>();
-    running = withCluster({ ...spec, flags }, async (cluster) => {
+    running = withCluster(spec, async (cluster) => {
       shared = cluster;
       started.resolve();
       await over.promise;

@@ -9,7 +9,8 @@ import { exportFile } from "../../src/transfer/export/export.ts";
 import { RdbOutput } from "../../src/transfer/export/rdb-output.ts";
 import { readRdbFile } from "../../src/transfer/import/redis/rdb-source.ts";
 import { chunksOf } from "../../src/transfer/values.ts";
-import { PATIENT_CLIENT, startMemoryNodes } from "../support/server/memory-node.ts";
+import { laneTimeouts } from "../support/lanes.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { furtherPeers } from "../support/server/redis-peers.ts";
 import { testJob } from "../support/test-job.ts";
 
@@ -20,13 +21,13 @@ const LENGTH = 600;
 const PEERS = furtherPeers().filter(({ name, version }) => name.startsWith("Redis") && version >= 7);
 const directory = mkdtempSync(join(tmpdir(), "flotilla-export-"));
 const [only] = await startMemoryNodes(1, { shards: 1 });
-const writer = await connect(`127.0.0.1:${only!.port}`, PATIENT_CLIENT);
+const writer = await connect(`127.0.0.1:${only!.port}`, laneTimeouts().client);
 // Without these two commands, the export reads every collection in pages.
 await writer.command(["ACL", "SETUSER", "paged", "on", ">secret", "~*", "+@all", "-dump", "-memory"]);
 const reader = await connect(`127.0.0.1:${only!.port}`, {
   user: "paged",
   password: "secret",
-  ...PATIENT_CLIENT,
+  ...laneTimeouts().client,
 });
 afterAll(async () => {
   writer.close();
