@@ -28,7 +28,7 @@ for (const { shards, groups, keys } of CLUSTERS) {
   const cluster = await TestCluster.prepare({ shards, groups, http: true });
   try {
     await Promise.all(cluster.nodes.map((node) => node.start()));
-    await cluster.untilServing(START_MS_MAX);
+    await cluster.untilServing();
     const client = await cluster.connect({ requestTimeoutMs: START_MS_MAX });
     for (let first = 0; first < keys; first += BATCH_KEYS) {
       const length = Math.min(BATCH_KEYS, keys - first);

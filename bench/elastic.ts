@@ -85,11 +85,15 @@ function votersOn(status: ClusterStatus, alive: readonly string[]): readonly num
  */
 async function untilWhole(client: Client, alive: readonly string[], sinceMs: number): Promise<number> {
   const size = Math.min(REPLICAS, alive.length);
-  await eventually(`every shard on ${size} of ${alive}`, PHASE_MS_MAX, async () => {
-    const status = await client.status();
-    if (status.moves.length > 0) return false;
-    return votersOn(status, alive)?.every((count) => count === size) === true;
-  });
+  await eventually(
+    `every shard on ${size} of ${alive}`,
+    async () => {
+      const status = await client.status();
+      if (status.moves.length > 0) return false;
+      return votersOn(status, alive)?.every((count) => count === size) === true;
+    },
+    { deadlineMs: PHASE_MS_MAX },
+  );
   return performance.now() - sinceMs;
 }
 
@@ -122,12 +126,20 @@ async function main(): Promise<void> {
   await fourth.start();
   // The new node is empty at first, and every shard already has all its voters. So wait for its first
   // replica.
-  await eventually("the fourth node has a replica", PHASE_MS_MAX, async () => {
-    return (await replicasOn(client, "n4")) > 0;
-  });
-  await eventually("the fourth node has its share", PHASE_MS_MAX, async () => {
-    return (await client.rebalance({ dryRun: true })).toCome.length === 0;
-  });
+  await eventually(
+    "the fourth node has a replica",
+    async () => {
+      return (await replicasOn(client, "n4")) > 0;
+    },
+    { deadlineMs: PHASE_MS_MAX },
+  );
+  await eventually(
+    "the fourth node has its share",
+    async () => {
+      return (await client.rebalance({ dryRun: true })).toCome.length === 0;
+    },
+    { deadlineMs: PHASE_MS_MAX },
+  );
   tookMs = await untilWhole(client, ["n1", "n2", "n3", "n4"], sinceMs);
   const moved = await replicasOn(client, "n4");
   const ideal = (shards * REPLICAS) / 4;

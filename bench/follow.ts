@@ -56,8 +56,8 @@ const follow = new CommandProcess(
 try {
   await eventually(
     "the end of the load",
-    HOUR_MS,
     () => follow.out.includes("caught up") || follow.process.exitCode !== null,
+    { deadlineMs: HOUR_MS },
   );
   if (follow.process.exitCode !== null) throw new Error(follow.err);
   const loadSeconds = (performance.now() - startMs) / 1000;
@@ -126,12 +126,10 @@ async function probeUntil(end: Promise<unknown>): Promise<number[]> {
     await Bun.sleep(PROBE_EVERY_MS * Math.random());
     const writtenMs = performance.now();
     await run(redis.client, [["SET", "probe", `${writtenMs}`]]);
-    await eventually(
-      "the probe",
-      HOUR_MS,
-      async () => (await copy.call("GET", "probe")).endsWith(`${writtenMs}`),
-      5,
-    );
+    await eventually("the probe", async () => (await copy.call("GET", "probe")).endsWith(`${writtenMs}`), {
+      deadlineMs: HOUR_MS,
+      intervalMs: 5,
+    });
     lagsMs.push(performance.now() - writtenMs);
   }
   return lagsMs;

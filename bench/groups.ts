@@ -115,13 +115,17 @@ async function measureJoin(
   const figures = { seconds: 0, leaderBeforeMib: residentMib(leader), leaderPeakMib: 0, joinerPeakMib: 0 };
   const latencies = await underLoad(async () => {
     await joiner.start();
-    await eventually("the new node is a voter", PHASE_MS_MAX, async () => {
-      await Bun.sleep(SAMPLE_MS);
-      figures.leaderPeakMib = Math.max(figures.leaderPeakMib, residentMib(leader));
-      figures.joinerPeakMib = Math.max(figures.joinerPeakMib, residentMib(joiner));
-      const own = (await client.status()).nodes.find(({ id }) => id === joiner.id)?.status;
-      return own?.shards.some(({ shard, voters }) => shard === 0 && voters.some((id) => id === joiner.id));
-    });
+    await eventually(
+      "the new node is a voter",
+      async () => {
+        await Bun.sleep(SAMPLE_MS);
+        figures.leaderPeakMib = Math.max(figures.leaderPeakMib, residentMib(leader));
+        figures.joinerPeakMib = Math.max(figures.joinerPeakMib, residentMib(joiner));
+        const own = (await client.status()).nodes.find(({ id }) => id === joiner.id)?.status;
+        return own?.shards.some(({ shard, voters }) => shard === 0 && voters.some((id) => id === joiner.id));
+      },
+      { deadlineMs: PHASE_MS_MAX },
+    );
     figures.seconds = secondsSince(joiner.startedAtMs);
   });
   return { ...figures, ...latencies };
@@ -131,16 +135,20 @@ async function split(client: Client, at: number): Promise<void> {
   await client.splitGroup(at);
   await eventually(
     "the topology has the new group",
-    PHASE_MS_MAX,
     async () => (await client.topology()).groups?.includes(at) === true,
+    { deadlineMs: PHASE_MS_MAX },
   );
 }
 
 async function untilSettled(client: Client): Promise<void> {
-  await eventually("all replicas have caught up", PHASE_MS_MAX, async () => {
-    const { shards } = await client.status();
-    return shards.every(({ leader, lag }) => leader !== null && lag.every(({ entries }) => entries === 0));
-  });
+  await eventually(
+    "all replicas have caught up",
+    async () => {
+      const { shards } = await client.status();
+      return shards.every(({ leader, lag }) => leader !== null && lag.every(({ entries }) => entries === 0));
+    },
+    { deadlineMs: PHASE_MS_MAX },
+  );
   await Bun.sleep(BALANCING_MS);
 }
 

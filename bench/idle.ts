@@ -59,15 +59,19 @@ async function start(shards: number, directory: string): Promise<Nodes> {
 async function untilSettled(client: Client, shards: number): Promise<void> {
   const fairShare = shards / NODES;
   let before = "";
-  await eventually("the nodes have shared out the leaders", BALANCED_MS_MAX, async () => {
-    await Bun.sleep(SETTLE_MS);
-    const leaders = (await client.status()).shards.map(({ leader }) => leader);
-    const led = Map.groupBy(leaders, (leader) => leader);
-    const isFair = [...led.values()].every(({ length }) => length <= 1.1 * fairShare + 1);
-    const last = before;
-    before = String(leaders);
-    return leaders.length === shards && !led.has(null) && isFair && before === last;
-  });
+  await eventually(
+    "the nodes have shared out the leaders",
+    async () => {
+      await Bun.sleep(SETTLE_MS);
+      const leaders = (await client.status()).shards.map(({ leader }) => leader);
+      const led = Map.groupBy(leaders, (leader) => leader);
+      const isFair = [...led.values()].every(({ length }) => length <= 1.1 * fairShare + 1);
+      const last = before;
+      before = String(leaders);
+      return leaders.length === shards && !led.has(null) && isFair && before === last;
+    },
+    { deadlineMs: BALANCED_MS_MAX },
+  );
 }
 
 async function fillLeaderless(client: Client): Promise<void> {

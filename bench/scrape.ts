@@ -24,7 +24,6 @@ const seconds = Number(given.seconds);
 const SETTLE_MS = 15_000;
 
 const SETTLE_ROUNDS_MAX = 16;
-const START_MS_MAX = 120_000;
 const PINGED_SCRAPES = 20;
 
 const spread = (values: readonly number[]) => ({
@@ -38,9 +37,7 @@ try {
   await Promise.all(cluster.nodes.map((each) => each.start()));
   const node = cluster.node("n1");
   const monitor = new Monitor(node.httpPort);
-  await eventually("the node is ready", START_MS_MAX, async () =>
-    (await monitor.probe("/readyz")).startsWith("200"),
-  );
+  await eventually("the node is ready", async () => (await monitor.probe("/readyz")).startsWith("200"));
   const corePercent = async (length: number, eachSecond?: () => Promise<void>): Promise<number> => {
     const [cpuSeconds, startedMs] = [node.cpuSeconds(), performance.now()];
     for (let second = 0; second < length; second++) await Promise.all([eachSecond?.(), Bun.sleep(1000)]);

@@ -26,4 +26,4 @@ test("tens of thousands of operations, with snapshots and iterators open during 
   await soak.close();
   expect(soak.compactions).toBeGreaterThan(5);
   expect(soak.liveKeys).toBeGreaterThan(500);
-}, 90_000);
+});

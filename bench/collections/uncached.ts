@@ -24,7 +24,6 @@ const ELEMENT_BYTES = 600;
 const SECONDS = 2;
 const ROUNDS = 5;
 const WARM_UP_ROUNDS = 3;
-const RESTART_MS_MAX = 60_000;
 
 export const measureUncached: Part = async (share, tell, checkout) => {
   await using ours = await startSmallNode();
@@ -75,9 +74,7 @@ export const measureUncached: Part = async (share, tell, checkout) => {
       const startMs = performance.now();
       await node.process.start(node === baseline ? join(checkout!, "src/bin/node.ts") : undefined);
       using client = await RespClient.connect(node.process.port);
-      await eventually("a write succeeds", RESTART_MS_MAX, async () =>
-        (await client.call(...mixed())).startsWith(":"),
-      );
+      await eventually("a write succeeds", async () => (await client.call(...mixed())).startsWith(":"));
       record(`restart until the first write, ms: ${side}`, performance.now() - startMs);
     }
   }

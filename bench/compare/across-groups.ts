@@ -23,7 +23,6 @@ const TRANSFER_CLIENTS = 64;
 const JOBS = 1500;
 const VALUE = "x".repeat(100);
 const LOAD_MS = 1000;
-const FAILOVER_MS_MAX = 30_000;
 const PROBE_MS = 5;
 
 export async function compareAcrossGroups(effort: Effort): Promise<Comparison[]> {
@@ -104,7 +103,7 @@ async function timeCoordinatorFailover(
   servers: FlotillaServers,
 ): Promise<readonly [across: number, within: number]> {
   const library = await connect(servers.processes.map(({ address }) => address));
-  const { shards } = await eventually("all groups have leaders", FAILOVER_MS_MAX, async () => {
+  const { shards } = await eventually("all groups have leaders", async () => {
     const status = await library.status();
     return status.shards.every(({ leader }) => leader !== null) && status;
   }).finally(() => library.close());
@@ -123,7 +122,7 @@ async function timeCoordinatorFailover(
     const client = new RedisClient(`redis://127.0.0.1:${port}`);
     const send = (): Promise<unknown> =>
       Promise.all(commands.map(([name, ...args]) => client.send(name, args)));
-    await eventually("a write after the kill", FAILOVER_MS_MAX, send, PROBE_MS).finally(() => client.close());
+    await eventually("a write after the kill", send, { intervalMs: PROBE_MS }).finally(() => client.close());
     return performance.now() - startMs;
   };
   const times = await Promise.all([

@@ -77,7 +77,7 @@ async function timeFailover(
   const startMs = performance.now();
   const killed = probe.leader[signal]();
   if (!isIdle) load[Symbol.dispose]();
-  await within("a write after the kill", FAILOVER_MS_MAX, probe.write());
+  await within("a write after the kill", probe.write());
   const elapsedMs = performance.now() - startMs;
   await (killed ?? probe.leader.kill());
   await probe.leader.start();
@@ -100,7 +100,7 @@ async function probeFlotilla({ processes }: FlotillaServers): Promise<Probe> {
  * keeps sending new puts to both survivors, and the first success counts.
  */
 async function probeEtcd({ ports, processes }: Servers): Promise<Probe> {
-  const leaderPort = await eventually("etcd has a leader", FAILOVER_MS_MAX, async () => {
+  const leaderPort = await eventually("etcd has a leader", async () => {
     return ports[(await Promise.all(ports.map(isEtcdLeader))).indexOf(true)];
   });
   const survivors = ports.filter((port) => port !== leaderPort);

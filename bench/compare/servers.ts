@@ -99,7 +99,7 @@ export async function startFlotilla(
       nodes.map((node) => node.start(main ?? (checkout && join(checkout, "src/bin/node.ts")))),
     );
     const client = await connect({ addresses: nodes.map(({ address }) => address) });
-    await eventually("all shards have leaders", START_MS_MAX, async () => {
+    await eventually("all shards have leaders", async () => {
       const { shards } = await client.status();
       return shards.length > 0 && shards.every(({ leader }) => leader !== null);
     });
@@ -191,7 +191,7 @@ export async function startPrograms(
       },
       async start() {
         children[i] = spawn(command);
-        await eventually("the server accepts connections", START_MS_MAX, () => accepts(ports[i]!));
+        await eventually("the server accepts connections", () => accepts(ports[i]!));
       },
       pause: () => children[i]!.kill("SIGSTOP"),
       resume: () => children[i]!.kill("SIGCONT"),
@@ -208,7 +208,7 @@ export async function startPrograms(
     },
   };
   try {
-    await eventually("the servers accept connections", START_MS_MAX, async () => {
+    await eventually("the servers accept connections", async () => {
       const ended = children.find(({ exitCode }) => exitCode !== null);
       if (ended !== undefined) throw new Error(`a server ended with ${ended.exitCode}`);
       return (await Promise.all(ports.map(accepts))).every(Boolean);

@@ -37,7 +37,7 @@ describe("bun run bench:engine --json", () => {
     ended = await bench("--num", String(NUM), "--json", "--dir", directory);
     const lines = ended.output.split("\n").filter((line) => line !== "");
     figures = lines.map((line) => JSON.parse(line) as Figure);
-  }, 90_000);
+  });
 
   test("succeeds, prints no error and removes its files", () => {
     expect({ code: ended.code, complaints: ended.complaints }).toEqual({ code: 0, complaints: "" });
@@ -90,14 +90,14 @@ test("a benchmark that reads can run alone, and several rounds give one result",
   );
   expect(code).toBe(0);
   expect(JSON.parse(output)).toMatchObject({ engine: "flotilla", op: "readrandom", num: 500, rounds: 2 });
-}, 90_000);
+});
 
 test("without --json the output is a table with the ratio", async () => {
   const { code, output } = await bench("--num", "500", "--ops", "fillbatch");
   expect(code).toBe(0);
   expect(output).toContain("ratio to classic-level");
   expect(output).toMatch(/fillbatch +[\d.]+ +[\d.]+ +[\d.]+/);
-}, 90_000);
+});
 
 test("invalid arguments are rejected", async () => {
   const { code, complaints } = await bench("--ops", "fillsequel");

@@ -30,7 +30,6 @@ export type Figures = Readonly<Record<string, number>>;
 type Server = Pick<NodeProcess, "port" | "pid"> & { kill(): Promise<unknown> };
 
 export const WAIT_MS_MAX = 1_800_000;
-const START_MS_MAX = 60_000;
 const SMALL_MACHINE = [
   "env",
   `BUN_JSC_forceRAMSize=${SMALL_MACHINE_MIB * MIB}`,
@@ -64,7 +63,7 @@ export class Store implements AsyncDisposable {
     const peers = ports.map((port, i) => `n${i + 1}=127.0.0.1:${port}`).join();
     if (this.#run.subject === "kvrocks") this.#startKvrocks(ports[0]!);
     else await Promise.all(ports.map((port) => this.startNode(port, count === 1 ? [] : ["--peers", peers])));
-    await eventually(`${this.#run.subject} answers reads`, START_MS_MAX, async () => {
+    await eventually(`${this.#run.subject} answers reads`, async () => {
       using client = await RespClient.connect(ports[0]!);
       return (await client.call("EXISTS", "ready")) === ":0";
     });
@@ -109,7 +108,9 @@ export class Store implements AsyncDisposable {
   /** Waits until the compactions have ended. */
   async settle(): Promise<void> {
     this.#run.tell("waiting for compactions");
-    await eventually("the servers are idle", WAIT_MS_MAX, async () => (await this.cpuShare(2)) < 0.05);
+    await eventually("the servers are idle", async () => (await this.cpuShare(2)) < 0.05, {
+      deadlineMs: WAIT_MS_MAX,
+    });
   }
 
   peakMemory(): Figures {

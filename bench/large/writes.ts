@@ -104,9 +104,10 @@ async function joinTwoNodes(store: Store): Promise<void> {
     );
     return moves.length === 0 && hasAllVoters;
   };
-  await eventually("all groups have three voters", WAIT_MS_MAX, isComplete, 500).finally(() =>
-    client.close(),
-  );
+  await eventually("all groups have three voters", isComplete, {
+    deadlineMs: WAIT_MS_MAX,
+    intervalMs: 500,
+  }).finally(() => client.close());
 }
 
 /** Writes each of `count` keys once, as fast as the store accepts them. */

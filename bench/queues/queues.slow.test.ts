@@ -12,7 +12,6 @@ import { startFlotillaStore } from "./stores.ts";
 
 const FAULT_COUNT = rounds(2, FAULTS.length);
 const JOBS = 40 * FAULT_COUNT;
-const RUN_MS_MAX = 300_000;
 
 test.skipIf(!hasJobQueues)(
   "with the settings of the manual, no job is lost before it reaches a worker, and no idle worker exits",
@@ -31,5 +30,4 @@ test.skipIf(!hasJobQueues)(
     );
     rmSync(directory, { recursive: true });
   },
-  RUN_MS_MAX,
 );

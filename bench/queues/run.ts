@@ -7,7 +7,6 @@ import { installPrograms, LIBRARIES, type Library } from "./libraries.ts";
 import { missingJobs, type Outcome, outcomeOf } from "./outcome.ts";
 import { call, type Store } from "./stores.ts";
 
-const START_MS_MAX = 120_000;
 /** The jobs of one fault are requested at this interval, and the fault begins during their middle third. */
 const JOB_INTERVAL_MS = 18;
 /** How long to wait for the next job to run. It exceeds the time of a redelivery. */
@@ -44,7 +43,9 @@ export async function runQueues(store: Store, plan: Plan): Promise<Result[]> {
   const applications = LIBRARIES.map((library) => stack.use(new Application(library, plan.directory)));
   for (const application of applications)
     for (const queue of ["jobs", "idle"] as const) application.enqueue(queue);
-  await eventually("the workers run jobs", START_MS_MAX, () => backlogOf(applications) === 0, LOOK_EVERY_MS);
+  await eventually("the workers run jobs", () => backlogOf(applications) === 0, {
+    intervalMs: LOOK_EVERY_MS,
+  });
 
   await injectFaults(store, applications, plan);
   plan.tell("waiting for the remaining jobs");
@@ -109,7 +110,7 @@ async function drain(applications: readonly Application[], backlogMax: number): 
 async function contentsOf({ database, keys }: Library, port: number): Promise<Map<string, string>> {
   const contents = new Map<string, string>();
   for (const key of keys) {
-    await eventually(`${key} is read`, START_MS_MAX, async () => {
+    await eventually(`${key} is read`, async () => {
       const read = READS[await call<string>(port, database, "TYPE", key)];
       return contents.set(key, read ? String(await call(port, database, ...read(key))) : "");
     });

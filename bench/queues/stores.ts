@@ -9,7 +9,6 @@ import { type ServerProcess, type Servers, startFlotilla, startPrograms } from "
 import { LIBRARIES } from "./libraries.ts";
 
 const SERVERS = 3;
-const RECOVERY_MS_MAX = 120_000;
 const LOOK_EVERY_MS = 200;
 
 /** The reply to `SENTINEL MASTER`. */
@@ -43,7 +42,7 @@ export async function startFlotillaStore(): Promise<Store> {
 export async function redeliver({ ports }: Servers, database: number): Promise<void> {
   const client = await connect({ addresses: ports.map((port) => `127.0.0.1:${port}`) });
   // A new cluster needs a moment to reach the feature level of redelivery.
-  await eventually("redelivery is on", RECOVERY_MS_MAX, () =>
+  await eventually("redelivery is on", () =>
     client.setRedelivery(String(database), true).then(() => true),
   ).finally(() => client.close());
 }
@@ -96,7 +95,7 @@ function storeOf(
   };
   return {
     sentinelPorts,
-    healthy: () => eventually("the store is healthy", RECOVERY_MS_MAX, roles, LOOK_EVERY_MS),
+    healthy: () => eventually("the store is healthy", roles, { intervalMs: LOOK_EVERY_MS }),
     [Symbol.asyncDispose]: () => servers[Symbol.asyncDispose](),
   };
 }

@@ -20,7 +20,7 @@ test("a run repeats exactly, and counts every event but reads for a script acros
   expect(await run("spread-untagged", { nodes: 5 })).toEqual(first);
   const { events } = workPerRequest(first);
   expect(EVENT_NAMES.filter((event) => event !== "read" && events[event] === 0)).toEqual([]);
-}, 90_000);
+});
 
 test("separate clusters do not slow each other down, and a slower CPU does", async () => {
   const one = rateOf(await run("sentinel-GET"));
@@ -34,7 +34,7 @@ test("nine nodes serve twice as many Sentinel clients as three, unless all are s
   expect(rateOf(await run("sentinel-SET", { nodes: 9 })) / three).toBeGreaterThan(2);
   const flags = ["--sentinel-master", "leader"];
   expect(rateOf(await run("sentinel-SET", { nodes: 9, flags })) / three).toBeLessThan(1.2);
-}, 120_000);
+});
 
 test("a real node counts its work", async () => {
   await using node = await RealNodes.start(1);

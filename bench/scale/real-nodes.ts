@@ -10,8 +10,6 @@ import { type FlotillaServers, startFlotilla } from "../compare/servers.ts";
 import type { ClientEnv } from "./loads.ts";
 import type { Testbed, Work } from "./testbed.ts";
 
-const REPORT_MS_MAX = 10_000;
-
 export class RealNodes implements Testbed, AsyncDisposable {
   readonly clusters: readonly (readonly Address[])[];
   readonly #servers: FlotillaServers;
@@ -67,6 +65,6 @@ async function workOf(node: NodeProcess): Promise<Work> {
   const lastReport = (): string | undefined => node.lines.findLast((line) => line.startsWith('{"events"'));
   const before = lastReport();
   process.kill(node.pid, "SIGUSR2");
-  await eventually(`${node.id} reports its work`, REPORT_MS_MAX, () => lastReport() !== before);
+  await eventually(`${node.id} reports its work`, () => lastReport() !== before);
   return JSON.parse(lastReport()!) as Work;
 }

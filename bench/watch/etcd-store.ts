@@ -8,11 +8,10 @@ import { GrpcConnection } from "./grpc-connection.ts";
 import { decodeFields, field } from "./protobuf.ts";
 import { type Store, VALUE } from "./store.ts";
 
-const ELECTION_MS_MAX = 30_000;
 const COMPARE_MOD_REVISION = 2;
 
 export async function connectEtcd(servers: Servers): Promise<Store> {
-  const port = await eventually("etcd has a leader", ELECTION_MS_MAX, () => leaderOf(servers.ports));
+  const port = await eventually("etcd has a leader", () => leaderOf(servers.ports));
   const writer = new GrpcConnection(port);
   const put = (key: Uint8Array): Uint8Array[] => [field(1, key), field(2, VALUE)];
   const hasRevision = (key: Uint8Array, revision: number): Uint8Array =>

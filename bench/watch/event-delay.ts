@@ -21,11 +21,9 @@ export async function eventDelays(store: Store, seconds: number): Promise<number
       arrived = Promise.withResolvers();
     }
   };
-  await within(
-    "the event of each write",
-    seconds * 1000 + LATE_MS,
-    write(performance.now() + seconds * 1000),
-  );
+  await within("the event of each write", write(performance.now() + seconds * 1000), {
+    deadlineMs: seconds * 1000 + LATE_MS,
+  });
   return delays;
 }
 

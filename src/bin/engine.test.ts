@@ -90,7 +90,7 @@ test("a store is damaged, verified, dumped, repaired and opened again", async ()
   expect(count).toBeLessThan(1000);
   expect(fromUtf8(store.getSync(utf8("in the log"))!)).toBe("yes");
   await store.close();
-}, 90_000);
+});
 
 test("help is printed, and a reader that goes away ends the command quietly", async () => {
   expect(run("--help")).toMatchObject({
@@ -115,4 +115,4 @@ test("help is printed, and a reader that goes away ends the command quietly", as
   );
   expect(await new Response(child.stdout).text()).toStartWith("footer at");
   expect(await new Response(child.stderr).text()).toBe("");
-}, 90_000);
+});

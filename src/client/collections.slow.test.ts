@@ -67,7 +67,7 @@ describe.each([1, 2])("with %d groups", (groups) => {
     const database = await client.keyspace("1");
     expect(await scanned({ withTypes: true }, database)).toHaveLength(1201);
     for (const snapshot of [false, true]) expect(await scanned({ snapshot }, database)).toEqual(["c:=v"]);
-  }, 90_000);
+  });
 
   test("requests for a string fail, and the others treat all types alike", async () => {
     await redis.pipeline(["a", "b", "c"].map((key) => ["SADD", key, "m"]));

@@ -45,7 +45,7 @@ test.if(hasPreadv2)("the kernel loads a range whose fetch was started", async ()
   // Unlike a read, `mincore` never starts a fetch itself.
   const mapped = Bun.mmap(cold);
   const pages = new Uint8Array(1);
-  await eventually("the page is loaded", 20_000, () => {
+  await eventually("the page is loaded", () => {
     expect(mincore(ptr(mapped, position), 1, pages)).toBe(0);
     return (pages[0]! & 1) === 1;
   });

@@ -23,7 +23,7 @@ test("lines wait for a slow reader, and none is torn", async () => {
   output.write("second\n");
   expect(it.text).toBe("first");
   it.room = Number.POSITIVE_INFINITY;
-  await eventually("the rest is written", 5_000, () => it.text === "first\nsecond\n");
+  await eventually("the rest is written", () => it.text === "first\nsecond\n");
 });
 
 test("without a reader, lines are dropped and counted", async () => {
@@ -32,7 +32,7 @@ test("without a reader, lines are dropped and counted", async () => {
   const line = `${"x".repeat(1023)}\n`;
   for (let n = 0; n < 1000; n++) output.write(line);
   it.room = Number.POSITIVE_INFINITY;
-  await eventually("the reader gets the lines that waited", 5_000, () => it.text.includes("lines="));
+  await eventually("the reader gets the lines that waited", () => it.text.includes("lines="));
   const kept = it.text.split(line).length - 1;
   expect(kept).toBe(256);
   expect(it.text).toEndWith(

@@ -8,7 +8,6 @@ import type { Connection, ConnectionHandler, Encryption, Listener } from "./env.
 import type { TlsTexts } from "./system-certificates.ts";
 
 const HOST = "127.0.0.1";
-const WAIT_MS = 5_000;
 const own = new TestCertificates("n1", "n2").user("app").expired("old");
 const foreign = new TestCertificates("n1");
 const listeners: Listener[] = [];
@@ -70,7 +69,7 @@ function roundTrip(
         ? resolve(Buffer.concat(chunks))
         : reject(error ?? new Error("closed too early")),
   });
-  return within("the bytes are back", WAIT_MS, promise);
+  return within("the bytes are back", promise);
 }
 
 test("plain and encrypted connections share a port", async () => {
@@ -143,7 +142,7 @@ test("bytes that are no handshake end the connection, and the listener goes on",
     received: () => {},
     closed: () => closed.resolve(),
   });
-  await within("the connection is closed", WAIT_MS, closed.promise);
+  await within("the connection is closed", closed.promise);
   await roundTrip(port, own.texts());
 });
 

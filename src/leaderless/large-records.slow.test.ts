@@ -54,7 +54,7 @@ test("siblings that exceed a frame after a partition are replicated, and can be 
       value: true,
     });
   }
-}, 90_000);
+});
 
 test("oversized siblings that two nodes wrote in turns can all be read and deleted with their contexts", async () => {
   const cluster = newCluster();
@@ -118,30 +118,26 @@ test("reads of many large values that their coordinator lacks succeed, and do no
   expect(responses).toMatchObject(keys.map(() => ({ kind: "boolean", value: true })));
   // Read repair sends no value back. A few are sent twice, because a resend crosses its answer.
   expect(cluster.sentBytes / MIB).toBeLessThan(1.25 * keys.length);
-}, 120_000);
+});
 
 test.each([
   ["its leader", n1],
   ["another replica", n2],
-])(
-  "one repair brings many large values to %s",
-  async (_, lacking) => {
-    const { cluster, keys } = await clusterWithout(lacking, 40, 2 * MIB);
-    const { host } = cluster.members.get(n1)!;
-    const sinceMs = host.requestRepair(SHARD, undefined);
-    await cluster.pass(5);
-    let outcome = 0;
-    while (outcome === 0) {
-      await cluster.pass(100);
-      outcome = host.requestRepair(SHARD, sinceMs);
-    }
-    expect(outcome).toBe(1);
-    expect(
-      await cluster.answer(lacking, { ...GET, kind: "exists", key: keys.at(-1)!, consistency: "one" }),
-    ).toMatchObject({ value: true });
-  },
-  90_000,
-);
+])("one repair brings many large values to %s", async (_, lacking) => {
+  const { cluster, keys } = await clusterWithout(lacking, 40, 2 * MIB);
+  const { host } = cluster.members.get(n1)!;
+  const sinceMs = host.requestRepair(SHARD, undefined);
+  await cluster.pass(5);
+  let outcome = 0;
+  while (outcome === 0) {
+    await cluster.pass(100);
+    outcome = host.requestRepair(SHARD, sinceMs);
+  }
+  expect(outcome).toBe(1);
+  expect(
+    await cluster.answer(lacking, { ...GET, kind: "exists", key: keys.at(-1)!, consistency: "one" }),
+  ).toMatchObject({ value: true });
+});
 
 test("the time that a read waits for room counts toward its timeout", async () => {
   const cluster = new LeaderlessCluster(seededRandom(SEED));

@@ -210,7 +210,7 @@ describe("a leaderless keyspace", () => {
     await cluster.pass(5_000);
     expect(await repair).toBe(true);
     expect(cluster.recordsOf(n3)).toEqual(cluster.recordsOf(n1));
-  }, 90_000);
+  });
 
   test("a stopped host asks nothing of its engine, which may be closed", async () => {
     let questions = 0;
@@ -597,4 +597,4 @@ test("replicas converge after any faults, and keep the last acknowledged write o
       expect({ run, key, found, value, isRight }).toMatchObject({ isRight: true });
     }
   }
-}, 90_000);
+});

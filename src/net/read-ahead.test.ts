@@ -43,7 +43,7 @@ test("a client may write a whole pipeline before it reads, for as long as it mak
     const before = await largestInput(admin);
     clock.push(20_000);
     client.raw.write(ECHO);
-    await eventually("the node reads on", 5_000, async () => (await largestInput(admin)) > before);
+    await eventually("the node reads on", async () => (await largestInput(admin)) > before);
     server.sweep();
   }
   await readReplies(client, 35);
@@ -55,7 +55,7 @@ test.each(["readAheadBytesMax", "nodeReadAheadBytesMax"])(
     const { port, server } = await start({ [limit]: 4 * MIB });
     using client = await writePipeline(port, 48);
     using admin = await RespClient.connect(port);
-    await eventually("the node reads ahead", 5_000, async () => (await largestInput(admin)) >= 5 * MIB);
+    await eventually("the node reads ahead", async () => (await largestInput(admin)) >= 5 * MIB);
     for (let i = 0; i < 20; i++) {
       server.sweep();
       expect(await largestInput(admin)).toBeLessThan(8 * MIB);
@@ -70,7 +70,7 @@ test("a client that is stuck at the limit of the node is disconnected, and the n
   using admin = await RespClient.connect(port);
   await admin.call("PING");
   using _stuck = await writePipeline(port, 64);
-  await eventually("the node reads ahead", 5_000, async () => (await largestInput(admin)) >= 25 * MIB);
+  await eventually("the node reads ahead", async () => (await largestInput(admin)) >= 25 * MIB);
   await waitFor(() => {
     clock.push(10_000);
     return server.connections === 1;
@@ -98,7 +98,7 @@ test.each([
   using admin = await RespClient.connect(port);
   using client = await RespClient.connect(port);
   client.raw.write("BLPOP q 0\r\n");
-  await eventually("the client blocks", 5_000, async () => (await clientList(admin)).includes("flags=b"));
+  await eventually("the client blocks", async () => (await clientList(admin)).includes("flags=b"));
   client.raw.write(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n${TEXT}`.repeat(4));
   if (what === "has left") {
     await waitFor(() => client.raw.unsentBytes === 0);

@@ -21,7 +21,6 @@ const STEPS = 2000;
 /** Units of time in a tick. */
 const TICK = 10;
 const SEEDS = rounds(500, 1500);
-const TEST_MS_MAX = Math.max(90_000, SEEDS * 400);
 
 function pick<T>(random: Random, items: readonly T[]): T {
   return items[random.below(items.length)]!;
@@ -261,29 +260,25 @@ describe("a group under random faults", () => {
     test(`seed ${only}`, () => void run(Number(only)));
     return;
   }
-  test(
-    `keeps its promises for ${SEEDS} seeds`,
-    () => {
-      let commit = 0;
-      let grants = 0;
-      let changes = 0;
-      let installs = 0;
-      for (let seed = 1; seed <= SEEDS; seed++) {
-        const result = run(seed);
-        commit += result.commit;
-        grants += result.grants;
-        changes += result.changes;
-        installs += result.installs;
-      }
-      if (process.env.RAFT_VERBOSE !== undefined) console.log({ commit, grants, changes, installs });
-      // A run that commits nothing would prove nothing.
-      expect(commit).toBeGreaterThan(SEEDS * 20);
-      expect(grants).toBeGreaterThan(SEEDS * 2);
-      expect(changes).toBeGreaterThan(SEEDS / 3);
-      expect(installs).toBeGreaterThan(SEEDS / 40);
-    },
-    TEST_MS_MAX,
-  );
+  test(`keeps its promises for ${SEEDS} seeds`, () => {
+    let commit = 0;
+    let grants = 0;
+    let changes = 0;
+    let installs = 0;
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const result = run(seed);
+      commit += result.commit;
+      grants += result.grants;
+      changes += result.changes;
+      installs += result.installs;
+    }
+    if (process.env.RAFT_VERBOSE !== undefined) console.log({ commit, grants, changes, installs });
+    // A run that commits nothing would prove nothing.
+    expect(commit).toBeGreaterThan(SEEDS * 20);
+    expect(grants).toBeGreaterThan(SEEDS * 2);
+    expect(changes).toBeGreaterThan(SEEDS / 3);
+    expect(installs).toBeGreaterThan(SEEDS / 40);
+  });
 
   test("the same seed gives the same run", () => {
     expect(run(7)).toEqual(run(7));

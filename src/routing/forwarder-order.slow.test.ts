@@ -142,31 +142,27 @@ class Writer implements ReplySink {
 test.each([
   ["every transfer succeeds", 0],
   ["half of the transfers fail", 0.5],
-])(
-  "pipelined writes keep their order while leaders hand over: %s",
-  async (_what, lost) => {
-    const random = seededRandom(SEED);
-    const hosts = new Hosts(3);
-    for (let group = 0; group < GROUPS; group++) await hosts.leaderOf(group);
-    const forwarders = forwardersOf(hosts, random);
-    const writers = [...forwarders].flatMap(([id, forwarder]) =>
-      Array.from({ length: SHARDS }, (_, shard) => new Writer(`${shard} ${id}`, forwarder)),
-    );
-    hosts.passes = (message) => message.kind !== "timeoutNow" || random.float() >= lost;
-    for (let step = 0; step < 1_200; step++) {
-      for (const writer of writers) if (random.below(3) === 0) writer.write();
-      if (random.below(100) === 0) {
-        const members = [...hosts.members.values()];
-        const group = groupOfShard(shardId(random.below(SHARDS)));
-        const leader = members.map(({ host }) => host.group(group)!).find(({ isLeader }) => isLeader);
-        leader?.transferLeadership(members[random.below(3)]!.id);
-      }
-      await hosts.pass(random.below(4));
+])("pipelined writes keep their order while leaders hand over: %s", async (_what, lost) => {
+  const random = seededRandom(SEED);
+  const hosts = new Hosts(3);
+  for (let group = 0; group < GROUPS; group++) await hosts.leaderOf(group);
+  const forwarders = forwardersOf(hosts, random);
+  const writers = [...forwarders].flatMap(([id, forwarder]) =>
+    Array.from({ length: SHARDS }, (_, shard) => new Writer(`${shard} ${id}`, forwarder)),
+  );
+  hosts.passes = (message) => message.kind !== "timeoutNow" || random.float() >= lost;
+  for (let step = 0; step < 1_200; step++) {
+    for (const writer of writers) if (random.below(3) === 0) writer.write();
+    if (random.below(100) === 0) {
+      const members = [...hosts.members.values()];
+      const group = groupOfShard(shardId(random.below(SHARDS)));
+      const leader = members.map(({ host }) => host.group(group)!).find(({ isLeader }) => isLeader);
+      leader?.transferLeadership(members[random.below(3)]!.id);
     }
-    await hosts.clock.until(() => writers.every(({ answered }) => answered), 20_000);
-    const sums = writers.map((writer) => writer.check());
-    for (const { written } of sums) expect(written).toBeGreaterThan(50);
-    if (lost === 0) expect(sums.flatMap(({ failed }) => failed)).toEqual([]);
-  },
-  90_000,
-);
+    await hosts.pass(random.below(4));
+  }
+  await hosts.clock.until(() => writers.every(({ answered }) => answered), 20_000);
+  const sums = writers.map((writer) => writer.check());
+  for (const { written } of sums) expect(written).toBeGreaterThan(50);
+  if (lost === 0) expect(sums.flatMap(({ failed }) => failed)).toEqual([]);
+});

@@ -195,4 +195,4 @@ test("any rules either make a user, or are refused and change nothing", () => {
     { seed, numRuns: 3_000 },
   );
   expect([...outcomes].sort()).toEqual(["accepted", "refused"]);
-}, 90_000);
+});

@@ -138,7 +138,7 @@ test("thousands of connections that never finish their first request use little 
   await Promise.all(idle.map((client) => client.end()));
   witness.write("PING\r\n");
   expect(await witness.expect("+PONG\r\n")).toBe("+PONG\r\n");
-}, 90_000);
+});
 
 test.each(["redis", "binary"])(
   "a connection is closed if its request stops halfway (%s)",

@@ -95,8 +95,8 @@ test("a store with more tables than the process may open works, also when the pr
   expect(tables).toBeGreaterThan(100);
   expect(own).toBeGreaterThan(5);
   expect(failures).toEqual([]);
-}, 90_000);
+});
 
 test("a store that can open nothing refuses writes, keeps what it has, and goes on later", () => {
   expect(run(NOTHING_TO_CLOSE, "nothing")).toEqual({ refused: "READ_ONLY", found: "2", failures: [] });
-}, 90_000);
+});

@@ -205,7 +205,7 @@ test("versions kept for a snapshot are removed after its release, by compact or 
     expect(contents(engine).slice(0, 2)).toEqual(["key00000=new", "key00001=new"]);
     await engine.close();
   }
-}, 90_000);
+});
 
 test("compact removes range tombstones and expired values", async () => {
   const fs = new MemoryFileSystem();

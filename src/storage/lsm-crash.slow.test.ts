@@ -122,7 +122,7 @@ test("a crash at every disk operation of a run and of its recovery loses nothing
     while (await crashRunTelling(seed, SHORT_STEPS, at, at % DOUBLE_EVERY === 0)) at++;
     expect(at).toBeGreaterThan(30);
   }
-}, 90_000);
+});
 
 test("a crash anywhere in a long run loses nothing that was promised", async () => {
   for (let seed = SEED; seed < SEED + RUNS; seed++) {
@@ -138,4 +138,4 @@ test("a crash anywhere in a long run loses nothing that was promised", async () 
       expect([at, await crashRunTelling(seed, LONG_STEPS, at, false)]).toEqual([at, true]);
     }
   }
-}, 90_000);
+});

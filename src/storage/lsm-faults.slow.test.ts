@@ -175,27 +175,27 @@ async function telling(where: string, action: () => Promise<void>): Promise<void
 for (const call of [...SYNCS, ...CHANGES]) {
   test(`EIO at every ${call}: the store stops, and nothing that was acknowledged is lost`, async () => {
     await everyCall(call, "EIO", 0);
-  }, 90_000);
+  });
 }
 
 for (const call of ACCESSES) {
   test(`EIO at ${call}: the caller is told, or the store stops`, async () => {
     await everyCall(call, "EIO", 0, 5);
-  }, 90_000);
+  });
 }
 
 for (const call of [...SPACE, ...SYNCS]) {
   test(`ENOSPC at every ${call}, once or for a while: the store goes on when there is space`, async () => {
     await everyCall(call, "ENOSPC", 0);
     await everyCall(call, "ENOSPC", 200);
-  }, 120_000);
+  });
 }
 
 for (const call of OPENS) {
   test(`EMFILE at every ${call}, once or for a while: the store goes on when files can be opened`, async () => {
     await everyCall(call, "EMFILE", 0, 3);
     await everyCall(call, "EMFILE", 200, 3);
-  }, 90_000);
+  });
 }
 
 /** A disk with the tables and logs of a crash, and the states that may be on it. */
@@ -229,7 +229,7 @@ test("a fault while a store is opened is reported, and the next attempt finds ev
     }
   }
   expect(faults).toBeGreaterThan(50);
-}, 90_000);
+});
 
 /** Opens a store with a fault, closes it, and opens it again without one. False if there was no such call. */
 async function openingRun(

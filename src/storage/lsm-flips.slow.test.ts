@@ -262,7 +262,7 @@ for (const { name, ...shape } of SHAPES) {
       }
       // Harmless bits are at most those of a filter that make it answer "perhaps".
       expect(found).toBeGreaterThan((store.bytes.length / STRIDE) * BITS * 0.8);
-    }, 90_000);
+    });
   }
 
   test(`${name}: every flipped bit of a table is found by a compaction or harmless`, async () => {
@@ -274,7 +274,7 @@ for (const { name, ...shape } of SHAPES) {
       if (await telling(`byte ${at}`, () => isFoundByCompaction(store, bytes))) found++;
     }
     expect(found).toBeGreaterThan((store.bytes.length / STRIDE) * 0.5);
-  }, 90_000);
+  });
 
   test(`${name}: a table that is shorter or longer is refused`, async () => {
     const store = await storeWith(shape, "new", 9);

@@ -192,7 +192,7 @@ test("random operations under random options match a sorted map", async () => {
     }),
     { numRuns: rounds(50, 150), seed: testSeed("lsm-model") },
   );
-}, 90_000);
+});
 
 /** The same object of the engine and of the oracle. */
 interface Pair<Thing> {

@@ -153,7 +153,7 @@ test("the caller owns the entries of a scan, and leaving a scan releases its fil
   for (const _entry of scan) break;
   expect(tables()).toContain(first!);
   for await (const _entry of asyncScan) break;
-  await eventually("the unused table is removed", 2000, () => !tables().includes(first!));
+  await eventually("the unused table is removed", () => !tables().includes(first!), { deadlineMs: 2000 });
   expect(scan.next().done).toBe(true);
 });
 

@@ -1,5 +1,5 @@
 /** Backups, restores and watches of a cluster with transactions across groups. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { shardId } from "../../protocol/ids.ts";
@@ -20,8 +20,6 @@ import { laneTimeouts } from "../support/lanes.ts";
 import { keyPerShard } from "../support/server/groups.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
-
-setDefaultTimeout(90_000);
 
 const SHARDS = 4;
 const [A, B, C, D] = keyPerShard(SHARDS) as [string, string, string, string];

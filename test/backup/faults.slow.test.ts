@@ -39,7 +39,6 @@ test("a backup survives a split and the loss of the node that serves it, and kee
     if (writes !== 1 || lost !== undefined) return;
     const leader = await eventually(
       "shard 0 has a leader",
-      15_000,
       async () => (await client.topology()).shards[0]!.leader ?? undefined,
     );
     lost = nodes[Number(leader.slice(1)) - 1]!;
@@ -60,7 +59,7 @@ test("a backup survives a split and the loss of the node that serves it, and kee
   } finally {
     for (const each of nodes) if (each !== lost) await each.node.stop();
   }
-}, 90_000);
+});
 
 test("any node passes the requests of a backup on to the others", async () => {
   const nodes = await startMemoryNodes(3, { shards: SHARDS });
@@ -80,4 +79,4 @@ test("any node passes the requests of a backup on to the others", async () => {
   } finally {
     for (const { node } of nodes) await node.stop();
   }
-}, 90_000);
+});

@@ -1,5 +1,5 @@
 /** The deadlines of hash fields in backups. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { findBackup } from "../../src/backup/format/backups.ts";
 import { formatOf } from "../../src/backup/format/manifest.ts";
@@ -15,8 +15,6 @@ import type { MemoryNodeOptions } from "../support/server/memory-node.ts";
 import { run } from "../support/server/redis-peers.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
-
-setDefaultTimeout(120_000);
 
 const start = serverPerTest();
 const RELEASED = await releasedSources(RELEASES.filter(({ version }) => version === "0.3.0"));

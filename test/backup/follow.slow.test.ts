@@ -1,4 +1,4 @@
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { logIndex } from "../../protocol/ids.ts";
@@ -20,8 +20,6 @@ import { startMemoryNodes } from "../support/server/memory-node.ts";
 
 const SHARDS = 4;
 const KEYS = keyPerShard(SHARDS);
-const WAIT_MS = 15_000;
-setDefaultTimeout(90_000);
 
 async function startCluster(count = 1) {
   const nodes = await startMemoryNodes(count, { shards: SHARDS, groups: 1 });
@@ -42,7 +40,7 @@ async function startFollowing(client: Client, store: BackupStore, options: Parti
   const ended = follow(job, source, await Target.open(job, store, source), settings);
   ended.catch(() => {});
   const says = (text: string, times = 1) =>
-    eventually(text, WAIT_MS, () => job.warnings.filter((line) => line.includes(text)).length >= times);
+    eventually(text, () => job.warnings.filter((line) => line.includes(text)).length >= times);
   await says("following into");
   const stop = (): Promise<Backup> => {
     job.stop();
@@ -54,7 +52,7 @@ async function startFollowing(client: Client, store: BackupStore, options: Parti
 /** A time that is later than all writes so far, and earlier than all that follow. */
 async function moment(): Promise<number> {
   const timeMs = Date.now() + 1;
-  await eventually("the clock advances", WAIT_MS, () => Date.now() > timeMs);
+  await eventually("the clock advances", () => Date.now() > timeMs);
   return timeMs;
 }
 
@@ -92,7 +90,6 @@ test("the archive has each write after the snapshot once, across a split, a fail
   const [roundThen, thenMs] = [round, await moment()];
   const leader = await eventually(
     "shard 0 has a leader",
-    WAIT_MS,
     async () => (await client.topology()).shards[0]!.leader ?? undefined,
   );
   await nodes.splice(Number(leader.slice(1)) - 1, 1)[0]!.node.stop();
@@ -121,7 +118,7 @@ test("an idle cluster is covered, and flushes, drops and new keyspaces have thei
   await client.putMany(KEYS.map((key) => [key, key]));
   const following = await startFollowing(client, store);
   const idleMs = await moment();
-  await eventually("the idle time is covered", WAIT_MS, () => findBackup(store, idleMs));
+  await eventually("the idle time is covered", () => findBackup(store, idleMs));
   await client.command(["FLUSHDB"]);
   const flushedMs = await moment();
   await client.dropKeyspace("orders");

@@ -1,5 +1,5 @@
 /** JSON documents and Bloom filters in backups. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
@@ -17,8 +17,6 @@ import { untilCurrent } from "../support/followed-backup.ts";
 import { LEVEL_5, startNode, stateOf, writeModuleKeys } from "../support/module-keys.ts";
 import { testJob } from "../support/test-job.ts";
 
-setDefaultTimeout(90_000);
-
 async function formatOf(store: TestStore, file: string): Promise<number> {
   const { manifest } = await findBackup(store);
   return JSON.parse(readFileSync(join(store.location, manifest.id, file), "utf8")).format;
@@ -32,7 +30,7 @@ function restoreKeys(store: TestStore, client: Client, options: Partial<PrefixOp
 /** A time after all earlier writes, and before all later ones. */
 async function moment(): Promise<number> {
   const timeMs = Date.now() + 2;
-  await eventually("the moment has passed", 10_000, () => Date.now() > timeMs + 2, 1);
+  await eventually("the moment has passed", () => Date.now() > timeMs + 2, { intervalMs: 1 });
   return timeMs;
 }
 

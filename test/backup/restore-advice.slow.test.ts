@@ -1,5 +1,5 @@
 /** The warnings and refusals of `backup` and `restore`, and the next steps that they name. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { findBackup, formatTime } from "../../src/backup/format/backups.ts";
@@ -24,7 +24,6 @@ import { type MemoryNodeOptions, startMemoryNodes } from "../support/server/memo
 import { testJob } from "../support/test-job.ts";
 
 const SHARDS = 2;
-setDefaultTimeout(90_000);
 
 async function startCluster(count = 1, extra: MemoryNodeOptions = {}) {
   const options = { shards: SHARDS, groups: SHARDS, timings: { tickMs: 20 }, ...extra };
@@ -91,7 +90,7 @@ test("a lost file of changes leaves the times before it, and a damaged snapshot 
   using store = new TestStore();
   const older = await takeBackup(original.client, store);
   const following = await startFollowing(original.client, store);
-  await eventually("an archive exists", 10_000, async () => (await findBackup(store)).archive !== undefined);
+  await eventually("an archive exists", async () => (await findBackup(store)).archive !== undefined);
   await original.client.put("key", "early");
   await untilCurrent(store);
   const { segments } = (await findBackup(store)).archive!;
@@ -193,14 +192,14 @@ test("--abandon names a node whose disk is still full, and the node resumes once
   const restoring = testJob();
   const failure = restore(store, copy.client, restoring).catch((error: unknown) => error);
   const isReadOnly = async () => (await copy.client.status({ scope: "node" })).readOnly;
-  await eventually("the disk is full", 10_000, isReadOnly);
+  await eventually("the disk is full", isReadOnly);
   interrupt(restoring);
 
   const abandoning = testJob();
   expect(await abandonRestore(copy.client, abandoning)).toBe(true);
   expect(abandoning.warnings).toEqual([expect.stringMatching(/n1 .*free space/)]);
   fs.onOperation = undefined;
-  await eventually("the node accepts writes", 10_000, () => copy.client.put("new", "value"));
+  await eventually("the node accepts writes", () => copy.client.put("new", "value"));
   expect(await failure).toBeInstanceOf(Error);
   expect(await copy.client.command(["DBSIZE"])).toBe(1);
 });
@@ -226,7 +225,7 @@ test("--follow discards a snapshot during which the cluster has begun a new hist
   const following = await startFollowing(cluster.client, store);
   await expect(following.ended).rejects.toThrow("recovered or restored");
   expect(await store.list()).toEqual([]);
-}, 90_000);
+});
 
 test("a restore warns of the user default, and fails if its own user loses permission", async () => {
   using store = new TestStore();

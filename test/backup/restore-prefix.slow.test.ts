@@ -1,5 +1,5 @@
 /** `restore --prefix` and `backup --verify --prefix` against nodes in the test's process. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
@@ -29,8 +29,6 @@ import { testSeed } from "../support/seed.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { canMount, onSmallDisk } from "../support/small-disk.ts";
 import { testJob } from "../support/test-job.ts";
-
-setDefaultTimeout(120_000);
 
 const SEED = testSeed("restore --prefix");
 const LATER_MS = 4_000_000_000_000;
@@ -71,7 +69,7 @@ async function changesOf(
 /** A time after all earlier writes, and before all later ones. */
 async function moment(): Promise<number> {
   const timeMs = Date.now() + 2;
-  await eventually("the moment has passed", 10_000, () => Date.now() > timeMs + 2, 1);
+  await eventually("the moment has passed", () => Date.now() > timeMs + 2, { intervalMs: 1 });
   return timeMs;
 }
 
@@ -247,7 +245,7 @@ test("each listed time undoes its change", async () => {
     await client.command(command);
     await moment();
   }
-  const changes = await eventually("the expiry is archived", 30_000, async () => {
+  const changes = await eventually("the expiry is archived", async () => {
     const found = await changesOf(store, "k", true);
     return found.at(-1)?.event === "expired" && found;
   });
@@ -448,7 +446,7 @@ test("--since takes a later deleted value if the first one has expired", async (
   await client.delete("session");
   await untilCurrent(store);
   await following[Symbol.asyncDispose]();
-  await eventually("the expiry time has passed", 30_000, () => Date.now() > expiresAtMs);
+  await eventually("the expiry time has passed", () => Date.now() > expiresAtMs);
   await restored(store, client, { sinceMs, isOnlyMissing: true });
   expect(await client.getText("session")).toBe("new");
 });
@@ -550,11 +548,7 @@ test("--since reads one backup of an archive, and names the time for the next", 
   await client.command(["XADD", "stream", "*", "f", "v"]);
   await client.command(["EVAL", trimmed, 1, "stream"]);
   const deletedMs = await moment();
-  await eventually(
-    "the next backup has begun",
-    60_000,
-    async () => (await findBackup(store)).fromMs > deletedMs,
-  );
+  await eventually("the next backup has begun", async () => (await findBackup(store)).fromMs > deletedMs);
   await untilCurrent(store);
   await client.put("late", "new");
   await client.command(["RENAME", "renamed", "final"]);
@@ -627,7 +621,9 @@ test("--only-missing keeps a key that is created while a large collection of tha
   await takeBackup(client, store);
   await client.command(["FLUSHDB"]);
   const restoring = restored(store, client, { isOnlyMissing: true });
-  await eventually("the first chunk is written", 60_000, () => client.exists(stagingName(utf8("list"))), 1);
+  await eventually("the first chunk is written", () => client.exists(stagingName(utf8("list"))), {
+    intervalMs: 1,
+  });
   expect(await client.command<number>(["RPUSH", "list", "new"])).toBe(1);
   expect(await restoring).toMatchObject({ create: 1, kept: 1, written: 0 });
   expect(await stateOf(client, "")).toEqual({ list: ["list", -1, ["new"]] });
@@ -719,7 +715,7 @@ test("fields keep their deadlines, and those that have expired since are left ou
   // This is the last change that is restored, so the key has not yet expired there, however long a step
   // takes.
   await client.command(["HPEXPIRE", "gone", 100, "FIELDS", 1, "f0"]);
-  await eventually("the fields expire", 30_000, async () => !(await client.exists("gone")));
+  await eventually("the fields expire", async () => !(await client.exists("gone")));
   const state = await stateOf(client, "");
   await client.command(["FLUSHDB"]);
   await client.put("gone", "live");

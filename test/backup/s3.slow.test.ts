@@ -12,13 +12,11 @@ import { BUCKET, type S3Server, startS3Server, WEED } from "../support/s3-server
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { testJob } from "../support/test-job.ts";
 
-const TEST_MS = 90_000;
-
 describe.skipIf(WEED === null)("S3", () => {
   let server: S3Server;
   beforeAll(async () => {
     server = await startS3Server();
-  }, TEST_MS);
+  });
   afterAll(() => server[Symbol.asyncDispose]());
   const storeAt = (prefix: string) => openStore(`s3://${BUCKET}/${prefix}`, server.variables, testJob());
 
@@ -36,42 +34,37 @@ describe.skipIf(WEED === null)("S3", () => {
       expect(await store.list()).toEqual(["finish"]);
       expect(await store.read("abort")).toBeUndefined();
     },
-    TEST_MS,
   );
 
-  test(
-    "backups are saved, verified, deleted and restored",
-    async () => {
-      const [only] = await startMemoryNodes(1, { shards: 2 });
-      using client = await connect(`127.0.0.1:${only!.port}`);
-      try {
-        const store = storeAt("cluster");
-        const target = await openTarget(client, store);
-        await target.take();
-        const value = randomBytes(PIECE_BYTES + 1);
-        await client.put("k", value);
-        const { manifest } = await target.take();
-        expect(await target.prune(1)).toHaveLength(1);
-        expect((await target.backups()).map((backup) => backup.manifest.id)).toEqual([manifest.id]);
-        expect((await verifyBackup(await findBackup(store))).keys).toBe(1);
-        await client.delete("k");
-        await restore(store, client, testJob());
-        expect(Buffer.from((await client.get("k"))!).equals(value)).toBe(true);
-        await client.put("k", "changed");
-        const options = {
-          keyspace: "default",
-          prefix: Buffer.from("k"),
-          untilMs: undefined,
-          confirm: () => true,
-        };
-        await restorePrefix(store, client, testJob(), options);
-        expect(Buffer.from((await client.get("k"))!).equals(value)).toBe(true);
-      } finally {
-        await only!.node.stop();
-      }
-    },
-    TEST_MS,
-  );
+  test("backups are saved, verified, deleted and restored", async () => {
+    const [only] = await startMemoryNodes(1, { shards: 2 });
+    using client = await connect(`127.0.0.1:${only!.port}`);
+    try {
+      const store = storeAt("cluster");
+      const target = await openTarget(client, store);
+      await target.take();
+      const value = randomBytes(PIECE_BYTES + 1);
+      await client.put("k", value);
+      const { manifest } = await target.take();
+      expect(await target.prune(1)).toHaveLength(1);
+      expect((await target.backups()).map((backup) => backup.manifest.id)).toEqual([manifest.id]);
+      expect((await verifyBackup(await findBackup(store))).keys).toBe(1);
+      await client.delete("k");
+      await restore(store, client, testJob());
+      expect(Buffer.from((await client.get("k"))!).equals(value)).toBe(true);
+      await client.put("k", "changed");
+      const options = {
+        keyspace: "default",
+        prefix: Buffer.from("k"),
+        untilMs: undefined,
+        confirm: () => true,
+      };
+      await restorePrefix(store, client, testJob(), options);
+      expect(Buffer.from((await client.get("k"))!).equals(value)).toBe(true);
+    } finally {
+      await only!.node.stop();
+    }
+  });
 
   test("a contested file is not written over that of another process", async () => {
     const store = storeAt("contested");

@@ -1,4 +1,4 @@
-import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, describe, expect, test } from "bun:test";
 import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RowWriter, type SnapshotRow } from "../../protocol/client/backup-rows.ts";
@@ -15,8 +15,6 @@ import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { backupJob, openTarget, savedStrings, TestStore, takeBackup } from "../support/backups.ts";
 import { laneTimeouts } from "../support/lanes.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
-
-setDefaultTimeout(90_000);
 
 async function startNode() {
   const [only] = await startMemoryNodes(1, { shards: 8, groups: 2 });

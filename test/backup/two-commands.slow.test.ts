@@ -1,5 +1,5 @@
 /** Two commands that write to one target, in a directory and in S3. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { type Backup, findBackup, openBackup } from "../../src/backup/format/backups.ts";
 import { archivedChanges } from "../../src/backup/format/reader.ts";
 import { verifyBackup } from "../../src/backup/format/verify.ts";
@@ -16,9 +16,6 @@ import { untilCurrent } from "../support/followed-backup.ts";
 import { MockS3 } from "../support/mock-s3.ts";
 import { BUCKET } from "../support/s3-server.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
-
-const WAIT_MS = 15_000;
-setDefaultTimeout(90_000);
 
 async function setUp(kind: string) {
   const [only] = await startMemoryNodes(1, { shards: 2, groups: 1 });
@@ -50,8 +47,7 @@ async function setUp(kind: string) {
     ended.catch(() => {});
     const command = {
       ended,
-      following: () =>
-        eventually("it follows", WAIT_MS, () => job.warnings.join().includes("following into")),
+      following: () => eventually("it follows", () => job.warnings.join().includes("following into")),
       stop: (): Promise<Backup> => {
         job.stop();
         return ended;

@@ -11,11 +11,11 @@ import { TestStore } from "../support/backups.ts";
 import { documented } from "../support/deploy/image.ts";
 import { untilCurrent } from "../support/followed-backup.ts";
 import { freePorts } from "../support/free-port.ts";
+import { laneTimeouts } from "../support/lanes.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { commandsOf, isShown, type ShownCommand } from "../support/shell-session.ts";
 import { onTerminal, PASSWORD, type Running } from "../support/terminal-session.ts";
 
-const WAIT_MS = 30_000;
 const KEYS = 5000;
 const [LIST, RESTORE] = [
   ...readFileSync(join(ROOT, "docs/backup.md"), "utf8").matchAll(/^```console\n(.*?)^```$/gms),
@@ -53,7 +53,7 @@ test("the manual's steps undo a deletion in a secure cluster", async () => {
       tls,
       user: "admin",
       password: PASSWORD,
-      requestTimeoutMs: WAIT_MS,
+      ...laneTimeouts().client,
     }),
   );
   await client.putMany(Array.from({ length: KEYS - 1 }, (_, n) => [`customer:${n}`, `name ${n}`]));
@@ -96,4 +96,4 @@ test("the manual's steps undo a deletion in a secure cluster", async () => {
     "1",
     false,
   ]);
-}, 90_000);
+});

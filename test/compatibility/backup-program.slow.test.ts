@@ -57,5 +57,4 @@ test.each(await releasedSources(RELEASES.filter(({ version }) => version === "0.
     await using copy = await restoredNode(archive);
     expect(await Promise.all([FROM, TO].map((key) => copy.client.getText(key)))).toEqual(["2", "2"]);
   },
-  90_000,
 );

@@ -31,7 +31,7 @@ describe.each(sources)("$version", ({ commit, root, main, featureLevel }) => {
     await expect(client.increment("b0")).rejects.toMatchObject(refusal);
     expect([await client.delete("b0"), await client.put("b1", "v")]).toEqual([true, true]);
     expect(await client.getText("b1")).toBe("v");
-  }, 90_000);
+  });
 
   test("its nodes never receive a scan with types", async () => {
     using data = await unpackReleased(commit, "three");
@@ -39,9 +39,7 @@ describe.each(sources)("$version", ({ commit, root, main, featureLevel }) => {
     await nodes.start(main);
     const client = await nodes.connect();
     // The leaders of a cluster that has just started may still change, and these versions then fail a write.
-    const reply = await eventually("the key is set", 15_000, () =>
-      client.command<string>(["SET", "typed", "v"]),
-    );
+    const reply = await eventually("the key is set", () => client.command<string>(["SET", "typed", "v"]));
     expect(reply).toBe("OK");
     await nodes.upgrade(0);
     const keys = await Array.fromAsync(client.scan({ withTypes: true }), keyOf);
@@ -49,5 +47,5 @@ describe.each(sources)("$version", ({ commit, root, main, featureLevel }) => {
     using redis = await RespClient.connect(nodes.portOf(0));
     expect(await redis.call("DBSIZE")).toBe(`:${keys.length}`);
     expect(await redis.call("MEMORY", "USAGE", "typed")).toBe(":6");
-  }, 90_000);
+  });
 });

@@ -18,7 +18,6 @@ import { ReleasedCluster } from "./released-cluster.ts";
 import { unpackReleased } from "./released-data.ts";
 import { releasedNodes } from "./released-nodes.ts";
 
-const WAIT_MS_MAX = 30_000;
 /** How many steps each worker takes between two changes of the cluster. */
 const STEPS = rounds(3, 10);
 /** Keeps the workers from using all processor time while a node restarts. */
@@ -121,13 +120,13 @@ test.each(await releasedNodes(RELEASES.slice(3)))(
     const progress = (): Promise<unknown> => {
       for (const worker of workers) worker.goal = worker.acknowledged + STEPS;
       const areReached = () => workers.every(({ acknowledged, goal }) => acknowledged >= goal);
-      return Promise.race([running, eventually("all workers advance", WAIT_MS_MAX, areReached)]);
+      return Promise.race([running, eventually("all workers advance", areReached)]);
     };
     /** The coordinator is the leader of the group of shard 0. */
     const lead = async (coordinator: string, participant: string): Promise<void> => {
       for (const shard of (await client.topology()).groups!) {
         const node = shard === 0 ? coordinator : participant;
-        await eventually(`${node} leads shard ${shard}`, WAIT_MS_MAX, () =>
+        await eventually(`${node} leads shard ${shard}`, () =>
           client.transferLeader(node, { shard }).then(() => true),
         );
       }
@@ -138,7 +137,7 @@ test.each(await releasedNodes(RELEASES.slice(3)))(
       const counts = workers.map(({ acknowledged }) => acknowledged);
       for (const worker of workers) worker.goal = Number.POSITIVE_INFINITY;
       const areBusy = () => workers.every(({ acknowledged }, at) => acknowledged > counts[at]!);
-      await Promise.race([running, eventually("all workers are busy", WAIT_MS_MAX, areBusy)]);
+      await Promise.race([running, eventually("all workers are busy", areBusy)]);
       const restarted = nodes.crash(index);
       for (const worker of workers) worker.goal = 0;
       await restarted;
@@ -160,7 +159,6 @@ test.each(await releasedNodes(RELEASES.slice(3)))(
       await nodes.upgrade(3);
       await eventually(
         "the feature level rises",
-        WAIT_MS_MAX,
         async () => (await client.status()).featureLevel === THIS_PROGRAM.featureLevel,
       );
       await progress();
@@ -181,5 +179,4 @@ test.each(await releasedNodes(RELEASES.slice(3)))(
     expect(await checkedBalances(client)).toEqual(expected);
     await checkAcrossData(client);
   },
-  180_000,
 );

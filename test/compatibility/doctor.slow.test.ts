@@ -14,7 +14,7 @@ test.each(await releasedNodes())(
     await nodes.start(main);
     const client = await nodes.connect();
     const report = () =>
-      eventually("all nodes are ready", 30_000, async () => {
+      eventually("all nodes are ready", async () => {
         const text = doctorReply(await client.status({ address: "127.0.0.1:17411" }), Date.now()).text({
           tables: false,
           colors: false,
@@ -40,7 +40,7 @@ test("doctor warns about upgraded nodes that have users but require no login", a
   const client = await nodes.connect();
   const access = async () =>
     diagnose(await client.status(), Date.now()).checks.find(({ name }) => name === "access")!;
-  const findings = await eventually("all nodes are reported", 30_000, async () => {
+  const findings = await eventually("all nodes are reported", async () => {
     // The user of that data may also change functions, which is a note about no particular node.
     const ofNodes = (await access()).findings.filter(({ node }) => node !== null);
     return ofNodes.length === 3 && ofNodes;
@@ -51,5 +51,5 @@ test("doctor warns about upgraded nodes that have users but require no login", a
       cause: expect.stringContaining("the cluster has users"),
     });
   await client.deleteUser("shop");
-  await eventually("the warning ends", 30_000, async () => (await access()).health === "ok");
-}, 90_000);
+  await eventually("the warning ends", async () => (await access()).health === "ok");
+});

@@ -65,8 +65,6 @@ export type ReleasedSource = Release &
 
 /** No test loads these, and they are a third of the files of a release. */
 const UNUSED_FILES = [":!*.test.ts", ":!bench", ":!docs", ":!test/sim"];
-/** Removing thousands of files can take longer than a test may, while other tests keep the disk busy. */
-const REMOVAL_MS_MAX = 120_000;
 
 /**
  * Unpacks the source of releases, with today's dependencies, for the tests of the calling file. Leaves out
@@ -76,7 +74,7 @@ export async function releasedSources(releases: readonly Release[] = RELEASES): 
   const sources = (await Promise.all(releases.map(unpack))).filter((source) => source !== undefined);
   afterAll(() => {
     for (const source of sources) source[Symbol.dispose]();
-  }, REMOVAL_MS_MAX);
+  });
   return sources;
 }
 

@@ -15,7 +15,6 @@ import { unpackReleased } from "./released-data.ts";
 import { releasedNodes } from "./released-nodes.ts";
 import { restoredNode } from "./restored-node.ts";
 
-const WAIT_MS_MAX = 30_000;
 /** Keeps the clients from using all processor time while a node restarts. */
 const PAUSE_MS = 50;
 /** Their shards are spread over the groups. */
@@ -72,7 +71,7 @@ test.each(await releasedNodes([RELEASES[2]]))(
     const groups = async (): Promise<readonly number[]> => (await client.topology()).groups!;
     const lead = async (node: string): Promise<void> => {
       for (const shard of await groups()) {
-        await eventually(`${node} leads shard ${shard}`, WAIT_MS_MAX, () =>
+        await eventually(`${node} leads shard ${shard}`, () =>
           client.transferLeader(node, { shard }).then(() => true),
         );
       }
@@ -83,7 +82,7 @@ test.each(await releasedNodes([RELEASES[2]]))(
     const progress = (): Promise<unknown> => {
       const goals = appenders.map(({ acknowledged }) => acknowledged.length + 10);
       const areReached = () => appenders.every(({ acknowledged }, at) => acknowledged.length >= goals[at]!);
-      return Promise.race([running, eventually("all lists grow", WAIT_MS_MAX, areReached)]);
+      return Promise.race([running, eventually("all lists grow", areReached)]);
     };
     const putAll = () =>
       client.batch(
@@ -117,10 +116,9 @@ test.each(await releasedNodes([RELEASES[2]]))(
       await nodes.upgrade(2);
       await eventually(
         "the feature level rises",
-        WAIT_MS_MAX,
         async () => (await client.status()).featureLevel === THIS_PROGRAM.featureLevel,
       );
-      await eventually("atomic requests cross groups", WAIT_MS_MAX, () => putAll().then(() => true));
+      await eventually("atomic requests cross groups", () => putAll().then(() => true));
       expect(await client.command(["DEL", ...LISTS.map((key) => `${key}:owner`)])).toBe(LISTS.length);
       expect(await client.command<string[]>(["SUNION", ...SETS])).toEqual([]);
       await progress();
@@ -134,5 +132,4 @@ test.each(await releasedNodes([RELEASES[2]]))(
     await using copy = await restoredNode(backup);
     await checkCollectionData(copy.client);
   },
-  120_000,
 );

@@ -42,5 +42,4 @@ test.each(await releasedNodes(RELEASES.filter(({ featureLevel }) => featureLevel
       }
     }
   },
-  90_000,
 );

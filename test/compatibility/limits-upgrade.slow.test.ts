@@ -9,7 +9,6 @@ import { unpackReleased } from "./released-data.ts";
 import { checkLimitedData, LIMITS_PORT } from "./released-limits.ts";
 import { releasedNodes } from "./released-nodes.ts";
 
-const WAIT_MS_MAX = 30_000;
 const KEYS = Array.from({ length: 600 }, (_, n) => `scanned:${n}`);
 
 interface Scan {
@@ -39,16 +38,13 @@ test.each(await releasedNodes([RELEASES[4]]))(
 
     await nodes.upgrade(0);
     for (const leader of ["n1", "n2"]) {
-      await eventually(`${leader} leads`, WAIT_MS_MAX, () =>
-        client.transferLeader(leader, { shard: 0 }).then(() => true),
-      );
+      await eventually(`${leader} leads`, () => client.transferLeader(leader, { shard: 0 }).then(() => true));
       await checkLimitedData(client);
     }
     await nodes.upgrade(1);
     await nodes.upgrade(2);
     await eventually(
       "the feature level rises",
-      WAIT_MS_MAX,
       async () => (await client.status()).featureLevel === THIS_PROGRAM.featureLevel,
     );
     await checkLimitedData(client);
@@ -58,5 +54,4 @@ test.each(await releasedNodes([RELEASES[4]]))(
       expect([...new Set(KEYS).difference(new Set([...scan.seen, ...deleted]))]).toEqual([]);
     }
   },
-  240_000,
 );

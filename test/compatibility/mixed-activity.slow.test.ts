@@ -17,7 +17,7 @@ test.each(await releasedNodes([RELEASES[2]]))(
       expect((await (await HttpClient.connect(cluster.node("n2"))).command(["GET", "a"])).status).toBe(200);
       const http = await HttpClient.connect(cluster.node("n1"));
       const history = async () => (await http.send("GET /v1/history")).json as unknown as ClusterHistory;
-      await eventually("the history has a step", 30_000, async () => (await history()).steps.length > 0);
+      await eventually("the history has a step", async () => (await history()).steps.length > 0);
       const missing = [{ node: "n3", error: expect.stringContaining("which is too old") }];
       const { steps, ...rest } = await history();
       expect(rest).toMatchObject({ missing });
@@ -27,5 +27,4 @@ test.each(await releasedNodes([RELEASES[2]]))(
       await cluster.close();
     }
   },
-  90_000,
 );

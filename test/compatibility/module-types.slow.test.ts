@@ -1,5 +1,5 @@
 /** Released clients and programs, against a cluster that holds JSON documents and Bloom filters. */
-import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { restore } from "../../src/backup/restore/restore.ts";
 import { connect } from "../../src/client/client.ts";
@@ -18,8 +18,6 @@ import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { testJob } from "../support/test-job.ts";
 import { RELEASES, releasedSources } from "./earlier-release.ts";
-
-setDefaultTimeout(90_000);
 
 /** Earlier releases have no scans with types, watches, exports or backups. Later ones know both types. */
 const RELEASED = await releasedSources(
@@ -56,7 +54,7 @@ describe("a client that scans and watches through any node", () => {
     using writer = await connect({ addresses: [`127.0.0.1:${nodes[0]!.port}`], requestTimeoutMs: 30_000 });
     for (const { port } of nodes) {
       const prefix = `${version} ${port} `;
-      await eventually("the cluster has level 6", 30_000, () =>
+      await eventually("the cluster has level 6", () =>
         writer.command(["JSON.SET", `${prefix}a`, "$", "[1]"]),
       );
       await writer.command(["BF.ADD", `${prefix}b`, "first"]);

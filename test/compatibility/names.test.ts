@@ -41,14 +41,14 @@ const CURRENT: Readonly<Record<string, (scope: string) => Promise<readonly strin
     // The series of size limits need a limit.
     await (await cluster().connect()).limitKeyspace("1", { bytes: 1_000_000, whenFull: "evict" });
     const names = () => metricNames(cluster().nodes[0]!.httpPort);
-    await eventually("the node reports the limit", 15_000, async () =>
+    await eventually("the node reports the limit", async () =>
       (await names()).some((name) => name.startsWith("flotilla_keyspace_limit_bytes{")),
     );
     return names();
   },
   json: async (command) => {
     const client = await cluster().connect();
-    await eventually("the status has the load of a node", 15_000, async () => {
+    await eventually("the status has the load of a node", async () => {
       await client.put("k", "v");
       return (await cluster().status()).nodes.some(({ load }) => load);
     });

@@ -8,7 +8,6 @@ import { TYPES_PORT } from "./released-collections.ts";
 import { unpackReleased } from "./released-data.ts";
 import { releasedNodes } from "./released-nodes.ts";
 
-const WAIT_MS_MAX = 30_000;
 /** The key has the value `old`, so none of these may change it. */
 const UNMET = ["SET k new IFEQ x", "SET k new IFNE old GET EX 100", "DELEX k IFEQ x", "DELIFEQ k x"].map(
   (line) => line.split(" "),
@@ -24,7 +23,7 @@ test.each(await releasedNodes([RELEASES[2]]))(
     const client = await nodes.connect();
     const lead = async (node: string): Promise<void> => {
       for (const shard of (await client.topology()).groups!)
-        await eventually(`${node} leads shard ${shard}`, WAIT_MS_MAX, () =>
+        await eventually(`${node} leads shard ${shard}`, () =>
           client.transferLeader(node, { shard }).then(() => true),
         );
     };
@@ -59,5 +58,4 @@ test.each(await releasedNodes([RELEASES[2]]))(
     await lead("n2");
     expect(await redis.call("GET", "k")).toBe("$3\r\nnew");
   },
-  90_000,
 );

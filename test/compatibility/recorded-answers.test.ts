@@ -92,7 +92,7 @@ describe("bun run cli --json", () => {
 
   test("has the same fields", async () => {
     // Only a leader shows its followers.
-    await eventually("every node leads a group", 10_000, async () => {
+    await eventually("every node leads a group", async () => {
       const { shards } = await cluster().status();
       return new Set(shards.map(({ leader }) => leader)).size === 3;
     });

@@ -8,7 +8,6 @@ import { TYPES_PORT } from "./released-collections.ts";
 import { unpackReleased } from "./released-data.ts";
 import { releasedNodes } from "./released-nodes.ts";
 
-const WAIT_MS_MAX = 30_000;
 const commandsOf = (...lines: string[]): string[][] => lines.map((line) => line.split(" "));
 const NEWER = commandsOf(
   "MSETEX 1 {k}a 1 EX 100",
@@ -41,7 +40,7 @@ test.each(await releasedNodes([RELEASES[3]]))(
     await nodes.upgrade(0);
     const client = await nodes.connect();
     for (const shard of (await client.topology()).groups!)
-      await eventually(`n2 leads shard ${shard}`, WAIT_MS_MAX, () =>
+      await eventually(`n2 leads shard ${shard}`, () =>
         client.transferLeader("n2", { shard }).then(() => true),
       );
     using redis = await RespClient.connect(nodes.portOf(0));
@@ -57,10 +56,9 @@ test.each(await releasedNodes([RELEASES[3]]))(
 
     await nodes.upgrade(1);
     await nodes.upgrade(2);
-    await eventually("the transaction runs", WAIT_MS_MAX, async () => {
+    await eventually("the transaction runs", async () => {
       const replies = await redis.pipeline([["MULTI"], ...NEWER, ["EXEC"]]);
       return !/^-/m.test(replies.join("\n"));
     });
   },
-  90_000,
 );

@@ -39,7 +39,6 @@ export async function checkDeadlines(redis: RespClient, startMs: number): Promis
   expect(await redis.call("PEXPIRE", "later", "100")).toBe(":1");
   await eventually(
     "the keys expire",
-    20_000,
     async () => (await redis.call("EXISTS", untouched, appended, postponed, "later")) === ":0",
   );
   expect(await redis.call("GET", persisted)).toBe("$3\r\nold");

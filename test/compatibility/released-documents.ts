@@ -7,8 +7,6 @@ import type { Client } from "../../src/client/client.ts";
 import { eventually } from "../support/eventually.ts";
 
 export const DOCUMENTS_PORT = 17491;
-/** An open receipt returns its element within 45 seconds. */
-const WAIT_MS_MAX = 60_000;
 
 /** Checks the document, the filters, the sorted set and the list, and whether database 3 has redelivery. */
 export async function checkDocumentData(client: Client, { redelivers = true } = {}): Promise<void> {
@@ -32,7 +30,7 @@ export async function checkDocumentData(client: Client, { redelivers = true } = 
 
   const queues = await client.keyspace("3");
   const jobs = () => queues.command<string[]>(["LRANGE", "jobs", 0, -1]);
-  await eventually("the popped job is in its list", WAIT_MS_MAX, async () => (await jobs()).length > 1);
+  await eventually("the popped job is in its list", async () => (await jobs()).length > 1);
   expect(await jobs()).toEqual(["first", "second"]);
   const keyspaces = await client.listKeyspaces();
   expect(keyspaces.map(({ name, redeliver = false }) => [name, redeliver])).toEqual([["3", redelivers]]);

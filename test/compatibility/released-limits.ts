@@ -6,7 +6,6 @@ import { eventually } from "../support/eventually.ts";
 export const LIMITS_PORT = 17481;
 const VALUE = "x".repeat(1000);
 const CACHE_BYTES = 512 * 1024;
-const WAIT_MS_MAX = 30_000;
 
 /** Checks the keys and limits, that database 1 still evicts and counts, and that database 2 still refuses. */
 export async function checkLimitedData(client: Client): Promise<void> {
@@ -17,7 +16,7 @@ export async function checkLimitedData(client: Client): Promise<void> {
 
   const kept = Array.from({ length: 200 }, (_, n) => `full:${n}`);
   expect(await full.command<string[]>(["MGET", ...kept])).toEqual(kept.map(() => VALUE));
-  await eventually("database 2 is counted", WAIT_MS_MAX, async () => !(await usageOf("2"))?.isEstimate);
+  await eventually("database 2 is counted", async () => !(await usageOf("2"))?.isEstimate);
   await expect(full.put("more", VALUE)).rejects.toMatchObject({ code: "KEYSPACE_FULL" });
 
   const cached = await cache.command<string[]>(["KEYS", "cache:*"]);
@@ -25,7 +24,7 @@ export async function checkLimitedData(client: Client): Promise<void> {
   const values = await cache.command<(string | null)[]>(["MGET", ...cached]);
   expect(new Set(values.filter((value) => value !== null))).toEqual(new Set([VALUE]));
   await Promise.all(kept.map((_, n) => cache.put(`cache:${cached.length}:${n}`, VALUE)));
-  await eventually("database 1 is within its limit, and its counter is exact", WAIT_MS_MAX, async () => {
+  await eventually("database 1 is within its limit, and its counter is exact", async () => {
     const { keys, bytes } = (await usageOf("1"))!;
     return bytes <= CACHE_BYTES && keys === (await cache.command<string[]>(["KEYS", "*"])).length;
   });

@@ -25,8 +25,6 @@ const CLIENTS = 6;
 const PAUSE_MS_MAX = 60;
 /** Acknowledged writes between two steps. */
 const WRITES = rounds(30, 100);
-/** Longest wait for a condition on a busy machine. */
-const WAIT_MS_MAX = 20_000;
 
 const ORDERS = [
   [0, 1, 2],
@@ -42,7 +40,7 @@ const idOf = (index: number) => `n${index + 1}`;
 
 /** Waits until the whole cluster has today's feature level. */
 const untilRaised = (client: Client) =>
-  eventually("the feature level rises", WAIT_MS_MAX, async () => {
+  eventually("the feature level rises", async () => {
     const { nodes, upgrade } = await client.status();
     const levels = nodes.map(({ status }) => status?.featureLevel);
     return upgrade === null && levels.every((level) => level === THIS_PROGRAM.featureLevel);
@@ -86,7 +84,7 @@ describe.each(RELEASED)("$version", ({ commit, main, version, featureLevel }) =>
       });
       const progress = () => {
         const goal = workload.acknowledged + WRITES;
-        return eventually("writes are acknowledged", WAIT_MS_MAX, () => workload.acknowledged >= goal);
+        return eventually("writes are acknowledged", () => workload.acknowledged >= goal);
       };
       await progress();
       const deadlinesFromMs = await writeDeadlines(first);
@@ -102,7 +100,7 @@ describe.each(RELEASED)("$version", ({ commit, main, version, featureLevel }) =>
             .map(idOf)
             .sort()
             .join();
-          await eventually(`${idOf(node)} says that the upgrade waits for ${late}`, WAIT_MS_MAX, async () => {
+          await eventually(`${idOf(node)} says that the upgrade waits for ${late}`, async () => {
             const { upgrade } = await clients[0]!.status({ address: `127.0.0.1:${17411 + node}` });
             return upgrade?.waitsFor.toSorted().join() === late;
           });
@@ -123,7 +121,6 @@ describe.each(RELEASED)("$version", ({ commit, main, version, featureLevel }) =>
       using upgraded = await RespClient.connect(nodes.portOf(0));
       await checkDeadlines(upgraded, deadlinesFromMs);
     },
-    120_000,
   );
 
   test("a new node joins its cluster, and once all are upgraded, no old one can", async () => {
@@ -138,5 +135,5 @@ describe.each(RELEASED)("$version", ({ commit, main, version, featureLevel }) =>
     await expect(nodes.join(main)).rejects.toThrow(
       `n5 runs Flotilla ${version} (feature level ${featureLevel}), but the cluster uses feature level 7: start n5 with Flotilla 0.7.0 or later`,
     );
-  }, 90_000);
+  });
 });

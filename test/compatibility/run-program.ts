@@ -1,9 +1,8 @@
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { HANGING_WAIT_MS } from "../support/hang-limit.ts";
 import { MAP_PORTS } from "./released-cluster.ts";
-
-const PROGRAM_MS_MAX = 60_000;
 
 /** How a program ended, with what it printed to standard error. */
 export interface ProgramResult {
@@ -35,12 +34,12 @@ export async function runProgram(
       stdin: "ignore",
       stdout: "ignore",
       stderr: "pipe",
-      timeout: PROGRAM_MS_MAX,
+      timeout: HANGING_WAIT_MS,
     });
     const errors = await child.stderr.text();
     const code = await child.exited;
     if (child.signalCode === "SIGTERM")
-      throw new Error(`${files} ${args.join(" ")} did not end within ${PROGRAM_MS_MAX} ms\n${errors}`);
+      throw new Error(`${files} ${args.join(" ")} did not end within ${HANGING_WAIT_MS} ms\n${errors}`);
     return { code, errors };
   } finally {
     rmSync(project, { recursive: true });

@@ -33,7 +33,7 @@ describe.each(await releasedNodes([RELEASES[1]]))("$version", ({ main }) => {
       });
       try {
         await cluster.node("n1").start(main);
-        await eventually("admin exists", 20_000, async () =>
+        await eventually("admin exists", async () =>
           (await cluster.connect({ tls })).setUser("admin", ["on", "allkeys", "+@all"]).then(() => true),
         );
         const admin = await cluster.connect({ tls });
@@ -43,7 +43,7 @@ describe.each(await releasedNodes([RELEASES[1]]))("$version", ({ main }) => {
         writeFileSync(file, await admin.createToken());
         const n2 = cluster.joiner("n2", "--join-token-file", file, ...tlsFlags(certificates, "n2"));
         await n2.start();
-        await eventually("n2 is ready", 20_000, () => n2.lines.some((line) => line.startsWith("ready")));
+        await eventually("n2 is ready", () => n2.lines.some((line) => line.startsWith("ready")));
         const { access } = await admin.status({ scope: "node", address: n2.address });
         expect(access?.requires).toEqual(requires);
 
@@ -56,7 +56,6 @@ describe.each(await releasedNodes([RELEASES[1]]))("$version", ({ main }) => {
         certificates.remove();
       }
     },
-    90_000,
   );
 
   test("today's node refuses a used token, which the leader would let move a member", async () => {
@@ -70,7 +69,7 @@ describe.each(await releasedNodes([RELEASES[1]]))("$version", ({ main }) => {
       const secret = ["--cluster-secret-file", fileWith("secret", "5eed".repeat(16))];
       await cluster.withFlags("n1", ...secret).start(main);
       const admin = await cluster.connect();
-      await eventually("admin exists", 20_000, () => admin.setUser("admin", ["on", ">pw"]).then(() => true));
+      await eventually("admin exists", () => admin.setUser("admin", ["on", ">pw"]).then(() => true));
       const n2 = cluster.joiner(
         "n2",
         "--join-token-file",
@@ -78,7 +77,7 @@ describe.each(await releasedNodes([RELEASES[1]]))("$version", ({ main }) => {
         ...secret,
       );
       await n2.start();
-      await eventually("n2 is ready", 20_000, () => n2.lines.some((line) => line.startsWith("ready")));
+      await eventually("n2 is ready", () => n2.lines.some((line) => line.startsWith("ready")));
 
       const direct = bunTransport();
       const transport: Transport = {
@@ -87,14 +86,15 @@ describe.each(await releasedNodes([RELEASES[1]]))("$version", ({ main }) => {
       };
       const env = { clock: systemClock(), random: systemRandom(), transport };
       const options = { addresses: [n2.address], user: JOINING_USER, password: await admin.createToken() };
-      const client = await eventually("n2 knows the token", 20_000, () => Client.open(options, env), 2000);
+      const client = await eventually("n2 knows the token", () => Client.open(options, env), {
+        intervalMs: 2000,
+      });
       try {
         const node = { node: nodeId("n3"), incarnation: "3".repeat(16), labels: {}, program: THIS_PROGRAM };
         const [first, second] = freePorts(2).map((port) => `127.0.0.1:${port}`);
         await client.join({ ...node, address: first! });
         await eventually(
           "n2 knows n3",
-          20_000,
           async () => (await client.status({ scope: "cluster" })).nodes.length === 3,
         );
         await client.join({ ...node, address: first! });
@@ -107,5 +107,5 @@ describe.each(await releasedNodes([RELEASES[1]]))("$version", ({ main }) => {
     } finally {
       await cluster.close();
     }
-  }, 90_000);
+  });
 });

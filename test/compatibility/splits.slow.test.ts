@@ -106,5 +106,4 @@ test.each(await releasedSources())(
     expect(await store.getText(KEYS[0]!)).toBe("1");
     expect(await store.command(["MSETNX", ...entries.flat()])).toBe(0);
   },
-  90_000,
 );

@@ -74,11 +74,11 @@ test("a backup of what 0.2.0 stored can be restored", async () => {
   cleanup.defer(async () => void (await original.kill()));
   await original.start();
   const client = cleanup.adopt(await connect(original.address), (each) => each.close());
-  await eventually("the feature level allows a backup", 20_000, () => takeBackup(client, store));
+  await eventually("the feature level allows a backup", () => takeBackup(client, store));
 
   await using copy = await restoredNode(store);
   await checkClusterData(copy.client);
-}, 90_000);
+});
 
 test.each(COMMITS.slice(2))(
   "a backup of %s with archived changes and a split can be restored",
@@ -87,7 +87,6 @@ test.each(COMMITS.slice(2))(
     await using copy = await restoredNode(new DirectoryStore(data.path));
     await checkCollectionData(copy.client);
   },
-  90_000,
 );
 
 test.each(COMMITS.slice(2))(
@@ -101,24 +100,19 @@ test.each(COMMITS.slice(2))(
     await restorePrefix(store, copy.client, testJob(), options);
     await checkCollectionData(copy.client);
   },
-  90_000,
 );
 
-test.each(COMMITS)(
-  "a cluster of %s",
-  async (release) => {
-    using data = await unpackReleased(release, "three");
-    await using cluster = new ReleasedCluster(data.path);
-    for (const start of startsOf(release, [0, 1])) {
-      await cluster.start();
-      const client = await cluster.connect();
-      await checkClusterData(client);
-      expect(await client.increment("starts")).toBe(BigInt(start + 1));
-      await cluster.stop();
-    }
-  },
-  90_000,
-);
+test.each(COMMITS)("a cluster of %s", async (release) => {
+  using data = await unpackReleased(release, "three");
+  await using cluster = new ReleasedCluster(data.path);
+  for (const start of startsOf(release, [0, 1])) {
+    await cluster.start();
+    const client = await cluster.connect();
+    await checkClusterData(client);
+    expect(await client.increment("starts")).toBe(BigInt(start + 1));
+    await cluster.stop();
+  }
+});
 
 test.each(COMMITS.slice(1))(
   "a killed cluster of %s with leaderless keyspaces, databases and a user",
@@ -161,7 +155,6 @@ test.each(COMMITS.slice(1))(
       await cluster.stop();
     }
   },
-  90_000,
 );
 
 test.each(COMMITS.slice(2))(
@@ -178,7 +171,6 @@ test.each(COMMITS.slice(2))(
       await cluster.stop();
     }
   },
-  90_000,
 );
 
 test.each(COMMITS.slice(3))(
@@ -195,7 +187,6 @@ test.each(COMMITS.slice(3))(
       await cluster.stop();
     }
   },
-  90_000,
 );
 
 test.each(COMMITS.slice(3))(
@@ -205,22 +196,17 @@ test.each(COMMITS.slice(3))(
     await using copy = await restoredNode(new DirectoryStore(data.path));
     await checkAcrossData(copy.client);
   },
-  90_000,
 );
 
-test.each(COMMITS.slice(3))(
-  "an export of %s with deadlines of fields can be imported",
-  async (release) => {
-    using data = await unpackReleased(release, "export.jsonl");
-    await withCluster({ nodes: 1 }, async (cluster) => {
-      expect(await cli(cluster.addresses(), "import", data.path)).toMatchObject({
-        code: 0,
-      });
-      await checkAcrossData(await cluster.connect());
+test.each(COMMITS.slice(3))("an export of %s with deadlines of fields can be imported", async (release) => {
+  using data = await unpackReleased(release, "export.jsonl");
+  await withCluster({ nodes: 1 }, async (cluster) => {
+    expect(await cli(cluster.addresses(), "import", data.path)).toMatchObject({
+      code: 0,
     });
-  },
-  90_000,
-);
+    await checkAcrossData(await cluster.connect());
+  });
+});
 
 test.each(COMMITS.slice(4))(
   "a cluster of %s that was killed while it evicted keeps its limits and their counters",
@@ -235,18 +221,13 @@ test.each(COMMITS.slice(4))(
       await cluster.stop();
     }
   },
-  90_000,
 );
 
-test.each(COMMITS.slice(4))(
-  "a backup of %s with size limits can be restored",
-  async (release) => {
-    using data = await unpackReleased(release, "backup-limits");
-    await using copy = await restoredNode(new DirectoryStore(data.path));
-    await checkLimitedData(copy.client);
-  },
-  90_000,
-);
+test.each(COMMITS.slice(4))("a backup of %s with size limits can be restored", async (release) => {
+  using data = await unpackReleased(release, "backup-limits");
+  await using copy = await restoredNode(new DirectoryStore(data.path));
+  await checkLimitedData(copy.client);
+});
 
 test.each(COMMITS.slice(5))(
   "a killed cluster of %s with documents and filters returns the element of its open receipt",
@@ -259,7 +240,6 @@ test.each(COMMITS.slice(5))(
       await cluster.stop();
     }
   },
-  120_000,
 );
 
 test.each(COMMITS.slice(5))(
@@ -269,18 +249,13 @@ test.each(COMMITS.slice(5))(
     await using copy = await restoredNode(new DirectoryStore(data.path));
     await checkDocumentData(copy.client);
   },
-  90_000,
 );
 
-test.each(COMMITS.slice(5))(
-  "an export of %s with documents and filters can be imported",
-  async (release) => {
-    using data = await unpackReleased(release, "export-documents.jsonl");
-    await withCluster({ nodes: 1 }, async (cluster) => {
-      expect(await cli(cluster.addresses(), "import", data.path)).toMatchObject({ code: 0 });
-      // An export does not record the option `redeliver`.
-      await checkDocumentData(await cluster.connect(), { redelivers: false });
-    });
-  },
-  90_000,
-);
+test.each(COMMITS.slice(5))("an export of %s with documents and filters can be imported", async (release) => {
+  using data = await unpackReleased(release, "export-documents.jsonl");
+  await withCluster({ nodes: 1 }, async (cluster) => {
+    expect(await cli(cluster.addresses(), "import", data.path)).toMatchObject({ code: 0 });
+    // An export does not record the option `redeliver`.
+    await checkDocumentData(await cluster.connect(), { redelivers: false });
+  });
+});

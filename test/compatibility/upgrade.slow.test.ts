@@ -57,7 +57,7 @@ describe.each(RELEASED)("$version", ({ commit, root, main, redisCasesFile, featu
     ]);
     expect(entries).toEqual([...engineEntries(), ["z", "new"]]);
     await again.close();
-  }, 90_000);
+  });
 
   test.each(["REDIS_CASES", "OWN_CASES"] as const)(
     "today's server has its Redis replies: %s",
@@ -84,7 +84,6 @@ describe.each(RELEASED)("$version", ({ commit, root, main, redisCasesFile, featu
         ]);
       }
     },
-    90_000,
   );
 
   test("a cluster is upgraded node by node while clients use it, and downgraded until all nodes are new", async () => {
@@ -118,7 +117,6 @@ describe.each(RELEASED)("$version", ({ commit, root, main, redisCasesFile, featu
 
     await eventually(
       "the feature level rises",
-      10_000,
       async () => (await client.status()).featureLevel === THIS_PROGRAM.featureLevel,
     );
     await nodes.stop();
@@ -133,5 +131,5 @@ describe.each(RELEASED)("$version", ({ commit, root, main, redisCasesFile, featu
     const { shards, groups } = await client.topology();
     expect(shards.length).toBeGreaterThan(1);
     expect(groups).toEqual(featureLevel < 3 ? undefined : [0]);
-  }, 300_000);
+  });
 });

@@ -1,11 +1,9 @@
 /** The charts and the Activity view in Chromium. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import type { ClusterHistory } from "../../src/health/request-history.ts";
 import { CHROMIUM, field, region, sharedBrowser, shows } from "../support/browser.ts";
 import { eventually } from "../support/eventually.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-
-setDefaultTimeout(90_000);
 
 /** Collects the labels that the charts draw, by the title of the chart. */
 const RECORD_LABELS = `{
@@ -46,13 +44,12 @@ describe.skipIf(CHROMIUM === null)("activity", () => {
     const client = await cluster().connect();
     await eventually(
       "the history has a step with many reads",
-      30_000,
       async () => {
         await Promise.all(Array.from({ length: 100 }, (_, n) => client.get(`key:${n}`)));
         const { steps } = (await (await fetch(url("v1/history"))).json()) as ClusterHistory;
         return steps.length > 1 && steps.at(-1)!.reads >= 100;
       },
-      200,
+      { intervalMs: 200 },
     );
     // Steps count back from the time of each request, so the page may get the same reads spread over several
     // of them.

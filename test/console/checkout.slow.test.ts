@@ -21,4 +21,4 @@ test("a checkout that lacks a library of the console says what to do", async () 
     await cluster.close();
     rmSync(root, { recursive: true });
   }
-}, 90_000);
+});

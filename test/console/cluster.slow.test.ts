@@ -1,5 +1,5 @@
 /** The Cluster and Nodes views in Chromium, while nodes fail. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { CHROMIUM, region, sharedBrowser, shows } from "../support/browser.ts";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
@@ -7,8 +7,6 @@ import type { NodeProcess } from "../support/node-process.ts";
 
 const urlOf = ({ httpPort }: NodeProcess, fragment = ""): string =>
   `http://127.0.0.1:${httpPort}/${fragment}`;
-
-setDefaultTimeout(120_000);
 
 describe.skipIf(CHROMIUM === null)("cluster", () => {
   const visit = sharedBrowser();
@@ -123,9 +121,7 @@ describe.skipIf(CHROMIUM === null)("cluster", () => {
         await page.addInitScript(`labels = new Set();
           CanvasRenderingContext2D.prototype.fillText = (text) => /:\\d\\d:00$/.test(text) && labels.add(text);`);
         await page.reload();
-        await eventually("three minutes are labeled", 10_000, () =>
-          page.evaluate<boolean>("labels.size >= 3"),
-        );
+        await eventually("three minutes are labeled", () => page.evaluate<boolean>("labels.size >= 3"));
       }),
     ));
 

@@ -1,11 +1,9 @@
 /** Edits in Chromium of keys that change, expire or cannot be written while the page shows them. */
-import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import type { Page } from "playwright-core";
 import type { Client } from "../../src/client/client.ts";
 import { CHROMIUM, field, press, region, sharedBrowser, shows } from "../support/browser.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-
-setDefaultTimeout(120_000);
 
 describe.skipIf(CHROMIUM === null)("concurrent edits", () => {
   const cluster = sharedCluster({ nodes: 1, shards: "default", http: true });

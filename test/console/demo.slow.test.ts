@@ -1,9 +1,7 @@
 /** The page of `flotilla demo` in Chromium. */
-import { describe, setDefaultTimeout, test } from "bun:test";
+import { describe, test } from "bun:test";
 import { CHROMIUM, press, region, sharedBrowser, shows } from "../support/browser.ts";
 import { DemoProcess } from "../support/demo-process.ts";
-
-setDefaultTimeout(90_000);
 
 describe.skipIf(CHROMIUM === null)("demo", () => {
   const visit = sharedBrowser();

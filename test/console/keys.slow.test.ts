@@ -1,12 +1,10 @@
 /** The Keys view in Chromium. Each edit is checked with a client of the node. */
-import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import type { Page } from "playwright-core";
 import type { Client } from "../../src/client/client.ts";
 import { CHROMIUM, field, press, region, sharedBrowser, shows } from "../support/browser.ts";
 import { eventually } from "../support/eventually.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-
-setDefaultTimeout(90_000);
 
 describe.skipIf(CHROMIUM === null)("keys", () => {
   const cluster = sharedCluster({ nodes: 1, shards: "default", http: true });
@@ -19,7 +17,7 @@ describe.skipIf(CHROMIUM === null)("keys", () => {
     `http://127.0.0.1:${cluster().node("n1").httpPort}/#keys?${new URLSearchParams(parameters)}`;
   const detail = (page: Page) => region(page, "Key");
   const becomes = (command: string[], expected: unknown) =>
-    eventually(`${command.join(" ")} returns ${JSON.stringify(expected)}`, 10_000, async () =>
+    eventually(`${command.join(" ")} returns ${JSON.stringify(expected)}`, async () =>
       Bun.deepEquals(await client.command(command), expected),
     );
 

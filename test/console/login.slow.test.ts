@@ -1,12 +1,10 @@
 /** The console of a cluster that requires a login, in Chromium. */
-import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import type { Page } from "playwright-core";
 import { CHROMIUM, press, region, sharedBrowser, shows } from "../support/browser.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const PASSWORD = "pä:ss wörd";
-
-setDefaultTimeout(90_000);
 
 describe.skipIf(CHROMIUM === null)("login", () => {
   const cluster = sharedCluster({ nodes: 1, http: true });

@@ -1,11 +1,9 @@
 /** A password changes during an edit in Chromium. The user `default` is unrestricted. */
-import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import type { Page } from "playwright-core";
 import type { Client } from "../../src/client/client.ts";
 import { CHROMIUM, field, press, region, sharedBrowser, shows } from "../support/browser.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-
-setDefaultTimeout(90_000);
 
 describe.skipIf(CHROMIUM === null)("lost login", () => {
   const cluster = sharedCluster({ nodes: 1, http: true });

@@ -1,5 +1,5 @@
 /** What the console and `doctor` say about a load that does not scale, and to which users. */
-import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,8 +8,6 @@ import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-
-setDefaultTimeout(120_000);
 
 const SECRET = "5eed".repeat(16);
 const MARKUP = "<b>\x1b[2J\u202e:";
@@ -45,7 +43,7 @@ async function onEachClient(run: (redis: RespClient, client: number) => Promise<
 /** Runs scripts across groups until `doctor` mentions them. A step that crosses no group does not count. */
 async function runScripts(): Promise<void> {
   let round = 0;
-  await eventually("doctor names the prefixes", 120_000, async () => {
+  await eventually("doctor names the prefixes", async () => {
     await onEachClient(async (redis, client) => {
       for (let count = 0; count < 5; count++) {
         const id = `${client}x${round++}x`;
@@ -96,12 +94,12 @@ describe.skipIf(CHROMIUM === null)("console", () => {
       const health = region(page, "Health");
       await shows(health, "All keys are available");
       const reads = Array.from({ length: 1000 }, () => ["GET", "a"]);
-      await eventually("the console names the node", 120_000, async () => {
+      await eventually("the console names the node", async () => {
         await onEachClient((redis) => redis.pipeline(reads));
         return /n2: most clients are on this node.*come from one address/s.test(await health.innerText());
       });
       await health.getByText(/^\d+ notes?$/).click();
-      await eventually("the console names the prefixes", 120_000, async () => {
+      await eventually("the console names the prefixes", async () => {
         await runScripts();
         return (await health.innerText()).includes(`begin with ${SHOWN} (40%), "mine:" (30%)`);
       });

@@ -1,13 +1,11 @@
 /** Searches for keys and elements in Chromium. */
-import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import type { Page } from "playwright-core";
 import type { Client } from "../../src/client/client.ts";
 import { CHROMIUM, field, press, region, sharedBrowser, shows } from "../support/browser.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const NAMES = Array.from({ length: 1000 }, (_, index) => `n:${String(index).padStart(3, "0")}`);
-
-setDefaultTimeout(90_000);
 
 describe.skipIf(CHROMIUM === null)("search", () => {
   const cluster = sharedCluster({ nodes: 1, http: true });

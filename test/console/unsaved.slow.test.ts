@@ -1,11 +1,9 @@
 /** Leaving unsaved input in Chromium. */
-import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import type { Page } from "playwright-core";
 import { CHROMIUM, field, press, region, sharedBrowser, shows } from "../support/browser.ts";
 import { eventually } from "../support/eventually.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-
-setDefaultTimeout(120_000);
 
 describe.skipIf(CHROMIUM === null)("unsaved input", () => {
   const cluster = sharedCluster({ nodes: 1, http: true });
@@ -17,11 +15,7 @@ describe.skipIf(CHROMIUM === null)("unsaved input", () => {
     const before = page.url();
     await Promise.all([page.waitForEvent("dialog").then((dialog) => dialog[how]()), leave()]);
     if (how === "accept") return;
-    await eventually(
-      "the URL is restored",
-      20_000,
-      async () => (await page.evaluate("location.href")) === before,
-    );
+    await eventually("the URL is restored", async () => (await page.evaluate("location.href")) === before);
   };
   beforeAll(async () => {
     const client = await cluster().connect();

@@ -20,10 +20,8 @@ import { buildExecutable, deployFile, documented, FEW_SHARDS, IMAGE } from "../s
 import { type Pod, probe, startPod } from "../support/deploy/pods.ts";
 import { eventually } from "../support/eventually.ts";
 
-const WAIT_MS = 25_000;
 /** The interval of checks that start a process. */
 const POLL_MS = 750;
-const TEST_MS = 180_000;
 const CREATE_ADMIN = "echo secret | flotilla user set admin --new-password allkeys allchannels +@all";
 const CREATE_BACKUP_USER = /flotilla user set backup .*/.exec(documented("user set backup", "backup.md"))![0];
 const ADMIN = { FLOTILLA_USER: "admin", FLOTILLA_PASSWORD: "secret", REDISCLI_AUTH: "secret" };
@@ -43,21 +41,17 @@ describe.skipIf(!canRunContainers())("deployments", () => {
   beforeAll(async () => {
     source = mkdtempSync(join(tmpdir(), "flotilla-image-"));
     programs = await buildExecutable(source);
-  }, TEST_MS);
+  });
   afterAll(() => rmSync(source, { recursive: true }));
 
   const scenario = (name: string, body: (network: ContainerNetwork) => Promise<void>): void =>
-    test(
-      name,
-      async () => {
-        await using network = new ContainerNetwork(programs);
-        await body(network).catch((error: unknown) => {
-          console.error(network.logs);
-          throw error;
-        });
-      },
-      TEST_MS,
-    );
+    test(name, async () => {
+      await using network = new ContainerNetwork(programs);
+      await body(network).catch((error: unknown) => {
+        console.error(network.logs);
+        throw error;
+      });
+    });
 
   /** Runs the documented commands that create certificates, and returns their directory. */
   async function certificates(network: ContainerNetwork, text: string, page?: string): Promise<string> {
@@ -171,7 +165,7 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     cpSync(await certificates(network, "certs client joiner"), tls, { recursive: true });
     const pods = await Promise.all([0, 1, 2].map((ordinal) => startPod(network, ordinal)));
     const passes = (pod: Pod, name: Parameters<typeof probe>[1]) =>
-      eventually(`${name} of ${pod.host}`, WAIT_MS, async () => (await probe(pod, name)) === 200, 200);
+      eventually(`${name} of ${pod.host}`, async () => (await probe(pod, name)) === 200, { intervalMs: 200 });
     const routeTo = (targets: readonly Pod[]) =>
       route(
         network,
@@ -225,9 +219,8 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     await recreate(3);
     await eventually(
       "the fourth pod leads a shard",
-      WAIT_MS,
       async () => (await inside.run("flotilla --json topology")).includes('"leader":"flotilla-3"'),
-      POLL_MS,
+      { intervalMs: POLL_MS },
     );
     await advance(counters);
     for (const { process } of counters) await process.stdin.end();
@@ -241,9 +234,8 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     await inside.run("flotilla replace flotilla-1 flotilla-1b");
     await eventually(
       "the replacement leads a shard",
-      WAIT_MS,
       async () => (await inside.run("flotilla --json topology")).includes('"leader":"flotilla-1b"'),
-      POLL_MS,
+      { intervalMs: POLL_MS },
     );
     routeTo([pods[1]!]);
     expect(
@@ -305,7 +297,7 @@ describe.skipIf(!canRunContainers())("deployments", () => {
 });
 
 function succeeds(container: Container, script: string): Promise<string> {
-  return eventually(script, WAIT_MS, () => container.run(script), POLL_MS);
+  return eventually(script, () => container.run(script), { intervalMs: POLL_MS });
 }
 
 function helper(name: string, ...args: string[]): string[] {

@@ -2,7 +2,7 @@
  * The routes for the busiest keys and the request history, in a cluster whose nodes forward, redirect and
  * fail.
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,10 +15,6 @@ import { eventually } from "../support/eventually.ts";
 import { HttpClient } from "../support/http-client.ts";
 import { askNode } from "../support/raw-connection.ts";
 import { RespClient } from "../support/server/resp-client.ts";
-
-setDefaultTimeout(90_000);
-
-const WAIT_MS_MAX = 30_000;
 
 const bodyOf = async <Body>(http: HttpClient, path: string): Promise<Body> =>
   (await http.send(`GET ${path}`)).json as Body;
@@ -71,12 +67,11 @@ test("requests of all protocols count once, and a node that fails is reported as
 
     await eventually(
       "a complete step has the writes",
-      WAIT_MS_MAX,
       async () => {
         await redis.call("SET", "a", "1");
         return (await historyOf(http)).steps.some(({ writes, isPartial }) => writes > 0 && !isPartial);
       },
-      200,
+      { intervalMs: 200 },
     );
     other!.pause();
     const history = await historyOf(http);
@@ -129,7 +124,6 @@ test("a user sees only the keys that they may read and list, and no arguments", 
       };
       await eventually(
         "n1 knows the users",
-        WAIT_MS_MAX,
         async () => (await http.as("monitor", "hunter2").status("GET /v1/history")) === 200,
       );
       expect(await http.as("app", "hunter2").status("GET /v1/keys/denied")).toBe(403);

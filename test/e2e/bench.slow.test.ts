@@ -23,7 +23,7 @@ beforeAll(async () => {
   await local.setUser("admin", ["on", ">secret", "allkeys", "+@all"]).finally(() => local.close());
   admin = await connect(node.address, { tls, user: "admin", password: "secret" });
   await admin.setUser("app", ["on", ">secret", "~app:*", "+@read", "+@write"]);
-}, 90_000);
+});
 
 afterAll(async () => {
   admin.close();

@@ -17,7 +17,6 @@ import { pythonWithDjango } from "../support/prerequisites.ts";
 const LIMIT = 2 * 1024 * 1024;
 const VALUE = "v".repeat(1000);
 const JOBS = 150;
-const WAIT_MS = 150_000;
 
 /** Writes entries without an expiry time until its input ends, and prints how many. */
 const DJANGO = `
@@ -71,23 +70,20 @@ test.skipIf(pythonWithDjango() === undefined)(
       });
       worker.on("error", () => {});
       const add = (n: number) =>
-        eventually(`job ${n} is added`, WAIT_MS, () =>
+        eventually(`job ${n} is added`, () =>
           queue.add("echo", n, { jobId: `job-${n}` }).catch(() => undefined),
         );
       const evicts = async () => ((await usageOf(client, "1"))?.evictedKeys ?? 0) > 2000;
       try {
-        await eventually("the cache evicts", WAIT_MS, evicts, 100);
+        await eventually("the cache evicts", evicts, { intervalMs: 100 });
         for (let n = 0; n < JOBS; n++) {
           if (n === JOBS / 3) await leader.kill();
           await add(n);
         }
-        await eventually("the next leader evicts", WAIT_MS, evicts, 100);
-        await eventually(
-          "all jobs have completed",
-          WAIT_MS,
-          async () => (await queue.getCompletedCount()) === JOBS,
-          100,
-        );
+        await eventually("the next leader evicts", evicts, { intervalMs: 100 });
+        await eventually("all jobs have completed", async () => (await queue.getCompletedCount()) === JOBS, {
+          intervalMs: 100,
+        });
         django.stdin.end();
         expect(await django.exited).toBe(0);
         expect(await sizeOf(await client.keyspace("1"))).toBeWithin(0.75 * LIMIT, 1.1 * LIMIT);
@@ -97,7 +93,6 @@ test.skipIf(pythonWithDjango() === undefined)(
       }
     });
   },
-  180_000,
 );
 
 test("a limit holds across a restart, a snapshot and a split", async () => {
@@ -118,24 +113,20 @@ test("a limit holds across a restart, a snapshot and a split", async () => {
         ({ lag, copies }) =>
           lag.some(({ node, entries }) => node === "n2" && entries === 0) && copies.length === 0,
       );
-    await eventually("the new node has the data", WAIT_MS, isVoter, 100);
+    await eventually("the new node has the data", isVoter, { intervalMs: 100 });
     expect((await cli(cluster.addresses(), "split", "--yes")).code).toBe(0);
-    await eventually(
-      "the group has split",
-      WAIT_MS,
-      async () => (await client.topology()).groups!.length > 1,
-      100,
-    );
+    await eventually("the group has split", async () => (await client.topology()).groups!.length > 1, {
+      intervalMs: 100,
+    });
     await fill(client, 5000, 3000);
     await expectBounds();
     await eventually(
       "the reported size is exact",
-      WAIT_MS,
       async () => (await usageOf(client, "default"))?.bytes === (await sizeOf(client)),
-      100,
+      { intervalMs: 100 },
     );
   });
-}, 90_000);
+});
 
 test("a restore keeps the limits and every key, and it and an import report data above a limit", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-cache-"));
@@ -171,7 +162,7 @@ test("a restore keeps the limits and every key, and it and an import report data
   } finally {
     rmSync(directory, { recursive: true });
   }
-}, 90_000);
+});
 
 test("a restore removes a limit of database 0 that the backup lacks", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-cache-"));
@@ -190,4 +181,4 @@ test("a restore removes a limit of database 0 that the backup lacks", async () =
   } finally {
     rmSync(directory, { recursive: true });
   }
-}, 90_000);
+});

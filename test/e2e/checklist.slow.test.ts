@@ -18,7 +18,6 @@ import { freePorts } from "../support/free-port.ts";
 import { run, startPeer, usualPeer } from "../support/server/redis-peers.ts";
 import { onTerminal, PASSWORD, type Running } from "../support/terminal-session.ts";
 
-const WAIT_MS = 60_000;
 const CHECKLIST = /^## From Redis to production\n(.*?)^## /ms.exec(
   readFileSync(join(ROOT, "docs/deployment.md"), "utf8"),
 )![1]!;
@@ -64,7 +63,7 @@ test.skipIf(usualPeer === undefined)(
       return shown;
     };
     const says = (running: Running, text: string): Promise<unknown> =>
-      eventually(text, WAIT_MS, () => running.shown().includes(text));
+      eventually(text, () => running.shown().includes(text));
     const startNode = (line: string, number: number): Running =>
       cleanup.use(
         onTerminal(line.replace("--http-port 8001", `--http-port ${ports[3 + number]}`), directory, ""),
@@ -110,7 +109,6 @@ test.skipIf(usualPeer === undefined)(
     expect(onePerGroup(status.shards)).toHaveLength(1);
     await visit();
   },
-  90_000,
 );
 
 function connectAsDocumented(directory: string, ports: readonly number[]): Redis {

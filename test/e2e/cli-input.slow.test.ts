@@ -51,7 +51,7 @@ test("-h among other arguments is a usage error, not a successful command", asyn
     expect(await shell(command)).toMatchObject({ code: 2, errors: expect.stringContaining("--addr") });
   }
   expect((await shell("echo 'put k --help' | flotilla repl")).code).toBe(1);
-}, 90_000);
+});
 
 test("the error for a URL as an address does not show its password", async () => {
   const { code, errors } = await shell("flotilla ping", { FLOTILLA_ADDR: "redis://u:hunter,2@127.0.0.1:1" });
@@ -198,7 +198,7 @@ test("a user logs in with a non-ASCII name and path, and a trailing space in the
   expect(await shell("flotilla --user josé --password-file 密码 put j 1", { HOME: directory })).toMatchObject(
     { output: "OK\n" },
   );
-}, 90_000);
+});
 
 test("a password that version 0.2.0 read from a file still logs in", async () => {
   const content = Buffer.from("\ufeffsecret", "utf16le");

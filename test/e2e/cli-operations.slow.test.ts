@@ -6,8 +6,6 @@ import { cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 
-const WAIT_MS = 20_000;
-
 test("--wait returns when the node holds no shards, and the handover raises no alarm", async () => {
   await withCluster({ nodes: 4, shards: 8 }, async (cluster) => {
     const client = await cluster.connect();
@@ -26,7 +24,7 @@ test("--wait returns when the node holds no shards, and the handover raises no a
     expect(await cli(cluster.addresses(), "remove", "n4", "--wait")).toMatchObject({ code: 0 });
     expect(await holders()).not.toContain("n4");
   });
-}, 90_000);
+});
 
 test("a node with an old copy of its data says so, and info names the nodes that a majority needs", async () => {
   await withCluster({ shards: 4 }, async (cluster) => {
@@ -45,7 +43,7 @@ test("a node with an old copy of its data says so, and info names the nodes that
     renameSync(copy, node.dataDirectory);
     // The node may exit before it serves.
     await Promise.allSettled([node.start()]);
-    await eventually("exit code 74", WAIT_MS, () => node.lines.includes("--- n3 ended: exit code 74"));
+    await eventually("exit code 74", () => node.lines.includes("--- n3 ended: exit code 74"));
     expect(node.lines.join("\n")).toContain("The data directory is an old copy");
     expect(node.lines.join("\n")).not.toContain("a bug in Flotilla");
 

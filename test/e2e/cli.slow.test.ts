@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { CLI, cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { HANGING_WAIT_MS } from "../support/hang-limit.ts";
 
 test("a command that prints nothing does not change the file that its output is appended to", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-cli-"));
@@ -32,7 +33,11 @@ test("a slow reader gets a long reply completely, and once", async () => {
     await (await cluster.connect()).put("k", value);
     const command = `"${process.execPath}" "${CLI}" --addr ${cluster.addresses().join()} get k | (sleep 0.3; cat)`;
     for (let round = 0; round < 3; round++) {
-      const child = Bun.spawn(["sh", "-c", command], { stdin: "ignore", stdout: "pipe", timeout: 20_000 });
+      const child = Bun.spawn(["sh", "-c", command], {
+        stdin: "ignore",
+        stdout: "pipe",
+        timeout: HANGING_WAIT_MS,
+      });
       expect((await child.stdout.text()) === `"${value}"\n`).toBe(true);
     }
   });
@@ -67,7 +72,6 @@ test("put, get and status, with a majority and without", async () => {
     // to declare the others dead, since its own connection may be the broken one.
     await eventually(
       "status says that nothing is available",
-      15_000,
       async () => {
         const { code, output } = await cli(at, "status", "--json");
         const { nodes, available } = JSON.parse(output);
@@ -80,7 +84,7 @@ test("put, get and status, with a majority and without", async () => {
             .join() === "alive,dead,dead"
         );
       },
-      500,
+      { intervalMs: 500 },
     );
     const refused = await cli(at, "put", "k", "w", "--timeout", "1000");
     expect(refused.code).toBe(1);
@@ -93,7 +97,7 @@ test("put, get and status, with a majority and without", async () => {
     expect(unreachable.code).toBe(1);
     expect(unreachable.errors).toContain("Is a node running there?");
   });
-}, 90_000);
+});
 
 test("commands on members, leaders and logs", async () => {
   await withCluster({ shards: 2 }, async (cluster) => {
@@ -121,25 +125,23 @@ test("commands on members, leaders and logs", async () => {
     await cluster.joiner("n4").start();
     await eventually(
       "n4 is a node",
-      10_000,
       async () => {
         const { members: rows } = JSON.parse((await cli(at, "members", "--json")).output);
         return rows.some(({ node }: { node: string }) => node === "n4");
       },
-      500,
+      { intervalMs: 500 },
     );
     expect((await cli(at, "replace", "n3", "n4")).code).toBe(0);
     await eventually(
       "n4 has replaced n3",
-      20_000,
       async () => {
         const { members: rows } = JSON.parse((await cli(at, "members", "--json")).output);
         const has = (node: string) => rows.find((row: { node: string }) => row.node === node);
         return has("n3") === undefined && has("n4").votes >= 2;
       },
-      500,
+      { intervalMs: 500 },
     );
     expect((await cli(at, "drain", "n4")).code).toBe(0);
     expect((await cli(at, "drain", "n4", "--undo")).code).toBe(0);
   });
-}, 90_000);
+});

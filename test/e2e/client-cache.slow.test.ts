@@ -30,26 +30,26 @@ test("the death and return of the leader lose no invalidation and no notificatio
           await pace(20);
         }
       });
-      await eventually("keys expire", 10_000, () => events.some((event) => event.startsWith("expired")));
+      await eventually("keys expire", () => events.some((event) => event.startsWith("expired")));
       await leader.kill();
       const before = count;
-      await eventually("writes continue", 15_000, () => count > before + 100);
+      await eventually("writes continue", () => count > before + 100);
       await leader.start();
       await cluster.untilCaughtUp(leader);
       const rejoined = count;
-      await eventually("writes continue", 15_000, () => count > rejoined + 300);
+      await eventually("writes continue", () => count > rejoined + 300);
       isDone = true;
       await Promise.all(writers);
 
       let total = 0;
       for (let id = 0; id < writers.length; id++) {
         const value = await writer.get(`n${id}`);
-        await eventually("the cache is current", 1_000, async () => (await cached.get(`n${id}`)) === value);
+        await eventually("the cache is current", async () => (await cached.get(`n${id}`)) === value);
         expect(events.filter((event) => event === `incrby n${id}`)).toHaveLength(Number(value));
         total += Number(value);
       }
       const expired = () => events.filter((event) => event.startsWith("expired"));
-      await eventually("all keys have expired", 5_000, () => expired().length >= total);
+      await eventually("all keys have expired", () => expired().length >= total);
       expect([expired().length, new Set(expired()).size]).toEqual([total, total]);
       const { hitCount } = cached.clientSideCache!.stats();
       await cached.get("n0");
@@ -58,7 +58,7 @@ test("the death and return of the leader lose no invalidation and no notificatio
       for (const client of [cached, subscriber, writer]) client.destroy();
     }
   });
-}, 90_000);
+});
 
 test("a leader that is cut off from the majority invalidates everything", async () => {
   await withCluster({ shards: "default", proxies: "links" }, async (cluster) => {
@@ -70,12 +70,12 @@ test("a leader that is cut off from the majority invalidates everything", async 
       ["GET", "k"],
     ]);
     cluster.isolate(leader, "stall");
-    expect(await within("the invalidation", 6_000, client.next())).toBe(ALL);
+    expect(await within("the invalidation", client.next(), { deadlineMs: 6_000 })).toBe(ALL);
     cluster.rejoin(leader);
-    expect(await within("the invalidation after the partition", 15_000, client.next())).toBe(ALL);
+    expect(await within("the invalidation after the partition", client.next())).toBe(ALL);
     await client.call("GET", "k");
     using writer = await RespClient.connect(cluster.others(leader)[0]!.port);
     await writer.call("SET", "k", "1");
     expect(await client.next()).toEndWith("\r\nk");
   });
-}, 90_000);
+});

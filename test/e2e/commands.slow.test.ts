@@ -55,7 +55,7 @@ test("keys and values are bytes, empty ones and large ones too", async () => {
   expect(await codeOf(client.put("large", new Uint8Array(8 * 1024 * 1024 + 1)))).toBe("TOO_LARGE notDone");
   await client.put("large", new Uint8Array(8 * 1024 * 1024).fill(9));
   expect((await client.get("large"))?.length).toBe(8 * 1024 * 1024);
-}, 90_000);
+});
 
 test("compare-and-set creates, changes, deletes, and refuses", async () => {
   expect(await client.compareAndSet("cas", "a", "b")).toBe(false);
@@ -77,7 +77,7 @@ test("keys expire after their time to live, and not before", async () => {
     const startedAt = performance.now();
     expect(await client.expire(key, 250)).toBe(true);
     // No client writes meanwhile: the reads themselves advance the log's time.
-    await eventually("the key is gone", 5000, async () => (await client.get(key)) === undefined);
+    await eventually("the key is gone", async () => (await client.get(key)) === undefined);
     expect(performance.now() - startedAt).toBeGreaterThanOrEqual(250);
     expect(await client.exists(key)).toBe(false);
     expect(await client.ttl(key)).toBeUndefined();
@@ -99,7 +99,7 @@ test("keys expire after their time to live, and not before", async () => {
   expect(await codeOf(client.put("ttl", "1", { ttlMs: 0 }))).toBe("BAD_REQUEST notDone");
   expect(await codeOf(client.put("ttl", "1", { ttlMs: 1, keepTtl: true }))).toBe("BAD_REQUEST notDone");
   expect(await codeOf(client.expire("ttl", {}))).toBe("BAD_REQUEST notDone");
-}, 90_000);
+});
 
 test("increments add and subtract, and refuse values that are not numbers", async () => {
   expect(await client.increment("n")).toBe(1n);
@@ -122,7 +122,7 @@ test("increments of many clients add up", async () => {
   );
   expect(sums).toHaveLength(clients.length * keys.length * each);
   for (const key of keys) expect(await client.getText(key)).toBe(String(clients.length * each));
-}, 90_000);
+});
 
 test("batches are written in every shard, and atomically on request", async () => {
   const entries = Array.from({ length: 500 }, (_, i): [string, string] => [`batch${i}`, `value ${i}`]);
@@ -158,7 +158,7 @@ test("a scan returns the keys of all shards in order, within its bounds", async 
   for await (const { key, value } of client.scan({ prefix: "scan:", limit: 50 })) {
     expect(fromUtf8(value)).toBe(model.get(fromUtf8(key))!);
   }
-}, 90_000);
+});
 
 test("ping, topology and status", async () => {
   for (const node of cluster().nodes) expect(await client.ping(node.address)).toBeLessThan(1000);
@@ -169,12 +169,11 @@ test("ping, topology and status", async () => {
   // Nodes that started first saw the last one as dead until it started.
   const status = await eventually(
     "all nodes are alive",
-    5000,
     async () => {
       const seen = await cluster().untilServing();
       return seen.nodes.every(({ state, status: own }) => state === "alive" && own !== null) && seen;
     },
-    200,
+    { intervalMs: 200 },
   );
   expect(status.shards.filter(({ shard }) => shard >= 0)).toHaveLength(SHARDS);
   expect(status.available).toBe(1);
@@ -184,12 +183,11 @@ test("ping, topology and status", async () => {
   // Leaderships move to a node that started late one after another.
   await eventually(
     "every node leads something",
-    10_000,
     async () => {
       const { shards } = await cluster().untilServing();
       return new Set(shards.map(({ leader }) => leader)).size === 3;
     },
-    200,
+    { intervalMs: 200 },
   );
 });
 
@@ -234,4 +232,4 @@ test("a write whose reply is lost is retried and happens once", async () => {
     lossy.filterReplies(() => "pass");
     for (const key of keys) expect(await clients[0]!.getText(key)).toBe(String(clients.length * each));
   });
-}, 90_000);
+});

@@ -15,7 +15,7 @@ import { eventually } from "../support/eventually.ts";
 import { pace } from "../support/pace.ts";
 import { testSeed } from "../support/seed.ts";
 
-const WAIT_MS = 20_000;
+const REQUEST_TIMEOUT_MS = 20_000;
 /** The example watches this prefix. */
 const ACCOUNTS = Array.from({ length: 8 }, (_, n) => `config/{bank}${n}`);
 const BALANCE = 100;
@@ -82,7 +82,7 @@ class Teller {
 test("under kills and pauses, transfers keep their sum and a watcher's copy equals the store", async () => {
   await withCluster({ shards: 2 }, async (cluster) => {
     await using cleanup = new AsyncDisposableStack();
-    const store = await cluster.connect({ requestTimeoutMs: WAIT_MS });
+    const store = await cluster.connect({ requestTimeoutMs: REQUEST_TIMEOUT_MS });
     await store.batch(ACCOUNTS.map((key) => [key, String(BALANCE)]));
     const watcher = start(cleanup, cluster, "config-watcher/watcher.ts");
     await watcher.says(/bank/);
@@ -94,7 +94,7 @@ test("under kills and pauses, transfers keep their sum and a watcher's copy equa
     const untilTransfers = async (): Promise<void> => {
       const count = (): number => sumOf(tellers.map(({ acknowledged }) => acknowledged));
       const goal = count() + 20;
-      await eventually("further transfers", WAIT_MS, () => count() >= goal);
+      await eventually("further transfers", () => count() >= goal);
       const balances = await store.transaction((tx) => Promise.all(ACCOUNTS.map((key) => tx.getText(key))), {
         attemptsMax: 2,
       });
@@ -123,7 +123,7 @@ test("under kills and pauses, transfers keep their sum and a watcher's copy equa
         .split("\n")
         .slice(0, -1)
         .map((line) => JSON.parse(line));
-    await eventually("the copy equals the store", WAIT_MS, async () => {
+    await eventually("the copy equals the store", async () => {
       const entries = await Array.fromAsync(store.scan({ prefix: "config/" }), ({ key, value }) => [
         fromUtf8(key),
         fromUtf8(value),
@@ -137,12 +137,12 @@ test("under kills and pauses, transfers keep their sum and a watcher's copy equa
     );
     expect(watcher.err).toBe("");
   });
-}, 90_000);
+});
 
 test("a paused leader is fenced off, and the election survives the loss of a node", async () => {
   await withCluster({ shards: 2 }, async (cluster) => {
     await using cleanup = new AsyncDisposableStack();
-    const store = await cluster.connect({ requestTimeoutMs: WAIT_MS });
+    const store = await cluster.connect({ requestTimeoutMs: REQUEST_TIMEOUT_MS });
     const writes = store.watch({ key: "{scheduler}leader" });
     await writes.ready;
     const leaders: string[] = [];
@@ -151,11 +151,7 @@ test("a paused leader is fenced off, and the election survives the loss of a nod
     })();
     const untilLeads = (name: string): Promise<unknown> => {
       const from = leaders.length;
-      return eventually(
-        `${name} writes`,
-        WAIT_MS,
-        () => leaders.length > from && leaders.at(-1)!.startsWith(name),
-      );
+      return eventually(`${name} writes`, () => leaders.length > from && leaders.at(-1)!.startsWith(name));
     };
     const ada = start(cleanup, cluster, "leader-election/candidate.ts", "ada");
     await untilLeads("ada");
@@ -188,4 +184,4 @@ test("a paused leader is fenced off, and the election survives the loss of a nod
     expect(new Set(tokens).size).toBe(new Set(leaders).size);
     expect(ada.err + grace.err).toBe("");
   });
-}, 90_000);
+});

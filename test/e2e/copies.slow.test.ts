@@ -23,4 +23,4 @@ test("copies of a founder and of a joined node are refused, and the live nodes k
     const { nodes } = await cluster.untilServing();
     expect(nodes.map(({ address }) => address)).toEqual(cluster.addresses());
   });
-}, 90_000);
+});

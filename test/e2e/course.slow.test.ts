@@ -14,8 +14,6 @@ import { freePorts } from "../support/free-port.ts";
 import { commandsOf, isShown, ShellSession, type ShownCommand } from "../support/shell-session.ts";
 
 const PAGE = readFileSync(join(ROOT, "docs/internals/course.md"), "utf8");
-const COMMAND_MS_MAX = 180_000;
-const SETTLE_MS_MAX = 15_000;
 /**
  * A reader types more slowly than the cluster settles, so the test may repeat commands that change nothing.
  */
@@ -51,7 +49,7 @@ test("the commands of the course print what the page shows", async () => {
     rewrite(join(clone, "examples/course/nodes.sh"), withPorts);
     const PATH = `${dirname(process.execPath)}:${process.env.PATH}`;
     await using shell = new ShellSession(clone, { PATH, HOME: clone });
-    expect(await shell.run("git init --quiet 2> /dev/null && git add src/raft", COMMAND_MS_MAX)).toBe("");
+    expect(await shell.run("git init --quiet 2> /dev/null && git add src/raft")).toBe("");
 
     const blocks = [...withPorts(PAGE).matchAll(/^```(console|console varying|diff)\n(.*?)^```$/gms)];
     expect(blocks.length).toBe(PAGE.split(/^```(?:console|diff)/m).length - 1);
@@ -62,16 +60,16 @@ test("the commands of the course print what the page shows", async () => {
   } finally {
     rmSync(clone, { recursive: true });
   }
-}, 240_000);
+});
 
 async function check(shell: ShellSession, { command, output }: ShownCommand, varies: boolean): Promise<void> {
   const attempt = async (): Promise<true> => {
-    const actual = await shell.run(command, COMMAND_MS_MAX);
+    const actual = await shell.run(command);
     // The planted bug may show in either Raft group.
     if (isShown(actual.replaceAll("the system group: ", "shard 0: "), output, varies)) return true;
     throw new Error(`$ ${command}\n${actual}\nbut the page shows:\n${output}`);
   };
-  await (ONLY_LOOKS.test(command) ? eventually(command, SETTLE_MS_MAX, attempt, 500) : attempt());
+  await (ONLY_LOOKS.test(command) ? eventually(command, attempt, { intervalMs: 500 }) : attempt());
 }
 
 /** The block names a file, and replaces one of its lines. */

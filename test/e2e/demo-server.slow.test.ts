@@ -8,13 +8,11 @@ import { LOAD_KEYSPACE } from "../../src/demo/load.ts";
 import { keyOfWrite, WriteLedger } from "../../src/demo/write-ledger.ts";
 import { DemoProcess, isAlive } from "../support/demo-process.ts";
 
-const TEST_MS = 90_000;
-
 describe("with --serve", () => {
   let demo: DemoProcess;
   beforeAll(async () => {
     demo = await DemoProcess.serve();
-  }, TEST_MS);
+  });
   afterAll(() => demo[Symbol.asyncDispose]());
 
   const connectToDemo = async () => connect((await demo.state()).nodes.map(({ address }) => address));
@@ -71,39 +69,31 @@ describe("with --serve", () => {
     client.close();
   });
 
-  test(
-    "killing the leader loses no write",
-    async () => {
-      expect(await demo.post("load/start")).toBe("204");
-      await demo.until("writes are read back", ({ load }) => load.readBack > 10);
-      expect(await demo.post("nodes/leader/kill")).toBe("204");
-      const { events, nodes, load } = await demo.untilLastEvent(/^Read back/);
-      const { id } = nodes.find(({ state, pid }) => state === "stopped" && pid === null)!;
-      expect(events.map(({ text }) => text)).toEqual([
-        "Started the load.",
-        `Killed ${id} (SIGKILL).`,
-        expect.stringMatching(/^Writes (resumed after|continued;.*) [\d,]+ ms\.$/),
-        expect.stringMatching(/^Read back all [\d,]+ acknowledged writes: none lost\.$/),
-      ]);
-      expect(load).toMatchObject({ isRunning: true, lost: 0 });
-      expect(await demo.post(`nodes/${id}/start`)).toBe("204");
-      await demo.untilNode(id, "running");
-    },
-    TEST_MS,
-  );
+  test("killing the leader loses no write", async () => {
+    expect(await demo.post("load/start")).toBe("204");
+    await demo.until("writes are read back", ({ load }) => load.readBack > 10);
+    expect(await demo.post("nodes/leader/kill")).toBe("204");
+    const { events, nodes, load } = await demo.untilLastEvent(/^Read back/);
+    const { id } = nodes.find(({ state, pid }) => state === "stopped" && pid === null)!;
+    expect(events.map(({ text }) => text)).toEqual([
+      "Started the load.",
+      `Killed ${id} (SIGKILL).`,
+      expect.stringMatching(/^Writes (resumed after|continued;.*) [\d,]+ ms\.$/),
+      expect.stringMatching(/^Read back all [\d,]+ acknowledged writes: none lost\.$/),
+    ]);
+    expect(load).toMatchObject({ isRunning: true, lost: 0 });
+    expect(await demo.post(`nodes/${id}/start`)).toBe("204");
+    await demo.untilNode(id, "running");
+  });
 
-  test(
-    "a write that was read back before a fault and is missing after it counts as lost",
-    async () => {
-      const deletion = await demo.fetch(`/v1/keys/${keyOfWrite(5)}?keyspace=${LOAD_KEYSPACE}`, {
-        method: "DELETE",
-      });
-      expect(deletion.status).toBe(204);
-      expect(await demo.post("nodes/n2/pause")).toBe("204");
-      expect((await demo.untilLastEvent(/^Read back all .*: 1 lost\.$/)).load.lost).toBe(1);
-    },
-    TEST_MS,
-  );
+  test("a write that was read back before a fault and is missing after it counts as lost", async () => {
+    const deletion = await demo.fetch(`/v1/keys/${keyOfWrite(5)}?keyspace=${LOAD_KEYSPACE}`, {
+      method: "DELETE",
+    });
+    expect(deletion.status).toBe(204);
+    expect(await demo.post("nodes/n2/pause")).toBe("204");
+    expect((await demo.untilLastEvent(/^Read back all .*: 1 lost\.$/)).load.lost).toBe(1);
+  });
 
   test("a signal ends all nodes, also a paused one, and deletes their data", async () => {
     const pids = (await demo.state()).nodes.map(({ pid }) => pid!);
@@ -115,23 +105,19 @@ describe("with --serve", () => {
   });
 });
 
-test(
-  "a script starts with an empty store, gets only replies, and outlives n1",
-  async () => {
-    await using demo = new DemoProcess("--json");
-    demo.command.process.stdin.write("scan\nput a 1\nkill n1\nget a\nkill n1\nnodes\n");
-    demo.command.process.stdin.end();
-    expect(await demo.command.exitCode()).toBe(1);
-    const lines = demo.command.out.trimEnd().split("\n");
-    expect(lines.map((line) => JSON.parse(line))).toMatchObject([
-      { entries: [] },
-      {},
-      { events: [{ text: "Killed n1 (SIGKILL)." }] },
-      { value: "1" },
-      { error: { message: "cannot kill n1: it is stopped", line: 5 } },
-      { nodes: [{ state: "stopped" }, { state: "running" }, { state: "running" }] },
-    ]);
-    expect([demo.leftovers(), demo.command.err]).toEqual([[], ""]);
-  },
-  TEST_MS,
-);
+test("a script starts with an empty store, gets only replies, and outlives n1", async () => {
+  await using demo = new DemoProcess("--json");
+  demo.command.process.stdin.write("scan\nput a 1\nkill n1\nget a\nkill n1\nnodes\n");
+  demo.command.process.stdin.end();
+  expect(await demo.command.exitCode()).toBe(1);
+  const lines = demo.command.out.trimEnd().split("\n");
+  expect(lines.map((line) => JSON.parse(line))).toMatchObject([
+    { entries: [] },
+    {},
+    { events: [{ text: "Killed n1 (SIGKILL)." }] },
+    { value: "1" },
+    { error: { message: "cannot kill n1: it is stopped", line: 5 } },
+    { nodes: [{ state: "stopped" }, { state: "running" }, { state: "running" }] },
+  ]);
+  expect([demo.leftovers(), demo.command.err]).toEqual([[], ""]);
+});

@@ -47,4 +47,4 @@ test("a deposed leader of the system group does not answer keyspace requests fro
     }
     expect(staleAnswers).toEqual([]);
   });
-}, 90_000);
+});

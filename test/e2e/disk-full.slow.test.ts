@@ -16,8 +16,6 @@ const CLIENTS = 4;
 /** Room for a segment of the log, a spare one, and some tables. */
 const DISK_BYTES = 96 * 1024 * 1024;
 const LARGE = "v".repeat(256 * 1024);
-/** Longest time until a node notices that its disk is full, or has room again, and the cluster reacts. */
-const NOTICED_MS_MAX = 20_000;
 
 function ballastOf(node: NodeProcess): Ballast {
   return new Ballast(node.pid, node.dataDirectory);
@@ -35,7 +33,7 @@ async function writeUntil(
   isEnough: () => boolean | Promise<boolean>,
 ): Promise<void> {
   const keys = keyOfEachShard(SHARDS, "large");
-  await eventually(what, 3 * NOTICED_MS_MAX, async () => {
+  await eventually(what, async () => {
     await Promise.allSettled(keys.map((key) => client.put(key, LARGE)));
     return await isEnough();
   });
@@ -60,12 +58,11 @@ test.skipIf(!canMount())(
       await writeUntil("n1 has a full disk", client, () => isReadOnly(cluster, full));
       await eventually(
         "n1 leads nothing",
-        NOTICED_MS_MAX,
         async () => {
           const { shards } = await cluster.status();
           return shards.every(({ leader }) => leader !== null && leader !== full.id);
         },
-        200,
+        { intervalMs: 200 },
       );
       const since = performance.now();
       await Promise.all(keyOfEachShard(SHARDS, "meanwhile").map((key) => client.put(key, "written")));
@@ -73,26 +70,21 @@ test.skipIf(!canMount())(
       expect(full.isRunning).toBe(true);
 
       ballast.remove();
-      await eventually(
-        "n1 accepts writes again",
-        NOTICED_MS_MAX,
-        async () => !(await isReadOnly(cluster, full)),
-        200,
-      );
+      await eventually("n1 accepts writes again", async () => !(await isReadOnly(cluster, full)), {
+        intervalMs: 200,
+      });
       await cluster.untilCaughtUp(full);
       await eventually(
         "n1 leads again",
-        NOTICED_MS_MAX,
         async () => {
           const { shards } = await cluster.status();
           return shards.some(({ leader }) => leader === full.id);
         },
-        200,
+        { intervalMs: 200 },
       );
       await judge(workload, client);
     });
   },
-  90_000,
 );
 
 test.skipIf(!canMount())(
@@ -118,10 +110,9 @@ test.skipIf(!canMount())(
       expect(await client.getText(kept)).toBe("here");
 
       for (const ballast of ballasts) ballast.remove();
-      await eventually("writes succeed again", NOTICED_MS_MAX, () => client.put(kept, "there"));
+      await eventually("writes succeed again", () => client.put(kept, "there"));
       expect(await client.getText(kept)).toBe("there");
       await judge(workload, client);
     });
   },
-  90_000,
 );

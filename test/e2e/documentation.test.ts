@@ -12,6 +12,7 @@ import { programOf } from "../../src/cli/programs.ts";
 import { splitLine } from "../../src/cli/quoting.ts";
 import { parseNodeConfig } from "../../src/node/command-line/node-arguments.ts";
 import { installBuiltPackage } from "../support/built-package.ts";
+import { HANGING_WAIT_MS } from "../support/hang-limit.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const ROOT = join(import.meta.dir, "../..");
@@ -73,14 +74,13 @@ describe("programs", () => {
           cwd: project,
           stdout: "pipe",
           stderr: "pipe",
-          timeout: 15_000,
+          timeout: HANGING_WAIT_MS,
         });
         const [output, errors] = await Promise.all([child.stdout.text(), child.stderr.text()]);
         expect({ errors, code: await child.exited }).toEqual({ errors: "", code: 0 });
         expect(output.trimEnd().split("\n")).toEqual(expected);
       }
     },
-    90_000,
   );
 });
 

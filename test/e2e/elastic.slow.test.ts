@@ -9,6 +9,7 @@ import type { ClusterStatus } from "../../protocol/messages.ts";
 import type { Client } from "../../src/client/client.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { HANGING_WAIT_MS } from "../support/hang-limit.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
 import type { NodeProcess } from "../support/node-process.ts";
@@ -31,11 +32,8 @@ const BALLAST_KEYS = 16;
 const BALLAST = new Uint8Array(16_384);
 /** The mean pause of a client between two operations, so that the clients do not take all CPU time. */
 const PAUSE_MS = 30;
-const CHANGE_MS_MAX = 60_000;
 type Newcomers = [NodeProcess, NodeProcess, NodeProcess, NodeProcess];
 
-/** `redis-cli` has no option for this timeout. */
-const COMMAND_MS_MAX = 10_000;
 /** How often each client must go through all its keys before it counts as working. */
 const ROUNDS = 2;
 
@@ -58,17 +56,16 @@ test("1 → 3 → 5 → 3 nodes with a node killed during each step's moves: eve
     // Placement paces moves by the sizes that gossip reports.
     await eventually(
       "gossip reports the size of the data",
-      CHANGE_MS_MAX,
       async () => {
         const { load } = (await cluster.status()).nodes[0]!;
         return load !== null && load.dataBytes >= SHARDS * BALLAST_KEYS * BALLAST.length;
       },
-      200,
+      { intervalMs: 200 },
     );
     const untilAllWork = async (when: string): Promise<void> => {
       const goals = counters.map(({ rounds }) => rounds + ROUNDS);
       const acknowledged = workload.acknowledged + ROUNDS * SHARDS;
-      await eventually(`every client makes progress ${when}`, CHANGE_MS_MAX, () => {
+      await eventually(`every client makes progress ${when}`, () => {
         if (counters.some(({ problem }) => problem !== undefined)) return true;
         const late = counters.filter(({ rounds }, i) => rounds < goals[i]!).map(({ waitsFor }) => waitsFor);
         if (workload.acknowledged < acknowledged) late.push("the bundled client's writes");
@@ -107,9 +104,7 @@ test("1 → 3 → 5 → 3 nodes with a node killed during each step's moves: eve
     await untilOn(cluster, ["n3", "n4", "n5"]);
     await untilAllWork("while n2 holds nothing");
     await operator.removeNode("n2");
-    await eventually("n2 stops by itself", CHANGE_MS_MAX, () =>
-      n2.lines.includes("--- n2 ended: exit code 3"),
-    );
+    await eventually("n2 stops by itself", () => n2.lines.includes("--- n2 ended: exit code 3"));
     await untilAllWork("on three others");
 
     for (const counter of counters) await counter.stop();
@@ -118,7 +113,7 @@ test("1 → 3 → 5 → 3 nodes with a node killed during each step's moves: eve
     await workload.readAll(operator);
     assertLinearizable(workload.history);
   });
-}, 240_000);
+});
 
 /**
  * Waits until some shards have moved to `newcomers` and others are still moving, and kills the node that
@@ -133,14 +128,13 @@ async function inTheMiddle(
   const before = votesOf(await cluster.status(), newcomers);
   const victim = await eventually(
     `shards are moving to ${newcomers}`,
-    CHANGE_MS_MAX,
     async () => {
       const status = await cluster.status();
       const isMoving = status.moves.some(({ joining }) => joining.some((node) => newcomers.includes(node)));
       const isMiddle = isMoving && status.outlook.toCome > 0;
       return isMiddle && votesOf(status, newcomers) > before ? choose(status) : undefined;
     },
-    50,
+    { intervalMs: 50 },
   );
   await cluster.node(victim).kill("SIGKILL");
   const { underWay, toCome } = await operator.rebalance({ dryRun: true });
@@ -167,7 +161,6 @@ function leaderOfSystem({ nodes }: ClusterStatus): string | undefined {
 async function untilOn(cluster: TestCluster, nodes: readonly string[]): Promise<void> {
   await eventually(
     `the shards are on ${nodes}`,
-    CHANGE_MS_MAX,
     async () => {
       const status = await cluster.status();
       const led = status.nodes.flatMap((node) => node.status?.shards ?? []).filter(isLedShard);
@@ -180,7 +173,7 @@ async function untilOn(cluster: TestCluster, nodes: readonly string[]): Promise<
       const holds = (id: string): boolean => led.some(({ voters }) => voters.includes(id as never));
       return fits && led.length === SHARDS && status.moves.length === 0 && nodes.every(holds);
     },
-    200,
+    { intervalMs: 200 },
   );
 }
 
@@ -199,7 +192,7 @@ function redisCli(cluster: TestCluster): RedisCommands {
     const child = Bun.spawn(["redis-cli", "-c", "-p", String(port), ...args], {
       stdin: "ignore",
       stderr: "pipe",
-      timeout: COMMAND_MS_MAX,
+      timeout: HANGING_WAIT_MS,
     });
     const [answer, complaint] = await Promise.all([child.stdout, child.stderr].map(textOf));
     // It prints errors like values, or explains a missing reply on standard error.
@@ -276,7 +269,6 @@ class Counter {
     this.#waitsFor = what;
     const { answer } = await eventually(
       `an answer to ${what}`,
-      CHANGE_MS_MAX,
       async () => {
         try {
           return { answer: await ask() };
@@ -285,7 +277,7 @@ class Counter {
           return { answer: `${what}: ${error}` };
         }
       },
-      200,
+      { intervalMs: 200 },
     );
     return answer;
   }

@@ -26,5 +26,4 @@ test.skipIf(!canMount())(
     console.log(output.trim());
     expect(output).toMatch(/^full after \d+ batches, [1-9]\d* refused, \d+ keys\n$/);
   },
-  90_000,
 );

@@ -100,4 +100,4 @@ test(`a process that is killed ${KILLS} times during writes loses nothing that i
   const batches = counts.reduce((sum, count) => sum + count, 0);
   console.log(`${batches} batches, ${KILLS} kills, ${(performance.now() - beganAtMs).toFixed(0)} ms`);
   expect(batches).toBeGreaterThan(KILLS * 20);
-}, 120_000);
+});

@@ -10,8 +10,6 @@ import { eventually } from "../support/eventually.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 
 const MIB = 1024 * 1024;
-const WAIT_MS = 15_000;
-const TEST_MS = 90_000;
 /** The data exceeds a memtable, because the leaderless store writes no table before that. */
 const KEYS = Array.from({ length: 360 }, (_, i) => `key:${i}`);
 const VALUE_BYTES = 100_000;
@@ -41,9 +39,8 @@ async function fill(cluster: TestCluster): Promise<void> {
   for (const keyspace of await keyspacesOf(cluster)) await putAll(keyspace);
   await eventually(
     "the leaderless store has written a table",
-    WAIT_MS,
     async () => (await enginesOf(cluster)).some(({ name, flushes }) => name === "leaderless" && flushes > 0),
-    200,
+    { intervalMs: 200 },
   );
 }
 
@@ -71,49 +68,37 @@ function tableBytes(node: NodeProcess, store: (typeof STORES)[number]): number {
   return tables.reduce((sum, name) => sum + statSync(join(directory, name)).size, 0);
 }
 
-test(
-  "--block-cache-mib limits the cache of each store",
-  () =>
-    withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
-      await fill(cluster);
-      const cachedBytes = async (...flags: string[]): Promise<number[]> => {
-        await restart(cluster, "n1", ...flags);
-        await expectAllKeys(cluster);
-        return (await enginesOf(cluster)).map((engine) => engine.blockCacheBytes);
-      };
-      const [byDefault, limited] = [await cachedBytes(), await cachedBytes("--block-cache-mib", "1")];
-      expect(limited).toHaveLength(STORES.length);
-      expect(Math.min(...byDefault)).toBeGreaterThan(DATA_BYTES / 2);
-      expect(Math.min(...limited)).toBeGreaterThan(MIB / 2);
-      expect(Math.max(...limited)).toBeLessThanOrEqual(MIB);
-    }),
-  TEST_MS,
-);
-
-test(
-  "a block cache that is too large for the machine ends the node with the code of an invalid flag",
-  () =>
-    withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
-      const tooLarge = Math.floor(systemLimits().memoryBytes / MIB / 4) + 1;
-      await expect(restart(cluster, "n1", "--block-cache-mib", String(tooLarge))).rejects.toThrow(
-        /exit code 2 before it served.*--block-cache-mib must be a number/s,
-      );
-    }),
-  TEST_MS,
-);
-
-test(
-  "--compression shrinks the new tables of both stores, and a node without it still reads them",
-  () =>
-    withCluster({ nodes: 1, shards: 1, flags: ["--compression", "zstd"] }, async (cluster) => {
-      await fill(cluster);
-      expect(cluster.node("n1").lines.join("\n")).toMatch(/compression of new data files.*zstd/);
-      const node = await restart(cluster, "n1");
-      for (const store of STORES) expect(tableBytes(node, store)).toBeWithin(1, DATA_BYTES / 10);
+test("--block-cache-mib limits the cache of each store", () =>
+  withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
+    await fill(cluster);
+    const cachedBytes = async (...flags: string[]): Promise<number[]> => {
+      await restart(cluster, "n1", ...flags);
       await expectAllKeys(cluster);
-      await putAll(await cluster.connect());
-      await node.kill("SIGTERM");
-      expect(tableBytes(node, "engine")).toBeGreaterThan(DATA_BYTES);
-    }),
-  TEST_MS,
-);
+      return (await enginesOf(cluster)).map((engine) => engine.blockCacheBytes);
+    };
+    const [byDefault, limited] = [await cachedBytes(), await cachedBytes("--block-cache-mib", "1")];
+    expect(limited).toHaveLength(STORES.length);
+    expect(Math.min(...byDefault)).toBeGreaterThan(DATA_BYTES / 2);
+    expect(Math.min(...limited)).toBeGreaterThan(MIB / 2);
+    expect(Math.max(...limited)).toBeLessThanOrEqual(MIB);
+  }));
+
+test("a block cache that is too large for the machine ends the node with the code of an invalid flag", () =>
+  withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
+    const tooLarge = Math.floor(systemLimits().memoryBytes / MIB / 4) + 1;
+    await expect(restart(cluster, "n1", "--block-cache-mib", String(tooLarge))).rejects.toThrow(
+      /exit code 2 before it served.*--block-cache-mib must be a number/s,
+    );
+  }));
+
+test("--compression shrinks the new tables of both stores, and a node without it still reads them", () =>
+  withCluster({ nodes: 1, shards: 1, flags: ["--compression", "zstd"] }, async (cluster) => {
+    await fill(cluster);
+    expect(cluster.node("n1").lines.join("\n")).toMatch(/compression of new data files.*zstd/);
+    const node = await restart(cluster, "n1");
+    for (const store of STORES) expect(tableBytes(node, store)).toBeWithin(1, DATA_BYTES / 10);
+    await expectAllKeys(cluster);
+    await putAll(await cluster.connect());
+    await node.kill("SIGTERM");
+    expect(tableBytes(node, "engine")).toBeGreaterThan(DATA_BYTES);
+  }));

@@ -36,7 +36,7 @@ async function startClients(cluster: TestCluster): Promise<Client[]> {
 
 async function untilWritten(workload: Workload, count: number): Promise<void> {
   const goal = workload.acknowledged + count;
-  await eventually(`${count} more acknowledged writes`, PROGRESS_MS_MAX, () => workload.acknowledged >= goal);
+  await eventually(`${count} more acknowledged writes`, () => workload.acknowledged >= goal);
 }
 
 /** Stops the workload, reads all keys once more, and checks the whole history. */
@@ -76,7 +76,7 @@ test("the leader of most shards is killed repeatedly: nothing is lost, and every
     console.log(`longest time without any acknowledged write after each kill, ms: ${list(gaps)}`);
     await judge(workload, prober);
   });
-}, 90_000);
+});
 
 test("after a crash of all nodes at once, all acknowledged data are there", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -93,52 +93,46 @@ test("after a crash of all nodes at once, all acknowledged data are there", asyn
     }
     await judge(workload, await cluster.connect());
   });
-}, 90_000);
+});
 
 test.each([
   ["linearizable", []],
   ["lease", ["--lease-drift-percent", "10"]],
-] as const)(
-  "a leader that freezes and resumes serves no stale reads: %s",
-  async (consistency, flags) => {
-    await withCluster({ shards: SHARDS, flags }, async (cluster) => {
-      const workload = startWorkload(await startClients(cluster), { seed: SEED + 2, pauseMsMax });
-      const client = await cluster.connect();
-      const keys = keyOfEachShard(SHARDS, "frozen");
-      for (let round = 0; round < FREEZES; round++) {
-        await Promise.all(keys.map((key) => client.put(key, `old ${round}`)));
-        const frozen = await cluster.busiestLeader();
-        const connections = await Promise.all(keys.map(() => RawConnection.open(frozen.port)));
-        for (const connection of connections) await connection.handshake();
-        // With leases, the leader has some now.
-        for (const key of keys) await client.get(key, { consistency });
-        frozen.pause();
-        const frozenAt = performance.now();
-        await Promise.all(keys.map((key) => client.put(key, `new ${round}`)));
-        console.log(
-          `from a freeze to a write in every shard: ${(performance.now() - frozenAt).toFixed(0)} ms`,
-        );
-        // These requests wait in the sockets. The resumed node reads them first, while it still believes that
-        // it leads.
-        for (const [index, key] of keys.entries()) {
-          connections[index]!.send(requestBytes({ kind: "get", key: utf8(key), consistency }));
-        }
-        frozen.resume();
-        const answers = await Promise.all(connections.map((connection) => connection.response()));
-        for (const answer of answers) {
-          if (answer.kind !== "error") {
-            expect(answer.kind === "value" && fromUtf8(answer.value!)).toBe(`new ${round}`);
-          }
-        }
-        for (const connection of connections) connection.close();
-        await cluster.untilCaughtUp(frozen);
-        await untilWritten(workload, 100);
+] as const)("a leader that freezes and resumes serves no stale reads: %s", async (consistency, flags) => {
+  await withCluster({ shards: SHARDS, flags }, async (cluster) => {
+    const workload = startWorkload(await startClients(cluster), { seed: SEED + 2, pauseMsMax });
+    const client = await cluster.connect();
+    const keys = keyOfEachShard(SHARDS, "frozen");
+    for (let round = 0; round < FREEZES; round++) {
+      await Promise.all(keys.map((key) => client.put(key, `old ${round}`)));
+      const frozen = await cluster.busiestLeader();
+      const connections = await Promise.all(keys.map(() => RawConnection.open(frozen.port)));
+      for (const connection of connections) await connection.handshake();
+      // With leases, the leader has some now.
+      for (const key of keys) await client.get(key, { consistency });
+      frozen.pause();
+      const frozenAt = performance.now();
+      await Promise.all(keys.map((key) => client.put(key, `new ${round}`)));
+      console.log(`from a freeze to a write in every shard: ${(performance.now() - frozenAt).toFixed(0)} ms`);
+      // These requests wait in the sockets. The resumed node reads them first, while it still believes that
+      // it leads.
+      for (const [index, key] of keys.entries()) {
+        connections[index]!.send(requestBytes({ kind: "get", key: utf8(key), consistency }));
       }
-      await judge(workload, client);
-    });
-  },
-  90_000,
-);
+      frozen.resume();
+      const answers = await Promise.all(connections.map((connection) => connection.response()));
+      for (const answer of answers) {
+        if (answer.kind !== "error") {
+          expect(answer.kind === "value" && fromUtf8(answer.value!)).toBe(`new ${round}`);
+        }
+      }
+      for (const connection of connections) connection.close();
+      await cluster.untilCaughtUp(frozen);
+      await untilWritten(workload, 100);
+    }
+    await judge(workload, client);
+  });
+});
 
 test("a partitioned leader serves no stale reads, with lost packets or broken connections", async () => {
   await withCluster({ shards: SHARDS, proxies: "links" }, async (cluster) => {
@@ -163,7 +157,7 @@ test("a partitioned leader serves no stale reads, with lost packets or broken co
     }
     await judge(workload, client);
   });
-}, 90_000);
+});
 
 /** A client that asks the other nodes before `node`. */
 async function connectPast(cluster: TestCluster, node: NodeProcess): Promise<Client> {

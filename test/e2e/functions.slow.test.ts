@@ -12,32 +12,24 @@ async function call({ port }: NodeProcess, ...words: string[]): Promise<string> 
 const code = (n: number) =>
   `#!lua name=lib${n}\nredis.register_function('f${n}', function() return ${n} end)`;
 
-test(
-  "libraries survive the death of each node and a restart of all, and reach a node that joins",
-  () =>
-    withCluster({ nodes: 3, shards: 2 }, async (cluster) => {
-      for (const [n, node] of cluster.nodes.entries()) {
-        await node.kill();
-        const [first, second] = cluster.others(node);
-        expect(await call(first!, "FUNCTION", "LOAD", code(n))).toEndWith(`lib${n}`);
-        await cluster.untilServing();
-        expect(await call(second!, "FCALL", `f${n}`, "0")).toBe(`:${n}`);
-        await node.start();
-        await cluster.untilServing();
-      }
-      // A clean stop stores the libraries in the engine, as a snapshot has them.
-      await Promise.all(cluster.nodes.map((node) => node.kill("SIGTERM")));
-      await Promise.all(cluster.nodes.map((node) => node.start()));
+test("libraries survive the death of each node and a restart of all, and reach a node that joins", () =>
+  withCluster({ nodes: 3, shards: 2 }, async (cluster) => {
+    for (const [n, node] of cluster.nodes.entries()) {
+      await node.kill();
+      const [first, second] = cluster.others(node);
+      expect(await call(first!, "FUNCTION", "LOAD", code(n))).toEndWith(`lib${n}`);
       await cluster.untilServing();
-      await cluster.joiner("n4").start();
-      for (const node of cluster.nodes) {
-        await eventually(
-          "the node serves",
-          15_000,
-          async () => (await call(node, "FCALL", "f0", "0")) === ":0",
-        );
-        for (const n of [1, 2]) expect(await call(node, "FCALL", `f${n}`, "0")).toBe(`:${n}`);
-      }
-    }),
-  90_000,
-);
+      expect(await call(second!, "FCALL", `f${n}`, "0")).toBe(`:${n}`);
+      await node.start();
+      await cluster.untilServing();
+    }
+    // A clean stop stores the libraries in the engine, as a snapshot has them.
+    await Promise.all(cluster.nodes.map((node) => node.kill("SIGTERM")));
+    await Promise.all(cluster.nodes.map((node) => node.start()));
+    await cluster.untilServing();
+    await cluster.joiner("n4").start();
+    for (const node of cluster.nodes) {
+      await eventually("the node serves", async () => (await call(node, "FCALL", "f0", "0")) === ":0");
+      for (const n of [1, 2]) expect(await call(node, "FCALL", `f${n}`, "0")).toBe(`:${n}`);
+    }
+  }));

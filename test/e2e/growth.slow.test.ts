@@ -9,7 +9,6 @@ import { keyOfEachShard } from "../support/keys.ts";
 import { pace } from "../support/pace.ts";
 
 const KEYS = keyOfEachShard(64, "key");
-const WAIT_MS = 90_000;
 /** The status of six nodes with 64 shards is expensive, and frequent polls would slow the moves. */
 const POLL_MS = 1000;
 /** The pause of a client after each key, so that the clients do not take all CPU time. */
@@ -23,7 +22,6 @@ function sharesOf({ nodes }: ClusterStatus): number[] {
 async function untilPlaced(cluster: TestCluster, groups: number, shares: readonly number[]): Promise<void> {
   await eventually(
     "the replicas are placed",
-    WAIT_MS,
     async () => {
       const status = await cluster.status();
       expect([onePerGroup(status.shards).length, sharesOf(status), status.moves]).toEqual([
@@ -33,7 +31,7 @@ async function untilPlaced(cluster: TestCluster, groups: number, shares: readonl
       ]);
       return true;
     },
-    POLL_MS,
+    { intervalMs: POLL_MS },
   );
 }
 
@@ -63,15 +61,14 @@ test("a cluster grows from one node to three to six, splits by itself, and fails
       await untilPlaced(cluster, 8, [32, 32, 32, 32, 32, 32]);
       await eventually(
         "every node leads a group",
-        WAIT_MS,
         async () => new Set((await cluster.untilServing()).shards.map(({ leader }) => leader)).size === 6,
-        POLL_MS,
+        { intervalMs: POLL_MS },
       );
       isDone = true;
     };
     await Promise.all([grow(), ...keyspaces.map((keyspace) => count(keyspace, () => isDone))]);
   });
-}, 120_000);
+});
 
 test("a pinned group stays whole, takes commands for any of its shards, and moves", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
@@ -93,4 +90,4 @@ test("a pinned group stays whole, takes commands for any of its shards, and move
     expect(await client.getText(KEYS[63]!)).toBe("before");
     await putAll("after");
   });
-}, 90_000);
+});

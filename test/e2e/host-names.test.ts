@@ -30,9 +30,9 @@ test("a node joins by a host name, skips an unknown one, and is reachable by its
     expect(status.nodes.map(({ address }) => address)).toEqual([n1!.address, `localhost:${port}`]);
     // Other nodes and clients use the advertised name.
     const client = await connect({ addresses: [`localhost:${n1!.port}`] });
-    await eventually("n2 leads a shard", 20_000, () => client.transferLeader("n2", { shard: 0 }));
+    await eventually("n2 leads a shard", () => client.transferLeader("n2", { shard: 0 }));
     for (let i = 0; i < 20; i++) await client.put(`k${i}`, `v${i}`);
     for (let i = 0; i < 20; i++) expect(fromUtf8((await client.get(`k${i}`))!)).toBe(`v${i}`);
     client.close();
   });
-}, 90_000);
+});

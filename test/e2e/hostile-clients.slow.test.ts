@@ -209,10 +209,10 @@ test("clients that stall, do not read or send noise are disconnected, with bound
     const patienceMs = DEFAULT_SERVER_LIMITS.unreadReplyMsMax + 10_000;
     await eventually(
       "the node disconnects clients that do not read",
-      patienceMs,
       () =>
         node.lines.filter((line) => / disconnected a client .*bytes of replies/.test(line)).length >=
         deaf.length,
+      { deadlineMs: patienceMs },
     );
     for (const connection of deaf) connection.close();
   } finally {
@@ -225,7 +225,7 @@ test("clients that stall, do not read or send noise are disconnected, with bound
   // Each of them requested a gibibyte.
   expect(highest - before).toBeLessThan(DEAF.length * DEFAULT_SERVER_LIMITS.replyBytesMax);
   expect(cluster().nodes.every(({ isRunning }) => isRunning)).toBe(true);
-}, 180_000);
+});
 
 /** Starts a valid message and never completes it. Resolves when the node has closed the connection. */
 async function untilStalledIsCutOff(beginning: Uint8Array): Promise<void> {

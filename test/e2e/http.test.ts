@@ -228,7 +228,7 @@ describe("entity tags", () => {
     const { status, headers } = await http.with({ [name]: tags }).send(`POST ${path}`, body);
     expect([status, await client.getText("tagged")]).toEqual([200, "changed"]);
     expect(headers.get("warning")).toStartWith(`299 - "POST ${path} ignores ${name}`);
-    await eventually("the warning is logged", 1_000, () => node.lines.join().includes(`ignores ${name}`));
+    await eventually("the warning is logged", () => node.lines.join().includes(`ignores ${name}`));
     expect((await http.send(`POST ${path}`, body)).headers.has("warning")).toBe(false);
   });
 
@@ -368,7 +368,7 @@ describe("commands", () => {
 
   test("a blocking command waits, times out, and takes nothing for a client that has left", async () => {
     const blocked = (count: number) =>
-      eventually(`${count} blocked clients`, 3000, async () =>
+      eventually(`${count} blocked clients`, async () =>
         (await client.command<string>(["INFO", "clients"])).includes(`blocked_clients:${count}\r`),
       );
     expect((await http.command(["BLPOP", "jobs", "0.05"])).json).toEqual({ result: null });
@@ -466,7 +466,7 @@ describe("users", () => {
     expect((await ada.command(["ACL", "WHOAMI"])).json).toEqual({ result: "ada" });
     await ada.command(["ACL", "SETUSER", "ada", "off"]);
     expect(await ada.status("GET /v1/keyspaces")).toBe(401);
-    await eventually("the audit log has the failure and the change", 10_000, () => {
+    await eventually("the audit log has the failure and the change", () => {
       const lines = readFileSync(join(node.dataDirectory, "audit.log"), "utf8").split("\n");
       const own = lines.filter((line) => line.includes('"user":"ada"') && line.includes("127.0.0.1:"));
       return own.some((line) => line.includes("HTTP")) && own.some((line) => line.includes("off"));

@@ -32,4 +32,4 @@ test("a quiescent group uses little memory", async () => {
   const kibPerGroup = (many - few) / (512 - 64) / NODES / 1024;
   expect(kibPerGroup).toBeGreaterThan(1);
   expect(kibPerGroup).toBeLessThan(KIB_PER_GROUP_MAX);
-}, 180_000);
+});

@@ -19,7 +19,6 @@ import { commandOf } from "../support/programs.ts";
 import { canMount, onSmallDisk } from "../support/small-disk.ts";
 import { testJob } from "../support/test-job.ts";
 
-const TEST_MS = 90_000;
 const SHARDS = 4;
 const directory = mkdtempSync(join(tmpdir(), "flotilla-import-"));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -47,74 +46,70 @@ async function failOver(cluster: TestCluster, key: string): Promise<{ back: Prom
     (await cluster.status(cluster.others(node)[0])).shards.every(
       ({ leader }) => leader !== null && leader !== node.id,
     );
-  const back = eventually("new leaders", 20_000, hasSuccessor, 200)
+  const back = eventually("new leaders", hasSuccessor, { intervalMs: 200 })
     .then(() => node.kill())
     .then(() => node.start())
     .then(() => cluster.untilCaughtUp(node));
   return { back };
 }
 
-test(
-  "an import and an export survive the loss of leaders",
-  () =>
-    withCluster({ shards: SHARDS }, async (cluster) => {
-      const client = await cluster.connect();
-      let failure = { back: Promise.resolve() as Promise<unknown> };
-      const fail = async (key: string): Promise<void> => {
-        await failure.back;
-        failure = await failOver(cluster, key);
-      };
-      const parts = async function* (key: string, partOf: (texts: string[]) => Collection) {
-        yield partOf(numbers(7000, 1));
-        await fail(key);
-        yield partOf(numbers(7000, 7001));
-      };
-      const state = () => ({ lastId: idAt(14_000), maxDeletedId: idAt(0), entriesAdded: 14_000, groups: [] });
-      const entries = (texts: string[]) =>
-        texts.map((text) => ({ id: idAt(Number(text)), fields: [utf8(text), utf8(text)] }));
-      const source = async function* () {
-        yield strings(numbers(10_000));
-        await fail("1");
-        yield strings(numbers(5000, 10_000));
-        yield numbers(5000, 15_000).map((key) => itemOf(key, { type: "set", elements: [utf8(key)] }));
-        yield [
-          itemOf("list", {
-            type: "parts",
-            parts: parts("list", (texts) => ({ type: "list", elements: texts.map(utf8) })),
-          }),
-        ];
-        yield [
-          itemOf("stream", {
-            type: "parts",
-            parts: parts("stream", (texts) => ({ type: "stream", elements: entries(texts), state })),
-          }),
-        ];
-      };
-      const job = testJob();
-      const tally = new ImportTally(job);
-      await importItems(
-        job,
-        client,
-        source(),
-        { keyspace: "default", replaces: false, isDryRun: false },
-        tally,
-      );
-      expect([tally.written + tally.existing, tally.refusals.listed]).toEqual([20_002, []]);
-      expect(await client.command<string[]>(["LRANGE", "list", 0, -1])).toEqual(numbers(14_000, 1));
-      expect(await client.command<number>(["XLEN", "stream"])).toBe(14_000);
-
-      const path = join(directory, "failover.jsonl");
-      await exportFile(job, client, {
-        path,
-        format: interrupted(() => fail("1")),
-        keyspace: undefined,
-        prefix: undefined,
-      });
-      expect(keysIn(path)).toEqual([...numbers(20_000), "list", "stream"].sort());
+test("an import and an export survive the loss of leaders", () =>
+  withCluster({ shards: SHARDS }, async (cluster) => {
+    const client = await cluster.connect();
+    let failure = { back: Promise.resolve() as Promise<unknown> };
+    const fail = async (key: string): Promise<void> => {
       await failure.back;
-    }),
-  TEST_MS,
-);
+      failure = await failOver(cluster, key);
+    };
+    const parts = async function* (key: string, partOf: (texts: string[]) => Collection) {
+      yield partOf(numbers(7000, 1));
+      await fail(key);
+      yield partOf(numbers(7000, 7001));
+    };
+    const state = () => ({ lastId: idAt(14_000), maxDeletedId: idAt(0), entriesAdded: 14_000, groups: [] });
+    const entries = (texts: string[]) =>
+      texts.map((text) => ({ id: idAt(Number(text)), fields: [utf8(text), utf8(text)] }));
+    const source = async function* () {
+      yield strings(numbers(10_000));
+      await fail("1");
+      yield strings(numbers(5000, 10_000));
+      yield numbers(5000, 15_000).map((key) => itemOf(key, { type: "set", elements: [utf8(key)] }));
+      yield [
+        itemOf("list", {
+          type: "parts",
+          parts: parts("list", (texts) => ({ type: "list", elements: texts.map(utf8) })),
+        }),
+      ];
+      yield [
+        itemOf("stream", {
+          type: "parts",
+          parts: parts("stream", (texts) => ({ type: "stream", elements: entries(texts), state })),
+        }),
+      ];
+    };
+    const job = testJob();
+    const tally = new ImportTally(job);
+    await importItems(
+      job,
+      client,
+      source(),
+      { keyspace: "default", replaces: false, isDryRun: false },
+      tally,
+    );
+    expect([tally.written + tally.existing, tally.refusals.listed]).toEqual([20_002, []]);
+    expect(await client.command<string[]>(["LRANGE", "list", 0, -1])).toEqual(numbers(14_000, 1));
+    expect(await client.command<number>(["XLEN", "stream"])).toBe(14_000);
+
+    const path = join(directory, "failover.jsonl");
+    await exportFile(job, client, {
+      path,
+      format: interrupted(() => fail("1")),
+      keyspace: undefined,
+      prefix: undefined,
+    });
+    expect(keysIn(path)).toEqual([...numbers(20_000), "list", "stream"].sort());
+    await failure.back;
+  }));
 
 /** Calls `fault` before the hundredth item. */
 function interrupted(fault: () => Promise<unknown>): OutputFormat {
@@ -136,73 +131,65 @@ function keysIn(path: string): string[] {
   return records.flatMap(({ key, more }) => (key === undefined || more ? [] : [key])).sort();
 }
 
-test(
-  "an export continues after a split, and leaves out a large key that is deleted",
-  () =>
-    withCluster({ nodes: 1, shards: "default" }, async (cluster) => {
-      const client = await cluster.connect();
-      await client.putMany(numbers(20_000).map((key) => [key, key]));
-      await client.command(["RPUSH", "101 list", ...numbers(5).map((text) => text.repeat(1e6))]);
-      const fault = async (): Promise<void> => {
-        await client.delete("101 list");
-        await client.splitGroup(32, { force: true });
-        await eventually("the split", 10_000, async () => (await client.topology()).groups?.length === 2);
-      };
-      const path = join(directory, "split.jsonl");
-      await exportFile(testJob(), client, {
-        path,
-        format: interrupted(fault),
-        keyspace: undefined,
-        prefix: undefined,
-      });
-      expect(keysIn(path)).toEqual(numbers(20_000).sort());
-    }),
-  TEST_MS,
-);
+test("an export continues after a split, and leaves out a large key that is deleted", () =>
+  withCluster({ nodes: 1, shards: "default" }, async (cluster) => {
+    const client = await cluster.connect();
+    await client.putMany(numbers(20_000).map((key) => [key, key]));
+    await client.command(["RPUSH", "101 list", ...numbers(5).map((text) => text.repeat(1e6))]);
+    const fault = async (): Promise<void> => {
+      await client.delete("101 list");
+      await client.splitGroup(32, { force: true });
+      await eventually("the split", async () => (await client.topology()).groups?.length === 2);
+    };
+    const path = join(directory, "split.jsonl");
+    await exportFile(testJob(), client, {
+      path,
+      format: interrupted(fault),
+      keyspace: undefined,
+      prefix: undefined,
+    });
+    expect(keysIn(path)).toEqual(numbers(20_000).sort());
+  }));
 
-test(
-  "after Ctrl-C, a kill or a full disk, no part passes for the whole, and the command runs again",
-  () =>
-    withCluster({ nodes: 1 }, async (cluster) => {
-      const client = await cluster.connect();
-      const start = (args: string[], wrapper: string[] = []) =>
-        new CommandProcess(
-          [...wrapper, ...commandOf("cli"), "--addr", cluster.addresses()[0]!, ...args],
-          directory,
-        );
-      const keys = async () => (await client.command<string[]>(["KEYS", "*"])).join();
-      const path = join(directory, "list.jsonl");
-      writeFileSync(
-        path,
-        JSON.stringify({ key: "list", type: "list", value: numbers(500_000).map((text) => text.padEnd(20)) }),
+test("after Ctrl-C, a kill or a full disk, no part passes for the whole, and the command runs again", () =>
+  withCluster({ nodes: 1 }, async (cluster) => {
+    const client = await cluster.connect();
+    const start = (args: string[], wrapper: string[] = []) =>
+      new CommandProcess(
+        [...wrapper, ...commandOf("cli"), "--addr", cluster.addresses()[0]!, ...args],
+        directory,
       );
-      for (const signal of ["SIGINT", "SIGKILL"] as const) {
-        const importing = start(["import", path]);
-        await eventually("a staging key", 20_000, async () => (await keys()) !== "");
-        importing.process.kill(signal);
-        expect(await importing.exitCode()).toBe(signal === "SIGINT" ? 130 : null);
-        expect(await keys()).toMatch(signal === "SIGINT" ? /^$/ : /^list:importing:/);
-      }
-      expect(await cli(cluster.addresses(), "import", path)).toMatchObject({ code: 0 });
-      expect([await keys(), await client.command(["LLEN", "list"]), await client.ttl("list")]).toEqual([
-        "list",
-        500_000,
-        Infinity,
-      ]);
+    const keys = async () => (await client.command<string[]>(["KEYS", "*"])).join();
+    const path = join(directory, "list.jsonl");
+    writeFileSync(
+      path,
+      JSON.stringify({ key: "list", type: "list", value: numbers(500_000).map((text) => text.padEnd(20)) }),
+    );
+    for (const signal of ["SIGINT", "SIGKILL"] as const) {
+      const importing = start(["import", path]);
+      await eventually("a staging key", async () => (await keys()) !== "");
+      importing.process.kill(signal);
+      expect(await importing.exitCode()).toBe(signal === "SIGINT" ? 130 : null);
+      expect(await keys()).toMatch(signal === "SIGINT" ? /^$/ : /^list:importing:/);
+    }
+    expect(await cli(cluster.addresses(), "import", path)).toMatchObject({ code: 0 });
+    expect([await keys(), await client.command(["LLEN", "list"]), await client.ttl("list")]).toEqual([
+      "list",
+      500_000,
+      Infinity,
+    ]);
 
-      const outputs = () => readdirSync(directory).filter((name) => name.startsWith("out"));
-      const exporting = start(["export", "out.jsonl"]);
-      await eventually("a temporary file", 20_000, () => outputs().length > 0);
-      exporting.process.kill("SIGINT");
-      expect([await exporting.exitCode(), outputs()]).toEqual([130, []]);
-      if (!canMount()) return;
-      const disk = join(directory, "disk");
-      const full = start(
-        ["export", join(disk, "out.jsonl")],
-        [...onSmallDisk(disk, 1 << 20), "sh", "-c", `"$@"; echo $? $(ls ${disk})`, "sh"],
-      );
-      await full.exitCode();
-      expect([full.out, full.err]).toEqual(["1\n", expect.stringMatching(/no space/i)]);
-    }),
-  TEST_MS,
-);
+    const outputs = () => readdirSync(directory).filter((name) => name.startsWith("out"));
+    const exporting = start(["export", "out.jsonl"]);
+    await eventually("a temporary file", () => outputs().length > 0);
+    exporting.process.kill("SIGINT");
+    expect([await exporting.exitCode(), outputs()]).toEqual([130, []]);
+    if (!canMount()) return;
+    const disk = join(directory, "disk");
+    const full = start(
+      ["export", join(disk, "out.jsonl")],
+      [...onSmallDisk(disk, 1 << 20), "sh", "-c", `"$@"; echo $? $(ls ${disk})`, "sh"],
+    );
+    await full.exitCode();
+    expect([full.out, full.err]).toEqual(["1\n", expect.stringMatching(/no space/i)]);
+  }));

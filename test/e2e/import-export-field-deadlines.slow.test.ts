@@ -1,5 +1,5 @@
 /** The deadlines of hash fields in import, export, DUMP and RESTORE. */
-import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,8 +13,6 @@ import type { MemoryNodeOptions } from "../support/server/memory-node.ts";
 import { DEADLINE_MS, furtherPeers, run, startPeer } from "../support/server/redis-peers.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
-
-setDefaultTimeout(90_000);
 
 const start = serverPerTest();
 const directory = mkdtempSync(join(tmpdir(), "flotilla-field-deadlines-"));

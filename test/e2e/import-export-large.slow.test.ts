@@ -79,7 +79,7 @@ test("large collections and streams with groups come back unchanged, and only wh
     written: 7,
   });
   expect(await storedData(to)).toEqual(expected);
-}, 180_000);
+});
 
 test("collections with one element of the largest size come back unchanged", async () => {
   const client = await cluster().connect();
@@ -96,4 +96,4 @@ test("collections with one element of the largest size come back unchanged", asy
   expect(await run("export", path, "--keyspace", "largest")).toMatchObject({ code: 0, keys: 3 });
   expect(await run("import", path, "--keyspace", "largest-copy")).toMatchObject({ code: 0, written: 3 });
   expect(Bun.deepEquals(await storedData(to), await storedData(from))).toBe(true);
-}, 90_000);
+});

@@ -29,4 +29,4 @@ test("an import names the size limit that has evicted a collection before it was
   } finally {
     rmSync(directory, { recursive: true });
   }
-}, 90_000);
+});

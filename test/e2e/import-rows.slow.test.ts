@@ -98,7 +98,7 @@ test("rows that do not fit are listed, and the others imported", async () => {
   const lines = ["{", "[]", '{"id":null}', '{"id":""}', ...long.map((text) => `{"id":"b","text":${text}}`)];
   const json = await load("bad.jsonl", [...lines, '{"id":"a"}'].join("\n"), ...BY_ID);
   expect([json.code, json.stored, json.result.skipped]).toEqual([1, { a: ["id=a"] }, lines.length]);
-}, 90_000);
+});
 
 test.each([
   ["twice.csv", "id,name,name\n1,a,b\n", BY_ID, 1, 'two columns have the name "name"'],

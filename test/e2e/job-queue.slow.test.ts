@@ -9,11 +9,8 @@ import { eventually } from "../support/eventually.ts";
 import { rounds } from "../support/rounds.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 
-const ROUND_MS_MAX = 120_000;
 const LAG_MAX = 5;
 const PREFIX = "bull:numbers";
-/** BullMQ needs up to 90 seconds to find a job whose assignment never reached a worker. */
-const STALLED_MS_MAX = 150_000;
 
 function run(cluster: Pick<TestCluster, "addresses">, name: string, stderr: "inherit" | "pipe" = "inherit") {
   const path = join(import.meta.dir, "../../examples/job-queue", name);
@@ -42,7 +39,7 @@ async function untilFollowing(cluster: TestCluster, id: string): Promise<void> {
   const isBehind = ({ node, entries }: { node: string; entries: number | null }): boolean =>
     node === id && (entries === null || entries > LAG_MAX);
   const follows = async () => !(await cluster.untilServing()).shards.some(({ lag }) => lag.some(isBehind));
-  await eventually(`${id} follows its leaders`, ROUND_MS_MAX, follows, 500);
+  await eventually(`${id} follows its leaders`, follows, { intervalMs: 500 });
 }
 
 // With 8 groups, the keys of the queue are spread over the groups, and every script of BullMQ needs the
@@ -74,17 +71,9 @@ test.each([
         const node = alive.has(leader) ? leader : [...alive][0]!;
         alive.delete(node);
         sendRound();
-        await eventually(
-          "the round has begun",
-          ROUND_MS_MAX,
-          () => results.lines().length > sent - round + round / 10,
-        );
+        await eventually("the round has begun", () => results.lines().length > sent - round + round / 10);
         await node.kill();
-        await eventually(
-          "the other nodes accept the rest",
-          ROUND_MS_MAX,
-          () => producer.lines().length === sent,
-        );
+        await eventually("the other nodes accept the rest", () => producer.lines().length === sent);
         await node.start();
         await (nodes === 3 ? cluster.untilCaughtUp(node) : untilFollowing(cluster, node.id));
       }
@@ -103,7 +92,7 @@ test.each([
         await redis.del(`${PREFIX}:stalled-check`);
         await checker.startStalledCheckTimer();
         const isDone = async () => (await redis.zcard(`${PREFIX}:completed`)) === expected.length;
-        await eventually("all jobs have completed", STALLED_MS_MAX, isDone, 500);
+        await eventually("all jobs have completed", isDone, { intervalMs: 500 });
         const ids = await redis.zrange(`${PREFIX}:completed`, "0", "-1");
         const stored = ids.map(async (id) => `${id} ${await redis.hget(`${PREFIX}:${id}`, "returnvalue")}`);
         expect((await Promise.all(stored)).sort()).toEqual(expected);
@@ -111,16 +100,13 @@ test.each([
           await redis.exists(["wait", "active", "delayed", "failed"].map((key) => `${PREFIX}:${key}`)),
         ).toBe(0);
         expect(await redis.hget(`${PREFIX}:job-7`, "failedReason")).toContain("fail once");
-        await eventually("the last job is reported", 10_000, () =>
-          results.lines().includes(jobsOf(jobs)[2]!),
-        );
+        await eventually("the last job is reported", () => results.lines().includes(jobsOf(jobs)[2]!));
       } finally {
         await checker.close();
         redis.disconnect();
       }
     });
   },
-  300_000,
 );
 
 test("the producer adds a job again if the cluster replies that it has no majority", async () => {
@@ -129,7 +115,7 @@ test("the producer adds a job again if the cluster replies that it has no majori
     const { stdin, stderr } = producer.child;
     stdin.write("1\n");
     stdin.flush();
-    await eventually("the first job", ROUND_MS_MAX, () => producer.lines().length === 1);
+    await eventually("the first job", () => producer.lines().length === 1);
     const followers = cluster.others(await cluster.busiestLeader());
     await Promise.all(followers.map((node) => node.kill()));
     stdin.write("2\n100\n");
@@ -138,32 +124,28 @@ test("the producer adds a job again if the cluster replies that it has no majori
     await stderr!.getReader().read();
     await Promise.all(followers.map((node) => node.start()));
     expect(await producer.child.exited).toBe(0);
-    await eventually("all jobs", ROUND_MS_MAX, () => producer.lines().length === 3);
+    await eventually("all jobs", () => producer.lines().length === 3);
   });
-}, 90_000);
+});
 
 test.each([
   ["TRYAGAIN", "errors"],
   ["LOADING", "reconnect"],
-] as const)(
-  "the producer adds a job again after %s",
-  async (code, redisOutage) => {
-    await using cleanup = new AsyncDisposableStack();
-    const { node, handler, port } = (await startMemoryNodes(1, { redisOutage }))[0]!;
-    cleanup.defer(() => node.stop());
-    using producer = run({ addresses: () => [`127.0.0.1:${port}`] }, "producer.ts", "pipe");
-    const { stdin, stderr } = producer.child;
-    stdin.write("1\n100\n");
-    stdin.flush();
-    await eventually("the first jobs", ROUND_MS_MAX, () => producer.lines().length === 2);
-    handler.answer = errorResponse("OVERLOADED", "too many requests");
-    stdin.write("2\n200\n");
-    stdin.end();
-    const { value } = await stderr!.getReader().read();
-    handler.answer = undefined;
-    expect(await producer.child.exited).toBe(0);
-    expect(Buffer.from(value!).toString()).toContain(code);
-    await eventually("all jobs", ROUND_MS_MAX, () => producer.lines().length === 4);
-  },
-  90_000,
-);
+] as const)("the producer adds a job again after %s", async (code, redisOutage) => {
+  await using cleanup = new AsyncDisposableStack();
+  const { node, handler, port } = (await startMemoryNodes(1, { redisOutage }))[0]!;
+  cleanup.defer(() => node.stop());
+  using producer = run({ addresses: () => [`127.0.0.1:${port}`] }, "producer.ts", "pipe");
+  const { stdin, stderr } = producer.child;
+  stdin.write("1\n100\n");
+  stdin.flush();
+  await eventually("the first jobs", () => producer.lines().length === 2);
+  handler.answer = errorResponse("OVERLOADED", "too many requests");
+  stdin.write("2\n200\n");
+  stdin.end();
+  const { value } = await stderr!.getReader().read();
+  handler.answer = undefined;
+  expect(await producer.child.exited).toBe(0);
+  expect(Buffer.from(value!).toString()).toContain(code);
+  await eventually("all jobs", () => producer.lines().length === 4);
+});

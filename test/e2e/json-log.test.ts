@@ -9,9 +9,7 @@ test("with --log-format json every line is an object, from the start to a failed
     { nodes: 1, shards: 1, flags: ["--log-format", "json", "--log-level", "debug"] },
     async (cluster) => {
       const node = cluster.node("n1");
-      await eventually("the node is ready", 15_000, () =>
-        node.lines.some((line) => line.includes("ready: ")),
-      );
+      await eventually("the node is ready", () => node.lines.some((line) => line.includes("ready: ")));
       await node.kill("SIGTERM");
       writeFileSync(join(node.dataDirectory, "identity.json"), "damaged");
       await expect(node.start()).rejects.toThrow("exit code 1");

@@ -57,12 +57,12 @@ test("the same keys in several keyspaces, through every interface", async () => 
     await client.dropKeyspace("orders");
     // The other nodes learn of the drop a little later.
     const isGone = async () => (await codeOf(others[1]!.get("{tag}a"))) === "NO_KEYSPACE notDone";
-    await eventually("the keyspace is unknown to the other nodes", 5000, isGone);
+    await eventually("the keyspace is unknown to the other nodes", isGone);
     await client.createKeyspace("orders");
     expect(await (await client.keyspace("orders")).get("{tag}a")).toBeUndefined();
     expect(await others[2]!.getText("{tag}a")).toBe("a of 2");
   });
-}, 90_000);
+});
 
 test("the data of a dropped keyspace disappear from every disk, though all nodes are killed meanwhile", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -82,7 +82,7 @@ test("the data of a dropped keyspace disappear from every disk, though all nodes
       await cluster.untilServing();
       // The nodes report missing keyspaces once a second.
       await timer.put("wait", "", { ttlMs: 1000 });
-      await eventually("a second has passed", 10_000, async () => !(await timer.exists("wait")));
+      await eventually("a second has passed", async () => !(await timer.exists("wait")));
       await Promise.all(cluster.nodes.map((node) => node.kill("SIGTERM")));
       const counts = await Promise.all(cluster.nodes.map(countKeys));
       for (const count of counts) expect([count[0], count[id + 1]]).toEqual([SHARDS, SHARDS]);
@@ -92,7 +92,7 @@ test("the data of a dropped keyspace disappear from every disk, though all nodes
       break;
     }
   });
-}, 90_000);
+});
 
 /** The number of keys of each keyspace on a stopped node. */
 async function countKeys(node: NodeProcess): Promise<Record<number, number>> {

@@ -7,7 +7,7 @@ test("without TLS, the last administrator must have a password", async () => {
   try {
     const node = cluster.node("n1");
     await node.start();
-    await eventually("n1 is ready", 20_000, () => node.lines.some((line) => line.startsWith("ready")));
+    await eventually("n1 is ready", () => node.lines.some((line) => line.startsWith("ready")));
     await (await cluster.connect()).setUser("admin", ["on", ">old", "+@all"]);
     const admin = await cluster.connect({ user: "admin", password: "old" });
     await admin.setUser("second", ["on", "nopass", "+@all"]);
@@ -18,4 +18,4 @@ test("without TLS, the last administrator must have a password", async () => {
   } finally {
     await cluster.close();
   }
-}, 90_000);
+});

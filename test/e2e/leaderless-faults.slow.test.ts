@@ -16,7 +16,6 @@ const BUSY = Array.from({ length: 50 }, (_, number) => `background${number}`);
 const KEYS = Array.from({ length: 30 }, (_, number) => `key${number}`);
 /** Replicas that have missed something are equal again within a repair's interval, and a little more. */
 const CONVERGED_MS_MAX = 35_000;
-const MOVED_MS_MAX = 40_000;
 
 interface Clients {
   readonly keyspace: Client;
@@ -54,7 +53,6 @@ async function expectAllServed(keyspace: Client, before: number): Promise<void> 
 async function untilEqual(keyspace: Client, keys: readonly string[]): Promise<readonly string[]> {
   return await eventually(
     "all replicas have the same",
-    CONVERGED_MS_MAX,
     async () => {
       const found = await Promise.all(keys.map((key) => keyspace.explain(key)));
       const states = found.map(({ versions = [] }) => {
@@ -63,7 +61,7 @@ async function untilEqual(keyspace: Client, keys: readonly string[]): Promise<re
       });
       return states.includes("unequal") || states.includes("unknown") ? undefined : states;
     },
-    200,
+    { deadlineMs: CONVERGED_MS_MAX, intervalMs: 200 },
   );
 }
 
@@ -93,7 +91,7 @@ test("a client at quorum does not notice that any of three nodes is killed or cu
     expect(await keyspace.getText(KEYS[0]!, { consistency: "one" })).toBe("3");
     expect(await keyspace.put(KEYS[0]!, "4", { consistency: "one" })).toBe(true);
   });
-}, 90_000);
+});
 
 test("a client at quorum does not notice that of five nodes one is paused, one loses its disk, one joins and one is drained", async () => {
   await withCluster({ nodes: 5, shards: 2 }, async (cluster) => {
@@ -115,7 +113,7 @@ test("a client at quorum does not notice that of five nodes one is paused, one l
     await joiner.start();
     await keyspace.replaceNode("n2", "n6");
     await keyspace.drainNode("n1");
-    await eventually("the shards are on other nodes", MOVED_MS_MAX, () => isFreeOf("n1"));
+    await eventually("the shards are on other nodes", () => isFreeOf("n1"));
     await background.expectUndisturbed();
     await cluster.node("n1").kill();
     await expectAllServed(keyspace, 1);
@@ -127,4 +125,4 @@ test("a client at quorum does not notice that of five nodes one is paused, one l
     const status = await cluster.status(joiner);
     expect(status.nodes.find(({ id }) => id === "n6")?.status?.leaderless?.repairedAtMs).toBeGreaterThan(0);
   });
-}, 90_000);
+});

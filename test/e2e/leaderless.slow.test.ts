@@ -39,7 +39,7 @@ test("any node takes reads and writes, through every interface", async () => {
     expect(await sessions.put(longest, "v", { ttlMs: 60_000 })).toBe(true);
     expect(await sessions.delete(longest)).toBe(true);
   });
-}, 90_000);
+});
 
 test("concurrent values and counters", async () => {
   await withCluster({ shards: 2 }, async (cluster) => {
@@ -67,7 +67,7 @@ test("concurrent values and counters", async () => {
     await Promise.all(Array.from({ length: 40 }, () => likes.increment("post")));
     expect(await likes.getText("post", { consistency: "all" })).toBe("40");
   });
-}, 90_000);
+});
 
 test("the command line, the prompt and Redis clients use leaderless keyspaces like others", async () => {
   await withCluster({ shards: 2 }, async (cluster) => {
@@ -112,4 +112,4 @@ test("the command line, the prompt and Redis clients use leaderless keyspaces li
     expect(await prompt.exitCode()).toBe(0);
     expect(prompt.out).toContain("prompted");
   });
-}, 90_000);
+});

@@ -15,7 +15,7 @@ test("a pipeline of 256 MiB completes for a client that reads only afterwards", 
     const client = await RawClient.connect(node.port);
     client.pause();
     client.write(Buffer.alloc(part.length * count, part));
-    await eventually("the node has taken the pipeline", 60_000, () => client.unsentBytes === 0);
+    await eventually("the node has taken the pipeline", () => client.unsentBytes === 0);
     expect(node.residentBytes() - before).toBeLessThan(384 * MIB);
     client.resume();
     for (let i = 1; i <= count; i++) {
@@ -24,4 +24,4 @@ test("a pipeline of 256 MiB completes for a client that reads only afterwards", 
     }
     client.close();
   });
-}, 90_000);
+});

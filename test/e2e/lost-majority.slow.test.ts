@@ -12,7 +12,6 @@ import { askNode } from "../support/raw-connection.ts";
 
 const SHARDS = 4;
 const KEYS = 200;
-const STEP_MS_MAX = 30_000;
 
 test("one node of three is left: it continues with its data, lost nodes stay out, and new ones make it whole", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -31,12 +30,11 @@ test("one node of three is left: it continues with its data, lost nodes stay out
     cluster.wipe("n3");
     const shown = await eventually(
       "n1 takes the others for dead",
-      STEP_MS_MAX,
       async () => {
         const ran = await cli([n1.address], "recover");
         return ran.errors.includes("have no majority without them") ? ran : undefined;
       },
-      500,
+      { intervalMs: 500 },
     );
     expect(shown).toMatchObject({ code: 1, output: "nothing was changed\n" });
     expect(shown.errors).toContain("Run it again with --yes");
@@ -60,7 +58,7 @@ test("one node of three is left: it continues with its data, lost nodes stay out
 
     // n2 still has its disk, and a log that says that it may vote.
     await n2.start();
-    await eventually("n2 learns that it was shut out, and stops", STEP_MS_MAX, () =>
+    await eventually("n2 learns that it was shut out, and stops", () =>
       n2.lines.includes("--- n2 ended: exit code 3"),
     );
     expect(n2.lines.some((line) => line.includes("n2 was removed from the cluster"))).toBe(true);
@@ -69,16 +67,15 @@ test("one node of three is left: it continues with its data, lost nodes stay out
     await Promise.all(joiners.map((node) => node.start()));
     await eventually(
       "every shard has three replicas again",
-      STEP_MS_MAX,
       async () => {
         const { redundancy } = await client.status();
         return redundancy?.missing === 0 && redundancy.toleratedFailures === 1;
       },
-      200,
+      { intervalMs: 200 },
     );
     await n1.kill("SIGKILL");
     const others = await cluster.connect({ addresses: joiners.map(({ address }) => address) });
     for (let i = 0; i < KEYS; i++) expect(await others.getText(`key:${i}`)).toBe(`value ${i}`);
     expect(await others.getText("after")).toBe("recovery");
   });
-}, 90_000);
+});

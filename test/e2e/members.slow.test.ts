@@ -18,7 +18,6 @@ const REPLICAS = 3;
 const CLIENTS = 4;
 /** The longest pause of a client between two operations. */
 const pauseMsMax = 40;
-const CHANGE_MS_MAX = 60_000;
 
 /** Waits until every shard has the right number of replicas on `nodes`, and none elsewhere. */
 async function untilOn(
@@ -28,7 +27,6 @@ async function untilOn(
 ): Promise<ClusterStatus> {
   return await eventually(
     `shards on ${nodes}`,
-    CHANGE_MS_MAX,
     async () => {
       const status = await cluster.status(asked);
       const views = status.nodes.flatMap((node) => node.status?.shards ?? []);
@@ -42,7 +40,7 @@ async function untilOn(
       );
       return fits && led.length === SHARDS && status.moves.length === 0 ? status : undefined;
     },
-    200,
+    { intervalMs: 200 },
   );
 }
 
@@ -64,7 +62,7 @@ test("a node joins and replaces a lost one, without lost data or a break in writ
     // A removed node learns that it was removed when it starts again, and can't come back.
     const again = cluster.node("n3");
     await again.start();
-    await eventually("n3 learns of its removal and stops", CHANGE_MS_MAX, () => {
+    await eventually("n3 learns of its removal and stops", () => {
       const isTold = again.lines.some((line) => line.includes("n3 was removed from the cluster"));
       return isTold && again.lines.includes("--- n3 ended: exit code 3");
     });
@@ -81,7 +79,7 @@ test("a node joins and replaces a lost one, without lost data or a break in writ
     await workload.readAll(operator);
     assertLinearizable(workload.history);
   });
-}, 90_000);
+});
 
 test("the shards of a dead node are replicated again after a while, and it gets its share when it returns", async () => {
   await withCluster({ nodes: 4, shards: SHARDS, flags: ["--lost-after-ms", "2000"] }, async (cluster) => {
@@ -95,7 +93,6 @@ test("the shards of a dead node are replicated again after a while, and it gets 
     // There are twelve replicas on four nodes.
     await eventually(
       "n2 has three shards again and leads one",
-      CHANGE_MS_MAX,
       async () => {
         const { nodes } = await cluster.status();
         const views = nodes.map(({ status }) => status?.shards.filter(({ shard }) => shard >= 0) ?? []);
@@ -104,14 +101,14 @@ test("the shards of a dead node are replicated again after a while, and it gets 
         const isSlow = nodes.map(({ status }) => status?.storage.slowDisk === true);
         return views.every(({ length }) => length === 3) && leads.every((any, i) => any || isSlow[i]);
       },
-      200,
+      { intervalMs: 200 },
     );
     expect(await operator.rebalance({ dryRun: false })).toMatchObject({ underWay: [], toCome: [] });
     await workload.stop();
     await workload.readAll(operator);
     assertLinearizable(workload.history);
   });
-}, 90_000);
+});
 
 test("a node finds the others after all their addresses changed; a node with a lost disk learns how to be replaced", async () => {
   await withCluster({ nodes: 1, shards: SHARDS }, async (cluster) => {
@@ -146,7 +143,7 @@ test("a node finds the others after all their addresses changed; a node with a l
     cluster.wipe("n3");
     await expect(back.start()).rejects.toThrow("flotilla replace n3 <new name>");
   });
-}, 90_000);
+});
 
 test("an operator transfers leadership and reads the log of a group", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -162,4 +159,4 @@ test("an operator transfers leadership and reads the log of a group", async () =
     await expect(operator.transferLeader("n9", { shard: 2 })).rejects.toThrow("there is no node n9");
     await expect(operator.groupLog({ shard: 99 })).rejects.toThrow("there is no shard 99");
   });
-}, 90_000);
+});

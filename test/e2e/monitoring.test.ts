@@ -217,4 +217,4 @@ test("metrics and doctor need the permission +info, and the probes need none", a
   const doctor = (user: string) => cli([address], "--user", user, "--password-file", passwordFile, "doctor");
   expect((await doctor("monitor")).output).toContain("1 of 1 node checked");
   expect(await doctor("app")).toMatchObject({ code: 2, errors: expect.stringContaining("info") });
-}, 90_000);
+});

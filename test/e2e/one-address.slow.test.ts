@@ -69,7 +69,7 @@ test("the client uses direct connections while they work", async () => {
   const { client, forwarded, firewalls } = await connectThroughOnePort();
   await client.getMany(keysOf("direct"));
   for (const firewall of firewalls) firewall.heal();
-  await eventually("no request uses the forwarded port", 10_000, async () => {
+  await eventually("no request uses the forwarded port", async () => {
     const before = forwarded.bytes;
     await client.getMany(keysOf("direct"));
     return forwarded.bytes === before;

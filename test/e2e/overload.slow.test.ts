@@ -53,18 +53,17 @@ test("an overloaded cluster keeps serving other clients, and empties its queues 
       { stdout: "ignore", stderr: "ignore" },
     );
     const isOverloaded = async (): Promise<boolean> => (await backlogs()).some((used) => used > BACKLOG);
-    await eventually("the cluster is overloaded", WAIT_MS_MAX, isOverloaded);
+    await eventually("the cluster is overloaded", isOverloaded);
     // Each client may have one write in flight from before the overload.
     const goal = workload.acknowledged + others.length + 1;
     const endMs = performance.now() + OVERLOAD_MS_MIN;
     await eventually(
       "other clients write while the overload lasts",
-      WAIT_MS_MAX,
       async () => {
         await backlogs();
         return workload.acknowledged >= goal && performance.now() > endMs;
       },
-      100,
+      { intervalMs: 100 },
     );
     expect(load.exitCode).toBeNull();
     load.kill("SIGKILL");
@@ -73,15 +72,12 @@ test("an overloaded cluster keeps serving other clients, and empties its queues 
     expect(cluster.nodes.every(({ isRunning }) => isRunning)).toBe(true);
 
     await workload.stop();
-    await eventually(
-      "no write waits",
-      WAIT_MS_MAX,
-      async () => (await backlogs()).every((used) => used === 0),
-      200,
-    );
+    await eventually("no write waits", async () => (await backlogs()).every((used) => used === 0), {
+      intervalMs: 200,
+    });
     const client = await cluster.connect({ requestTimeoutMs: WAIT_MS_MAX });
     await Promise.all(keyOfEachShard(SHARDS, "after").map((key) => client.put(key, "load")));
     await workload.readAll(client);
     assertLinearizable(workload.history);
   });
-}, 90_000);
+});

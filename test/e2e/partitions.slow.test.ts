@@ -7,18 +7,18 @@ import { test } from "bun:test";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { HANG_MS } from "../support/hang-limit.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { RawConnection } from "../support/raw-connection.ts";
 
 const ROUNDS = Number(process.env.ROUNDS ?? 1);
 const SHARDS = 4;
-const TEST_MS_MAX = 90_000 + ROUNDS * 5000;
 /**
  * No request times out during a test, so a request that waits for the old leader blocks its client and fails
  * the test.
  */
-const REQUEST_TIMEOUT_MS = 4 * TEST_MS_MAX;
+const REQUEST_TIMEOUT_MS = 4 * HANG_MS;
 const FLAGS = ["--request-timeout-ms", String(REQUEST_TIMEOUT_MS)];
 
 /** Increments a counter again and again. Knows which increment is the first that began after a given time. */
@@ -86,41 +86,39 @@ const median = (numbers: readonly number[]): number =>
   [...numbers].sort((a, b) => a - b)[Math.floor(numbers.length / 2)]!;
 
 for (const how of ["stall", "cut"] as const) {
-  test(
-    `clients write again without a timeout after a leader was cut off (${how})`,
-    async () => {
-      await withCluster({ shards: SHARDS, proxies: "links", flags: FLAGS }, async (cluster) => {
-        const times = new Map<string, number[]>();
-        for (let round = 0; round < ROUNDS; round++) {
-          const { shards } = await cluster.untilServing();
-          const { shard, leader: id } = shards[round % SHARDS]!;
-          const leader = cluster.node(id!);
-          const key = (name: string) => keyOfEachShard(SHARDS, `${name}:${round}:`)[shard]!;
-          const writers = [
-            await overLibrary(cluster, key("library")),
-            ...(await Promise.all(cluster.others(leader).map((node) => overRedis(node, key(node.id))))),
-          ];
-          await eventually("all clients write", 10_000, () => writers.every(({ count }) => count > 5));
-          const cutMs = performance.now();
-          cluster.isolate(leader, how);
-          for (const writer of writers) {
-            const served = await eventually(`${writer.name} writes`, 20_000, () => writer.servedAfter(cutMs));
-            const kind = writer.name.split(" ")[0]!;
-            times.set(kind, [...(times.get(kind) ?? []), served]);
-          }
-          cluster.rejoin(leader);
-          await Promise.all(writers.map((writer) => writer.stop()));
-          for (const writer of writers) {
-            for (const error of writer.errors) console.log(`${how}, ${writer.name}: ${error}`);
-          }
-          await cluster.untilCaughtUp(leader);
+  test(`clients write again without a timeout after a leader was cut off (${how})`, async () => {
+    await withCluster({ shards: SHARDS, proxies: "links", flags: FLAGS }, async (cluster) => {
+      const times = new Map<string, number[]>();
+      for (let round = 0; round < ROUNDS; round++) {
+        const { shards } = await cluster.untilServing();
+        const { shard, leader: id } = shards[round % SHARDS]!;
+        const leader = cluster.node(id!);
+        const key = (name: string) => keyOfEachShard(SHARDS, `${name}:${round}:`)[shard]!;
+        const writers = [
+          await overLibrary(cluster, key("library")),
+          ...(await Promise.all(cluster.others(leader).map((node) => overRedis(node, key(node.id))))),
+        ];
+        await eventually("all clients write", () => writers.every(({ count }) => count > 5));
+        const cutMs = performance.now();
+        cluster.isolate(leader, how);
+        for (const writer of writers) {
+          const served = await eventually(`${writer.name} writes`, () => writer.servedAfter(cutMs), {
+            deadlineMs: 20_000,
+          });
+          const kind = writer.name.split(" ")[0]!;
+          times.set(kind, [...(times.get(kind) ?? []), served]);
         }
-        for (const [kind, all] of times) {
-          const [middle, longest] = [median(all), Math.max(...all)].map(Math.round);
-          console.log(`${how}, ${kind}: median ${middle} ms, longest ${longest} ms, of ${all.length}`);
+        cluster.rejoin(leader);
+        await Promise.all(writers.map((writer) => writer.stop()));
+        for (const writer of writers) {
+          for (const error of writer.errors) console.log(`${how}, ${writer.name}: ${error}`);
         }
-      });
-    },
-    TEST_MS_MAX,
-  );
+        await cluster.untilCaughtUp(leader);
+      }
+      for (const [kind, all] of times) {
+        const [middle, longest] = [median(all), Math.max(...all)].map(Math.round);
+        console.log(`${how}, ${kind}: median ${middle} ms, longest ${longest} ms, of ${all.length}`);
+      }
+    });
+  });
 }

@@ -22,7 +22,6 @@ const ACCOUNTS = 4;
 const BALANCE = 1000;
 /** The longest pause of a bank between two transfers. */
 const PAUSE_MS_MAX = 200;
-const STEP_MS_MAX = 30_000;
 /** 60% of it exceed the 4 MiB that a restore sends before it waits for a reply. */
 const FILLER = { count: 4200, value: "filler".repeat(300) };
 const ALL = ["on", "allkeys", "allchannels", "+@all"];
@@ -92,12 +91,12 @@ test("a backup during transfers, a failover and a split has the right sums at ev
     });
     const afterTransfers = (): Promise<unknown> => {
       const goal = acknowledged + 100;
-      return eventually("transfers go on", STEP_MS_MAX, () => acknowledged >= goal);
+      return eventually("transfers go on", () => acknowledged >= goal);
     };
     const noteMoment = async (): Promise<void> => {
       await afterTransfers();
       const moment = { least: acknowledged, timeMs: Date.now() + 1 };
-      await eventually("the moment has passed", STEP_MS_MAX, () => Date.now() > moment.timeMs + 1, 1);
+      await eventually("the moment has passed", () => Date.now() > moment.timeMs + 1, { intervalMs: 1 });
       moments.push({ ...moment, most: begun });
     };
     await using _following = followBackup(cluster.addresses(), store);
@@ -111,13 +110,12 @@ test("a backup during transfers, a failover and a split has the right sums at ev
       await cluster.untilCaughtUp(leader);
       await eventually(
         "the group splits",
-        STEP_MS_MAX,
         () =>
           client.splitGroup(4).then(
             () => true,
             () => false,
           ),
-        100,
+        { intervalMs: 100 },
       );
       await noteMoment();
       await afterTransfers();
@@ -141,7 +139,7 @@ test("a backup during transfers, a failover and a split has the right sums at ev
       await expectFiller(client);
     });
   }
-}, 240_000);
+});
 
 test("a restore survives a node's death, stays interrupted across a restart, and adds the users", async () => {
   using store = new TestStore();
@@ -174,7 +172,7 @@ test("a restore survives a node's death, stays interrupted across a restart, and
     await restartAll(cluster);
     await expect(client.get("filler:1")).rejects.toMatchObject({ code: "RESTORING" });
     const http = `http://127.0.0.1:${cluster.node("n1").httpPort}`;
-    await eventually("n1 is ready", STEP_MS_MAX, async () => (await fetch(`${http}/readyz`)).ok);
+    await eventually("n1 is ready", async () => (await fetch(`${http}/readyz`)).ok);
 
     const leader = await cluster.busiestLeader();
     await restore(
@@ -194,7 +192,7 @@ test("a restore survives a node's death, stays interrupted across a restart, and
     const log = logs.map((path) => readFileSync(path, "utf8")).join("");
     expect(log).toContain('"details":{"action":"finish","users":3}');
   });
-}, 90_000);
+});
 
 async function restartAll(cluster: TestCluster): Promise<void> {
   await Promise.all(cluster.nodes.map((node) => node.kill("SIGKILL")));

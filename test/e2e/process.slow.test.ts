@@ -11,7 +11,6 @@ import { freePorts } from "../support/free-port.ts";
 import { commandOf } from "../support/programs.ts";
 
 const SOURCES = join(import.meta.dir, "../../src/bin");
-const WAIT_MS = 15_000;
 
 let directory: string;
 beforeAll(() => {
@@ -283,7 +282,7 @@ describe("bun run cluster", () => {
     using _ = hold(port);
     const cluster = startAt(port);
     // The runner also explains what it waits for after a slow start.
-    const n2 = await eventually("n2 runs", WAIT_MS, () =>
+    const n2 = await eventually("n2 runs", () =>
       childrenOf(cluster.process.pid).find((pid) =>
         readFileSync(`/proc/${pid}/cmdline`).includes("--id\0n2"),
       ),
@@ -293,7 +292,7 @@ describe("bun run cluster", () => {
     await cluster.says(/^n1 could not start; fix the problem, then run: bun run node --id n1 /m);
     await cluster.says(/^only n2 of 2 nodes left, which is not a majority/m);
     await cluster.says(/^still waiting for leaders of all shards: n2$/m);
-  }, 90_000);
+  });
 
   test("an unusable data directory is reported without a stack trace", async () => {
     const cluster = start("cluster.ts", ["--data", "/dev/null/data"]);
@@ -307,7 +306,7 @@ describe("bun run cluster", () => {
     const nodes = childrenOf(cluster.process.pid);
     expect(nodes.filter(isAlive)).toHaveLength(3);
     cluster.process.kill("SIGKILL");
-    await eventually("the nodes to end", WAIT_MS, () => nodes.filter(isAlive).length === 0);
+    await eventually("the nodes to end", () => nodes.filter(isAlive).length === 0);
   });
 
   test("without any running node it exits with code 1", async () => {

@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { ROOT } from "../house/source-files.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
+import { HANGING_WAIT_MS } from "../support/hang-limit.ts";
 import { type Monitor, withMonitoredCluster } from "../support/monitored-cluster.ts";
 
 const FILES = join(ROOT, "deploy/monitoring");
-const NOTICED_MS_MAX = 30_000;
 const directory = mkdtempSync(join(tmpdir(), "flotilla-prometheus-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -46,7 +46,7 @@ function startPrometheus(port: number, monitors: readonly Monitor[]): Bun.Subpro
       `--web.listen-address=127.0.0.1:${port}`,
       "--log.level=error",
     ],
-    { cwd: directory, stderr: "inherit", timeout: 120_000 },
+    { cwd: directory, stderr: "inherit", timeout: HANGING_WAIT_MS },
   );
 }
 
@@ -74,7 +74,7 @@ describe.skipIf(Bun.which("prometheus") === null || Bun.which("promtool") === nu
     expect(new Set(read("alerts.test.yml").match(/(?<=alertname: )\w+/g))).toEqual(
       new Set(read("alerts.yml").match(/(?<=alert: )\w+/g)),
     );
-  }, 90_000);
+  });
 
   test("every query of the dashboard returns data, and killed nodes fire their alerts", async () => {
     await withMonitoredCluster({ shards: 4 }, async (cluster, monitors) => {
@@ -86,13 +86,12 @@ describe.skipIf(Bun.which("prometheus") === null || Bun.which("promtool") === nu
       for (const expression of dashboardQueries()) {
         await eventually(
           `data for ${expression}`,
-          NOTICED_MS_MAX,
           async () => {
             await redis.set("key", "value");
             await redis.get("key");
             return (await query(port, expression)).some(({ value }) => Number.isFinite(Number(value[1])));
           },
-          200,
+          { intervalMs: 200 },
         );
       }
       redis.close();
@@ -101,20 +100,19 @@ describe.skipIf(Bun.which("prometheus") === null || Bun.which("promtool") === nu
       const firing = (name: string) =>
         query(port, `ALERTS{alertstate="firing", alertname=~"Flotilla(${name})"}`);
       const fired = (name: string) =>
-        eventually(`${name} fires`, NOTICED_MS_MAX, async () => (await firing(name))[0]?.metric, 200);
+        eventually(`${name} fires`, async () => (await firing(name))[0]?.metric, { intervalMs: 200 });
       expect(await firing("NodeDown|MajorityLost|UnderReplicated|NodeNotReady")).toEqual([]);
       await cluster.node("n3").kill();
       expect(await fired("NodeDown")).toMatchObject({ peer: "n3" });
       expect(await fired("ScrapeFailed")).toMatchObject({ instance: `127.0.0.1:${monitors[2].port}` });
       await eventually(
         "all groups are under-replicated",
-        NOTICED_MS_MAX,
         async () => (await query(port, "sum(flotilla_raft_groups_under_replicated) == 5")).length > 0,
-        200,
+        { intervalMs: 200 },
       );
       expect(await firing("MajorityLost")).toEqual([]);
       await cluster.node("n2").kill();
       expect(await fired("MajorityLost")).toMatchObject({ severity: "critical" });
     });
-  }, 90_000);
+  });
 });

@@ -7,7 +7,6 @@ import { ROOT } from "../house/source-files.ts";
 import { eventually } from "../support/eventually.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-const WAIT_MS = 15_000;
 const CTRL_C = "\x03";
 const CTRL_D = "\x04";
 const CTRL_R = "\x12";
@@ -48,7 +47,7 @@ class Prompt {
   }
 
   async says(text: string): Promise<void> {
-    await eventually(text, WAIT_MS, () => Bun.stripANSI(this.said).includes(text)).catch((cause) => {
+    await eventually(text, () => Bun.stripANSI(this.said).includes(text)).catch((cause) => {
       throw new Error(`the prompt did not print ${text}, but: ${JSON.stringify(this.said)}`, { cause });
     });
   }

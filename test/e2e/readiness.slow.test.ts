@@ -8,7 +8,6 @@ import { Monitor, withMonitoredCluster } from "../support/monitored-cluster.ts";
 import { rounds } from "../support/rounds.ts";
 import { Ballast, canMount } from "../support/small-disk.ts";
 
-const NOTICED_MS_MAX = 30_000;
 const LARGE = "v".repeat(256 * 1024);
 
 test("a restarted node is ready only when it has applied the writes that it missed", async () => {
@@ -19,7 +18,7 @@ test("a restarted node is ready only when it has applied the writes that it miss
       for (let key = 0; key < 48; key++) await client.put(`key${key}`, LARGE);
       const { shards } = await cluster.untilServing();
       await node.start();
-      const own = await eventually("the node is ready", NOTICED_MS_MAX, async () => {
+      const own = await eventually("the node is ready", async () => {
         const status = await client.status({ scope: "node", address: node.address });
         return status.readiness!.isReady && status.shards;
       });
@@ -28,7 +27,7 @@ test("a restarted node is ready only when it has applied the writes that it miss
       expect(await monitors[at]!.probe("/readyz")).toBe("200 ready");
     }
   });
-}, 90_000);
+});
 
 test("one dead node is a warning, and a lost majority is critical", async () => {
   await withMonitoredCluster({ shards: 4 }, async (cluster, [first]) => {
@@ -36,12 +35,11 @@ test("one dead node is a warning, and a lost majority is critical", async () => 
     await cluster.node("n3").kill();
     await eventually(
       "doctor reports the missing replicas",
-      NOTICED_MS_MAX,
       async () => {
         const { code, output } = await doctor();
         return code === 1 && /n3: does not respond.*4 of 12 replicas missing/s.test(output);
       },
-      500,
+      { intervalMs: 500 },
     );
     expect(await first.samples()).toMatchObject({
       ready: 1,
@@ -71,7 +69,7 @@ test("one dead node is a warning, and a lost majority is critical", async () => 
     await cluster.node("n2").start();
     await first.untilReadiness("200");
   });
-}, 90_000);
+});
 
 test("in an idle cluster, only a node that is silently cut off becomes unready", async () => {
   await withMonitoredCluster(
@@ -80,9 +78,8 @@ test("in an idle cluster, only a node that is silently cut off becomes unready",
       // Longer than the grace period, in ticks of 50 ms.
       await eventually(
         "the groups have been quiescent for long",
-        NOTICED_MS_MAX,
         async () => (await monitors[0].samples()).event_loop_delay_seconds_count! > 150,
-        500,
+        { intervalMs: 500 },
       );
       for (const monitor of monitors) expect(await monitor.probe("/readyz")).toBe("200 ready");
       const leader = await cluster.busiestLeader();
@@ -95,7 +92,7 @@ test("in an idle cluster, only a node that is silently cut off becomes unready",
       await isolated.untilReadiness("200");
     },
   );
-}, 90_000);
+});
 
 test("a joining node is live before it is admitted, and nodes stay ready while shards move", async () => {
   await withMonitoredCluster({ shards: 4 }, async (cluster, monitors) => {
@@ -111,7 +108,7 @@ test("a joining node is live before it is admitted, and nodes stay ready while s
     for (const monitor of all) await monitor.untilReadiness("200");
     const drained = cli(cluster.addresses(), "drain", "n1");
     const seen = new Set<string>();
-    await eventually("n1 holds no shards", NOTICED_MS_MAX, async () => {
+    await eventually("n1 holds no shards", async () => {
       for (const monitor of all) seen.add(await monitor.probe("/readyz"));
       return (await monitors[0].samples()).raft_groups === 1;
     });
@@ -130,7 +127,7 @@ test.skipIf(!canMount())("a node is not ready while its disk is full", async () 
       const ballast = new Ballast(pid, dataDirectory);
       ballast.fill();
       expect(await monitor.samples()).toMatchObject({ disk_free_bytes: 0, disk_size_bytes: bytes });
-      await eventually("the node is not ready", NOTICED_MS_MAX, async () => {
+      await eventually("the node is not ready", async () => {
         await Promise.allSettled([client.put("key", LARGE)]);
         return (await monitor.probe("/readyz")).startsWith("503 the node accepts no writes");
       });

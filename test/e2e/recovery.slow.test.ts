@@ -21,8 +21,6 @@ import { startWorkload } from "../support/workload.ts";
 
 const SEED = testSeed("recovery");
 const SHARDS = 4;
-/** A node that has not answered by then hangs. */
-const ANSWER_MS_MAX = 30_000;
 /** The errors of a node or a client without a majority. */
 const REFUSALS: readonly ErrorName[] = ["UNAVAILABLE", "TIMEOUT"];
 /** The errors of a single node. It may also know a leader that it can't reach. */
@@ -69,7 +67,7 @@ test("a node whose flags would break the other nodes' leases is rejected with th
       peers,
     ]);
     await changed.start();
-    await eventually("the node has stopped", 20_000, () => !changed.isRunning);
+    await eventually("the node has stopped", () => !changed.isRunning);
     expect(changed.lines.join("\n")).toMatch(
       /refuses this node: n3 was started without leases, n[12] with leases of 352 ms/,
     );
@@ -77,7 +75,7 @@ test("a node whose flags would break the other nodes' leases is rejected with th
     await last.start();
     await cluster.untilServing();
   });
-}, 90_000);
+});
 
 test("a node that was down catches up, and can then replace another one", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -100,7 +98,7 @@ test("a node that was down catches up, and can then replace another one", async 
     expect(read.every((value, index) => value?.startsWith(`${keys[index]}:`))).toBe(true);
     await client.put(keys[0]!, "and it accepts writes");
   });
-}, 90_000);
+});
 
 /**
  * Checks that a node without a majority rejects writes and linearizable reads with a clear error, and still
@@ -109,7 +107,7 @@ test("a node that was down catches up, and can then replace another one", async 
 async function expectRefusals(node: NodeProcess, keys: readonly string[]): Promise<void> {
   const startedAt = performance.now();
   const requests = keys.flatMap((key) => [put(beside(key), "refused"), get(key, "linearizable")]);
-  const answers = await Promise.all(requests.map((request) => askNode(node.port, request, ANSWER_MS_MAX)));
+  const answers = await Promise.all(requests.map((request) => askNode(node.port, request)));
   console.log(`${node.id} rejected everything within ${(performance.now() - startedAt).toFixed(0)} ms`);
   for (const answer of answers) {
     if (answer.kind !== "error") throw new Error(`it answered ${Bun.inspect(answer)}`);
@@ -155,7 +153,7 @@ test("one of three nodes rejects requests while the others are down or frozen, a
       await expectAllServed(cluster, client, keys);
     }
   });
-}, 90_000);
+});
 
 test("a leader that can't reach the others rejects requests", async () => {
   await withCluster({ shards: SHARDS, proxies: "links" }, async (cluster) => {
@@ -169,7 +167,7 @@ test("a leader that can't reach the others rejects requests", async () => {
     cluster.rejoin(parted);
     await expectAllServed(cluster, client, keys);
   });
-}, 90_000);
+});
 
 test("a leader stops on SIGTERM: no unknown outcome, no lost data, exit code 0", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -178,12 +176,12 @@ test("a leader stops on SIGTERM: no unknown outcome, no lost data, exit code 0",
     const gaps: number[] = [];
     for (let round = 0; round < rounds(2, 3); round++) {
       const goal = workload.acknowledged + 200;
-      await eventually("200 more writes", 10_000, () => workload.acknowledged >= goal);
+      await eventually("200 more writes", () => workload.acknowledged >= goal);
       const leaving = await cluster.busiestLeader();
       const from = performance.now();
       const exit = await leaving.kill("SIGTERM");
       const more = workload.acknowledged + 100;
-      await eventually("100 more writes", 10_000, () => workload.acknowledged >= more);
+      await eventually("100 more writes", () => workload.acknowledged >= more);
       gaps.push(workload.longestGapMs(from, performance.now()));
       expect(exit).toEqual({ code: 0, signal: null });
       await leaving.start();
@@ -200,4 +198,4 @@ test("a leader stops on SIGTERM: no unknown outcome, no lost data, exit code 0",
     assertLinearizable(workload.history);
     expect(workload.counts.unknown).toBe(0);
   });
-}, 90_000);
+});

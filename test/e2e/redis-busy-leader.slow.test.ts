@@ -27,19 +27,19 @@ describe.each(["the leader", "a follower"])("through %s", (role) => {
   test("a pipeline of slow scripts gets all results", async () => {
     using client = await connect();
     expect(await client.pipeline(Array(60).fill(SLOW))).toEqual(counts(60));
-  }, 90_000);
+  });
 
   test("many clients with a slow script each get their results", async () => {
     const clients = await Promise.all(Array.from({ length: 40 }, connect));
     const replies = await Promise.all(clients.map((client) => client.call(...SLOW)));
     for (const client of clients) client.raw.close();
     expect(replies.sort()).toEqual(counts(40).sort());
-  }, 90_000);
+  });
 
   test("a script that reaches the time limit fails alone", async () => {
     using client = await connect();
     const endless = ["EVAL", "redis.call('incr', KEYS[1]) while true do end", "1", "n"];
     const replies = await client.pipeline([SLOW, endless, SLOW]);
     expect(replies).toEqual([":1", expect.stringMatching(/^-ERR .*script/), ":2"]);
-  }, 90_000);
+  });
 });

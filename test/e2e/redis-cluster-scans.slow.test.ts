@@ -108,46 +108,42 @@ const CLIENTS = {
   ...(PYTHON === undefined ? {} : { "redis-py": redisPy }),
 };
 
-test.each(["forward", "moved"])(
-  "--redirect %s",
-  async (redirect) => {
-    await withCluster(
-      { shards: redirect === "forward" ? "default" : 8, flags: ["--redirect", redirect] },
-      async (cluster) => {
-        for (const [name, open] of Object.entries(CLIENTS)) {
-          const client = await open(cluster);
-          try {
-            await client.write(name);
-            await eventually("the replicas have the values", 5_000, async () =>
-              (await client.read()).every((value) => value === name),
-            );
-            expect([name, [...(await client.scan())].sort()]).toEqual([name, [...KEYS].sort()]);
-            const heard: string[] = [];
-            for (const channel of ["a", "b", "c", "d"]) {
-              await client.subscribe?.(channel, (message) => heard.push(message));
-              expect(await client.publish?.(channel, channel)).toBe(client.publish && 1);
-            }
-            await eventually("all messages", 5_000, () => heard.length === (client.publish ? 4 : 0));
-            expect(heard.sort().join("")).toBe(client.publish ? "abcd" : "");
-          } finally {
-            await client.close();
+test.each(["forward", "moved"])("--redirect %s", async (redirect) => {
+  await withCluster(
+    { shards: redirect === "forward" ? "default" : 8, flags: ["--redirect", redirect] },
+    async (cluster) => {
+      for (const [name, open] of Object.entries(CLIENTS)) {
+        const client = await open(cluster);
+        try {
+          await client.write(name);
+          await eventually("the replicas have the values", async () =>
+            (await client.read()).every((value) => value === name),
+          );
+          expect([name, [...(await client.scan())].sort()]).toEqual([name, [...KEYS].sort()]);
+          const heard: string[] = [];
+          for (const channel of ["a", "b", "c", "d"]) {
+            await client.subscribe?.(channel, (message) => heard.push(message));
+            expect(await client.publish?.(channel, channel)).toBe(client.publish && 1);
           }
+          await eventually("all messages", () => heard.length === (client.publish ? 4 : 0));
+          expect(heard.sort().join("")).toBe(client.publish ? "abcd" : "");
+        } finally {
+          await client.close();
         }
-        if (Bun.which("redis-cli") === null) return;
-        const sizes = Bun.spawn([
-          "redis-cli",
-          "--cluster",
-          "call",
-          cluster.nodes[1]!.address,
-          "dbsize",
-          "--cluster-only-masters",
-        ]);
-        const counts = [...(await sizes.stdout.text()).matchAll(/^127.*: (\d+)$/gm)].map(([, count]) =>
-          Number(count),
-        );
-        expect(counts.reduce((sum, count) => sum + count, 0)).toBe(KEYS.length);
-      },
-    );
-  },
-  90_000,
-);
+      }
+      if (Bun.which("redis-cli") === null) return;
+      const sizes = Bun.spawn([
+        "redis-cli",
+        "--cluster",
+        "call",
+        cluster.nodes[1]!.address,
+        "dbsize",
+        "--cluster-only-masters",
+      ]);
+      const counts = [...(await sizes.stdout.text()).matchAll(/^127.*: (\d+)$/gm)].map(([, count]) =>
+        Number(count),
+      );
+      expect(counts.reduce((sum, count) => sum + count, 0)).toBe(KEYS.length);
+    },
+  );
+});

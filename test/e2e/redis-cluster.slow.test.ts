@@ -56,12 +56,9 @@ async function nodeRedis(cluster: TestCluster): Promise<AnyClient> {
 
 /** Retries until there is an answer, like an application during a failover. */
 async function again<T>(work: () => Promise<T>): Promise<T> {
-  const { answer } = await eventually(
-    "the cluster answers",
-    20_000,
-    async () => ({ answer: await work() }),
-    100,
-  );
+  const { answer } = await eventually("the cluster answers", async () => ({ answer: await work() }), {
+    intervalMs: 100,
+  });
   return answer;
 }
 
@@ -72,12 +69,11 @@ describe("one cluster", () => {
     const keys = keyOfEachShard(SHARDS, "cli");
     await eventually(
       "the first node leads some shards",
-      20_000,
       async () => {
         const { shards } = await cluster.untilServing();
         return shards.some(({ leader }) => leader === first!.id);
       },
-      200,
+      { intervalMs: 200 },
     );
     if (Bun.which("redis-cli") !== null) {
       for (const key of keys) {
@@ -118,16 +114,15 @@ describe("one cluster", () => {
     // Each node reports the same slots with the same node ids.
     const told = await eventually(
       "all nodes know the same leaders",
-      20_000,
       async () => {
         const all = await Promise.all(cluster.nodes.map(({ address }) => slotsAndId(address)));
         return new Set(all.map(({ slots }) => slots)).size === 1 ? all : undefined;
       },
-      200,
+      { intervalMs: 200 },
     );
     expect(new Set(told.map(({ own }) => own)).size).toBe(cluster.nodes.length);
     for (const { own } of told) expect(told[0]!.slots).toContain(own);
-  }, 90_000);
+  });
 });
 
 describe("cluster clients", () => {
@@ -159,7 +154,7 @@ describe("cluster clients", () => {
       } finally {
         await client.close();
       }
-    }, 90_000);
+    });
   }
 });
 

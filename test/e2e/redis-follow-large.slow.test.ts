@@ -62,22 +62,18 @@ describe.skipIf(program === undefined)("a large key of a followed server", () =>
         ["RENAME", here, there],
       ],
     ],
-  ])(
-    "a %s reaches another group or database with its deadlines",
-    async (_, call, commands) => {
-      await using redis = await startPeer(program!, ...SOURCE_OPTIONS);
-      await run(redis.client, [filling(call), ["PEXPIREAT", here, `${DEADLINE_MS}`]]);
-      await redis.client.call("HPEXPIREAT", here, `${DEADLINE_MS}`, "FIELDS", "2", "7", "3000");
-      await using follow = new FollowProcess(cluster(), redis.url);
-      await eventually("the snapshot", WAIT_MS, () => follow.out.includes("caught up"));
-      expect(await ask("RENAME", here, there)).toContain("another Raft group may have at most");
-      await run(redis.client, commands);
-      expect(await redis.client.call("WAIT", "1", `${WAIT_MS}`), follow.err).toBe(":1");
-      await follow.complete();
-      await expectCopyOf(program!, [redis], cluster());
-    },
-    90_000,
-  );
+  ])("a %s reaches another group or database with its deadlines", async (_, call, commands) => {
+    await using redis = await startPeer(program!, ...SOURCE_OPTIONS);
+    await run(redis.client, [filling(call), ["PEXPIREAT", here, `${DEADLINE_MS}`]]);
+    await redis.client.call("HPEXPIREAT", here, `${DEADLINE_MS}`, "FIELDS", "2", "7", "3000");
+    await using follow = new FollowProcess(cluster(), redis.url);
+    await eventually("the snapshot", () => follow.out.includes("caught up"));
+    expect(await ask("RENAME", here, there)).toContain("another Raft group may have at most");
+    await run(redis.client, commands);
+    expect(await redis.client.call("WAIT", "1", `${WAIT_MS}`), follow.err).toBe(":1");
+    await follow.complete();
+    await expectCopyOf(program!, [redis], cluster());
+  });
 
   test("is renamed although its large elements are neighbors, it has expired in the copy, and the import is killed", async () => {
     await using redis = await startPeer(program!, ...SOURCE_OPTIONS);
@@ -86,29 +82,29 @@ describe.skipIf(program === undefined)("a large key of a followed server", () =>
       for i = 1, 5000 do redis.call('RPUSH', KEYS[1], i) end`;
     await run(redis.client, [["EVAL", fill, "1", here]]);
     await using first = new FollowProcess(cluster(), redis.url);
-    await eventually("the snapshot", WAIT_MS, () => first.out.includes("caught up"));
+    await eventually("the snapshot", () => first.out.includes("caught up"));
     const transaction = [
       ["PEXPIRE", here, "100"],
       ["RENAMENX", here, there],
       ["PERSIST", there],
     ];
     await run(redis.client, [["MULTI"], ...transaction, ["EXEC"]]);
-    await eventually("the first piece", WAIT_MS, async () => (await ask("EXISTS", there)) === ":1");
+    await eventually("the first piece", async () => (await ask("EXISTS", there)) === ":1");
     await first.kill();
     await using second = new FollowProcess(cluster(), redis.url);
     await second.complete();
     await expectCopyOf(program!, [redis], cluster());
-  }, 90_000);
+  });
 
   test("may be the input of a store in another group, but a result beyond the limit ends the import with advice", async () => {
     await using redis = await startPeer(program!, ...SOURCE_OPTIONS);
     await run(redis.client, [filling("'ZADD', KEYS[1], i, text")]);
     await using follow = new FollowProcess(cluster(), redis.url);
-    await eventually("the snapshot", WAIT_MS, () => follow.out.includes("caught up"));
+    await eventually("the snapshot", () => follow.out.includes("caught up"));
     await run(redis.client, [["ZRANGESTORE", there, here, "0", "99"]]);
-    await eventually("the result", WAIT_MS, async () => (await ask("ZCARD", there)) === ":100");
+    await eventually("the result", async () => (await ask("ZCARD", there)) === ":100");
     await run(redis.client, [["ZRANGESTORE", there, here, "0", "-1"]]);
     expect(await follow.exitCode()).toBe(1);
     expect(follow.err).toMatch(/cannot apply ZRANGESTORE .* change the programs that send it/);
-  }, 90_000);
+  });
 });

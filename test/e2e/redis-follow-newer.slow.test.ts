@@ -91,37 +91,32 @@ const SOURCES: Readonly<Record<string, Source>> = {
 
 for (const [name, { families, before, after, warnings }] of Object.entries(SOURCES)) {
   const program = peerNamed(name);
-  test.skipIf(program === undefined)(
-    `the copy of ${name} has equal data`,
-    async () => {
-      const random = seededRandom(SEED);
-      await using source = await startPeer(program!, ...SOURCE_OPTIONS);
-      await run(source.client, before);
-      await using follow = new FollowProcess(cluster(), source.url);
-      await follow.caughtUp();
-      for (let i = 0; i < PIPELINES; i++)
-        for (const next of families)
-          await source.client.pipeline(
-            next(random).map((words) => words.map((word) => Buffer.from(word, "latin1"))),
-          );
-      await run(source.client, [...after, ["SET", "last", "1"]]);
-      using client = await RespClient.connect(cluster().nodes[0]!.port);
-      await eventually(
-        "the last write arrives",
-        120_000,
-        async () => follow.process.exitCode !== null || (await client.call("EXISTS", "last")) === ":1",
-        200,
-      );
-      await follow.complete();
-      const named = follow.err.match(/on the key \S+ in database \d+ trims with ACKED/g) ?? [];
-      expect([named.length, new Set(named).size]).toEqual([warnings, warnings]);
-      expect(follow.out.includes("complete, but may differ from the source")).toBe(warnings > 0);
-      for (const call of commandsOf("FCALL first 0", "FCALL second 0"))
-        expect(await client.call(...call)).toBe(await source.client.call(...call));
-      // The comparison loads an export into Redis, which refuses such libraries.
-      await client.call("FUNCTION", "FLUSH");
-      await expectCopyOf(program!, [source], cluster());
-    },
-    90_000,
-  );
+  test.skipIf(program === undefined)(`the copy of ${name} has equal data`, async () => {
+    const random = seededRandom(SEED);
+    await using source = await startPeer(program!, ...SOURCE_OPTIONS);
+    await run(source.client, before);
+    await using follow = new FollowProcess(cluster(), source.url);
+    await follow.caughtUp();
+    for (let i = 0; i < PIPELINES; i++)
+      for (const next of families)
+        await source.client.pipeline(
+          next(random).map((words) => words.map((word) => Buffer.from(word, "latin1"))),
+        );
+    await run(source.client, [...after, ["SET", "last", "1"]]);
+    using client = await RespClient.connect(cluster().nodes[0]!.port);
+    await eventually(
+      "the last write arrives",
+      async () => follow.process.exitCode !== null || (await client.call("EXISTS", "last")) === ":1",
+      { intervalMs: 200 },
+    );
+    await follow.complete();
+    const named = follow.err.match(/on the key \S+ in database \d+ trims with ACKED/g) ?? [];
+    expect([named.length, new Set(named).size]).toEqual([warnings, warnings]);
+    expect(follow.out.includes("complete, but may differ from the source")).toBe(warnings > 0);
+    for (const call of commandsOf("FCALL first 0", "FCALL second 0"))
+      expect(await client.call(...call)).toBe(await source.client.call(...call));
+    // The comparison loads an export into Redis, which refuses such libraries.
+    await client.call("FUNCTION", "FLUSH");
+    await expectCopyOf(program!, [source], cluster());
+  });
 }

@@ -76,13 +76,12 @@ describe.skipIf(usualPeer === undefined)("a followed server", () => {
           // The kill comes while the import works on the last writes.
           await eventually(
             "an attached import",
-            60_000,
             async () => follow.process.exitCode !== null || (await acknowledged(redis)) > 1,
           );
           const before = await acknowledged(redis);
           const node = kill === 1 ? await cluster.busiestLeader() : undefined;
           await Promise.all([write(PIPELINES), node?.kill()]);
-          await eventually("progress", 60_000, async () => {
+          await eventually("progress", async () => {
             await write(1);
             return follow.process.exitCode !== null || (await acknowledged(redis)) > before;
           });
@@ -103,6 +102,5 @@ describe.skipIf(usualPeer === undefined)("a followed server", () => {
         await expectCopyOf(usualPeer!, [newer], cluster, 120_000);
       });
     },
-    90_000,
   );
 });

@@ -130,13 +130,11 @@ for (const name of ["Redis 8.8", "Valkey 9.1"]) {
       using client = await RespClient.connect(cluster().nodes[0]!.port);
       await eventually(
         "the last write arrives",
-        120_000,
         async () => follow.process.exitCode !== null || (await client.call("EXISTS", "last")) === ":1",
-        200,
+        { intervalMs: 200 },
       );
       await follow.complete();
       await expectCopyOf(program!, [source], cluster());
     },
-    90_000,
   );
 }

@@ -23,7 +23,7 @@ const cluster = sharedCluster({ nodes: 1, shards: 4, groups: 2 });
 const programs = furtherPeers().filter(({ name, version }) => name === usualPeer?.name || version >= 8);
 
 const reports = ({ client }: Peer, text: string): Promise<boolean> =>
-  eventually(text, WAIT_MS, async () => (await client.call("INFO")).includes(text), 100);
+  eventually(text, async () => (await client.call("INFO")).includes(text), { intervalMs: 100 });
 
 async function ask(port: number, ...words: Word[]): Promise<string> {
   using client = await RespClient.connect(port);
@@ -31,7 +31,7 @@ async function ask(port: number, ...words: Word[]): Promise<string> {
 }
 
 const copied = (key: string): Promise<boolean> =>
-  eventually(key, WAIT_MS, async () => (await ask(cluster().nodes[0]!.port, "EXISTS", key)) === ":1");
+  eventually(key, async () => (await ask(cluster().nodes[0]!.port, "EXISTS", key)) === ":1");
 
 afterEach(() => empty(cluster()));
 
@@ -52,7 +52,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     await run(replica.client, [["SET", "after", "1"]]);
     await copied("after");
     await follow.complete();
-  }, 90_000);
+  });
 
   test("FAILOVER does not choose the import of a server that has replicated nothing yet", async () => {
     await using primary = await start("--repl-ping-replica-period", "3600");
@@ -61,7 +61,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     await run(primary.client, [["FAILOVER", "TIMEOUT", "300"]]);
     await reports(primary, "master_failover_state:no-failover");
     expect(await primary.client.call("SET", "k", "v")).toBe("+OK");
-  }, 90_000);
+  });
 
   test("WAIT counts the import once the copy has the write, and SHUTDOWN does not wait for its timeout", async () => {
     await using primary = await start("--shutdown-timeout", "3600");
@@ -80,7 +80,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
       await ask(primary.port, "SHUTDOWN", "NOW").catch(() => undefined);
     }
     await copied("last");
-  }, 90_000);
+  });
 
   test("a Sentinel promotes the real replica, and the import continues with its address", async () => {
     await using primary = await start();
@@ -117,7 +117,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
       await sentinel.kill();
       rmSync(directory, { recursive: true });
     }
-  }, 90_000);
+  });
 
   test("the import waits for a server with a password that has no room for another client", async () => {
     await using redis = await start();
@@ -135,7 +135,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     ]);
     await copied("k");
     await follow.complete();
-  }, 90_000);
+  });
 
   test("a snapshot that the server breaks off names the limit for its buffer", async () => {
     await using redis = await start("--rdb-key-save-delay", "100000", "--repl-backlog-size", "16kb");
@@ -148,7 +148,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     await run(redis.client, [["SET", "large", "x".repeat(1_000_000)]]);
     expect(await follow.exitCode()).toBe(1);
     expect(follow.err).toMatch(/its log says why.*client-output-buffer-limit replica/);
-  }, 90_000);
+  });
 
   if (program.name.startsWith("Valkey"))
     test("late deadlines are reduced as in a snapshot", async () => {
@@ -171,7 +171,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
       expect(await ask(cluster().nodes[0]!.port, "HPEXPIRETIME", "h", "FIELDS", "4", ..."abcd")).toBe(
         `*4${`\r\n:${2 ** 46 - 1}`.repeat(4)}`,
       );
-    }, 90_000);
+    });
 
   test("the copy is not complete while clients delete keys or fields that have not expired", async () => {
     await using redis = await start();
@@ -187,14 +187,14 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
       await follow.caughtUp();
       follow.process.kill("SIGINT");
       let count = 0;
-      await eventually("the end of the import", WAIT_MS, async () => {
+      await eventually("the end of the import", async () => {
         await run(redis.client, [`${deletion}${++count}`.split(" ")]);
         return follow.process.exitCode !== null;
       });
       expect(await follow.exitCode(), deletion).toBe(1);
       expect(follow.err).toContain("still takes writes");
     }
-  }, 90_000);
+  });
 
   test("the copy is complete although keys and fields expire, also if the source is a replica", async () => {
     await using primary = await start("--hz", "100");
@@ -213,7 +213,7 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
     await run(primary.client, [["EVAL", fill, "0"]]);
     await copied("last");
     await follow.complete();
-  }, 90_000);
+  });
 });
 
 test.skipIf(usualPeer === undefined)(
@@ -249,7 +249,6 @@ test.skipIf(usualPeer === undefined)(
     expect((await cli(cluster().addresses(), "import", redis.url, "--detach")).code).toBe(0);
     expect(await write()).toBe(":502");
   },
-  90_000,
 );
 
 test.skipIf(usualPeer === undefined)(
@@ -266,7 +265,6 @@ test.skipIf(usualPeer === undefined)(
     expect([await again.exitCode(), again.err]).toEqual([1, expect.stringContaining("Nothing was deleted")]);
     expect(await ask(cluster().nodes[0]!.port, "SET", "own", "1")).toBe("+OK");
   },
-  90_000,
 );
 
 test.skipIf(usualPeer === undefined)(
@@ -290,39 +288,34 @@ test.skipIf(usualPeer === undefined)(
     await again.complete();
     expect(replies).toEqual(keys.map(() => expect.stringMatching(/^-READONLY/)));
   },
-  90_000,
 );
 
-test.skipIf(usualPeer === undefined)(
-  "a database may be dropped before the source writes to it",
-  async () => {
-    await using redis = await startPeer(usualPeer!, ...SOURCE_OPTIONS);
-    using client = await RespClient.connect(cluster().nodes[0]!.port);
-    for (const database of ["5", "6"])
-      await run(client, [
-        ["SELECT", database],
-        ["SET", "own", "1"],
-        ["DEL", "own"],
-      ]);
-    await using follow = new FollowProcess(cluster(), redis.url);
-    await follow.caughtUp();
-    for (const database of ["5", "6"])
-      expect((await cli(cluster().addresses(), "keyspace", "drop", database, "--yes")).code).toBe(0);
-    await run(redis.client, [
-      ["SELECT", "6"],
-      ["SET", "k", "v"],
+test.skipIf(usualPeer === undefined)("a database may be dropped before the source writes to it", async () => {
+  await using redis = await startPeer(usualPeer!, ...SOURCE_OPTIONS);
+  using client = await RespClient.connect(cluster().nodes[0]!.port);
+  for (const database of ["5", "6"])
+    await run(client, [
+      ["SELECT", database],
+      ["SET", "own", "1"],
+      ["DEL", "own"],
     ]);
-    await follow.complete();
-    using reader = await RespClient.connect(cluster().nodes[0]!.port);
-    expect(
-      await run(reader, [
-        ["SELECT", "6"],
-        ["EXISTS", "k"],
-      ]),
-    ).toEqual(["+OK", ":1"]);
-  },
-  90_000,
-);
+  await using follow = new FollowProcess(cluster(), redis.url);
+  await follow.caughtUp();
+  for (const database of ["5", "6"])
+    expect((await cli(cluster().addresses(), "keyspace", "drop", database, "--yes")).code).toBe(0);
+  await run(redis.client, [
+    ["SELECT", "6"],
+    ["SET", "k", "v"],
+  ]);
+  await follow.complete();
+  using reader = await RespClient.connect(cluster().nodes[0]!.port);
+  expect(
+    await run(reader, [
+      ["SELECT", "6"],
+      ["EXISTS", "k"],
+    ]),
+  ).toEqual(["+OK", ":1"]);
+});
 
 test.skipIf(usualPeer === undefined).each(["Ctrl-C", "a write"])(
   "a copy whose database was dropped is not complete, as %s and --detach report",
@@ -348,5 +341,4 @@ test.skipIf(usualPeer === undefined).each(["Ctrl-C", "a write"])(
     const detached = await cli(cluster().addresses(), "import", redis.url, "--detach");
     expect([detached.code, detached.errors]).toEqual([0, dropped]);
   },
-  90_000,
 );

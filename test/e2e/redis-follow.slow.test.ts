@@ -33,7 +33,7 @@ async function expectFailure(follow: FollowProcess, message: RegExp): Promise<vo
 }
 
 const copied = (key: string, value: string): Promise<boolean> =>
-  eventually(`${key} in the copy`, WAIT_MS, async () => (await ask("GET", key)).endsWith(`\n${value}`));
+  eventually(`${key} in the copy`, async () => (await ask("GET", key)).endsWith(`\n${value}`));
 
 describe.skipIf(usualPeer === undefined)("import --follow", () => {
   afterEach(() => empty(cluster()));
@@ -70,7 +70,9 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     first.process.kill("SIGTERM");
     expect(await first.exitCode()).toBe(130);
     expect(await redis.client.call("PEXPIRE", "lease", "1000000")).toBe(":1");
-    await eventually("the first deadline", WAIT_MS, async () => (await ask("EXISTS", "lease")) === ":0", 200);
+    await eventually("the first deadline", async () => (await ask("EXISTS", "lease")) === ":0", {
+      intervalMs: 200,
+    });
     await using second = await following(redis.url);
     await run(redis.client, [["INCR", "lease"]]);
     await second.complete();
@@ -79,7 +81,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await events.call("SUBSCRIBE", "__keyevent@0__:expired");
     await ask("PEXPIRE", "lease", "1");
     expect(await events.next()).toEndWith("lease");
-  }, 90_000);
+  });
 
   test("stops at a command that Flotilla lacks, and at one that fails, also in the next run", async () => {
     await using redis = await start();
@@ -103,14 +105,14 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
       "ended the import",
     );
     await expectFailure(new FollowProcess(cluster(), redis.url), /needs an empty one/);
-  }, 90_000);
+  });
 
   test("stops at a value that exceeds the limit, and names its key", async () => {
     await using redis = await start();
     await using follow = await following(redis.url);
     await run(redis.client, [["SET", "over", "x".repeat(8 * 2 ** 20 + 1)]]);
     await expectFailure(follow, /SET on the key "over" in database 0: .* limit/);
-  }, 90_000);
+  });
 
   test("stops at a command that exceeds the limit only with its encoding", async () => {
     await using redis = await start();
@@ -118,7 +120,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     const fields = numbers(100_000).map((i) => i.padEnd(165));
     await run(redis.client, [["XADD", "wide", "*", ...fields]]);
     await expectFailure(follow, /XADD on the key "wide" in database 0: .* limit/);
-  }, 90_000);
+  });
 
   test("divides a transaction whose small SETs together exceed the limit of one command", async () => {
     await using redis = await start();
@@ -130,7 +132,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     expect(follow.err).toContain('dividing a transaction that begins with SET on the key "1"');
     expect(follow.err).toContain("the import continues with its parts");
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 90_000);
+  });
 
   test("applies each of 100,000 writes of one script once, although it is killed among them", async () => {
     await using redis = await start();
@@ -142,13 +144,13 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
         redis.call('INCR', 'n')
       end`;
     await run(redis.client, [["EVAL", script, "0"]]);
-    await eventually("the first part", 60_000, async () => (await ask("EXISTS", "n")) === ":1");
+    await eventually("the first part", async () => (await ask("EXISTS", "n")) === ":1");
     await first.kill();
     await using second = new FollowProcess(cluster(), redis.url);
     await second.complete();
     expect(second.err).toContain("continuing the import");
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 120_000);
+  });
 
   test("loads payloads that expand beyond the limits of RESTORE, from the snapshot and from the stream", async () => {
     await using redis = await start();
@@ -169,7 +171,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     ]);
     await follow.complete();
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 120_000);
+  });
 
   test("loads a stream with more trimmed pending entries than one RESTORE should carry", async () => {
     await using redis = await start();
@@ -199,7 +201,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
       for i, entry in ipairs(redis.call('XPENDING', KEYS[1], 'g', '${count - 10}', '+', 10)) do counts[i] = entry[4] end
       return table.concat(counts)`;
     expect(await ask("EVAL", deliveries, "1", "s")).toBe("$10\r\n1711171111");
-  }, 240_000);
+  });
 
   test("divides a block that outlasts the timeout, and applies each of its writes once", async () => {
     await using redis = await start();
@@ -210,10 +212,12 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     follow.process.kill("SIGSTOP");
     await run(redis.client, [...numbers(rounds(75, 150)).map(() => union), ["SET", "{a}last", "1"]]);
     follow.process.kill("SIGCONT");
-    await eventually("the last write", 90_000, async () => (await ask("EXISTS", "{a}last")) === ":1", 200);
+    await eventually("the last write", async () => (await ask("EXISTS", "{a}last")) === ":1", {
+      intervalMs: 200,
+    });
     await follow.complete();
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 180_000);
+  });
 
   test("a second import stops the first, and a lost backlog needs consent", async () => {
     await using redis = await start();
@@ -237,7 +241,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await using third = await following(redis.url, "--yes");
     await third.complete();
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 90_000);
+  });
 
   test("the import of another server needs consent, and until then leaves the running one alone", async () => {
     await using redis = await start();
@@ -254,7 +258,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await using second = await following(other.url, "--yes");
     await second.complete();
     await expectCopyOf(usualPeer!, [other], cluster());
-  }, 90_000);
+  });
 
   test("does not complete the copy while the source takes writes, and continues afterwards", async () => {
     await using redis = await start();
@@ -267,20 +271,20 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await second.complete();
     expect(second.err).toContain("continuing the import");
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 90_000);
+  });
 
   test("loads a new snapshot after a kill during the load", async () => {
     await using redis = await start();
     await run(redis.client, [["DEBUG", "POPULATE", "100000"]]);
     await using first = new FollowProcess(cluster(), redis.url);
-    await eventually("the first keys", WAIT_MS, async () => (await ask("RANDOMKEY")) !== "$-1");
+    await eventually("the first keys", async () => (await ask("RANDOMKEY")) !== "$-1");
     await first.kill();
     await run(redis.client, [["FLUSHALL"], ["SET", "k", "v"]]);
     await using second = await following(redis.url);
     expect(second.err).toContain("loading a new one");
     await second.complete();
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 90_000);
+  });
 
   test("follows a replica through a reconnection and its promotion", async () => {
     await using primary = await start();
@@ -307,7 +311,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await follow.complete();
     expect(await replica.client.call("INFO", "stats")).toContain("sync_full:1\r\n");
     await expectCopyOf(usualPeer!, [replica], cluster());
-  }, 90_000);
+  });
 
   test("does not complete the copy of a replica that has lost its primary", async () => {
     await using primary = await start();
@@ -322,7 +326,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
       ["CLIENT", "KILL", "TYPE", "replica"],
       ["INCR", "n"],
     ]);
-    await eventually("the loss of the primary", WAIT_MS, async () =>
+    await eventually("the loss of the primary", async () =>
       (await replica.client.call("INFO", "replication")).includes("master_link_status:down"),
     );
     first.process.kill("SIGINT");
@@ -330,7 +334,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     expect((await cli(cluster().addresses(), "import", replica.url, "--detach")).output).toContain(
       "ended the import",
     );
-  }, 90_000);
+  });
 
   test("does not complete a copy of which one shard was flushed", async () => {
     await using redis = await start();
@@ -343,19 +347,19 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     expect(await ask("IMPORTMARK", key, "SET", version!, "")).toBe("+OK");
     follow.process.kill("SIGINT");
     await expectFailure(follow, /the cluster was flushed/);
-  }, 90_000);
+  });
 
   test("keeps a key that a client writes while the snapshot arrives", async () => {
     await using redis = await start("--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "1000");
     await using follow = new FollowProcess(cluster(), redis.url);
-    await eventually("a waiting replica", WAIT_MS, async () =>
+    await eventually("a waiting replica", async () =>
       (await redis.client.call("INFO", "replication")).includes("state=wait_bgsave"),
     );
     await ask("SET", "mine", "1");
     await run(redis.client, [["CONFIG", "SET", "repl-diskless-sync-delay", "0"]]);
     await expectFailure(follow, /needs an empty one/);
     expect(await ask("GET", "mine")).toBe("$1\r\n1");
-  }, 90_000);
+  });
 
   test("carries flushes, functions, and commands beyond the limits of a transaction", async () => {
     await using redis = await start();
@@ -392,7 +396,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     expect(follow.err).toContain('dividing a transaction that begins with SET on the key "x"');
     expect(await ask("FCALL", "greet", "0")).toBe("$5\r\nhello");
     await expectCopyOf(usualPeer!, [redis], cluster());
-  }, 90_000);
+  });
 
   test("follows every primary of a Redis Cluster, and stops if a slot moves", async () => {
     const [firstBus, secondBus] = freePorts(2).map(String) as [string, string];
@@ -406,9 +410,8 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     for (const { client } of [first, second])
       await eventually(
         "a working cluster",
-        WAIT_MS,
         async () => (await client.call("CLUSTER", "INFO")).includes("cluster_state:ok"),
-        100,
+        { intervalMs: 100 },
       );
     // Each primary refuses the keys of the other.
     const write = (): Promise<unknown> =>
@@ -433,14 +436,14 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
       await run(client, [["CLUSTER", "SETSLOT", "5", "NODE", secondId]]);
     await expectFailure(again, /hash slots of the Redis Cluster have moved/);
     await expectFailure(new FollowProcess(cluster(), first.url), /have moved.*Nothing was deleted/);
-  }, 90_000);
+  });
 
   test("follows the new primary of a Redis Cluster when the former one is silent", async () => {
     const [primaryBus, replicaBus] = freePorts(2).map(String) as [string, string];
     await using primary = await start("--cluster-enabled", "yes", "--cluster-port", primaryBus);
     await using replica = await start("--cluster-enabled", "yes", "--cluster-port", replicaBus);
     const reports = ({ client }: Peer, command: Word[], text: string): Promise<boolean> =>
-      eventually(text, WAIT_MS, async () => (await client.call(...command)).includes(text), 100);
+      eventually(text, async () => (await client.call(...command)).includes(text), { intervalMs: 100 });
     await run(primary.client, [
       ["CLUSTER", "ADDSLOTSRANGE", "0", "16383"],
       ["CLUSTER", "MEET", "127.0.0.1", `${replica.port}`, replicaBus],
@@ -462,5 +465,5 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await reports(replica, ["SET", "k", "after"], "+OK");
     await copied("k", "after");
     await follow.complete();
-  }, 90_000);
+  });
 });

@@ -42,7 +42,7 @@ test("clients that subscribe to keys hear of their changes on all nodes, and of 
       for (const [command] of CASES) await writer.sendCommand(command.split(" "));
       await writer.multi().set("late", "1").pExpire("late", 10).exec();
       const wanted = [...CASES.flatMap(([, ...found]) => found), "late set", "late expire"];
-      await eventually("both keys have expired", 10_000, () => expired.length === 2);
+      await eventually("both keys have expired", () => expired.length === 2);
       expect(expired.sort()).toEqual(["early", "late"]);
       const isExpiry = (event: string) => event.endsWith(" expired");
       expect(events.filter((event) => !isExpiry(event))).toEqual(wanted);
@@ -52,4 +52,4 @@ test("clients that subscribe to keys hear of their changes on all nodes, and of 
       subscriber.destroy();
     }
   });
-}, 90_000);
+});

@@ -42,7 +42,7 @@ class PipelinedWriter {
   /** Waits until `count` more rounds have the right replies. */
   async goesOn(count: number): Promise<void> {
     const goal = this.#replies + count;
-    await Promise.race([this.done, eventually("replies", 10_000, () => this.#replies >= goal)]);
+    await Promise.race([this.done, eventually("replies", () => this.#replies >= goal)]);
   }
 
   async stop(): Promise<void> {
@@ -92,14 +92,14 @@ test("during leadership transfers clients see no error, and pipelines keep their
     for (let move = 0; move < 6; move++) {
       const to = cluster.nodes[move % 3]!.id;
       await operator.transferLeader(to, { shard });
-      await eventually(`${to} leads`, 10_000, async () => {
+      await eventually(`${to} leads`, async () => {
         return (await cluster.status()).shards[shard]!.leader === to;
       });
       for (const writer of writers) await writer.goesOn(5);
     }
     for (const writer of writers) await writer.stop();
   });
-}, 90_000);
+});
 
 test("while a leader is stopped, the clients of the other nodes see no error", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -108,7 +108,7 @@ test("while a leader is stopped, the clients of the other nodes see no error", a
     for (const id of ["n1", "n2"]) {
       const node = cluster.node(id);
       await operator.transferLeader(id, { shard });
-      await eventually(`${id} leads`, 10_000, async () => {
+      await eventually(`${id} leads`, async () => {
         return (await cluster.status()).shards[shard]!.leader === id;
       });
       const writers = await startWriters(cluster.others(node), `{stopped}:${id}`);
@@ -123,4 +123,4 @@ test("while a leader is stopped, the clients of the other nodes see no error", a
       for (const writer of writers) await writer.stop();
     }
   });
-}, 90_000);
+});

@@ -114,5 +114,5 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     expect(await fingerprintOf(back)).toEqual(await fingerprintOf(redis));
     expect(await back.client.call("PEXPIRETIME", "list:large")).toBe(`:${DEADLINE_MS}`);
     expect(await back.client.call("FCALL", "greet", "0")).toBe("$5\r\nhello");
-  }, 90_000);
+  });
 });

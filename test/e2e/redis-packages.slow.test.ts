@@ -29,7 +29,7 @@ class Repeated {
 
   async goesOn(): Promise<void> {
     const goal = this.#rounds + 3;
-    await Promise.race([this.#done, eventually("three rounds", 15_000, () => this.#rounds >= goal)]);
+    await Promise.race([this.#done, eventually("three rounds", () => this.#rounds >= goal)]);
   }
 
   async stop(): Promise<void> {
@@ -107,4 +107,4 @@ test("sessions, rate limits, locks and caches work on while a leader is killed",
       await Promise.all([keyvRedis.disconnect(true), cacheRedis.disconnect(true)]);
     }
   });
-}, 90_000);
+});

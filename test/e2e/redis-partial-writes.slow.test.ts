@@ -9,44 +9,37 @@ import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 
-test(
-  "a write to an available and an unavailable group does nothing, unless it is divided for its size",
-  () =>
-    withCluster({ nodes: 3, flags: ["--replicas", "1", "--request-timeout-ms", "2000"] }, async (cluster) => {
-      const { shards } = await cluster.untilServing();
-      const keys = keyOfEachShard(shards.length, "k");
-      const leaderOf = (key: string) => shards[keys.indexOf(key)]!.leader!;
-      const up = keys[0]!;
-      const down = keys.find((key) => leaderOf(key) !== leaderOf(up))!;
-      const send = async (name: string, ...args: string[]): Promise<string> => {
-        const redis = new RedisClient(`redis://${cluster.node(leaderOf(up)).address}`);
-        const reply = await redis.send(name, args).catch((error) => error.message);
-        redis.close();
-        return String(reply);
-      };
-      await cluster.node(leaderOf(down)).kill();
-      await eventually(
-        "the shard is down",
-        15_000,
-        async () => /^CLUSTERDOWN/.test(await send("DEL", down)),
-        200,
-      );
+test("a write to an available and an unavailable group does nothing, unless it is divided for its size", () =>
+  withCluster({ nodes: 3, flags: ["--replicas", "1", "--request-timeout-ms", "2000"] }, async (cluster) => {
+    const { shards } = await cluster.untilServing();
+    const keys = keyOfEachShard(shards.length, "k");
+    const leaderOf = (key: string) => shards[keys.indexOf(key)]!.leader!;
+    const up = keys[0]!;
+    const down = keys.find((key) => leaderOf(key) !== leaderOf(up))!;
+    const send = async (name: string, ...args: string[]): Promise<string> => {
+      const redis = new RedisClient(`redis://${cluster.node(leaderOf(up)).address}`);
+      const reply = await redis.send(name, args).catch((error) => error.message);
+      redis.close();
+      return String(reply);
+    };
+    await cluster.node(leaderOf(down)).kill();
+    await eventually("the shard is down", async () => /^CLUSTERDOWN/.test(await send("DEL", down)), {
+      intervalMs: 200,
+    });
 
-      const atomic = await Promise.all([
-        send("MSET", up, "1", down, "1"),
-        send("MGET", up, down),
-        send("DEL", down, down),
-        send("UNLINK", up, down),
-        send("FLUSHDB"),
-      ]);
-      for (const reply of atomic) expect(reply).toStartWith("CLUSTERDOWN");
-      expect(await send("GET", up)).toBe("null");
+    const atomic = await Promise.all([
+      send("MSET", up, "1", down, "1"),
+      send("MGET", up, down),
+      send("DEL", down, down),
+      send("UNLINK", up, down),
+      send("FLUSHDB"),
+    ]);
+    for (const reply of atomic) expect(reply).toStartWith("CLUSTERDOWN");
+    expect(await send("GET", up)).toBe("null");
 
-      const partial = /^TIMEOUT the command may have been applied in part: /;
-      const tooMany = [up, down, ...Array.from({ length: BATCH_KEYS_MAX }, (_, n) => `{${up}}${n}`)];
-      expect(await send("MSET", ...tooMany.flatMap((key) => [key, "1"]))).toMatch(partial);
-      expect(await send("GET", up)).toBe("1");
-      expect(await send("DEL", ...tooMany)).toMatch(partial);
-    }),
-  90_000,
-);
+    const partial = /^TIMEOUT the command may have been applied in part: /;
+    const tooMany = [up, down, ...Array.from({ length: BATCH_KEYS_MAX }, (_, n) => `{${up}}${n}`)];
+    expect(await send("MSET", ...tooMany.flatMap((key) => [key, "1"]))).toMatch(partial);
+    expect(await send("GET", up)).toBe("1");
+    expect(await send("DEL", ...tooMany)).toMatch(partial);
+  }));

@@ -16,23 +16,19 @@ const cluster = sharedCluster({ shards: 4 });
 /** WAIT tells the number of replicas. */
 const CLUSTER_CASES = REDIS_CASES.filter(([line]) => !line.startsWith("wait "));
 
-test.each([1, 4])(
-  "every command replies like Redis, with %i shards",
-  async (shards) => {
-    await withCluster({ shards }, async (fresh) => {
-      const connection = await RawConnection.open(fresh.nodes[1]!.port);
-      let before = 0;
-      for (const [line, reply] of CLUSTER_CASES) {
-        connection.send(utf8(`${line}\r\n`));
-        const received = await connection.untilReceived(before + reply.length);
-        expect([line, fromUtf8(received.subarray(before))]).toEqual([line, reply]);
-        before += reply.length;
-      }
-      connection.close();
-    });
-  },
-  90_000,
-);
+test.each([1, 4])("every command replies like Redis, with %i shards", async (shards) => {
+  await withCluster({ shards }, async (fresh) => {
+    const connection = await RawConnection.open(fresh.nodes[1]!.port);
+    let before = 0;
+    for (const [line, reply] of CLUSTER_CASES) {
+      connection.send(utf8(`${line}\r\n`));
+      const received = await connection.untilReceived(before + reply.length);
+      expect([line, fromUtf8(received.subarray(before))]).toEqual([line, reply]);
+      before += reply.length;
+    }
+    connection.close();
+  });
+});
 
 test.skipIf(REDIS_7 === null).each(["0", "1"] as const)(
   "random commands through two nodes have Redis' replies, in database %s",
@@ -49,5 +45,4 @@ test.skipIf(REDIS_7 === null).each(["0", "1"] as const)(
       await redis.stop();
     }
   },
-  90_000,
 );

@@ -16,7 +16,6 @@ beforeAll(async () => {
     using client = await connect(node);
     await eventually(
       "the node has the feature level of scripts",
-      15_000,
       async () => (await client.call("EVAL", "return 1", "0")) === ":1",
     );
   }

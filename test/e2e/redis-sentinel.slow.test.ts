@@ -72,7 +72,7 @@ test("clients keep working while each node is killed in turn", async () => {
       await other.destroy();
     }
   });
-}, 90_000);
+});
 
 test("subscribed clients leave a master that hangs, and a node without a majority names none", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
@@ -88,7 +88,7 @@ test("subscribed clients leave a master that hangs, and a node without a majorit
       const event = await listener.next();
       const master = (await masterOf(cluster, survivor!))!;
       expect(event).toEndWith(`\nmymaster 127.0.0.1 ${old.port} 127.0.0.1 ${master.port}`);
-      await eventually("both clients use the new master", 20_000, () =>
+      await eventually("both clients use the new master", () =>
         [detecting.stream.remotePort, other.getMasterNode()?.port].every((port) => port === master.port),
       );
       // The writes are idempotent, because both clients resend a command if the master changes meanwhile.
@@ -99,17 +99,13 @@ test("subscribed clients leave a master that hangs, and a node without a majorit
 
       await eventually(
         "the old master is no replica",
-        20_000,
         async () => !(await ask(survivor!, "REPLICAS", "jobs")).includes(old.address),
-        200,
+        { intervalMs: 200 },
       );
       (master === survivor ? third! : survivor!).pause();
-      await eventually(
-        "the last node names no master",
-        20_000,
-        async () => !(await masterOf(cluster, master)),
-        200,
-      );
+      await eventually("the last node names no master", async () => !(await masterOf(cluster, master)), {
+        intervalMs: 200,
+      });
       expect(await ask(master, "MASTERS")).toBe("*0");
       expect(await ask(master, "MASTER", "jobs")).toStartWith("-CLUSTERDOWN");
     } finally {
@@ -118,7 +114,7 @@ test("subscribed clients leave a master that hangs, and a node without a majorit
       await other.destroy();
     }
   });
-}, 90_000);
+});
 
 /** The node that Sentinel names to `host` while all nodes serve. */
 function homeOf(cluster: TestCluster, host: string): NodeProcess {
@@ -137,7 +133,7 @@ function startCounters(cluster: TestCluster, node: NodeProcess, sentinels: reado
   const libraries: Library[] = ["ioredis", "node-redis"];
   if (pythonWithRedis() !== undefined) libraries.push("redis-py");
   return libraries.map((library) =>
-    eventually(`${library} on ${host} uses ${node.id}`, 40_000, async () => {
+    eventually(`${library} on ${host} uses ${node.id}`, async () => {
       await using attempt = new AsyncDisposableStack();
       const counter = attempt.use(new Counter(library, host, ports));
       const first = await counter.increment();
@@ -178,12 +174,9 @@ test("five nodes spread clients by host, and a hanging or killed node moves only
 
     using listener = await RespClient.connect(third.port);
     await listener.call("SUBSCRIBE", "+sdown");
-    await eventually(
-      "this host gets its home",
-      20_000,
-      async () => (await masterOf(cluster, third)) === home,
-      200,
-    );
+    await eventually("this host gets its home", async () => (await masterOf(cluster, third)) === home, {
+      intervalMs: 200,
+    });
     const options = { failoverDetector: true, sentinels: addressesOf([third]), updateSentinels: false };
     const bystander = stack.adopt(ioredis(cluster, options), (client) => client.disconnect());
     await new Promise((resolve) => bystander.once("failoverSubscribed", resolve));
@@ -195,9 +188,8 @@ test("five nodes spread clients by host, and a hanging or killed node moves only
     hanging.resume();
     await eventually(
       "the node has returned",
-      20_000,
       async () => (await ask(third, "REPLICAS", "jobs")).includes(hanging.address),
-      200,
+      { intervalMs: 200 },
     );
     await killed.kill();
     await countWithout(killed);
@@ -206,7 +198,7 @@ test("five nodes spread clients by host, and a hanging or killed node moves only
     const wasHomeLost = listener.raw.received.includes("\nmaster ");
     expect(stream.destroyed && !wasHomeLost).toBe(false);
   });
-}, 90_000);
+});
 
 test("a single node is master and replica, under any name and under the listed ones", async () => {
   await withCluster({ nodes: 1, flags: ["--sentinel-names", "one,two"] }, async (cluster) => {
@@ -223,4 +215,4 @@ test("a single node is master and replica, under any name and under the listed o
       await other.destroy();
     }
   });
-}, 90_000);
+});

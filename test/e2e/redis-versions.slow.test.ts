@@ -86,5 +86,5 @@ for (const program of usualPeer === undefined ? [] : furtherPeers()) {
       expect(Math.abs(deadline - DEADLINE_MS)).toBeLessThanOrEqual(isRedis7 || source === saved ? 0 : 5000);
       if (isRedis7) expect(await back.client.call("FCALL", "greet", "0")).toBe("$5\r\nhello");
     }
-  }, 180_000);
+  });
 }

@@ -5,6 +5,7 @@ import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { eventually } from "../support/eventually.ts";
+import { HANGING_WAIT_MS } from "../support/hang-limit.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 import { RawConnection } from "../support/raw-connection.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
@@ -44,7 +45,7 @@ test("Bun's RedisClient", async () => {
     expect(client.incr(own("text"))).rejects.toThrow("not an integer");
     client.close();
   }
-}, 90_000);
+});
 
 test("the name of a database selects the keyspace with that name", async () => {
   const { nodes } = cluster();
@@ -60,7 +61,7 @@ test("the name of a database selects the keyspace with that name", async () => {
   expect(lost.get("db")).rejects.toThrow();
   lost.close();
   await admin.dropKeyspace("7");
-}, 90_000);
+});
 
 test("the first SELECT creates a database whose keys can be written together", async () => {
   const { nodes } = cluster();
@@ -75,7 +76,7 @@ test("the first SELECT creates a database whose keys can be written together", a
   await clients[0]!.send("FLUSHDB", []);
   expect(await clients[1]!.dbsize()).toBe(0);
   for (const client of clients) client.close();
-}, 90_000);
+});
 
 test("a value written through one node is readable through every node", async () => {
   const keys = keyOfEachShard(SHARDS, "forward");
@@ -87,7 +88,7 @@ test("a value written through one node is readable through every node", async ()
       await expectReply(reader.port, command("GET", key), `$${value.length}\r\n${value}\r\n`);
     }
   }
-}, 90_000);
+});
 
 test("replies of a pipeline keep the order of its commands, also when other nodes execute some", async () => {
   const keys = keyOfEachShard(SHARDS, "pipeline");
@@ -104,7 +105,7 @@ test("replies of a pipeline keep the order of its commands, also when other node
     expected += "+PONG\r\n$-1\r\n-ERR unknown command 'NOSUCH', with args beginning with: \r\n";
   }
   await expectReply(cluster().nodes[1]!.port, sent, expected);
-}, 90_000);
+});
 
 test("a message published on any node reaches the subscribers on all nodes, in order", async () => {
   const { nodes } = cluster();
@@ -124,7 +125,7 @@ test("a message published on any node reaches the subscribers on all nodes, in o
       expect(await publisher.pubSubNumSub("news")).toEqual({ news: nodes.length });
     }
     const sent = nodes.flatMap((_, i) => Array.from({ length: 100 }, (__, j) => `news ${i}/${j}`));
-    await eventually("all messages have come", 5_000, () =>
+    await eventually("all messages have come", () =>
       received.every((messages) => messages.length >= sent.length),
     );
     for (const messages of received) expect(messages).toEqual(sent);
@@ -132,7 +133,7 @@ test("a message published on any node reaches the subscribers on all nodes, in o
     for (const subscriber of subscribers) subscriber.disconnect();
     for (const publisher of publishers) publisher.destroy();
   }
-}, 90_000);
+});
 
 test("MONITOR shows the commands of clients on all nodes", async () => {
   const { nodes } = cluster();
@@ -142,14 +143,14 @@ test("MONITOR shows the commands of clients on all nodes", async () => {
     const seen = new Set<string>();
     monitor.on("monitor", (_time: string, args: string[]) => seen.add(args.join(" ")));
     for (const [i, client] of clients.entries()) await client.get(`watched:${i}`);
-    await eventually("the monitor has shown them", 5_000, () =>
+    await eventually("the monitor has shown them", () =>
       clients.every((_, i) => seen.has(`get watched:${i}`)),
     );
   } finally {
     monitor.disconnect();
     for (const client of clients) client.disconnect();
   }
-}, 90_000);
+});
 
 test("inline commands and both protocol versions", async () => {
   const { port } = cluster().nodes[2]!;
@@ -166,7 +167,12 @@ test("inline commands and both protocol versions", async () => {
 
 /** The output of a tool. Fails if it does not exit with 0 or takes too long. */
 async function run(...args: string[]): Promise<string> {
-  const child = Bun.spawn(args, { stdout: "pipe", stderr: "pipe", stdin: "ignore", timeout: 20_000 });
+  const child = Bun.spawn(args, {
+    stdout: "pipe",
+    stderr: "pipe",
+    stdin: "ignore",
+    timeout: HANGING_WAIT_MS,
+  });
   const [output, errors, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
   if (code !== 0) throw new Error(`${args.join(" ")} exited with ${code}: ${output}${errors}`);
   return output;
@@ -174,53 +180,45 @@ async function run(...args: string[]): Promise<string> {
 
 const redisCli = Bun.which("redis-cli");
 console.log(`redis: redis-cli ${redisCli === null ? "is missing, its test does not run" : `is ${redisCli}`}`);
-test.skipIf(redisCli === null)(
-  "redis-cli",
-  async () => {
-    const cli = (...args: string[]): Promise<string> =>
-      run(redisCli!, "-p", String(cluster().nodes[0]!.port), ...args);
-    expect(await cli("SET", "cli", "value")).toBe("OK\n");
-    expect(await cli("GET", "cli")).toBe("value\n");
-    expect(await cli("-3", "GET", "cli")).toBe("value\n");
-    expect(await cli("INCRBY", "cli:n", "41")).toBe("41\n");
-    expect(await cli("EXISTS", "cli", "cli:n", "no")).toBe("2\n");
-    expect(await cli("DEL", "cli")).toBe("1\n");
-    expect(await cli("GET", "cli")).toBe("\n");
-    expect(await cli("INFO")).toContain("redis_version:");
-    expect(await cli("NOSUCH")).toContain("ERR unknown command 'NOSUCH'");
-  },
-  90_000,
-);
+test.skipIf(redisCli === null)("redis-cli", async () => {
+  const cli = (...args: string[]): Promise<string> =>
+    run(redisCli!, "-p", String(cluster().nodes[0]!.port), ...args);
+  expect(await cli("SET", "cli", "value")).toBe("OK\n");
+  expect(await cli("GET", "cli")).toBe("value\n");
+  expect(await cli("-3", "GET", "cli")).toBe("value\n");
+  expect(await cli("INCRBY", "cli:n", "41")).toBe("41\n");
+  expect(await cli("EXISTS", "cli", "cli:n", "no")).toBe("2\n");
+  expect(await cli("DEL", "cli")).toBe("1\n");
+  expect(await cli("GET", "cli")).toBe("\n");
+  expect(await cli("INFO")).toContain("redis_version:");
+  expect(await cli("NOSUCH")).toContain("ERR unknown command 'NOSUCH'");
+});
 
 const redisBenchmark = Bun.which("redis-benchmark");
 console.log(
   `redis: redis-benchmark ${redisBenchmark === null ? "is missing, its test does not run" : `is ${redisBenchmark}`}`,
 );
-test.skipIf(redisBenchmark === null)(
-  "redis-benchmark -t set,get",
-  async () => {
-    const port = String(cluster().nodes[0]!.port);
-    const output = await run(
-      redisBenchmark!,
-      "-p",
-      port,
-      "-t",
-      "set,get",
-      "-n",
-      "2000",
-      "-c",
-      "20",
-      "-P",
-      "4",
-      "--csv",
-    );
-    const rows = output
-      .trim()
-      .split("\n")
-      .filter((line) => /^"(SET|GET)"/.test(line));
-    console.log(`redis-benchmark: ${rows.join("; ")}`);
-    expect(rows).toHaveLength(2);
-    expect(output).not.toContain("ERR");
-  },
-  90_000,
-);
+test.skipIf(redisBenchmark === null)("redis-benchmark -t set,get", async () => {
+  const port = String(cluster().nodes[0]!.port);
+  const output = await run(
+    redisBenchmark!,
+    "-p",
+    port,
+    "-t",
+    "set,get",
+    "-n",
+    "2000",
+    "-c",
+    "20",
+    "-P",
+    "4",
+    "--csv",
+  );
+  const rows = output
+    .trim()
+    .split("\n")
+    .filter((line) => /^"(SET|GET)"/.test(line));
+  console.log(`redis-benchmark: ${rows.join("; ")}`);
+  expect(rows).toHaveLength(2);
+  expect(output).not.toContain("ERR");
+});

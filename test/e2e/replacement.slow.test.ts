@@ -13,18 +13,14 @@ import { eventually } from "../support/eventually.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { commandOf } from "../support/programs.ts";
 
-const WAIT_MS = 30_000;
 const POLL_MS = 750;
 
 function operatorOf(cluster: TestCluster) {
   const run = (...args: string[]) => cli([cluster.node("n1").address], ...args);
   const shows = (command: string, text: string) =>
-    eventually(
-      `${command} shows "${text}"`,
-      WAIT_MS,
-      async () => (await run(command)).output.includes(text),
-      POLL_MS,
-    );
+    eventually(`${command} shows "${text}"`, async () => (await run(command)).output.includes(text), {
+      intervalMs: POLL_MS,
+    });
   return { run, shows };
 }
 
@@ -63,7 +59,7 @@ test("a node joins in place of another one, and is told that it lacks the secret
     await shows("status", "groups: 1,");
     expect((await run("get", "k")).output).toBe('"v"\n');
   }).finally(() => rmSync(directory, { recursive: true }));
-}, 90_000);
+});
 
 test("a replacement of a dead node at its address survives slips, and can be cancelled", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
@@ -79,12 +75,11 @@ test("a replacement of a dead node at its address survives slips, and can be can
       await expect(client.replaceNode("n4", "n3")).rejects.toThrow("n4 has joined to replace n3");
       await eventually(
         "n4 votes in the system group",
-        WAIT_MS,
         async () => {
           const voters = systemVotersOf(await client.status());
           return voters?.includes("n4") === true && !voters.includes("n3");
         },
-        POLL_MS,
+        { intervalMs: POLL_MS },
       );
     } finally {
       client.close();
@@ -112,7 +107,7 @@ test("a replacement of a dead node at its address survives slips, and can be can
     }
     await shows("doctor", "ok: 0 problems, 3 of 3 nodes");
   });
-}, 90_000);
+});
 
 test("a cluster grows to five nodes and shrinks again with one group", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
@@ -133,12 +128,9 @@ test("a cluster grows to five nodes and shrinks again with one group", async () 
     const added = ["n4", "n5"].map((id) => cluster.node(id));
     for (const node of added) await node.kill();
     await shows("status", "splits: only on request (auto-split is off)");
-    await eventually(
-      "both count as down",
-      WAIT_MS,
-      async () => !(await run("status")).output.includes("to use all"),
-      POLL_MS,
-    );
+    await eventually("both count as down", async () => !(await run("status")).output.includes("to use all"), {
+      intervalMs: POLL_MS,
+    });
     expect(await run("auto-split", "on")).toMatchObject(refusal);
     const n4 = cluster.withFlags("n4", "--join", cluster.node("n1").address, "--replaces", "n3");
     for (const { id } of added) await cluster.node(id).start();
@@ -162,4 +154,4 @@ test("a cluster grows to five nodes and shrinks again with one group", async () 
       .filter(existsSync);
     expect(audits.map((path) => readFileSync(path, "utf8")).join("")).toMatch(/"setAutoSplit".*"isOn":false/);
   });
-}, 90_000);
+});

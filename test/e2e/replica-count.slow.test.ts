@@ -9,7 +9,6 @@ import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 
 const KEYS = keyOfEachShard(64, "key");
-const WAIT_MS = 30_000;
 const POLL_MS = 250;
 
 test("five nodes with five replicas survive two deaths while their only group is pinned", async () => {
@@ -24,20 +23,21 @@ test("five nodes with five replicas survive two deaths while their only group is
     const tolerates = (failures: number) =>
       eventually(
         `the cluster tolerates ${failures} failures`,
-        WAIT_MS,
         async () => (await client.status()).redundancy?.toleratedFailures === failures,
-        POLL_MS,
+        { intervalMs: POLL_MS },
       );
     await putAll("before");
     await expect(client.splitGroup(32)).rejects.toThrow("is pinned");
     for (const id of ["n4", "n5"]) await cluster.joiner(id).start();
-    await eventually("n5 explains its join", WAIT_MS, () =>
+    await eventually("n5 explains its join", () =>
       /n5 has joined the cluster\..* is pinned.* n5 is a spare .*flotilla replicas 5/.test(
         cluster.node("n5").lines.join("\n"),
       ),
     );
     const advice = /n4, n5 hold no voting replica.*flotilla replicas 5/s;
-    await eventually("doctor's advice", WAIT_MS, async () => advice.test((await run("doctor")).output), 500);
+    await eventually("doctor's advice", async () => advice.test((await run("doctor")).output), {
+      intervalMs: 500,
+    });
 
     expect(await run("replicas")).toMatchObject({ code: 0, output: "3 replicas of each shard\n" });
     expect(await run("replicas", "17")).toMatchObject({ code: 2 });
@@ -72,7 +72,7 @@ test("five nodes with five replicas survive two deaths while their only group is
     expect([shards[0]!.lag.length, splitting?.groups]).toEqual([3, 1]);
     expect(await client.getText(KEYS[0]!)).toBe("after");
   });
-}, 90_000);
+});
 
 function auditLines(directory: string): string[] {
   const path = join(directory, AUDIT_FILE);

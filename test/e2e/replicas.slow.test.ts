@@ -7,8 +7,6 @@ import { eventually } from "../support/eventually.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 import { askNode } from "../support/raw-connection.ts";
 
-const CHANGE_MS_MAX = 30_000;
-
 /** The value that a node returns for a stale read, or `undefined` if there is no value or no replica. */
 async function staleAt(node: NodeProcess, key: string): Promise<Uint8Array | undefined> {
   const answer = await askNode(node.port, { kind: "get", key: utf8(key), consistency: "stale" });
@@ -35,12 +33,11 @@ async function untilHeld(
 ): Promise<void> {
   await eventually(
     `voters ${voters}, learners ${copies}`,
-    CHANGE_MS_MAX,
     async () => {
       const found = await holders(cluster);
       return found.voters.join() === voters.join() && found.copies.join() === copies.join();
     },
-    200,
+    { intervalMs: 200 },
   );
 }
 
@@ -50,12 +47,11 @@ test("a learner serves stale reads, is promoted and demoted, and loses its repli
     expect((await cli(at, "put", "a", "1")).code).toBe(0);
     const { voters } = await eventually(
       "the shard has three voters",
-      CHANGE_MS_MAX,
       async () => {
         const found = await holders(cluster);
         return found.voters.length === 3 && found.copies.length === 0 ? found : undefined;
       },
-      200,
+      { intervalMs: 200 },
     );
     const fourth = cluster.nodes.find(({ id }) => !voters.includes(id))!;
     const { id } = fourth;
@@ -66,11 +62,7 @@ test("a learner serves stale reads, is promoted and demoted, and loses its repli
       output: `${id} is a learner of shard 0\n`,
     });
     await untilHeld(cluster, voters, [id]);
-    await eventually(
-      `${id} serves stale reads`,
-      CHANGE_MS_MAX,
-      async () => (await staleAt(fourth, "a")) !== undefined,
-    );
+    await eventually(`${id} serves stale reads`, async () => (await staleAt(fourth, "a")) !== undefined);
     // These changes are not moves, and any node may be asked for the latest state.
     expect((await cluster.status()).moves).toEqual([]);
     expect((await cli(at, "rebalance", "--dry-run")).output).toContain("every replica is where it belongs");
@@ -83,12 +75,11 @@ test("a learner serves stale reads, is promoted and demoted, and loses its repli
     });
     await eventually(
       `${id} votes in the place of another node`,
-      CHANGE_MS_MAX,
       async () => {
         const found = await holders(cluster);
         return found.voters.length === 3 && found.voters.includes(id) && found.copies.length === 0;
       },
-      200,
+      { intervalMs: 200 },
     );
 
     expect(await cli(at, "member", "demote", id, "0")).toMatchObject({
@@ -97,7 +88,7 @@ test("a learner serves stale reads, is promoted and demoted, and loses its repli
     });
     await untilHeld(cluster, voters, [id]);
     expect((await cli(at, "put", "a", "2")).code).toBe(0);
-    await eventually(`${id} has the latest value`, CHANGE_MS_MAX, async () => {
+    await eventually(`${id} has the latest value`, async () => {
       return (await staleAt(fourth, "a"))?.[0] === utf8("2")[0];
     });
 
@@ -106,11 +97,7 @@ test("a learner serves stale reads, is promoted and demoted, and loses its repli
       output: `${id} has no replica of the shards of which it was a learner\n`,
     });
     await untilHeld(cluster, voters, []);
-    await eventually(
-      `${id} has nothing`,
-      CHANGE_MS_MAX,
-      async () => (await staleAt(fourth, "a")) === undefined,
-    );
+    await eventually(`${id} has nothing`, async () => (await staleAt(fourth, "a")) === undefined);
 
     // An impossible request is rejected with a reason and changes nothing.
     for (const [args, why] of [
@@ -127,4 +114,4 @@ test("a learner serves stale reads, is promoted and demoted, and loses its repli
     }
     await untilHeld(cluster, voters, []);
   });
-}, 90_000);
+});

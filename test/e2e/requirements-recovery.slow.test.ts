@@ -8,8 +8,6 @@ import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { tlsFlags } from "../support/tls-flags.ts";
 
-const STEP_MS_MAX = 40_000;
-
 test("recorded requirements survive replace and recover", async () => {
   const certificates = new TestCertificates("n1", "n2", "n3", "n4", "n5").user("admin");
   const tls = certificates.texts();
@@ -19,13 +17,12 @@ test("recorded requirements survive replace and recover", async () => {
     const run = (id: string, ...args: string[]) =>
       eventually(
         `${args[0]} succeeds`,
-        STEP_MS_MAX,
         async () => {
           const ran = await cli([cluster.node(id).address], ...tlsFlags(certificates, "admin"), ...args);
           expect(ran).toMatchObject({ code: 0 });
           return true;
         },
-        500,
+        { intervalMs: 500 },
       );
     const add = async (id: string, seed: string) => {
       const file = join(certificates.directory, "token");
@@ -35,12 +32,11 @@ test("recorded requirements survive replace and recover", async () => {
     const untilRecorded = (id: string) =>
       eventually(
         `${id} knows the requirements`,
-        STEP_MS_MAX,
         async () => {
           const { requirements } = await (await asAdmin(id)).status({ address: cluster.node(id).address });
           return requirements?.auth === "required" && requirements.tls === "required";
         },
-        200,
+        { intervalMs: 200 },
       );
     const expectFlagsOverridden = async (id: string) => {
       await cluster.node(id).kill();
@@ -68,14 +64,13 @@ test("recorded requirements survive replace and recover", async () => {
     // A learner may apply entries before it has stored them, so only a voter is sure to keep its replica.
     await eventually(
       "n4 votes in every group",
-      STEP_MS_MAX,
       async () => {
         const { address } = cluster.node("n4");
         const { shards } = await (await asAdmin("n4")).status({ scope: "node", address });
         expect(shards.map(({ voters }) => voters.join())).toEqual(Array(3).fill("n1,n2,n4"));
         return true;
       },
-      200,
+      { intervalMs: 200 },
     );
     await expectFlagsOverridden("n4");
 
@@ -85,4 +80,4 @@ test("recorded requirements survive replace and recover", async () => {
     await add("n5", "n4");
     await expectFlagsOverridden("n5");
   }).finally(() => certificates.remove());
-}, 90_000);
+});

@@ -45,11 +45,9 @@ beforeAll(async () => {
   const flags = [...tlsFlags(certificates, "n1"), "--require-tls", "--require-auth"];
   cluster = await TestCluster.prepare({ nodes: 1, shards: 1, flags });
   await cluster.node("n1").start();
-  await eventually("n1 is ready", 20_000, () =>
-    cluster.node("n1").lines.some((line) => line.startsWith("ready")),
-  );
+  await eventually("n1 is ready", () => cluster.node("n1").lines.some((line) => line.startsWith("ready")));
   await (await cluster.connect({ tls })).setUser("admin", ["on", "allkeys", "+@all"]);
-}, 90_000);
+});
 
 afterAll(async () => {
   await cluster.close();
@@ -106,12 +104,11 @@ test("only an administrator lifts a requirement, and a node then drops it with a
   const untilState = (state: string) =>
     eventually(
       `authentication is ${state}`,
-      20_000,
       async () => {
         const { requirements } = await admin.status({ address: cluster.node("n2").address });
         return requirements?.auth === state;
       },
-      200,
+      { intervalMs: 200 },
     );
   await untilState("lifted");
   await expectProtected("n2");

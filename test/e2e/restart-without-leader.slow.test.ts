@@ -19,12 +19,12 @@ test("a restarted node forwards leaderless requests while it cannot reach the le
         redis.disconnect();
       }
     };
-    await eventually("n4 writes the keys", 20_000, () => onAllKeys("SET", "value"));
+    await eventually("n4 writes the keys", () => onAllKeys("SET", "value"));
     const { shards } = await client.status({ scope: "node", address: n4.address });
     await n4.kill();
     cluster.isolate(n4, "cut", cluster.node(shards.find(({ shard }) => shard < 0)!.leader!));
     await n4.start();
-    const values = await eventually("n4 reads the keys", 20_000, () => onAllKeys("GET"));
+    const values = await eventually("n4 reads the keys", () => onAllKeys("GET"));
     expect(values).toEqual(keys.map(() => "value"));
   });
-}, 90_000);
+});

@@ -13,7 +13,6 @@ import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { commandOf } from "../support/programs.ts";
 
-const WAIT_MS = 20_000;
 const directory = mkdtempSync(join(tmpdir(), "flotilla-restart-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -49,12 +48,11 @@ test("a node comes back where it was, and a new port is remembered", async () =>
     expect(again.out).toStartWith(`n1 serves on ${addressOf(expected)} `);
     await eventually(
       "the address and the label are in the facts",
-      WAIT_MS,
       async () => {
         const { output } = await cli([addressOf(expected)], "--json", "topology");
         return output.includes(`"${addressOf(expected)}"`) && output.includes('"zone":"x"');
       },
-      500,
+      { intervalMs: 500 },
     );
     await stop(again);
   }
@@ -90,7 +88,7 @@ test("a cluster is started with the nodes that it has now", async () => {
   await again.says(/^3 nodes serve on .*\(n1 is process \d+, n3 is process \d+, n4 is process \d+\)/m);
   expect((await cli([addressOf(port)], "get", "k")).output).toBe('"v"\n');
   await stop(again);
-}, 90_000);
+});
 
 test("a cluster is started without a lost node whose successor has its port", async () => {
   const port = freePorts(3)[0]!;
@@ -121,7 +119,7 @@ test("a cluster is started without a lost node whose successor has its port", as
   expect((await cli([addressOf(port)], "replace", "n2", "n4", "--wait", "--yes")).code).toBe(0);
   await stop(unfinished);
   await stop(await startWithoutN2(/^not starting n2: .* was removed, so delete replaced\/n2 /m));
-}, 90_000);
+});
 
 test("a node without the others says what it waits for, shows its shards and serves stale reads", async () => {
   const port = freePorts(3)[0]!;
@@ -131,12 +129,11 @@ test("a node without the others says what it waits for, shows its shards and ser
   expect((await ask("put", "k", "v")).code).toBe(0);
   await eventually(
     "n1 has the value",
-    WAIT_MS,
     async () => {
       const { output } = await ask("get", "k", "--stale");
       return output === '"v"\n';
     },
-    500,
+    { intervalMs: 500 },
   );
   await stop(cluster);
 
@@ -158,11 +155,11 @@ test("a node without the others says what it waits for, shows its shards and ser
   const child = new NodeProcess("n1", port, ["--data", join(directory, "waiting/n1")]);
   try {
     await child.start();
-    const explanation = await eventually("n1 says what it waits for", WAIT_MS, () =>
+    const explanation = await eventually("n1 says what it waits for", () =>
       child.lines.find((line) => line.includes("its own data is intact")),
     );
     expect(explanation).toEndWith("waiting/n1.");
   } finally {
     await child.kill();
   }
-}, 90_000);
+});

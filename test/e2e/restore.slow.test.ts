@@ -21,9 +21,8 @@ async function growAndBackUp(cluster: TestCluster): Promise<void> {
     const client = await cluster.connect();
     await eventually(
       "all nodes are connected",
-      20_000,
       async () => (await client.status({ scope: "node", address })).peers.every(({ connected }) => connected),
-      100,
+      { intervalMs: 100 },
     );
   }
   await (await cluster.connect()).put("key", "new");
@@ -41,7 +40,7 @@ test("an outdated copy is refused while its original is down, at any address", a
     await moved.start();
     await cluster.untilCaughtUp(moved);
   });
-}, 90_000);
+});
 
 test("a complete backup runs beside the live cluster with --peers", async () => {
   await withCluster({ nodes: 2, shards: 2 }, async (cluster) => {
@@ -63,7 +62,7 @@ test("a complete backup runs beside the live cluster with --peers", async () => 
       await Promise.all(copies.map((copy) => copy.kill()));
     }
   });
-}, 90_000);
+});
 
 test("a node returns at a new address while the connections of its frozen machine are still open", async () => {
   await withCluster({ shards: 2 }, async (cluster) => {
@@ -74,9 +73,9 @@ test("a node returns at a new address while the connections of its frozen machin
     const moved = copyOf(n3);
     cluster.nodes = [...cluster.nodes, moved];
     await moved.start();
-    await eventually("n3 is ready", 30_000, () => moved.lines.some((line) => line.startsWith("ready")));
+    await eventually("n3 is ready", () => moved.lines.some((line) => line.startsWith("ready")));
   });
-}, 90_000);
+});
 
 test("a secured cluster is restored on new ports with --join", async () => {
   const certificates = new TestCertificates("n1", "n2", "n3").user("admin");
@@ -92,20 +91,19 @@ test("a secured cluster is restored on new ports with --join", async () => {
     const founder = await cluster.connect({ tls });
     await eventually(
       "admin exists",
-      20_000,
       () => founder.setUser("admin", ["on", "allkeys", "+@all"]).then(() => true),
-      100,
+      { intervalMs: 100 },
     );
     await Promise.all(cluster.nodes.map((node) => node.kill("SIGTERM")));
     const { address } = cluster.moved("n1");
     for (const id of ["n2", "n3"]) cluster.moved(id, "--join", address);
     await Promise.all(cluster.nodes.map((node) => node.start()));
-    await eventually("all nodes are ready", 60_000, () =>
+    await eventually("all nodes are ready", () =>
       cluster.nodes.every(({ lines }) => lines.some((line) => line.startsWith("ready"))),
     );
     expect(await (await cluster.connect({ tls: certificates.texts("admin") })).getText("key")).toBe("value");
   }).finally(() => certificates.remove());
-}, 90_000);
+});
 
 /** Expects the cluster to refuse a node, and restarts that node with the flag in the message. */
 async function readmit(cluster: TestCluster, id: string): Promise<void> {
@@ -135,7 +133,7 @@ test("the original directory returns to a running cluster after a copy has ackno
     await cluster.untilServing();
     for (let i = 0; i < 20; i++) expect(await client.getText(`key${i}`)).toBe("value");
   });
-}, 90_000);
+});
 
 test("a node with a damaged history of starts returns to a running cluster", async () => {
   await withCluster({ nodes: 2, shards: 1 }, async (cluster) => {
@@ -147,4 +145,4 @@ test("a node with a damaged history of starts returns to a running cluster", asy
     rmSync(path);
     await readmit(cluster, "n2");
   });
-}, 90_000);
+});

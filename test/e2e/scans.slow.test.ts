@@ -28,7 +28,7 @@ test("a scan continues through leadership transfers and a crash, and returns eve
     // The client's request counts show that it learned the new leaders, and asked few wrong nodes.
     console.log(`requests: ${JSON.stringify(client.counts)}`);
   });
-}, 90_000);
+});
 
 test("a snapshot scan shows the state at its start, and fails clearly if its node crashes", async () => {
   await withCluster({ shards: SHARDS }, async (cluster) => {
@@ -67,4 +67,4 @@ test("a snapshot scan shows the state at its start, and fails clearly if its nod
     expect(seen).toEqual([...ALL, "scan:new"]);
     expect(fallenBack.length).toBeGreaterThan(0);
   });
-}, 90_000);
+});

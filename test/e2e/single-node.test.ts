@@ -8,7 +8,10 @@ import { loopCpuMs } from "../support/watched-command.ts";
 /** The goal is one second, with more time for a slow processor. */
 const SERVING_CPU_MS_MAX = 4000;
 /** Longer than the test may take, so the node must not wait for an election. */
-const FLAGS = ["--election-timeout-ms", "60000", "--request-timeout-ms", "240000", "--idle-ms", "60000"];
+const FLAGS = [
+  ...["--election-timeout-ms", "3600000", "--idle-ms", "3600000"],
+  ...["--request-timeout-ms", "14400000", "--lost-after-ms", "14400000"],
+];
 
 test("a single node acknowledges a write soon after its start, and keeps it", async () => {
   await withCluster({ nodes: 1, flags: FLAGS }, async (cluster) => {
@@ -30,4 +33,4 @@ test("a single node acknowledges a write soon after its start, and keeps it", as
       expect(fromUtf8((await client.get("kept"))!)).toBe("by one");
     }
   });
-}, 90_000);
+});

@@ -9,7 +9,6 @@ import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
 
 const OPEN_FILES_MAX = 256;
-const WAIT_MS_MAX = 20_000;
 const limitedTo = (files: number): string[] => ["sh", "-c", `ulimit -n ${files}; exec "$@"`, "sh"];
 
 /** Opens connections that do nothing more after one PING. Returns how many were answered with PONG. */
@@ -38,7 +37,7 @@ async function openIdle(port: number, count: number): Promise<{ served: number; 
       }).catch(over);
     }),
   );
-  await eventually("every client has an answer, or is disconnected", WAIT_MS_MAX, () => answered === count);
+  await eventually("every client has an answer, or is disconnected", () => answered === count);
   return { served, close: () => sockets.forEach((socket) => void socket?.end()) };
 }
 
@@ -49,7 +48,7 @@ test("more idle clients than the process may open files: writes go on, and new c
   try {
     await node.start();
     expect(node.lines.filter((line) => line.includes(`openFilesMax=${OPEN_FILES_MAX}`))).toHaveLength(1);
-    await eventually("the node is ready", WAIT_MS_MAX, () => node.lines.some((line) => /^ready/.test(line)));
+    await eventually("the node is ready", () => node.lines.some((line) => /^ready/.test(line)));
     const writer = new RedisClient(`redis://127.0.0.1:${port}`);
     await writer.set("before", "1");
     const idle = await openIdle(port!, 2 * OPEN_FILES_MAX);
@@ -60,7 +59,7 @@ test("more idle clients than the process may open files: writes go on, and new c
     for (let n = 0; n < 80; n++) await writer.set(`key ${n}`, value);
     expect(readdirSync(`/proc/${node.pid}/fd`).length).toBeLessThan(OPEN_FILES_MAX - 20);
     idle.close();
-    await eventually("a new client is served", WAIT_MS_MAX, async () => {
+    await eventually("a new client is served", async () => {
       const late = new RedisClient(`redis://127.0.0.1:${port}`, { autoReconnect: false });
       const found = await late.get("before");
       late.close();
@@ -72,7 +71,7 @@ test("more idle clients than the process may open files: writes go on, and new c
     await node.kill();
     rmSync(directory, { recursive: true, force: true });
   }
-}, 90_000);
+});
 
 test("a node that may open too few files says so and what to do", async () => {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-small-"));
@@ -80,4 +79,4 @@ test("a node that may open too few files says so and what to do", async () => {
   await expect(node.start()).rejects.toThrow("raise the limit with `ulimit -n`");
   expect(readdirSync(directory)).toEqual([]);
   rmSync(directory, { recursive: true });
-}, 90_000);
+});

@@ -14,7 +14,6 @@ import { askNode } from "../support/raw-connection.ts";
 
 const ROOT = join(import.meta.dir, "../..");
 const NODE = commandOf("node");
-const WAIT_MS = 15_000;
 const directory = mkdtempSync(join(tmpdir(), "flotilla-stopping-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -42,11 +41,7 @@ async function serving(...command: readonly string[]): Promise<CommandProcess> {
 }
 
 async function untilServing(port: number): Promise<void> {
-  await eventually(
-    "the node serves",
-    WAIT_MS,
-    async () => (await askNode(port, { kind: "ping" })).kind === "pong",
-  );
+  await eventually("the node serves", async () => (await askNode(port, { kind: "ping" })).kind === "pong");
 }
 
 /** The processes that a process has started, and those that they have started. Linux only. */
@@ -86,7 +81,7 @@ test("a signal that comes a second later ends the process at once", async () => 
   );
   await never.says(/started/);
   const from = performance.now();
-  await eventually("the process ends", WAIT_MS, () => {
+  await eventually("the process ends", () => {
     never.process.kill("SIGINT");
     return never.process.exitCode !== null;
   });
@@ -101,7 +96,7 @@ test("a signal during the start stops the process as soon as signals are handled
   if (!isPermitted) console.log("not tried as process 1: no new process namespace is permitted here");
   const first = isPermitted ? ["unshare", "-Urpf", "--kill-child"] : [];
   const node = start(...first, ...NODE, ...alone().args);
-  const pid = await eventually("it handles signals", WAIT_MS, () => {
+  const pid = await eventually("it handles signals", () => {
     const own = [node.process.pid, ...descendants(node.process.pid)].at(isPermitted ? 1 : 0)!;
     const handled = /^SigCgt:\s*(\w+)$/m.exec(readFileSync(`/proc/${own}/status`, "utf8"))![1];
     return (BigInt(`0x${handled}`) & (1n << 14n)) !== 0n && own;
@@ -159,7 +154,7 @@ test("a node serves and stops although Ctrl-S has stopped the output of its term
   try {
     await untilServing(port);
     node.kill("SIGTERM");
-    await within("it ends", WAIT_MS, node.exited);
+    await within("it ends", node.exited);
     expect(node.exitCode).toBe(0);
   } finally {
     node.kill("SIGKILL");
@@ -171,44 +166,31 @@ test.each([
   ["bun run node", ["bun", "run", "node", "--id", "n1"], 1],
   ["bun run cluster", ["bun", "run", "cluster"], 3],
   ["npm start", ["npm", "start", "--"], 3],
-])(
-  "Ctrl-C in a terminal stops %s cleanly",
-  async (_, command, count) => {
-    if (Bun.which(command[0]!) === null) {
-      console.log(`not tried: there is no ${command[0]} on the PATH`);
-      return;
-    }
-    const [port] = freePorts(3) as [number];
-    const args = [
-      "--port",
-      String(port),
-      "--data",
-      join(directory, `terminal-${port}`),
-      "--log-level",
-      "info",
-    ];
-    let shown = "";
-    const decoder = new TextDecoder();
-    const child = Bun.spawn([...command, ...args], {
-      cwd: ROOT,
-      terminal: {
-        data(_terminal, bytes) {
-          shown += decoder.decode(bytes, { stream: true });
-        },
+])("Ctrl-C in a terminal stops %s cleanly", async (_, command, count) => {
+  if (Bun.which(command[0]!) === null) {
+    console.log(`not tried: there is no ${command[0]} on the PATH`);
+    return;
+  }
+  const [port] = freePorts(3) as [number];
+  const args = ["--port", String(port), "--data", join(directory, `terminal-${port}`), "--log-level", "info"];
+  let shown = "";
+  const decoder = new TextDecoder();
+  const child = Bun.spawn([...command, ...args], {
+    cwd: ROOT,
+    terminal: {
+      data(_terminal, bytes) {
+        shown += decoder.decode(bytes, { stream: true });
       },
-    });
-    try {
-      await eventually(`it serves, in: ${shown}`, WAIT_MS, () =>
-        /^ready|serves? on .*; Ctrl-C stops/m.test(shown),
-      );
-      child.terminal!.write("\x03");
-      await within(`it ends, in: ${shown}`, WAIT_MS, child.exited);
-      expect({ code: child.exitCode, shown }).toMatchObject({ code: 0 });
-      expect(shown.match(/ info stopping /g)).toHaveLength(count);
-    } finally {
-      child.kill("SIGKILL");
-      child.terminal!.close();
-    }
-  },
-  90_000,
-);
+    },
+  });
+  try {
+    await eventually(`it serves, in: ${shown}`, () => /^ready|serves? on .*; Ctrl-C stops/m.test(shown));
+    child.terminal!.write("\x03");
+    await within(`it ends, in: ${shown}`, child.exited);
+    expect({ code: child.exitCode, shown }).toMatchObject({ code: 0 });
+    expect(shown.match(/ info stopping /g)).toHaveLength(count);
+  } finally {
+    child.kill("SIGKILL");
+    child.terminal!.close();
+  }
+});

@@ -49,7 +49,7 @@ test("a cluster changes from plain connections to mutual TLS without a failed re
     expect(JSON.parse(status.output).nodes[0].status.tls).toMatchObject({ isRequired: true });
     await checkUsers(cluster);
   });
-}, 120_000);
+});
 
 /** The cluster requires TLS. Commands for a key reach its leader through each of the nodes. */
 async function checkUsers(cluster: TestCluster): Promise<void> {
@@ -97,7 +97,7 @@ async function checkUsers(cluster: TestCluster): Promise<void> {
   await cluster.joiner("n4", "--join-token-file", tokenFile, ...tlsFlags(certificates, "n4")).start();
   await operator.setUser("default", ["off"]);
   // The other nodes learn of it with the next heartbeat.
-  await eventually("no node takes clients without a password", 5_000, () =>
+  await eventually("no node takes clients without a password", () =>
     cluster.connect({ tls }).then(
       (client) => client.close(),
       (error: { readonly code?: string }) => error.code === "UNAUTHENTICATED",
@@ -123,4 +123,4 @@ test("a node with a certificate joins a cluster that has no TLS, unless its toke
     await start("n2", await client.createToken());
     expect((await client.status()).nodes.map(({ id }): string => id)).toEqual(["n1", "n2"]);
   });
-}, 90_000);
+});

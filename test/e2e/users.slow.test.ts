@@ -82,13 +82,13 @@ test("nodes join a cluster with users only with a token, and each client authent
     expect(audits.join("")).toContain('"event":"createToken"');
     expect(audits.join("")).not.toMatch(new RegExp(`pw1|${token}`));
   });
-}, 90_000);
+});
 
 /** Creates a user, and returns a client of n1 once every node has saved that user. */
 async function addUser(cluster: TestCluster) {
   const client = await cluster.connect({ addresses: [cluster.node("n1").address] });
   await client.setUser("admin", ["on", ">pw1", "+@all"]);
-  await eventually("every node has saved the user", 30_000, () =>
+  await eventually("every node has saved the user", () =>
     cluster.nodes.every(({ dataDirectory }) =>
       readFileSync(join(dataDirectory, "identity.json"), "utf8").includes('"admin"'),
     ),
@@ -117,14 +117,14 @@ test("a node that missed the reply to its join repeats it with the used token, w
     await expect(joinAs("n2", second!)).rejects.toThrow("the token was used already");
     await expect(joinAs("n1", second!)).rejects.toThrow("the token was used already");
   });
-}, 90_000);
+});
 
 /** Asks `seed` for a join that has to wait until `repair` has let `seed` catch up. */
 async function expectDelayedJoin(seed: NodeProcess, token: string, repair: () => unknown): Promise<void> {
   const log = new MemoryLog();
   const joined = requestJoin(seed, token, "n4", freePorts(1)[0]!, log);
   const isWaiting = () => log.lines.some((line) => line.includes("cannot check the join token"));
-  await Promise.race([joined, eventually("the seed says that it is behind", 30_000, isWaiting)]);
+  await Promise.race([joined, eventually("the seed says that it is behind", isWaiting)]);
   await repair();
   expect((await joined)!.nodes.map(({ id }) => id)).toContain(nodeId("n4"));
 }
@@ -140,7 +140,7 @@ test("a token stays usable at a member that was down when the token was created"
     await expectDelayedJoin(n3, token, () => n1.start());
     await expect(requestJoin(n3, "wrong", "n5", freePorts(1)[0]!)).rejects.toThrow("token create");
   });
-}, 90_000);
+});
 
 test("a token stays usable at a member that was cut off just before the token was created", async () => {
   await withCluster({ nodes: 3, shards: 1, proxies: "links", flags: SECRET_FLAGS }, async (cluster) => {
@@ -150,4 +150,4 @@ test("a token stays usable at a member that was cut off just before the token wa
     cluster.isolate(follower, "stall");
     await expectDelayedJoin(follower, await client.createToken(), () => cluster.rejoin(follower));
   });
-}, 90_000);
+});

@@ -81,9 +81,9 @@ test("flotilla watch prints events until Ctrl-C, and continues with its token", 
       tmpdir(),
     );
     try {
-      await eventually("the watch has started", 20_000, () => command.err.includes("watching"));
+      await eventually("the watch has started", () => command.err.includes("watching"));
       await meanwhile?.();
-      await eventually("the events are printed", 10_000, () => command.out.split("\n").length > lines);
+      await eventually("the events are printed", () => command.out.split("\n").length > lines);
       command.process.kill("SIGINT");
       expect(await command.exitCode()).toBe(0);
       return { out: command.out, token: /--after\s(\S+)/.exec(command.err)![1]! };
@@ -99,7 +99,7 @@ test("flotilla watch prints events until Ctrl-C, and continues with its token", 
   await store.delete("{c}a");
   const second = await run(["--after", first.token, "--json"], 1);
   expect(JSON.parse(second.out)).toMatchObject({ kind: "delete", key: "{c}a" });
-}, 90_000);
+});
 
 test("watchers that never read cost the node bounded memory, and lose nothing", async () => {
   using watcher = store.watch({ key: "unread" });
@@ -125,7 +125,7 @@ test("watchers that never read cost the node bounded memory, and lose nothing", 
   // Without a bound, the responses would take 1000 MiB, and the streams 2400 MiB.
   expect(node.residentBytes() - before).toBeLessThan(400 * MIB);
   for (const raw of [binary.raw, ...streams]) raw.close();
-}, 90_000);
+});
 
 test("an EventSource gets a retryable error as an event, so that it reconnects", async () => {
   using watcher = store.watch({ key: "k" });
@@ -135,7 +135,7 @@ test("an EventSource gets a retryable error as an event, so that it reconnects",
     accept: "text/event-stream",
   });
   expect(await events.next()).toMatchObject({ event: "problem", data: { code: "UNAVAILABLE" } });
-}, 90_000);
+});
 
 test("a node stops although a stream is open", async () => {
   await using _open = await stream("");

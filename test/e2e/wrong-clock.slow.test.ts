@@ -10,8 +10,6 @@ import { canFakeClocks, FakeClock } from "../support/fake-clock.ts";
 const DAY_S = 86_400;
 const HOUR_MS = 3_600_000;
 const KEYS = 40;
-const NOTICED_MS_MAX = 20_000;
-const TEST_MS_MAX = 90_000;
 
 if (!canFakeClocks) console.log("skipped: install Debian's package libfaketime to test wrong clocks");
 
@@ -32,25 +30,24 @@ test.skipIf(!canFakeClocks)(
           for (let i = 0; i < KEYS; i++) if ((await client.get(`short:${i}`)) !== undefined) return false;
           return true;
         };
-        await eventually(`keys with a second to live have expired ${when}`, 10_000, areGone);
+        await eventually(`keys with a second to live have expired ${when}`, areGone, { deadlineMs: 10_000 });
         expect(performance.now() - shortMs).toBeGreaterThan(900);
       };
       const untilClockIs = (isWrong: boolean) =>
         eventually(
           `n1 says whether its clock is wrong: ${isWrong}`,
-          NOTICED_MS_MAX,
           async () => {
             const { nodes } = await cluster.status(cluster.node("n2"));
             return nodes.find(({ id }) => id === "n1")?.status?.clock?.isWrong === isWrong;
           },
-          200,
+          { intervalMs: 200 },
         );
       await untilClockIs(false);
       clock.set(DAY_S);
       await expectRightExpiries("while the clock is wrong");
       await untilClockIs(true);
       await expectRightExpiries("while the clock is known to be wrong");
-      await eventually("n1 logs it", NOTICED_MS_MAX, () =>
+      await eventually("n1 logs it", () =>
         cluster.node("n1").lines.some((line) => line.includes("clock differs from the others'")),
       );
       clock.set(0);
@@ -58,5 +55,4 @@ test.skipIf(!canFakeClocks)(
       await expectRightExpiries("when the clock is right again");
     });
   },
-  TEST_MS_MAX,
 );

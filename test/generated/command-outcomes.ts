@@ -69,11 +69,7 @@ export async function prepareKeys(connection: RespClient, each: CommandCase): Pr
     keys.flatMap((key) => [...createKey(type, key, VALUE), ...(finish(key)[state] ?? [])]),
   );
   if (state === "expired")
-    await eventually(
-      `${keys} expire`,
-      30_000,
-      async () => (await connection.call("EXISTS", ...keys)) === ":0",
-    );
+    await eventually(`${keys} expire`, async () => (await connection.call("EXISTS", ...keys)) === ":0");
 }
 
 /** The outcome in Redis, where an expired or deleted key is a missing one. */

@@ -40,7 +40,7 @@ test("a refused command replies with the error in its row, and every other comma
       wrong.push(`${sample.text}: ${reply}`);
   }
   expect(wrong).toEqual([]);
-}, 90_000);
+});
 
 test("every refused write is in the table that the importer reads", () => {
   const writes = COMMAND_SAMPLES.map(({ command }) => command).filter(

@@ -112,7 +112,7 @@ async function prepare(cluster: TestCluster): Promise<States> {
  * fail during an election. That rightly closes the connection.
  */
 function healthyStates(node: NodeProcess, newDatabase: number): Promise<States> {
-  return eventually("a healthy node closes only the connection that quits", 30_000, async () => {
+  return eventually("a healthy node closes only the connection that quits", async () => {
     const healthy = await statesOn(node, newDatabase);
     expect(LINES.filter((line) => healthy[line] === undefined)).toEqual(["quit"]);
     return healthy;
@@ -157,9 +157,7 @@ async function withLibraries({ port }: NodeProcess, body: () => Promise<void>): 
   try {
     await body();
     const before = [...rounds];
-    await eventually("both libraries write again", 30_000, () =>
-      rounds.every((count, i) => count > before[i]! + 1),
-    );
+    await eventually("both libraries write again", () => rounds.every((count, i) => count > before[i]! + 1));
   } finally {
     isOver = true;
     ioredis.disconnect();
@@ -181,7 +179,7 @@ test("one node that restarts", async () => {
       await node.start();
     });
   });
-}, 90_000);
+});
 
 test("a node of three that has no leader, stops and restarts", async () => {
   using secret = secretFile();
@@ -201,7 +199,7 @@ test("a node of three that has no leader, stops and restarts", async () => {
       expectSameOrClosed(await statesOn(node, 7, startOthers), healthy);
     });
   });
-}, 90_000);
+});
 
 test("a new cluster that waits for its majority", async () => {
   const cluster = await TestCluster.prepare({ shards: "default" });
@@ -216,7 +214,7 @@ test("a new cluster that waits for its majority", async () => {
   } finally {
     await cluster.close();
   }
-}, 90_000);
+});
 
 function secretFile(): { readonly path: string } & Disposable {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-secret-"));

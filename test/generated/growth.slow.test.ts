@@ -3,7 +3,7 @@
  * linearly, and the memory of large requests is released. Nothing here depends on wall time, so a busy
  * machine only makes the tests slower. Linux only.
  */
-import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { eventually } from "../support/eventually.ts";
 import { preloading } from "../support/programs.ts";
@@ -33,8 +33,6 @@ const TIMEOUT_MS = 120_000;
  */
 const REPEATED = /^(mget|mset|del|eval|sunionstore|blpop)$/;
 const COLLECTOR = join(import.meta.dir, "../support/collect-on-signal.ts");
-
-setDefaultTimeout(TIMEOUT_MS);
 
 const cluster = sharedCluster({
   nodes: 1,
@@ -140,6 +138,6 @@ async function reachableBytes(): Promise<number> {
   const reports = (): string[] => node.lines.filter((line) => line.startsWith("reachable bytes: "));
   const known = reports().length;
   process.kill(node.pid, "SIGUSR2");
-  const line = await eventually("the node reports its memory", TIMEOUT_MS, () => reports()[known]);
+  const line = await eventually("the node reports its memory", () => reports()[known]);
   return Number(line.split(": ")[1]);
 }

@@ -89,7 +89,7 @@ describe("permissions", () => {
     await fixture.setUser("byKey", `+@all allchannels ${KEY_RULES}`);
     await fixture.setUser("byKeyspace", `+@all allkeys allchannels ${KEYSPACE_RULES}`);
     await fixture.setUser("powerless", "allkeys allchannels");
-    await eventually("the node is ready", 30_000, async () => (await http.status("GET /readyz")) === 200);
+    await eventually("the node is ready", async () => (await http.status("GET /readyz")) === 200);
   });
   afterAll(() => fixture.admin.raw.close());
 

@@ -64,31 +64,27 @@ describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
     client = await createKeyspaceOf(await cluster().connect(TIMEOUTS), kind);
   });
 
-  test.each(statesIn(kind))(
-    "client methods on a key that is %s",
-    async (state) => {
-      const samplesOn = (key: string): Record<string, KeySample[]> => keySamples(key, state);
-      const calls = Object.entries(samplesOn("")).flatMap(([method, samples]) =>
-        samples.map(async (_, index) => {
-          const key = `{${method} ${index} ${state}}`;
-          const {
-            args,
-            result,
-            stored = storedIn(state),
-            kinds = KEYSPACE_KINDS,
-          } = samplesOn(key)[method]![index]!;
-          await prepareKey(client, key, state);
-          const outcome = await invoke(client, method, args).catch(({ code, message }: FlotillaError) =>
-            code === "BAD_REQUEST" && REFUSAL.test(message) ? "refused" : message,
-          );
-          const expected = kinds.includes(kind) ? [result, ...stored] : ["refused", ...storedIn(state)];
-          expect([outcome, await client.getText(key), await client.expiresAt(key)], key).toEqual(expected);
-        }),
-      );
-      await Promise.all(calls);
-    },
-    90_000,
-  );
+  test.each(statesIn(kind))("client methods on a key that is %s", async (state) => {
+    const samplesOn = (key: string): Record<string, KeySample[]> => keySamples(key, state);
+    const calls = Object.entries(samplesOn("")).flatMap(([method, samples]) =>
+      samples.map(async (_, index) => {
+        const key = `{${method} ${index} ${state}}`;
+        const {
+          args,
+          result,
+          stored = storedIn(state),
+          kinds = KEYSPACE_KINDS,
+        } = samplesOn(key)[method]![index]!;
+        await prepareKey(client, key, state);
+        const outcome = await invoke(client, method, args).catch(({ code, message }: FlotillaError) =>
+          code === "BAD_REQUEST" && REFUSAL.test(message) ? "refused" : message,
+        );
+        const expected = kinds.includes(kind) ? [result, ...stored] : ["refused", ...storedIn(state)];
+        expect([outcome, await client.getText(key), await client.expiresAt(key)], key).toEqual(expected);
+      }),
+    );
+    await Promise.all(calls);
+  });
 
   const isRaft = (RAFT_KINDS as readonly string[]).includes(kind);
   const kindIndex = KEYSPACE_KINDS.indexOf(kind);
@@ -154,21 +150,17 @@ describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
   );
 });
 
-test.skipIf(REDIS_7 === null)(
-  "what the commands wrote survives a crash of all nodes",
-  async () => {
-    const { nodes } = cluster();
-    const readAll = () =>
-      Array.fromAsync(written, async ([kind, keys]) => {
-        using connection = await RespClient.connect(nodes[0]!.port);
-        await connection.call("SELECT", kind);
-        return await contentsAndExpiry(connection, keys);
-      });
-    const before = await readAll();
-    await Promise.all(nodes.map((node) => node.kill()));
-    await Promise.all(nodes.map((node) => node.start()));
-    await cluster().untilServing();
-    expect(await readAll()).toEqual(before);
-  },
-  90_000,
-);
+test.skipIf(REDIS_7 === null)("what the commands wrote survives a crash of all nodes", async () => {
+  const { nodes } = cluster();
+  const readAll = () =>
+    Array.fromAsync(written, async ([kind, keys]) => {
+      using connection = await RespClient.connect(nodes[0]!.port);
+      await connection.call("SELECT", kind);
+      return await contentsAndExpiry(connection, keys);
+    });
+  const before = await readAll();
+  await Promise.all(nodes.map((node) => node.kill()));
+  await Promise.all(nodes.map((node) => node.start()));
+  await cluster().untilServing();
+  expect(await readAll()).toEqual(before);
+});

@@ -41,7 +41,7 @@ export async function prepareKey(client: Client, key: string, state: KeyState): 
   if (state === "missing") return;
   if (state === "expired") {
     await client.put(key, VALUE, { ttlMs: 1 });
-    await eventually(`${key} expires`, 30_000, async () => !(await client.exists(key)));
+    await eventually(`${key} expires`, async () => !(await client.exists(key)));
     return;
   }
   if (client.keyspaceName === "counter") await client.increment(key, BigInt(VALUE));

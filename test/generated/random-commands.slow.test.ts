@@ -21,11 +21,6 @@ import { createKey } from "./key-types.ts";
 
 const SEED = testSeed("random commands");
 const ROUNDS = rounds(1, 2);
-/**
- * Each request has its own timeout. This one must not come first, because Bun then kills the nodes that the
- * later tests need.
- */
-const TEST_MS_MAX = 90_000 * ROUNDS;
 const LEADERLESS = ["lww", "siblings", "counter"] as const;
 const INTERNAL = /^-.*(internal|unexpected (?!symbol)|TypeError|RangeError)/im;
 /**
@@ -90,69 +85,61 @@ function commandOf(random: Random, sample: CommandSample): string[] {
 /** A random timeout may be endless. */
 async function unblockUntil(replies: Promise<unknown>, clientId: string, what: string): Promise<void> {
   using redis = await RespClient.connect(node().port);
-  await eventually(what, 15_000, async () => {
+  await eventually(what, async () => {
     await redis.call("CLIENT", "UNBLOCK", clientId);
     return Bun.peek.status(replies) !== "pending";
   });
 }
 
-test.each(["0", "1", ...LEADERLESS])(
-  "Redis commands in database %s",
-  async (database) => {
-    const random = seededRandom(Bun.hash.xxHash32(database, SEED));
-    const isRaft = /^\d/.test(database);
-    for (let round = 0; round < ROUNDS; round++) {
-      // Leaderless keyspaces refuse collections, so one round suffices for those.
-      for (const sample of COMMAND_SAMPLES.filter(({ type }) => isRaft || round === 0 || type === "string")) {
-        const words = commandOf(random, sample);
-        const path = pick(random, ["alone", "alone", "multi", "script"] as const);
-        const what = `${JSON.stringify(words.map((word) => word.slice(0, 30)))} ${path}`;
-        using redis = await RespClient.connect(node().port);
-        const [id] = await redis.pipeline([
-          ["CLIENT", "ID"],
-          ["HELLO", pick(random, ["2", "3"])],
-          ["SELECT", database],
-          [database === "counter" ? "INCRBY" : "SET", pick(random, KEYS), pick(random, INTEGERS)],
-          ...KEYS.filter(() => isRaft && sample.type !== "string" && random.below(4) > 0).flatMap((key) =>
-            createKey(sample.type, key, pick(random, INTEGERS)),
-          ),
-        ]);
-        const commands = commandPaths(KEYS[0]!)[path](words.map((word) => Buffer.from(word, "latin1")));
-        const sent = redis.pipeline(commands).catch(String);
-        if (sample.command.row.flags.includes("blocking")) await unblockUntil(sent, id!.slice(1), what);
-        const replies = await within(what, 15_000, sent);
-        expect([replies].flat().join("\n"), what).not.toMatch(INTERNAL);
-        if (!["quit", "client|kill"].includes(sample.command.name)) expect(replies, what).toBeArray();
-      }
+test.each(["0", "1", ...LEADERLESS])("Redis commands in database %s", async (database) => {
+  const random = seededRandom(Bun.hash.xxHash32(database, SEED));
+  const isRaft = /^\d/.test(database);
+  for (let round = 0; round < ROUNDS; round++) {
+    // Leaderless keyspaces refuse collections, so one round suffices for those.
+    for (const sample of COMMAND_SAMPLES.filter(({ type }) => isRaft || round === 0 || type === "string")) {
+      const words = commandOf(random, sample);
+      const path = pick(random, ["alone", "alone", "multi", "script"] as const);
+      const what = `${JSON.stringify(words.map((word) => word.slice(0, 30)))} ${path}`;
+      using redis = await RespClient.connect(node().port);
+      const [id] = await redis.pipeline([
+        ["CLIENT", "ID"],
+        ["HELLO", pick(random, ["2", "3"])],
+        ["SELECT", database],
+        [database === "counter" ? "INCRBY" : "SET", pick(random, KEYS), pick(random, INTEGERS)],
+        ...KEYS.filter(() => isRaft && sample.type !== "string" && random.below(4) > 0).flatMap((key) =>
+          createKey(sample.type, key, pick(random, INTEGERS)),
+        ),
+      ]);
+      const commands = commandPaths(KEYS[0]!)[path](words.map((word) => Buffer.from(word, "latin1")));
+      const sent = redis.pipeline(commands).catch(String);
+      if (sample.command.row.flags.includes("blocking")) await unblockUntil(sent, id!.slice(1), what);
+      const replies = await within(what, sent);
+      expect([replies].flat().join("\n"), what).not.toMatch(INTERNAL);
+      if (!["quit", "client|kill"].includes(sample.command.name)) expect(replies, what).toBeArray();
     }
-  },
-  TEST_MS_MAX,
-);
+  }
+});
 
-test(
-  "requests of the binary protocol",
-  async () => {
-    const random = seededRandom(SEED);
-    const keyspaces = [undefined, ...(await (await cluster().connect()).listKeyspaces()).map(({ id }) => id)];
-    // Valid administrative requests would dismantle the cluster.
-    const requests = anyRequest.filter(
-      ({ kind }) => !["administration", "keyspaces"].includes(REQUEST_KINDS[kind].target),
-    );
-    for (const drawn of fc.sample(requests, { seed: SEED, numRuns: 250 * ROUNDS })) {
-      // Most requests use a keyspace and a key that exist, so that they get past the first checks.
-      const known = {
-        keyspace: pick(random, keyspaces),
-        key: Buffer.from(pick(random, KEYS)),
-        stamp: NO_SESSION,
-      };
-      const request = random.below(4) === 0 ? drawn : { ...drawn, ...known };
-      expect(await askNode(node().port, request), fc.stringify(request)).not.toMatchObject({
-        error: "INTERNAL",
-      });
-    }
-  },
-  TEST_MS_MAX,
-);
+test("requests of the binary protocol", async () => {
+  const random = seededRandom(SEED);
+  const keyspaces = [undefined, ...(await (await cluster().connect()).listKeyspaces()).map(({ id }) => id)];
+  // Valid administrative requests would dismantle the cluster.
+  const requests = anyRequest.filter(
+    ({ kind }) => !["administration", "keyspaces"].includes(REQUEST_KINDS[kind].target),
+  );
+  for (const drawn of fc.sample(requests, { seed: SEED, numRuns: 250 * ROUNDS })) {
+    // Most requests use a keyspace and a key that exist, so that they get past the first checks.
+    const known = {
+      keyspace: pick(random, keyspaces),
+      key: Buffer.from(pick(random, KEYS)),
+      stamp: NO_SESSION,
+    };
+    const request = random.below(4) === 0 ? drawn : { ...drawn, ...known };
+    expect(await askNode(node().port, request), fc.stringify(request)).not.toMatchObject({
+      error: "INTERNAL",
+    });
+  }
+});
 
 test("all nodes are alive, and a node replays its log after a crash", async () => {
   for (const { isRunning, lines } of cluster().nodes) {

@@ -55,7 +55,7 @@ async function checkCollections(port: number): Promise<void> {
 }
 
 async function check(cluster: TestCluster): Promise<void> {
-  await cluster.untilServing(WAIT_MS_MAX);
+  await cluster.untilServing();
   await checkCollections(cluster.nodes.find(({ isRunning }) => isRunning)!.port);
   const client = await cluster.connect(PATIENT);
   for (const kind of Object.keys(KINDS)) {
@@ -71,75 +71,63 @@ async function check(cluster: TestCluster): Promise<void> {
   }
 }
 
-test(
-  "boundary keys and values reach new replicas and survive restarts",
-  () =>
-    withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
-      const first = cluster.node("n1");
-      const client = await cluster.connect(PATIENT);
-      for (const [kind, options] of Object.entries(KINDS)) {
-        await client.createKeyspace(kind, options);
-        await write(await client.keyspace(kind), kind);
-      }
-      using redis = await RespClient.connect(first.port);
-      await redis.pipeline(COLLECTION_TYPES.flatMap((type) => createKey(type, collectionKey(type), ELEMENT)));
-      await first.kill();
-      await first.start();
-      await check(cluster);
+test("boundary keys and values reach new replicas and survive restarts", () =>
+  withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
+    const first = cluster.node("n1");
+    const client = await cluster.connect(PATIENT);
+    for (const [kind, options] of Object.entries(KINDS)) {
+      await client.createKeyspace(kind, options);
+      await write(await client.keyspace(kind), kind);
+    }
+    using redis = await RespClient.connect(first.port);
+    await redis.pipeline(COLLECTION_TYPES.flatMap((type) => createKey(type, collectionKey(type), ELEMENT)));
+    await first.kill();
+    await first.start();
+    await check(cluster);
 
-      await eventually(
-        "the log is compacted, so that new replicas need a snapshot",
-        WAIT_MS_MAX,
-        async () => {
-          await client.put("filler", LARGEST);
-          return (await client.groupLog({ shard: 0, limit: 1 })).firstIndex > 2;
-        },
-      );
-      const joiners = [cluster.joiner("n2"), cluster.joiner("n3")];
-      for (const node of joiners) await node.start();
-      await eventually("the shard has three voters", WAIT_MS_MAX, async () => {
-        const { voters, outgoing } = await client.groupLog({ shard: 0, limit: 1 });
-        return voters.length === 3 && outgoing.length === 0;
-      });
-      for (const node of joiners) {
-        await cluster.untilCaughtUp(node);
-        expect(node.lines.join("\n")).toContain("installed a snapshot");
-      }
-      await first.kill();
-      await check(cluster);
+    await eventually("the log is compacted, so that new replicas need a snapshot", async () => {
+      await client.put("filler", LARGEST);
+      return (await client.groupLog({ shard: 0, limit: 1 })).firstIndex > 2;
+    });
+    const joiners = [cluster.joiner("n2"), cluster.joiner("n3")];
+    for (const node of joiners) await node.start();
+    await eventually("the shard has three voters", async () => {
+      const { voters, outgoing } = await client.groupLog({ shard: 0, limit: 1 });
+      return voters.length === 3 && outgoing.length === 0;
+    });
+    for (const node of joiners) {
+      await cluster.untilCaughtUp(node);
+      expect(node.lines.join("\n")).toContain("installed a snapshot");
+    }
+    await first.kill();
+    await check(cluster);
 
-      for (const node of joiners) await node.kill();
-      for (const node of joiners) await node.start();
-      await check(cluster);
-    }),
-  120_000,
-);
+    for (const node of joiners) await node.kill();
+    for (const node of joiners) await node.start();
+    await check(cluster);
+  }));
 
-test(
-  "concurrent values at the limit do not make their key unusable",
-  () =>
-    withCluster({ shards: 1 }, async (cluster) => {
-      await (await cluster.connect()).createKeyspace("carts", KINDS.siblings);
-      const open = async (nodes = cluster.nodes) =>
-        (await cluster.connect({ ...PATIENT, addresses: cluster.addresses(nodes) })).keyspace("carts");
-      await (await open()).put("ready", "", { consistency: "all" });
-      for (const node of cluster.nodes) await node.kill("SIGTERM");
-      // Each replica accepts a value while it is alone, so no coordinator sees their total size.
-      for (const node of cluster.nodes) {
-        await node.start();
-        await (await open([node])).put("k", Buffer.alloc(VALUE_BYTES_MAX, node.id), { consistency: "one" });
-        await node.kill();
-      }
-      for (const node of cluster.nodes) await node.start();
-      await cluster.untilServing();
-      const carts = await open();
-      const all = { consistency: "all" } as const;
-      expect((await carts.get("k", all))?.length).toBe(VALUE_BYTES_MAX);
-      await carts.repair();
-      expect(await carts.delete("k", all)).toBe(true);
-      await carts.put("k", "small", all);
-      expect((await carts.getSiblings("k", all)).values).toHaveLength(1);
-      expect(cluster.nodes.every(({ isRunning }) => isRunning)).toBe(true);
-    }),
-  90_000,
-);
+test("concurrent values at the limit do not make their key unusable", () =>
+  withCluster({ shards: 1 }, async (cluster) => {
+    await (await cluster.connect()).createKeyspace("carts", KINDS.siblings);
+    const open = async (nodes = cluster.nodes) =>
+      (await cluster.connect({ ...PATIENT, addresses: cluster.addresses(nodes) })).keyspace("carts");
+    await (await open()).put("ready", "", { consistency: "all" });
+    for (const node of cluster.nodes) await node.kill("SIGTERM");
+    // Each replica accepts a value while it is alone, so no coordinator sees their total size.
+    for (const node of cluster.nodes) {
+      await node.start();
+      await (await open([node])).put("k", Buffer.alloc(VALUE_BYTES_MAX, node.id), { consistency: "one" });
+      await node.kill();
+    }
+    for (const node of cluster.nodes) await node.start();
+    await cluster.untilServing();
+    const carts = await open();
+    const all = { consistency: "all" } as const;
+    expect((await carts.get("k", all))?.length).toBe(VALUE_BYTES_MAX);
+    await carts.repair();
+    expect(await carts.delete("k", all)).toBe(true);
+    await carts.put("k", "small", all);
+    expect((await carts.getSiblings("k", all)).values).toHaveLength(1);
+    expect(cluster.nodes.every(({ isRunning }) => isRunning)).toBe(true);
+  }));

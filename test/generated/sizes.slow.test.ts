@@ -95,7 +95,7 @@ describe.each(PATHS)("%s", (path, wrap) => {
           expect(await run(key), `${sample.text}, ${key.length} bytes`).toEqual(expected);
       }
     }
-  }, 90_000);
+  });
 
   test("a key beyond the limit is refused and changes nothing", async () => {
     using redis = await open();

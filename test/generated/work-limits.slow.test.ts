@@ -51,7 +51,7 @@ describe.each([...Map.groupBy(SAMPLES, ({ type }) => type)])("keys of type %s", 
         ...keys.filter((key) => changed.delete(key)).map((key) => ["COPY", "{k}template", key, "REPLACE"]),
       ];
       // So many large writes may outrun the disk.
-      const replies = await eventually("the node accepts the keys", 60_000, async () => {
+      const replies = await eventually("the node accepts the keys", async () => {
         const replies = await client.pipeline(commands);
         return !replies.some((reply) => reply.startsWith("-TRYAGAIN")) && replies;
       });
@@ -61,36 +61,32 @@ describe.each([...Map.groupBy(SAMPLES, ({ type }) => type)])("keys of type %s", 
     const relevant = samples
       .filter(({ keyUses, command }) => shape === "large" || keyUses.length > 0 || command.isRead)
       .filter((sample) => !skipsShape(sample, shape));
-    test.each(relevant.map((sample) => [sample.text, sample] as const))(
-      "%s",
-      async (_text, sample) => {
-        const { nodes } = cluster();
-        const { isWrite, name, row } = sample.command;
-        using client = await RespClient.connect(nodes[0]!.port);
-        if (row.group === "scripting") await client.pipeline(LOAD_SAMPLE_CODE);
-        // XREADGROUP changes the keys that it reads.
-        const sources = KEYS.filter((_, at) => sample.keyUses[at] === "read" && name !== "xreadgroup");
-        const excesses: string[] = [];
-        for (const { change, words } of heavyCommands(sample, KEYS, shape).filter(isChosen)) {
-          const request = `${sample.text}: ${change}`;
-          if (malformed.has(request) && !IS_NIGHTLY) continue;
-          // A command that names no key, such as SCAN, may use both.
-          const named = KEYS.filter((key) => words.includes(key));
-          const keys = named.length > 0 ? named : KEYS;
-          await prepare(client, keys);
-          const { reply, stallMs, growthBytes } = await costOf(nodes, words, "impatient");
-          // The node may fetch repeated keys before it checks the syntax, so their shape matters.
-          if (MALFORMED.test(reply ?? "") && !/^argument \d+ repeated/.test(change)) malformed.add(request);
-          if (isWrite && !reply?.startsWith("-"))
-            for (const key of keys) if (!sources.includes(key)) changed.add(key);
-          isCreated = !name.startsWith("flush");
-          if (stallMs > STALL_MS_MAX) excesses.push(`${change}: ${Math.round(stallMs)} ms`);
-          if (growthBytes > GROWTH_BYTES_MAX) excesses.push(`${change}: ${growthBytes} bytes`);
-          if (reply?.includes("internal")) excesses.push(`${change}: ${reply}`);
-        }
-        expect(excesses).toEqual([]);
-      },
-      120_000,
-    );
+    test.each(relevant.map((sample) => [sample.text, sample] as const))("%s", async (_text, sample) => {
+      const { nodes } = cluster();
+      const { isWrite, name, row } = sample.command;
+      using client = await RespClient.connect(nodes[0]!.port);
+      if (row.group === "scripting") await client.pipeline(LOAD_SAMPLE_CODE);
+      // XREADGROUP changes the keys that it reads.
+      const sources = KEYS.filter((_, at) => sample.keyUses[at] === "read" && name !== "xreadgroup");
+      const excesses: string[] = [];
+      for (const { change, words } of heavyCommands(sample, KEYS, shape).filter(isChosen)) {
+        const request = `${sample.text}: ${change}`;
+        if (malformed.has(request) && !IS_NIGHTLY) continue;
+        // A command that names no key, such as SCAN, may use both.
+        const named = KEYS.filter((key) => words.includes(key));
+        const keys = named.length > 0 ? named : KEYS;
+        await prepare(client, keys);
+        const { reply, stallMs, growthBytes } = await costOf(nodes, words, "impatient");
+        // The node may fetch repeated keys before it checks the syntax, so their shape matters.
+        if (MALFORMED.test(reply ?? "") && !/^argument \d+ repeated/.test(change)) malformed.add(request);
+        if (isWrite && !reply?.startsWith("-"))
+          for (const key of keys) if (!sources.includes(key)) changed.add(key);
+        isCreated = !name.startsWith("flush");
+        if (stallMs > STALL_MS_MAX) excesses.push(`${change}: ${Math.round(stallMs)} ms`);
+        if (growthBytes > GROWTH_BYTES_MAX) excesses.push(`${change}: ${growthBytes} bytes`);
+        if (reply?.includes("internal")) excesses.push(`${change}: ${reply}`);
+      }
+      expect(excesses).toEqual([]);
+    });
   });
 });

@@ -104,3 +104,8 @@ test("tests wait for conditions and do not sleep", () => {
   const dozing = /\bBun\.sleep(Sync)?\((?!0\))|\bsetTimeout\(\s*(resolve|done|\(\)\s*=>\s*(resolve|done)\b)/;
   expect(tests.flatMap((file) => places(file, dozing))).toEqual([]);
 });
+
+test("tests leave their time limit to test/support/hang-limit.ts", () => {
+  const ownLimit = /\bsetDefaultTimeout\b|^ {0,2}\}, (\d+_000|[A-Z_]+_MS\w*)\);$/;
+  expect(tests.flatMap((file) => places(file, ownLimit))).toEqual([]);
+});

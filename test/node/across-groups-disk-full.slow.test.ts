@@ -43,7 +43,7 @@ test("reads across groups work on a full disk, and writes name it", async () => 
   // The write that finds the disk full waits for space.
   using writer = await RespClient.connect(nodes[0]!.port);
   const waiting = writer.call("SET", "filler", "x".repeat(1024 * 1024));
-  await eventually("a full disk", 10_000, () => nodes[0]!.log.lines.join().includes("is full"));
+  await eventually("a full disk", () => nodes[0]!.log.lines.join().includes("is full"));
 
   expect(await client.call("SINTER", A, B)).toBe("*1\r\n$11\r\nmember:4321");
   const chain = "return redis.call('get', redis.call('get', KEYS[1]))";
@@ -158,11 +158,11 @@ test("slow reads on a full disk expire in the queue, with an error that names th
   const { fs, log } = nodes[0]!;
   fs.capacityBytes = fs.usedBytes;
   const waiting = client.call("SET", "filler", "x".repeat(1024 * 1024));
-  await eventually("a full disk", 10_000, () => log.lines.join().includes("is full"));
+  await eventually("a full disk", () => log.lines.join().includes("is full"));
   // The first read waits until all have arrived, and each takes two seconds.
   using added = spyOn(UnlockedReads.prototype, "add");
   using runs = spyOn(Runs.prototype, "add");
-  const arrived = eventually("all reads", 10_000, () => added.mock.calls.length === readers.length);
+  const arrived = eventually("all reads", () => added.mock.calls.length === readers.length);
   intercept(() => arrived.then(() => undefined));
   spyOn(clock, "nowMs").mockImplementation(() => nowMs() + 2000 * runs.mock.calls.length);
   const replies = await Promise.all(readers.map((reader) => reader.call("EVAL_RO", "return 1", "2", A, B)));

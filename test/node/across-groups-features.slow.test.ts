@@ -61,7 +61,7 @@ async function messagesUntilEnd(subscriber: RespClient): Promise<string[]> {
 }
 
 const blockedClients = (count: number, asker: RespClient) =>
-  eventually(`${count} blocked clients`, 10_000, async () =>
+  eventually(`${count} blocked clients`, async () =>
     (await asker.call("INFO", "clients")).includes(`blocked_clients:${count}`),
   );
 
@@ -139,7 +139,7 @@ test("deadlines move with their keys, and expired keys are missing", async () =>
     `:${deadline}`,
     `:${deadline}`,
   ]);
-  await eventually("the key expires", 10_000, async () => (await client.call("EXISTS", A, D)) === ":0");
+  await eventually("the key expires", async () => (await client.call("EXISTS", A, D)) === ":0");
   expect(await client.call("RENAME", D, A)).toBe("-ERR no such key");
   expect(await client.call("RENAMENX", B, D)).toBe(":1");
 });
@@ -164,7 +164,7 @@ test("RENAME of a collection beyond the limit is refused and loses nothing", asy
   await client.call("LTRIM", A, "0", "19");
   expect(await client.call("RENAME", A, B)).toBe("+OK");
   expect(await client.call("LINDEX", B, "19")).toBe(bulk(element));
-}, 90_000);
+});
 
 test("MSET, MGET and DEL that are too large for one step still complete", async () => {
   const keys = Array.from({ length: 15 }, (_, i) => `large${i}`);
@@ -176,4 +176,4 @@ test("MSET, MGET and DEL that are too large for one step still complete", async 
   expect(await client.call("MSET", ...many.flatMap((key) => [key, "v"]))).toBe("+OK");
   expect(await client.call("EXISTS", ...many)).toBe(":12000");
   expect(await client.call("DEL", ...keys, ...many)).toBe(":12015");
-}, 90_000);
+});

@@ -58,7 +58,7 @@ test("a pop that has waited for a silent group takes nothing for a client that h
   let isSilent = true;
   const requests = intercept(({ shard }) => isSilent && shard === 1);
   leaving.call("BRPOP", A, B, "0").catch(() => {});
-  await eventually("a lock", 10_000, () => requests.some(({ kind }) => kind === "lockKeys"));
+  await eventually("a lock", () => requests.some(({ kind }) => kind === "lockKeys"));
   leaving[Symbol.dispose]();
   // The reply comes once the batch has given up on the silent group.
   expect(await client.call("RPUSH", A, "job")).toBe(":1");
@@ -77,7 +77,7 @@ test("a group with one voter answers no GET between a commit and its finish", as
   expect(await client.call("MSET", A, "new", B, "new")).toBe("+OK");
   const read = client.call("GET", B);
   const sent = requests.length;
-  await eventually("further attempts to finish", 10_000, () => requests.length > sent + 2);
+  await eventually("further attempts to finish", () => requests.length > sent + 2);
   isSilent = false;
   expect(await read).toEndWith("new");
 });
@@ -208,4 +208,4 @@ test("two large commits that wait for silent groups are encoded once, and do not
   expect(await client.call("MSET", A, "2", D, "2")).toBe("+OK");
   const parts = requests.filter(isLarge).map((request) => "mutations" in request && request.mutations);
   expect([parts.length > 2, new Set(parts).size]).toEqual([true, 2]);
-}, 90_000);
+});

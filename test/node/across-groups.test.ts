@@ -65,7 +65,7 @@ describe.each([1, 3])("%d nodes", (count) => {
     const bytes = async () => Number((await client.call("MEMORY", "USAGE", B)).slice(1));
     await client.call("HSETEX", B, "PX", "1", "FIELDS", "600", ...fields("soon"));
     await client.call("HPEXPIRE", B, "1", "FIELDS", "599", ...numbers(599, "late"));
-    await eventually("the fields are removed", 20_000, async () => {
+    await eventually("the fields are removed", async () => {
       const replies = await client.pipeline([["MULTI"], ["SET", C, "1"], ["HKEYS", B], ["EXEC"]]);
       return replies.at(-1) === `*2\r\n+OK\r\n${list("late599")}` && (await bytes()) < 500;
     });
@@ -134,7 +134,7 @@ describe.each([1, 3])("%d nodes", (count) => {
   test("blocked clients are served from any of their keys, in the order of their arrival", async () => {
     const blocked = async (total: number) => {
       using asker = await connect();
-      await eventually(`${total} blocked clients`, 10_000, async () =>
+      await eventually(`${total} blocked clients`, async () =>
         (await asker.call("INFO", "clients")).includes(`blocked_clients:${total}`),
       );
     };

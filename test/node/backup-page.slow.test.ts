@@ -60,4 +60,4 @@ test("the steps of the page bring back a key, also after a FLUSHALL", async () =
   }
   const greetings = [...clusters.values()].map(({ client }) => client.getText("greeting"));
   expect(await Promise.all(greetings)).toEqual([undefined, "hello", "hello again"]);
-}, 90_000);
+});

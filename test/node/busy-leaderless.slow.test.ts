@@ -20,4 +20,4 @@ test("leaderless batches complete although they keep every node silent for longe
   // nodes while they connect.
   expect(attempts).toBeWithin(64, 12 * 64 + 1);
   expect(await Array.fromAsync(carts.scan({ prefix: "key:" }))).toHaveLength(4000);
-}, 90_000);
+});

@@ -66,37 +66,30 @@ test.each([
   ["all nodes", {}, false],
   ["one address", {}, true],
   ["one address and no sessions", { sessions: false }, true],
-])(
-  "transfers keep their sum, with %s",
-  async (_title, options, isAlone) => {
-    const nodes = await start(3);
-    const coordinator = (await nodes[0]!.handler.ownTopology()).shards[0]!.leader;
-    const client = await open(nodes[coordinator === "n1" ? 1 : 0]!, options, isAlone);
-    const accounts = [A, B, C, D];
-    await client.batch(entriesOf("100", accounts), { atomic: true });
-    const transfer = (from: string, to: string) =>
-      client.transaction(async (tx) => {
-        tx.put(from, String(Number(await tx.getText(from)) - 7));
-        tx.put(to, String(Number(await tx.getText(to)) + 7));
-      });
-    const sum = () =>
-      client.transaction(async (tx) =>
-        (await Promise.all(accounts.map((key) => tx.getText(key)))).reduce(
-          (all, one) => all + Number(one),
-          0,
-        ),
-      );
-    const work = async (from: string, to: string) => {
-      for (let round = 0; round < 3; round++) {
-        await transfer(from, to);
-        expect(await sum()).toBe(400);
-      }
-    };
-    await Promise.all([work(A, B), work(B, C), work(D, C)]);
-    expect(await textsOf(client, accounts)).toEqual(["79", "100", "142", "79"]);
-  },
-  90_000,
-);
+])("transfers keep their sum, with %s", async (_title, options, isAlone) => {
+  const nodes = await start(3);
+  const coordinator = (await nodes[0]!.handler.ownTopology()).shards[0]!.leader;
+  const client = await open(nodes[coordinator === "n1" ? 1 : 0]!, options, isAlone);
+  const accounts = [A, B, C, D];
+  await client.batch(entriesOf("100", accounts), { atomic: true });
+  const transfer = (from: string, to: string) =>
+    client.transaction(async (tx) => {
+      tx.put(from, String(Number(await tx.getText(from)) - 7));
+      tx.put(to, String(Number(await tx.getText(to)) + 7));
+    });
+  const sum = () =>
+    client.transaction(async (tx) =>
+      (await Promise.all(accounts.map((key) => tx.getText(key)))).reduce((all, one) => all + Number(one), 0),
+    );
+  const work = async (from: string, to: string) => {
+    for (let round = 0; round < 3; round++) {
+      await transfer(from, to);
+      expect(await sum()).toBe(400);
+    }
+  };
+  await Promise.all([work(A, B), work(B, C), work(D, C)]);
+  expect(await textsOf(client, accounts)).toEqual(["79", "100", "142", "79"]);
+});
 
 test("only requests across groups go to the coordinator, and their result has no revision", async () => {
   const [node] = await start(1);
@@ -156,9 +149,9 @@ test("a retry stays with its group, even if the client has learned of a split si
     success: [B, D].map((put) => ({ put, value: "1" })),
   };
   const created = client.compareAndRun(create);
-  await eventually("the first attempt has run", 10_000, async () => (await client.getText(D)) === "1");
+  await eventually("the first attempt has run", async () => (await client.getText(D)) === "1");
   await split(node!, 4, true);
-  await eventually("the client knows the split", 10_000, async () => {
+  await eventually("the client knows the split", async () => {
     await client.compareAndRun({ success: [{ get: B }, { get: D }] });
     return routes.at(-2) === "coordinator" && routes.at(-1) === "coordinator";
   });
@@ -207,4 +200,4 @@ test("a key that stays locked neither delays nor misroutes the requests for othe
   await client.batch(entriesOf("1", [C, D]), { atomic: true });
   expect((await blocked).map(({ status }) => status)).toEqual(["fulfilled", "fulfilled"]);
   expect(await client.getText(B)).toBe("1");
-}, 90_000);
+});

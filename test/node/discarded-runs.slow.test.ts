@@ -40,7 +40,7 @@ async function start(commands: string[][] = [], options: MemoryNodeOptions = {})
 }
 
 const hasClients = (client: RespClient, line: string): Promise<unknown> =>
-  eventually(line, 30_000, async () => (await client.call("INFO", "clients")).includes(`${line}\r`));
+  eventually(line, async () => (await client.call("INFO", "clients")).includes(`${line}\r`));
 
 /**
  * Runs a transaction that reaches the leader in one request with an earlier write. It has a long reply, and
@@ -53,10 +53,10 @@ async function crowded(client: RespClient, before: string[][], after: string[][]
   const held: HeldRequest[] = [];
   handler.held = held;
   const first = client.call("SET", "x", "1");
-  await eventually("a write is in flight", 30_000, () => held.length > 0);
+  await eventually("a write is in flight", () => held.length > 0);
   const commands = [["SET", "y", "1"], ["MULTI"], ...block, ["EXEC"]];
   client.raw.write(commands.map((args) => `${args.join(" ")}\r\n`).join(""));
-  await eventually("EXEC is queued", 30_000, async () =>
+  await eventually("EXEC is queued", async () =>
     (await observer.call("CLIENT", "LIST")).includes("cmd=exec"),
   );
   handler.held = undefined;
@@ -158,7 +158,7 @@ const ABANDONED: Readonly<Record<string, (client: RespClient, round: number) => 
     const leaving = await connect();
     node.stall();
     leaving.raw.write(`CLIENT SETNAME leaving\r\nAPPEND ${KEYS[30 * round]} y\r\n${UNION.join(" ")}\r\n`);
-    await eventually("the write is parked", 30_000, () => node.reads.inFlight > 0);
+    await eventually("the write is parked", () => node.reads.inFlight > 0);
     const [, id] = /id=(\d+) \S+ name=leaving/.exec(await client.call("CLIENT", "LIST"))!;
     await client.call("CLIENT", "KILL", "ID", id!);
     node.resume();
@@ -211,7 +211,7 @@ test("a woken client keeps its place in line while its command waits for the dis
   node.stall();
   held = new Set();
   await client.call("RPUSH", "queue", "job1");
-  await eventually("the move is parked", 30_000, () => node.reads.inFlight > 0);
+  await eventually("the move is parked", () => node.reads.inFlight > 0);
   const timers = held;
   held = undefined;
   for (const { delayMs, callback } of timers) if (delayMs <= 500) callback();
@@ -230,7 +230,7 @@ test("deep pipelines of cold reads wait in their connections, where they have no
       .reduce((sum, steps) => sum + steps, 0);
   node.stall();
   const replies = Promise.all(readers.map((reader) => reader.pipeline(KEYS.map((key) => ["STRLEN", key]))));
-  await eventually("the node is crowded", 30_000, () => sentReads() >= 1024);
+  await eventually("the node is crowded", () => sentReads() >= 1024);
   for (let i = 0; i < 10; i++) await client.call("PING");
   expect(sentReads()).toBeLessThanOrEqual(1024 + 4 * readers.length);
   node.resume();

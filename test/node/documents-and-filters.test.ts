@@ -190,7 +190,6 @@ test("a leaderless keyspace refuses every command of both types", async () => {
   using connection = await RespClient.connect(first);
   await eventually(
     "the node knows the keyspace",
-    10_000,
     async () => (await connection.call("SELECT", "lww")) === "+OK",
   );
   const commands = COMMANDS.filter(
@@ -213,13 +212,12 @@ test.each([
   await client.limitKeyspace(database, { bytes: 16_384, whenFull: "evict" });
   await eventually(
     "the node knows the keyspace",
-    10_000,
     async () => (await connection.call("SELECT", database)) === "+OK",
   );
   const keys = Array.from({ length: 200 }, (_, i) => `key${i}`);
   const replies = await connection.pipeline(keys.map(write));
   expect(replies.filter((reply) => reply.startsWith("-"))).toEqual([]);
   const count = async () => Number((await connection.call("EXISTS", ...keys)).slice(1));
-  await eventually("half of the keys are evicted", 10_000, async () => (await count()) < 100);
+  await eventually("half of the keys are evicted", async () => (await count()) < 100);
   expect(await count()).toBeGreaterThan(5);
 });

@@ -45,7 +45,7 @@ async function start(
   });
   await admin.limitKeyspace(name, { bytes, whenFull });
   const knows = ({ node }: MemoryNode) => node.components!.keyspaces.limits.size > 0;
-  await eventually("all nodes know the limit", 30_000, () => nodes.every(knows));
+  await eventually("all nodes know the limit", () => nodes.every(knows));
   return database(name);
 }
 
@@ -60,8 +60,7 @@ const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ l
 const sets = (prefix: string, count: number, ...options: string[]) =>
   times(count, (i) => ["SET", `${prefix}:${i}`, VALUE, ...options]);
 const usage = async () => (await admin.keyspaceUsage()).find(({ limit }) => limit !== undefined)!;
-const fits = (bytes = LIMIT) =>
-  eventually("the size fits", 30_000, async () => (await usage()).bytes < bytes);
+const fits = (bytes = LIMIT) => eventually("the size fits", async () => (await usage()).bytes < bytes);
 /** A hash tag of each of the four shards. */
 const TAGS = times(
   4,
@@ -250,14 +249,9 @@ test.each([
     await writer.call("ACL", "SETUSER", "app", "on", "nopass", "~app:*", "+info", "+config|get");
     for (const node of nodes) {
       const client = await database(name, node);
-      await eventually(
-        "the user logs in",
-        30_000,
-        async () => (await client.call("AUTH", "app", "x")) === "+OK",
-      );
+      await eventually("the user logs in", async () => (await client.call("AUTH", "app", "x")) === "+OK");
       await eventually(
         "the node has the keys",
-        30_000,
         async () => memoryIn(await client.call("INFO"))[0] === "10050",
       );
       expect(memoryIn(await client.call("INFO", "memory"))).toEqual(["10050", String(LIMIT), policy]);

@@ -170,7 +170,7 @@ describe.each([1, 4])("with %d groups", (groups) => {
     const admin = await connect({ addresses: [`127.0.0.1:${node.memory.port}`] });
     await admin.limitKeyspace("0", { bytes: 4096, whenFull: "refuse" });
     admin.close();
-    await eventually("all groups are full", 30_000, async () =>
+    await eventually("all groups are full", async () =>
       (await client.pipeline(ballast)).every((reply) => reply.startsWith(OOM)),
     );
     await node.chill();
@@ -215,9 +215,7 @@ describe("steps that move data into a full group", () => {
       const admin = await connect({ addresses: [`127.0.0.1:${node.memory.port}`] });
       await admin.limitKeyspace("0", { bytes: 4 * SHARE, whenFull: "refuse" });
       admin.close();
-      await eventually("the group is full", 30_000, async () =>
-        (await fill(`${to}ballast`, 1))[0]!.startsWith(OOM),
-      );
+      await eventually("the group is full", async () => (await fill(`${to}ballast`, 1))[0]!.startsWith(OOM));
 
       let moved = 0;
       const move = async (): Promise<string> => {

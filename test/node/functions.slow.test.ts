@@ -26,7 +26,6 @@ async function start(count: number): Promise<{ nodes: MemoryNode[]; clients: Res
     const client = cleanup.use(await RespClient.connect(port));
     await eventually(
       "the node has functions",
-      5000,
       async () => (await client.call("FUNCTION", "FLUSH")) === "+OK",
     );
     clients.push(client);
@@ -68,7 +67,7 @@ test("a change whose response is lost is applied once", async () => {
   const { handler } = nodes[0]!;
   handler.held = [];
   const reply = clients[0]!.call("FUNCTION", "LOAD", code(1));
-  const held = await eventually("the change is sent", 5000, () =>
+  const held = await eventually("the change is sent", () =>
     handler.held?.find(({ request }) => request.kind === "changeFunctions"),
   );
   handler.held = undefined;
@@ -101,7 +100,7 @@ test("if the libraries cannot be read, a pipeline fails after one attempt, and l
     ["EXEC"],
   ]);
   expect(replies.filter((reply) => reply.startsWith("-CLUSTERDOWN"))).toHaveLength(4);
-  await eventually("the call succeeds", 5000, async () => (await clients[0]!.call(...call)) === ":1");
+  await eventually("the call succeeds", async () => (await clients[0]!.call(...call)) === ":1");
   expect(await clients[0]!.call("GET", "a")).toBe("$1\r\n1");
 });
 

@@ -41,7 +41,7 @@ async function countRequests(scan: AsyncIterable<KeyValue>, expected: string[]):
 test("a short scan of one group takes one request", async () => {
   expect(await countRequests(store.scan({ prefix: "k", limit: 50 }), FIRST)).toBe(1);
   expect(await countRequests(store.scan({ after: KEYS[3]!, end: KEYS[9]! }), KEYS.slice(4, 9))).toBe(1);
-  await eventually("a stale scan has all keys", 10_000, async () =>
+  await eventually("a stale scan has all keys", async () =>
     Bun.deepEquals(await keysOf(store.scan({ prefix: "k", consistency: "stale" })), KEYS),
   );
 });
@@ -92,7 +92,6 @@ test("scans return each key once while groups split", async () => {
   expect(await keysOf(running)).toEqual(KEYS.slice(1, 2400));
   await eventually(
     "the library sends one request per group",
-    10_000,
     async () => (await countRequests(store.scan({ start: "k", end: KEYS[50]! }), FIRST)) === 4,
   );
 });

@@ -75,7 +75,7 @@ test("a marked shard hides expired keys and keeps them for the import, until the
   await block(B, "v1", "");
   await block(A, "v2", "");
   expect(await events.next()).toEndWith(A);
-  await eventually("the end of the warning", 10_000, async () => !(await warns()));
+  await eventually("the end of the warning", async () => !(await warns()));
 });
 
 test("with read-only marks, only the steps of the import write, and a refused step leaves no trace", async () => {
@@ -156,7 +156,7 @@ test.each(["FLUSHDB", "FLUSHALL"])("%s deletes the marks, and CLEAR keeps them",
 test("a mark stays with its shard in a split", async () => {
   await block(A2, "", "v1");
   await split(node, 1, true);
-  await eventually("the new group serves", 10_000, async () => (await markOf(A2)) === "v1");
+  await eventually("the new group serves", async () => (await markOf(A2)) === "v1");
 });
 
 test("a cluster below feature level 4 stores no mark", async () => {

@@ -44,7 +44,7 @@ async function scanned(client: RespClient, ...command: string[]): Promise<[reply
 /** INFO returns its last counts if the machine is too busy for new ones. */
 function untilInfo(client: RespClient, pattern: RegExp): Promise<RegExpExecArray> {
   const match = async () => pattern.exec(await client.call("INFO", "keyspace")) ?? undefined;
-  return eventually(`INFO matches ${pattern}`, 60_000, match);
+  return eventually(`INFO matches ${pattern}`, match);
 }
 
 test("only the first DBSIZE scans, also after writes and a split", async () => {
@@ -80,7 +80,7 @@ test.each(["forward", "moved"] as const)(
     };
     // The nodes may disagree about a leader for a moment.
     const expected = redirect === "moved" ? 200 : 600;
-    await eventually(`the nodes count ${expected} keys`, 30_000, async () => (await sizes()) === expected);
+    await eventually(`the nodes count ${expected} keys`, async () => (await sizes()) === expected);
   },
 );
 

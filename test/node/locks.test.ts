@@ -8,7 +8,6 @@ import { eventually } from "../support/eventually.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 import { VirtualClock } from "../support/virtual-clock.ts";
 
-const WAIT_MS = 10_000;
 /** Longer than any test, so that a wait for an expiry fails it. */
 const LONG = { ttlMs: 600_000 };
 const SHORT = { ttlMs: 600 };
@@ -41,12 +40,12 @@ async function enqueue(
   const before = await last();
   const granted = client.lock(name, options);
   granted.catch(() => undefined);
-  await eventually("the waiter is queued", WAIT_MS, async () => (await last()) !== before);
+  await eventually("the waiter is queued", async () => (await last()) !== before);
   return { granted };
 }
 
 const aborted = ({ signal }: Lock): Promise<unknown> =>
-  eventually("the signal aborts", WAIT_MS, () => signal.aborted && signal.reason);
+  eventually("the signal aborts", () => signal.aborted && signal.reason);
 
 test("holders exclude each other, tokens rise, and no key remains", async () => {
   const tokens: number[] = [];
@@ -60,7 +59,7 @@ test("holders exclude each other, tokens rise, and no key remains", async () => 
   await Promise.all(Array.from({ length: 10 }, work));
   expect(await store.getText("counter")).toBe("50");
   expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
-  await eventually("all keys are deleted", WAIT_MS, async () => (await keysOf("counter")) === 0);
+  await eventually("all keys are deleted", async () => (await keysOf("counter")) === 0);
 });
 
 test.each([0, 2, 4])("waiters keep their order when number %d gives up", async (quitter) => {
@@ -105,7 +104,7 @@ test("a lock and a place in the queue outlast their time to live", async () => {
   const holder = await store.lock("renewed", SHORT);
   const [first, second] = [await enqueue("renewed", SHORT), await enqueue("renewed", SHORT)];
   await store.put("clock", "", { ttlMs: 2 * SHORT.ttlMs });
-  await eventually("twice the time has passed", WAIT_MS, async () => !(await store.exists("clock")));
+  await eventually("twice the time has passed", async () => !(await store.exists("clock")));
   expect([holder.signal.aborted, await keysOf("renewed")]).toEqual([false, 4]);
   await holder.release();
   expect(holder.signal.reason).toMatchObject(LOST);
@@ -232,7 +231,7 @@ test("a lock works in a colocated keyspace, and is refused in a leaderless one",
   const first = await jobs.lock("job", LONG);
   const second = jobs.lock("job", LONG);
   await jobs.transaction((tx) => tx.put("any key", ""), { fence: first.fence });
-  await eventually("the waiter is queued", WAIT_MS, () => jobs.exists("job:lock{job}:last"));
+  await eventually("the waiter is queued", () => jobs.exists("job:lock{job}:last"));
   await jobs.command(["FLUSHDB"]);
   await (await second).release();
   await store.createKeyspace("carts", { mode: "quorum" });

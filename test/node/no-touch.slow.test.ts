@@ -33,7 +33,7 @@ async function start(count: number, options: MemoryNodeOptions = {}): Promise<Re
   const limit = { id: undefined, bytes: 1 << 20, whenFull: "evict", forwarded: false } as const;
   await nodes[0]!.handler.send({ kind: "limitKeyspace", ...limit }, "boolean");
   const knows = ({ node }: MemoryNode) => node.components!.keyspaces.limits.size > 0;
-  await eventually("all nodes know the limit", 30_000, () => nodes.every(knows));
+  await eventually("all nodes know the limit", () => nodes.every(knows));
   const client = await open(nodes[0]!);
   await client.pipeline([
     ["MSET", A, "1", B, "2"],
@@ -94,7 +94,7 @@ test.each([1, 3])("on %d nodes, only TOUCH counts as a use", async (count) => {
         used: touched.toSorted(),
       });
       // A stale read finds nothing on a replica that lags behind.
-      await eventually(`${commands} uses its keys`, 30_000, async () =>
+      await eventually(`${commands} uses its keys`, async () =>
         Bun.deepEquals(await usedBy(plain, commands), used.toSorted()),
       );
     }
@@ -110,7 +110,7 @@ test("steps across groups of both kinds of connections may arrive together", asy
   handler.held = held;
   const read = quiet.pipeline(multi(["GET", A], ["GET", B]));
   const used = usedBy(plain, multi(["HLEN", HASH], ["GET", B]));
-  await eventually("both steps have arrived", 30_000, () => held.length === 2);
+  await eventually("both steps have arrived", () => held.length === 2);
   handler.held = undefined;
   // The unmarked step goes first.
   held.sort((a, b) => Number(isNoTouch(a.request)) - Number(isNoTouch(b.request)));

@@ -122,7 +122,7 @@ test.each(["a follower", "no replica"])(
   async (role) => {
     const all = await start(4);
     // A new cluster may be transferring the leadership.
-    const { leader, replicas } = await eventually("the leader is known", 10_000, async () =>
+    const { leader, replicas } = await eventually("the leader is known", async () =>
       (await nodes[0]!.handler.ownTopology()).shards.slice(0, 1).find((shard) => shard.leader !== null),
     );
     const at = ["n1", "n2", "n3", "n4"].findIndex(
@@ -135,7 +135,7 @@ test.each(["a follower", "no replica"])(
       if (request.node === leader) isLeaderSilent = true;
       else handler.release({ request, sink, requestId, routing: "forward" });
     };
-    await eventually("the leader is not asked any more", 2_000, () => isLeaderSilent);
+    await eventually("the leader is not asked any more", () => isLeaderSilent);
     await all[(at + 1) % 4]!.call("MSET", "k", "1", "end", "1");
     expect(await eventsUntilEnd(all[at]!)).toEqual(["set k"]);
   },
@@ -159,7 +159,7 @@ test("a node that has lost events disconnects their subscribers, and no others",
     };
     handler.release({ request, sink: { reply }, requestId, routing: "forward" });
   };
-  await eventually("the subscribers are disconnected", 10_000, async () => {
+  await eventually("the subscribers are disconnected", async () => {
     await writer.call("SET", "lost", "1");
     return subscriber.raw.over && ofPattern.raw.over;
   });

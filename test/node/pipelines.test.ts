@@ -36,7 +36,7 @@ async function transferTo(index: number): Promise<void> {
     shard: shardId(0),
     forwarded: false,
   } as const;
-  await eventually("the leader has changed", 20_000, async () => {
+  await eventually("the leader has changed", async () => {
     await nodes[index]!.handler.send(request, "boolean");
     return (await statusOf(index)).role === "leader";
   });

@@ -40,7 +40,7 @@ const silent = () => {};
 test(`a node keeps its promises through ${LOSSES} power losses, ${RUNS} times`, async () => {
   const seed = testSeed("node-power-loss");
   for (let run = 0; run < RUNS; run++) await runOnce(seed + run);
-}, 240_000);
+});
 
 async function runOnce(seed: number): Promise<void> {
   const random = seededRandom(seed);

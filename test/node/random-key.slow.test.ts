@@ -36,18 +36,14 @@ async function expectHalves(client: RespClient, ...command: string[]): Promise<v
   expect(new Set(keys).size).toBeGreaterThan(0.8 * DRAWS);
 }
 
-test.each(["0", "1"])(
-  "in the memtable and in tables of database %s",
-  async (database) => {
-    using client = await start(1, database);
-    await load(client, "a:", 40_000);
-    await load(client, "z:", 40_000);
-    await expectHalves(client, "RANDOMKEY");
-    await compact();
-    await expectHalves(client, "RANDOMKEY");
-  },
-  90_000,
-);
+test.each(["0", "1"])("in the memtable and in tables of database %s", async (database) => {
+  using client = await start(1, database);
+  await load(client, "a:", 40_000);
+  await load(client, "z:", 40_000);
+  await expectHalves(client, "RANDOMKEY");
+  await compact();
+  await expectHalves(client, "RANDOMKEY");
+});
 
 test("long values do not make their keys more likely", async () => {
   using client = await start(1, "1");
@@ -55,7 +51,7 @@ test("long values do not make their keys more likely", async () => {
   await load(client, "z:", 20_000, 500);
   await compact();
   await expectHalves(client, "RANDOMKEY");
-}, 90_000);
+});
 
 test("a key that is often overwritten does not make its neighbors more likely", async () => {
   using client = await start(1, "1");
@@ -64,32 +60,28 @@ test("a key that is often overwritten does not make its neighbors more likely", 
   for (let i = 0; i < 100; i++)
     await client.pipeline(Array.from({ length: 400 }, (_, n) => ["SET", "z", `${n}`.repeat(1 + (n % 9))]));
   await expectHalves(client, "RANDOMKEY");
-}, 90_000);
+});
 
 test("keys with one hash tag are as likely as others, in several groups and through any node", async () => {
   using client = await start(3, "0", { shards: 16, groups: 4 });
   await load(client, "a{tag}:", 5000);
   await load(client, "z:", 5000);
   await expectHalves(client, "RANDOMKEY");
-}, 90_000);
+});
 
-test.each(["EVAL", "EVAL_RO"])(
-  "%s chooses evenly, also with a hash tag",
-  async (command) => {
-    using client = await start(1, "0");
-    await load(client, "a{tag}:", 15_000);
-    await load(client, "z:", 15_000);
-    await expectHalves(client, command, "return redis.call('randomkey')", "0");
-  },
-  90_000,
-);
+test.each(["EVAL", "EVAL_RO"])("%s chooses evenly, also with a hash tag", async (command) => {
+  using client = await start(1, "0");
+  await load(client, "a{tag}:", 15_000);
+  await load(client, "z:", 15_000);
+  await expectHalves(client, command, "return redis.call('randomkey')", "0");
+});
 
 test("every key of a small database in a table can be chosen", async () => {
   using client = await start(1, "0");
   await client.pipeline(Array.from({ length: 20 }, (_, i) => ["SET", `k${i}`, "v"]));
   await compact();
   expect(new Set(await client.pipeline(Array.from({ length: DRAWS }, () => ["RANDOMKEY"]))).size).toBe(20);
-}, 90_000);
+});
 
 test("a small database beside a busy one does not prefer its older keys", async () => {
   using client = await start(1, "0");
@@ -100,7 +92,7 @@ test("a small database beside a busy one does not prefer its older keys", async 
   await client.call("SELECT", "0");
   const replies = await client.pipeline(Array.from({ length: DRAWS }, () => ["RANDOMKEY"]));
   expect(replies.filter((reply) => reply.endsWith("old")).length).toBeLessThan(DRAWS / 2);
-}, 90_000);
+});
 
 test("a table of overwritten tombstones does not count as fewer than no keys", async () => {
   using client = await start(2, "1");
@@ -119,10 +111,10 @@ test("a table of overwritten tombstones does not count as fewer than no keys", a
     using each = await RespClient.connect(port);
     expect(await each.pipeline([["SELECT", "1"], ["RANDOMKEY"]])).toEqual(["+OK", "$4\r\nlive"]);
   }
-}, 90_000);
+});
 
 test("a script finds a key in several groups", async () => {
   using client = await start(1, "0", { shards: 4, groups: 4 });
   await load(client, "a:", 20_000);
   expect(await client.call("EVAL", "return redis.call('randomkey')", "0")).toMatch(/\r\na:\d+$/);
-}, 90_000);
+});

@@ -1,6 +1,6 @@
 /** The keyspace option `redeliver`: how it is set, shown, saved and restored. */
 
-import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { join } from "node:path";
 import { keyspaceId } from "../../protocol/ids.ts";
 import { type Client, connect } from "../../src/client/client.ts";
@@ -11,8 +11,6 @@ import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { codeOf } from "../support/outcome.ts";
 import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
-
-setDefaultTimeout(90_000);
 
 const LEVEL_5 = { program: { version: "0.5.0", featureLevel: 5 } };
 const NOTHING_TO_REDELIVER = "a leaderless keyspace has no lists or sorted sets";
@@ -53,7 +51,7 @@ test("every node learns of each change", async () => {
   const { id } = await admin.createKeyspace("jobs", { redeliver: true });
   const other = await admin.createKeyspace("other");
   const allKnow = (...expected: boolean[]) =>
-    eventually(`all nodes know ${expected}`, 30_000, () =>
+    eventually(`all nodes know ${expected}`, () =>
       nodes.every(({ node }) =>
         [undefined, id, other.id].every((it, i) => node.components!.keyspaces.redelivers(it) === expected[i]),
       ),

@@ -1,5 +1,5 @@
 /** Redelivery over real sockets, and together with other features. `test/sim/cluster` has the faults. */
-import { afterEach, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { afterEach, expect, spyOn, test } from "bun:test";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { snapshotRows } from "../../src/backup/format/reader.ts";
 import { type Client, connect } from "../../src/client/client.ts";
@@ -9,8 +9,6 @@ import { eventually } from "../support/eventually.ts";
 import { keyPerShard } from "../support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
-
-setDefaultTimeout(90_000);
 
 const [QUEUE, OTHER] = keyPerShard(2) as [string, string];
 /** More than the buffers of a socket take while its client does not read. */
@@ -40,7 +38,7 @@ async function start(): Promise<void> {
 
 const openReceipts = () =>
   node.node.components!.host.replicas.reduce((sum, it) => sum + (it.machine?.data.receipts.count ?? 0), 0);
-const untilSettled = () => eventually("no receipt is open", 60_000, () => openReceipts() === 0);
+const untilSettled = () => eventually("no receipt is open", () => openReceipts() === 0);
 
 /** Sends a pop on a new connection that does not read, and resolves once the pop has its receipt. */
 async function popUnread(line: string, before: string[][] = []): Promise<RespClient> {
@@ -48,7 +46,7 @@ async function popUnread(line: string, before: string[][] = []): Promise<RespCli
   await worker.pipeline(before);
   worker.raw.pause();
   worker.raw.write(`${line}\r\n`);
-  await eventually("a receipt is open", 60_000, () => openReceipts() > 0);
+  await eventually("a receipt is open", () => openReceipts() > 0);
   return worker;
 }
 
@@ -132,7 +130,7 @@ test("a return ignores the size limit and the user's permissions, and only the p
 
   await admin.limitKeyspace("default", { bytes: 1 << 20, whenFull: "refuse" });
   await client.call("SET", `{${QUEUE}}filler`, LARGEST);
-  await eventually("the group is full", 60_000, async () =>
+  await eventually("the group is full", async () =>
     (await client.call("SET", `{${QUEUE}}filler`, LARGEST)).startsWith("-OOM"),
   );
   worker.raw.close();

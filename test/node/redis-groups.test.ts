@@ -113,12 +113,11 @@ test("commands that are queued during a split are sent in batches for the new gr
   handler.held = [];
   const { held } = handler;
   const replies = client.pipeline([...increments, ["DEL", A, D], ...increments]);
-  await eventually("the first batch", 10_000, () => held.length > 0);
+  await eventually("the first batch", () => held.length > 0);
   handler.held = undefined;
   await split(entry, 2);
   await eventually(
     "the node knows the split",
-    10_000,
     async () => (await handler.ownTopology()).groups?.length === 2,
   );
   const writes = recordWrites(entry);

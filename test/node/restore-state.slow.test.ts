@@ -95,7 +95,7 @@ test("a restoring cluster refuses clients, says why, and stays ready", async () 
 test("a client that was blocked before the restore is refused too", async () => {
   using redis = await RespClient.connect(nodes[0]!.port);
   const popped = redis.call("BLPOP", KEY, "0");
-  await eventually("the client is blocked", 5000, async () => /flags=b/.test(await other()));
+  await eventually("the client is blocked", async () => /flags=b/.test(await other()));
   await begun();
   expect(await popped).toStartWith("-LOADING ");
 
@@ -109,7 +109,7 @@ test("a restore cannot begin in a cluster with a key, and leaves the key", async
   await store.put(OTHER_KEY, "mine");
   await expect(newTarget().check(CATALOG)).rejects.toThrow("the cluster has keys");
   await expect(newTarget().begin(CATALOG, 0)).rejects.toThrow("the cluster has keys");
-  await eventually("the first group is open", 5000, () => store.put(KEY, "x").catch(() => false));
+  await eventually("the first group is open", () => store.put(KEY, "x").catch(() => false));
   expect(await store.getText(OTHER_KEY)).toBe("mine");
 });
 

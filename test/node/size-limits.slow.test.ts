@@ -50,7 +50,7 @@ async function limit(name: string, whenFull: "refuse" | "evict" | "evict-expirin
     [...node.components!.keyspaces.limits.values()].some(
       (it) => it.bytes === bytes && it.whenFull === whenFull,
     );
-  await eventually("all nodes know the limit", 30_000, () => nodes.every(knows));
+  await eventually("all nodes know the limit", () => nodes.every(knows));
 }
 
 const keyAt = (index: number): string => `key:${String(index).padStart(6, "0")}`;
@@ -66,28 +66,24 @@ test.each([
   ["0", 1, 1],
   ["1", 1, 1],
   ["0", 3, 8],
-])(
-  "database %s evicts within its bounds, on %d nodes with %d groups",
-  async (name, count, groups) => {
-    await start(count, { groups });
-    const [cache, jobs] = [await database(name), await database("2")];
-    await jobs.pipeline(sets(0, 1500));
-    await limit(name, "evict");
-    for (let first = 0; first < 6000; first += 500) {
-      expect(new Set(await cache.pipeline(sets(first, 500)))).toEqual(new Set(["+OK"]));
-      if (first >= 1500) expect(await sizeOf(cache)).toBeWithin(0.75 * LIMIT, 1.1 * LIMIT);
-    }
-    const existing = async (first: number) =>
-      Number((await cache.call("EXISTS", ...sets(first, 300).map(([, key]) => key!))).slice(1));
-    expect(await existing(5700)).toBeGreaterThan(290);
-    expect(await existing(3000)).toBeLessThan(10);
-    expect(await jobs.call("DBSIZE")).toBe(":1500");
-    const usage = await usageOf(name === "0" ? "default" : name);
-    expect(usage.evictedKeys).toBeGreaterThan(4800);
-    expect(Number(/evicted_keys:(\d+)/.exec(await cache.call("INFO", "stats"))![1])).toBeGreaterThan(4500);
-  },
-  180_000,
-);
+])("database %s evicts within its bounds, on %d nodes with %d groups", async (name, count, groups) => {
+  await start(count, { groups });
+  const [cache, jobs] = [await database(name), await database("2")];
+  await jobs.pipeline(sets(0, 1500));
+  await limit(name, "evict");
+  for (let first = 0; first < 6000; first += 500) {
+    expect(new Set(await cache.pipeline(sets(first, 500)))).toEqual(new Set(["+OK"]));
+    if (first >= 1500) expect(await sizeOf(cache)).toBeWithin(0.75 * LIMIT, 1.1 * LIMIT);
+  }
+  const existing = async (first: number) =>
+    Number((await cache.call("EXISTS", ...sets(first, 300).map(([, key]) => key!))).slice(1));
+  expect(await existing(5700)).toBeGreaterThan(290);
+  expect(await existing(3000)).toBeLessThan(10);
+  expect(await jobs.call("DBSIZE")).toBe(":1500");
+  const usage = await usageOf(name === "0" ? "default" : name);
+  expect(usage.evictedKeys).toBeGreaterThan(4800);
+  expect(Number(/evicted_keys:(\d+)/.exec(await cache.call("INFO", "stats"))![1])).toBeGreaterThan(4500);
+});
 
 test("keys that are read stay, also those that a script reads, and TYPE and TTL do not count as reads", async () => {
   await start();
@@ -131,7 +127,7 @@ test("an eviction is an event, invalidates client-side caches, and spares locks"
   expect(await tracker.next()).toMatch(/invalidate.*first/s);
   expect(await cache.call("EXISTS", "leader:lock{leader}")).toBe(":1");
   expect(lock.signal.aborted).toBe(false);
-}, 600_000);
+});
 
 test.each([1, 4])(
   "a full keyspace refuses whole steps that could add data, with %d groups",
@@ -201,7 +197,7 @@ test.each([1, 4])("while %d groups cannot evict, only the steps that could add d
   await client.pipeline([["RPUSH", "list", "a"], ...keys.map((key) => ["SET", key, ""])]);
   using stall = stallEviction();
   const written = writers.map((writer, i) => writer.pipeline(sets(100 * (i + 1), 100)));
-  await eventually("no room is left", 30_000, async () => (await usageOf("default")).bytes >= 1.05 * LIMIT);
+  await eventually("no room is left", async () => (await usageOf("default")).bytes >= 1.05 * LIMIT);
   // Steps across groups have a little more room, which this one uses up.
   if (groups > 1) await spanning.call("MSET", ...sets(5000, 200).flatMap((set) => set.slice(1)));
   const mset = ["MSET", ...keys.flatMap((key) => [`new${key}`, "v"])];
@@ -229,7 +225,7 @@ test("steps across groups get room while other writes keep a cache full", async 
   const load = Array.from({ length: 16 }, async () => {
     for (const writer = await database("0"); !isDone; ) await writer.pipeline(sets(100 * next++, 100));
   });
-  await eventually("keys are evicted", 60_000, async () => (await usageOf("default")).evictedKeys > 1000);
+  await eventually("keys are evicted", async () => (await usageOf("default")).evictedKeys > 1000);
   const client = await database("0");
   const replies: string[] = [];
   for (let i = 0; i < 5; i++)
@@ -273,7 +269,7 @@ test("a new leader knows the size at once", async () => {
   for (const { node } of nodes) {
     const leads = () => node.components!.host.replicas[1]!.isLeader;
     await admin.transferLeader(node.components!.status().id, { shard: 0 });
-    await eventually("the leadership moves", 30_000, leads);
+    await eventually("the leadership moves", leads);
     expect(await client.call("SET", "more", VALUE)).toStartWith(OOM);
   }
   expect(await sizeOf(client)).toBe(size);
@@ -294,7 +290,7 @@ test("the command asks before it evicts, and writes continue while a lowered lim
     "changed 5 (raft, colocated, limit 1.0 MiB, evict)",
   );
   expect(new Set(await client.pipeline(sets(8000, 1000)))).toEqual(new Set(["+OK"]));
-  await eventually("the size falls", 30_000, async () => (await sizeOf(client)) < LIMIT);
+  await eventually("the size falls", async () => (await sizeOf(client)) < LIMIT);
   expect((await flotilla("keyspace", "list")).output).toMatch(/^5 5 raft \d+ \d+ 1048576 evict \d+ 0$/m);
   await flotilla("keyspace", "change", "5", "--max-size", "none");
   const before = await sizeOf(client);

@@ -125,7 +125,7 @@ test("a command that must fail prints only its error", async () => {
 test("replace asks before it removes a running node in favor of one that is down", async () => {
   await start({}, 5);
   await nodes.pop()!.node.stop();
-  await eventually("n5 is silent", 30_000, async () => (await admin.status()).nodes[4]!.status === null);
+  await eventually("n5 is silent", async () => (await admin.status()).nodes[4]!.status === null);
   expect(await flotilla("replace n4 n5", "n")).toEqual({
     code: 1,
     questions: 1,

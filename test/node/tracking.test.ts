@@ -104,7 +104,7 @@ test.each(["GET raced", `${SCRIPT} GET raced`])(
     const client = await connect(`HELLO 3,${command},CLIENT TRACKING ON,GET end`);
     entry.handler.held = [];
     client.raw.write(`${command}\r\n`);
-    const read = await eventually("the read is sent", 1_000, () => entry.handler.held![0]);
+    const read = await eventually("the read is sent", () => entry.handler.held![0]);
     entry.handler.held = undefined;
     const response = await entry.handler.send(read.request, "value");
     await writer.call("SET", "raced", "new");
@@ -173,7 +173,7 @@ test("with NOLOOP, changes that overtake the result of a write are told apart af
   const witness = await connect("HELLO 3,CLIENT TRACKING ON BCAST");
   entry.handler.held = [];
   client.raw.write(`${SCRIPT} MSET mine 1 both 1\r\n`);
-  const call = await eventually("the call is sent", 1_000, () => entry.handler.held![0]);
+  const call = await eventually("the call is sent", () => entry.handler.held![0]);
   entry.handler.held = undefined;
   const response = await entry.handler.send(call.request, "value");
   await writer.call("SET", "both", "2");
@@ -210,7 +210,7 @@ test.each([
   const client = await connect(`HELLO 3,CLIENT TRACKING ON${options},XLEN log`);
   const id = (await client.call("CLIENT", "ID")).slice(1);
   client.raw.write(`${command}\r\n`);
-  await eventually("the client blocks", 1_000, async () =>
+  await eventually("the client blocks", async () =>
     (await writer.call("CLIENT", "LIST", "ID", id)).includes("flags=b"),
   );
   await writer.call("XDEL", "log", "1");
@@ -262,7 +262,7 @@ test("REDIRECT reaches another user only with permission for the channel, on any
       expect(await run(admin, `ACL SETUSER shop reset on nopass +@all ~shop:* ${rules}`)).toEqual(["+OK"]);
       for (const node of pair) {
         using client = await connect("PING", node);
-        await eventually("the node has the rules", 1_000, async () =>
+        await eventually("the node has the rules", async () =>
           (await client.call("ACL", "LIST")).includes(rules),
         );
       }

@@ -116,7 +116,7 @@ describe("compareAndRun", () => {
     expect(await store.exists("undone")).toBe(false);
     const [read] = (await store.compareAndRun({ success: [{ get: "large" }, { delete: "large" }] })).results;
     expect(read?.kind === "get" && read.value?.length).toBe(VALUE_BYTES_MAX);
-  }, 90_000);
+  });
 
   test.each([
     [{}, "needs a comparison or an operation"],

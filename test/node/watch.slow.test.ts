@@ -131,7 +131,7 @@ describe("events", () => {
       [VALUE_BYTES_MAX, false],
     ]);
     await store.deleteMany(["{big}a", "{big}b"]);
-  }, 90_000);
+  });
 
   test("a keyspace has its own events, and a flush includes its keys", async () => {
     await store.createKeyspace("own");
@@ -147,7 +147,7 @@ describe("events", () => {
       await store.dropKeyspace(name);
       await expect(until(watcher, () => false)).rejects.toMatchObject({ code: "NO_KEYSPACE" });
     }
-  }, 90_000);
+  });
 });
 
 describe("the current keys", () => {
@@ -197,7 +197,7 @@ test("groups are listed one at a time, and other groups wait for the rest of a t
   await own.store.put(keys.at(-1)!, "2");
   events.push(...(await take(watcher, 2)));
   expect(events.map(({ keyText }) => keyText)).toEqual([keys[0]!, keys[1]!, keys.at(-1)!]);
-}, 90_000);
+});
 
 // These tests wait for the timers of a node, so they run at the same time.
 describe.concurrent("over time", () => {
@@ -207,9 +207,9 @@ describe.concurrent("over time", () => {
     for (let round = 0; round < 2; round++) {
       const { token } = watcher;
       await store.put("frequent", "1");
-      await eventually("the token advances", 10_000, () => watcher.token !== token);
+      await eventually("the token advances", () => watcher.token !== token);
     }
-  }, 90_000);
+  });
 
   test("a quiet key resumes from a follower if the leader has compacted its log", async () => {
     let started = 0;
@@ -229,7 +229,6 @@ describe.concurrent("over time", () => {
     const { handler } = own.nodes[0]!;
     await eventually(
       "n1 has compacted the position",
-      10_000,
       async () => {
         await own.store.put("busy", new Uint8Array(4096));
         return handler.send({ ...request, isFallback: true }, "changes").then(
@@ -237,11 +236,11 @@ describe.concurrent("over time", () => {
           (error) => /too old/.test(error.message),
         );
       },
-      100,
+      { intervalMs: 100 },
     );
     const { next } = await handler.send({ ...request, isFallback: false }, "changes");
     expect(next.index).toBeGreaterThan(request.from.index);
-  }, 90_000);
+  });
 
   test("a position that no replica has is too old, while an idle watcher's token stays valid", async () => {
     await using small = await startCluster(1, {
@@ -252,7 +251,7 @@ describe.concurrent("over time", () => {
     const first = take(idle, 1);
     const after = idle.token;
     await small.store.put("busy", "1");
-    await eventually("the token is too old", 10_000, async () => {
+    await eventually("the token is too old", async () => {
       await small.store.put("busy", new Uint8Array(32 * 1024));
       using old = small.store.watch({ key: "busy", after });
       return await take(old, 1).then(
@@ -262,14 +261,14 @@ describe.concurrent("over time", () => {
     });
     await small.store.put("idle", "1");
     expect((await first).map(line)).toEqual(["put idle 1"]);
-  }, 90_000);
+  });
 
   test("a new epoch ends a watch that waits", async () => {
     await using own = await startCluster(1, { shards: 4, groups: 1 });
     using watcher = await started(own.store, {});
     const { requests } = own.store.counts;
     const next = take(watcher, 1).catch(({ code }) => code);
-    await eventually("the watcher waits", 5000, () => own.store.counts.requests >= requests + 2);
+    await eventually("the watcher waits", () => own.store.counts.requests >= requests + 2);
     const catalog = {
       shards: 4,
       isPinned: false,
@@ -280,7 +279,7 @@ describe.concurrent("over time", () => {
     };
     await new RestoreTarget(Client.runnerOf(own.store), testJob()).begin(catalog, 10);
     expect(await next).toBe("COMPACTED");
-  }, 300_000);
+  });
 });
 
 describe("errors", () => {
@@ -340,7 +339,7 @@ describe("errors", () => {
     const results = Promise.allSettled([take(a, 1), take(b, 1)]);
     // Their first request does not wait, and their second one does.
     const { requests } = app.counts;
-    await eventually("both watchers wait", 5000, () => app.counts.requests >= requests + 2);
+    await eventually("both watchers wait", () => app.counts.requests >= requests + 2);
     await admin.call(..."ACL SETUSER app resetkeys ~a:*".split(" "));
     await admin.call("MSET", "b:1", "secret", "a:1", "1");
     expect(await results).toMatchObject([{ value: [{ keyText: "a:1" }] }, { reason: { code: "DENIED" } }]);
@@ -396,4 +395,4 @@ test("each change arrives once and in order while the group splits and its leade
   expect(await live).toEqual([expected, [expected[6]]]);
   using late = own.store.watch({ after });
   expect(await valuesOf(late, keys)).toEqual(expected);
-}, 90_000);
+});

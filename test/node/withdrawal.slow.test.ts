@@ -19,10 +19,10 @@ test("the unsent commands of a client that has left are withdrawn", async () => 
     const list = () => admin.call("CLIENT", "LIST");
     const [closing, breaking, staying] = [await connect(), await connect(), await connect()];
     for (const client of [closing, breaking]) client.raw.write("BLPOP q 0\r\n");
-    await eventually("both block", 10_000, async () => (await list()).match(/flags=b/g)?.length === 2);
+    await eventually("both block", async () => (await list()).match(/flags=b/g)?.length === 2);
 
     await Promise.all([leader.kill(), other!.kill()]);
-    await eventually("the node knows no leader", 10_000, async () =>
+    await eventually("the node knows no leader", async () =>
       (await admin.call("CLUSTER", "INFO")).includes("cluster_state:fail"),
     );
     const writer = await connect();
@@ -40,7 +40,7 @@ test("the unsent commands of a client that has left are withdrawn", async () => 
     breaking.raw.close();
     const leaving = [closing.raw, writer.raw, binary.raw, http];
     for (const raw of leaving) raw.shutdown();
-    await eventually("the node closes the connections", 10_000, () => leaving.every(({ over }) => over));
+    await eventually("the node closes the connections", () => leaving.every(({ over }) => over));
 
     expect(await http.end()).toStartWith("HTTP/1.1 503");
 
@@ -51,7 +51,7 @@ test("the unsent commands of a client that has left are withdrawn", async () => 
     expect(await admin.call("EXISTS", "first", "second", "third", "fourth")).toBe(":0");
     staying.raw.close();
   });
-}, 90_000);
+});
 
 test("a write to several groups is withdrawn if none of them has a leader", async () => {
   await withCluster({ shards: 2, flags: ["--request-timeout-ms", "60000"] }, async (cluster) => {
@@ -62,17 +62,17 @@ test("a write to several groups is withdrawn if none of them has a leader", asyn
     using leaving = await RespClient.connect(node.port);
     await Promise.all(others.map((other) => other.kill()));
     // A leader without a majority would still take the write into its log.
-    await eventually("the node knows no leader", 10_000, async () =>
+    await eventually("the node knows no leader", async () =>
       (await cluster.status(node)).shards.every(({ leader }) => leader === null),
     );
     leaving.raw.write(`MSET ${keys[0]} 1 ${keys[1]} 1\r\n`);
     leaving.raw.shutdown();
-    await eventually("the node closes the connection", 10_000, () => leaving.raw.over);
+    await eventually("the node closes the connection", () => leaving.raw.over);
     expect(await leaving.next()).toStartWith("-CLUSTERDOWN");
     await others[0]!.start();
     expect(await client.call("EXISTS", ...keys)).toBe(":0");
   });
-}, 90_000);
+});
 
 test("a client that closes its side without waiting gets its writes applied on a healthy cluster", async () => {
   await withCluster({}, async (cluster) => {
@@ -84,4 +84,4 @@ test("a client that closes its side without waiting gets its writes applied on a
       expect(await client.raw.end()).toBe("+OK\r\n".repeat(keys.length));
     }
   });
-}, 90_000);
+});

@@ -12,10 +12,10 @@ test("on a node with a wrong clock, TIME returns the time by which keys expire",
   const nodes = await startMemoryNodes(3, { clocks: { n1: behind } });
   stack.defer(async () => void (await Promise.all(nodes.map(({ node }) => node.stop()))));
   using client = await RespClient.connect(nodes[0]!.port);
-  const seconds = await eventually("the node has learned the cluster's time", 10_000, async () => {
+  const seconds = await eventually("the node has learned the cluster's time", async () => {
     const time = Number((await client.call("TIME")).split("\r\n")[2]);
     return Math.abs(time * 1000 - Date.now()) < HOUR_MS / 2 && time;
   });
   await client.call("SET", "k", "1", "EXAT", String(seconds + 600));
   expect(await client.call("EXISTS", "k")).toBe(":1");
-}, 30_000);
+});

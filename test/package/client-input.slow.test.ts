@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { TestCertificates } from "../support/certificates.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-import { PROGRAM_MS_MAX, Project, RUNTIMES } from "./runtimes.ts";
+import { Project, RUNTIMES } from "./runtimes.ts";
 
 const trusted = new TestCertificates("n1").user("default");
 const foreign = new TestCertificates().user("default");
@@ -26,17 +26,13 @@ afterAll(async () => {
   project[Symbol.dispose]();
 });
 
-test.each(RUNTIMES)(
-  "the suite passes on %s",
-  async (runtime) => {
-    const env = {
-      FLOTILLA_ADDR: plain().addresses().join(),
-      ENCRYPTED: encrypted.addresses().join(),
-      CERTIFICATES: JSON.stringify([trusted.texts("default"), foreign.texts("default")]),
-      RUN: runtime,
-    };
-    const { code, output } = await project.run(runtime, "suite.mjs", { env, asTests: true });
-    expect(code, output).toBe(0);
-  },
-  PROGRAM_MS_MAX,
-);
+test.each(RUNTIMES)("the suite passes on %s", async (runtime) => {
+  const env = {
+    FLOTILLA_ADDR: plain().addresses().join(),
+    ENCRYPTED: encrypted.addresses().join(),
+    CERTIFICATES: JSON.stringify([trusted.texts("default"), foreign.texts("default")]),
+    RUN: runtime,
+  };
+  const { code, output } = await project.run(runtime, "suite.mjs", { env, asTests: true });
+  expect(code, output).toBe(0);
+});

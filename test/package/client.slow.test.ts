@@ -3,7 +3,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { freePorts } from "../support/free-port.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-import { PROGRAM_MS_MAX, Project, RUNTIMES } from "./runtimes.ts";
+import { Project, RUNTIMES } from "./runtimes.ts";
 
 const cluster = sharedCluster({ nodes: 3, shards: 4 });
 const project = new Project();
@@ -16,16 +16,12 @@ project.add(
 );
 
 describe.each(RUNTIMES)("on %s", (runtime) => {
-  test(
-    "the suite passes",
-    async () => {
-      const closed = freePorts(2).map((port) => `127.0.0.1:${port}`);
-      const env = { ADDRESSES: cluster().addresses().join(","), CLOSED_ADDRESSES: closed.join(",") };
-      const { code, output } = await project.run(runtime, "suite.mjs", { env, asTests: true });
-      expect(code === 0 ? "" : output).toBe("");
-    },
-    PROGRAM_MS_MAX,
-  );
+  test("the suite passes", async () => {
+    const closed = freePorts(2).map((port) => `127.0.0.1:${port}`);
+    const env = { ADDRESSES: cluster().addresses().join(","), CLOSED_ADDRESSES: closed.join(",") };
+    const { code, output } = await project.run(runtime, "suite.mjs", { env, asTests: true });
+    expect(code === 0 ? "" : output).toBe("");
+  });
 
   test("a program of release 6f59d9b works", async () => {
     const args = [cluster().addresses().join(","), `${runtime}-`];

@@ -59,4 +59,4 @@ test("it runs a cluster, whose nodes also run scripts, and commands on it", asyn
   expect(await cluster.exitCode()).toBe(0);
   const verify = Bun.spawnSync([executable, "engine", "verify", join(directory, "data/n1/engine")]);
   expect([verify.exitCode, verify.stderr.toString()]).toEqual([0, ""]);
-}, 90_000);
+});

@@ -35,7 +35,6 @@ const PACKAGE_BYTES_MAX = 12_000_000;
  */
 const UNWANTED_FILE =
   /\.(test|bench)\.(d\.)?[jt]sx?$|\.(map|tgz|tsbuildinfo)$|(^|\/)(node_modules|test|bench)\/|^dist\/.*(?<!\.d)\.tsx?$/;
-const INSTALL_MS_MAX = 120_000;
 /** More than a memtable: the engine's background thread has to write tables. */
 const ENGINE_PROGRAM = `
 import { open } from "flotilla/engine";
@@ -124,12 +123,12 @@ beforeAll(() => {
   const tarball = run(source, process.execPath, "pm", "pack", "--quiet", "--destination", directory).trim();
   if (RUNTIMES.includes("node")) run(project, "npm", "install", "--offline", "--no-audit", tarball);
   else run(project, process.execPath, "add", tarball);
-}, INSTALL_MS_MAX);
+});
 // Removing the installations, some 400 MB in 10,000 files, takes long while other tests use the disk.
 afterAll(async () => {
   for (const started of running) await started.kill();
   rmSync(directory, { recursive: true });
-}, INSTALL_MS_MAX);
+});
 
 test("the package has neither data nor dependencies", () => {
   expect(packagesOf(project)).toEqual(["flotilla"]);
@@ -267,24 +266,20 @@ test.each([
   },
 );
 
-test(
-  "a git URL installs the same",
-  () => {
-    const other = join(directory, "from-git");
-    newProject(other);
-    const author = ["-c", "user.name=test", "-c", "user.email=test@localhost"];
-    run(source, "git", "init", "--quiet");
-    run(source, "git", "add", "--all");
-    run(source, "git", ...author, "commit", "--quiet", "--message=all");
-    run(other, process.execPath, "add", "--trust", `git+file://${source}`);
-    expect(packagesOf(other)).toEqual(["flotilla"]);
-    // The other names contain hashes, which depend on the paths of libraries.
-    const builtFrom = (path: string): string[] =>
-      filesIn(join(path, "node_modules/flotilla/dist"))
-        .filter((name) => !name.startsWith("commands/part-"))
-        .sort();
-    expect(builtFrom(other)).toEqual(builtFrom(project));
-    expect(run(other, join(other, "node_modules/.bin/flotilla"), "--version")).toMatch(/^\d/);
-  },
-  INSTALL_MS_MAX,
-);
+test("a git URL installs the same", () => {
+  const other = join(directory, "from-git");
+  newProject(other);
+  const author = ["-c", "user.name=test", "-c", "user.email=test@localhost"];
+  run(source, "git", "init", "--quiet");
+  run(source, "git", "add", "--all");
+  run(source, "git", ...author, "commit", "--quiet", "--message=all");
+  run(other, process.execPath, "add", "--trust", `git+file://${source}`);
+  expect(packagesOf(other)).toEqual(["flotilla"]);
+  // The other names contain hashes, which depend on the paths of libraries.
+  const builtFrom = (path: string): string[] =>
+    filesIn(join(path, "node_modules/flotilla/dist"))
+      .filter((name) => !name.startsWith("commands/part-"))
+      .sort();
+  expect(builtFrom(other)).toEqual(builtFrom(project));
+  expect(run(other, join(other, "node_modules/.bin/flotilla"), "--version")).toMatch(/^\d/);
+});

@@ -113,7 +113,7 @@ test("the answers have the documented shapes", async () => {
     [process.execPath, CLI, "--addr", cluster().addresses().join(), "--json", "watch", "--initial"],
     directory,
   );
-  await eventually("watch has listed the keys", 20_000, () => /"ready".*\n/.test(watch.out)).finally(() =>
+  await eventually("watch has listed the keys", () => /"ready".*\n/.test(watch.out)).finally(() =>
     watch.kill(),
   );
   for (const event of watch.out.trim().split("\n")) checks.push(`check<Answers["watch"]>(${event});`);
@@ -132,4 +132,4 @@ ${checks.join("\n")}`;
   writeFileSync(join(directory, "tsconfig.json"), JSON.stringify(settings));
   const { stdout } = Bun.spawnSync([join(ROOT, "node_modules/.bin/tsc"), "-p", directory]);
   expect(stdout.toString()).toBe("");
-}, 90_000);
+});

@@ -2,12 +2,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { installBuiltPackage } from "../support/built-package.ts";
+import { HANGING_WAIT_MS } from "../support/hang-limit.ts";
 
 /** What runs programs that use the package. Node is missing on some machines that have Bun. */
 export const RUNTIMES = ["node", "bun"].filter((name) => name === "bun" || Bun.which(name) !== null);
-
-/** A program starts cold, and on a busy machine with a tenth of a core. */
-export const PROGRAM_MS_MAX = 60_000;
 
 /** A project that depends on the package. */
 export class Project implements Disposable {
@@ -43,7 +41,7 @@ export class Project implements Disposable {
       readonly msMax?: number;
     } = {},
   ): Promise<{ readonly code: number; readonly output: string }> {
-    const { env = {}, asTests = false, args = [], msMax = PROGRAM_MS_MAX } = options;
+    const { env = {}, asTests = false, args = [], msMax = HANGING_WAIT_MS } = options;
     const command =
       runtime === "bun" ? [process.execPath, ...(asTests ? ["test", `--timeout=${msMax}`] : [])] : [runtime];
     const child = Bun.spawn(["sh", "-c", '"$@" 2>&1', "sh", ...command, `./${name}`, ...args], {

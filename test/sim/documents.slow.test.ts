@@ -31,5 +31,4 @@ test.each([
     }
     expect(count).toBeGreaterThan(0);
   },
-  120_000,
 );

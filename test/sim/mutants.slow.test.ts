@@ -20,4 +20,4 @@ test(`one in ${SHARES} planted bugs is hunted and caught`, async () => {
   await huntMutants({ targets, seedsMax: DEFAULT_SEEDS_MAX, workers: 1, done: (hunt) => hunts.push(hunt) });
   expect(hunts.length).toBeGreaterThanOrEqual(Math.floor(MUTANTS.length / SHARES));
   expect(hunts.filter(({ caught }) => !caught)).toEqual([]);
-}, 600_000);
+});

@@ -20,31 +20,27 @@ function reportOf(options: SimulationOptions, { problem, lastEvents }: RunResult
   return `bun run sim ${flagsOf(options)} --trace\n${problem}\n${lastEvents.join("\n")}`;
 }
 
-test(
-  `a cluster keeps its promises under random faults, with ${RUNS} seeds`,
-  async () => {
-    const seed = testSeed("sim");
-    let snapshots = 0;
-    const faults = new Set<string>();
-    const failed: string[] = [];
-    await runMany({
-      options: { ...DEFAULT_OPTIONS, seed },
-      runs: RUNS,
-      workers: navigator.hardwareConcurrency,
-      done: (result) => {
-        if (!result.ok) failed.push(reportOf({ ...DEFAULT_OPTIONS, seed: result.seed }, result));
-        snapshots += result.snapshots;
-        for (const kind of Object.keys(result.faults)) faults.add(kind);
-        return failed.length === 0;
-      },
-    });
-    expect(failed).toEqual([]);
-    console.log(`sim: ${faults.size} kinds of faults, ${snapshots} snapshots installed`);
-    expect(faults.size).toBeGreaterThan(Math.min(RUNS, 12));
-    expect(snapshots).toBeGreaterThan(0);
-  },
-  Math.max(180_000, RUNS * 40_000),
-);
+test(`a cluster keeps its promises under random faults, with ${RUNS} seeds`, async () => {
+  const seed = testSeed("sim");
+  let snapshots = 0;
+  const faults = new Set<string>();
+  const failed: string[] = [];
+  await runMany({
+    options: { ...DEFAULT_OPTIONS, seed },
+    runs: RUNS,
+    workers: navigator.hardwareConcurrency,
+    done: (result) => {
+      if (!result.ok) failed.push(reportOf({ ...DEFAULT_OPTIONS, seed: result.seed }, result));
+      snapshots += result.snapshots;
+      for (const kind of Object.keys(result.faults)) faults.add(kind);
+      return failed.length === 0;
+    },
+  });
+  expect(failed).toEqual([]);
+  console.log(`sim: ${faults.size} kinds of faults, ${snapshots} snapshots installed`);
+  expect(faults.size).toBeGreaterThan(Math.min(RUNS, 12));
+  expect(snapshots).toBeGreaterThan(0);
+});
 
 const SHORT: SimulationOptions = { ...DEFAULT_OPTIONS, minutes: 0.03, faults: FAULT_KINDS };
 
@@ -56,7 +52,7 @@ test("a seed always gives the same run, to the byte, and another seed another on
   expect(again.trace).toBe(first.trace);
   expect(again.events).toBe(first.events);
   expect((await simulate({ ...SHORT, seed: 8 })).trace).not.toBe(first.trace);
-}, 180_000);
+});
 
 test("a seed gives the same run in any process, after any other runs", async () => {
   const hashes = async (seed: number, runs: number, workers: number): Promise<Map<number, string>> => {
@@ -72,36 +68,36 @@ test("a seed gives the same run in any process, after any other runs", async () 
   const apart = await hashes(23, 1, 1);
   expect([...together.keys()].sort()).toEqual([21, 22, 23]);
   for (const [seed, hash] of apart) expect(together.get(seed)).toBe(hash);
-}, 180_000);
+});
 
 test("a run that takes too long is stopped and reported", async () => {
   const result = await runApart({ ...DEFAULT_OPTIONS, minutes: 60 }, 50);
   expect(result.ok).toBe(false);
   expect(result.problem).toBe("it took longer than 0.05 s and was stopped");
-}, 180_000);
+});
 
 test("without faults nothing fails and clients get answers", async () => {
   const result = await run({ ...SHORT, seed: 3, faults: [] });
   expect(result.faults).toEqual({});
   expect(result.operations).toBeGreaterThan(50);
-}, 180_000);
+});
 
 test("an idle cluster is quiescent, so that hours of it can be simulated", async () => {
   const result = await run({ ...DEFAULT_OPTIONS, seed: 7, faults: [], minutes: 2, operationsMax: 0 });
   expect(result.events / result.simulatedS).toBeLessThan(600);
-}, 180_000);
+});
 
 test("the cluster survives a founder that loses its disk before all founders have met", async () => {
   const result = await run({ ...DEFAULT_OPTIONS, seed: 5, scenario: "bootstrap" });
   expect(result.faults.diskloss).toBe(1);
   expect(result.operations).toBeGreaterThan(50);
-}, 180_000);
+});
 
 test("a cluster that lost its majority is recovered, with every write that a surviving replica has", async () => {
   const seed = testSeed("lost-majority");
   for (let at = 0; at < rounds(4, 10); at++)
     await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "lost-majority" });
-}, 180_000);
+});
 
 test("job queues lose no element under random faults, and blocked workers learn their outcomes", async () => {
   const seed = testSeed("queues");
@@ -109,7 +105,7 @@ test("job queues lose no element under random faults, and blocked workers learn 
   for (let at = 0; at < rounds(4, 12); at++)
     pops += (await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "queues" })).counts!.pops!;
   expect(pops).toBeGreaterThan(100);
-}, 180_000);
+});
 
 test("watchers get events, backups are restored, and both give the same run again", async () => {
   const options = { ...DEFAULT_OPTIONS, seed: 1, scenario: "backup", faults: [], minutes: 0.04 } as const;
@@ -117,7 +113,7 @@ test("watchers get events, backups are restored, and both give the same run agai
   expect(counts!.watchEvents).toBeGreaterThan(50);
   expect(counts!.restores).toBe(2);
   expect((await run(options)).trace).toBe(trace);
-}, 180_000);
+});
 
 test("with cold disks, requests and entries wait, writes are paced, and a seed gives the same run again", async () => {
   const options = {
@@ -134,7 +130,7 @@ test("with cold disks, requests and entries wait, writes are paced, and a seed g
   for (const name of ["parkedReads", "parkedWrites", "applyWaits", "pauses", "stops"])
     expect(counts![name], name).toBeGreaterThan(0);
   expect((await run(options)).trace).toBe(trace);
-}, 180_000);
+});
 
 test.each(["any", "splits", "snapshots"] as const)(
   "a cache evicts under faults in the scenario %s",
@@ -142,7 +138,6 @@ test.each(["any", "splits", "snapshots"] as const)(
     const { counts } = await run({ ...SHORT, seed: 3, scenario, isLeaderless: false, evicts: true });
     expect(counts!.evictions).toBeGreaterThan(0);
   },
-  180_000,
 );
 
 test("leaders of a shard are cut off as soon as they are elected", async () => {
@@ -154,7 +149,7 @@ test("leaders of a shard are cut off as soon as they are elected", async () => {
   const count = (what: string) => events.filter((line) => line.includes(what)).length;
   expect(count("leads shard 0 in term")).toBeGreaterThan(4);
   expect(count("to all others, both ways: stalled")).toBeGreaterThan(3);
-}, 180_000);
+});
 
 test("snapshot streams are interrupted, resumed and replaced by new ones", async () => {
   const events: string[] = [];
@@ -167,4 +162,4 @@ test("snapshot streams are interrupted, resumed and replaced by new ones", async
   expect(count(/ streams to n\d: /)).toBeGreaterThan(2);
   expect(count(/ resumes its snapshot to n\d at part [1-9]/)).toBeGreaterThan(0);
   expect(count(/ sends a snapshot$/)).toBeGreaterThan(count(/ installed a snapshot$/));
-}, 180_000);
+});

@@ -37,7 +37,7 @@ export class BackgroundClient {
     const goal = this.#rounds + 10;
     await Promise.race([
       this.#loop,
-      eventually("the background client gets answers", 30_000, () => this.#rounds >= goal),
+      eventually("the background client gets answers", () => this.#rounds >= goal),
     ]);
     expect(referenceMs(this.#stallMs)).toBeLessThan(STALL_MS_MAX);
   }

@@ -1,11 +1,11 @@
 import { afterAll, expect } from "bun:test";
 import type { Browser, Locator, Page } from "playwright-core";
 import { eventually } from "./eventually.ts";
+import { HANGING_WAIT_MS } from "./hang-limit.ts";
 
 /** Tests of the console are skipped without it. */
 export const CHROMIUM = Bun.which("chromium") ?? Bun.which("chromium-browser") ?? Bun.which("google-chrome");
 
-const WAIT_MS_MAX = 20_000;
 /** With these features, each new profile starts processes for an address bar and a spare page. */
 const COSTLY_FEATURES = ["WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "SpareRendererForSitePerProcess"];
 /**
@@ -41,7 +41,7 @@ export function sharedBrowser(): Visit {
     browser ??= await chromium.launch({ executablePath: CHROMIUM!, args: FLAGS });
     const page = await browser.newPage({ viewport: { width, height: 900 } });
     const faults: string[] = [];
-    page.setDefaultTimeout(WAIT_MS_MAX);
+    page.setDefaultTimeout(HANGING_WAIT_MS);
     page.on("pageerror", (error) => faults.push(String(error)));
     page.on("console", (message) => {
       if (message.type() === "error" && !message.text().startsWith("Failed to load resource"))
@@ -75,12 +75,11 @@ export const press = (scope: Page | Locator, name: string): Promise<void> =>
 export async function shows(element: Locator, expected: string | RegExp): Promise<void> {
   await eventually(
     `the page shows ${expected}`,
-    WAIT_MS_MAX,
     async () => {
       const text = (await element.innerText({ timeout: 1000 })).replace(/\s+/g, " ");
       return typeof expected === "string" ? text.includes(expected) : expected.test(text);
     },
-    100,
+    { intervalMs: 100 },
   );
 }
 

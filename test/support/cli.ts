@@ -1,3 +1,4 @@
+import { HANGING_WAIT_MS } from "./hang-limit.ts";
 import { commandOf, sourceOf } from "./programs.ts";
 
 /** The entry file of the command line tool. */
@@ -15,7 +16,7 @@ export async function cli(addresses: readonly string[], ...args: string[]): Prom
     stdin: "ignore",
     stdout: "pipe",
     stderr: "pipe",
-    timeout: 60_000,
+    timeout: HANGING_WAIT_MS,
   });
   const [output, errors, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
   return { code, output, errors };

@@ -40,10 +40,6 @@ export interface ClusterSpec {
   readonly wrappers?: Readonly<Record<string, readonly string[]>>;
 }
 
-/** Longest time until every shard of a cluster with a majority has a leader that serves. */
-const SERVING_MS_MAX = 15_000;
-/** Longest time until a node that was down has caught up. */
-const CATCH_UP_MS_MAX = 15_000;
 /** The interval of checks that fetch a status, which costs every node processor time. */
 const STATUS_EVERY_MS = 100;
 /** How many lines of each node's output are shown when a test fails. */
@@ -64,12 +60,11 @@ export async function withCluster(
     await cluster.untilServing();
     await eventually(
       "all nodes use the newest feature level",
-      SERVING_MS_MAX,
       async () =>
         (await cluster.status()).nodes.every(
           ({ status }) => status?.featureLevel === THIS_PROGRAM.featureLevel,
         ),
-      STATUS_EVERY_MS,
+      { intervalMs: STATUS_EVERY_MS },
     );
     await body(cluster);
   } catch (error) {
@@ -243,17 +238,16 @@ export class TestCluster {
   }
 
   /** Waits until every shard has a leader among the running nodes and a majority follows it. */
-  async untilServing(timeoutMs = SERVING_MS_MAX): Promise<ClusterStatus> {
+  async untilServing(): Promise<ClusterStatus> {
     const alive = new Set<string>(this.nodes.filter(({ isAlive }) => isAlive).map(({ id }) => id));
     return await eventually(
       "every shard has a leader",
-      timeoutMs,
       async () => {
         const status = await this.status();
         const led = status.shards.every(({ leader }) => leader !== null && alive.has(leader));
         return led && status.available === 1 && status.shards.length > 0 ? status : undefined;
       },
-      STATUS_EVERY_MS,
+      { intervalMs: STATUS_EVERY_MS },
     );
   }
 
@@ -289,11 +283,10 @@ export class TestCluster {
   }
 
   /** Waits until `node` has applied everything that was committed when this was called. */
-  async untilCaughtUp(node: NodeProcess, timeoutMs = CATCH_UP_MS_MAX): Promise<void> {
+  async untilCaughtUp(node: NodeProcess): Promise<void> {
     const { shards } = await this.untilServing();
     await eventually(
       `${node.id} has applied what the leaders had committed`,
-      timeoutMs,
       async () => {
         const found = await (await this.#observing()).status({ scope: "node", address: node.address });
         return shards.every(({ shard, commitIndex }) => {
@@ -301,7 +294,7 @@ export class TestCluster {
           return own !== undefined && own.appliedIndex >= commitIndex;
         });
       },
-      STATUS_EVERY_MS,
+      { intervalMs: STATUS_EVERY_MS },
     );
   }
 

@@ -1,8 +1,6 @@
 import type { Subprocess } from "bun";
 import { eventually, within } from "./eventually.ts";
 
-const WAIT_MS = 15_000;
-
 /** A process as a shell sees it: its output so far, its signals, and its exit code. */
 export class CommandProcess {
   readonly process: Subprocess<"pipe", "pipe", "pipe">;
@@ -30,14 +28,14 @@ export class CommandProcess {
 
   async says(pattern: RegExp): Promise<void> {
     const isSaid = (): boolean => pattern.test(this.out + this.err);
-    await eventually("a line of output", WAIT_MS, isSaid).catch((cause) => {
+    await eventually("a line of output", isSaid).catch((cause) => {
       throw new Error(`the process did not print ${pattern}, but: ${this.out}${this.err}`, { cause });
     });
   }
 
   /** The exit code, after all output was read. */
   async exitCode(): Promise<number | null> {
-    await within(`end of the process, which printed: ${this.out}${this.err}`, WAIT_MS, this.process.exited);
+    await within(`end of the process, which printed: ${this.out}${this.err}`, this.process.exited);
     await this.#read;
     return this.process.exitCode;
   }

@@ -25,7 +25,6 @@ export async function expectRefusal(node: NodeProcess, reason: string): Promise<
     await node.start();
     await eventually(
       `${node.id} exits with "${reason}"`,
-      20_000,
       () => !node.isRunning && node.lines.join().includes(reason),
     );
     expect(node.lines).toContain(`--- ${node.id} ended: exit code 1`);

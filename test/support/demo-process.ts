@@ -8,8 +8,6 @@ import { eventually } from "./eventually.ts";
 import { freePorts } from "./free-port.ts";
 import { commandOf } from "./programs.ts";
 
-const WAIT_MS = 20_000;
-
 /** The command line of a demo whose ports are free now. */
 export function demoCommand(...flags: string[]): string[] {
   // A demo may add nodes.
@@ -72,12 +70,11 @@ export class DemoProcess {
     let last: DemoState | undefined;
     return await eventually(
       what,
-      WAIT_MS,
       async () => {
         last = await this.state();
         return condition(last) && last;
       },
-      30,
+      { intervalMs: 30 },
     ).catch((cause) => {
       throw new Error(`the demo's state stayed ${JSON.stringify(last)}`, { cause });
     });

@@ -22,5 +22,5 @@ export async function untilCurrent(store: BackupStore): Promise<void> {
     const backup = await findBackup(store).catch(() => undefined);
     return backup !== undefined && backup.untilMs >= nowMs;
   };
-  await eventually("the backup covers the present", 30_000, isCurrent, 50);
+  await eventually("the backup covers the present", isCurrent, { intervalMs: 50 });
 }

@@ -24,9 +24,6 @@ import type { Word } from "./server/resp-client.ts";
 /** Options for a source that sends its snapshot at once, and keeps the stream of a whole test. */
 export const SOURCE_OPTIONS = ["--repl-diskless-sync-delay", "0", "--repl-backlog-size", "256mb"];
 
-/** Only an import that is stuck takes this long. The largest one needs about 20 s of CPU time. */
-const CATCH_UP_MS_MAX = 180_000;
-
 export class FollowProcess extends CommandProcess {
   constructor(cluster: TestCluster, url: string, ...flags: string[]) {
     super(
@@ -39,7 +36,6 @@ export class FollowProcess extends CommandProcess {
   async caughtUp(): Promise<void> {
     await eventually(
       "the import catches up",
-      CATCH_UP_MS_MAX,
       () => this.out.includes("caught up") || this.process.exitCode !== null,
     );
     await this.says(/caught up/);

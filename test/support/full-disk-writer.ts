@@ -65,7 +65,7 @@ const whenFull = number;
 for (let i = 0; i < 20; i++) await write(store);
 await check(store);
 rmSync(ballast);
-await eventually("a write after there was room again", 20_000, () => write(store));
+await eventually("a write after there was room again", () => write(store));
 for (let i = 0; i < 20; i++) await write(store);
 await check(store);
 await store.close();

@@ -20,8 +20,6 @@ import { createNode } from "../../src/node/node.ts";
 import { eventually, within } from "./eventually.ts";
 import { freePorts } from "./free-port.ts";
 
-const START_MS_MAX = 30_000;
-const SETTLE_MS_MAX = 60_000;
 /** After this many collections without a lower value, the garbage of the start is gone. */
 const STEADY_LOOKS = 20;
 
@@ -54,10 +52,10 @@ const nodes = members.map(({ id, port }) =>
   ),
 );
 await Promise.all(nodes.map((node) => node.start()));
-await within("all shards are led", START_MS_MAX, Promise.all(nodes.map((node) => node.ready())));
+await within("all shards are led", Promise.all(nodes.map((node) => node.ready())));
 let least = Number.POSITIVE_INFINITY;
 let steady = 0;
-await eventually("the garbage of the start is gone", SETTLE_MS_MAX, () => {
+await eventually("the garbage of the start is gone", () => {
   Bun.gc(true);
   const { heapSize } = heapStats();
   steady = heapSize < least ? 0 : steady + 1;

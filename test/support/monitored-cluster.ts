@@ -1,8 +1,6 @@
 import { type ClusterSpec, type TestCluster, withCluster } from "./cluster.ts";
 import { eventually } from "./eventually.ts";
 
-const READY_MS_MAX = 30_000;
-
 /** Reads the probes and metrics of a node. */
 export class Monitor {
   readonly port: number;
@@ -20,13 +18,12 @@ export class Monitor {
   async untilReadiness(expected: string): Promise<void> {
     await eventually(
       `/readyz says ${expected}`,
-      READY_MS_MAX,
       async () => {
         const found = await this.probe("/readyz");
         if (!found.startsWith(expected)) throw new Error(found);
         return true;
       },
-      100,
+      { intervalMs: 100 },
     );
   }
 

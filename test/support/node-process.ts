@@ -6,11 +6,6 @@ import { within } from "./eventually.ts";
 import { laneTimeouts } from "./lanes.ts";
 import { commandOf } from "./programs.ts";
 
-/**
- * Longest time until a node serves, and until it is gone after SIGTERM. Both leave room for a busy machine.
- */
-const START_MS_MAX = 20_000;
-const STOP_MS_MAX = 20_000;
 /** How many lines of a node's output are kept. */
 const OUTPUT_LINES_MAX = 5000;
 /** The unit of processor time in /proc. */
@@ -123,7 +118,7 @@ export class NodeProcess {
       this.#note(`--- ${this.id} ended: ${child.signalCode ?? `exit code ${child.exitCode}`}`);
       if (this.#process === child) this.#process = undefined;
     });
-    const first = await within(`${this.id} serves`, START_MS_MAX, Promise.race([serves, child.exited]));
+    const first = await within(`${this.id} serves`, Promise.race([serves, child.exited]));
     if (first !== "serves") {
       await outputRead;
       throw new Error(
@@ -137,7 +132,7 @@ export class NodeProcess {
     const child = this.#process;
     if (child === undefined) return { code: null, signal: null };
     child.kill(signal);
-    await within(`${this.id} is gone after ${signal}`, STOP_MS_MAX, child.exited);
+    await within(`${this.id} is gone after ${signal}`, child.exited);
     if (this.#process === child) this.#process = undefined;
     return { code: child.exitCode, signal: child.signalCode as NodeJS.Signals | null };
   }

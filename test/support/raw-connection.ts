@@ -9,9 +9,8 @@ import { encodePreamble, type PreambleReply, parsePreambleReply } from "../../pr
 import { assert } from "../../src/lib/assert.ts";
 import { concatBytes, fromUtf8 } from "../../src/lib/bytes.ts";
 import { within } from "./eventually.ts";
+import { HANGING_WAIT_MS } from "./hang-limit.ts";
 
-/** The default timeout for an answer or for the end of a connection. */
-const ANSWER_MS_MAX = 10_000;
 const LINE_FEED = 0x0a;
 
 /**
@@ -86,24 +85,20 @@ export class RawConnection {
   }
 
   /** Waits until the node closes the connection. Resolves to the received bytes that were not taken yet. */
-  async untilClosed(timeoutMs = ANSWER_MS_MAX): Promise<Uint8Array> {
-    await this.#until("the node ends the connection", timeoutMs, () => this.#closed || undefined);
+  async untilClosed(deadlineMs?: number): Promise<Uint8Array> {
+    await this.#until("the node ends the connection", () => this.#closed || undefined, deadlineMs);
     return this.received;
   }
 
   /** Waits for at least `length` bytes. Resolves to all received bytes. */
-  async untilReceived(length: number, timeoutMs = ANSWER_MS_MAX): Promise<Uint8Array> {
-    await this.#until(
-      `${length} bytes from the node`,
-      timeoutMs,
-      () => this.received.length >= length || undefined,
-    );
+  async untilReceived(length: number): Promise<Uint8Array> {
+    await this.#until(`${length} bytes from the node`, () => this.received.length >= length || undefined);
     return this.received;
   }
 
   /** Waits for the next line and takes it. Resolves to its text without CR LF. */
-  async line(timeoutMs = ANSWER_MS_MAX): Promise<string> {
-    const end = await this.#until("a whole line", timeoutMs, () => {
+  async line(): Promise<string> {
+    const end = await this.#until("a whole line", () => {
       const at = this.received.indexOf(LINE_FEED);
       return at < 0 ? undefined : at;
     });
@@ -117,7 +112,7 @@ export class RawConnection {
     preamble: Uint8Array = encodePreamble("client"),
   ): Promise<PreambleReply & { kind: "reply" }> {
     this.send(preamble);
-    const reply = await this.#until("an answer to the preamble", ANSWER_MS_MAX, () => {
+    const reply = await this.#until("an answer to the preamble", () => {
       const parsed = parsePreambleReply(this.received, 0);
       assert(parsed.kind !== "malformed", "the node answers a preamble with one");
       return parsed.kind === "reply" ? parsed : undefined;
@@ -127,14 +122,14 @@ export class RawConnection {
   }
 
   /** Sends a request after the handshake. Resolves to its answer. */
-  async request(request: ClientRequest, timeoutMs = ANSWER_MS_MAX): Promise<ClientResponse> {
+  async request(request: ClientRequest): Promise<ClientResponse> {
     this.send(requestBytes(request));
-    return await this.response(timeoutMs);
+    return await this.response();
   }
 
   /** Resolves to the next answer. */
-  async response(timeoutMs = ANSWER_MS_MAX): Promise<ClientResponse> {
-    return await this.#until("an answer", timeoutMs, () => {
+  async response(): Promise<ClientResponse> {
+    return await this.#until("an answer", () => {
       const before = this.received;
       const reader = new FrameReader(PEER_FRAME_BYTES_MAX);
       reader.push(before);
@@ -166,27 +161,23 @@ export class RawConnection {
     this.#changed = Promise.withResolvers<void>();
   }
 
-  async #until<T>(what: string, timeoutMs: number, look: () => T | undefined): Promise<T> {
-    const deadline = performance.now() + timeoutMs;
+  async #until<T>(what: string, look: () => T | undefined, deadlineMs = HANGING_WAIT_MS): Promise<T> {
+    const deadline = performance.now() + deadlineMs;
     for (;;) {
       const found = look();
       if (found !== undefined) return found;
       if (this.#closed) throw new Error(`the connection ended before ${what}`);
-      await within(what, deadline - performance.now(), this.#changed.promise);
+      await within(what, this.#changed.promise, { deadlineMs: deadline - performance.now() });
     }
   }
 }
 
 /** Sends one request on a new connection. Resolves to the answer of this node, which may be a redirect. */
-export async function askNode(
-  port: number,
-  request: ClientRequest,
-  timeoutMs?: number,
-): Promise<ClientResponse> {
+export async function askNode(port: number, request: ClientRequest): Promise<ClientResponse> {
   const connection = await RawConnection.open(port);
   try {
     await connection.handshake();
-    return await connection.request(request, timeoutMs);
+    return await connection.request(request);
   } finally {
     connection.close();
   }

@@ -50,7 +50,7 @@ export async function startS3Server(): Promise<S3Server> {
       rmSync(`/tmp/seaweedfs-${part}-grpc-${ports[2 * at + 1]}.sock`, { force: true });
   };
   try {
-    await eventually("the bucket exists", 40_000, async () => {
+    await eventually("the bucket exists", async () => {
       const filer = `http://127.0.0.1:${ports[6]}`;
       await fetch(`${filer}/buckets/${BUCKET}/`, { method: "POST" });
       return (await fetch(`http://127.0.0.1:${ports[0]}/status`)).ok;

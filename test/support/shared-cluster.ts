@@ -1,9 +1,6 @@
 import { afterAll, beforeAll } from "bun:test";
 import { type ClusterSpec, type TestCluster, withCluster } from "./cluster.ts";
 
-/** Longest time for starting or stopping a cluster. */
-const HOOK_MS_MAX = 40_000;
-
 /**
  * Starts one cluster for all tests of the calling file, and returns a function that gives it to running
  * tests. The tests must leave the cluster as they found it. A cluster per test would cost seconds.
@@ -20,10 +17,10 @@ export function sharedCluster(spec: ClusterSpec): () => TestCluster {
       await over.promise;
     });
     await Promise.race([started.promise, running]);
-  }, HOOK_MS_MAX);
+  });
   afterAll(async () => {
     over.resolve();
     await running;
-  }, HOOK_MS_MAX);
+  });
   return () => shared;
 }

@@ -51,10 +51,10 @@ export class ShellSession implements AsyncDisposable {
   }
 
   /** Resolves to the standard output and standard error of the command. */
-  async run(command: string, timeoutMs: number): Promise<string> {
+  async run(command: string): Promise<string> {
     this.#shell.stdin.write(`{ ${command}\n} < /dev/null; echo '${END.trim()}'\n`);
     await this.#shell.stdin.flush();
-    await eventually(command, timeoutMs, () => this.#output.includes(END));
+    await eventually(command, () => this.#output.includes(END));
     const [output, rest] = this.#output.split(END);
     this.#output = rest!;
     return output!;

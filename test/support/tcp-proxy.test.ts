@@ -55,22 +55,22 @@ test("bytes pass both ways", async () => {
   const proxy = await proxyTo(echo().port);
   const { socket, received } = await call(proxy.port);
   socket.write("hello");
-  await eventually("the echo", 2000, () => received() === "hello");
+  await eventually("the echo", () => received() === "hello");
 });
 
 test("a cut breaks connections and refuses new ones until the link is healed", async () => {
   const proxy = await proxyTo(echo().port);
   const first = await call(proxy.port);
   first.socket.write("a");
-  await eventually("the echo", 2000, () => first.received() === "a");
+  await eventually("the echo", () => first.received() === "a");
   proxy.cut();
-  await eventually("the end of the connection", 2000, first.closed);
+  await eventually("the end of the connection", first.closed);
   const second = await call(proxy.port);
-  await eventually("the end of the next", 2000, second.closed);
+  await eventually("the end of the next", second.closed);
   proxy.heal();
   const third = await call(proxy.port);
   third.socket.write("c");
-  await eventually("the echo", 2000, () => third.received() === "c");
+  await eventually("the echo", () => third.received() === "c");
 });
 
 test("bytes sent during a stall arrive after the link is healed", async () => {
@@ -78,17 +78,17 @@ test("bytes sent during a stall arrive after the link is healed", async () => {
   const through = await call(proxy.port);
   const beside = await call(proxy.port);
   through.socket.write("a");
-  await eventually("the echo", 2000, () => through.received() === "a");
+  await eventually("the echo", () => through.received() === "a");
   proxy.stall();
   through.socket.write("b");
   // Another stalled connection gets nothing either, while a direct one does. So some time has passed.
   beside.socket.write("b");
   const direct = await call(echo().port);
   direct.socket.write("c");
-  await eventually("the echo past the proxy", 2000, () => direct.received() === "c");
+  await eventually("the echo past the proxy", () => direct.received() === "c");
   expect([through.received(), beside.received(), through.closed()]).toEqual(["a", "", false]);
   proxy.heal();
-  await eventually("the late echo", 2000, () => through.received() === "ab" && beside.received() === "b");
+  await eventually("the late echo", () => through.received() === "ab" && beside.received() === "b");
 });
 
 test("a filtered reply is lost, and its connection breaks", async () => {
@@ -99,8 +99,8 @@ test("a filtered reply is lost, and its connection breaks", async () => {
   };
   const { socket, received, closed } = await call(proxy.port);
   socket.write("a");
-  await eventually("the echo", 2000, () => received() === "a");
+  await eventually("the echo", () => received() === "a");
   socket.write("x");
-  await eventually("the end of the connection", 2000, closed);
+  await eventually("the end of the connection", closed);
   expect(received()).toBe("a");
 });

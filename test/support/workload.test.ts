@@ -59,7 +59,7 @@ test("the history of a correct store is linearizable, and has all kinds of opera
   const store = new LocalStore();
   const from = performance.now();
   const workload = startWorkload(Array<WorkloadClient>(8).fill(store), { seed: 1, keys: 6 });
-  await eventually("some thousand operations", 10_000, () => workload.history.length > 2000);
+  await eventually("some thousand operations", () => workload.history.length > 2000);
   await workload.stop();
   assertLinearizable(workload.history);
   const kinds = new Set(workload.history.map(({ action }) => action.kind));
@@ -72,14 +72,14 @@ test("the history of a correct store is linearizable, and has all kinds of opera
 test("the history of a store that loses a write is not linearizable", async () => {
   const store = new LocalStore();
   const workload = startWorkload(Array<WorkloadClient>(8).fill(store), { seed: 2, keys: 6 });
-  await eventually("a thousand operations", 10_000, () => workload.history.length > 1000);
+  await eventually("a thousand operations", () => workload.history.length > 1000);
   const kept = new Map(store.values);
   const before = workload.acknowledged;
-  await eventually("some writes that will be lost", 10_000, () => workload.acknowledged > before + 50);
+  await eventually("some writes that will be lost", () => workload.acknowledged > before + 50);
   store.values.clear();
   for (const [key, value] of kept) store.values.set(key, value);
   const after = workload.history.length;
-  await eventually("reads of what is left", 10_000, () => workload.history.length > after + 500);
+  await eventually("reads of what is left", () => workload.history.length > after + 500);
   await workload.stop();
   expect(checkLinearizable(workload.history).linearizable).toBe(false);
 });
@@ -92,7 +92,7 @@ test("an unexpected error of a client ends the workload with that error", async 
     return Promise.reject(new TypeError("a bug"));
   };
   const workload = startWorkload([store], { seed: 3, keys: 1 });
-  await eventually("the bug", 10_000, () => failed);
+  await eventually("the bug", () => failed);
   await expect(workload.stop()).rejects.toThrow("a bug");
 });
 
@@ -100,7 +100,7 @@ test("gaps are measured between acknowledged writes, and to the ends of the give
   const store = new LocalStore();
   const start = performance.now();
   const workload = startWorkload([store], { seed: 4 });
-  await eventually("a write", 10_000, () => workload.acknowledged > 5);
+  await eventually("a write", () => workload.acknowledged > 5);
   await workload.stop();
   const last = Math.max(...workload.history.map(({ returnedAt }) => returnedAt));
   // Rounded, because sums of fractions are not exact.

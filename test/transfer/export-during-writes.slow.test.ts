@@ -16,7 +16,6 @@ import { testJob } from "../support/test-job.ts";
 
 type Command = (string | number)[];
 
-const TEST_MS = 90_000;
 const LENGTH = 600;
 const PEERS = furtherPeers().filter(({ name, version }) => name.startsWith("Redis") && version >= 7);
 const directory = mkdtempSync(join(tmpdir(), "flotilla-export-"));
@@ -137,5 +136,4 @@ test.each(Object.keys(FILL).flatMap((type) => Object.keys(changesOf(type, "k")).
       if (!name.startsWith("deleted") && skipped.length === 0) expect(keys).toContain("k");
     }
   },
-  TEST_MS,
 );

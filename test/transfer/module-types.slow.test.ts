@@ -1,5 +1,5 @@
 /** JSON documents and Bloom filters in exports and imports. */
-import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,8 +19,6 @@ import { readRedisServer } from "../../src/transfer/import/redis/server-source.t
 import { DOCUMENT, LEVEL_5, startNode, stateOf, writeModuleKeys } from "../support/module-keys.ts";
 import { scriptedPrimary } from "../support/server/scripted-primary.ts";
 import { testJob } from "../support/test-job.ts";
-
-setDefaultTimeout(90_000);
 
 const directory = mkdtempSync(join(tmpdir(), "flotilla-module-types-"));
 const SERVER = { password: undefined, tls: undefined, temporaryDirectory: directory, hasKeyspace: false };

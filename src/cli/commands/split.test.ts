@@ -13,7 +13,6 @@ import { ringReply } from "../views/ring.ts";
 import { statusReply } from "../views/status.ts";
 import { doctorReply } from "./doctor.ts";
 
-const WAIT_MS = 20_000;
 const look = { tables: false, colors: false };
 const nodes = await startMemoryNodes(3, { shards: 64, groups: 1 });
 const address = `127.0.0.1:${nodes[0]!.port}`;
@@ -46,13 +45,13 @@ async function run(line: string, answer?: string): Promise<string> {
 }
 
 function shows(line: string, pattern: RegExp): Promise<boolean> {
-  return eventually(`${line} to show ${pattern}`, WAIT_MS, async () => pattern.test(await run(line)));
+  return eventually(`${line} to show ${pattern}`, async () => pattern.test(await run(line)));
 }
 
 /** Waits until all nodes report these groups. */
 async function expectGroups(labels: string): Promise<void> {
   for (const { port } of nodes) {
-    await eventually(`the groups ${labels}`, WAIT_MS, async () => {
+    await eventually(`the groups ${labels}`, async () => {
       const { shards } = await store.status({ address: `127.0.0.1:${port}` });
       return onePerGroup(shards).map(shardsLabel).join(" ") === labels;
     });
@@ -112,7 +111,7 @@ test("leaving one group needs a confirmation, and a pin needs one without a term
   await run("mput a 1 b 2 --atomic");
   for (const { port } of nodes) {
     const status = () => store.status({ address: `127.0.0.1:${port}` });
-    await eventually("the pin", WAIT_MS, async () => (await status()).splitting?.isPinned);
+    await eventually("the pin", async () => (await status()).splitting?.isPinned);
   }
   expect(await run("status")).toContain("pinned");
   expect(await store.splitGroup(32).catch(String)).toEndWith(

@@ -182,7 +182,7 @@ test("help and Tab know Redis commands", async () => {
 test("a cancelled blocking command takes nothing", async () => {
   const { repl, say } = prompt();
   const blocked = (count: number) =>
-    eventually(`${count} blocked clients`, 3000, async () =>
+    eventually(`${count} blocked clients`, async () =>
       (await client.command<string>(["INFO", "clients"])).includes(`blocked_clients:${count}\r`),
     );
   const waiting = say("blpop jobs 0");

@@ -34,7 +34,7 @@ function prompt(parts: Partial<ReplParts> = {}, address = addressOf(nodes[0]!)) 
     return said.splice(0).join("\n");
   };
   const hears = async (text: string): Promise<void> => {
-    await eventually(text, 5000, () => said.join("\n").includes(text));
+    await eventually(text, () => said.join("\n").includes(text));
     said.length = 0;
   };
   return { repl, say, hears };
@@ -210,10 +210,10 @@ test("a subscriber ends when the reader of its output does", async () => {
   const shell = piped("subscribe piped", "grep -q last");
   const subscribers = (count: number) => async () =>
     (await client.command(["PUBLISH", "piped", "last"])) === count;
-  await eventually("a subscriber", 15_000, subscribers(1));
-  await eventually("the subscriber leaves", 15_000, subscribers(0));
+  await eventually("a subscriber", subscribers(1));
+  await eventually("the subscriber leaves", subscribers(0));
   expect(await shell.stderr.text()).toBe("");
-}, 90_000);
+});
 
 test("a lost subscription is an error", async () => {
   const { repl, say, hears } = prompt();
@@ -291,7 +291,7 @@ test("the Redis mode logs in, subscribes, and keeps RESP2 after its node has sto
   const port = Number(/laddr=[\d.]+:(\d+)/.exec(await say("client info"))![1]);
   const stopped = nodes.findIndex((node) => node.port === port);
   await nodes.splice(stopped, 1)[0]!.node.stop();
-  await eventually("a reply", 30_000, async () => (await say("hgetall h")) === "a\n1");
+  await eventually("a reply", async () => (await say("hgetall h")) === "a\n1");
 
   const [secured] = await startMemoryNodes(1);
   nodes.push(secured!);

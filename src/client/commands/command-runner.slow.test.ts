@@ -69,7 +69,7 @@ async function start(count = 1, options: MemoryNodeOptions = {}, settings: Parti
 }
 
 const blocked = (client: Client, count: number) =>
-  eventually(`${count} blocked clients`, 15_000, async () =>
+  eventually(`${count} blocked clients`, async () =>
     (await client.command<string>(["INFO", "clients"])).includes(`blocked_clients:${count}\r`),
   );
 
@@ -138,7 +138,7 @@ test("a blocking command outlasts the timeouts, delays no other, and can be abor
   const popped = client.command(["BLPOP", "q", 600]);
   const closed = client.command(["BLPOP", "never", 0]).catch((error) => error);
   expect(await client.command<null>(["BLPOP", "empty", 0.4])).toBeNull();
-  await eventually("the timeouts have passed", 15_000, () => clock.nowMs() > blockedMs + 400);
+  await eventually("the timeouts have passed", () => clock.nowMs() > blockedMs + 400);
   controller.abort();
   expect(await aborted).toMatchObject({ code: "TIMEOUT", outcome: "unknown" });
   await blocked(client, 2);
@@ -183,7 +183,7 @@ test("a blocking pop is repeated after a node has kept it waiting for longer tha
   const lateMs = clock.nowMs() + requestTimeoutMs;
   const popped = client.command(["BLPOP", "q", 0]);
   await blocked(client, 1);
-  await eventually("the request timeout has passed", 60_000, () => clock.nowMs() > lateMs);
+  await eventually("the request timeout has passed", () => clock.nowMs() > lateMs);
   network.fault = (text) => (text.includes("first") ? "refuse" : undefined);
   await client.command(["RPUSH", "q", "first", "second"]);
   expect(await popped).toEqual(["q", "second"]);

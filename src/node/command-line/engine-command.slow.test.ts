@@ -151,7 +151,7 @@ test("a flipped bit anywhere is found, and repaired without wrong values", async
     if (name === "CURRENT") expect([where, contents]).toEqual([where, await reopened(whole.copy())]);
   }
   expect(found).toBeGreaterThan(FLIPS * 0.8);
-}, 90_000);
+});
 
 test("after any damage to files, a repaired store has only values that were written", async () => {
   const seed = testSeed("engine-command");
@@ -192,7 +192,7 @@ test("after any damage to files, a repaired store has only values that were writ
     }
   }
   expect(repairs).toBeGreaterThan(FLIPS * 0.7);
-}, 90_000);
+});
 
 /** Damages a file in a random way. */
 function spoil(fs: MemoryFileSystem, random: Random): void {
@@ -599,7 +599,7 @@ test("a repair can be repeated after a power loss at any operation, and loses no
     }
     expect(crashes).toBeGreaterThan(15);
   }
-}, 90_000);
+});
 
 test("a repair on a full disk does not change the store", async () => {
   const fs = new MemoryFileSystem();

@@ -56,7 +56,7 @@ test("random edits have the replies and results of a model", async () => {
     { numRuns: 250 },
   );
   expect(changes).toBeGreaterThan(200);
-}, 90_000);
+});
 
 test("RESP3 has typed numbers, and expands values on request", async () => {
   using resp3 = await RespClient.connect(port);
@@ -172,7 +172,7 @@ describe("a command beyond a limit changes nothing", () => {
       refusal,
       `:${DOCUMENT_BYTES_MAX}`,
     ]);
-  }, 90_000);
+  });
 });
 
 test("JSON.MSET and JSON.MGET span groups, and may name a key several times", async () => {
@@ -219,7 +219,7 @@ test("no splice of an edit exceeds the limit of a value, which a restore checks 
   expect(await client.call("JSON.MERGE", "k", "$", `{"a":1,"c":${half}}`)).toBe("+OK");
   expect(log.mock.calls[0]![1].map(({ length, value }) => Math.sign(value.length - length))).toEqual([-1, 1]);
   expect(await client.call("JSON.STRLEN", "k", "$.*")).toBe(`*3\r\n$-1\r\n:999998\r\n:${half.length - 2}`);
-}, 90_000);
+});
 
 test("a script edits documents of several groups, and continues after an error", async () => {
   const script = `redis.call('json.set', KEYS[1], '$', '{"l":[1]}')

@@ -151,7 +151,6 @@ test.each(["RPUSH", "LPUSH"])(
       expect(lookups.mock.calls.length).toBeLessThan(4000);
     }
   },
-  90_000,
 );
 
 const SIZE = 20_000;
@@ -199,7 +198,7 @@ test("a bulk removal lowers the size of a limited database", async () => {
   await client.call("SELECT", "1");
   await admin.limitKeyspace("1", { bytes: 64 * 1024 * 1024, whenFull: "refuse" });
   const untilBytes = (min: number, max: number): Promise<unknown> =>
-    eventually(`the database has from ${min} to ${max} bytes`, 30_000, async () => {
+    eventually(`the database has from ${min} to ${max} bytes`, async () => {
       const { bytes } = (await admin.keyspaceUsage()).find(({ name }) => name === "1")!;
       return bytes >= min && bytes <= max;
     });

@@ -16,7 +16,7 @@ test("a union of too many small sets is refused before it copies them", async ()
     "-ERR the small sets of one command",
   );
   expect(await redis.call("SUNIONSTORE", "t", ...keys.slice(0, 30))).toStartWith(":200");
-}, 90_000);
+});
 
 test("a sorted set that is named many times is read once, and its scores are added in order", async () => {
   using redis = await RespClient.connect((await start()).port);

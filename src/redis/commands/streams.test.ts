@@ -33,7 +33,7 @@ async function block(redis: Connection, line: string): Promise<{ reply: Promise<
   const blocked = async () => (await redis("CLIENT LIST")).split("flags=b").length;
   const before = await blocked();
   const reply = (await connect(redis.port))(line);
-  await eventually("the client blocks", 5000, async () => (await blocked()) > before);
+  await eventually("the client blocks", async () => (await blocked()) > before);
   return { reply };
 }
 
@@ -75,11 +75,9 @@ test("a consumer that finds nothing is seen once a second, and does not become a
   await redis("XGROUP CREATE s g $ MKSTREAM");
   const seenMs = (info: string) => Number(/seen-time (\d+) active-time -1/.exec(info)![1]);
   const first = seenMs(await poll());
-  const second = await eventually(
-    "it is seen again",
-    4000,
-    async () => seenMs(await poll()) - first || false,
-  );
+  const second = await eventually("it is seen again", async () => seenMs(await poll()) - first || false, {
+    deadlineMs: 4000,
+  });
   expect(second).toBeGreaterThanOrEqual(1000);
   await redis(...additions(1));
   expect(await poll()).toMatch(/seen-time (\d+) active-time \1/);
@@ -94,7 +92,7 @@ test("a backlog beyond the size of a transaction is delivered in parts", async (
     ids.push(...(reply.match(/1-\d+/g) ?? []));
   expect(ids.length).toBe(14);
   expect(await redis("XGROUP DELCONSUMER s g a")).toBe("14");
-}, 90_000);
+});
 
 test("input beyond the limits is refused", async () => {
   const redis = await connect();
@@ -174,7 +172,7 @@ test("ACKED trims exactly the entries between long runs of pending and deleted o
       entries.filter((id) => !removed.includes(id)) as never,
     );
   }
-}, 90_000);
+});
 
 test.each([
   ["XDELEX s ACKED", "2"],

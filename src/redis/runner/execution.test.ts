@@ -145,7 +145,7 @@ test("MGET within a shard never sees part of a write", async () => {
   const held: NonNullable<typeof handler.held> = [];
   handler.held = held;
   const reply = client.call("MGET", "a", "b");
-  await eventually("MGET is sent", 5_000, async () => held.find(({ request }) => "key" in request));
+  await eventually("MGET is sent", async () => held.find(({ request }) => "key" in request));
   handler.held = undefined;
   for (const [i, request] of held.entries()) {
     await writer.call("MSET", "a", `${i}`, "b", `${i}`);

@@ -101,7 +101,7 @@ describe("log store", () => {
       expect(again.group(G1).lastIndex).toBe(logIndex(2));
       again.close();
     }
-  }, 90_000);
+  });
 
   test("a flipped byte before a record that confirms it is damage, reported with file and offset", async () => {
     const store = open();
@@ -156,7 +156,7 @@ describe("log store", () => {
     const cut = open();
     expect(contents(cut)).toHaveLength(1);
     cut.close();
-  }, 90_000);
+  });
 
   test("one readable note of the durable end is enough; without any the log is refused", async () => {
     const store = open();

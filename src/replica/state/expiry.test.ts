@@ -377,4 +377,4 @@ test("expiring keys match the model, through compactions and crashes", async () 
       throw error;
     }
   }
-}, 90_000);
+});

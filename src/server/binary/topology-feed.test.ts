@@ -79,4 +79,4 @@ test("a client that does not read is sent no further topologies, and later the l
     if (response.kind === "topology") view = response.topology.view;
   }
   expect(received).toBeLessThan(asked);
-}, 90_000);
+});

@@ -198,7 +198,7 @@ test("a flush or a merge changes no answer, at any snapshot and any time", async
     ),
     { numRuns: rounds(35, 100) },
   );
-}, 90_000);
+});
 
 test("a range tombstone is cut where a table ends, and its parts do not overlap", async () => {
   const workshop = new Workshop();

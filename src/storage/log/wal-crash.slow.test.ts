@@ -187,4 +187,4 @@ test("a crash at every disk operation of a run, and of the run after it, loses n
   expect(crashes).toBeGreaterThan(RUNS * 50);
   expect(seen.made).toBeGreaterThan(RUNS * 10);
   expect(seen.used).toBeGreaterThan(RUNS * 100);
-}, 90_000);
+});

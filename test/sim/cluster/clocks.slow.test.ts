@@ -15,7 +15,6 @@ import { MemoryNetwork } from "../world/network.ts";
 
 const SEED = testSeed("clocks");
 const ROUNDS = Number(process.env.ROUNDS ?? 1);
-const TEST_MS_MAX = 90_000;
 const SHARDS = 4;
 /** Enough for every shard to have some. */
 const KEYS = 16;
@@ -151,51 +150,43 @@ class Cluster {
 }
 
 for (const how of ["jumps while the node runs", "is wrong when the node starts"] as const) {
-  test(
-    `with three nodes, the clock of one ${how}, and every key expires in time`,
-    async () => {
-      for (let round = 0; round < ROUNDS; round++) {
-        const cluster = new Cluster(SEED + round, 3);
-        await cluster.serves();
-        const hourMs = cluster.clock.nowMs() + HOUR_MS;
-        await cluster.put("old", { expiry: "after", expiryMs: HOUR_MS });
-        const errorMs = ERRORS_MS[cluster.random.below(ERRORS_MS.length)]!;
-        const machine = cluster.anyMachine;
-        const what = `seed ${SEED + round}, ${errorMs} ms`;
-        if (how.startsWith("is")) machine.end("killed");
-        machine.setWallClock(errorMs);
-        if (how.startsWith("is")) machine.boot();
-        await cluster.writeFor(SHORT_MS);
-        await cluster.expectRightExpiries(`${what}, while the clock is wrong`);
-        machine.setWallClock(0);
-        await cluster.expectRightExpiries(`${what}, when it is right again`);
-        const [earliest, latest] = await cluster.timesLeft("old");
-        expect(Math.abs(earliest - (hourMs - cluster.clock.nowMs())), what).toBeLessThan(5_000);
-        expect(Math.abs(latest - (hourMs - cluster.clock.nowMs())), what).toBeLessThan(5_000);
-        await cluster.pass(60_000);
-        for (const name of ["old", "until", "for"]) {
-          expect(await cluster.count(name), `${what}: ${name}, a minute later`).toBe(KEYS);
-        }
+  test(`with three nodes, the clock of one ${how}, and every key expires in time`, async () => {
+    for (let round = 0; round < ROUNDS; round++) {
+      const cluster = new Cluster(SEED + round, 3);
+      await cluster.serves();
+      const hourMs = cluster.clock.nowMs() + HOUR_MS;
+      await cluster.put("old", { expiry: "after", expiryMs: HOUR_MS });
+      const errorMs = ERRORS_MS[cluster.random.below(ERRORS_MS.length)]!;
+      const machine = cluster.anyMachine;
+      const what = `seed ${SEED + round}, ${errorMs} ms`;
+      if (how.startsWith("is")) machine.end("killed");
+      machine.setWallClock(errorMs);
+      if (how.startsWith("is")) machine.boot();
+      await cluster.writeFor(SHORT_MS);
+      await cluster.expectRightExpiries(`${what}, while the clock is wrong`);
+      machine.setWallClock(0);
+      await cluster.expectRightExpiries(`${what}, when it is right again`);
+      const [earliest, latest] = await cluster.timesLeft("old");
+      expect(Math.abs(earliest - (hourMs - cluster.clock.nowMs())), what).toBeLessThan(5_000);
+      expect(Math.abs(latest - (hourMs - cluster.clock.nowMs())), what).toBeLessThan(5_000);
+      await cluster.pass(60_000);
+      for (const name of ["old", "until", "for"]) {
+        expect(await cluster.count(name), `${what}: ${name}, a minute later`).toBe(KEYS);
       }
-    },
-    TEST_MS_MAX,
-  );
+    }
+  });
 }
 
-test(
-  "a leader whose clock is a day ahead does not expire the keys of the next hour",
-  async () => {
-    const cluster = new Cluster(SEED, 3);
-    await cluster.serves();
-    await cluster.put("until", { expiry: "at", expiryMs: Math.floor(cluster.clock.wallMs()) + HOUR_MS });
-    cluster.machines
-      .find((machine) => machine.describe(shardId(0), 0)?.role === "leader")!
-      .setWallClock(DAY_MS);
-    await cluster.write("later");
-    expect(await cluster.count("until")).toBe(KEYS);
-  },
-  TEST_MS_MAX,
-);
+test("a leader whose clock is a day ahead does not expire the keys of the next hour", async () => {
+  const cluster = new Cluster(SEED, 3);
+  await cluster.serves();
+  await cluster.put("until", { expiry: "at", expiryMs: Math.floor(cluster.clock.wallMs()) + HOUR_MS });
+  cluster.machines
+    .find((machine) => machine.describe(shardId(0), 0)?.role === "leader")!
+    .setWallClock(DAY_MS);
+  await cluster.write("later");
+  expect(await cluster.count("until")).toBe(KEYS);
+});
 
 test.each([1, 3])(
   "after the clocks of all of %d nodes were ahead, new keys expire in time, also after a restart",
@@ -220,5 +211,4 @@ test.each([1, 3])(
       }
     }
   },
-  TEST_MS_MAX,
 );

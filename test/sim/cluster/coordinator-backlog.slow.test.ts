@@ -65,4 +65,4 @@ test("the coordinator is the limit only while many steps wait for it", async () 
   ]);
   await pass(50_000);
   expect(await findings()).toEqual([]);
-}, 120_000);
+});

@@ -18,7 +18,6 @@ const DETECTION_MS_MAX = 3_000;
 const RETURN_MS_MAX = 3_000;
 /** An orderly stop flushes tables and waits for the peers. */
 const STOP_MS_MAX = 10_000;
-const TEST_MS_MAX = 90_000;
 
 class Cluster {
   readonly clock = new VirtualClock();
@@ -65,51 +64,47 @@ class Cluster {
   }
 }
 
-test(
-  "every node's status shows a crashed node, a stopped node, and the return of both",
-  async () => {
-    const cluster = new Cluster();
-    await cluster.until("all nodes serve", 20_000, () =>
-      cluster.machines.every((machine) => machine.status() !== undefined),
-    );
-    const areTold = async () => {
-      const status = await cluster.status("n1");
-      return status?.nodes.every(({ load }) => load !== null) ?? false;
-    };
-    await cluster.until("n1 knows the load of all nodes", 10_000, areTold);
+test("every node's status shows a crashed node, a stopped node, and the return of both", async () => {
+  const cluster = new Cluster();
+  await cluster.until("all nodes serve", 20_000, () =>
+    cluster.machines.every((machine) => machine.status() !== undefined),
+  );
+  const areTold = async () => {
+    const status = await cluster.status("n1");
+    return status?.nodes.every(({ load }) => load !== null) ?? false;
+  };
+  await cluster.until("n1 knows the load of all nodes", 10_000, areTold);
 
-    cluster.machine("n3").end("powerLost");
-    const others = NAMES.filter((name) => name !== "n3");
-    const foundMs = await cluster.until("all nodes call n3 dead", DETECTION_MS_MAX, () =>
-      cluster.agree(others, { n3: "dead" }),
-    );
-    expect(foundMs).toBeGreaterThan(500);
-    // A dead node is not asked, so the status does not wait for it.
-    const askedMs = cluster.clock.nowMs();
-    const rows: ClusterStatus["nodes"][number][] = [];
-    await cluster.until("n1 answers with its status", 5_000, async () => {
-      rows.push(...((await cluster.status("n1"))?.nodes ?? []));
-      return rows.length > 0;
-    });
-    expect(cluster.clock.nowMs() - askedMs).toBeLessThan(100);
-    const row = rows.find(({ id }) => id === nodeId("n3"))!;
-    expect(row).toMatchObject({ state: "dead", status: null, error: "the node is down" });
-    expect(row.lastSeenMs).toBeGreaterThan(500);
-    expect(row.load?.version).toBe(version);
+  cluster.machine("n3").end("powerLost");
+  const others = NAMES.filter((name) => name !== "n3");
+  const foundMs = await cluster.until("all nodes call n3 dead", DETECTION_MS_MAX, () =>
+    cluster.agree(others, { n3: "dead" }),
+  );
+  expect(foundMs).toBeGreaterThan(500);
+  // A dead node is not asked, so the status does not wait for it.
+  const askedMs = cluster.clock.nowMs();
+  const rows: ClusterStatus["nodes"][number][] = [];
+  await cluster.until("n1 answers with its status", 5_000, async () => {
+    rows.push(...((await cluster.status("n1"))?.nodes ?? []));
+    return rows.length > 0;
+  });
+  expect(cluster.clock.nowMs() - askedMs).toBeLessThan(100);
+  const row = rows.find(({ id }) => id === nodeId("n3"))!;
+  expect(row).toMatchObject({ state: "dead", status: null, error: "the node is down" });
+  expect(row.lastSeenMs).toBeGreaterThan(500);
+  expect(row.load?.version).toBe(version);
 
-    cluster.machine("n4").stop();
-    const rest = others.filter((name) => name !== "n4");
-    await cluster.until("all nodes say that n4 has left", STOP_MS_MAX, () =>
-      cluster.agree(rest, { n3: "dead", n4: "left" }),
-    );
-    await cluster.until("n4 has stopped", STOP_MS_MAX, () => !cluster.machine("n4").isRunning);
+  cluster.machine("n4").stop();
+  const rest = others.filter((name) => name !== "n4");
+  await cluster.until("all nodes say that n4 has left", STOP_MS_MAX, () =>
+    cluster.agree(rest, { n3: "dead", n4: "left" }),
+  );
+  await cluster.until("n4 has stopped", STOP_MS_MAX, () => !cluster.machine("n4").isRunning);
 
-    cluster.machine("n3").boot();
-    cluster.machine("n4").boot();
-    await cluster.until("all nodes serve again", 20_000, () =>
-      cluster.machines.every((machine) => machine.status() !== undefined),
-    );
-    await cluster.until("all nodes call each other alive", RETURN_MS_MAX, () => cluster.agree(NAMES, {}));
-  },
-  TEST_MS_MAX,
-);
+  cluster.machine("n3").boot();
+  cluster.machine("n4").boot();
+  await cluster.until("all nodes serve again", 20_000, () =>
+    cluster.machines.every((machine) => machine.status() !== undefined),
+  );
+  await cluster.until("all nodes call each other alive", RETURN_MS_MAX, () => cluster.agree(NAMES, {}));
+});

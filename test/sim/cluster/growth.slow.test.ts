@@ -73,4 +73,4 @@ test("no step across groups fails or runs twice while groups split and move", as
   const [counts] = await run(reader.send([["MGET", ...keys]], LIMIT_MS));
   expect([...problems, ...machines.flatMap(({ failures }) => failures)]).toEqual([]);
   expect((counts as string[]).reduce((sum, count) => sum + Number(count ?? 0), 0)).toBe(2 * steps);
-}, 90_000);
+});

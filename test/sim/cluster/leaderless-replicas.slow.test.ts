@@ -97,7 +97,7 @@ test("a learner gets its vote only after a repair has given it the records", asy
   expect(leader()!.members.voters).not.toContain(learner!);
   isDelayed = false;
   await until(() => leader()?.members.voters.includes(learner!));
-}, 90_000);
+});
 
 test("the former voters stay until the members of the joint configuration have merged their records", async () => {
   const { leader, until, pass, drainFollower } = await start();

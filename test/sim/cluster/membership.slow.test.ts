@@ -23,7 +23,6 @@ import { SimulatedMachine } from "../world/machine.ts";
 import { MemoryNetwork } from "../world/network.ts";
 
 const RUNS = rounds(2, 5);
-const TEST_MS_MAX = Math.max(90_000, RUNS * 10_000);
 /** No disk is lost or damaged here, since the test waits for every node. */
 const KINDS = FAULT_KINDS.filter((kind) => !["diskloss", "bitflip", "misdirect"].includes(kind));
 const NORMAL = { syncMs: 4, latencyMs: 2 };
@@ -35,14 +34,10 @@ const FOLLOW_MS_MAX = 60_000;
 const SERVE_MS_MAX = 5_000;
 const EVENTS_SHOWN = 50;
 
-test(
-  `all groups follow the requested membership through every fault, ${RUNS} times`,
-  async () => {
-    const seed = testSeed("members-faults");
-    for (let run = 0; run < RUNS; run++) await new Run(seed + run).run();
-  },
-  TEST_MS_MAX,
-);
+test(`all groups follow the requested membership through every fault, ${RUNS} times`, async () => {
+  const seed = testSeed("members-faults");
+  for (let run = 0; run < RUNS; run++) await new Run(seed + run).run();
+});
 
 class Run {
   readonly #seed: number;

@@ -18,8 +18,6 @@ import { type LinkState, MemoryNetwork } from "../world/network.ts";
 
 const SEED = testSeed("partition");
 const ROUNDS = rounds(2, 8);
-/** Generous: the clock is virtual, so a busy machine only makes the test slower. */
-const TEST_MS_MAX = 180_000;
 const SHARD = shardId(0);
 const { electionTicks, tickMs, requestTimeoutMs } = DEFAULT_TIMINGS;
 const LONGEST_TIMEOUT_MS = 2 * electionTicks * tickMs;
@@ -112,75 +110,63 @@ const WAYS: Readonly<Record<string, (cluster: Cluster, leader: SimulatedMachine)
 };
 
 for (const [way, part] of Object.entries(WAYS)) {
-  test(
-    `a leader partitioned ${way} rejects writes, and the others serve within two election timeouts`,
-    async () => {
-      let longest = 0;
-      for (let round = 0; round < ROUNDS; round++) {
-        const cluster = new Cluster(SEED + round);
-        await cluster.clock.until(() => cluster.leader !== undefined);
-        const leader = cluster.leader!;
-        await cluster.put(leader);
-        part(cluster, leader);
-        const [first] = cluster.others(leader) as [SimulatedMachine];
-        longest = Math.max(longest, await cluster.put(first));
-        expect(["UNAVAILABLE", "TIMEOUT"]).toContain(await cluster.refusal(leader));
-      }
-      console.log(`${way}: ${Math.round(longest)} ms at most, of ${ROUNDS}`);
-      expect(longest).toBeLessThan(2 * LONGEST_TIMEOUT_MS + REST_MS);
-    },
-    TEST_MS_MAX,
-  );
-}
-
-test(
-  "a leader that can't reach one of two followers keeps its leadership and serves without delay",
-  async () => {
+  test(`a leader partitioned ${way} rejects writes, and the others serve within two election timeouts`, async () => {
+    let longest = 0;
     for (let round = 0; round < ROUNDS; round++) {
       const cluster = new Cluster(SEED + round);
       await cluster.clock.until(() => cluster.leader !== undefined);
       const leader = cluster.leader!;
       await cluster.put(leader);
-      const [cut, bridge] = cluster.others(leader) as [SimulatedMachine, SimulatedMachine];
-      const { term } = leader.describe(SHARD, 0)!;
-      cluster.link(leader, cut, "stalled");
-      cluster.link(cut, leader, "stalled");
-      const untilMs = cluster.clock.nowMs() + 20 * LONGEST_TIMEOUT_MS;
-      while (cluster.clock.nowMs() < untilMs) expect(await cluster.put(bridge)).toBeLessThan(REST_MS);
-      expect(leader.describe(SHARD, 0)).toMatchObject({ role: "leader", term });
+      part(cluster, leader);
+      const [first] = cluster.others(leader) as [SimulatedMachine];
+      longest = Math.max(longest, await cluster.put(first));
+      expect(["UNAVAILABLE", "TIMEOUT"]).toContain(await cluster.refusal(leader));
     }
-  },
-  TEST_MS_MAX,
-);
+    console.log(`${way}: ${Math.round(longest)} ms at most, of ${ROUNDS}`);
+    expect(longest).toBeLessThan(2 * LONGEST_TIMEOUT_MS + REST_MS);
+  });
+}
 
-test(
-  "a drain leaves no shard to nodes that do not reach each other, and ends once they do",
-  async () => {
-    for (let round = 0; round < 3; round++) {
-      const cluster = new Cluster(SEED + round);
-      await cluster.clock.until(() => cluster.leader !== undefined);
-      await cluster.put(cluster.leader!);
-      const bridge = cluster.machines[round]!;
-      const [first, second] = cluster.others(bridge) as [SimulatedMachine, SimulatedMachine];
-      cluster.link(first, second, "stalled");
-      cluster.link(second, first, "stalled");
-      await cluster.pass(2 * LONGEST_TIMEOUT_MS);
-      const node = nodeId(bridge.name);
-      await cluster.ask(bridge, {
-        kind: "changeMember",
-        action: "drain",
-        node,
-        successor: "",
-        forwarded: false,
-      });
-      const untilMs = cluster.clock.nowMs() + 5 * LONGEST_TIMEOUT_MS;
-      while (cluster.clock.nowMs() < untilMs) {
-        expect(await cluster.put(bridge), `SEED=${SEED + round}`).toBeLessThan(LONGEST_TIMEOUT_MS + REST_MS);
-      }
-      cluster.network.healAll();
-      await cluster.clock.until(() => bridge.describe(SHARD, 0) === undefined);
-      await cluster.put(bridge);
+test("a leader that can't reach one of two followers keeps its leadership and serves without delay", async () => {
+  for (let round = 0; round < ROUNDS; round++) {
+    const cluster = new Cluster(SEED + round);
+    await cluster.clock.until(() => cluster.leader !== undefined);
+    const leader = cluster.leader!;
+    await cluster.put(leader);
+    const [cut, bridge] = cluster.others(leader) as [SimulatedMachine, SimulatedMachine];
+    const { term } = leader.describe(SHARD, 0)!;
+    cluster.link(leader, cut, "stalled");
+    cluster.link(cut, leader, "stalled");
+    const untilMs = cluster.clock.nowMs() + 20 * LONGEST_TIMEOUT_MS;
+    while (cluster.clock.nowMs() < untilMs) expect(await cluster.put(bridge)).toBeLessThan(REST_MS);
+    expect(leader.describe(SHARD, 0)).toMatchObject({ role: "leader", term });
+  }
+});
+
+test("a drain leaves no shard to nodes that do not reach each other, and ends once they do", async () => {
+  for (let round = 0; round < 3; round++) {
+    const cluster = new Cluster(SEED + round);
+    await cluster.clock.until(() => cluster.leader !== undefined);
+    await cluster.put(cluster.leader!);
+    const bridge = cluster.machines[round]!;
+    const [first, second] = cluster.others(bridge) as [SimulatedMachine, SimulatedMachine];
+    cluster.link(first, second, "stalled");
+    cluster.link(second, first, "stalled");
+    await cluster.pass(2 * LONGEST_TIMEOUT_MS);
+    const node = nodeId(bridge.name);
+    await cluster.ask(bridge, {
+      kind: "changeMember",
+      action: "drain",
+      node,
+      successor: "",
+      forwarded: false,
+    });
+    const untilMs = cluster.clock.nowMs() + 5 * LONGEST_TIMEOUT_MS;
+    while (cluster.clock.nowMs() < untilMs) {
+      expect(await cluster.put(bridge), `SEED=${SEED + round}`).toBeLessThan(LONGEST_TIMEOUT_MS + REST_MS);
     }
-  },
-  TEST_MS_MAX,
-);
+    cluster.network.healAll();
+    await cluster.clock.until(() => bridge.describe(SHARD, 0) === undefined);
+    await cluster.put(bridge);
+  }
+});

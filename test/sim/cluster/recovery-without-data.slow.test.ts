@@ -1,5 +1,5 @@
 /** Recoveries in which the only surviving members of a group were still waiting for its data. */
-import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { groupOfShard, nodeId, SYSTEM_GROUP, shardId } from "../../../protocol/ids.ts";
 import { recover } from "../../../src/cli/commands/recover.ts";
 import { planRecovery, type RecoveryPlan } from "../../../src/cli/recovery-plan.ts";
@@ -7,8 +7,6 @@ import { Replica } from "../../../src/replica/replica.ts";
 import { keyOfEachShard } from "../../support/keys.ts";
 import { testSeed } from "../../support/seed.ts";
 import { fiveMachines, SHARDS } from "./five-machines.ts";
-
-setDefaultTimeout(90_000);
 
 const SEED = testSeed("recovery-without-data");
 const KEY = keyOfEachShard(SHARDS, "key")[0]!;

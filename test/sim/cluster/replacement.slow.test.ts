@@ -8,7 +8,6 @@ import { fiveMachines, LOST_AFTER_MS, SHARDS } from "./five-machines.ts";
 
 const SEED = testSeed("replacement");
 const KEYS = keyOfEachShard(SHARDS, "key");
-const TEST_MS = 120_000;
 
 async function start(founders: number, groups: number | "auto" = "auto", old = 0) {
   const cluster = await fiveMachines(SEED, founders, groups, old, 4);
@@ -37,78 +36,66 @@ async function start(founders: number, groups: number | "auto" = "auto", old = 0
   };
 }
 
-test(
-  "a running node is replaced under load: one group stays, and each step tolerates a failure",
-  async () => {
-    const { client, join, leaderless, machine, machines, pass, pending, reaches, settle, sleep } =
-      await start(3);
-    const stores = [client, await leaderless()];
-    let isDone = false;
-    const tolerated = new Set<number | undefined>();
-    const load = (async () => {
-      for (let round = 0; !isDone; round++) {
-        for (const store of stores) {
-          expect(await store.getText("k")).toBe(round === 0 ? undefined : String(round - 1));
-          await store.put("k", String(round));
-        }
-        tolerated.add((await client.status()).redundancy?.toleratedFailures);
-        await sleep(20);
+test("a running node is replaced under load: one group stays, and each step tolerates a failure", async () => {
+  const { client, join, leaderless, machine, machines, pass, pending, reaches, settle, sleep } =
+    await start(3);
+  const stores = [client, await leaderless()];
+  let isDone = false;
+  const tolerated = new Set<number | undefined>();
+  const load = (async () => {
+    for (let round = 0; !isDone; round++) {
+      for (const store of stores) {
+        expect(await store.getText("k")).toBe(round === 0 ? undefined : String(round - 1));
+        await store.put("k", String(round));
       }
-    })();
-    await join("n4", "n3");
-    await reaches(["n1,n2,n4"]);
-    expect(await pending()).toEqual(["n4 for n3"]);
-    expect([...tolerated]).toEqual([1]);
-
-    for (const name of ["n4", "n3"]) {
-      machine(name).end("powerLost");
-      await pass(2000);
-      machine(name).boot();
-      await reaches(["n1,n2,n4"]);
+      tolerated.add((await client.status()).redundancy?.toleratedFailures);
+      await sleep(20);
     }
-    isDone = true;
-    await settle(load);
-    await settle(client.replaceNode("n3", "n4"));
+  })();
+  await join("n4", "n3");
+  await reaches(["n1,n2,n4"]);
+  expect(await pending()).toEqual(["n4 for n3"]);
+  expect([...tolerated]).toEqual([1]);
+
+  for (const name of ["n4", "n3"]) {
+    machine(name).end("powerLost");
+    await pass(2000);
+    machine(name).boot();
     await reaches(["n1,n2,n4"]);
-    expect(await pending()).toEqual([]);
-    expect(machines.flatMap(({ failures }) => failures)).toEqual([]);
-  },
-  TEST_MS,
-);
+  }
+  isDone = true;
+  await settle(load);
+  await settle(client.replaceNode("n3", "n4"));
+  await reaches(["n1,n2,n4"]);
+  expect(await pending()).toEqual([]);
+  expect(machines.flatMap(({ failures }) => failures)).toEqual([]);
+});
 
 test.each([
   [1, "n2"],
   [2, "n1,n3"],
-])(
-  "in a cluster of %d, the old node may stop before the replacement is complete",
-  async (size, voters) => {
-    const { client, join, machine, reaches, settle } = await start(size);
-    const [old, successor] = [`n${size}`, `n${size + 1}`];
-    await settle(client.put("before", "v"));
-    await join(successor, old);
-    await reaches([voters]);
-    machine(old).end("killed");
-    await settle(client.put("after", "v"));
-    await settle(client.replaceNode(old, successor));
-    await reaches([voters]);
-    expect(await settle(client.getText("before"))).toBe("v");
-  },
-  TEST_MS,
-);
+])("in a cluster of %d, the old node may stop before the replacement is complete", async (size, voters) => {
+  const { client, join, machine, reaches, settle } = await start(size);
+  const [old, successor] = [`n${size}`, `n${size + 1}`];
+  await settle(client.put("before", "v"));
+  await join(successor, old);
+  await reaches([voters]);
+  machine(old).end("killed");
+  await settle(client.put("after", "v"));
+  await settle(client.replaceNode(old, successor));
+  await reaches([voters]);
+  expect(await settle(client.getText("before"))).toBe("v");
+});
 
-test(
-  "a dead node is replaced, and splits nothing when it returns",
-  async () => {
-    const { client, join, machine, reaches, settle } = await start(3);
-    machine("n3").end("killed");
-    await join("n4", "n3");
-    await reaches(["n1,n2,n4"]);
-    expect((await settle(client.status())).redundancy).toMatchObject({ missing: 0, toleratedFailures: 1 });
-    machine("n3").boot();
-    await reaches(["n1,n2,n4"]);
-  },
-  TEST_MS,
-);
+test("a dead node is replaced, and splits nothing when it returns", async () => {
+  const { client, join, machine, reaches, settle } = await start(3);
+  machine("n3").end("killed");
+  await join("n4", "n3");
+  await reaches(["n1,n2,n4"]);
+  expect((await settle(client.status())).redundancy).toMatchObject({ missing: 0, toleratedFailures: 1 });
+  machine("n3").boot();
+  await reaches(["n1,n2,n4"]);
+});
 
 test.each(["replace", "remove"])(
   "of several groups, only the replicas of the old node move, and %s completes the change",
@@ -125,107 +112,82 @@ test.each(["replace", "remove"])(
     expect(groupsNow().map(({ current }) => current.index)).toEqual(versions);
     for (const key of KEYS) expect(await settle(client.getText(key))).toBe("v");
   },
-  TEST_MS,
 );
 
-test(
-  "the old node gets its replicas back when the new one is lost or removed, and can then be replaced again",
-  async () => {
-    const { client, join, machine, pass, pending, reaches, settle } = await start(3);
-    await join("n4", "n3");
-    await reaches(["n1,n2,n4"]);
-    machine("n4").end("killed");
-    await pass(LOST_AFTER_MS);
-    await reaches(["n1,n2,n3"]);
-    machine("n4").boot();
-    await reaches(["n1,n2,n4"]);
-    await settle(client.removeNode("n4"));
-    await reaches(["n1,n2,n3"]);
-    await join("n5", "n3");
-    await reaches(["n1,n2,n5"]);
-    expect(await pending()).toEqual(["n5 for n3"]);
-  },
-  TEST_MS,
-);
+test("the old node gets its replicas back when the new one is lost or removed, and can then be replaced again", async () => {
+  const { client, join, machine, pass, pending, reaches, settle } = await start(3);
+  await join("n4", "n3");
+  await reaches(["n1,n2,n4"]);
+  machine("n4").end("killed");
+  await pass(LOST_AFTER_MS);
+  await reaches(["n1,n2,n3"]);
+  machine("n4").boot();
+  await reaches(["n1,n2,n4"]);
+  await settle(client.removeNode("n4"));
+  await reaches(["n1,n2,n3"]);
+  await join("n5", "n3");
+  await reaches(["n1,n2,n5"]);
+  expect(await pending()).toEqual(["n5 for n3"]);
+});
 
-test(
-  "replace corrects a node that has joined in place of the wrong member",
-  async () => {
-    const { client, join, machine, pending, reaches, settle } = await start(3);
-    machine("n3").end("killed");
-    await join("n4", "n2");
-    await reaches(["n1,n3,n4"]);
-    await settle(client.replaceNode("n3", "n4"));
-    await reaches(["n1,n2,n4"]);
-    expect(await pending()).toEqual([]);
-  },
-  TEST_MS,
-);
+test("replace corrects a node that has joined in place of the wrong member", async () => {
+  const { client, join, machine, pending, reaches, settle } = await start(3);
+  machine("n3").end("killed");
+  await join("n4", "n2");
+  await reaches(["n1,n3,n4"]);
+  await settle(client.replaceNode("n3", "n4"));
+  await reaches(["n1,n2,n4"]);
+  expect(await pending()).toEqual([]);
+});
 
-test(
-  "while auto-split is off, new nodes split nothing, also after a restart and after a requested split",
-  async () => {
-    const { client, groupsNow, machine, machines, pass, reaches, settle, until } = await start(3);
-    await settle(client.setAutoSplit(false));
-    for (const one of machines.slice(0, 3)) one.end("powerLost");
-    for (const one of machines.slice(0, 3)) one.boot();
-    machine("n4").install();
-    await reaches(["n1,n2,n3"]);
-    await settle(client.splitGroup(2));
-    await pass(3 * SETTLE_MS);
-    const { splitting } = await settle(client.status());
-    expect(splitting).toMatchObject({ groups: 2, autoSplit: false, reason: "turnedOff" });
-    await settle(client.setAutoSplit(true));
-    await until(() => groupsNow().length === SHARDS);
-  },
-  TEST_MS,
-);
+test("while auto-split is off, new nodes split nothing, also after a restart and after a requested split", async () => {
+  const { client, groupsNow, machine, machines, pass, reaches, settle, until } = await start(3);
+  await settle(client.setAutoSplit(false));
+  for (const one of machines.slice(0, 3)) one.end("powerLost");
+  for (const one of machines.slice(0, 3)) one.boot();
+  machine("n4").install();
+  await reaches(["n1,n2,n3"]);
+  await settle(client.splitGroup(2));
+  await pass(3 * SETTLE_MS);
+  const { splitting } = await settle(client.status());
+  expect(splitting).toMatchObject({ groups: 2, autoSplit: false, reason: "turnedOff" });
+  await settle(client.setAutoSplit(true));
+  await until(() => groupsNow().length === SHARDS);
+});
 
-test(
-  "a cluster with a node of an earlier version admits no replacement, and keeps auto-split on",
-  async () => {
-    const { client, join, machine, settle } = await start(3, "auto", 1);
-    await join("n4", "n3");
-    expect(machine("n4").failures).toEqual([expect.stringContaining("--replaces needs feature level 5")]);
-    const request = { node: nodeId("n5"), incarnation: "i", address: "n5:7001", labels: {} };
-    const program = machine("n5").program;
-    for (const refused of [
-      client.join({ ...request, program, replaces: nodeId("n3") }),
-      client.setAutoSplit(false),
-    ].map((done) => done.catch(String)))
-      expect(await settle<unknown>(refused)).toContain("needs feature level 5");
-    expect((await settle(client.status())).nodes).toHaveLength(3);
-  },
-  TEST_MS,
-);
+test("a cluster with a node of an earlier version admits no replacement, and keeps auto-split on", async () => {
+  const { client, join, machine, settle } = await start(3, "auto", 1);
+  await join("n4", "n3");
+  expect(machine("n4").failures).toEqual([expect.stringContaining("--replaces needs feature level 5")]);
+  const request = { node: nodeId("n5"), incarnation: "i", address: "n5:7001", labels: {} };
+  const program = machine("n5").program;
+  for (const refused of [
+    client.join({ ...request, program, replaces: nodeId("n3") }),
+    client.setAutoSplit(false),
+  ].map((done) => done.catch(String)))
+    expect(await settle<unknown>(refused)).toContain("needs feature level 5");
+  expect((await settle(client.status())).nodes).toHaveLength(3);
+});
 
-test(
-  "the old node holds replicas again if another one is lost before the replacement is complete",
-  async () => {
-    const { join, machine, pass, reaches } = await start(3);
-    await join("n4", "n3");
-    await reaches(["n1,n2,n4"]);
-    machine("n1").end("powerLost");
-    await pass(LOST_AFTER_MS);
-    await reaches(["n2,n3,n4"]);
-  },
-  TEST_MS,
-);
+test("the old node holds replicas again if another one is lost before the replacement is complete", async () => {
+  const { join, machine, pass, reaches } = await start(3);
+  await join("n4", "n3");
+  await reaches(["n1,n2,n4"]);
+  machine("n1").end("powerLost");
+  await pass(LOST_AFTER_MS);
+  await reaches(["n2,n3,n4"]);
+});
 
-test(
-  "one pending successor cannot replace another, because the remaining nodes would split",
-  async () => {
-    const { client, join, reaches, settle } = await start(3);
-    await join("n4", "n3");
-    await join("n5", "n2");
-    await reaches(["n1,n4,n5"]);
-    const refusal = await settle(
-      client.replaceNode("n4", "n5").then(
-        () => "done",
-        (error) => error.message,
-      ),
-    );
-    expect(refusal).toContain("n5 has joined to replace n2");
-  },
-  TEST_MS,
-);
+test("one pending successor cannot replace another, because the remaining nodes would split", async () => {
+  const { client, join, reaches, settle } = await start(3);
+  await join("n4", "n3");
+  await join("n5", "n2");
+  await reaches(["n1,n4,n5"]);
+  const refusal = await settle(
+    client.replaceNode("n4", "n5").then(
+      () => "done",
+      (error) => error.message,
+    ),
+  );
+  expect(refusal).toContain("n5 has joined to replace n2");
+});

@@ -9,7 +9,6 @@ import { fiveMachines, SHARDS } from "./five-machines.ts";
 
 const SEED = testSeed("replica-count");
 const KEYS = keyOfEachShard(SHARDS, "key");
-const TEST_MS = 90_000;
 
 const start = fiveMachines.bind(null, SEED);
 
@@ -50,76 +49,54 @@ test.each([1, 2])(
     expect(Math.min(...(await settle(load)))).toBeGreaterThan(20);
     expect(machines.flatMap(({ failures }) => failures)).toEqual([]);
   },
-  TEST_MS,
 );
 
-test(
-  "a number above that of the nodes keeps one group while they join, and a lower one then splits it",
-  async () => {
-    const { machines, client, pass, settle, groupsNow, untilReplicas } = await start(3, "auto");
-    expect(await settle(client.setReplicas(5))).toEqual([]);
-    for (const machine of machines.slice(3)) machine.install();
-    await pass(6000);
-    await untilReplicas(5);
-    expect(groupsNow()).toHaveLength(1);
-    expect(await settle(client.setReplicas(3))).toEqual([
-      expect.stringContaining("split into 4 Raft groups"),
-    ]);
-    await untilReplicas(3);
-    expect(groupsNow()).toHaveLength(4);
-  },
-  TEST_MS,
-);
+test("a number above that of the nodes keeps one group while they join, and a lower one then splits it", async () => {
+  const { machines, client, pass, settle, groupsNow, untilReplicas } = await start(3, "auto");
+  expect(await settle(client.setReplicas(5))).toEqual([]);
+  for (const machine of machines.slice(3)) machine.install();
+  await pass(6000);
+  await untilReplicas(5);
+  expect(groupsNow()).toHaveLength(1);
+  expect(await settle(client.setReplicas(3))).toEqual([expect.stringContaining("split into 4 Raft groups")]);
+  await untilReplicas(3);
+  expect(groupsNow()).toHaveLength(4);
+});
 
-test(
-  "a voter leaves only after the remaining ones have merged its leaderless records",
-  async () => {
-    const { machines, client, pass, settle, until, untilReplicas, leaderless } = await start(5, 1);
-    await settle((await leaderless()).put("k", "v"));
-    await settle(client.setReplicas(5));
-    await untilReplicas(5);
-    let isDelayed = true;
-    const { repair } = Repair.prototype;
-    using _repairs = spyOn(Repair.prototype, "repair").mockImplementation(async function (
-      this: Repair,
-      shard,
-    ) {
-      return !isDelayed && repair.call(this, shard);
-    });
-    const outgoing = () =>
-      machines.map((machine) => machine.describe(shardId(0), 0)).find((log) => log?.role === "leader")
-        ?.outgoing;
-    await settle(client.setReplicas(3));
-    await until(() => outgoing()?.length);
-    await pass(2000);
-    expect(outgoing()).toHaveLength(5);
-    isDelayed = false;
-    await untilReplicas(3);
-  },
-  TEST_MS,
-);
+test("a voter leaves only after the remaining ones have merged its leaderless records", async () => {
+  const { machines, client, pass, settle, until, untilReplicas, leaderless } = await start(5, 1);
+  await settle((await leaderless()).put("k", "v"));
+  await settle(client.setReplicas(5));
+  await untilReplicas(5);
+  let isDelayed = true;
+  const { repair } = Repair.prototype;
+  using _repairs = spyOn(Repair.prototype, "repair").mockImplementation(async function (this: Repair, shard) {
+    return !isDelayed && repair.call(this, shard);
+  });
+  const outgoing = () =>
+    machines.map((machine) => machine.describe(shardId(0), 0)).find((log) => log?.role === "leader")
+      ?.outgoing;
+  await settle(client.setReplicas(3));
+  await until(() => outgoing()?.length);
+  await pass(2000);
+  expect(outgoing()).toHaveLength(5);
+  isDelayed = false;
+  await untilReplicas(3);
+});
 
-test(
-  "the number falls while two of five nodes are down, and the running ones keep the replicas",
-  async () => {
-    const { machines, client, pass, settle, groupsNow, untilReplicas } = await start(5, 2);
-    await settle(client.setReplicas(5));
-    await untilReplicas(5);
-    for (const machine of machines.slice(0, 2)) machine.end("killed");
-    await pass(6000);
-    await settle(client.setReplicas(3));
-    await untilReplicas(3);
-    expect(groupsNow().map(({ current }) => current.voters.join())).toEqual(["n3,n4,n5", "n3,n4,n5"]);
-  },
-  TEST_MS,
-);
+test("the number falls while two of five nodes are down, and the running ones keep the replicas", async () => {
+  const { machines, client, pass, settle, groupsNow, untilReplicas } = await start(5, 2);
+  await settle(client.setReplicas(5));
+  await untilReplicas(5);
+  for (const machine of machines.slice(0, 2)) machine.end("killed");
+  await pass(6000);
+  await settle(client.setReplicas(3));
+  await untilReplicas(3);
+  expect(groupsNow().map(({ current }) => current.voters.join())).toEqual(["n3,n4,n5", "n3,n4,n5"]);
+});
 
-test(
-  "a cluster with a node of an earlier version refuses the change",
-  async () => {
-    const { machines, client, settle } = await start(3, 1, 1);
-    await expect(settle(client.setReplicas(5).catch(String))).resolves.toContain("needs feature level 4");
-    expect(machines.flatMap(({ failures }) => failures)).toEqual([]);
-  },
-  TEST_MS,
-);
+test("a cluster with a node of an earlier version refuses the change", async () => {
+  const { machines, client, settle } = await start(3, 1, 1);
+  await expect(settle(client.setReplicas(5).catch(String))).resolves.toContain("needs feature level 4");
+  expect(machines.flatMap(({ failures }) => failures)).toEqual([]);
+});

@@ -122,16 +122,12 @@ describe.each([1, 3])("on %d nodes", (count) => {
   });
 });
 
-test.each(WRITES)(
-  "%s keeps its turn while other clients keep writing",
-  async (_, groups, of) => {
-    const { write } = await startFull(groups);
-    const { replies } = await write((n) => of(keyIn(0, `large${n}`)), 700, LIMIT_MS, 4 * WRITERS);
-    // Before the last client is served, the others get one more turn each. In one group some get two.
-    expect(replies.length).toBeLessThan((groups === 1 ? 4 : 3) * WRITERS);
-  },
-  240_000,
-);
+test.each(WRITES)("%s keeps its turn while other clients keep writing", async (_, groups, of) => {
+  const { write } = await startFull(groups);
+  const { replies } = await write((n) => of(keyIn(0, `large${n}`)), 700, LIMIT_MS, 4 * WRITERS);
+  // Before the last client is served, the others get one more turn each. In one group some get two.
+  expect(replies.length).toBeLessThan((groups === 1 ? 4 : 3) * WRITERS);
+});
 
 test.each(WRITES)("%s fails after its timeout if no key is evicted", async (_, groups, of) => {
   const { write } = await startFull(groups);

@@ -197,46 +197,38 @@ const namesOf = (machines: readonly SimulatedMachine[]): string =>
     .sort()
     .join(", ");
 
-test(
-  "a recovered participant that has the lock applies its part of a committed transaction",
-  async () => {
-    const cluster = await Cluster.start();
-    const { participant } = cluster;
-    const [coordinator, lost] = [cluster.voters(COORDINATING)[0]!, cluster.voters(participant).slice(0, 2)];
-    const { resume } = await cluster.lock();
-    cluster.network.filters.add((group) => group === groupOfShard(participant));
-    await resume();
-    await cluster.lose(lost);
-    expect(await cluster.findings()).toEqual([
-      `critical: 1 lock held for T in shard ${participant}; the coordinator ${coordinator.name} has waited T for shard ${participant}, without a leader. Start ${namesOf(lost)}`,
-    ]);
-    expect(cluster.gauges()).toMatchObject({ coordinators: 1, awaited: 1 });
-    await cluster.recover();
-    expect(await cluster.values()).toEqual(["2", "2"]);
-  },
-  WAIT_MS,
-);
+test("a recovered participant that has the lock applies its part of a committed transaction", async () => {
+  const cluster = await Cluster.start();
+  const { participant } = cluster;
+  const [coordinator, lost] = [cluster.voters(COORDINATING)[0]!, cluster.voters(participant).slice(0, 2)];
+  const { resume } = await cluster.lock();
+  cluster.network.filters.add((group) => group === groupOfShard(participant));
+  await resume();
+  await cluster.lose(lost);
+  expect(await cluster.findings()).toEqual([
+    `critical: 1 lock held for T in shard ${participant}; the coordinator ${coordinator.name} has waited T for shard ${participant}, without a leader. Start ${namesOf(lost)}`,
+  ]);
+  expect(cluster.gauges()).toMatchObject({ coordinators: 1, awaited: 1 });
+  await cluster.recover();
+  expect(await cluster.values()).toEqual(["2", "2"]);
+});
 
-test(
-  "a recovered participant that has missed the end of a transaction loses its part and its lock",
-  async () => {
-    const cluster = await Cluster.start();
-    const { participant } = cluster;
-    const voters = cluster.voters(participant);
-    const { resume } = await cluster.lock();
-    cluster.network.filters.add(
-      (group, _from, to) => group === groupOfShard(participant) && to === voters[2]!.name,
-    );
-    await resume();
-    await cluster.pass(2000);
-    // The lock of a follower that is cut off blocks no client.
-    expect(await cluster.findings()).toEqual([]);
-    await cluster.lose(voters.slice(0, 2));
-    await cluster.recover();
-    expect(await cluster.values()).toEqual(["2", "1"]);
-  },
-  WAIT_MS,
-);
+test("a recovered participant that has missed the end of a transaction loses its part and its lock", async () => {
+  const cluster = await Cluster.start();
+  const { participant } = cluster;
+  const voters = cluster.voters(participant);
+  const { resume } = await cluster.lock();
+  cluster.network.filters.add(
+    (group, _from, to) => group === groupOfShard(participant) && to === voters[2]!.name,
+  );
+  await resume();
+  await cluster.pass(2000);
+  // The lock of a follower that is cut off blocks no client.
+  expect(await cluster.findings()).toEqual([]);
+  await cluster.lose(voters.slice(0, 2));
+  await cluster.recover();
+  expect(await cluster.values()).toEqual(["2", "1"]);
+});
 
 test.each([
   [2, "1"],
@@ -260,5 +252,4 @@ test.each([
     await cluster.wait(cluster.increment());
     expect(await cluster.values()).toEqual([value === undefined ? "1" : "2", "2"]);
   },
-  WAIT_MS,
 );

@@ -19,7 +19,7 @@ test("a cluster keeps its promises while its nodes are upgraded one by one", asy
     const { problem } = await simulate(options);
     expect(`${flagsOf(options)}: ${problem}`).toEndWith(": undefined");
   }
-}, 240_000);
+});
 
 test("the simulator finds out when nodes use a feature that others do not have yet", async () => {
   using tree = new MutantTree();
@@ -28,4 +28,4 @@ test("the simulator finds out when nodes use a feature that others do not have y
     const failure = await tree.simulate({ ...DEFAULT_OPTIONS, scenario: "upgrade", faults: [] }, 1);
     expect(failure?.problem, mutant.name).toContain("NewerVersionError");
   }
-}, 90_000);
+});

@@ -5,7 +5,6 @@ import { createSentinel } from "redis";
 import { eventually } from "../eventually.ts";
 
 const RETRY_MS = 100;
-const RETRIES_MS_MAX = 60_000;
 
 const [library, key, localAddress, ...ports] = process.argv.slice(2) as [string, string, string, ...string[]];
 const sentinels = ports.map((port) => ({ host: "127.0.0.1", port: Number(port) }));
@@ -47,6 +46,6 @@ async function nodeRedis(): Promise<() => Promise<unknown[]>> {
 
 const increment = library === "ioredis" ? ioredis() : await nodeRedis();
 for await (const _ of console) {
-  const replies = await eventually("INCR succeeds", RETRIES_MS_MAX, increment, RETRY_MS);
+  const replies = await eventually("INCR succeeds", increment, { intervalMs: RETRY_MS });
   console.log(replies.join(" ").trim());
 }

@@ -4,9 +4,6 @@ import { CommandProcess } from "../command-process.ts";
 import { eventually } from "../eventually.ts";
 import { pythonWithRedis } from "../prerequisites.ts";
 
-/** The longest time until a client has failed over, on a busy machine. */
-const INCREMENT_MS_MAX = 30_000;
-
 export type Library = "ioredis" | "node-redis" | "redis-py";
 
 export interface Increment {
@@ -43,7 +40,7 @@ export class Counter implements AsyncDisposable {
     program.process.stdin.write("\n");
     await program.process.stdin.flush();
     const name = `${this.library} on ${this.host} counts`;
-    const [, count, client, node] = await eventually(name, INCREMENT_MS_MAX, () => {
+    const [, count, client, node] = await eventually(name, () => {
       const replies = /^(\d+) .* addr=(\S+) .* laddr=(\S+).*\n/.exec(program.out);
       if (replies === null) throw new Error(`the program printed: ${program.out}${program.err}`);
       return replies;

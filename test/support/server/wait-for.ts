@@ -1,8 +1,6 @@
 import { eventually } from "../eventually.ts";
 
-const WAIT_MS_MAX = 30_000;
-
-/** Waits until `condition` holds. After half a minute it fails with the condition's source text. */
+/** Waits until `condition` holds. A hanging wait fails with the condition's source text. */
 export async function waitFor(condition: () => boolean): Promise<void> {
-  await eventually(String(condition), WAIT_MS_MAX, condition);
+  await eventually(String(condition), condition);
 }

@@ -43,7 +43,7 @@ async function block(index: number, ...lines: string[]) {
   const client = await connect(index);
   const id = await client("CLIENT ID");
   const reply = client(...lines).catch(() => "closed");
-  await eventually("the client blocks", 5000, async () => (await blockedCount()) > before);
+  await eventually("the client blocks", async () => (await blockedCount()) > before);
   return { client, id, reply };
 }
 
@@ -103,7 +103,7 @@ describe.each([1, 3])("on %i nodes", (count) => {
       "-UNBLOCKED client unblocked via CLIENT UNBLOCK",
     ]);
     left.client.raw.close();
-    await eventually("one client waits", 5000, async () => (await blockedCount()) === 1);
+    await eventually("one client waits", async () => (await blockedCount()) === 1);
     await redis("RPUSH q a b");
     expect(await staying.reply).toBe("q a");
     expect(await redis("LRANGE q 0 -1")).toBe("b");
@@ -146,7 +146,7 @@ test("waiters are served by the next leader", async () => {
   await all.find((node) => node.port === port)!.node.stop();
   await (await connect(0))("RPUSH q a b c d");
   expect((await Promise.all(waiters.map(({ reply }) => reply))).sort()).toEqual(["q a", "q b", "q c", "q d"]);
-}, 90_000);
+});
 
 test("an element of the largest size moves between lists", async () => {
   nodes = await startMemoryNodes(3, { timings: {}, server: { stopMsMax: 200 } });

@@ -34,7 +34,7 @@ test("CLIENT LIST and CLIENT KILL cover the clients of all nodes", () =>
   withClients({}, async ([first, second, third], ids) => {
     expect(new Set(ids).size).toBe(3);
     expect(ids.map(Number).every(Number.isSafeInteger)).toBe(true);
-    await eventually("all clients are listed", 5_000, async () => (await listed(first!)).length === 3);
+    await eventually("all clients are listed", async () => (await listed(first!)).length === 3);
     expect(await listed(first!, "ID", ids[0]!, ids[2]!)).toEqual(["c0", "c2"]);
     await second!.call("SUBSCRIBE", "news");
     expect(await listed(first!, "TYPE", "pubsub")).toEqual(["c1"]);
@@ -50,7 +50,7 @@ test("CLIENT LIST and CLIENT KILL cover the clients of all nodes", () =>
 
 test("CLIENT KILL LADDR closes the clients that are connected to one address", () =>
   withClients({}, async ([first, second, third]) => {
-    await eventually("all clients are listed", 5_000, async () => (await listed(first!)).length === 3);
+    await eventually("all clients are listed", async () => (await listed(first!)).length === 3);
     const addressOf = async (client: RespClient): Promise<string> =>
       / laddr=(127\.0\.0\.1:\d+) /.exec(await client.call("CLIENT", "INFO"))![1]!;
     const own = await addressOf(first!);
@@ -64,12 +64,12 @@ test("CLIENT KILL LADDR closes the clients that are connected to one address", (
 test("CLIENT KILL MAXAGE closes the old clients of all nodes", () => {
   const clock = systemClock();
   return withClients({ clock }, async ([first, second, third]) => {
-    await eventually("all clients are listed", 5_000, async () => (await listed(first!)).length === 3);
+    await eventually("all clients are listed", async () => (await listed(first!)).length === 3);
     expect(await first!.call("CLIENT", "KILL", "MAXAGE", "0")).toBe("-ERR maxage should be greater than 0");
     expect(await first!.call("CLIENT", "KILL", "MAXAGE", "3600")).toBe(":0");
     const nowMs = clock.nowMs.bind(clock);
     spyOn(clock, "nowMs").mockImplementation(() => nowMs() + 1000);
-    await eventually("all clients are listed", 5_000, async () => (await listed(first!)).length === 3);
+    await eventually("all clients are listed", async () => (await listed(first!)).length === 3);
     expect(await first!.call("CLIENT", "KILL", "MAXAGE", "1")).toBe(":2");
     await Promise.all([second!.raw.end(), third!.raw.end()]);
   });

@@ -215,11 +215,7 @@ test.each(["forward", "moved"] as const)(
     expect(echo).toBe("$1\r\na\r\n");
     expect(info).toContain("loading:1\r\nloading_eta_seconds:1\r\n");
     handler.topology = { ...known, view: 1 };
-    await eventually(
-      "the node serves",
-      5_000,
-      async () => (await transcript(port, ["set a 1"]))[0] === "+OK\r\n",
-    );
+    await eventually("the node serves", async () => (await transcript(port, ["set a 1"]))[0] === "+OK\r\n");
     expect((await transcript(port, ["info persistence"]))[0]).toContain("loading:0\r\n");
   },
 );
@@ -372,41 +368,37 @@ describe.skipIf(REDIS_7 === null)("redis-server in cluster mode", () => {
       [...reply.matchAll(/^(cluster_(?!stats)\w+):/gm)].map(([, name]) => name);
     const [info] = await transcript(theirs, ["cluster info"]);
     expect(names((await transcript(own.port, ["cluster info"]))[0]!)).toEqual(names(info!));
-  }, 90_000);
+  });
 
   // Flags, tips and argument names change between versions.
-  test.if(hasRedis72)(
-    "has the same COMMAND INFO and COMMAND DOCS for the commands of both",
-    async () => {
-      const theirs = new Bun.RedisClient(`redis://127.0.0.1:${await redis()}`);
-      const own = new Bun.RedisClient(`redis://127.0.0.1:${(await start()).port}`);
-      try {
-        const ownDocs = await own.send("COMMAND", ["DOCS"]);
-        // MONITOR takes filters only here, and scripts may call WAITAOF since Redis 7.4.
-        const names = Object.keys(ownDocs).filter(
-          (name) => ownDocs[name].subcommands === undefined && name !== "monitor" && name !== "waitaof",
-        );
-        const docs = await theirs.send("COMMAND", ["DOCS", ...names]);
-        const infos = await theirs.send("COMMAND", ["INFO", ...names]);
-        const ownInfos = await own.send("COMMAND", ["INFO", ...names]);
-        let compared = 0;
-        for (const [i, name] of names.entries()) {
-          if (infos[i] === null) continue;
-          compared++;
-          expect([name, withoutNotes(ownInfos[i])]).toEqual([name, withoutNotes(infos[i])]);
-          // The two words of NO ONE are in a group of their own in Redis.
-          if (["replicaof", "slaveof"].includes(name)) continue;
-          const partsOf = DESCRIBED_DIFFERENTLY.test(name) ? optionsOf : argumentsOf;
-          expect([name, partsOf(ownDocs[name])]).toEqual([name, partsOf(docs[name])]);
-        }
-        expect(compared).toBeGreaterThan(40);
-      } finally {
-        theirs.close();
-        own.close();
+  test.if(hasRedis72)("has the same COMMAND INFO and COMMAND DOCS for the commands of both", async () => {
+    const theirs = new Bun.RedisClient(`redis://127.0.0.1:${await redis()}`);
+    const own = new Bun.RedisClient(`redis://127.0.0.1:${(await start()).port}`);
+    try {
+      const ownDocs = await own.send("COMMAND", ["DOCS"]);
+      // MONITOR takes filters only here, and scripts may call WAITAOF since Redis 7.4.
+      const names = Object.keys(ownDocs).filter(
+        (name) => ownDocs[name].subcommands === undefined && name !== "monitor" && name !== "waitaof",
+      );
+      const docs = await theirs.send("COMMAND", ["DOCS", ...names]);
+      const infos = await theirs.send("COMMAND", ["INFO", ...names]);
+      const ownInfos = await own.send("COMMAND", ["INFO", ...names]);
+      let compared = 0;
+      for (const [i, name] of names.entries()) {
+        if (infos[i] === null) continue;
+        compared++;
+        expect([name, withoutNotes(ownInfos[i])]).toEqual([name, withoutNotes(infos[i])]);
+        // The two words of NO ONE are in a group of their own in Redis.
+        if (["replicaof", "slaveof"].includes(name)) continue;
+        const partsOf = DESCRIBED_DIFFERENTLY.test(name) ? optionsOf : argumentsOf;
+        expect([name, partsOf(ownDocs[name])]).toEqual([name, partsOf(docs[name])]);
       }
-    },
-    90_000,
-  );
+      expect(compared).toBeGreaterThan(40);
+    } finally {
+      theirs.close();
+      own.close();
+    }
+  });
 });
 
 function plain(reply: string, port: number): string {

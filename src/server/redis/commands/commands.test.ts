@@ -229,7 +229,7 @@ test("INFO counts the keys of each database, and those that expire", async () =>
   const client = new Bun.RedisClient(`redis://127.0.0.1:${port}`);
   try {
     await handler.putAll(1_000, (i) => [`k${i}`, utf8("v")]);
-    await eventually("the keys are counted", 5_000, async () => {
+    await eventually("the keys are counted", async () => {
       const found = await client.send("INFO", ["keyspace"]);
       return found === "# Keyspace\r\ndb0:keys=1000,expires=0,avg_ttl=0,subexpiry=0\r\n" || undefined;
     });
@@ -238,7 +238,7 @@ test("INFO counts the keys of each database, and those that expire", async () =>
     await client.set("b", "1", "EX", 100);
     await client.send("SELECT", ["7"]);
     await client.set("c", "1");
-    const text = await eventually("the keys are counted again", 5_000, async () => {
+    const text = await eventually("the keys are counted again", async () => {
       const found = String(await client.send("INFO", ["keyspace"]));
       return found.includes("db7") ? found : undefined;
     });
@@ -261,7 +261,6 @@ test("INFO counts expiring keys of any type, and estimates them whatever the ord
       const counts = new RegExp(`db1:keys=${keys},expires=(\\d+)`);
       const found = await eventually(
         "the keys are counted",
-        5_000,
         async () => counts.exec(await info.send("INFO", ["keyspace"])) ?? undefined,
       );
       return Number(found[1]);

@@ -23,23 +23,13 @@ describe.skipIf(REDIS_7 === null)("random commands have Redis' replies", () => {
   test.each([
     ["RESP2", "a store that answers at once"],
     ["RESP3", "a store that answers reads in any order"],
-  ])(
-    "in %s, with %s",
-    async (version, store) => {
-      const seed = testSeed("random commands");
-      redis ??= await startRedisServer(REDIS_7!);
-      const { port, handler } = await start();
-      if (store.includes("any order")) answerInAnyOrder(handler, seededRandom(seed));
-      await compareWithRedis(
-        seededRandom(seed),
-        version.slice(-1),
-        redis.port,
-        [port, port],
-        rounds(130, 400),
-      );
-    },
-    90_000,
-  );
+  ])("in %s, with %s", async (version, store) => {
+    const seed = testSeed("random commands");
+    redis ??= await startRedisServer(REDIS_7!);
+    const { port, handler } = await start();
+    if (store.includes("any order")) answerInAnyOrder(handler, seededRandom(seed));
+    await compareWithRedis(seededRandom(seed), version.slice(-1), redis.port, [port, port], rounds(130, 400));
+  });
 
   test("without hash tags, on 64 shards in one group", async () => {
     const random = seededRandom(testSeed("untagged commands"));

@@ -80,7 +80,7 @@ describe.skipIf(!found["redis-benchmark"])("redis-benchmark", () => {
       }
     }
     expect((await handler.keys()).length).toBeGreaterThan(0);
-  }, 90_000);
+  });
 });
 
 describe("Bun's RedisClient", () => {

@@ -11,7 +11,7 @@ test("no request runs as the former user after a login that was put off", async 
   const { port, handler } = await start();
   using admin = await RespClient.connect(port);
   await admin.call("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+@all");
-  await eventually("the node puts off logins", 50_000, async () => {
+  await eventually("the node puts off logins", async () => {
     using guesser = await RespClient.connect(port);
     return (await guesser.call("AUTH", "app", "wrong")).startsWith("-TRYAGAIN");
   });
@@ -27,4 +27,4 @@ test("no request runs as the former user after a login that was put off", async 
   expect(await binary.next()).toMatchObject({ id: 1, response: { error: "OVERLOADED" } });
   expect(await binary.raw.end()).toBe("");
   expect(await handler.keys()).toEqual([]);
-}, 90_000);
+});

@@ -60,8 +60,8 @@ describe.each([
   let nodes: MemoryNode[];
   beforeAll(async () => {
     nodes = await startMemoryNodes(count, options);
-  }, 90_000);
-  afterAll(() => Promise.all(nodes.map(({ node }) => node.stop())), 90_000);
+  });
+  afterAll(() => Promise.all(nodes.map(({ node }) => node.stop())));
 
   async function connect(number: number): Promise<RespClient> {
     const client = await RespClient.connect(nodes[number % count]!.port);
@@ -83,7 +83,7 @@ describe.each([
     await Promise.all([0, 1, 2].map(increment));
     using client = await connect(0);
     expect(await client.call("GET", "n")).toBe(bulk("60"));
-  }, 90_000);
+  });
 
   test("of two clients that set their own flag and read the other's, one sees the other", async () => {
     using left = await connect(0);
@@ -95,7 +95,7 @@ describe.each([
       ]);
       expect(replies.map(([, seen]) => seen)).toContain(bulk("1"));
     }
-  }, 90_000);
+  });
 
   test("a pipeline of reads never sees a later write without an earlier one", async () => {
     using writer = await connect(0);
@@ -112,7 +112,7 @@ describe.each([
       expect(values).toEqual(values.toSorted((x, y) => x - y));
     }
     await writes;
-  }, 90_000);
+  });
 });
 
 /** Each item is one or more small commands. `?` becomes a key, and `#` the number of a message. */
@@ -330,7 +330,6 @@ describe.each([
       while ((await witness.call("GET", "{a}later")) === "$-1");
       expect(release).toHaveBeenCalledTimes(1);
     },
-    90_000,
   );
 });
 

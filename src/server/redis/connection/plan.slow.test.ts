@@ -7,14 +7,14 @@ import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 
 /** The three nodes compact their tables on this event loop, which takes half a minute on a busy machine. */
-const TEST_MS_MAX = 90_000;
+const REQUEST_TIMEOUT_MS = 90_000;
 
 let nodes: MemoryNode[];
 beforeAll(async () => {
   nodes = await startMemoryNodes(3, {
-    timings: { tickMs: 50, electionTimeoutMs: 1000, requestTimeoutMs: TEST_MS_MAX },
+    timings: { tickMs: 50, electionTimeoutMs: 1000, requestTimeoutMs: REQUEST_TIMEOUT_MS },
   });
-}, 90_000);
+});
 afterAll(() => Promise.all(nodes.map(({ node }) => node.stop())));
 
 /** A MULTI block that ends with `last`, and whose commands have `bytes` bytes. */
@@ -35,7 +35,6 @@ test.each([0, 1, 2])(
     expect((await client.call("GETSET", "a", value)) === bulk).toBe(true);
     expect((await client.call("MGET", "a", "none", "a")) === `*3\r\n${bulk}\r\n$-1\r\n${bulk}`).toBe(true);
   },
-  TEST_MS_MAX,
 );
 
 test.each([0, 1, 2])(
@@ -49,5 +48,4 @@ test.each([0, 1, 2])(
     expect(await exec(CALL_BYTES_MAX - 100, "FCALL", "f", "0")).toContain("too large to call a function");
     expect(await client.call("EXISTS", "m")).toBe(":0");
   },
-  TEST_MS_MAX,
 );

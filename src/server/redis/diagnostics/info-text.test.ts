@@ -72,7 +72,6 @@ test("subexpiry counts the hashes in which a field expires, also among many othe
   const untilCounted = (count: number) =>
     eventually(
       `subexpiry is ${count}`,
-      20_000,
       async () => (await fields("keyspace")).db3 === `keys=203,expires=0,avg_ttl=0,subexpiry=${count}`,
     );
   await run("SELECT 3", ...strings, ...hashes, "ACL SETUSER app on >a-long-password");

@@ -38,7 +38,7 @@ test.each([
   ["Lettuce", setLibrary("Lettuce"), "SENTINEL REPLICAS any"],
 ])("%s, which fails without replicas, gets the other nodes", async (_client, first, question) => {
   const ask = (port: number): Promise<string[]> => replay(port, first, question, "SENTINEL MASTER any");
-  const [, , master] = await eventually("both other nodes are listed", 20_000, async () => {
+  const [, , master] = await eventually("both other nodes are listed", async () => {
     const replies = await ask(nodes[0]!.port);
     return replies[1]!.startsWith("*2\r\n") ? replies : undefined;
   });

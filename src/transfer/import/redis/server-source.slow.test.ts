@@ -101,7 +101,7 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     );
     expect(await read(`${redis.url}/40`)).toContain("refused SELECT: ERR DB index is out of range");
     expect(await changes()).toEqual(before);
-  }, 180_000);
+  });
 
   test("a user needs only the documented commands, and no message has the password", async () => {
     await using redis = await start();
@@ -238,7 +238,7 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
       ["WAIT", "1", "30000"],
     ]);
     await replication.close();
-    await eventually("the replica loses its primary", 30_000, async () =>
+    await eventually("the replica loses its primary", async () =>
       (await replica.client.call("INFO")).includes("master_link_status:down"),
     );
     await run(redis.client, [["SET", "new", "v"]]);
@@ -293,15 +293,11 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
       ...["--cluster-announce-ip", "127.0.0.1", "--cluster-announce-hostname", "localhost"],
     );
     await run(redis.client, [["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]]);
-    await eventually(
-      "a working cluster",
-      15_000,
-      async () => (await redis.client.call("SET", "k", "v")) === "+OK",
-    );
+    await eventually("a working cluster", async () => (await redis.client.call("SET", "k", "v")) === "+OK");
     const tls = { ca: readFileSync(cert, "utf8") };
     expect(await read(`rediss://localhost:${port}`, { tls })).toEqual(["default k"]);
     expect(await read(`rediss://127.0.0.1:${port}`, { tls })).toContain("ERR_TLS_CERT_ALTNAME_INVALID");
-  }, 90_000);
+  });
 
   test("rediss:// checks the certificate", async () => {
     const certificates = new TestCertificates("n1");
@@ -332,11 +328,7 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
       [first, "b"],
       [second, "a"],
     ] as const) {
-      await eventually(
-        "a working cluster",
-        15_000,
-        async () => (await client.call("SET", key, "v")) === "+OK",
-      );
+      await eventually("a working cluster", async () => (await client.call("SET", key, "v")) === "+OK");
     }
     const job = testJob();
     expect(await read(first.url, {}, job)).toEqual(["default a", "default b"]);
@@ -348,5 +340,5 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
         await run(client, [["CLUSTER", "SETSLOT", "5", "NODE", secondId]]);
     };
     expect(await read(first.url, {}, testJob(), move)).toContain("hash slots of the Redis Cluster moved");
-  }, 90_000);
+  });
 });

@@ -1,8 +1,6 @@
 import { within } from "../../eventually.ts";
 import { RespClient } from "../resp-client.ts";
 
-const WAIT_MS = 10_000;
-
 /** Receives the keyspace notifications of database 0 from a real server and from ours. */
 export class EventPair implements Disposable {
   readonly #theirs: RespClient;
@@ -38,7 +36,7 @@ export class EventPair implements Disposable {
     const receiving = async (): Promise<void> => {
       while (ours.length < theirs.length) ours.push(await this.#ours.next());
     };
-    await within("the events arrive", WAIT_MS, receiving()).catch(() => undefined);
+    await within("the events arrive", receiving()).catch(() => undefined);
     return [byKey(theirs), byKey(ours)];
   }
 
