@@ -1,6 +1,6 @@
 /**
- * Which test files run when. `.ci/run` runs the stages `quick` and `gate` for every change. `.ci/nightly` runs
- * the others.
+ * Which test files run when. `.ci/run` runs the stages `quick` and `gate` for every change. `.ci/nightly`
+ * runs the others.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

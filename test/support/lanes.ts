@@ -1,10 +1,12 @@
 /**
  * Each test file is in one of two lanes.
  *
- * - Tests of function run in parallel. Their nodes and clients get timeouts that a busy machine does not reach.
+ * - Tests of function run in parallel. Their nodes and clients get timeouts that a busy machine does not
+ *   reach.
  * - Tests of timing run alone, and their nodes and clients keep the shipped defaults.
  *
- * The runner and the helpers both read `TIMING_LANE`, so the schedule and the timeouts of a file always agree.
+ * The runner and the helpers both read `TIMING_LANE`, so the schedule and the timeouts of a file always
+ * agree.
  */
 import { join, relative } from "node:path";
 

@@ -32,8 +32,8 @@ export class NodeProcess {
   #paused = false;
 
   /**
-   * `args` are the node's flags without `--id` and `--port`. They override the timeouts of the lane. `wrapper` is a command that replaces itself with
-   * the node's.
+   * `args` are the node's flags without `--id` and `--port`. They override the timeouts of the lane.
+   * `wrapper` is a command that replaces itself with the node's.
    */
   constructor(id: string, port: number, args: readonly string[], wrapper: readonly string[] = []) {
     this.id = id;
