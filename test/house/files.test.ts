@@ -100,7 +100,7 @@ test("no test is skipped, and none excludes others", () => {
 
 test("tests wait for conditions and do not sleep", () => {
   // `Bun.sleep(0)` is a turn of the event loop, not a wait. Polling lives in test/support/eventually.ts.
-  // The one other pause, in test/support/pace.ts, only limits the rate of a background client.
+  // The one other pause, in test/support/pace.ts, only limits the rate of a client or times a stall.
   const dozing = /\bBun\.sleep(Sync)?\((?!0\))|\bsetTimeout\(\s*(resolve|done|\(\)\s*=>\s*(resolve|done)\b)/;
   expect(tests.flatMap((file) => places(file, dozing))).toEqual([]);
 });

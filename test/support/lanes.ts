@@ -32,6 +32,7 @@ export const TIMING_LANE: readonly string[] = [
   "test/e2e/redis-cluster.slow.test.ts",
   "test/e2e/redis-partial-writes.slow.test.ts",
   "test/e2e/redis-sentinel.slow.test.ts",
+  "test/e2e/stalls.slow.test.ts",
   "test/e2e/work-limits.slow.test.ts",
 ];
 
