@@ -341,7 +341,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   /** Whether this node gives up its leaderships, because its disk is slow or full or it is stopping. */
   get #mustHandOver(): boolean {
-    return this.#flusher.disk.isSlow || this.#isStopping || this.readOnlyReason !== undefined;
+    return this.#flusher.disk.isDelaying || this.#isStopping || this.readOnlyReason !== undefined;
   }
 
   /**

@@ -71,7 +71,10 @@ export class LogFlusher {
   }
 
   /** How long syncs take, and whether that is too long for a leader. */
-  get disk(): Pick<SlowDiskDetector, "isSlow" | "isSuspect" | "spells" | "syncMs" | "syncDurations"> {
+  get disk(): Pick<
+    SlowDiskDetector,
+    "isSlow" | "isDelaying" | "isSuspect" | "spells" | "syncMs" | "syncDurations"
+  > {
     return this.#disk;
   }
 

@@ -31,7 +31,7 @@ test("a disk with occasional slow syncs is fast", () => {
   const disk = new Disk();
   for (let i = 0; i < 20; i++) {
     disk.sync(20, 3);
-    disk.sync(1_950);
+    disk.sync(200);
   }
   expect(disk.pace.isSlow).toBe(false);
   expect(disk.pace.spells).toBe(0);
@@ -67,23 +67,28 @@ test("a suspended process does not blame its disk", () => {
   expect(disk.pace.spells).toBe(0);
 });
 
-test("a few long syncs in a row make a disk slow, unless they are far apart", () => {
+test("long syncs add up, unless many fast syncs or a calm time lie between them", () => {
   const disk = new Disk();
-  disk.sync(1_500, 2);
+  disk.sync(1_950);
+  disk.sync(150);
   disk.pass(5_000);
-  disk.sync(1_500, 2);
+  disk.sync(1_950);
+  disk.sync(1, 16);
+  disk.sync(1_950);
+  disk.sync(1, 2);
   expect(disk.pace.spells).toBe(0);
-  disk.sync(1_500);
+  disk.pace.syncBegan(disk.nowMs);
+  disk.pass(300);
   expect(disk.pace.isSlow).toBe(true);
 });
 
-test("a disk is suspect before it is slow, and not once it has been calm", () => {
+test("a disk is suspect before it is slow, but only for a second after a sluggish sync", () => {
   const disk = new Disk();
-  disk.sync(100, 4);
+  disk.sync(100, 6);
   expect(disk.pace.isSuspect).toBe(false);
   disk.sync(100);
   expect([disk.pace.isSuspect, disk.pace.isSlow]).toEqual([true, false]);
-  disk.pass(5_000);
+  disk.pass(1_000);
   expect(disk.pace.isSuspect).toBe(false);
 });
 

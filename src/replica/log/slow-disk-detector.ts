@@ -5,7 +5,8 @@ import { WindowedLatency } from "../windowed-latency.ts";
 
 export interface SlowDiskLimits {
   /**
-   * The disk counts as slow if one sync takes this long, or if consecutive sluggish syncs take twice as long.
+   * The disk counts as slow if one sync takes this long, or if the recent sluggish syncs together take a
+   * little longer.
    */
   readonly slowSyncMs: number;
   /** A sync that takes this long is _sluggish_. The disk counts as slow if most of the recent syncs were. */
@@ -21,6 +22,13 @@ export interface SlowDiskLimits {
 const SYNCS_KEPT = 16;
 /** The disk counts as slow if this many of the recent syncs were sluggish. */
 const SLUGGISH_SYNCS = 9;
+/** The disk is suspect if this many were. */
+const SUSPECT_SYNCS = 7;
+/**
+ * The limit for the recent sluggish syncs together, as a multiple of `slowSyncMs`. It allows for a sluggish
+ * sync after one long stall, but is reached before requests across groups give up.
+ */
+const TOTAL_FACTOR = 1.1;
 /** The maximum factor by which `calmMs` grows. */
 const CALM_FACTOR_MAX = 64;
 /** The length of one window of the sync latency statistics. */
@@ -40,13 +48,12 @@ export class SlowDiskDetector {
   #beganMs: number | undefined;
   #beganRunningMs = 0;
   #unfinishedSyncMs = 0;
-  /** The total duration of the sluggish syncs since the last fast one. */
-  #sluggishMs = 0;
-  /** Whether each of the last syncs was sluggish: a ring buffer. */
-  readonly #sluggish: boolean[] = new Array(SYNCS_KEPT).fill(false);
+  /** The durations of the recent syncs, with 0 for those that were not sluggish: a ring buffer. */
+  readonly #sluggishMs: number[] = new Array(SYNCS_KEPT).fill(0);
   #at = 0;
   #isSlow = false;
   #isSuspect = false;
+  #isDelaying = false;
   #lastBadMs = Number.NEGATIVE_INFINITY;
   #wellSinceMs = Number.NEGATIVE_INFINITY;
   #calmFactor = 1;
@@ -62,7 +69,15 @@ export class SlowDiskDetector {
     return this.#isSlow;
   }
 
-  /** Whether the disk has recently come at least halfway to counting as slow. */
+  /** Whether the disk is slow, and has just had a sluggish sync. */
+  get isDelaying(): boolean {
+    return this.#isDelaying;
+  }
+
+  /**
+   * Whether the disk is slow, or is about to be. Of two disks that behave alike, each is suspect for as long
+   * as the other `isDelaying`, with a margin before and after.
+   */
   get isSuspect(): boolean {
     return this.#isSuspect;
   }
@@ -92,9 +107,8 @@ export class SlowDiskDetector {
     this.#latency.record(tookMs);
     const seenMs = Math.min(tookMs, this.#running.at(nowMs) - this.#beganRunningMs);
     const isSluggish = seenMs >= this.#limits.sluggishSyncMs;
-    this.#sluggishMs = isSluggish ? this.#sluggishMs + seenMs : 0;
     if (isSluggish) this.#lastBadMs = nowMs;
-    this.#sluggish[this.#at] = isSluggish;
+    this.#sluggishMs[this.#at] = isSluggish ? seenMs : 0;
     this.#at = (this.#at + 1) % SYNCS_KEPT;
   }
 
@@ -119,28 +133,35 @@ export class SlowDiskDetector {
     }
     this.#running.tick(nowMs);
     this.#unfinishedSyncMs = this.#beganMs === undefined ? 0 : this.#running.at(nowMs) - this.#beganRunningMs;
-    if (this.#unfinishedSyncMs >= this.#limits.sluggishSyncMs) this.#lastBadMs = nowMs;
-    const isCalm = this.#isCalm(nowMs);
-    if (isCalm) this.#sluggishMs = 0;
-    const slowness = isCalm ? 0 : this.#slowness();
-    this.#isSuspect = slowness >= 0.5;
-    if (this.#isSlow ? !isCalm : slowness < 1) return false;
-    this.#isSlow = !this.#isSlow;
+    const wasSlow = this.#isSlow;
+    this.#judge(nowMs);
+    if (this.#isSlow === wasSlow) return false;
     if (this.#isSlow) this.#noteSpell(nowMs);
     else this.#wellSinceMs = nowMs;
     return true;
   }
 
-  /** How close the disk is to the nearest limit of `SlowDiskLimits`. It counts as slow at 1. */
-  #slowness(): number {
-    const { slowSyncMs } = this.#limits;
+  #judge(nowMs: number): void {
+    const { slowSyncMs, sluggishSyncMs } = this.#limits;
+    const currentMs = this.#unfinishedSyncMs >= sluggishSyncMs ? this.#unfinishedSyncMs : 0;
+    if (currentMs > 0) this.#lastBadMs = nowMs;
+    if (this.#isCalm(nowMs)) {
+      this.#sluggishMs.fill(0);
+      this.#isSlow = false;
+    }
     let count = 0;
-    for (const isSluggish of this.#sluggish) if (isSluggish) count++;
-    return Math.max(
-      this.#unfinishedSyncMs / slowSyncMs,
-      this.#sluggishMs / (2 * slowSyncMs),
-      count / SLUGGISH_SYNCS,
-    );
+    let totalMs = currentMs;
+    for (const durationMs of this.#sluggishMs) {
+      if (durationMs > 0) count++;
+      totalMs += durationMs;
+    }
+    this.#isSlow ||=
+      currentMs >= slowSyncMs || totalMs >= TOTAL_FACTOR * slowSyncMs || count >= SLUGGISH_SYNCS;
+    const isNearlySlow =
+      currentMs >= 2 * sluggishSyncMs || totalMs >= slowSyncMs / 2 || count >= SUSPECT_SYNCS;
+    const sinceBadMs = nowMs - this.#lastBadMs;
+    this.#isSuspect = this.#isSlow || (isNearlySlow && sinceBadMs < slowSyncMs / 2);
+    this.#isDelaying = this.#isSlow && sinceBadMs < slowSyncMs / 4;
   }
 
   #isCalm(nowMs: number): boolean {
@@ -154,7 +175,6 @@ export class SlowDiskDetector {
    */
   #noteSpell(nowMs: number): void {
     this.spells++;
-    this.#sluggish.fill(false);
     const wasSoon = nowMs - this.#wellSinceMs < this.#limits.calmMs * this.#calmFactor * 2;
     this.#calmFactor = wasSoon ? Math.min(this.#calmFactor * 2, CALM_FACTOR_MAX) : 1;
   }
