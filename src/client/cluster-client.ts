@@ -95,7 +95,11 @@ const DEFAULT_USER = "default";
 const REQUEST_TIMEOUT_MS = 5000;
 const CONNECT_TIMEOUT_MS = 1000;
 const QUIET_MS = 300;
-const SILENCE_MS = 2000;
+/**
+ * Longer than the stalls that a cluster tolerates, because a lost connection fails the Redis commands in
+ * flight.
+ */
+const SILENCE_MS = 3500;
 const SESSION_WINDOW = 1024;
 
 /**

@@ -35,7 +35,7 @@ export interface ClientOptions {
    */
   readonly quietMs?: number;
   /**
-   * When a node has been silent for this long while requests wait, its connection is closed. Default 2000 ms.
+   * When a node has been silent for this long while requests wait, its connection is closed. Default 3500 ms.
    */
   readonly silenceMs?: number;
   /**
