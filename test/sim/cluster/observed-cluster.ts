@@ -99,8 +99,8 @@ export class ObservedCluster {
     }
   }
 
-  /** Reads and writes with the client library, in a keyspace of each mode. */
-  async startLibraryClients(): Promise<void> {
+  /** Reads and writes with the client library, in a keyspace of each mode. Returns the client. */
+  async startLibraryClients(): Promise<Client> {
     const process = new SimulatedProcess(this.clock, (error) => void this.#errors.push(String(error)));
     const env = { clock: process, transport: this.#network.attach("library", process), random: this.random };
     const client = await this.run(
@@ -111,6 +111,7 @@ export class ObservedCluster {
       this.repeat(() => keyspace.put("key", "value"));
       this.repeat(() => keyspace.get("key"));
     }
+    return client;
   }
 
   /** Adds a client that repeats `request` until `stop`, and records its errors. */

@@ -60,7 +60,11 @@ const PROCESS_STALLS: Record<string, Stall> = {
 
 const DISK_STALLS: Record<string, Stall> = {
   "the syncs of all nodes stall for 1.5 s": (cluster) => holdSyncs(cluster, cluster.machines, 1_500),
-  "one sync of the leader takes 1.95 s": (cluster) => holdSyncs(cluster, [cluster.leader], 1_950),
+  "one sync of the leader takes 1.95 s": async (cluster) => {
+    await holdSyncs(cluster, [cluster.leader], 1_950);
+    // A second stall within a few syncs would show that the disk stays slow.
+    await cluster.pass(4_000);
+  },
 };
 
 async function start(layout: Layout, seed = SEED): Promise<ObservedCluster> {
@@ -71,7 +75,8 @@ async function start(layout: Layout, seed = SEED): Promise<ObservedCluster> {
 
 async function startLoaded(layout: Layout): Promise<ObservedCluster> {
   const cluster = await start(layout);
-  await cluster.startLibraryClients();
+  const client = await cluster.startLibraryClients();
+  cluster.repeat(() => client.command(["INCR", "a"]));
   await cluster.startRedisClients(cluster.machines, [...PIPELINES, LEADERLESS]);
   return cluster;
 }
@@ -155,6 +160,38 @@ describe.each([
 
   test("a leader whose disk hangs is replaced within 2.5 s", async () => {
     expect(await failoverMs(layout, true, (leader) => leader.holdLog(60_000))).toBeLessThan(2_500);
+  });
+
+  test.each([[[900]], [[1_800]], [[1_900, 0, 0]], [[60_000]]])(
+    "a leader whose syncs take %j ms hands over to followers with a few sluggish syncs",
+    async (delaysMs) => {
+      const cluster = await start(layout);
+      const { leader, machines } = cluster;
+      const others = machines.filter((machine) => machine !== leader);
+      await cluster.startRedisClients(others, ["INCR b", "GET b"]);
+      for (const machine of others) machine.logDelaysMs = [0, 0, 70];
+      await cluster.pass(3_000);
+      leader.logDelaysMs = delaysMs;
+      await cluster.clock.until(() => others.includes(cluster.leader), 4_000);
+      expect(await cluster.stop()).toEqual([]);
+    },
+  );
+
+  test("requests across groups outlast the handover from a disk that stays slow", async () => {
+    await failoverMs(layout, true, (leader) => {
+      leader.logDelaysMs = [900];
+    });
+  });
+
+  test("requests for the system group outlast a failover with an election timeout of 6 s", async () => {
+    const cluster = await start({ ...layout, timings: { electionTimeoutMs: 6_000 } });
+    const leader = cluster.machines.find(({ components }) => components!.host.systemReplica.isLeader)!;
+    leader.pause();
+    await cluster.startRedisClients(
+      cluster.machines.filter((machine) => machine !== leader),
+      ["FUNCTION FLUSH", "FUNCTION LIST", "SELECT 1"],
+    );
+    expect(await cluster.stop()).toEqual([]);
   });
 });
 

@@ -73,7 +73,7 @@ class DatabaseSearch {
   /** Every step is idempotent, so it is repeated while the system group changes its leader. */
   #ask(): void {
     askSystemGroup(
-      this.#context.server.clock,
+      this.#context.server,
       (sink) => this.#send(sink),
       (response) => this.#received(response),
     );

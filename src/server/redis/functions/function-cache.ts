@@ -88,7 +88,7 @@ export class FunctionCache {
     let attempt = { startMs: 0, revocations: 0, commands: [] as Arguments[] };
     this.#isReading = true;
     askSystemGroup(
-      clock,
+      this.#server,
       (sink) => {
         attempt = {
           startMs: clock.nowMs(),

@@ -87,14 +87,14 @@ function submit(
   position: number,
   { loadedName, ...fields }: Exclude<Parsed, string>,
 ): void {
-  const { clock, info, runId } = context.server;
+  const { info, runId } = context.server;
   const change = {
     ...fields,
     action: (context.redirects ? REPEATABLE[fields.action] : undefined) ?? fields.action,
     token: `${info.node}/${runId.slice(0, 16)}/${context.id}/${position}`,
   };
   askSystemGroup(
-    clock,
+    context.server,
     (sink) => context.execute({ kind: "changeFunctions", change, forwarded: false }, sink, 0),
     (response) => {
       const writer = context.begin(position);

@@ -5,17 +5,17 @@ import { ERRORS, errorResponse } from "../../../../protocol/errors.ts";
 import { type Features, levelOf } from "../../../../protocol/features.ts";
 import type { ClientResponse, ErrorResponse } from "../../../../protocol/messages.ts";
 import type { Clock } from "../../../env/env.ts";
+import type { ServerLimits } from "../../../net/limits.ts";
 import type { NodeInfo } from "../../node-info.ts";
 
 export interface SystemClient {
   readonly clock: Clock;
   readonly handler: RequestHandler;
   readonly features: Features;
+  readonly limits: Pick<ServerLimits, "forwardMsMax">;
   readonly info: NodeInfo;
 }
 
-/** Long enough for an election. */
-const RETRY_MS_MAX = 5000;
 const RETRY_DELAY_MS = 25;
 
 /** The error reply while the cluster cannot store functions. */
@@ -29,11 +29,11 @@ export function validateFeature({ features }: Pick<SystemClient, "features">): s
  * request must be idempotent.
  */
 export function askSystemGroup(
-  clock: Clock,
+  { clock, limits }: Pick<SystemClient, "clock" | "limits">,
   send: (sink: ReplySink) => void,
   done: (response: ClientResponse) => void,
 ): void {
-  const deadlineMs = clock.nowMs() + RETRY_MS_MAX;
+  const deadlineMs = clock.nowMs() + limits.forwardMsMax;
   let mayBeApplied = false;
   const sink: ReplySink = {
     reply: (_id, response) => {
