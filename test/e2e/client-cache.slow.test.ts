@@ -44,12 +44,14 @@ test("the death and return of the leader lose no invalidation and no notificatio
       let total = 0;
       for (let id = 0; id < writers.length; id++) {
         const value = await writer.get(`n${id}`);
-        await eventually("the cache is current", async () => (await cached.get(`n${id}`)) === value);
+        await eventually("the cache is current", async () => (await cached.get(`n${id}`)) === value, {
+          deadlineMs: 1_000,
+        });
         expect(events.filter((event) => event === `incrby n${id}`)).toHaveLength(Number(value));
         total += Number(value);
       }
       const expired = () => events.filter((event) => event.startsWith("expired"));
-      await eventually("all keys have expired", () => expired().length >= total);
+      await eventually("all keys have expired", () => expired().length >= total, { deadlineMs: 5_000 });
       expect([expired().length, new Set(expired()).size]).toEqual([total, total]);
       const { hitCount } = cached.clientSideCache!.stats();
       await cached.get("n0");

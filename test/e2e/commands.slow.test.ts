@@ -77,7 +77,9 @@ test("keys expire after their time to live, and not before", async () => {
     const startedAt = performance.now();
     expect(await client.expire(key, 250)).toBe(true);
     // No client writes meanwhile: the reads themselves advance the log's time.
-    await eventually("the key is gone", async () => (await client.get(key)) === undefined);
+    await eventually("the key is gone", async () => (await client.get(key)) === undefined, {
+      deadlineMs: 5_000,
+    });
     expect(performance.now() - startedAt).toBeGreaterThanOrEqual(250);
     expect(await client.exists(key)).toBe(false);
     expect(await client.ttl(key)).toBeUndefined();

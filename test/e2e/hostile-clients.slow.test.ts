@@ -28,6 +28,9 @@ const MIB = 1024 * 1024;
 afterAll(() => backgroundClient.stop());
 
 /** All tests share one cluster, since hostile input must not have lasting effects either. */
+/** A node closes a refused connection at once, and does not leave that to its timeouts. */
+const REFUSAL_MS_MAX = DEFAULT_SERVER_LIMITS.handshakeMsMax / 2;
+
 const cluster = sharedCluster({ shards: 4 });
 let node: NodeProcess;
 let backgroundClient: BackgroundClient;
@@ -97,7 +100,7 @@ describe("the node closes a binary connection with a reason for", () => {
       const connection = await RawConnection.open(node.port);
       await connection.handshake();
       connection.send(bytes);
-      const last = lastWords(await connection.untilClosed());
+      const last = lastWords(await connection.untilClosed(REFUSAL_MS_MAX));
       expect(last.error).toBe(error);
       expect(last.message.length).toBeGreaterThan(10);
       connection.close();
@@ -114,7 +117,7 @@ describe("the node closes a binary connection with a reason for", () => {
     test(name, async () => {
       const connection = await RawConnection.open(node.port);
       connection.send(bytes);
-      const reply = parsePreambleReply(await connection.untilClosed(), 0);
+      const reply = parsePreambleReply(await connection.untilClosed(REFUSAL_MS_MAX), 0);
       expect(reply).toMatchObject({ kind: "reply", error, version: 0 });
       expect(reply.kind === "reply" && reply.message.length).toBeGreaterThan(10);
       connection.close();
@@ -157,7 +160,7 @@ describe("the node closes a Redis connection with a reason for", () => {
     test(name, async () => {
       const connection = await RawConnection.open(node.port);
       connection.send(utf8(text));
-      expect(fromUtf8(await connection.untilClosed())).toStartWith(reason);
+      expect(fromUtf8(await connection.untilClosed(REFUSAL_MS_MAX))).toStartWith(reason);
       connection.close();
     });
   }
@@ -165,7 +168,7 @@ describe("the node closes a Redis connection with a reason for", () => {
   test("an HTTP request", async () => {
     const connection = await RawConnection.open(node.port);
     connection.send(utf8("POST / HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"));
-    await connection.untilClosed();
+    await connection.untilClosed(REFUSAL_MS_MAX);
     connection.close();
   });
 });
