@@ -68,7 +68,7 @@ test("a step with too many keys for a replicated coordinator locks nothing, and 
     shards: SHARDS,
     groups: SHARDS,
     clock,
-    timings: { electionTimeoutMs: 1250 },
+    timings: { requestTimeoutMs: 5000 },
   });
   using client = await RespClient.connect(nodes[0]!.port);
   expect(await client.call("MSET", A, "1", B, "1")).toBe("+OK");
@@ -174,11 +174,17 @@ test("a step with a long search for its keys lets others pass, and fails alone",
   let slowRuns = 0;
   let slowRunsBeforeWrite = Number.POSITIVE_INFINITY;
   let write: Promise<string> | undefined;
-  spyOn(clock, "nowMs").mockImplementation(() => nowMs() + (slowRuns * TIMINGS.requestTimeoutMs) / 20);
+  let workedMs = 0;
+  spyOn(clock, "nowMs").mockImplementation(() => nowMs() + workedMs);
   spyOn(Runs.prototype, "add").mockImplementation(function (this: Runs, ...args) {
     const isAdded = add.apply(this, args);
     if (this.list.at(-1)!.misses.guesses.size > 0) slowRuns++;
     else if (this.list.at(-1)!.steps.end === 2) slowRunsBeforeWrite = slowRuns;
+    // Like a real script, the run keeps the node alive. A jump of the clock alone would count as a stall.
+    while (workedMs < (slowRuns * TIMINGS.requestTimeoutMs) / 20) {
+      workedMs += 100;
+      nodes[0]!.node.components!.host.keepAlive();
+    }
     write ??= client.call("MSET", C, "1", D, "1");
     return isAdded;
   });
