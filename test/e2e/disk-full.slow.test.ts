@@ -98,18 +98,24 @@ test.skipIf(!canMount())(
       const client = await cluster.connect({ requestTimeoutMs: 2000 });
       const [kept] = keyOfEachShard(SHARDS, "kept") as [string];
       await client.put(kept, "here");
-      const ballasts = cluster.nodes.map(ballastOf);
-      for (const ballast of ballasts) ballast.fill();
-      await writeUntil("all disks are full", client, async () => {
-        const full = await Promise.all(cluster.nodes.map((node) => isReadOnly(cluster, node)));
-        return full.every(Boolean);
-      });
+      // The key's leader fills up last. Otherwise it could start a transfer for which no node can record a
+      // vote.
+      const leader = cluster.node((await cluster.untilServing()).shards[0]!.leader!);
+      // Leave it no room to preallocate a segment of its log, which would take long to fill.
+      ballastOf(leader).leave(DISK_BYTES / 8);
+      for (const nodes of [cluster.others(leader), [leader]]) {
+        for (const node of nodes) ballastOf(node).fill();
+        await writeUntil("the disks are full", client, async () => {
+          const full = await Promise.all(nodes.map((node) => isReadOnly(cluster, node)));
+          return full.every(Boolean);
+        });
+      }
       const refusal = await client.put(kept, LARGE).catch((error: unknown) => error);
       expect(refusal).toBeInstanceOf(FlotillaError);
       expect((refusal as FlotillaError).code).toBe("READ_ONLY");
       expect(await client.getText(kept)).toBe("here");
 
-      for (const ballast of ballasts) ballast.remove();
+      for (const node of cluster.nodes) ballastOf(node).remove();
       await eventually("writes succeed again", () => client.put(kept, "there"));
       expect(await client.getText(kept)).toBe("there");
       await judge(workload, client);

@@ -2,9 +2,18 @@
  * Runs processes on a small in-memory file system of their own, with short writes and ENOSPC from the kernel.
  * Linux only, and only if users may mount file systems in their own namespace.
  */
-import { closeSync, mkdtempSync, openSync, rmdirSync, rmSync, writeSync } from "node:fs";
+import {
+  appendFileSync,
+  closeSync,
+  mkdtempSync,
+  openSync,
+  rmdirSync,
+  rmSync,
+  statfsSync,
+  writeSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { FileError } from "../../src/env/env.ts";
 
 const CHUNK_BYTES = 64 * 1024;
@@ -53,6 +62,12 @@ export class Ballast {
     }
     closeSync(file);
     return written;
+  }
+
+  /** Takes all free space except `freeBytes`, without ever filling the disk. */
+  leave(freeBytes: number): void {
+    const { bavail, bsize } = statfsSync(dirname(this.#path));
+    appendFileSync(this.#path, new Uint8Array(bavail * bsize - freeBytes));
   }
 
   remove(): void {
