@@ -116,7 +116,7 @@ const STALL_TICKS = 4;
  * quiescent replicas (`Replica.keepAlive` says why). That is well within an election timeout.
  */
 const WAKE_AT_SILENCE = 0.25;
-/** How often a node with a full disk tries to hand over the groups that it still leads. */
+/** How often a node with a full or slow disk tries to hand over the groups that it still leads. */
 const HANDOVER_RETRY_MS = 200;
 
 export class ReplicaHost implements Omit<PeerListener, "reported"> {
@@ -161,7 +161,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   #keepAliveAtMs = 0;
   #tickedAtMs = 0;
   readonly #running: RunningTime;
-  /** When this node last began to hand over its leaderships because its disk was full. */
+  /** When this node last began to hand over its leaderships. */
   #handedOverMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: HostDependencies) {
@@ -621,7 +621,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#flusher.tick(nowMs);
     for (const replica of this.#changingMembers) this.#followMembersOf(replica);
     if (mayTakePart) for (const replica of this.#balancer.toCampaign(nowMs)) replica.campaign();
-    this.#handOverWhenFull(nowMs);
+    this.#retryHandover(nowMs);
     this.#deps.onTick();
     if (nowMs - this.#lastMaintenanceMs < this.#deps.timings.maintenanceMs) return;
     this.#lastMaintenanceMs = nowMs;
@@ -629,12 +629,11 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * While the disk has no room for the log or for tables, this node refuses writes. So the node transfers its
-   * leaderships at once. It retries after `HANDOVER_RETRY_MS`, because a successor may not have had the whole
-   * log at the first attempt.
+   * Transfers the leaderships of a node that must give them up. It retries after `HANDOVER_RETRY_MS`, because
+   * a successor may have declined, or may not have had the whole log.
    */
-  #handOverWhenFull(nowMs: number): void {
-    if (this.readOnlyReason === undefined || nowMs < this.#handedOverMs + HANDOVER_RETRY_MS) return;
+  #retryHandover(nowMs: number): void {
+    if (!this.#mustHandOver || nowMs < this.#handedOverMs + HANDOVER_RETRY_MS) return;
     this.#handedOverMs = nowMs;
     this.#transferAll();
   }
@@ -658,8 +657,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       replica.maintain(seals.flushedIndex(replica.group), this.history.oldestSegment, mayForget);
     }
     this.followMembers();
-    if (this.#mustHandOver) this.#transferAll();
-    else
+    if (!this.#mustHandOver)
       for (const { replica, to } of this.#balancer.toTransfer(this.#replicas, nowMs))
         replica.transferLeadership(to);
     this.#deps.onMaintenance();

@@ -115,11 +115,14 @@ export class LogFlusher {
       return;
     }
     const { unfinishedSyncMs, syncMs, spells } = this.#disk;
-    this.#deps.log.warn("the disk is slow: this node hands over leadership", {
-      unfinishedSyncMs,
-      syncMs,
-      spells,
-    });
+    this.#deps.log.warn(
+      "the disk is slow: this node hands over leadership where another replica has a faster disk",
+      {
+        unfinishedSyncMs,
+        syncMs,
+        spells,
+      },
+    );
     this.#deps.handOver();
   }
 

@@ -52,8 +52,9 @@ export class SlowDiskDetector {
   readonly #sluggishMs: number[] = new Array(SYNCS_KEPT).fill(0);
   #at = 0;
   #isSlow = false;
-  #isSuspect = false;
-  #isDelaying = false;
+  #tickedMs = 0;
+  #suspectUntilMs = 0;
+  #delayingUntilMs = 0;
   #lastBadMs = Number.NEGATIVE_INFINITY;
   #wellSinceMs = Number.NEGATIVE_INFINITY;
   #calmFactor = 1;
@@ -69,9 +70,9 @@ export class SlowDiskDetector {
     return this.#isSlow;
   }
 
-  /** Whether the disk is slow, and has just had a sluggish sync. */
+  /** Whether the disk is slow, and has just been at one of its limits. */
   get isDelaying(): boolean {
-    return this.#isDelaying;
+    return this.#tickedMs < this.#delayingUntilMs;
   }
 
   /**
@@ -79,7 +80,7 @@ export class SlowDiskDetector {
    * as the other `isDelaying`, with a margin before and after.
    */
   get isSuspect(): boolean {
-    return this.#isSuspect;
+    return this.#isSlow || this.#tickedMs < this.#suspectUntilMs;
   }
 
   /** The latency of syncs, in milliseconds. */
@@ -131,6 +132,7 @@ export class SlowDiskDetector {
       this.#latency.rotate();
       this.#windowStartedMs = nowMs;
     }
+    this.#tickedMs = nowMs;
     this.#running.tick(nowMs);
     this.#unfinishedSyncMs = this.#beganMs === undefined ? 0 : this.#running.at(nowMs) - this.#beganRunningMs;
     const wasSlow = this.#isSlow;
@@ -142,7 +144,7 @@ export class SlowDiskDetector {
   }
 
   #judge(nowMs: number): void {
-    const { slowSyncMs, sluggishSyncMs } = this.#limits;
+    const { slowSyncMs, sluggishSyncMs, calmMs } = this.#limits;
     const currentMs = this.#unfinishedSyncMs >= sluggishSyncMs ? this.#unfinishedSyncMs : 0;
     if (currentMs > 0) this.#lastBadMs = nowMs;
     if (this.#isCalm(nowMs)) {
@@ -155,13 +157,21 @@ export class SlowDiskDetector {
       if (durationMs > 0) count++;
       totalMs += durationMs;
     }
-    this.#isSlow ||=
+    // Followers sync only what their leader sends. The next stall of a shared disk may therefore catch only
+    // the leader, so a long stall keeps a disk suspect for longer.
+    if (totalMs >= slowSyncMs / 2) this.#suspectFor(calmMs);
+    else if (currentMs >= 2 * sluggishSyncMs || count >= SUSPECT_SYNCS) this.#suspectFor(slowSyncMs / 2);
+    const isAtLimit =
       currentMs >= slowSyncMs || totalMs >= TOTAL_FACTOR * slowSyncMs || count >= SLUGGISH_SYNCS;
-    const isNearlySlow =
-      currentMs >= 2 * sluggishSyncMs || totalMs >= slowSyncMs / 2 || count >= SUSPECT_SYNCS;
-    const sinceBadMs = nowMs - this.#lastBadMs;
-    this.#isSuspect = this.#isSlow || (isNearlySlow && sinceBadMs < slowSyncMs / 2);
-    this.#isDelaying = this.#isSlow && sinceBadMs < slowSyncMs / 4;
+    // At the start of a stall, give the other nodes time to report that they have it too.
+    if (isAtLimit && (currentMs === 0 || currentMs >= 4 * sluggishSyncMs)) {
+      this.#isSlow = true;
+      this.#delayingUntilMs = this.#lastBadMs + slowSyncMs / 4;
+    }
+  }
+
+  #suspectFor(durationMs: number): void {
+    this.#suspectUntilMs = Math.max(this.#suspectUntilMs, this.#lastBadMs + durationMs);
   }
 
   #isCalm(nowMs: number): boolean {

@@ -208,3 +208,13 @@ test.each([
     });
   },
 );
+
+test("the leadership stays if a second stall of all disks catches only the leader in a sync", async () => {
+  const cluster = await start({ nodes: 3, groups: 1 });
+  await cluster.startRedisClients([cluster.leader], ["INCR a"]);
+  await expectNoEffect(cluster, async () => {
+    await holdSyncs(cluster, cluster.machines, 1_500);
+    await cluster.pass(500);
+    await holdSyncs(cluster, [cluster.leader], 1_500);
+  });
+});
