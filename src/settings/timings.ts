@@ -46,10 +46,11 @@ export const TIMING_SETTINGS = {
   },
   electionTimeoutMs: {
     ...milliseconds(1_000),
-    defaultText: "1000, but 500 with leases or if another timing is set too short for 1000",
+    defaultText:
+      "1000, but 500 with leases or if --idle-ms is below 1000, or --request-timeout-ms or --lost-after-ms below 4000",
     help: "a follower starts an election if it hears nothing from its leader for this long, plus a short delay",
     details:
-      "Raise the timeout if leaders change often because the machines stall, or because the network or the disks are slow. Above 1000, the times after which a peer counts as down and a disk as slow grow in proportion.",
+      "Raise the timeout if leaders change often because the machines stall, or because the network or the disks are slow. Above 1000, the times after which a peer counts as down and a disk as slow grow in proportion. With the default tick, the other timings allow values from 150 to 21600000.",
     cost: "With a longer timeout, requests wait longer for a new leader after a machine or its network fails. With a shorter timeout, brief delays cause needless elections.",
     rollingRestart: ONLY_WITHOUT_LEASES,
   },
