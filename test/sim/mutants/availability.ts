@@ -17,12 +17,10 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     "if (this.#hasDownNodes) this.#reviveNodes(pending.attempts > 1);",
     "",
   ]),
-  unavailable(
-    "node-without-room-for-tables-keeps-its-shards",
-    HOST,
-    [" || this.readOnlyReason !== undefined;", ";"],
-    ["this.#handOverWhenFull(nowMs);", ""],
-  ),
+  unavailable("node-without-room-for-tables-keeps-its-shards", HOST, [
+    " || this.readOnlyReason !== undefined;",
+    ";",
+  ]),
   unavailable("deposed-leader-lets-its-writes-wait", "src/replica/replica.ts", [
     "led || ++this.#deposedTicks >= this.#ticksToLearn",
     "led && this.#deposedTicks < 0",

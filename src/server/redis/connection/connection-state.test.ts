@@ -90,7 +90,7 @@ test("a binary login gets a temporary error until the node knows its users, and 
 
 test.each(TEMPORARY)("no command runs after a SELECT that failed with %s", async (error) => {
   const clock = pushableClock();
-  const { port, handler } = await start({}, { clock });
+  const { port, handler } = await start({ forwardMsMax: 5000 }, { clock });
   handler.held = [];
   using client = await selectAndWrite(port);
   await waitFor(() => handler.held!.length === 1);
