@@ -84,6 +84,9 @@ export async function runNode(argv: readonly string[], requests: StopRequests): 
     await node.start();
     started = node;
     log.info("sized to the limits of this process", sizes);
+    // The defaults of these two depend on other settings.
+    const { electionTimeoutMs, requestTimeoutMs } = completeTimings(config.timings);
+    log.info("timeouts in effect", { electionTimeoutMs, requestTimeoutMs });
     if (config.compression !== undefined)
       log.info("compression of new data files", { method: config.compression.join() });
     const { id, dataDirectory: data } = config;

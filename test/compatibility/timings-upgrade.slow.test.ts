@@ -8,10 +8,10 @@ const RELEASED = await releasedNodes(RELEASES.filter(({ version }) => version ==
 
 describe.each(RELEASED)("$version", ({ main }) => {
   test.each([
-    { name: "the defaults", flags: [] },
-    { name: "leases", flags: ["--lease-drift-percent", "10"] },
-    { name: "a short request timeout", flags: ["--request-timeout-ms", "3000"] },
-  ])("is upgraded node by node with $name", async ({ flags }) => {
+    { name: "the defaults", flags: [], electionMs: 1000 },
+    { name: "leases", flags: ["--lease-drift-percent", "10"], electionMs: 500 },
+    { name: "a short request timeout", flags: ["--request-timeout-ms", "3000"], electionMs: 500 },
+  ])("is upgraded node by node with $name", async ({ flags, electionMs }) => {
     const cluster = await TestCluster.prepare({ shards: "default", flags });
     await using _ = { [Symbol.asyncDispose]: () => cluster.close() };
     await Promise.all(cluster.nodes.map((node) => node.start(main)));
@@ -23,6 +23,9 @@ describe.each(RELEASED)("$version", ({ main }) => {
       expect(await client.increment("counter")).toBe(BigInt(step + 1));
       await node.start();
       await cluster.untilCaughtUp(node);
+      expect(node.lines.join("\n")).toMatch(
+        new RegExp(`timeouts in effect.* electionTimeoutMs=${electionMs} `),
+      );
     }
   });
 });
