@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { RedisClient } from "bun";
 import { plainTable } from "../../src/cli/table.ts";
 import type { NodeProcess } from "../../test/support/node-process.ts";
+import { withMemory } from "../../test/support/programs.ts";
 import { sendWithRetries, type Words } from "../compare/redis-load.ts";
 import { type Servers, startFlotilla } from "../compare/servers.ts";
 
@@ -50,8 +51,7 @@ export async function startNode(wrapper: readonly string[] = [], checkout?: stri
 
 /** The node and its JavaScript heap size themselves as they do in a control group of `SMALL_MACHINE_MIB`. */
 export async function startSmallNode(checkout?: string): Promise<BenchNode> {
-  const preload = `BUN_OPTIONS=--preload=${join(import.meta.dir, "small-machine.ts")}`;
-  const node = await startNode(["env", `BUN_JSC_forceRAMSize=${SMALL_MACHINE_MIB * MIB}`, preload], checkout);
+  const node = await startNode(withMemory(SMALL_MACHINE_MIB * MIB), checkout);
   const output = node.process.lines.join("\n");
   if (output.includes(`memoryMiB=${SMALL_MACHINE_MIB} `)) return node;
   await node[Symbol.asyncDispose]();

@@ -7,6 +7,7 @@ import { RedisClient } from "bun";
 import { eventually } from "../../test/support/eventually.ts";
 import { freePorts } from "../../test/support/free-port.ts";
 import { cpuSecondsOf, NodeProcess } from "../../test/support/node-process.ts";
+import { withMemory } from "../../test/support/programs.ts";
 import { RespClient } from "../../test/support/server/resp-client.ts";
 import { MIB, SMALL_MACHINE_MIB } from "../collections/bench-node.ts";
 
@@ -30,11 +31,7 @@ export type Figures = Readonly<Record<string, number>>;
 type Server = Pick<NodeProcess, "port" | "pid"> & { kill(): Promise<unknown> };
 
 export const WAIT_MS_MAX = 1_800_000;
-const SMALL_MACHINE = [
-  "env",
-  `BUN_JSC_forceRAMSize=${SMALL_MACHINE_MIB * MIB}`,
-  `BUN_OPTIONS=--preload=${join(import.meta.dir, "../collections/small-machine.ts")}`,
-];
+const SMALL_MACHINE = withMemory(SMALL_MACHINE_MIB * MIB);
 /** The default of 4 GiB would hold all the data. */
 const KVROCKS_CACHE_MIB = SMALL_MACHINE_MIB / 4;
 

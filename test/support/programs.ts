@@ -24,3 +24,8 @@ export function preloading(file: string): readonly string[] {
   // Bun splits the variable at spaces, which the path of the checkout may contain.
   return ["env", `BUN_OPTIONS=--preload ./${relative(".", file)}`];
 }
+
+/** A wrapper under which a node and its JavaScript heap size themselves for `bytes` of memory. */
+export function withMemory(bytes: number): readonly string[] {
+  return [...preloading(join(import.meta.dir, "small-memory.ts")), `BUN_JSC_forceRAMSize=${bytes}`];
+}
