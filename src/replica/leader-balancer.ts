@@ -127,6 +127,21 @@ export class LeaderBalancer {
     return able[replica.group % able.length];
   }
 
+  /** Whether other voters of the group are connected, and all of those decline to lead. */
+  othersDecline(replica: Replica): boolean {
+    const others = this.#connectedVoters(replica);
+    return others.length > 0 && others.every((node) => this.#declining.has(node));
+  }
+
+  /** Whether the other connected voters are a majority, so that they need no vote from this node. */
+  hasMajorityWithoutSelf(replica: Replica): boolean {
+    return 2 * this.#connectedVoters(replica).length > replica.members.voters.length;
+  }
+
+  #connectedVoters(replica: Replica): NodeId[] {
+    return replica.members.voters.filter((node) => node !== this.#self && this.#connectedSinceMs.has(node));
+  }
+
   /**
    * Returns the time at which a new replica may campaign: `settleMs` after it has both been added and become
    * connected to a majority of its group.

@@ -199,6 +199,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
         removals: this.#removals,
         wake: (replica) => this.wake(replica),
         handOver: () => void this.#transferAll(),
+        othersDecline: (replica) => this.#balancer.othersDecline(replica),
         guard: (work) => this.#guard(work),
         timer: (delayMs, callback) => this.#timer(delayMs, callback),
       },
@@ -462,10 +463,13 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   /** Begins to transfer every leadership that another node can take. Returns the number of transfers. */
   #transferAll(): number {
+    const isOnlySlow = !this.#isStopping && this.readOnlyReason === undefined;
     let count = 0;
     for (const replica of this.#replicas) {
       const to = this.#balancer.successor(replica);
       if (to === undefined) continue;
+      // A successor that needs the slow disk gains nothing, and its elections time out waiting for the vote.
+      if (isOnlySlow && !this.#balancer.hasMajorityWithoutSelf(replica)) continue;
       count++;
       replica.transferLeadership(to);
     }

@@ -25,6 +25,8 @@ export interface LogFlusherDependencies {
   readonly wake: (replica: Replica) => void;
   /** Called when the disk becomes full or slow, so that this node transfers its leaderships. */
   readonly handOver: () => void;
+  /** Whether the other voters of the replica's group all decline to lead. */
+  readonly othersDecline: (replica: Replica) => boolean;
   /** Runs `work`. An error stops the node. */
   readonly guard: (work: () => void) => void;
   readonly timer: (delayMs: number, callback: () => void) => void;
@@ -158,13 +160,15 @@ export class LogFlusher {
   }
 
   #flushEnded(): void {
-    const { clock, log, removals, wake } = this.#deps;
+    const { clock, log, othersDecline, removals, wake } = this.#deps;
     if (this.#diskFull !== undefined) {
       this.#diskFull = undefined;
       log.info("the Raft log can be written again: this node accepts writes again");
     }
     const nowMs = clock.nowMs();
-    this.#disk.syncEnded(nowMs);
+    const wasShared =
+      nowMs - this.#beganMs >= this.#options.sluggishSyncMs && this.#flushing!.values().some(othersDecline);
+    this.#disk.syncEnded(nowMs, wasShared);
     this.#shortSyncs = nowMs - this.#beganMs < SHORT_SYNC_MS ? this.#shortSyncs + 1 : 0;
     const flushed = this.#flushing!;
     this.#flushing = undefined;

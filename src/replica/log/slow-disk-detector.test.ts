@@ -125,3 +125,15 @@ test("a failed sync does not count", () => {
   disk.pass(3_000);
   expect(disk.pace.isSlow).toBe(false);
 });
+
+test("the backoff after earlier spells does not make the detector remember syncs for longer", () => {
+  const disk = new Disk();
+  for (const pauseMs of [6_000, 600_000]) {
+    disk.sync(2_000);
+    disk.pass(pauseMs);
+  }
+  disk.sync(1_500);
+  disk.pass(8_000);
+  disk.sync(1_500);
+  expect(disk.pace.spells).toBe(2);
+});

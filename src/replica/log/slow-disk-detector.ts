@@ -5,7 +5,7 @@ import { WindowedLatency } from "../windowed-latency.ts";
 
 export interface SlowDiskLimits {
   /**
-   * The disk counts as slow if one sync takes this long, or if the recent sluggish syncs together take a
+   * The disk counts as slow if one sync takes this long, or if the recent long syncs together take a
    * little longer.
    */
   readonly slowSyncMs: number;
@@ -24,9 +24,11 @@ const SYNCS_KEPT = 16;
 const SLUGGISH_SYNCS = 9;
 /** The disk is suspect if this many were. */
 const SUSPECT_SYNCS = 7;
+/** A sync is _long_ from this multiple of `sluggishSyncMs` on. */
+const LONG_FACTOR = 4;
 /**
- * The limit for the recent sluggish syncs together, as a multiple of `slowSyncMs`. It allows for a sluggish
- * sync after one long stall, but is reached before requests across groups give up.
+ * The limit for the recent long syncs together, as a multiple of `slowSyncMs`. One stall below `slowSyncMs`
+ * does not reach it, but a disk that stays slow does before requests across groups give up.
  */
 const TOTAL_FACTOR = 1.1;
 /** The maximum factor by which `calmMs` grows. */
@@ -102,7 +104,8 @@ export class SlowDiskDetector {
     this.#beganRunningMs = this.#running.at(nowMs);
   }
 
-  syncEnded(nowMs: number): void {
+  /** `wasShared` says that the disks of the other nodes stalled too. */
+  syncEnded(nowMs: number, wasShared = false): void {
     const tookMs = nowMs - this.#beganMs!;
     this.#beganMs = undefined;
     this.#latency.record(tookMs);
@@ -110,6 +113,11 @@ export class SlowDiskDetector {
     const isSluggish = seenMs >= this.#limits.sluggishSyncMs;
     if (isSluggish) this.#lastBadMs = nowMs;
     this.#sluggishMs[this.#at] = isSluggish ? seenMs : 0;
+    // A follower syncs only what its leader sends, so it can miss the next stall of shared storage. The
+    // leader would then hand over, if this stall still counted as long.
+    if (isSluggish && wasShared)
+      for (const [at, ms] of this.#sluggishMs.entries())
+        this.#sluggishMs[at] = Math.min(ms, this.#limits.sluggishSyncMs);
     this.#at = (this.#at + 1) % SYNCS_KEPT;
   }
 
@@ -147,35 +155,23 @@ export class SlowDiskDetector {
     const { slowSyncMs, sluggishSyncMs, calmMs } = this.#limits;
     const currentMs = this.#unfinishedSyncMs >= sluggishSyncMs ? this.#unfinishedSyncMs : 0;
     if (currentMs > 0) this.#lastBadMs = nowMs;
-    if (this.#isCalm(nowMs)) {
-      this.#sluggishMs.fill(0);
-      this.#isSlow = false;
-    }
+    if (nowMs - this.#lastBadMs >= calmMs * this.#calmFactor) this.#isSlow = false;
+    if (nowMs - this.#lastBadMs >= calmMs) this.#sluggishMs.fill(0);
     let count = 0;
     let totalMs = currentMs;
     for (const durationMs of this.#sluggishMs) {
       if (durationMs > 0) count++;
-      totalMs += durationMs;
+      if (durationMs >= LONG_FACTOR * sluggishSyncMs) totalMs += durationMs;
     }
-    // Followers sync only what their leader sends. The next stall of a shared disk may therefore catch only
-    // the leader, so a long stall keeps a disk suspect for longer.
-    if (totalMs >= slowSyncMs / 2) this.#suspectFor(calmMs);
-    else if (currentMs >= 2 * sluggishSyncMs || count >= SUSPECT_SYNCS) this.#suspectFor(slowSyncMs / 2);
+    if (currentMs >= 2 * sluggishSyncMs || totalMs >= slowSyncMs / 2 || count >= SUSPECT_SYNCS)
+      this.#suspectUntilMs = this.#lastBadMs + slowSyncMs / 2;
     const isAtLimit =
       currentMs >= slowSyncMs || totalMs >= TOTAL_FACTOR * slowSyncMs || count >= SLUGGISH_SYNCS;
     // At the start of a stall, give the other nodes time to report that they have it too.
-    if (isAtLimit && (currentMs === 0 || currentMs >= 4 * sluggishSyncMs)) {
+    if (isAtLimit && (currentMs === 0 || currentMs >= LONG_FACTOR * sluggishSyncMs)) {
       this.#isSlow = true;
       this.#delayingUntilMs = this.#lastBadMs + slowSyncMs / 4;
     }
-  }
-
-  #suspectFor(durationMs: number): void {
-    this.#suspectUntilMs = Math.max(this.#suspectUntilMs, this.#lastBadMs + durationMs);
-  }
-
-  #isCalm(nowMs: number): boolean {
-    return nowMs - this.#lastBadMs >= this.#limits.calmMs * this.#calmFactor;
   }
 
   /**
