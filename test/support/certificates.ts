@@ -1,5 +1,6 @@
 /** Certificates for tests, made by the product's own commands. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { sign, X509Certificate } from "node:crypto";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import {
@@ -25,9 +26,25 @@ export class TestCertificates {
     return this;
   }
 
-  /** A certificate that has expired. */
+  /**
+   * A certificate that has expired. Recent versions of OpenSSL refuse a negative number of days, so this
+   * changes the dates of a valid certificate, and signs it again.
+   */
   expired(node: string): this {
-    createNodeCertificate(this.directory, node, [], -1);
+    const { cert } = createNodeCertificate(this.directory, node, []);
+    const der = Buffer.from(new X509Certificate(readFileSync(cert)).raw);
+    // The DER encoding is the signed part, the algorithm and the signature. No length may change.
+    const signedEnd = 8 + der.readUInt16BE(6);
+    const signature = der.subarray(signedEnd + 2 + der[signedEnd + 1]! + 3);
+    const validity = der.indexOf(Buffer.of(0x30, 30, 0x17, 13));
+    der.write("200101", validity + 4);
+    der.write("200102", validity + 19);
+    const key = readFileSync(authorityIn(this.directory).key);
+    let renewed: Buffer;
+    do renewed = sign("sha256", der.subarray(4, signedEnd), key);
+    while (renewed.length !== signature.length);
+    signature.set(renewed);
+    writeFileSync(cert, new X509Certificate(der).toString());
     return this;
   }
 
