@@ -67,7 +67,8 @@ test("the leader hands over if its disk hangs on after a stall of all disks", as
   const { leader, others, expectHandover } = await start();
   leader.holdLog(60_000);
   for (const machine of others) machine.holdLog(1_500);
-  await expectHandover(3_000);
+  // The leader may wait for the followers before it begins the sync that hangs.
+  await expectHandover(1_500 + 2_300);
 });
 
 test("the leader hands over if its disk hangs some time after repeated stalls of all disks", async () => {
