@@ -46,6 +46,25 @@ test("starting the interpreter sends heartbeats, and does not count towards the 
   expect(heartbeats).toBeGreaterThan(5);
 });
 
+test.each([
+  ["at their end", "s .. id"],
+  ["in the middle", "s:sub(1, 500) .. id .. s:sub(501)"],
+  ["at their start", "id .. s"],
+])("long strings that differ only %s cost no more than random ones", (_, expression) => {
+  // The interpreter reads the clock, and so sends a heartbeat, after a fixed number of loop iterations.
+  const costOf = (id: string, length: number): number => {
+    let heartbeats = 0;
+    const script = `local t, s = {}, ('x'):rep(${length})
+      for i = 1, 1000 do local id = ${id} t[i] = ${expression} .. '}' end return #t`;
+    const run = scriptHost();
+    run("return 1");
+    expect(run(script, () => heartbeats++)).toBe(":1000");
+    return heartbeats;
+  };
+  // The second id is so long that any sample of the string's bytes includes some of it.
+  expect(costOf("1000 + i", 1000)).toBeLessThan(2 * costOf("((10000 + i) .. ''):rep(40)", 804));
+});
+
 test("a command may take as many arguments as fit on Lua's stack", () => {
   const run = scriptHost({}, (args, reply) => void reply.arrayHeader(args.length > 8000 ? 0 : 1));
   expect(run("local t = {} for i = 1, 7999 do t[i] = i end return redis.call('a', 'b', unpack(t))")).toBe(

@@ -19,6 +19,8 @@ const FUNCTIONS = {
 } as const;
 /** The instruction of `luaD_precall` that loads the frame size for the stack check. */
 const FRAME_SIZE_OFFSET = 0xadc9;
+/** The instruction of `luaS_newlstr` that computes how many bytes the hash skips after each one that it reads. */
+const HASH_GAP_OFFSET = 0x1a776;
 
 /**
  * The host functions that the patches call: their slots after the end of the function table, and their type
@@ -109,6 +111,17 @@ const CHECK_ALLOCATION = when(
  */
 const RESERVE_TWO_FRAMES = [...constant(2), MULTIPLY];
 
+/**
+ * Lua 5.1 interns every string, and hashes at most 32 of its bytes. Long strings that differ elsewhere would
+ * share one chain of the table, so that creating them takes quadratic time.
+ */
+const HASH_ALL_BYTES = [DROP, ...constant(0)];
+
+const CODE_AFTER: ReadonlyMap<number, Code> = new Map([
+  [FRAME_SIZE_OFFSET, RESERVE_TWO_FRAMES],
+  [HASH_GAP_OFFSET, HASH_ALL_BYTES],
+]);
+
 const ENTRY_CODE: ReadonlyMap<number, Code> = new Map([
   [FUNCTIONS.luaH_set, CHECK_WRITABLE],
   [FUNCTIONS.luaH_setnum, CHECK_WRITABLE],
@@ -130,9 +143,6 @@ export function patchLua(binary: Uint8Array, onProgress: () => void): Uint8Array
       onProgress();
       return ENTRY_CODE.get(IMPORTED_FUNCTIONS + index) ?? [];
     },
-    after: ({ opcode, offset }) => {
-      if (opcode === LOOP) return COUNT_ITERATION;
-      return offset === FRAME_SIZE_OFFSET ? RESERVE_TWO_FRAMES : undefined;
-    },
+    after: ({ opcode, offset }) => (opcode === LOOP ? COUNT_ITERATION : CODE_AFTER.get(offset)),
   });
 }
