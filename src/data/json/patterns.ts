@@ -28,6 +28,8 @@ const TOKEN =
 const IGNORES_CASE = /\(\?[a-z]*i/i;
 /** The end of a range, if it may lie beyond ASCII. */
 const RANGE_END = /-(?:\\x\{([\da-f]+)\}|\\?(\P{ASCII}))/giu;
+/** The start of a part that RE2 rejects and Redis accepts: a Unicode property or escape, or a flag. */
+const RUST_ONLY = /^(?:\\[pPuU]|\(\?[imsU-]*[xuR])/;
 
 /** Compiles each expression once for the evaluation of one path. */
 export class Patterns {
@@ -58,21 +60,35 @@ export class Patterns {
       throw new JsonError(`ERR a regular expression may have at most ${PATTERN_BYTES_MAX} bytes`);
     const source = fromUtf8(pattern);
     if (!this.#compiled.has(source)) {
-      if (foldedCharacters(source) > FOLDED_CHARACTERS_MAX)
-        throw new JsonError("ERR the ranges of a regular expression that ignores case are too wide");
-      // Compiling 500 bytes of repetitions can take 150 MiB, so an estimate refuses the worst ones first.
-      const isFarTooLarge = estimatedSize(source) > 2 * INSTRUCTIONS_MAX;
-      const expression = isFarTooLarge ? undefined : compile(source);
-      if (isFarTooLarge || (expression?.programSize() ?? 0) > INSTRUCTIONS_MAX)
-        throw new JsonError(
-          `ERR a regular expression may compile to at most ${INSTRUCTIONS_MAX} instructions`,
-        );
+      // Charge first, because a compilation that ends in a refusal takes as long as any other.
       this.#work.charge(COMPILATION_BYTES);
       if (this.#compiled.size === KEPT_PATTERNS_MAX) this.#compiled.clear();
-      this.#compiled.set(source, expression);
+      this.#compiled.set(source, compile(source));
     }
     return this.#compiled.get(source);
   }
+}
+
+/** Whether a filter can use the expression: RE2 accepts it, and it is within the limits. */
+export function isUsablePattern(source: string): boolean {
+  try {
+    return Buffer.byteLength(source) <= PATTERN_BYTES_MAX && compile(source) !== undefined;
+  } catch (error) {
+    if (error instanceof JsonError) return false;
+    throw error;
+  }
+}
+
+/** Returns `undefined` if the expression is invalid. Throws `JsonError` if only Flotilla cannot use it. */
+function compile(source: string): RE2JS | undefined {
+  if (foldedCharacters(source) > FOLDED_CHARACTERS_MAX)
+    throw new JsonError("ERR the ranges of a regular expression that ignores case are too wide");
+  // Compiling 500 bytes of repetitions can take 150 MiB, so an estimate refuses the worst ones first.
+  const isFarTooLarge = estimatedSize(source) > 2 * INSTRUCTIONS_MAX;
+  const expression = isFarTooLarge ? undefined : compileWithLibrary(source);
+  if (isFarTooLarge || (expression?.programSize() ?? 0) > INSTRUCTIONS_MAX)
+    throw new JsonError(`ERR a regular expression may compile to at most ${INSTRUCTIONS_MAX} instructions`);
+  return expression;
 }
 
 /** The number of tokens in an expression, with each repetition written out. */
@@ -83,7 +99,8 @@ function estimatedSize(source: string): number {
   let itemStart = 0;
   for (const [token, count, quotedText] of source.matchAll(TOKEN)) {
     if (count !== undefined) {
-      size = itemStart + (size - itemStart) * Number(count);
+      // `{0,}` needs one copy of its item, and the library expands the item of `{0}` before it drops it.
+      size = itemStart + (size - itemStart) * Math.max(1, Number(count));
       continue;
     }
     if (token.startsWith("(")) groupStarts.push(size);
@@ -101,13 +118,25 @@ function foldedCharacters(source: string): number {
   return count;
 }
 
-function compile(source: string): RE2JS | undefined {
+function compileWithLibrary(source: string): RE2JS | undefined {
   // Most nodes never need the library, so they do not load it at their start.
   const library: typeof import("re2js") = require("re2js");
   try {
     return library.RE2JS.compile(source);
   } catch (error) {
-    if (error instanceof library.RE2JSException) return undefined;
-    throw error;
+    if (!(error instanceof library.RE2JSSyntaxException)) throw error;
+    const part = error.getPattern() ?? "";
+    if (error.getDescription() === "invalid repeat count") {
+      const [least = 0, most = least] = part.match(/\d+/g)?.map(Number) ?? [];
+      if (least > most) return undefined;
+      throw new JsonError(
+        "ERR a regular expression may repeat an item at most 1000 times, also with nested counts",
+      );
+    }
+    if (error.getDescription() !== "invalid nested repetition operator" && !RUST_ONLY.test(part))
+      return undefined;
+    throw new JsonError(
+      `ERR a regular expression may only use the syntax of RE2, found ${JSON.stringify(part)}`,
+    );
   }
 }

@@ -120,6 +120,9 @@ test.each([
 test.each([
   `(?:${"()".repeat(250)}){1000}`,
   `((${"a".repeat(490)}){1,30}){30,}`,
+  `(?:(?:${"()".repeat(240)}){1000}){0,}`,
+  `(?:(?:${"()".repeat(240)}){1000}){0}`,
+  `(?:(?:${"()".repeat(240)}){1000}){0,0}`,
   `(${"a".repeat(480)}[(][](][[:word:](]\\(){1000}`,
   `(${"a".repeat(490)}\\Q(\\E){1000}`,
 ])("the large expression %# is refused before it is compiled", (pattern) => {
@@ -157,6 +160,36 @@ test("a match builds no automaton, whose cost does not follow from the size of t
 test("neither adjacent repetitions nor the name of a group make an expression too large", () => {
   const pattern = `(?P<a_group_with_a_very_long_name>b){0,1000}${"([0-9a-f]{1,4}:){0,7}".repeat(20)}\\x{2000}{0,100}a`;
   expect(matchesOf(`$[?@ =~ ${JSON.stringify(pattern)}]`, documentOf('["a"]'))).toHaveLength(1);
+});
+
+test.each([
+  "^.{1,2000}$",
+  "(a{40}){40}",
+  "a{1}{2}",
+  "(?x) a",
+  String.raw`\p{Letter}`,
+  String.raw`\p{sc=Latin}`,
+  String.raw`\u0061`,
+])("%s is refused, because it matches in Redis and RE2 lacks its syntax", (pattern) => {
+  expect(() => matchesOf(`$[?@ =~ ${JSON.stringify(pattern)}]`, documentOf('["ada"]'))).toThrow(
+    "ERR a regular expression may",
+  );
+});
+
+test.each(["(a", "a{2,1}", "[z-a]", "(?=a)", String.raw`(a)d\1`])(
+  "%s matches nothing, because it is invalid in Redis too",
+  (pattern) => {
+    expect(matchesOf(`$[?@ =~ ${JSON.stringify(pattern)}]`, documentOf('["ada"]'))).toEqual([]);
+  },
+);
+
+test("a compilation is charged even if its result is refused", () => {
+  let bytes = 0;
+  const work = { ...UNMETERED, charge: (more = 0) => (bytes += more) };
+  expect(() => matchesOf(`$[?@ =~ "${".{1000}".repeat(11)}"]`, documentOf('["a"]'), work)).toThrow(
+    "instructions",
+  );
+  expect(bytes).toBeGreaterThan(1024 * 1024);
 });
 
 test("an expression that makes a backtracking engine hang is no problem", () => {

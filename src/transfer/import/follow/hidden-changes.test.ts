@@ -50,6 +50,8 @@ test.each([
   [["JSON.DEL", "k", "$['c', 'c'].a[0]"], true],
   [["JSON.DEL", "k", '$[?(@ =~ "(?ix) a")]'], true],
   [["JSON.DEL", "k", '$[?(@ =~ "[a-z&&b-c]")]'], true],
+  [["JSON.DEL", "k", '$[?(@ =~ "^.{1,2000}$")]'], true],
+  [["JSON.DEL", "k", '$[?(@ =~ "(?P<a.b>c)")]'], true],
   [["JSON.DEL", "k", '$[?(@ =~ "a" || @ =~ "[a[bc]]")]'], true],
   [["JSON.DEL", "k", '$[?(@ =~ "\\d=~")]'], true],
   [["JSON.DEL", "k", "$.a[?(@ =~ $.pattern)]"], true],

@@ -3,13 +3,12 @@
  * primary after them too, so the import can only warn. It also warns of the JSON paths that Redis evaluates
  * incorrectly, because the target does not imitate those errors.
  */
+import { isUsablePattern } from "../../../data/json/patterns.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import { upper, type Words, type Write } from "./units.ts";
 
-/**
- * What the regular expressions of Redis have and RE2 lacks: three flags, set operations and nested classes.
- */
-const RUST_SYNTAX = /\(\?[imsU-]*[xuR]|&&|--|~~|\[\^?\]?[^[\]]*\[/;
+/** What RE2 accepts with another meaning than Redis: set operations and nested classes. */
+const RUST_SYNTAX = /&&|--|~~|\[\^?\]?[^[\]]*\[/;
 
 /**
  * How the copy of the write's key may differ from the source, as the rest of a sentence about the write.
@@ -49,10 +48,10 @@ function mayEditDifferently(name: string, path: string): boolean {
   return hasLeadingSpace || hasOtherPattern || laterFilters.some((filter) => filter.includes("$"));
 }
 
-/** `rest` is the text after `=~`. Only a literal without escapes, quotes and `RUST_SYNTAX` is safe. */
+/** `rest` is the text after `=~`. Only a usable literal without escapes, quotes and `RUST_SYNTAX` is safe. */
 function mayMatchDifferently(rest: string): boolean {
   const pattern = /^ *(["'])([^"'\\]*)\1/.exec(rest)?.[2];
-  return pattern === undefined || RUST_SYNTAX.test(pattern);
+  return pattern === undefined || RUST_SYNTAX.test(pattern) || !isUsablePattern(pattern);
 }
 
 /**
