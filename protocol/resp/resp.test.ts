@@ -5,10 +5,12 @@ import { cpuMsOf } from "../../test/support/cpu-time.ts";
 import { ByteWriter } from "../cbor.ts";
 import { ProtocolError } from "../errors.ts";
 import { RESP_LIMITS, type RespCommand, type RespLimits, RespReader, RespWriter } from "./resp.ts";
+import { SkippedCommand } from "./skipped-command.ts";
 
 function all(reader: RespReader): RespCommand[] {
   const commands: RespCommand[] = [];
-  for (let next = reader.next(); next !== undefined; next = reader.next()) commands.push(next);
+  for (let next = reader.next(); next !== undefined; next = reader.next())
+    commands.push(next instanceof SkippedCommand ? [utf8(next.error)] : next);
   return commands;
 }
 
@@ -87,12 +89,12 @@ describe("RespReader", () => {
       ["*1 \r\n", "invalid multibulk length"],
       ["*-0\r\n", "invalid multibulk length"],
       ["*99999999999999999999\r\n", "invalid multibulk length"],
-      ["*1048577\r\n", "invalid multibulk length"],
+      ["*2147483648\r\n", "invalid multibulk length"],
       ["*1\r\n+OK\r\n", "expected '$', got '+'"],
       ["*1\r\nx\r\n", "expected '$', got 'x'"],
       ["*1\r\n$-1\r\n", "invalid bulk length"],
       ["*1\r\n$x\r\n", "invalid bulk length"],
-      ["*1\r\n$8388609\r\n", "invalid bulk length"],
+      ["*1\r\n$536870913\r\n", "invalid bulk length"],
       ["x".repeat(65_537), "too big inline request"],
       [`*${"1".repeat(65_537)}`, "too big mbulk count string"],
       [`*1\r\n$${"1".repeat(65_537)}`, "too big bulk count string"],
@@ -123,10 +125,34 @@ describe("RespReader", () => {
     expect(() => reader.next()).toThrow(ProtocolError);
   });
 
-  test("limits the length of a whole command", () => {
-    const limits = { ...RESP_LIMITS, commandBytesMax: 100 };
-    expect(refusal(`*2\r\n$50\r\n${"x".repeat(50)}\r\n$50\r\n`, limits)).toBe(
-      "Protocol error: too big command, more than 100 bytes",
+  test("skips the commands beyond its limits without buffering them, however the stream is split", () => {
+    const limits = { ...RESP_LIMITS, argumentsMax: 5, bulkBytesMax: 40, commandBytesMax: 100 };
+    const resultOf = (parts: readonly Uint8Array[]): Uint8Array[] => {
+      const longest = Math.max(...parts.map(({ length }) => length));
+      const bytes = multibulk(parts).length;
+      if (longest > 40) return [utf8(`ERR an argument has ${longest} bytes, at most 40 are allowed`)];
+      if (parts.length > 5)
+        return [utf8(`ERR the command has ${parts.length} arguments, at most 5 are allowed`)];
+      // The last line end does not count toward the limit.
+      return bytes > 102 ? [utf8(`ERR the command has ${bytes} bytes, at most 100 are allowed`)] : [...parts];
+    };
+    const argument = fc.oneof(
+      { weight: 9, arbitrary: fc.uint8Array({ maxLength: 41, size: "max" }) },
+      fc.constant(utf8("*1\r\n$4\r\nPING\r\n".repeat(50))),
+    );
+    const commands = fc.array(fc.array(argument, { minLength: 1, maxLength: 6 }));
+    fc.assert(
+      fc.property(commands, fc.integer({ min: 1, max: 300 }), (sent, chunkBytes) => {
+        const stream = concatBytes(sent.map(multibulk));
+        const reader = new RespReader(limits);
+        const received: RespCommand[] = [];
+        for (let at = 0; at < stream.length; at += chunkBytes) {
+          reader.push(stream.slice(at, at + chunkBytes));
+          received.push(...all(reader));
+          expect(reader.bufferedBytes).toBeLessThan(110);
+        }
+        expect(received).toEqual(sent.map(resultOf));
+      }),
     );
   });
 

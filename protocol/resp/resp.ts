@@ -4,7 +4,7 @@
  * A command is an array of bulk strings (`*2\r\n$3\r\nGET\r\n$1\r\nk\r\n`), or a line that does not begin
  * with `*`. The reader remembers its position in an incomplete command, so it reads each byte once, however
  * the stream is split. Like Redis, it does not check the byte after a CR and the two bytes after a bulk
- * string.
+ * string. It skips a command that Redis accepts but that exceeds `RespLimits`, so the connection stays usable.
  */
 
 import { utf8 } from "../../src/lib/bytes.ts";
@@ -20,6 +20,7 @@ import {
 import { asUint8Array, partOf } from "../uint8-array.ts";
 import { type FoundGet, findGet } from "./resp-get.ts";
 import { splitInline } from "./resp-inline.ts";
+import { SkippedCommand } from "./skipped-command.ts";
 
 /** The command's name and its arguments. They are copies, or views of received buffers. */
 export type RespCommand = readonly Uint8Array[];
@@ -40,6 +41,10 @@ export const RESP_LIMITS: RespLimits = {
   inlineBytesMax: RESP_INLINE_BYTES_MAX,
   commandBytesMax: CLIENT_FRAME_BYTES_MAX,
 };
+
+/** Beyond Redis' own limits, a length is a protocol error. */
+const REDIS_ARGUMENTS_MAX = 2 ** 31 - 1;
+const REDIS_BULK_BYTES_MAX = 512 * 1024 * 1024;
 
 const LF = 0x0a;
 const CR = 0x0d;
@@ -93,6 +98,8 @@ export class RespReader {
   /** For each argument: its offset from the command's start, and its length. */
   #spans: number[] = [];
   #lastName: Uint8Array = NOTHING;
+  /** Set while the rest of the current command is discarded. */
+  #skipped: SkippedCommand | undefined;
 
   constructor(limits: RespLimits = RESP_LIMITS) {
     this.#limits = limits;
@@ -101,6 +108,11 @@ export class RespReader {
   /** Received bytes that were not returned in commands yet. */
   get bufferedBytes(): number {
     return this.#end - this.#start + this.#followingBytes;
+  }
+
+  /** Whether the current command exceeds a limit. Its bytes are then missing from `bufferedBytes`. */
+  get isSkipping(): boolean {
+    return this.#skipped !== undefined;
   }
 
   /** Adds received bytes. The reader owns them from now on; commands may be views of them. */
@@ -126,7 +138,7 @@ export class RespReader {
    * The next command, or `undefined` if it is not complete. Throws `ProtocolError`, whose message is the text
    * that Redis sends after `-ERR ` before it closes the connection. The reader can't be used after that.
    */
-  next(): RespCommand | undefined {
+  next(): RespCommand | SkippedCommand | undefined {
     for (;;) {
       const command = this.#next();
       if (command !== undefined) return command;
@@ -197,7 +209,7 @@ export class RespReader {
     return this.#bulkLength < 0 ? 0 : this.#at - this.#start + this.#bulkLength + 2;
   }
 
-  #next(): RespCommand | undefined {
+  #next(): RespCommand | SkippedCommand | undefined {
     for (;;) {
       if (this.#missing === 0) {
         this.#start = this.#at;
@@ -210,20 +222,27 @@ export class RespReader {
         }
         const count = this.#readLength("multibulk");
         if (count === INCOMPLETE) return undefined;
-        if (!(count <= this.#limits.argumentsMax)) fail("invalid multibulk length");
+        if (!(count <= REDIS_ARGUMENTS_MAX)) fail("invalid multibulk length");
         if (count <= 0) continue;
         this.#missing = count;
         this.#spans.length = 0;
+        if (count > this.#limits.argumentsMax) this.#skipped = new SkippedCommand(this.#limits, count, 0);
       }
       while (this.#missing > 0) {
         if (!this.#readArgument()) return undefined;
       }
-      return this.#command();
+      const skipped = this.#skipped;
+      if (skipped === undefined) return this.#command();
+      this.#skipped = undefined;
+      this.#spans = [];
+      return skipped;
     }
   }
 
   /** Reads an argument; `false` if it is incomplete. */
   #readArgument(): boolean {
+    if (this.#skipped !== undefined && this.#skipped.pendingBytes > 0)
+      return this.#skipArgument(this.#skipped);
     if (this.#bulkLength < 0) {
       const lineAt = this.#at;
       const length = this.#readLength("bulk");
@@ -231,12 +250,15 @@ export class RespReader {
       if (this.#buffer[lineAt] !== DOLLAR) {
         fail(`expected '$', got '${String.fromCharCode(this.#buffer[lineAt]!)}'`);
       }
-      if (!(length >= 0 && length <= this.#limits.bulkBytesMax)) fail("invalid bulk length");
-      if (this.#at - this.#start + length > this.#limits.commandBytesMax) {
-        throw new ProtocolError(
-          "TOO_LARGE",
-          `Protocol error: too big command, more than ${this.#limits.commandBytesMax} bytes`,
-        );
+      if (!(length >= 0 && length <= REDIS_BULK_BYTES_MAX)) fail("invalid bulk length");
+      const limits = this.#limits;
+      if (length > limits.bulkBytesMax || this.#at - this.#start + length > limits.commandBytesMax) {
+        const count = this.#spans.length / 2 + this.#missing;
+        this.#skipped ??= new SkippedCommand(limits, count, lineAt - this.#start);
+      }
+      if (this.#skipped !== undefined) {
+        this.#skipped.beginArgument(this.#at - lineAt, length);
+        return this.#skipArgument(this.#skipped);
       }
       this.#bulkLength = length;
     }
@@ -246,6 +268,18 @@ export class RespReader {
     this.#at = next;
     this.#searched = next;
     this.#bulkLength = -1;
+    this.#missing--;
+    return true;
+  }
+
+  /** Discards all that has arrived of the command, up to the end of the current argument. */
+  #skipArgument(skipped: SkippedCommand): boolean {
+    const bytes = Math.min(skipped.pendingBytes, this.#end - this.#at);
+    skipped.pendingBytes -= bytes;
+    this.#at += bytes;
+    this.#start = this.#at;
+    this.#searched = this.#at;
+    if (skipped.pendingBytes > 0) return false;
     this.#missing--;
     return true;
   }

@@ -48,8 +48,8 @@ export function encodeSingleCommand(args: RespCommand): Uint8Array {
 }
 
 /**
- * Throws `ProtocolError` unless the command fits. A node would close its connection, which the sender cannot
- * tell from a failure of the node.
+ * Throws `ProtocolError` unless the command fits. A node before 0.7.0 would close its connection, which the
+ * sender cannot tell from a failure of the node.
  */
 export function expectRespLimits(args: RespCommand): void {
   if (fitsRespLimits(args)) return;

@@ -90,6 +90,18 @@ test("the node reads nothing ahead for a client that has not authenticated", asy
   expect(await client.raw.end()).toStartWith("-ERR a client that has not authenticated may send");
 });
 
+test.each(["*1\r\n$9000000\r\n", "*2000000\r\n"])(
+  "the node skips no command (%j) for a client that has not authenticated",
+  async (header) => {
+    const { port } = await start();
+    using admin = await RespClient.connect(port);
+    await admin.call("ACL", "SETUSER", "default", "resetpass", ">secret");
+    using client = await RespClient.connect(port);
+    client.raw.write(header);
+    expect(await client.raw.end()).toStartWith("-ERR a client that has not authenticated may send");
+  },
+);
+
 test.each([
   ["has left", 64 * MIB],
   ["exceeds the limit", MIB],

@@ -60,7 +60,7 @@ test.each([...COLLECTION_TYPES])("a %s takes elements up to the limit and no lon
   await redis.pipeline(createKey(type, "k", "7"));
   const before = await contentsOf(redis, ["k"]);
   const [, add] = createKey(type, "k", Buffer.alloc(largest.length + 1024));
-  expect(await sender.call(...add!)).toMatch(/^-ERR .*(invalid bulk length|\d+ bytes)/);
+  expect(await sender.call(...add!)).toMatch(/^-ERR .*\d+ bytes/);
   expect(await contentsOf(redis, ["k"])).toEqual(before);
 });
 

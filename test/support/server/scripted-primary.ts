@@ -1,7 +1,7 @@
 /** A Redis primary for `import --follow` with commands of modules, which no installable redis-server has. */
 
 import { createServer } from "node:net";
-import { RespReader } from "../../../protocol/resp/resp.ts";
+import { type RespCommand, RespReader } from "../../../protocol/resp/resp.ts";
 import type { CommandArgument } from "../../../src/client/client.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { freePorts } from "../free-port.ts";
@@ -28,7 +28,7 @@ export function scriptedPrimary(
     socket.on("data", (bytes: Buffer) => {
       reader.push(bytes);
       for (let args = reader.next(); args !== undefined; args = reader.next()) {
-        const [name, option, offset] = args.map((word) => fromUtf8(word));
+        const [name, option, offset] = (args as RespCommand).map((word) => fromUtf8(word));
         if (name === "PSYNC" && option === REPLICATION_ID)
           socket.write(Buffer.concat([Buffer.from("+CONTINUE\r\n"), stream.subarray(Number(offset) - 1)]));
         else if (name === "PSYNC") socket.write(Buffer.concat([start, snapshot, stream]));

@@ -8,6 +8,7 @@ import type { HeldRequest } from "../../../../test/support/server/interceptor.ts
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { answerInAnyOrder } from "../../../../test/support/server/slow-store.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
@@ -94,11 +95,7 @@ test.each([
   ["a number as argument", "*1\r\n:1\r\n", "-ERR Protocol error: expected '$', got ':'\r\n"],
   ["too many arguments", "*99999999999\r\n", "-ERR Protocol error: invalid multibulk length\r\n"],
   ["no number", "*x\r\n", "-ERR Protocol error: invalid multibulk length\r\n"],
-  [
-    "too long an argument",
-    `*1\r\n$${VALUE_BYTES_MAX + 1}\r\n`,
-    "-ERR Protocol error: invalid bulk length\r\n",
-  ],
+  ["an argument that Redis refuses", "*1\r\n$536870913\r\n", "-ERR Protocol error: invalid bulk length\r\n"],
   ["a missing argument", "*1\r\n$-1\r\n", "-ERR Protocol error: invalid bulk length\r\n"],
   ["an open quote", "set a 'b\r\n", "-ERR Protocol error: unbalanced quotes in request\r\n"],
   ["a line without end", "x".repeat(70_000), "-ERR Protocol error: too big inline request\r\n"],
@@ -112,6 +109,18 @@ test.each([
     expect(log.lines.join("\n")).toContain("Protocol error");
   },
 );
+
+test("an argument above the limit fails its command or transaction, and the connection stays open", async () => {
+  using client = await RespClient.connect((await start()).port);
+  const large = ["SET", "k", Buffer.alloc(VALUE_BYTES_MAX + 1)];
+  const error = "-ERR an argument has 8388609 bytes, at most 8388608 are allowed";
+  const block = [["MULTI"], ["INCR", "k"], large, ["EXEC"]];
+  expect(await client.pipeline([["SET", "k", "1"], large, ...block, ["GET", "k"]])).toEqual([
+    ...["+OK", error, "+OK", "+QUEUED", error],
+    "-EXECABORT Transaction discarded because of previous errors.",
+    "$1\r\n1",
+  ]);
+});
 
 test.each(["POST / HTTP/1.1\r\n", "Host: here\r\n", "GET / HTTP/1.1\r\nHost: here\r\n\r\n"])(
   "HTTP requests (%j) are not served",
