@@ -41,7 +41,7 @@ import {
   PEER_TYPES,
 } from "./peer/peer-codec.ts";
 import { encodePreamble, encodePreambleReply, parsePreamble, parsePreambleReply } from "./preamble.ts";
-import { RespReader } from "./resp/resp.ts";
+import { type RespCommand, RespReader } from "./resp/resp.ts";
 
 const SEED = testSeed("protocol/fuzz.test.ts");
 const RUNS = Number(process.env.FUZZ_RUNS ?? 20_000);
@@ -263,7 +263,7 @@ describe("the result does not depend on how the stream is split", () => {
       for (let at = 0; at < input.length; at += size) {
         reader.push(new Uint8Array(input.subarray(at, at + size)));
         for (let next = reader.next(); next !== undefined; next = reader.next()) {
-          const parts = "body" in next ? [next.body] : next;
+          const parts = "body" in next ? [next.body] : (next as RespCommand);
           seen.push(parts.map((part) => Buffer.from(part).toString("hex")).join(" "));
         }
       }

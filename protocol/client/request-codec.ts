@@ -19,7 +19,7 @@ import {
   FLAG_NO_TOUCH,
   type Frame,
 } from "../frame.ts";
-import { CLIENT_FRAME_BYTES_MAX } from "../limits.ts";
+import { CLIENT_FRAME_BYTES_MAX, PEER_FRAME_BYTES_MAX } from "../limits.ts";
 import type { ClientRequest } from "../messages.ts";
 import { callerOf, setCaller } from "./caller.ts";
 import { clockOf, limitOf, setClock, setLimit } from "./causal-clock.ts";
@@ -60,10 +60,13 @@ export function encodeRequest(
     // The length of the finished frame, without its 4-byte length field. At this point the length field is
     // written and the 4-byte checksum is not, so the two cancel out.
     const length = writer.length - mark;
-    if (length > CLIENT_FRAME_BYTES_MAX) {
+    // Only nodes send calls and queries.
+    const bytesMax =
+      request.kind === "call" || request.kind === "query" ? PEER_FRAME_BYTES_MAX : CLIENT_FRAME_BYTES_MAX;
+    if (length > bytesMax) {
       throw new ProtocolError(
         "TOO_LARGE",
-        `a ${request.kind} takes a frame of ${length} bytes, at most ${CLIENT_FRAME_BYTES_MAX} are allowed`,
+        `a ${request.kind} takes a frame of ${length} bytes, at most ${bytesMax} are allowed`,
       );
     }
   } catch (error) {

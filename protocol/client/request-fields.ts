@@ -6,11 +6,11 @@ import type { ByteWriter, CborReader } from "../cbor.ts";
 import { ProtocolError } from "../errors.ts";
 import { isNodeId, type KeyspaceId, keyspaceId, type NodeId, type ShardId, shardId } from "../ids.ts";
 import {
-  CALL_BYTES_MAX,
   KEY_BYTES_MAX,
   KEYSPACE_ID_MAX,
   REPLICAS_MAX,
   SHARDS_MAX,
+  STEP_BYTES_MAX,
   VALUE_BYTES_MAX,
 } from "../limits.ts";
 import {
@@ -135,7 +135,7 @@ export function decodeValueOrNil(reader: CborReader): Uint8Array | undefined {
 export function encodeCommands(writer: ByteWriter, request: Call | Query): void {
   encodeKey(writer, request.key);
   const commands = encodedCommandsOf(request);
-  checkLength("list of commands", commands.length, CALL_BYTES_MAX);
+  checkLength("list of commands", commands.length, STEP_BYTES_MAX);
   writer.bytes(commands);
   if (request.isPipeline) writer.nil();
   else writer.bool(request.isTransaction);
@@ -147,7 +147,7 @@ export function decodeCommands(
 ): Pick<Call, "key" | "commands" | "isTransaction" | "isPipeline" | "protocolVersion"> {
   const key = decodeKey(reader);
   const commands = reader.bytes();
-  checkLength("list of commands", commands.length, CALL_BYTES_MAX);
+  checkLength("list of commands", commands.length, STEP_BYTES_MAX);
   const isPipeline = reader.takeNil() || undefined;
   const isTransaction = !isPipeline && reader.bool();
   const protocolVersion = reader.uint();

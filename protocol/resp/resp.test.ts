@@ -185,7 +185,7 @@ describe("RespReader", () => {
         if (reader.next() !== undefined) throw new Error("too early");
       }
       reader.push(stream.subarray(stream.length - 1));
-      expect(reader.next()?.[2]).toEqual(value);
+      expect(all(reader)[0]?.[2]).toEqual(value);
     });
     // This takes about 0.2 s. Copying or searching everything at each byte would take minutes.
     expect(cpuMs).toBeLessThan(10_000);
@@ -249,7 +249,7 @@ describe("peekGet", () => {
                 arrived.push(["get", Buffer.from(key!).toString("latin1")]);
                 continue;
               }
-              const next = reader.next();
+              const next = reader.next() as RespCommand | undefined;
               if (key !== undefined) expect(next?.[1]).toEqual(key);
               if (next === undefined) break;
               arrived.push([fromUtf8(next[0]!).toLowerCase(), Buffer.from(next[1]!).toString("latin1")]);

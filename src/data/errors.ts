@@ -48,9 +48,14 @@ export function readOnlyCopy(): TransactionAborted {
   );
 }
 
-export function transactionTooLarge(bytesMax: number): TransactionAborted {
+/** Pass `replyBytes` if the reply is the main cause. */
+export function transactionTooLarge(bytesMax: number, replyBytes?: number): TransactionAborted {
+  const advice =
+    replyBytes === undefined
+      ? "Divide the work into commands with fewer elements"
+      : `The cause is the reply, which has ${replyBytes} bytes including published messages. Fetch less at a time`;
   return new TransactionAborted(
     "TOO_LARGE",
-    `the writes and replies of a command or transaction may have at most ${bytesMax} bytes; nothing was changed. Divide the work into commands with fewer elements`,
+    `the writes and replies of a command or transaction may have at most ${bytesMax} bytes; nothing was changed. ${advice}`,
   );
 }

@@ -215,6 +215,8 @@ export interface PageStore {
    * other long work itself.
    */
   readonly work: Work;
+  /** The limit on the bytes that the transaction writes; 0 in a read-only transaction. */
+  readonly bytesMax: number;
   /** Returns a collection id that the shards of this group have never used. */
   newCollectionId(): number;
   /**

@@ -3,7 +3,7 @@
  * is sent.
  */
 import { describe, expect, test } from "bun:test";
-import { CALL_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { commandPaths } from "./command-paths.ts";
@@ -41,9 +41,8 @@ test("bounds and patterns of a scan may be longer than any key", async () => {
   expect(await redis.call("KEYS", TOO_LONG)).toBe("*0");
 });
 
-/** A sorted set stores a member twice, and the limit of a stream entry includes its field and the lengths. */
+/** The limit of a stream entry includes its field and the lengths. */
 const ELEMENT_BYTES_MAX: Partial<Record<KeyType, number>> = {
-  zset: CALL_BYTES_MAX / 2 - 1024,
   stream: VALUE_BYTES_MAX - 7,
 };
 

@@ -41,9 +41,9 @@ test.each([
   expect(await inOneRequest("DEL", ...keys)).toBe(`:${count}`);
 });
 
-test("MSET and MGET still work beyond the size of a transaction", async () => {
+test("the largest MSET is one request, and MGET still works beyond the size of a request", async () => {
   const keys = KEYS.slice(0, 13);
-  expect(await client.call("MSET", ...pairs(keys, "v".repeat(MIB)))).toBe("+OK");
+  expect(await inOneRequest("MSET", ...pairs(keys, "v".repeat(MIB)))).toBe("+OK");
   expect((await client.call("MGET", ...keys)).length).toBeGreaterThan(13 * MIB);
 });
 

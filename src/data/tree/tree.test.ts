@@ -24,6 +24,7 @@ function storedTree(limits: PageLimits) {
   const store: PageStore = {
     work: UNMETERED,
     revision: 1,
+    bytesMax: Number.POSITIVE_INFINITY,
     buffers: new BufferPool(),
     keptPages: undefined,
     newCollectionId: () => 1,

@@ -1,6 +1,6 @@
 /** The commands that remove much of a collection or search all of it: their results, and their work. */
 import { expect, spyOn, test } from "bun:test";
-import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import { STEP_BYTES_MAX } from "../../../protocol/limits.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
@@ -235,7 +235,7 @@ test("an oversized transaction or script gets no advice about the command that h
     /^-ERR the writes and replies .* Divide the work into commands with fewer elements( script:|$)/;
   expect(await client.call("EVAL", script, "1", "{s}")).toMatch(tooLarge);
   const add = ["XADD", "{s}", "*", "f", "v".repeat(200)];
-  const edits = times(2, (i) => ["SETRANGE", `{s}${i}`, String(CALL_BYTES_MAX / 2 - 1), "v"]);
+  const edits = times(4, (i) => ["SETRANGE", `{s}${i}`, String(STEP_BYTES_MAX / 4 - 1), "v"]);
   await client.call(...add);
   expect((await client.pipeline([["MULTI"], ...edits, add, ["EXEC"]])).at(-1)).toMatch(
     /^-ERR the edited values .*; nothing was changed$/,

@@ -231,8 +231,8 @@ function move(
     : (openList(transaction, targetKey) ?? createList(transaction, targetKey));
   const element = popElement(source, from);
   pushElement(target, to, element);
-  // The reply repeats the element. If it counted twice toward the size limit, an element of more than 6 MiB
-  // would block its queue.
+  // The reply repeats the element. If it counted twice toward the size limit, a large element would block a
+  // queue whose lists are in different groups.
   transaction.reserve(-element.length);
   target.save(PUSH_EVENTS[to]);
   source.save(POP_EVENTS[from]);

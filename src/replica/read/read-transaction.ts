@@ -39,6 +39,7 @@ export class ReadTransaction implements Transaction {
   readonly isFull = false;
   readonly lacksRoom = false;
   readonly revision = 0;
+  readonly bytesMax = 0;
   readonly record = undefined;
   readonly keptPages = undefined;
   keyspace: KeyspaceId | undefined;

@@ -23,8 +23,11 @@ import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { patchU64, readU64 } from "../log/log-segment.ts";
 
 const HEADER_BYTES = 16;
-/** An entry must fit into a frame between nodes, with the rest of its message. */
-const ENTRY_BYTES_MAX = PEER_FRAME_BYTES_MAX - 2 * 1024 * 1024;
+/**
+ * An entry must fit into a frame between nodes, with the rest of its message. It must hold the largest step
+ * after 1 MiB of other requests and 512 KiB of earlier steps.
+ */
+const ENTRY_BYTES_MAX = PEER_FRAME_BYTES_MAX - 1024 * 1024;
 
 /** An entry that holds a split is never longer than this, so `splitIn` need not decode longer entries. */
 export const SPLIT_ENTRY_BYTES_MAX = 32;

@@ -136,7 +136,7 @@ test.each<[string, (transaction: Transaction, key: Uint8Array) => void]>([
   const { run, apply, machine } = laggingLeader();
   const response = run((transaction) => {
     transaction.put(KEY, KEY, 0, "set");
-    for (let n = 0; n < 13; n++) write(transaction, utf8(`key${n}`));
+    for (let n = 0; n < 18; n++) write(transaction, utf8(`key${n}`));
   });
   expect(response).toMatchObject({ error: "TOO_LARGE" });
   expect(run((transaction) => transaction.get(KEY)?.value)).toMatchObject({ value: EMPTY });
@@ -146,7 +146,7 @@ test.each<[string, (transaction: Transaction, key: Uint8Array) => void]>([
 
 test("the error for small edits of large values names their length", () => {
   const { run, apply } = laggingLeader();
-  const keys = [utf8("a"), utf8("b")];
+  const keys = [utf8("a"), utf8("b"), utf8("c")];
   for (const key of keys) {
     run((transaction) => transaction.put(key, new Uint8Array(7 * MIB), 0, "set"));
     apply();

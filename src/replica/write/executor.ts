@@ -21,9 +21,9 @@
 import { isNoTouch } from "../../../protocol/client/no-touch.ts";
 import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
+import { stepBytesMax } from "../../../protocol/client/step-size.ts";
 import type { Features } from "../../../protocol/features.ts";
 import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
-import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Completion, WriteResponse } from "../../../protocol/log/effects.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { type Call, NO_SESSION, type RestoreData, type SessionStamp } from "../../../protocol/messages.ts";
@@ -201,7 +201,8 @@ export class Executor implements EntryBuilder {
       return response;
     }
     const transaction = this.#transaction;
-    transaction.beginRequest(home, request, this.#revision + 1, this.#deps.layout);
+    const { layout, features } = this.#deps;
+    transaction.beginRequest(home, request, this.#revision + 1, layout, stepBytesMax(features));
     transaction.scope.respect(this.locks);
     transaction.scope.mayMiss = mayMiss;
     const limited = this.#deps.limits?.of(request.keyspace);
@@ -542,7 +543,7 @@ export class Executor implements EntryBuilder {
     mutations: readonly Mutation[] = [],
   ): void {
     if (!encoder.add({ kind: "effects", revision, completion, mutations }))
-      throw transactionTooLarge(CALL_BYTES_MAX);
+      throw transactionTooLarge(stepBytesMax(this.#deps.features));
     this.#revision = revision;
     if (completion === undefined) return;
     this.#completions.add(completion);

@@ -80,6 +80,7 @@ export class WriteTransaction implements Transaction {
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
+  bytesMax = 0;
   /**
    * The caller sets this callback after `begin` if the keyspace has reached its size limit. The transaction
    * then refuses commands that may add data, and reports each refusal through the callback.
@@ -108,7 +109,6 @@ export class WriteTransaction implements Transaction {
   #logMs = 0;
   #revision = 0;
   #newIds = 0;
-  #bytesMax = 0;
   /** The positions in the overlay of the transaction's first mutation and of its savepoint. */
   #start = 0;
   #savepoint = 0;
@@ -149,11 +149,12 @@ export class WriteTransaction implements Transaction {
     { kind, keyspace }: Exclude<WriteRequest, { kind: "openSession" }>,
     revision: number,
     layout: KeyLayout,
+    stepBytesMax = CALL_BYTES_MAX,
   ): void {
     // A `call` (Redis commands) or a `transaction` can write far more than it sends, so it needs a size
     // limit. Any other write is already bounded by the maximum size of a request.
     const isLimited = kind === "call" || kind === "transaction";
-    const bytesMax = isLimited ? CALL_BYTES_MAX : Number.POSITIVE_INFINITY;
+    const bytesMax = kind === "call" ? stepBytesMax : isLimited ? CALL_BYTES_MAX : Number.POSITIVE_INFINITY;
     this.begin(home, keyspace, revision, isLimited || kind === "batch" ? layout : undefined, bytesMax);
   }
 
@@ -177,7 +178,7 @@ export class WriteTransaction implements Transaction {
     this.#newIds = 0;
     this.#writtenPages = undefined;
     this.scope.begin(home, keyspace, layout);
-    this.#bytesMax = bytesMax;
+    this.bytesMax = bytesMax;
     this.savepoint();
     this.#start = this.#savepoint;
     this.#savedLoggedBytes = 0;
@@ -498,7 +499,7 @@ export class WriteTransaction implements Transaction {
   reserve(replyBytes: number): void {
     if (this.#needsRoom) this.expectRoom();
     this.#replyBytes += replyBytes;
-    if (this.#loggedBytes + this.#replyBytes > this.#bytesMax) this.#compact();
+    if (this.#loggedBytes + this.#replyBytes > this.bytesMax) this.#compact();
   }
 
   /**
@@ -598,7 +599,7 @@ export class WriteTransaction implements Transaction {
     // Overwritten mutations do not count toward the size limit, so `#compact` removes them. Wait until twice
     // the limit, or a transaction near the limit would compact after every write. `reserve` enforces the
     // exact limit after the command.
-    if (this.#loggedBytes > 2 * this.#bytesMax) this.#compact();
+    if (this.#loggedBytes > 2 * this.bytesMax) this.#compact();
   }
 
   #countEdit(entry: KeyEntry | undefined, lengthAfter: number): void {
@@ -608,10 +609,10 @@ export class WriteTransaction implements Transaction {
 
   #countEdited(bytes: number): void {
     this.#editedBytes += bytes;
-    if (this.#editedBytes <= this.#bytesMax) return;
+    if (this.#editedBytes <= this.bytesMax) return;
     throw new TransactionAborted(
       "TOO_LARGE",
-      `the edited values of a transaction may have at most ${this.#bytesMax} bytes, and each counts with its full length; nothing was changed`,
+      `the edited values of a transaction may have at most ${this.bytesMax} bytes, and each counts with its full length; nothing was changed`,
     );
   }
 
@@ -625,7 +626,11 @@ export class WriteTransaction implements Transaction {
     overlay.truncate(this.#savepoint);
     for (const mutation of kept) overlay.add(mutation, this.#revision);
     this.#loggedBytes = kept.reduce((sum, mutation) => sum + loggedBytesOf(mutation), 0);
-    if (this.#loggedBytes + this.#replyBytes > this.#bytesMax) throw transactionTooLarge(this.#bytesMax);
+    if (this.#loggedBytes + this.#replyBytes <= this.bytesMax) return;
+    throw transactionTooLarge(
+      this.bytesMax,
+      this.#replyBytes > this.#loggedBytes ? this.#replyBytes : undefined,
+    );
   }
 }
 

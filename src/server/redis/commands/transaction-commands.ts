@@ -44,7 +44,7 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
       "The command also returns null if the leader of a watched key has changed.",
       "The command also returns null if `WATCH` has failed with a temporary error, or at the limit of" +
         " CPU time.",
-      "The queued commands may have at most 12 MiB together.",
+      "The queued commands may have at most 17 MiB together.",
     ],
     prepare: takeBlock,
   },

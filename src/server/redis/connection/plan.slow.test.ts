@@ -1,7 +1,7 @@
 /** Commands at the limits of a call, on every node of a cluster. Two of the nodes have to forward them. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
-import { CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
+import { CALL_BYTES_MAX, STEP_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { utf8 } from "../../../lib/bytes.ts";
@@ -19,10 +19,10 @@ afterAll(() => Promise.all(nodes.map(({ node }) => node.stop())));
 
 /** A MULTI block that ends with `last`, and whose commands have `bytes` bytes. */
 function blockOf(bytes: number, last: string[]): string[][] {
-  const half = ["SET", "m", "x".repeat(CALL_BYTES_MAX / 2)];
+  const largest = ["SET", "m", "x".repeat(VALUE_BYTES_MAX)];
   const size = (command: string[]): number => sizeOfStep(command.map(utf8));
-  const rest = "x".repeat(CALL_BYTES_MAX / 2 + bytes - 2 * size(half) - size(last));
-  return [["MULTI"], half, ["SET", "m", rest], last, ["EXEC"]];
+  const rest = "x".repeat(VALUE_BYTES_MAX + bytes - 3 * size(largest) - size(last));
+  return [["MULTI"], largest, largest, ["SET", "m", rest], last, ["EXEC"]];
 }
 
 test.each([0, 1, 2])(
@@ -43,9 +43,28 @@ test.each([0, 1, 2])(
     using client = await RespClient.connect(nodes[index]!.port);
     const exec = async (bytes: number, ...last: string[]) =>
       (await client.pipeline(blockOf(bytes, last))).at(-1);
-    expect(await exec(CALL_BYTES_MAX, "DEL", "m")).toBe("*3\r\n+OK\r\n+OK\r\n:1");
-    expect(await exec(CALL_BYTES_MAX + 1, "DEL", "m")).toStartWith("-EXECABORT");
-    expect(await exec(CALL_BYTES_MAX - 100, "FCALL", "f", "0")).toContain("too large to call a function");
+    expect(await exec(STEP_BYTES_MAX, "DEL", "m")).toBe("*4\r\n+OK\r\n+OK\r\n+OK\r\n:1");
+    expect(await exec(STEP_BYTES_MAX + 1, "DEL", "m")).toStartWith("-EXECABORT");
+    expect(await exec(STEP_BYTES_MAX - 100, "FCALL", "f", "0")).toContain("too large to call a function");
     expect(await client.call("EXISTS", "m")).toBe(":0");
   },
 );
+
+test("below feature level 7, a transaction and its writes keep the limit that older nodes have", async () => {
+  const [{ node, port }] = (await startMemoryNodes(1, {
+    program: { version: "0.6.0", featureLevel: 6 },
+  })) as [MemoryNode];
+  using client = await RespClient.connect(port);
+  const set = ["SET", "m", "x".repeat(CALL_BYTES_MAX / 2)];
+  const script = "for _, key in ipairs(KEYS) do redis.call('SET', key, ARGV[1]) end";
+  const replies = await client.pipeline([
+    ["MULTI"],
+    set,
+    set,
+    ["EXEC"],
+    ["EVAL", script, "2", "a", "b", set[2]!],
+  ]);
+  await node.stop();
+  expect(replies[2]).toStartWith(`-ERR a transaction may have at most ${CALL_BYTES_MAX} bytes`);
+  expect(replies[4]).toContain(`at most ${CALL_BYTES_MAX} bytes; nothing was changed`);
+});

@@ -1,5 +1,4 @@
 import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
-import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn, mayPublish } from "../../../redis/command.ts";
 import { readsFunctions } from "../functions/function-cache.ts";
@@ -18,9 +17,10 @@ export class QueuedCommands {
   bytes = 0;
 
   /** Returns the error if the command does not fit. */
-  add(command: Command, args: Arguments): string | undefined {
+  add(command: Command, args: Arguments, bytesMax: number): string | undefined {
     const bytes = this.bytes + sizeOfStep(args);
-    if (bytes > CALL_BYTES_MAX) return `ERR a transaction may have at most ${CALL_BYTES_MAX} bytes`;
+    if (bytes > bytesMax)
+      return `ERR a transaction may have at most ${bytesMax} bytes, and would have ${bytes} with this command`;
     this.bytes = bytes;
     this.commands.push({ command, args });
     if (isLocalInMulti(command)) this.localCount++;
