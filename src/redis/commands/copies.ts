@@ -33,7 +33,7 @@ export const COPY: CommandRow = {
     "A copy to another database is not atomic: it misses a change of the source between its read " +
       "and its write.",
     "A copy to another database works only outside of transactions and scripts, and takes at most " +
-      "12 MiB and 250,000 elements.",
+      "16 MiB and 250,000 elements.",
   ],
   syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
   execute: copy,

@@ -232,7 +232,7 @@ test("DUMP and COPY to another database refuse a collection beyond their limits"
   using client = await RespClient.connect((await start()).port);
   const element = new Uint8Array(7 * 1024 * 1024);
   for (let i = 0; i < 2; i++) await client.call("RPUSH", "k", element);
-  expect(await client.call(...words("COPY k k DB 1"))).toMatch(/^-ERR .*at most 12582912/);
+  expect(await client.call(...words("COPY k k DB 1"))).toBe(":1");
   await client.call("RPUSH", "k", element);
   for (const command of ["DUMP k", "COPY k k DB 1"]) {
     expect(await client.call(...words(command))).toMatch(
