@@ -299,6 +299,8 @@ const nodeStatus = {
   isRestoring: optional(boolean),
   /** Present while an unfinished `import --follow` keeps the node from deleting expired keys. */
   holdsExpiredKeys: optional(boolean),
+  /** Present while the node, as a leader, fails to return undelivered pops: the number of their receipts. */
+  failedReturns: optional(number),
   /**
    * Present while such an import has marks in a group that the node leads. `idleMs`: the time since it last
    * wrote one.

@@ -25,7 +25,10 @@ export const RECEIPT_TIMEOUT_MS = 20_000;
 
 export interface Receipt {
   readonly key: Uint8Array;
-  /** The deadline that the key had, or 0. */
+  /**
+   * The key's deadline if the pop has deleted the key, and otherwise 0. A key that outlives the pop may get
+   * another deadline, which the return must not undo.
+   */
   readonly deadline: number;
   readonly source: ListEnd | "zset";
   /** In the order in which they were taken. The elements of a list have the score 0. */

@@ -21,6 +21,7 @@ import {
 } from "./growth.ts";
 import { checkImport } from "./imports.ts";
 import { checkKeyspaces } from "./keyspace-sizes.ts";
+import { checkRedelivery } from "./redelivery.ts";
 import { checkRemovals } from "./removals.ts";
 import { checkReplacements, withoutReplaced } from "./replacements.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
@@ -44,7 +45,7 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   groups: (status) => [...checkGroups(status), ...checkTransactions(status)],
   scaling: checkScaling,
   disks: checkDisks,
-  keyspaces: checkKeyspaces,
+  keyspaces: (status, nowMs) => [...checkKeyspaces(status), ...onEachNode(checkRedelivery)(status, nowMs)],
   clocks: onEachNode(checkClock),
   versions: checkVersions,
   certificates: onEachNode(checkCertificate),

@@ -3,11 +3,16 @@ import { afterEach, expect, spyOn, test } from "bun:test";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { snapshotRows } from "../../src/backup/format/reader.ts";
 import { type Client, connect } from "../../src/client/client.ts";
+import { TransactionAborted } from "../../src/data/errors.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
+import { diagnose } from "../../src/health/health.ts";
 import { OpenReceipts } from "../../src/replica/state/open-receipts.ts";
+import { WriteTransaction } from "../../src/replica/write/write-transaction.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyPerShard } from "../support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
+import { pushableClock } from "../support/server/pushable-clock.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 const [QUEUE, OTHER] = keyPerShard(2) as [string, string];
@@ -29,8 +34,10 @@ async function open(): Promise<RespClient> {
   return clients.at(-1)!;
 }
 
-async function start(): Promise<void> {
-  node = (await startMemoryNodes(1, { shards: 2, groups: 2, timings: { requestTimeoutMs: 60_000 } }))[0]!;
+async function start(clock = systemClock()): Promise<void> {
+  node = (
+    await startMemoryNodes(1, { shards: 2, groups: 2, clock, timings: { requestTimeoutMs: 60_000 } })
+  )[0]!;
   admin = await connect({ addresses: [`127.0.0.1:${node.port}`] });
   await admin.setRedelivery("default", true);
   client = await open();
@@ -97,6 +104,66 @@ test.each(["LEFT", "RIGHT"])("a pop of many elements from the %s returns them in
   worker.raw.close();
   await untilSettled();
   expect((await client.call("LRANGE", QUEUE, "0", "-1")) === before).toBe(true);
+});
+
+test.each([6_200_000, VALUE_BYTES_MAX - 200_100])(
+  "a member of %d bytes returns to its sorted set together with a smaller one",
+  async (bytes) => {
+    await start();
+    await client.call(
+      "ZADD",
+      QUEUE,
+      "1",
+      LARGEST.subarray(0, 200_000),
+      "2",
+      LARGEST.subarray(0, bytes).map(() => 1),
+    );
+    (await popUnread(`BZMPOP 0 1 ${QUEUE} MIN COUNT 2`)).raw.close();
+    await untilSettled();
+    expect(await client.call("ZCARD", QUEUE)).toBe(":2");
+  },
+);
+
+test("a return that fails is repeated after a pause, and doctor reports it meanwhile", async () => {
+  const clock = pushableClock();
+  const wallOffsetMs = clock.wallMs() - clock.nowMs();
+  await start({ ...clock, wallMs: () => Math.floor(clock.nowMs() + wallOffsetMs) });
+  await client.call("RPUSH", QUEUE, LARGEST);
+  const worker = await popUnread(`BLPOP ${QUEUE} 0`);
+  using write = spyOn(WriteTransaction.prototype, "putPage").mockImplementationOnce(() => {
+    throw new TransactionAborted("TOO_LARGE", "planted");
+  });
+  worker.raw.close();
+  const findings = async () =>
+    diagnose(await admin.status(), 0).checks.flatMap((check) =>
+      check.findings.filter(({ cause }) => cause.includes("cannot be returned")),
+    );
+  await eventually("doctor reports the receipt", async () => (await findings()).length > 0);
+  for (let i = 0; i < 10; i++) await client.call("SET", `{${QUEUE}}other`, "1");
+  expect(write).toHaveBeenCalledTimes(1);
+  expect(node.log.lines.join("\n")).toMatch(
+    new RegExp(`cannot return undelivered elements.*${QUEUE}.*planted`),
+  );
+  clock.push(10_000);
+  await untilSettled();
+  expect([await client.call("LLEN", QUEUE), await findings()]).toEqual([":1", []]);
+});
+
+test.each([
+  ["RPUSH # $ b", "BLPOP # 0", "LPOP #"],
+  ["ZADD # 1 $ 2 b", "BZPOPMIN # 0", "ZPOPMIN #"],
+])("after %s, a return does not undo a PERSIST that followed the pop", async (fill, pop, empty) => {
+  await start();
+  const run = (line: string) =>
+    client.call(...line.split(" ").map((word) => ({ "#": QUEUE, $: LARGEST })[word] ?? word));
+  await run(fill);
+  await run("EXPIRE # 1000");
+  const worker = await popUnread(pop.replace("#", QUEUE));
+  expect(await run("PERSIST #")).toBe(":1");
+  await run(empty);
+  worker.raw.close();
+  await untilSettled();
+  expect(await run("TTL #")).toBe(":-1");
 });
 
 test("a slow reader gets its element once, and its next pop waits for that", async () => {

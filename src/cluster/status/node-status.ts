@@ -64,6 +64,10 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
   const transactions = transactionStatus(sources);
   // An import mark keeps a leader from deleting expired keys.
   const isHolding = host.replicas.some(({ isLeader, machine }) => isLeader && machine?.data.expiry.isHolding);
+  const failedReturns = host.replicas.reduce(
+    (sum, { isLeader, machine }) => sum + ((isLeader && machine?.data.receipts.failedCount) || 0),
+    0,
+  );
   return {
     id: sources.self.id,
     address: sources.self.address,
@@ -74,6 +78,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     readOnly: host.readOnlyReason !== undefined,
     ...(sources.isRestoring && { isRestoring: true }),
     ...(isHolding && { holdsExpiredKeys: true }),
+    ...(failedReturns > 0 && { failedReturns }),
     ...(sources.import && { import: sources.import }),
     readiness: sources.readiness,
     peers: sources.peers(),

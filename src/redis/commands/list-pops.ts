@@ -179,7 +179,7 @@ function openForPop(
     storeReceipt(
       transaction,
       receipt,
-      { key, deadline: list.deadline, source: end },
+      { key, deadline: count < list.tree.size ? 0 : list.deadline, source: end },
       elementsAt(list, end, count),
     );
   return list;

@@ -120,7 +120,8 @@ function openForPop(
   if (receipt === undefined) return set;
   const members =
     end === "min" ? set.entries(0, Math.min(count, set.size)) : set.entries(Math.max(0, set.size - count));
-  storeReceipt(transaction, receipt, { key, deadline: set.collection.deadline, source: "zset" }, members);
+  const deadline = count < set.size ? 0 : set.collection.deadline;
+  storeReceipt(transaction, receipt, { key, deadline, source: "zset" }, members);
   return set;
 }
 

@@ -26,6 +26,8 @@ export interface OpenReceipt {
   readonly openedMs: number;
   /** The log time from which the leader returns the elements, or `ABANDONED`. */
   dueMs: number;
+  /** Set by a leader whose return has failed: the log time of the next attempt. It is not replicated. */
+  retryMs?: number;
   /** The row's value, or `null` if it is in the engine. */
   readonly row: Uint8Array | null;
 }
@@ -69,6 +71,11 @@ export class OpenReceipts {
     return this.#byName.size;
   }
 
+  /** How many receipts this replica has failed to return as a leader. */
+  get failedCount(): number {
+    return this.#byName.values().reduce((sum, { retryMs }) => sum + Number(retryMs !== undefined), 0);
+  }
+
   get oldest(): OpenReceipt | undefined {
     return this.#byName.values().next().value;
   }
@@ -107,8 +114,9 @@ export class OpenReceipts {
    */
   due(nowMs: number): readonly OpenReceipt[] {
     const all = [...this.#byName.values()];
-    this.nextDueMs = all.reduce((ms, { dueMs }) => Math.min(ms, dueMs), Number.POSITIVE_INFINITY);
-    return all.filter(({ dueMs }) => dueMs <= nowMs).reverse();
+    const dueMsOf = ({ dueMs, retryMs = 0 }: OpenReceipt): number => Math.max(dueMs, retryMs);
+    this.nextDueMs = all.reduce((ms, open) => Math.min(ms, dueMsOf(open)), Number.POSITIVE_INFINITY);
+    return all.filter((open) => dueMsOf(open) <= nowMs).reverse();
   }
 
   /** Deletes the receipts of the keyspace shards that match. */

@@ -304,12 +304,10 @@ export class Executor implements EntryBuilder {
           this.#log(NO_SESSION, TRUE, encoder);
         } catch (error) {
           transaction.abort();
-          const { message } = failureResponse(error, this.#deps.log);
-          this.#deps.log.error("cannot return undelivered elements to their key", { shard, reason: message });
-          return false;
+          return failureResponse(error, this.#deps.log).message;
         }
         this.#announce();
-        return true;
+        return undefined;
       },
     });
   }

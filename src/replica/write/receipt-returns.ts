@@ -17,7 +17,7 @@ export class ReturnStats {
 
 export interface ReturnsDependencies {
   readonly stats: ReturnStats;
-  readonly log: Pick<Log, "warn">;
+  readonly log: Pick<Log, "warn" | "error">;
 }
 
 /** The log entry that takes the returns. */
@@ -25,8 +25,12 @@ export interface ReturnsEntry {
   readonly timeMs: number;
   readonly locks: LockTable;
   hasRoom(): boolean;
-  /** Runs `work` in a transaction and logs its writes. Returns `false` if that has failed. */
-  write(shard: ShardId, keyspace: KeyspaceId | undefined, work: (transaction: Transaction) => void): boolean;
+  /** Runs `work` in a transaction and logs its writes. Returns the reason if that has failed. */
+  write(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    work: (transaction: Transaction) => void,
+  ): string | undefined;
 }
 
 /**
@@ -36,6 +40,8 @@ export interface ReturnsEntry {
 const GRACE_MS = 5000;
 /** Receipts that time out this close together, like those of a dead node, return together and so in order. */
 const TOGETHER_MS = 1000;
+/** A failed return may be expensive, and would probably fail again, so the next attempt waits this long. */
+const RETRY_MS = 10_000;
 
 /** Puts back the elements of the receipts that are due, on a group's leader. */
 export class ReceiptReturns {
@@ -76,12 +82,18 @@ export class ReceiptReturns {
       );
       if (entry.locks.hasKey(shard, keyspace, receipt.key)) continue;
       let dropReason: DropReason | undefined;
-      const isDone = entry.write(shard, keyspace, (transaction) => {
+      const failure = entry.write(shard, keyspace, (transaction) => {
         dropReason = putBack(transaction, receipt);
         transaction.settleReceipt(shard, name, "delivered");
       });
-      if (isDone) this.#report(open, receipt, dropReason);
-      hasWritten ||= isDone;
+      if (failure === undefined) {
+        this.#report(open, receipt, dropReason);
+        hasWritten = true;
+      } else {
+        open.retryMs = entry.timeMs + RETRY_MS;
+        const fields = { keyspace: keyspace ?? 0, key: quoteKey(receipt.key), reason: failure };
+        this.#deps.log.error("cannot return undelivered elements to their key", fields);
+      }
     }
     return hasWritten;
   }

@@ -110,8 +110,8 @@ const RETURNED: readonly Mutant[] = [
   mutant(
     "return-wakes-no-client",
     EXECUTOR,
-    "        this.#announce();\n        return true;",
-    "        this.#unannounced = undefined;\n        return true;",
+    "        this.#announce();\n        return undefined;",
+    "        this.#unannounced = undefined;\n        return undefined;",
   ),
   mutant(
     "idle-leader-overlooks-receipts",
