@@ -26,6 +26,7 @@ import {
 } from "./env.ts";
 import { NameWatcher } from "./name-watcher.ts";
 import { OutgoingQueue } from "./outgoing-queue.ts";
+import { writability } from "./system-calls.ts";
 import { isMovedNode, namesIn, type TlsSource } from "./system-certificates.ts";
 
 /**
@@ -170,6 +171,11 @@ const NO_OWNER: SocketOwner = {
 
 /** The first byte of a TLS handshake. */
 const TLS_HANDSHAKE = 0x16;
+/**
+ * Bun encrypts about 128 KiB at a time, and counts them as written even if the kernel takes only a part. It
+ * holds the rest until the socket is writable, and accepts nothing more meanwhile.
+ */
+const TLS_HELD_BYTES_MAX = 256 * 1024;
 
 /**
  * One connection, accepted or outgoing. After `finish` or `destroy`, the handler gets only the `closed`
@@ -203,6 +209,13 @@ class BunConnection implements Connection, SocketOwner {
 
   get queuedBytes(): number {
     return this.#queue.byteLength;
+  }
+
+  get heldBytes(): number {
+    if (this.encryption === undefined || this.#socket === undefined) return 0;
+    // Bun's type declarations omit the descriptor.
+    const { fd } = this.#socket as BunSocket & { readonly fd: number };
+    return writability(fd) === "ready" ? 0 : TLS_HELD_BYTES_MAX;
   }
 
   send(bytes: Uint8Array): void {

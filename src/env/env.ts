@@ -293,6 +293,11 @@ export interface Connection {
   send(bytes: Uint8Array): void;
   /** Bytes that the operating system has not taken yet. */
   readonly queuedBytes: number;
+  /**
+   * An upper bound on the sent bytes that `queuedBytes` omits, although the TLS layer may still hold them in
+   * this process. No event reports that it has fallen. Reading it may take a system call.
+   */
+  readonly heldBytes?: number;
   /** Stops reading from the other side until `resume` is called. */
   pause(): void;
   resume(): void;

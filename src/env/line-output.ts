@@ -2,7 +2,7 @@ import { constants, fstatSync, openSync, writeSync } from "node:fs";
 import { utf8 } from "../lib/bytes.ts";
 import type { LogFormat } from "./env.ts";
 import { logLine } from "./log-line.ts";
-import { isWritable } from "./system-calls.ts";
+import { writability } from "./system-calls.ts";
 
 /**
  * Writes bytes from `from` on, and returns how many were taken: 0 if the reader takes none now. Throws if
@@ -128,7 +128,7 @@ function nonBlocking(descriptor: number): TakeBytes {
   const own = openAgain(descriptor);
   if (own !== undefined) return (bytes, from) => takenBy(() => writeSync(own, bytes, from));
   return (bytes, from) => {
-    if (!isWritable(descriptor)) return 0;
+    if (writability(descriptor) === "full") return 0;
     const length = Math.min(PIECE_BYTES, bytes.length - from);
     return takenBy(() => writeSync(descriptor, bytes, from, length));
   };

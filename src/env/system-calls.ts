@@ -100,19 +100,21 @@ export const pageCacheCalls: () => PageCacheCalls | undefined = binding(LINUX_LI
 });
 
 const POLLOUT = 4;
-/** The length of `struct pollfd`, and the offset of its events. */
+/** The length of `struct pollfd`, and the offsets of the requested and the returned events. */
 const POLLFD_BYTES = 8;
 const POLLFD_EVENTS = 4;
+const POLLFD_REVENTS = 6;
 
 const poll = binding(
   process.platform === "darwin" ? ["libSystem.B.dylib"] : LINUX_LIBRARIES,
   (name) => dlopen(name, { poll: { args: ["ptr", "u64", "i32"], returns: "i32" } }).symbols.poll,
 );
 
-/** Whether a write to the descriptor would not wait. Always `true` where the C library can't be called. */
-export function isWritable(descriptor: number): boolean {
+/** What a write to the descriptor would do. Always `ready` where the C library can't be called. */
+export function writability(descriptor: number): "ready" | "full" | "broken" {
   const asked = new DataView(new ArrayBuffer(POLLFD_BYTES));
   asked.setInt32(0, descriptor, true);
   asked.setInt16(POLLFD_EVENTS, POLLOUT, true);
-  return poll()?.(ptr(asked), 1, 0) !== 0;
+  if (poll()?.(ptr(asked), 1, 0) === 0) return "full";
+  return (asked.getInt16(POLLFD_REVENTS, true) & ~POLLOUT) === 0 ? "ready" : "broken";
 }

@@ -1,6 +1,6 @@
 import { afterAll, afterEach, expect, test } from "bun:test";
 import { TestCertificates } from "../../test/support/certificates.ts";
-import { within } from "../../test/support/eventually.ts";
+import { eventually, within } from "../../test/support/eventually.ts";
 import { hasSecondLoopback } from "../../test/support/prerequisites.ts";
 import { bunTransport } from "./bun-transport.ts";
 import { createNodeCertificate, createUserCertificate } from "./certificate-authority.ts";
@@ -144,6 +144,26 @@ test("bytes that are no handshake end the connection, and the listener goes on",
   });
   await within("the connection is closed", closed.promise);
   await roundTrip(port, own.texts());
+});
+
+test("a connection reports that TLS may hold sent bytes until the other side has made room", async () => {
+  const accepted = Promise.withResolvers<Connection>();
+  const handler = { opened: () => {}, received: accepted.resolve, closed: () => {} };
+  const listener = await bunTransport(200, source(own.texts("n1"))).listen(HOST, 0, handler);
+  listeners.push(listener);
+  const client = bunTransport(200, source(own.texts())).connect(HOST, listener.port, {
+    ...handler,
+    opened: (connection) => connection.send(Uint8Array.of(1)),
+  });
+  const server = await accepted.promise;
+  expect(server.heldBytes).toBe(0);
+  // The client cannot read during this loop. Bun holds a part of the last bytes that it accepts.
+  let heldBeforeQueuing = 0;
+  for (const bytes = new Uint8Array(4096); server.queuedBytes === 0; server.send(bytes))
+    heldBeforeQueuing = server.heldBytes!;
+  expect(heldBeforeQueuing).toBeGreaterThan(128 * 1024);
+  await eventually("the client has read enough", () => server.queuedBytes + server.heldBytes! === 0);
+  client.destroy();
 });
 
 test("a caller that leaves during the handshake harms nothing", async () => {

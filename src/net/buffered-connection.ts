@@ -176,6 +176,12 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     return this.#backpressure.sentBytes;
   }
 
+  /** Whether the operating system has certainly taken the first `bytes` of all that was sent. */
+  hasHandedOver(bytes: number): boolean {
+    const beyond = this.sentBytes - this.queuedBytes - bytes;
+    return beyond >= 0 && beyond >= (this.#connection.heldBytes ?? 0);
+  }
+
   /** Bytes of replies that the client has not read, those in `output` included. */
   get unreadBytes(): number {
     return this.output.length + this.#connection.queuedBytes;

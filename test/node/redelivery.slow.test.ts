@@ -6,6 +6,7 @@ import { type Client, connect } from "../../src/client/client.ts";
 import { TransactionAborted } from "../../src/data/errors.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { diagnose } from "../../src/health/health.ts";
+import { BufferedConnection } from "../../src/net/buffered-connection.ts";
 import { OpenReceipts } from "../../src/replica/state/open-receipts.ts";
 import { WriteTransaction } from "../../src/replica/write/write-transaction.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
@@ -164,6 +165,21 @@ test.each([
   worker.raw.close();
   await untilSettled();
   expect(await run("TTL #")).toBe(":-1");
+});
+
+test.each([
+  ["returns if the worker leaves", ":1"],
+  ["is confirmed once the layer has passed it on", ":0"],
+])("a job that the TLS layer may still hold %s", async (_, length) => {
+  await start();
+  using held = spyOn(BufferedConnection.prototype, "hasHandedOver").mockReturnValue(false);
+  await client.call("RPUSH", QUEUE, "job");
+  const worker = await popUnread(`BLPOP ${QUEUE} 0`);
+  await eventually("the node has checked again", () => held.mock.calls.length > 10);
+  if (length === ":1") worker.raw.close();
+  else held.mockRestore();
+  await untilSettled();
+  expect(await client.call("LLEN", QUEUE)).toBe(length);
 });
 
 test("a slow reader gets its element once, and its next pop waits for that", async () => {

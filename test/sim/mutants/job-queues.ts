@@ -51,7 +51,7 @@ const SETTLEMENTS: readonly Mutant[] = [
   mutant(
     "node-confirms-before-sending",
     DELIVERY,
-    "connection.sentBytes - connection.queuedBytes >= this.#endByte",
+    "connection.hasHandedOver(this.#endByte)",
     "connection.sentBytes >= this.#endByte",
   ),
   mutant(

@@ -13,6 +13,8 @@ export interface DeliveryDependencies {
 const RENEWAL_MS = RECEIPT_TIMEOUT_MS / 4;
 /** After a stall, the event loop has reported all closed connections within this time. */
 const CATCH_UP_MS = 50;
+/** No event reports that the TLS layer has passed on the end of a reply, so the node checks this often. */
+const RECHECK_MS = 20;
 const DOLLAR = 0x24;
 const STAR = 0x2a;
 const CR = 0x0d;
@@ -32,6 +34,7 @@ export class Delivery {
   /** Set if the reply was taken right after a stall, so that the client's state is still unknown. */
   #isCatchingUp = false;
   #timer: Timer | undefined;
+  #recheck: Timer | undefined;
 
   constructor(deps: DeliveryDependencies, connection: BufferedConnection) {
     this.#deps = deps;
@@ -52,14 +55,17 @@ export class Delivery {
   review(): void {
     if (this.#receipt === undefined) return;
     const connection = this.#connection;
-    const isTaken = !connection.isClosed && connection.sentBytes - connection.queuedBytes >= this.#endByte;
+    const isTaken = !connection.isClosed && connection.hasHandedOver(this.#endByte);
     if (connection.hasLeft && (!isTaken || this.#isCatchingUp)) {
       this.#settle("abandoned");
       // The client must not get the rest of the reply, or another client would get the element too.
       if (!connection.isClosed)
         connection.disconnect("it has left before it got the reply of a blocking pop");
     } else if (!isTaken) {
-      if (connection.queuedBytes > 0) this.#timer ??= this.#deps.clock.timer(RENEWAL_MS, this.#renew);
+      if (connection.sentBytes < this.#endByte) return;
+      const { clock } = this.#deps;
+      this.#timer ??= clock.timer(RENEWAL_MS, this.#renew);
+      if (connection.queuedBytes === 0) this.#recheck ??= clock.timer(RECHECK_MS, this.#checkAgain);
     } else if (!this.#isCatchingUp) this.#confirm();
   }
 
@@ -84,6 +90,11 @@ export class Delivery {
   readonly #renew = (): void => {
     this.#timer = undefined;
     this.#deps.settlements.settle(this.#receipt!, "renewed");
+    this.#connection.queueFlush();
+  };
+
+  readonly #checkAgain = (): void => {
+    this.#recheck = undefined;
     this.#connection.queueFlush();
   };
 
