@@ -14,8 +14,15 @@ export class EditedEntry implements KeyEntry {
   #buffer: Uint8Array;
   #length: number;
   #view: Uint8Array | undefined;
+  readonly #onChange: ((start: number, end: number) => void) | undefined;
 
-  constructor({ value, expiresAt, revision, isCollection }: KeyEntry, buffers: BufferSource) {
+  /** `onChange` gets the range of the bytes that a splice has written, moved or removed. */
+  constructor(
+    { value, expiresAt, revision, isCollection }: KeyEntry,
+    buffers: BufferSource,
+    onChange?: (start: number, end: number) => void,
+  ) {
+    this.#onChange = onChange;
     this.#buffer = buffers.take(value.length).bytes;
     this.#buffer.set(value);
     this.#length = value.length;
@@ -37,11 +44,11 @@ export class EditedEntry implements KeyEntry {
   apply(edit: Edit, revision: number): void {
     this.revision = revision;
     if (edit.kind === "setDeadline") this.expiresAt = edit.deadline;
-    else if (edit.kind === "splice") this.#splice(edit);
-    else for (const splice of edit.splices) this.#splice(splice);
+    else if (edit.kind === "splice") this.splice(edit);
+    else for (const splice of edit.splices) this.splice(splice);
   }
 
-  #splice({ offset, length, value: bytes }: Splice): void {
+  splice({ offset, length, value: bytes }: Splice): void {
     const before = this.#length;
     const after = lengthAfterSplice(before, offset, length, bytes.length);
     if (after > this.#buffer.length) {
@@ -55,6 +62,10 @@ export class EditedEntry implements KeyEntry {
     buffer.set(bytes, offset);
     if (after !== before) this.#view = undefined;
     this.#length = after;
+    this.#onChange?.(
+      Math.min(offset, before),
+      length === bytes.length ? offset + length : Math.max(before, after),
+    );
   }
 }
 

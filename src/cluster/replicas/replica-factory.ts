@@ -115,12 +115,12 @@ export class ReplicaFactory {
       isWanted: () => keyEvents.isWatching,
       expired: (keyspace, key) => keyEvents.happened(keyspace, key, "expired"),
     });
-    const { engine, env, self, address, sendBytesPerSecond, timings } = deps;
+    const { buffer, env, self, address, sendBytesPerSecond, timings } = deps;
     this.#buffers = new EntryBuffers(SLAB_BYTES, deps.program);
     const sending = { bytesPerSecond: sendBytesPerSecond, burstMs: BURST_TICKS * timings.tickMs };
     this.#streams = new StreamBudget({ streams: DEFAULT_LIMITS.snapshotStreamsMax, ...sending }, env.clock);
     this.readings = new ScanSnapshots({
-      engine,
+      buffer,
       keys: this.#keys,
       clock: env.clock,
       random: env.random,

@@ -6,6 +6,7 @@ import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
+import { ApplyBuffer } from "../state/apply-buffer.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
 import { ScanSnapshots } from "./scan-snapshots.ts";
 
@@ -18,7 +19,7 @@ function parts(max = 10, seed = 1) {
   const clock = new VirtualClock();
   const self = { node: nodeId("n1"), address: "127.0.0.1:7001" };
   const random = seededRandom(seed);
-  const snapshots = new ScanSnapshots({ engine, keys, clock, random, self, max });
+  const snapshots = new ScanSnapshots({ buffer: new ApplyBuffer(engine), keys, clock, random, self, max });
   const put = (shard: ShardId, key: string, value: string, expiresAt = 0) => {
     const batch = engine.newBatch();
     batch.put(keys.of(shard, undefined, utf8(key)), utf8(value), expiresAt);

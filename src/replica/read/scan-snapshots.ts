@@ -3,12 +3,13 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import type { KeyspaceId, NodeId, ShardId } from "../../../protocol/ids.ts";
 import type { ClientResponse, QueueStatus, Scan } from "../../../protocol/messages.ts";
 import type { Clock, Random, Timer } from "../../env/env.ts";
-import type { Engine, Snapshot } from "../../storage/engine.ts";
+import type { Snapshot } from "../../storage/engine.ts";
+import type { ApplyBuffer } from "../state/apply-buffer.ts";
 import type { EngineKeys } from "../state/engine-keys.ts";
 import { continuationOf, readScanPage, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
 
 export interface ScanSnapshotDependencies {
-  readonly engine: Engine;
+  readonly buffer: Pick<ApplyBuffer, "reader">;
   readonly keys: EngineKeys;
   readonly clock: Clock;
   readonly random: Random;
@@ -77,7 +78,7 @@ export class ScanSnapshots {
 
   /** Takes a snapshot of a shard's keyspace. `logMs`: the shard's log time. */
   open(shard: ShardId, keyspace: KeyspaceId | undefined, leaseMs: number, logMs: number): ClientResponse {
-    const { engine, keys, clock, self, max } = this.#deps;
+    const { buffer, keys, clock, self, max } = this.#deps;
     if (this.#leased.size >= max) {
       return errorResponse(
         "OVERLOADED",
@@ -88,7 +89,7 @@ export class ScanSnapshots {
     this.#last = (this.#last + 1) % IDS;
     const id = this.#idBase + this.#last;
     const expiresMs = clock.nowMs() + leaseMs;
-    const snapshot = engine.snapshot();
+    const snapshot = buffer.reader().snapshot();
     this.#leased.set(id, { shard, keyspace, snapshot, gte, lt, logMs, leaseMs, expiresMs });
     this.#timer ??= clock.timer(CHECK_EVERY_MS, () => this.#closeExpired());
     return { kind: "snapshot", snapshot: id, ...self };
@@ -119,7 +120,7 @@ export class ScanSnapshots {
     if (leased === undefined) return GONE;
     const { gte, lt, snapshot, logMs } = leased;
     const as = { snapshot, now: logMs, deletedKeysMax: SKIPPED_KEYS_PER_TURN };
-    return readScanPage(this.#deps.engine, gte, lt, request, as, NEVER_PAST)!;
+    return readScanPage(this.#deps.buffer.reader(), gte, lt, request, as, NEVER_PAST)!;
   }
 
   /**

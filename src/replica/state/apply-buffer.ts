@@ -1,14 +1,20 @@
 import { BufferPool } from "../../data/buffer-pool.ts";
 import { TREE_PAGE_BYTES } from "../../data/tree/balance.ts";
 import { KeptPages } from "../../data/tree/kept-pages.ts";
-import type { Engine, WriteBatch } from "../../storage/engine.ts";
+import type { Engine, ScanRange, WriteBatch } from "../../storage/engine.ts";
 import type { DiskReads } from "../../storage/table/disk-reads.ts";
 import { ResidentPages } from "./resident-pages.ts";
+import { ResidentValues } from "./resident-values.ts";
 
-/** The memory for both caches of pages: edited pages (`ResidentPages`) and decoded ones (`KeptPages`). */
+/** The memory for both caches of pages: edited pages (`ResidentPages`) and decoded ones (`KeptPages`). `ResidentValues` may take as much again. */
 export const DEFAULT_PAGE_CACHE_BYTES = 32 * 1024 * 1024;
 /** A batch is committed early at this size, so that its buffer stays small. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
+
+type EngineReader = Pick<
+  Engine,
+  "estimate" | "getEntry" | "getEntryAtOnce" | "iterate" | "offerKeys" | "trace" | "snapshot"
+>;
 
 /**
  * The write buffer between the groups of a node and their shared engine. It batches the writes of applied
@@ -16,7 +22,7 @@ const BATCH_BYTES_MAX = 16 * 1024 * 1024;
  *
  * It also holds two caches for the pages of collections (`docs/internals/decisions/page-caches.md`). Kept
  * pages are decoded pages that a leader reuses between commands. Resident pages hold applied edits that the
- * engine does not have yet.
+ * engine does not have yet, and so do resident values for large strings.
  */
 export class ApplyBuffer {
   /**
@@ -27,14 +33,16 @@ export class ApplyBuffer {
   readonly pageBuffers = new BufferPool();
   readonly keptPages: KeptPages;
   readonly residentPages: ResidentPages;
+  readonly residentValues: ResidentValues;
   /**
-   * The size of the edits that went into resident pages, and not into the memtable, since the memtable was
+   * The size of the edits that went into resident pages and values, and not into the memtable, since the memtable was
    * last sealed.
    */
   absorbedBytes = 0;
   readonly disk: DiskReads | undefined;
   readonly #engine: Engine;
   readonly #batch: WriteBatch;
+  readonly #withResidentValues: EngineReader;
   #turnWrites = 0;
   /** The writes of the last turn, plus half of those of the turn before it, and so on. */
   #recentWrites = 0;
@@ -45,6 +53,10 @@ export class ApplyBuffer {
     this.#batch = engine.newBatch();
     this.keptPages = new KeptPages(pageCacheBytes / 2);
     this.residentPages = new ResidentPages(pageCacheBytes / 2, (key, value) => this.put(key, value));
+    this.residentValues = new ResidentValues(pageCacheBytes, (key, { value, expiresAt, revision }) =>
+      this.put(key, value, expiresAt, revision),
+    );
+    this.#withResidentValues = this.#readerOfResidentValues();
   }
 
   /**
@@ -59,18 +71,20 @@ export class ApplyBuffer {
   }
 
   put(key: Uint8Array, value: Uint8Array, expiresAt = 0, revision = 0, isCollection = false): void {
+    this.residentValues.delete(key);
     this.#batch.put(key, value, expiresAt, revision, isCollection);
     if (this.#batch.byteLength >= BATCH_BYTES_MAX) this.commit();
   }
 
   delete(key: Uint8Array): void {
+    this.residentValues.delete(key);
     this.#batch.delete(key);
   }
 
   /**
    * Deletes the keys in [gte, lt). An empty range needs no tombstone, so the method first searches for a key
    * in the range. The search has to sort the memtable; pass `isOccupied` to skip it if the range is known to
-   * have keys.
+   * have keys, and has no strings.
    */
   deleteRange(gte: Uint8Array, lt: Uint8Array, isOccupied = false): void {
     if (isOccupied) {
@@ -108,9 +122,10 @@ export class ApplyBuffer {
     return this.#engine.prepareScan(entriesMax + this.#recentWrites);
   }
 
-  /** Writes the resident pages and the batch to the engine, which then has everything that was applied. */
+  /** Writes the resident pages and values and the batch to the engine, which then has everything that was applied. */
   writeBack(): void {
     this.residentPages.writeBack();
+    this.residentValues.writeBack();
     this.commit();
   }
 
@@ -124,12 +139,34 @@ export class ApplyBuffer {
     this.absorbedBytes = 0;
   }
 
-  /** Commits the batch and returns the engine, which then has all writes except edits of cached pages. */
-  reader(): Pick<
-    Engine,
-    "estimate" | "getEntry" | "getEntryAtOnce" | "iterate" | "offerKeys" | "trace" | "snapshot"
-  > {
+  /**
+   * Commits the batch, and returns a view of the engine that has all writes except edits of cached pages. Do
+   * not keep the view across a write.
+   */
+  reader(): EngineReader {
     this.commit();
-    return this.#engine;
+    return this.residentValues.isEmpty ? this.#engine : this.#withResidentValues;
+  }
+
+  /** A lookup finds a resident value in the cache. Other reads first write back the values that they cover. */
+  #readerOfResidentValues(): EngineReader {
+    const engine = this.#engine;
+    const values = this.residentValues;
+    const having = (range?: ScanRange): Engine => {
+      values.writeBack(range);
+      this.commit();
+      return engine;
+    };
+    return {
+      getEntry: (key, snapshot, now) =>
+        (snapshot === undefined ? values.find(key)?.read() : undefined) ??
+        engine.getEntry(key, snapshot, now),
+      getEntryAtOnce: (key) => values.find(key)?.read() ?? engine.getEntryAtOnce(key),
+      iterate: (range) => (range.snapshot === undefined ? having(range) : engine).iterate(range),
+      trace: (key, now) => having({ gte: key, lte: key }).trace(key, now),
+      snapshot: () => having().snapshot(),
+      estimate: engine.estimate.bind(engine),
+      offerKeys: engine.offerKeys.bind(engine),
+    };
   }
 }

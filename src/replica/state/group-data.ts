@@ -33,6 +33,7 @@ import { importMarkOf, MARK_KEYSPACE } from "./import-mark.ts";
 import { type CountersDump, KeyCounters } from "./key-counters.ts";
 import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
 import { OpenReceipts } from "./open-receipts.ts";
+import type { ResidentValue } from "./resident-values.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
 /**
@@ -56,7 +57,7 @@ const MOVED_BYTES_PER_MUTATION = 4096;
 
 /**
  * The keys of a group, as of its last applied entry. They are in the engine, except for recently edited
- * pages.
+ * pages and large strings.
  */
 export class GroupData {
   readonly expiry: ExpiryIndex;
@@ -225,6 +226,11 @@ export class GroupData {
     if (entry === undefined || entry.revision !== 0 || this.revision === 0) return entry;
     const { value, expiresAt, isCollection } = entry;
     return { value, expiresAt, revision: FIRST_REVISION, isCollection };
+  }
+
+  /** See `ResidentValue.draft`. Returns `undefined` if the key's value is not resident. */
+  draftOf(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): EditedEntry | undefined {
+    return this.#buffer.residentValues.find(this.engineKey(shard, keyspace, key))?.draft();
   }
 
   /** A page of a collection. Borrowed until the next call into the engine. */
@@ -443,7 +449,7 @@ export class GroupData {
       case "splice":
       case "setDeadline": {
         const edited = this.#edit(this.#changing(mutation), mutation);
-        worked?.(Math.floor(edited.length / MOVED_BYTES_PER_MUTATION));
+        if (this.#edited.size > 0) worked?.(Math.floor(edited.length / MOVED_BYTES_PER_MUTATION));
         if (mutation.kind === "setDeadline")
           this.#moveDeadline(mutation, mutation.indexedDeadline, mutation.deadline, fieldExpiryOf(edited));
         return;
@@ -587,21 +593,37 @@ export class GroupData {
     return engineKey;
   }
 
-  #edit(engineKey: Uint8Array, edit: Edit): EditedEntry {
+  #edit(engineKey: Uint8Array, edit: Edit & KeyMutation): EditedEntry {
+    const { residentValues, editBuffers } = this.#buffer;
     const name = nameOfBytes(engineKey);
     let entry = this.#edited.get(name);
     if (entry === undefined) {
-      entry = new EditedEntry(
+      const resident = residentValues.find(engineKey);
+      if (resident !== undefined) return this.#editResident(resident, edit);
+      const stored =
         this.#buffer.reader().getEntry(engineKey) ??
-          broken(
-            `shard ${edit.shard}: revision ${this.revision} changes a key that this replica has lost; replace the node`,
-          ),
-        this.#buffer.editBuffers,
-      );
+        broken(
+          `shard ${edit.shard}: revision ${this.revision} changes a key that this replica has lost; replace the node`,
+        );
+      // A new deadline is no reason to expect further edits.
+      const admitted = edit.kind === "splice" ? residentValues.admit(engineKey, stored) : undefined;
+      if (admitted !== undefined) {
+        this.rewrittenBytes += stored.value.length;
+        return this.#editResident(admitted, edit);
+      }
+      entry = new EditedEntry(stored, editBuffers);
       this.#edited.set(name, entry);
     }
     entry.apply(edit, this.revision);
     return entry;
+  }
+
+  #editResident(resident: ResidentValue, edit: Edit & KeyMutation): EditedEntry {
+    this.counters.change(edit, resident.applied, -1);
+    this.#buffer.residentValues.edit(resident, edit, this.revision);
+    this.counters.change(edit, resident.applied, 1);
+    this.#buffer.absorbedBytes += ABSORBED_BYTES + (edit.kind === "splice" ? edit.value.length : 0);
+    return resident.applied;
   }
 
   #noteDeadline(deadline: number): void {

@@ -93,7 +93,7 @@ test("the listing of a watch resumes behind the deleted keys that it has passed"
   data.prepareScan(Number.POSITIVE_INFINITY);
   const self = { node: nodeId("n1"), address: "" };
   const env = { clock: systemClock(), random: seededRandom(1) };
-  const snapshots = new ScanSnapshots({ ...env, engine, keys: new EngineKeys(), self, max: 1 });
+  const snapshots = new ScanSnapshots({ ...env, buffer, keys: new EngineKeys(), self, max: 1 });
   using _ = { [Symbol.dispose]: () => snapshots.closeAll() };
   const layout = { shards: 1, slotOfKeyspace: () => undefined, hasCoordinator: () => false };
   const deps = { data, snapshots, layout, history: () => "", feedSizes: DEFAULT_FEED_SIZES };

@@ -6,6 +6,7 @@ import { type Call, NO_SESSION } from "../../../protocol/messages.ts";
 import { dataPathOf, NO_WAITERS } from "../../../test/support/replica/data-path.ts";
 import { laggingLeader } from "../../../test/support/replica/lagging-leader.ts";
 import { testSeed } from "../../../test/support/seed.ts";
+import { workMeter } from "../../../test/support/work-meters.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../lib/prng.ts";
@@ -61,48 +62,56 @@ function contentOf(transaction: Transaction, limit: number): [string, unknown][]
   }
 }
 
-test.each([2, 3])("at level %d, transactions match a model while apply lags and some roll back", (level) => {
-  const random = seededRandom(SEED);
-  const { run, apply, clock } = laggingLeader(level);
-  const models: Model[] = [new Map(), new Map()];
-  for (let step = 0; step < 4000; step++) {
-    clock.nowMs += random.below(2);
-    const at = random.below(2);
-    const keyspace = at === 0 ? undefined : keyspaceId(300);
-    models[at] = new Map(
-      [...models[at]!].filter(([, { deadline }]) => deadline === 0 || deadline > clock.nowMs),
-    );
-    const throws = random.below(10) === 0;
-    const response = run(
-      (transaction) => {
-        let saved = models[at]!;
-        for (let commands = random.below(3); commands > 0; commands--) {
-          const model = new Map(saved);
-          transaction.savepoint();
-          for (let writes = random.below(4); writes > 0; writes--) mutate(random, transaction, model);
-          if (random.below(5) === 0) transaction.rollBack();
-          else saved = model;
-        }
-        if (throws) throw new TypeError("a bug in a command");
-        models[at] = saved;
-      },
-      { keyspace },
-    );
-    expect(response?.kind === "error").toBe(throws);
-    if (random.below(3) === 0) apply(random.below(10));
-    if (random.below(3) > 0) continue;
-    let content: unknown;
-    run(
-      (transaction) => {
-        content = contentOf(transaction, 1 + random.below(4));
-      },
-      { keyspace },
-    );
-    expect(content).toEqual([...models[at]!].sort());
-  }
-});
+test.each([
+  [2, "no", undefined],
+  [3, "no", undefined],
+  [3, "some", 25],
+  [3, "all", 500],
+])(
+  "at level %d with %s resident values, transactions match a model while apply lags and some roll back",
+  (level, _, cacheBytes) => {
+    const random = seededRandom(SEED);
+    const { run, apply, clock } = laggingLeader(level, workMeter(), cacheBytes);
+    const models: Model[] = [new Map(), new Map()];
+    for (let step = 0; step < 4000; step++) {
+      clock.nowMs += random.below(2);
+      const at = random.below(2);
+      const keyspace = at === 0 ? undefined : keyspaceId(300);
+      models[at] = new Map(
+        [...models[at]!].filter(([, { deadline }]) => deadline === 0 || deadline > clock.nowMs),
+      );
+      const throws = random.below(10) === 0;
+      const response = run(
+        (transaction) => {
+          let saved = models[at]!;
+          for (let commands = random.below(3); commands > 0; commands--) {
+            const model = new Map(saved);
+            transaction.savepoint();
+            for (let writes = random.below(4); writes > 0; writes--) mutate(random, transaction, model);
+            if (random.below(5) === 0) transaction.rollBack();
+            else saved = model;
+          }
+          if (throws) throw new TypeError("a bug in a command");
+          models[at] = saved;
+        },
+        { keyspace },
+      );
+      expect(response?.kind === "error").toBe(throws);
+      if (random.below(3) === 0) apply(random.below(10));
+      if (random.below(3) > 0) continue;
+      let content: unknown;
+      run(
+        (transaction) => {
+          content = contentOf(transaction, 1 + random.below(4));
+        },
+        { keyspace },
+      );
+      expect(content).toEqual([...models[at]!].sort());
+    }
+  },
+);
 
-test("a change of one byte in a long value takes a short record, and one rewrite per entry", () => {
+test("a change of one byte in a long value takes a short record, and one copy for all entries", () => {
   const { run, apply, log, machine } = laggingLeader();
   run((transaction) => transaction.put(KEY, new Uint8Array(MIB), 0, "set"));
   run((transaction) => transaction.splice(KEY, MIB - 1, 1, utf8("x"), "setbit"));
@@ -111,7 +120,7 @@ test("a change of one byte in a long value takes a short record, and one rewrite
     for (let n = 0; n < 100; n++) transaction.splice(KEY, n, 1, utf8("y"), "setbit");
   });
   apply();
-  expect(machine.rewrittenBytes).toBe(2 * MIB);
+  expect(machine.rewrittenBytes).toBe(MIB);
   expect(fromUtf8(machine.data.get(shardId(1), undefined, KEY)!.value)).toBe(
     `${"y".repeat(100).padEnd(MIB - 1, "\0")}x`,
   );

@@ -235,7 +235,9 @@ export class Overlay {
     key: Uint8Array,
   ): KeyEntry | undefined {
     if (typeof entry === "number") return undefined;
-    const readApplied = (): KeyEntry => this.#data.get(shard, keyspace, key) ?? missingKey(shard);
+    const data = this.#data;
+    const readApplied = (): KeyEntry =>
+      data.draftOf?.(shard, keyspace, key) ?? data.get(shard, keyspace, key) ?? missingKey(shard);
     return entry.read(this.#buffers, readApplied, this.#keepAlive);
   }
 

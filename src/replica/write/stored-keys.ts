@@ -7,6 +7,7 @@ export interface StoredKeys
     "shards" | "revision" | "keptPages" | "get" | "getPage" | "findPage" | "scan" | "isUnchanged"
   > {
   readonly withDependents: Pick<ReadonlySet<number>, "has">;
+  readonly draftOf?: GroupData["draftOf"];
   readonly touch?: GroupData["touch"];
   readonly randomPlace?: GroupData["randomPlace"];
   readonly pages?: GroupData["pages"];
