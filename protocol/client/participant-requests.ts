@@ -40,7 +40,7 @@ const NEED = unionOf("the need", {
   page: { ...PLACE, lockHash: UINT, id: UINT, page: UINT },
   /** Up to `limit` keys from `start` on that are alive at the log time `nowMs`. The shard must be locked. */
   scan: { ...PLACE, start: KEY, limit: UINT, keysOnly: BOOL, nowMs: UINT },
-  /** Like `key`, but without the value of a string and without the pages of a collection. */
+  /** Like `key`, but without the value of a string or document, and without the pages of a collection. */
   head: { ...PLACE, key: KEY, tokens: TOKENS },
 });
 
@@ -52,7 +52,7 @@ export function isKeyNeed(need: Need): need is KeyNeed {
 
 /**
  * What a shard returns for a `Need` of the same kind. The result of a `head` is a `key` unless the key holds
- * a string.
+ * a string or a document.
  */
 export type Found = ValueOf<typeof FOUND>;
 export const FOUND = unionOf("the result", {
@@ -84,6 +84,8 @@ export const FOUND = unionOf("the result", {
    * to it. It needs the feature `overdrafts`.
    */
   overdraft: { bytes: UINT },
+  /** Like `head`, for a JSON document. It needs the feature `documentHeads`. */
+  documentHead: { expiresAt: UINT, revision: UINT, unchanged: UNCHANGED },
 });
 export type Room = Extract<Found, { kind: "room" | "overdraft" }>;
 

@@ -36,7 +36,7 @@ interface FetchedKey extends PlacedKey {
 export const FETCHED_BYTES_MAX = 64 * 1024 * 1024;
 /** What a key or a page counts besides its bytes. */
 const ITEM_BYTES = 128;
-/** Once a batch has fetched this much, it fetches a string only after a run has missed it. */
+/** Once a batch has fetched this much, it fetches a string or document only after a run has missed it. */
 const EAGER_BYTES_MAX = 16 * 1024 * 1024;
 /**
  * The fields of a hash stop counting for `expiresUntil` once the time was set this often after its fetch.
@@ -44,16 +44,19 @@ const EAGER_BYTES_MAX = 16 * 1024 * 1024;
  */
 const FIELD_TIME_CHANGES_MAX = 4;
 
-/** A locked string whose value was not fetched. Reading the value is a miss. */
+type FoundHead = Extract<Found, { kind: "head" | "documentHead" }>;
+
+/** A locked string or document whose value was not fetched. Reading the value is a miss. */
 class KeyHead implements KeyEntry {
-  readonly isCollection = false;
+  readonly isCollection: boolean;
   readonly lacksValue = true;
   readonly expiresAt: number;
   readonly revision: number;
   readonly #need: KeyNeed;
   readonly #miss: (need: Need) => never;
 
-  constructor(need: KeyNeed, found: Extract<Found, { kind: "head" }>, miss: (need: Need) => never) {
+  constructor(need: KeyNeed, found: FoundHead, miss: (need: Need) => never) {
+    this.isCollection = found.kind === "documentHead";
     this.expiresAt = found.expiresAt;
     this.revision = found.revision;
     this.#need = need;
@@ -188,7 +191,7 @@ export class FetchedKeys implements StoredKeys {
 
   /** Keeps the bytes of `found`. */
   add(need: Need, found: Found): void {
-    if (isKeyNeed(need) && (found.kind === "key" || found.kind === "head")) {
+    if (isKeyNeed(need) && "unchanged" in found) {
       this.#addKey(need, found);
       return;
     }
@@ -279,7 +282,7 @@ export class FetchedKeys implements StoredKeys {
     return this.misses;
   }
 
-  #addKey(need: KeyNeed, found: Extract<Found, { kind: "key" | "head" }>): void {
+  #addKey(need: KeyNeed, found: Extract<Found, { kind: "key" }> | FoundHead): void {
     const head = this.#keys.get(need);
     const entry = found.kind === "key" ? found.entry : new KeyHead(need, found, this.#miss);
     const { shard, keyspace, key, tokens } = need;
@@ -287,8 +290,8 @@ export class FetchedKeys implements StoredKeys {
       tokens.length === 0 ? head?.validTokens : new Set(tokens.filter((_, index) => found.unchanged[index]));
     this.#keys.set({ shard, keyspace, key, entry, validTokens, timeChanges: this.#timeChanges });
     if (head === undefined) this.bytes += ITEM_BYTES + need.key.length;
-    this.#hasHeads ||= found.kind === "head";
-    if (found.kind === "head" || entry === undefined) return;
+    this.#hasHeads ||= found.kind !== "key";
+    if (found.kind !== "key" || entry === undefined) return;
     this.bytes += entry.value.length;
     const id = entry.isCollection ? usageOf(entry.value).id : 0;
     if (id === 0) return;

@@ -21,6 +21,7 @@ export interface FieldExpiry {
 interface Stored {
   readonly isCollection: boolean;
   readonly value: Uint8Array;
+  readonly lacksValue?: true;
 }
 
 interface StoredWithDeadline extends Stored {
@@ -65,7 +66,7 @@ export function mayExpireBetween(fields: FieldExpiry | undefined, fromMs: number
  * Returns the summary of a hash's field deadlines, or `undefined` if the value has no field with a deadline.
  */
 export function fieldExpiryOf(stored: Stored): FieldExpiry | undefined {
-  if (!stored.isCollection) return undefined;
+  if (!stored.isCollection || stored.lacksValue) return undefined;
   const { value } = stored;
   return value[0] === HASH && value[STATE_OFFSET - 1] === STATE_BYTES
     ? decode(value, STATE_OFFSET)

@@ -5,7 +5,7 @@
 
 import type { Found, KeyNeed, Need } from "../../../protocol/client/participant-requests.ts";
 import { keyAfter } from "../../../protocol/key-after.ts";
-import { headerBytesOf, usageOf } from "../../data/collection-header.ts";
+import { headerBytesOf, typeOf, usageOf } from "../../data/collection-header.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
 import { referencesIn } from "../../data/tree/references.ts";
 import type { Overlay } from "../write/overlay.ts";
@@ -25,10 +25,13 @@ export function foundKey(
   need: KeyNeed,
   entry: KeyEntry | undefined,
   unchanged: readonly boolean[],
+  hasDocumentHeads = false,
 ): Found {
   if (entry === undefined) return { kind: "key", entry, unchanged, pages: [] };
   const { value, expiresAt, revision, isCollection } = entry;
   if (need.kind === "head" && !isCollection) return { kind: "head", expiresAt, revision, unchanged };
+  if (need.kind === "head" && hasDocumentHeads && typeOf(entry) === "json")
+    return { kind: "documentHead", expiresAt, revision, unchanged };
   if (need.kind === "head" || !isCollection) return { kind: "key", entry, unchanged, pages: [] };
   const copy = { value: new Uint8Array(value), expiresAt, revision, isCollection };
   return { kind: "key", entry: copy, unchanged, pages: outerPages(overlay, need, copy) };

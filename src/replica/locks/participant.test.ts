@@ -20,7 +20,11 @@ test("without an entry, a leader that may be deposed returns only the pages of k
   applied.apply(lockOf(1), 0);
   const machine = { data: { shards: shardRange(0) }, locks: applied };
   const overlay = { findPage: () => Uint8Array.of(7) };
-  const participant = new Participant({ machine, overlay } as unknown as ParticipantDependencies);
+  const participant = new Participant({
+    machine,
+    overlay,
+    features: { isActive: () => true },
+  } as unknown as ParticipantDependencies);
   const returnsPage = (lockHash: number) => {
     const needs: Need[] = [{ kind: "page", shard, keyspace: undefined, lockHash, id: 5, page: 1 }];
     const response = participant.read({ kind: "lockKeys", shard, id, needs }, 0);

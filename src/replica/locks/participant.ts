@@ -24,6 +24,7 @@ import {
   NO_ROOM_YET,
   type Room,
 } from "../../../protocol/client/participant-requests.ts";
+import type { Features } from "../../../protocol/features.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import {
   type BatchCommand,
@@ -54,6 +55,7 @@ import { respond, responseOf } from "./participant-responses.ts";
 
 export interface ParticipantDependencies {
   readonly machine: Pick<KeyValueMachine, "data" | "gate" | "locks">;
+  readonly features: Features;
   readonly overlay: Overlay;
   readonly waiters: WriteListener;
   readonly log: Pick<Log, "error">;
@@ -226,7 +228,7 @@ export class Participant {
       found = overlay.get(shard, keyspace, key);
     }
     if (found !== undefined && touches) this.#deps.machine.data.touch(shard, keyspace, key);
-    return foundKey(overlay, need, found, unchanged);
+    return foundKey(overlay, need, found, unchanged, this.#deps.features.isActive("documentHeads"));
   }
 
   #readLocked(id: BatchId, need: Need, logMs: number): Found | undefined {

@@ -442,7 +442,7 @@ export class Executor implements EntryBuilder {
   }
 
   #executeCrossGroup(request: CrossGroupWrite, encoder: EntryEncoder): WriteResponse {
-    const { machine, runner, log, limits } = this.#deps;
+    const { features, machine, runner, log, limits } = this.#deps;
     // A restore tracks its progress by the group's revision, so nothing else may change keys meanwhile.
     const changesKeys =
       request.kind === "coordinatorWrite" ? request.commit !== undefined : request.kind === "lockKeys";
@@ -452,6 +452,7 @@ export class Executor implements EntryBuilder {
     if (machine.data.revision === 0) this.#add(encoder, this.#revision, undefined);
     if (request.kind === "coordinatorWrite") return this.#executeForCoordinator(request, encoder);
     this.#participant ??= new Participant({
+      features,
       machine,
       overlay: this.#overlay,
       waiters: runner.waiters,

@@ -560,7 +560,8 @@ export class WriteTransaction implements Transaction {
     const deadline = indexedDeadlineOf(entry);
     const endMs = deadline === 0 ? 0 : endOf(entry);
     const isOwnDeadline = endMs === entry.expiresAt;
-    const usage = entry.isCollection && keptId !== ANY_ID ? usageOf(entry.value) : undefined;
+    const usage =
+      entry.isCollection && !entry.lacksValue && keptId !== ANY_ID ? usageOf(entry.value) : undefined;
     if (usage !== undefined && usage.id !== keptId && pageBytesOf(usage) > 0)
       this.add({ kind: "deletePages", shard, keyspace, id: usage.id, end: usage.nextPage });
     if (hasExpired(endMs, this.nowMs) && event !== EXPIRED) {
