@@ -32,6 +32,7 @@ export class JsonFields {
 
   /** `plain`: the names that are expected, and their plain forms. */
   constructor(json: string, plain: ReadonlyMap<string, string>) {
+    if (json === "{") throw new Refusal("each record must be on one line; jq -c . converts the file");
     if (json.length > VALUE_BYTES_MAX && !json.startsWith("{"))
       throw new Refusal(`expected an object, but found ${shorten(json, 40)}`);
     this.#json = json.length > VALUE_BYTES_MAX ? this.#shortened(json, plain) : json;

@@ -4,14 +4,13 @@ import { type Item, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { plainName } from "./csv.ts";
 import { checkedFieldOf, checkedValue, expectedNames, JsonFields } from "./json-fields.ts";
+import { type Pages, peekRecords } from "./json-pages.ts";
 import { type JsonRecord, RecordReader } from "./json-records.ts";
 import { JsonRules } from "./json-rules.ts";
 import { fieldOf, spansOf } from "./json-text.ts";
 import { bytesOf, exactValue } from "./json-values.ts";
 import { type ItemPage, mayHaveRows, type SourceOptions } from "./source.ts";
-import { badInput, startingWith } from "./text-file.ts";
-
-type Pages = AsyncGenerator<readonly JsonRecord[], void>;
+import { badInput } from "./text-file.ts";
 
 /** The names of a row are all in memory, to find the repeated ones. */
 const ROW_FIELDS_MAX = 1_250_000;
@@ -25,10 +24,7 @@ export async function* recordsOrRows(
   pages: Pages,
   options: SourceOptions,
 ): AsyncGenerator<ItemPage, void> {
-  let first: readonly JsonRecord[] | undefined = [];
-  while (first?.length === 0) first = (await pages.next()).value ?? undefined;
-  if (first === undefined) return;
-  const all = startingWith(first, pages);
+  const [first, all] = await peekRecords(pages);
   if (options.hasWholeRows || (mayHaveRows(options) && !first.some(hasValue))) yield* rows(job, all, options);
   else yield* new RecordReader(job, all, options).itemPages();
 }

@@ -11,9 +11,15 @@ const STRING_OR_SPACE = /\s+|"/g;
  * them.
  */
 export class MemberScanner {
+  readonly #isSequence: boolean;
   #depth = 0;
   #isInString = false;
   #isEscaped = false;
+
+  /** `isSequence`: no commas separate the members, so `next` returns the closing bracket of each. */
+  constructor(isSequence = false) {
+    this.#isSequence = isSequence;
+  }
 
   /**
    * The index of the next comma between members or of the closing bracket; -1: there is none in this piece.
@@ -27,7 +33,7 @@ export class MemberScanner {
       else if (code === 0x5b || code === 0x7b) this.#depth++;
       else if (code === 0x5d || code === 0x7d) {
         if (this.#depth === 0) return at;
-        this.#depth--;
+        if (--this.#depth === 0 && this.#isSequence) return at;
       } else if (code === COMMA && this.#depth === 0) return at;
     }
     return -1;

@@ -1,0 +1,79 @@
+/** Text files in the forms that other programs write. */
+import { afterAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { testJob } from "../../../test/support/test-job.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import type { Item } from "../items.ts";
+import { chunksOf } from "../values.ts";
+import { IMPORT_FORMATS } from "./formats.ts";
+import type { SourceOptions } from "./source.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "flotilla-forms-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+const NOW_MS = 1_000_000;
+
+/** `keyspace`: the value of `--keyspace`. */
+async function read(format: string, content: string, options: SourceOptions = {}, keyspace?: string) {
+  const path = join(directory, "file");
+  writeFileSync(path, content);
+  const real = testJob();
+  const clock = Object.assign(Object.create(real.env.clock), { wallMs: () => NOW_MS });
+  const job = { ...real, keyspace, env: { ...real.env, clock } };
+  const found: string[] = [];
+  for await (const page of IMPORT_FORMATS.find(({ name }) => name === format)!.source(path, job, options))
+    for (const item of page) found.push(await textOf(item));
+  return { found, warnings: job.warnings };
+}
+
+/** A key as in `1/name string "Ada" for 60000`, with its keyspace and its milliseconds to live. */
+async function textOf(item: Item): Promise<string> {
+  if (item.kind !== "key") return item.kind === "refused" ? `line ${item.line}: ${item.reason}` : item.kind;
+  const { keyspace, key, value, expiresAtMs } = item;
+  const chunks = value.type === "string" ? [] : await Array.fromAsync(chunksOf(value));
+  const content = value.type === "string" ? value.bytes : chunks.flatMap(({ elements }): unknown => elements);
+  const json = JSON.stringify(content, (_, part) => (part instanceof Uint8Array ? fromUtf8(part) : part));
+  const life = expiresAtMs === undefined ? "" : ` for ${expiresAtMs - NOW_MS}`;
+  return `${keyspace ? `${keyspace}/` : ""}${fromUtf8(key)} ${chunks[0]?.type ?? "string"} ${json}${life}`;
+}
+
+const lines = (...records: object[]): string => records.map((record) => JSON.stringify(record)).join("\n");
+const indented = (...records: object[]): string =>
+  records.map((record) => `${JSON.stringify(record, null, 2)}\n`).join("");
+
+describe("indented records that follow one another", () => {
+  const first = { key: "a", value: "}\n{" };
+  const second = { key: "b", type: "list", value: [{ x: 1 }] };
+  const both = ['a string "}\\n{"', 'b list ["{\\"x\\":1}"]'];
+
+  test.each(["json", "jsonl"])("are read from a %s file", async (format) => {
+    const content = indented(first, { value: 1 }, second).replaceAll("\n", "\r\n");
+    expect((await read(format, content)).found).toEqual([
+      both[0]!,
+      expect.stringMatching(/^line 5: the record has no field "key"/),
+      both[1]!,
+    ]);
+    expect((await read(format, lines(first) + lines(second))).found).toEqual(both);
+  });
+
+  test("may be one record, rows, or longer than a block of the file", async () => {
+    expect((await read("jsonl", indented(first))).found).toEqual([both[0]!]);
+    expect((await read("json", indented({ id: 1 }, { id: 2 }), { keyColumn: "id" })).found).toEqual([
+      '1 hash [["id","1"]]',
+      '2 hash [["id","2"]]',
+    ]);
+    const padded = indented(first, second).replaceAll('"key"', `${" ".repeat(300_000)}"key"`);
+    expect((await read("json", padded)).found).toEqual(both);
+  });
+
+  test("must be complete", async () => {
+    await expect(read("json", indented(first, second).slice(0, -3))).rejects.toThrow("line 5: the file ends");
+  });
+
+  test("are explained if they follow records of one line", async () => {
+    const { found } = await read("jsonl", `${lines(first)}\n${indented(second)}`);
+    expect(found[1]).toMatch(/^line 2: .* on one line/);
+  });
+});
