@@ -10,6 +10,8 @@ export interface Job {
    * signal.
    */
   readonly signal: AbortSignal;
+  /** The value of `--keyspace`. */
+  readonly keyspace?: string | undefined;
   /** Prints a line on standard error. It escapes control characters. */
   warn(text: string): void;
 }

@@ -8,7 +8,8 @@ import { utf8 } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal, type Value } from "../items.ts";
 import type { Job, JobError } from "../job.ts";
-import { type ItemPage, mayHaveRows, type SourceOptions } from "./source.ts";
+import { DATABASE_COLUMNS, DatabaseColumn } from "./database-column.ts";
+import { hasNamedColumns, type ItemPage, mayHaveRows, type SourceOptions } from "./source.ts";
 import { badInput, lineBreaksIn, peek, readText, startingWith } from "./text-file.ts";
 import { expiryOf } from "./time-to-live.ts";
 
@@ -18,6 +19,8 @@ interface Header {
   /** `undefined`: whole rows become hashes. */
   readonly valueAt: number | undefined;
   readonly ttlAt?: number;
+  /** -1: the file has no such column. */
+  readonly databaseAt: number;
   /** The positions of the columns that are imported. */
   readonly used: readonly number[];
   readonly delimiter: string;
@@ -54,7 +57,7 @@ export async function* csvSource(
   try {
     const start = await peek(pieces, ({ length }) => length >= HEADER_CHARACTERS_MAX);
     const header = withTtlColumn(findHeader(start, options), options);
-    const used = new Set(header.used);
+    const used = new Set([...header.used, header.databaseAt]);
     const unused = header.names.filter((name, at) => name !== "" && !used.has(at));
     if (unused.length > 0)
       job.warn(`without --whole-rows, these columns are not imported: ${shorten(unused.join(", "))}`);
@@ -82,7 +85,19 @@ function findHeader(start: string, options: SourceOptions): Header {
       if (keyAt < 0) continue;
       const unquoted = text.replaceAll(/"[^"]*"/g, '""');
       const isPadded = unquoted.includes(`${candidate} `) || unquoted.includes(` ${candidate}`);
-      const header = { names, keyAt, delimiter: candidate, isPadded, line, end: index + text.length };
+      const databaseAt =
+        hasWholeRows || hasNamedColumns(options)
+          ? -1
+          : names.findIndex((name) => DATABASE_COLUMNS.includes(plainName(name)));
+      const header = {
+        names,
+        keyAt,
+        databaseAt,
+        delimiter: candidate,
+        isPadded,
+        line,
+        end: index + text.length,
+      };
       const valueAt = hasWholeRows ? -1 : columnOf(names, valueColumn, line);
       if (valueAt >= 0) return { ...header, valueAt, used: [keyAt, valueAt] };
       const used = [...names.keys()].filter((at) => names[at] !== "");
@@ -143,6 +158,7 @@ async function* readRows(
   job: Job,
 ): AsyncGenerator<ItemPage, void> {
   const items: Item[] = [];
+  const databases = new DatabaseColumn(job);
   let line = header.line + 1;
   let hasSpacedKey = false;
   // Lines often end with delimiters, so a column without a name is reported only once it has text.
@@ -169,6 +185,7 @@ async function* readRows(
         header,
         line,
         job,
+        databases,
       );
       if (item !== undefined) items.push(item);
       if (item?.kind === "key") last = { cells: record, line };
@@ -223,8 +240,14 @@ function problemOf({ code }: CsvError): string {
   return code === "CSV_QUOTE_NOT_CLOSED" ? OPEN_QUOTE : "text follows the closing quote of a cell";
 }
 
-function itemOf(cells: readonly string[], header: Header, line: number, job: Job): Item | undefined {
-  const { names, keyAt, ttlAt, used, delimiter } = header;
+function itemOf(
+  cells: readonly string[],
+  header: Header,
+  line: number,
+  job: Job,
+  databases: DatabaseColumn,
+): Item | undefined {
+  const { names, keyAt, ttlAt, databaseAt, used, delimiter } = header;
   if (cells.every((cell) => cell.trim() === "")) return undefined;
   // Files that were joined repeat the header.
   if (used.every((at) => cells[at]?.trim() === names[at])) return undefined;
@@ -241,7 +264,7 @@ function itemOf(cells: readonly string[], header: Header, line: number, job: Job
     const expiresAtMs = ttlAt === undefined ? undefined : expiryOf(cells[ttlAt]!, job);
     return {
       kind: "key",
-      keyspace: undefined,
+      keyspace: databaseAt < 0 ? undefined : databases.keyspaceOf(cells[databaseAt], line),
       key: utf8(key),
       value: valueOfRow(cells, header),
       expiresAtMs,

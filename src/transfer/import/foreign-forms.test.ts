@@ -43,6 +43,48 @@ const lines = (...records: object[]): string => records.map((record) => JSON.str
 const indented = (...records: object[]): string =>
   records.map((record) => `${JSON.stringify(record, null, 2)}\n`).join("");
 
+describe("a database number", () => {
+  const records = [0, 1].map((db) => ({ db, key: "k", value: `v${db}` }));
+  const files = [
+    ["jsonl", lines(...records)],
+    ["json", '[{"Database":"0","key":"k","value":"v0"},{"Database":"db1","key":"k","value":"v1"}]'],
+    ["csv", "DB,key,value\n0,k,v0\n1,k,v1\n"],
+  ];
+
+  test.each(files)("keeps the databases of a %s file apart", async (format, content) => {
+    expect(await read(format, content)).toEqual({
+      found: ['default/k string "v0"', '1/k string "v1"'],
+      warnings: [],
+    });
+  });
+
+  test.each(files)("lets --keyspace receive only one database of a %s file", async (format, content) => {
+    expect((await read(format, content, {}, "1")).found).toEqual([
+      'k string "v0"',
+      expect.stringContaining("belongs to database 1, but --keyspace already receives database 0"),
+    ]);
+  });
+
+  test("is the same in all records of a collection", async () => {
+    const part = { db: 2, key: "k", type: "set", value: ["a"] };
+    const first = { ...part, value: ["b"], more: true };
+    expect((await read("jsonl", lines(first, part))).found).toEqual(['2/k set ["b","a"]']);
+    await expect(read("jsonl", lines(first, { ...part, db: 3 }))).rejects.toThrow("is incomplete");
+  });
+
+  test.each<[string, string, SourceOptions]>([
+    ["jsonl", '{"db":"mysql","key":"k","value":"v"}', {}],
+    ["jsonl", '{"db":3,"key":"k","value":"v"}', { valueColumn: "value" }],
+    ["csv", "db,key,value\nmysql,k,v", {}],
+    ["csv", "db,key,value\n3,k,v", { valueColumn: "value" }],
+  ])("is not taken from the user's own data (%#)", async (format, content, options) => {
+    expect(await read(format, content, options)).toEqual({
+      found: ['k string "v"'],
+      warnings: [expect.stringContaining("not imported")],
+    });
+  });
+});
+
 describe("indented records that follow one another", () => {
   const first = { key: "a", value: "}\n{" };
   const second = { key: "b", type: "list", value: [{ x: 1 }] };

@@ -12,11 +12,12 @@ import { EXPORT_FORMAT, EXPORT_VERSIONS } from "../export/json-lines.ts";
 import { type Collection, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
 import { type Job, JobError } from "../job.ts";
 import { plainName } from "./csv.ts";
+import { DATABASE_COLUMNS, DatabaseColumn } from "./database-column.ts";
 import { expectedNames, JsonFields } from "./json-fields.ts";
 import { JsonRules } from "./json-rules.ts";
 import { Oversized } from "./json-size.ts";
 import { arrayOf, bytesOf, collectionOf, DEPTHS, integerOf, unexpected } from "./json-values.ts";
-import type { ItemPage, SourceOptions } from "./source.ts";
+import { hasNamedColumns, type ItemPage, type SourceOptions } from "./source.ts";
 import { badInput } from "./text-file.ts";
 
 export interface JsonRecord {
@@ -24,18 +25,18 @@ export interface JsonRecord {
   readonly line: number;
 }
 
-const KNOWN_FIELDS = ["keyspace", "type", "expiresAtMs", "siblings", "stream", "more"];
+const KNOWN_FIELDS = ["keyspace", "type", "expiresAtMs", "siblings", "stream", "more", ...DATABASE_COLUMNS];
 const UNUSED_FIELDS_MAX = 20;
 const CONTINUED = /"more"\s*:\s*true/i;
 
 export class RecordReader {
   readonly #job: Job;
   readonly #rules: JsonRules;
+  readonly #databases: DatabaseColumn;
   readonly #keeps = (value: unknown): boolean => this.#rules.keeps(value, this.#line);
   readonly #pages: AsyncIterator<readonly JsonRecord[]>;
   readonly #keyField: string;
   readonly #valueField: string;
-  /** With other names for key and value, a field such as `type` is the user's own data. */
   readonly #isForeign: boolean;
   readonly #usedFields: ReadonlyMap<string, string>;
   readonly #unused = new Set<string>();
@@ -49,11 +50,12 @@ export class RecordReader {
   constructor(job: Job, pages: AsyncIterator<readonly JsonRecord[]>, options: SourceOptions) {
     const { keyColumn, valueColumn, ttlColumn } = options;
     this.#rules = new JsonRules(job, options);
+    this.#databases = new DatabaseColumn(job);
     this.#job = job;
     this.#pages = pages;
     this.#keyField = plainName(keyColumn ?? "key");
     this.#valueField = plainName(valueColumn ?? "value");
-    this.#isForeign = keyColumn !== undefined || valueColumn !== undefined;
+    this.#isForeign = hasNamedColumns(options);
     const used = [this.#keyField, this.#valueField, ...(this.#isForeign ? [] : KNOWN_FIELDS)];
     this.#usedFields = expectedNames(ttlColumn === undefined ? used : [...used, ttlColumn]);
   }
@@ -110,7 +112,7 @@ export class RecordReader {
     const isWhole = type === "string" || type === "json";
     const isContinued = !isWhole && own("more") === true;
     const hasParts = !isWhole && (isContinued || fields.isLong(this.#valueField));
-    const keyspace = keyspaceOf(own("keyspace"));
+    const keyspace = this.#isForeign ? undefined : this.#keyspaceOf(fields);
     let content: unknown;
     try {
       if (type === "json") content = fields.text(this.#valueField);
@@ -147,6 +149,14 @@ export class RecordReader {
     return item;
   }
 
+  #keyspaceOf(fields: JsonFields): string | undefined {
+    const database = DATABASE_COLUMNS.find(fields.has, fields);
+    return (
+      keyspaceOf(fields.get("keyspace")) ??
+      this.#databases.keyspaceOf(database && fields.get(database), this.#line)
+    );
+  }
+
   async *#parts(first: JsonFields, type: Exclude<CollectionType, "json">): AsyncGenerator<Collection, void> {
     let length = 0;
     for (let fields = first; ; fields = await this.#nextPart(this.#continued)) {
@@ -165,8 +175,7 @@ export class RecordReader {
       if (!(await this.#hasRecords())) throw new Refusal("the file ends");
       const fields = this.#nextFields();
       const isSame =
-        equalBytes(bytesOf(fields.exact("key", "string")), key) &&
-        keyspaceOf(fields.get("keyspace")) === keyspace;
+        equalBytes(bytesOf(fields.exact("key", "string")), key) && this.#keyspaceOf(fields) === keyspace;
       if (!isSame) throw new Refusal("the record has another key");
       if (fields.get("more") !== true) this.#continued = undefined;
       return fields;

@@ -13,7 +13,7 @@ import { JsonRules } from "./json-rules.ts";
 import { longValuesOf, Oversized, refuseOversized } from "./json-size.ts";
 import { fieldOf, MemberScanner, spansOf } from "./json-text.ts";
 import { bytesOf, exactValue } from "./json-values.ts";
-import type { ItemPage, Source, SourceOptions } from "./source.ts";
+import { hasNamedColumns, type ItemPage, type Source, type SourceOptions } from "./source.ts";
 import { badInput, peek, readText, startingWith } from "./text-file.ts";
 
 const START_CHARACTERS = 16 * 1024 * 1024;
@@ -92,11 +92,10 @@ async function* keysOfObject(
   job: Job,
   options: SourceOptions,
 ): AsyncGenerator<ItemPage, void> {
-  const { keyColumn, valueColumn, ttlColumn } = options;
-  if (ttlColumn !== undefined)
+  if (options.ttlColumn !== undefined)
     throw badInput(1, "the file is one object, so --ttl-column needs --whole-rows");
   const rules = new JsonRules(job, options);
-  const hasColumns = keyColumn !== undefined || valueColumn !== undefined;
+  const hasColumns = hasNamedColumns(options);
   if (hasColumns)
     job.warn(
       "the file is one object, so each of its fields becomes a key, and --key-column and --value-column are ignored; to import records, make their array the whole file, or pass --whole-rows",

@@ -31,6 +31,11 @@ export interface SourceOptions {
   readonly encoding?: string | undefined;
 }
 
+/** If the user has named the column of the keys or values, a column such as `type` is the user's own data. */
+export function hasNamedColumns({ keyColumn, valueColumn }: SourceOptions): boolean {
+  return keyColumn !== undefined || valueColumn !== undefined;
+}
+
 /**
  * Whether a file without a column `value` is imported in whole rows: the user has named only the column of
  * the keys.

@@ -1,0 +1,41 @@
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { shorten } from "../../lib/printable-text.ts";
+import { Refusal } from "../items.ts";
+import type { Job } from "../job.ts";
+
+export const DATABASE_COLUMNS = ["db", "database"];
+
+/** Reads the column or field of a file that holds the number of each key's Redis database. */
+export class DatabaseColumn {
+  readonly #job: Job;
+  #first: string | undefined;
+  #hasWarned = false;
+
+  constructor(job: Job) {
+    this.#job = job;
+  }
+
+  /**
+   * The `keyspace` of an item. The keyspace that the user chose receives the file's first database, and the
+   * keys of other databases throw `Refusal`. A cell that is not a number may be the user's own data.
+   */
+  keyspaceOf(cell: unknown, line: number): string | undefined {
+    if (cell === undefined || cell === "") return undefined;
+    const text = typeof cell === "string" ? cell : JSON.stringify(cell);
+    const number = /^\s*(?:db)?0*(\d{1,9})(?:\.0+)?\s*$/i.exec(text)?.[1];
+    if (number === undefined) {
+      if (!this.#hasWarned)
+        this.#job.warn(
+          `line ${line}: the database "${shorten(text)}" is not a number, so that name is not imported`,
+        );
+      this.#hasWarned = true;
+      return undefined;
+    }
+    if (this.#job.keyspace === undefined) return number === "0" ? DEFAULT_KEYSPACE : number;
+    this.#first ??= number;
+    if (number === this.#first) return undefined;
+    throw new Refusal(
+      `the key belongs to database ${number}, but --keyspace already receives database ${this.#first}; omit --keyspace to keep the databases apart`,
+    );
+  }
+}
