@@ -85,6 +85,73 @@ describe("a database number", () => {
   });
 });
 
+describe("the records of the gem redis-dump", () => {
+  const hash = { db: 0, key: "h", ttl: 60, type: "hash", value: { a: "b" }, size: 2 };
+  const string = { db: 3, key: "s", ttl: -1, type: "string", value: "x", size: 1 };
+
+  test("keep their database and time to live", async () => {
+    expect(await read("json", lines(hash, string, { ...string, db: 4, ttl: 0 }))).toEqual({
+      found: ['default/h hash [["a","b"]] for 60000', '3/s string "x"', '4/s string "x" for 0'],
+      warnings: [],
+    });
+  });
+
+  test("are recognized in a file with one key, and with named columns", async () => {
+    expect((await read("json", lines(string))).found).toEqual(['3/s string "x"']);
+    expect((await read("jsonl", lines(string), { keyColumn: "key" })).found).toEqual(['3/s string "x"']);
+  });
+
+  test("are the only ones whose ttl needs no --ttl-column", async () => {
+    expect(await read("jsonl", lines({ key: "k", value: "v", ttl: 60 }))).toEqual({
+      found: ['k string "v"'],
+      warnings: ['line 1: the field "ttl" is not imported'],
+    });
+  });
+});
+
+describe("an object that describes keys", () => {
+  const notice = expect.stringContaining("redis-dump");
+
+  test.each([lines, indented])("is read as npm's redis-dump writes it (%#)", async (write) => {
+    const dump = {
+      u: { type: "hash", value: { a: "b" }, ttl: 60 },
+      l: { type: "list", value: ["1", "2"] },
+      z: { type: "zset", value: [[7, "12"]] },
+    };
+    expect(await read("json", write(dump))).toEqual({
+      found: ['u hash [["a","b"]] for 60000', 'l list ["1","2"]', 'z zset [{"member":"12","score":7}]'],
+      warnings: [notice, expect.stringContaining("cuts scores")],
+    });
+  });
+
+  test("is read as redis-dump-load writes it", async () => {
+    const dump = {
+      s: { expireat: 1002.5, ttl: 59.25, type: "string", value: "x" },
+      z: { type: "zset", value: [["12", 7.5]], ttl: 1.25 },
+    };
+    expect(await read("json", lines(dump))).toEqual({
+      found: ['s string "x" for 2500', 'z zset [{"member":"12","score":7.5}] for 1250'],
+      warnings: [notice],
+    });
+  });
+
+  test("loses only a later field that describes no key", async () => {
+    const good = Array.from({ length: 100 }, (_, at) => [`k${at}`, { type: "set", value: ["a"] }]);
+    const { found } = await read("json", lines({ ...Object.fromEntries(good), x: 1, y: good[0]![1] }));
+    expect(found.slice(100)).toEqual([expect.stringMatching(/^line 1: expected/), 'y set ["a"]']);
+  });
+
+  test.each([
+    [{ a: { type: "string", value: "x" }, b: { type: "number", value: 1 } }, [notice]],
+    [{ a: { type: "string", value: "x", label: "A" } }, []],
+  ])("is not confused with %j", async (object, warnings) => {
+    const found = Object.entries(object).map(
+      ([key, value]) => `${key} string ${JSON.stringify(lines(value))}`,
+    );
+    expect(await read("json", lines(object))).toEqual({ found, warnings });
+  });
+});
+
 describe("indented records that follow one another", () => {
   const first = { key: "a", value: "}\n{" };
   const second = { key: "b", type: "list", value: [{ x: 1 }] };

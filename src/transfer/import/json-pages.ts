@@ -1,7 +1,11 @@
 /** Cuts the pieces of a JSON file into pages of records, each with its line. It does not validate them. */
-import type { JsonRecord } from "./json-records.ts";
 import { MemberScanner } from "./json-text.ts";
 import { badInput, lineBreaksIn, RECORD_CHARACTERS_MAX, startingWith } from "./text-file.ts";
+
+export interface JsonRecord {
+  readonly json: string;
+  readonly line: number;
+}
 
 export type Pages = AsyncGenerator<readonly JsonRecord[], void>;
 

@@ -14,16 +14,13 @@ import { type Job, JobError } from "../job.ts";
 import { plainName } from "./csv.ts";
 import { DATABASE_COLUMNS, DatabaseColumn } from "./database-column.ts";
 import { expectedNames, JsonFields } from "./json-fields.ts";
+import type { JsonRecord } from "./json-pages.ts";
 import { JsonRules } from "./json-rules.ts";
 import { Oversized } from "./json-size.ts";
 import { arrayOf, bytesOf, collectionOf, DEPTHS, integerOf, unexpected } from "./json-values.ts";
+import { dumpedExpiryOf, GEM_FIELDS } from "./redis-dump.ts";
 import { hasNamedColumns, type ItemPage, type SourceOptions } from "./source.ts";
 import { badInput } from "./text-file.ts";
-
-export interface JsonRecord {
-  readonly json: string;
-  readonly line: number;
-}
 
 const KNOWN_FIELDS = ["keyspace", "type", "expiresAtMs", "siblings", "stream", "more", ...DATABASE_COLUMNS];
 const UNUSED_FIELDS_MAX = 20;
@@ -38,6 +35,7 @@ export class RecordReader {
   readonly #keyField: string;
   readonly #valueField: string;
   readonly #isForeign: boolean;
+  readonly #hasTtlColumn: boolean;
   readonly #usedFields: ReadonlyMap<string, string>;
   readonly #unused = new Set<string>();
   #page: readonly JsonRecord[] = [];
@@ -56,6 +54,7 @@ export class RecordReader {
     this.#keyField = plainName(keyColumn ?? "key");
     this.#valueField = plainName(valueColumn ?? "value");
     this.#isForeign = hasNamedColumns(options);
+    this.#hasTtlColumn = ttlColumn !== undefined;
     const used = [this.#keyField, this.#valueField, ...(this.#isForeign ? [] : KNOWN_FIELDS)];
     this.#usedFields = expectedNames(ttlColumn === undefined ? used : [...used, ttlColumn]);
   }
@@ -105,14 +104,15 @@ export class RecordReader {
     if (!fields.has(this.#keyField)) return this.#otherItemOf(fields);
     if (!fields.has(this.#valueField)) throw missing(this.#valueField, "--value-column", fields);
     const key = this.#rules.keyOf(fields, this.#keyField, this.#line);
-    this.#noteUnused(fields);
+    const isDumped = GEM_FIELDS.every(fields.has, fields);
+    this.#noteUnused(fields, isDumped);
     const own = (name: string): unknown => (this.#isForeign ? undefined : fields.get(name));
     const type = own("type") === undefined ? "string" : typeOf(fields);
     const deadline = own("expiresatms");
     const isWhole = type === "string" || type === "json";
     const isContinued = !isWhole && own("more") === true;
     const hasParts = !isWhole && (isContinued || fields.isLong(this.#valueField));
-    const keyspace = this.#isForeign ? undefined : this.#keyspaceOf(fields);
+    const keyspace = this.#isForeign && !isDumped ? undefined : this.#keyspaceOf(fields);
     let content: unknown;
     try {
       if (type === "json") content = fields.text(this.#valueField);
@@ -138,7 +138,7 @@ export class RecordReader {
       keyspace,
       key,
       value,
-      expiresAtMs: deadline === undefined ? this.#rules.expiryOf(fields, this.#line) : integerOf(deadline),
+      expiresAtMs: deadline === undefined ? this.#expiryOf(fields, isDumped) : integerOf(deadline),
       siblings:
         own("siblings") === undefined
           ? undefined
@@ -147,6 +147,13 @@ export class RecordReader {
     };
     if (isContinued) this.#continued = item;
     return item;
+  }
+
+  /** In other records than those of redis-dump, the unit of a field `ttl` is unknown. */
+  #expiryOf(fields: JsonFields, isDumped: boolean): number | undefined {
+    return isDumped && !this.#hasTtlColumn
+      ? dumpedExpiryOf(fields, this.#job)
+      : this.#rules.expiryOf(fields, this.#line);
   }
 
   #keyspaceOf(fields: JsonFields): string | undefined {
@@ -198,10 +205,11 @@ export class RecordReader {
     return undefined;
   }
 
-  #noteUnused(fields: JsonFields): void {
+  #noteUnused(fields: JsonFields, isDumped: boolean): void {
     for (const name of fields.names) {
       if (this.#usedFields.has(name) || this.#unused.has(name) || this.#unused.size >= UNUSED_FIELDS_MAX)
         continue;
+      if (isDumped && ["db", "ttl", "size"].includes(name)) continue;
       if (this.#usedFields.has(plainName(name))) continue;
       this.#unused.add(name);
       this.#job.warn(`line ${this.#line}: the field "${shorten(name)}" is not imported`);

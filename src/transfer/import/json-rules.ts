@@ -30,7 +30,7 @@ export class JsonRules {
     if (parsed === undefined) throw new Refusal("the key is null");
     const key = fields.exact(name, "string");
     if (typeof parsed === "object" && typeof key === "string")
-      this.#notice(
+      this.notice(
         "key",
         line,
         `the key is a JSON object or array, so its text becomes the key: ${shorten(key)}`,
@@ -42,7 +42,7 @@ export class JsonRules {
   keeps(value: unknown, line: number): boolean {
     if (value !== null) return true;
     if (this.omitsNulls) this.omittedNulls++;
-    else this.#notice("null", line, 'a null is stored as the text "null"; --omit-nulls leaves nulls out');
+    else this.notice("null", line, 'a null is stored as the text "null"; --omit-nulls leaves nulls out');
     return !this.omitsNulls;
   }
 
@@ -52,12 +52,13 @@ export class JsonRules {
     if (ttlColumn === undefined) return undefined;
     const name = plainName(ttlColumn);
     if (!fields.has(name))
-      this.#notice("ttl", line, `the record has no field "${ttlColumn}", so it gets no time to live`);
+      this.notice("ttl", line, `the record has no field "${ttlColumn}", so it gets no time to live`);
     const value = fields.get(name) ?? "";
     return expiryOf(typeof value === "string" ? value : JSON.stringify(value), this.#job);
   }
 
-  #notice(kind: "key" | "null" | "ttl", line: number, text: string): void {
+  /** Warns only once of each kind. */
+  notice(kind: string, line: number, text: string): void {
     if (this.#notices.has(kind)) return;
     this.#notices.add(kind);
     this.#job.warn(`line ${line}: ${text}`);

@@ -6,13 +6,13 @@ import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { plainName } from "./csv.ts";
-import { linesOf, membersOfFile, objectsOf } from "./json-pages.ts";
-import type { JsonRecord } from "./json-records.ts";
+import { type JsonRecord, linesOf, membersOfFile, objectsOf, peekRecords } from "./json-pages.ts";
 import { recordsOrRows, rows } from "./json-rows.ts";
 import { JsonRules } from "./json-rules.ts";
 import { longValuesOf, Oversized, refuseOversized } from "./json-size.ts";
 import { fieldOf, MemberScanner, spansOf } from "./json-text.ts";
 import { bytesOf, exactValue } from "./json-values.ts";
+import { describedKeys, GEM_START, isDump } from "./redis-dump.ts";
 import { hasNamedColumns, type ItemPage, type Source, type SourceOptions } from "./source.ts";
 import { badInput, peek, readText, startingWith } from "./text-file.ts";
 
@@ -41,7 +41,8 @@ export function jsonSource(format: "json" | "jsonl"): Source {
       const hasArray = format === "json" ? !isObject : /^\s*\[/.test(start);
       if (hasArray) yield* recordsOrRows(job, membersOfFile(pieces), options);
       else if (!mayBeOneObject) yield* recordsOrRows(job, linesOf(pieces), options);
-      else if (isSequence(start, format)) yield* recordsOrRows(job, objectsOf(pieces), options);
+      else if (isSequence(start, format) || GEM_START.test(start))
+        yield* recordsOrRows(job, objectsOf(pieces), options);
       else if (format === "jsonl") yield* recordsOrRows(job, linesOf(pieces), options);
       else if (options.hasWholeRows) yield* rowsOfObject(start, pieces, job, options);
       else yield* keysOfObject(pieces, job, options);
@@ -92,9 +93,14 @@ async function* keysOfObject(
   job: Job,
   options: SourceOptions,
 ): AsyncGenerator<ItemPage, void> {
+  const rules = new JsonRules(job, options);
+  const [first, pages] = await peekRecords(membersOfFile(pieces));
+  if (isDump(first, job)) {
+    for await (const page of pages) yield describedKeys(page, rules, job);
+    return;
+  }
   if (options.ttlColumn !== undefined)
     throw badInput(1, "the file is one object, so --ttl-column needs --whole-rows");
-  const rules = new JsonRules(job, options);
   const hasColumns = hasNamedColumns(options);
   if (hasColumns)
     job.warn(
@@ -107,7 +113,7 @@ async function* keysOfObject(
         'the file is one object, so its fields "key" and "value" become two keys; to import it as one record, put it between [ and ]',
       );
   };
-  for await (const page of membersOfFile(pieces)) yield keysOf(page, rules, noteName);
+  for await (const page of pages) yield keysOf(page, rules, noteName);
 }
 
 function* keysOf(
