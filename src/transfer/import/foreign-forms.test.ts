@@ -152,6 +152,35 @@ describe("an object that describes keys", () => {
   });
 });
 
+describe("a reply of etcd", () => {
+  const header = { cluster_id: 1, member_id: 2, revision: 9, raft_term: 2 };
+  const pair = { key: btoa("/a"), create_revision: 2, mod_revision: 3, version: 2, value: btoa("one") };
+
+  test.each([
+    ["json", lines({ header, kvs: [pair], count: 1 })],
+    ["jsonl", lines({ header, kvs: [pair], count: 1 })],
+    ["json", indented({ count: 1, header, kvs: [pair] })],
+  ])("is decoded (%#)", async (format, content) => {
+    expect(await read(format, content)).toEqual({ found: ['/a string "one"'], warnings: [] });
+  });
+
+  test("causes a notice for each thing that it lacks", async () => {
+    const kvs = [{ ...pair, lease: 7 }, { key: btoa("b") }, { key: btoa("c"), lease: 7 }, { key: "!" }];
+    expect(await read("json", lines({ header, kvs, more: true, count: 9 }))).toEqual({
+      found: ['/a string "one"', 'b string ""', 'c string ""', expect.stringContaining("base64")],
+      warnings: [/--limit/, /lease/, /--keys-only/].map(expect.stringMatching),
+    });
+  });
+
+  test("is refused if it has no keys", async () => {
+    await expect(read("json", lines({ header }))).rejects.toThrow("a reply of etcd without keys");
+  });
+
+  test("is not decoded after it was taken apart, because the user may have decoded it", async () => {
+    expect((await read("jsonl", lines(pair))).warnings).toContainEqual(expect.stringContaining("base64"));
+  });
+});
+
 describe("indented records that follow one another", () => {
   const first = { key: "a", value: "}\n{" };
   const second = { key: "b", type: "list", value: [{ x: 1 }] };

@@ -213,6 +213,10 @@ export class RecordReader {
       if (this.#usedFields.has(plainName(name))) continue;
       this.#unused.add(name);
       this.#job.warn(`line ${this.#line}: the field "${shorten(name)}" is not imported`);
+      if (name === "mod_revision")
+        this.#job.warn(
+          "the records come from etcd; the import decodes their base64 only in the unchanged output of etcdctl",
+        );
     }
   }
 }

@@ -6,6 +6,7 @@ import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { plainName } from "./csv.ts";
+import { ETCD_START, keysOfEtcd } from "./etcd-reply.ts";
 import { type JsonRecord, linesOf, membersOfFile, objectsOf, peekRecords } from "./json-pages.ts";
 import { recordsOrRows, rows } from "./json-rows.ts";
 import { JsonRules } from "./json-rules.ts";
@@ -40,6 +41,8 @@ export function jsonSource(format: "json" | "jsonl"): Source {
       // `membersOfFile` names the fault of a .json file that begins with other text.
       const hasArray = format === "json" ? !isObject : /^\s*\[/.test(start);
       if (hasArray) yield* recordsOrRows(job, membersOfFile(pieces), options);
+      else if (ETCD_START.test(start) && !options.hasWholeRows && !hasNamedColumns(options))
+        yield* keysOfEtcd(start, pieces, job);
       else if (!mayBeOneObject) yield* recordsOrRows(job, linesOf(pieces), options);
       else if (isSequence(start, format) || GEM_START.test(start))
         yield* recordsOrRows(job, objectsOf(pieces), options);
