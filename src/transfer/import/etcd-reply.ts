@@ -12,7 +12,9 @@ import { bytesOf } from "./json-values.ts";
 import type { ItemPage } from "./source.ts";
 import { badInput } from "./text-file.ts";
 
-/** The start of a reply, up to the bracket of its keys. `count` comes first if a tool has sorted the fields. */
+/**
+ * The start of a reply, up to the bracket of its keys. `count` comes first if a tool has sorted the fields.
+ */
 export const ETCD_START =
   /^\s*\{\s*(?:"count"[^,]*,\s*)?"header"\s*:\s*\{\s*"cluster_id"[^,]*,\s*"member_id"[^{}]*\}(\s*,\s*"kvs"\s*:\s*\[)?/;
 

@@ -101,6 +101,10 @@ describe("the records of the gem redis-dump", () => {
     expect((await read("jsonl", lines(string), { keyColumn: "key" })).found).toEqual(['3/s string "x"']);
   });
 
+  test("are not confused with an object of keys that begins like them", async () => {
+    expect((await read("json", lines({ db: 0, key: "a", ttl: 5 }))).found).toHaveLength(3);
+  });
+
   test("are the only ones whose ttl needs no --ttl-column", async () => {
     expect(await read("jsonl", lines({ key: "k", value: "v", ttl: 60 }))).toEqual({
       found: ['k string "v"'],
@@ -133,6 +137,11 @@ describe("an object that describes keys", () => {
       found: ['s string "x" for 2500', 'z zset [{"member":"12","score":7.5}] for 1250'],
       warnings: [notice],
     });
+  });
+
+  test("may have a type in capitals and a ttl as text, as a record may", async () => {
+    const dump = { s: { type: "STRING", value: "x", ttl: "60" } };
+    expect((await read("json", lines(dump))).found).toEqual(['s string "x" for 60000']);
   });
 
   test("loses only a later field that describes no key", async () => {

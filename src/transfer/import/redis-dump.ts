@@ -1,5 +1,6 @@
 /**
- * The JSON of three tools that dump Redis. The Ruby gem redis-dump writes records, which `RecordReader` reads:
+ * The JSON of three tools that dump Redis. The Ruby gem redis-dump writes records, which `RecordReader`
+ * reads:
  *
  *     {"db":0,"key":"u","ttl":60,"type":"hash","value":{"a":"b"},"size":2}
  *
@@ -9,14 +10,16 @@
  */
 import { type Collection, type Item, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
+import { plainName } from "./csv.ts";
 import { checkedFieldOf, expectedNames, JsonFields } from "./json-fields.ts";
 import type { JsonRecord } from "./json-pages.ts";
 import type { JsonRules } from "./json-rules.ts";
-import { arrayOf, bytesOf, collectionOf, unexpected } from "./json-values.ts";
+import { arrayOf, bytesOf, collectionOf, integerOf, unexpected } from "./json-values.ts";
 import type { ItemPage } from "./source.ts";
 
 /** The start of a record of the gem. */
-export const GEM_START = /^\s*\{\s*"db"\s*:\s*\d+\s*,\s*"key"\s*:\s*".*?"\s*,\s*"ttl"\s*:/;
+export const GEM_START =
+  /^\s*\{\s*"db"\s*:\s*\d+\s*,\s*"key"\s*:\s*".*?"\s*,\s*"ttl"[^,]*,\s*"type"[^,]*,\s*"value"/;
 export const GEM_FIELDS = ["db", "ttl", "type", "size"];
 
 const DESCRIPTION_FIELDS = expectedNames(["type", "value", "ttl", "expireat"]);
@@ -76,10 +79,10 @@ export function* describedKeys(members: readonly JsonRecord[], rules: JsonRules,
  */
 export function dumpedExpiryOf(fields: JsonFields, job: Job): number | undefined {
   const ttl = fields.get("ttl") ?? -1;
-  if (ttl === -1) return undefined;
+  if (ttl === -1 || ttl === "-1") return undefined;
   const deadline = fields.get("expireat");
-  const seconds = deadline ?? ttl;
-  if (typeof seconds !== "number") return unexpected("a number of seconds", seconds);
+  const given = deadline ?? ttl;
+  const seconds = typeof given === "number" ? given : integerOf(given);
   return Math.round(seconds * 1000) + (deadline === undefined ? job.env.clock.wallMs() : 0);
 }
 
@@ -98,11 +101,12 @@ function descriptionOf(member: string): { name: string; type: DumpType; fields: 
   const fields = new JsonFields(json, DESCRIPTION_FIELDS);
   if (!fields.has("value") || !fields.names.every((field) => DESCRIPTION_FIELDS.has(field)))
     unexpected('the fields "type" and "value", as redis-dump writes them', fields.names);
-  const type = TYPES.find((each) => each === fields.get("type"));
+  const written = fields.get("type");
+  const type = TYPES.find((each) => each === plainName(typeof written === "string" ? written : ""));
   return {
     name,
     fields,
-    type: type ?? unexpected(`one of the types ${TYPES.join(", ")}`, fields.get("type")),
+    type: type ?? unexpected(`one of the types ${TYPES.join(", ")}`, written),
   };
 }
 
