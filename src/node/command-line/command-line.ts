@@ -7,10 +7,12 @@ import { Command, CommanderError } from "commander";
 import { version } from "../../../package.json";
 import { FileError } from "../../env/env.ts";
 import { expandHome } from "../../env/home-path.ts";
+import { readTextFile } from "../../env/text-file.ts";
 import { excessArgument } from "../../lib/excess-argument.ts";
 import { withoutUrlPassword } from "../../lib/url-password.ts";
 import { numberFrom, SettingError } from "../../settings/setting.ts";
 import { EXIT_CODES } from "../exit-codes.ts";
+import { redisFileAdvice, redisSettingAdvice } from "./redis-settings.ts";
 
 export const EXIT_OK = EXIT_CODES.stopped;
 export const EXIT_USAGE = EXIT_CODES.usage;
@@ -34,8 +36,15 @@ export function newCommand(name: string, description: string, examples: string):
     .addHelpText("after", examples);
 }
 
-/** The values of the flags by their camel-cased names. Throws `Stop`. */
-export function parseOptions<Options extends object>(command: Command, args: readonly string[]): Options {
+/**
+ * The values of the flags by their camel-cased names. Throws `Stop`. `replacesRedis`: the arguments may be
+ * meant for `redis-server`, as they may for any command that takes the settings of a node.
+ */
+export function parseOptions<Options extends object>(
+  command: Command,
+  args: readonly string[],
+  replacesRedis = command.options.some(({ long }) => long === "--require-auth"),
+): Options {
   let output = "";
   command.exitOverride().configureOutput({
     writeOut: (text) => {
@@ -51,6 +60,8 @@ export function parseOptions<Options extends object>(command: Command, args: rea
     if (error instanceof FileError) throw new Stop(error.message);
     if (!(error instanceof CommanderError)) throw error;
     if (error.exitCode === 0) throw new Stop(output.trimEnd(), EXIT_OK);
+    const advice = replacesRedis ? adviceForRedisUser(command, error) : undefined;
+    if (advice !== undefined) throw new Stop(advice);
     if (error.code === "commander.excessArguments") {
       throw new Stop(
         `unexpected "${excessArgument(command)}": every setting has a flag, and a value with spaces needs quotes; see --help`,
@@ -58,6 +69,22 @@ export function parseOptions<Options extends object>(command: Command, args: rea
     }
     throw new Stop(sentence(error.message));
   }
+}
+
+/** The counterpart of a setting comes before a flag that is only spelled like it. */
+function adviceForRedisUser(command: Command, { code, message }: CommanderError): string | undefined {
+  if (code === "commander.excessArguments") {
+    const path = excessArgument(command);
+    try {
+      return path.endsWith(".conf") ? redisFileAdvice(path, readTextFile(path)) : undefined;
+    } catch (error) {
+      if (error instanceof FileError) return undefined;
+      throw error;
+    }
+  }
+  const name = /unknown option '--([^']+)'/.exec(message)?.[1];
+  const advice = name && redisSettingAdvice(name);
+  return advice && `unknown flag --${name}; ${advice}`;
 }
 
 function expandPaths(command: Command): void {

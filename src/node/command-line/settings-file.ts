@@ -8,6 +8,7 @@ import { FileError } from "../../env/env.ts";
 import { readTextFile } from "../../env/text-file.ts";
 import { flagOf } from "../../settings/setting.ts";
 import { parseOptions, Stop } from "./command-line.ts";
+import { redisFileAdvice, redisSettingAdvice } from "./redis-settings.ts";
 
 /** A table of this name has settings like those outside of any table. */
 const NODE_TABLE = "node";
@@ -21,6 +22,8 @@ const UNKNOWN_CHARACTER = "\ufffd";
 export function readSettingsFile<Options extends object>(path: string, command: Command): Options {
   const optionOf = (key: string) => command.options.find(({ long }) => long === `--${key}`);
   const args = settingsIn(path, (key) => optionOf(key) !== undefined).flatMap(([key, value]) => {
+    const advice = optionOf(key) === undefined ? redisSettingAdvice(key) : undefined;
+    if (advice !== undefined) throw new Stop(`${path}: unknown key ${key}; ${advice}`);
     const text = textOf(value);
     const isSwitch = optionOf(key)?.required === false;
     if (text === undefined || (typeof value === "boolean" && !isSwitch)) {
@@ -49,11 +52,15 @@ function settingsIn(
   isKnown: (key: string) => boolean,
 ): readonly (readonly [string, unknown])[] {
   let table: Record<string, unknown>;
+  let text = "";
   try {
-    table = parseToml(tidied(readTextFile(path)));
+    text = tidied(readTextFile(path));
+    table = parseToml(text);
   } catch (error) {
     const cause = error instanceof FileError ? error.cause : error;
-    throw new Stop(`cannot read --config ${path}: ${(cause as Error).message.trimEnd()}`);
+    throw new Stop(
+      redisFileAdvice(path, text) ?? `cannot read --config ${path}: ${(cause as Error).message.trimEnd()}`,
+    );
   }
   const found = new Map<string, unknown>();
   const add = (entries: Record<string, unknown>, prefix: string): void => {

@@ -2,6 +2,7 @@
 import type { Command, Option } from "commander";
 import { escapeControls } from "../../lib/printable-text.ts";
 import { parseOptions, Stop } from "./command-line.ts";
+import { redisSettingAdvice } from "./redis-settings.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -35,8 +36,10 @@ export function readSettingsVariables<Options extends object>(
       if (option !== undefined)
         warnings.push(`ignoring the variable ${name}; did you mean ${variableOf(flag)}?`);
     } else if (option === undefined) {
-      rejectMisspelling(name, flag, command);
-      warnings.push(`ignoring the unknown variable ${name}`);
+      const hint = spellingHint(flag, command);
+      const advice = redisSettingAdvice(flag) ?? hint;
+      if (hint !== undefined) throw new Stop(`unknown variable ${name}; ${advice}`);
+      warnings.push(`ignoring the unknown variable ${name}${advice === undefined ? "" : `; ${advice}`}`);
     } else if (QUOTED.test(value)) throw new Stop(`${name} has quotes around its value; remove them`);
     else if (option.required) args.push(`--${flag}`, value);
     else if (parseSwitch(name, value)) args.push(`--${flag}`);
@@ -69,16 +72,14 @@ function parseSwitch(name: string, value: string): boolean {
 }
 
 /** Commander offers its spelling suggestions only in the error for an unknown flag. */
-function rejectMisspelling(name: string, flag: string, command: Command): void {
+function spellingHint(flag: string, command: Command): string | undefined {
   // Short names such as IP and PID resemble ID by chance.
-  if (flag.length <= 3) return;
+  if (flag.length <= 3) return undefined;
   try {
-    parseOptions(command.helpOption(false), [`--${flag}`]);
+    parseOptions(command.helpOption(false), [`--${flag}`], false);
   } catch (error) {
     const [hint] = /did you mean .*/.exec((error as Stop).message) ?? [];
-    if (hint === undefined) return;
-    throw new Stop(
-      `unknown variable ${name}; ${hint.replace(/--([\w-]+)/g, (_, similar: string) => variableOf(similar))}`,
-    );
+    return hint?.replace(/--([\w-]+)/g, (_, similar: string) => variableOf(similar));
   }
+  return undefined;
 }
