@@ -14,7 +14,7 @@ import { errorText, LOADING, notSupported } from "../../../redis/errors.ts";
 import { refusedWith } from "../../../redis/refusal.ts";
 import { type CommandRow, type RunCommand, runOf } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { hidesCluster } from "../sentinel/handshake.ts";
+import { hidesCluster, refusesCluster } from "../sentinel/handshake.ts";
 import {
   type ClusterView,
   clientView,
@@ -58,11 +58,12 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
         "other nodes appear as its replicas. With `--redirect moved`, each leader appears as the master" +
         " of its slots.",
       "A node that was started with `--report-standalone` refuses all subcommands, as a standalone " +
-        "Redis does.",
+        "Redis does. Without that flag, a node still " +
+        "[hides the cluster from some programs](../redis.md#programs-that-detect-a-cluster).",
       "The subcommands that change a Redis Cluster are refused. To add or remove nodes, see " +
         "[Operations](../operations.md). To diagnose a cluster, run `flotilla doctor`.",
     ],
-    subcommands: unlessHidden([
+    subcommands: unlessRefused([
       {
         name: "slots",
         arity: 2,
@@ -89,9 +90,7 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
         arity: 2,
         flags: ["stale"],
         summary: "Returns the state of the cluster.",
-        run: withTopology((writer, context, topology) =>
-          writer.verbatim(clusterInfoText(context.server.cluster.self, topology, viewFor(context, topology))),
-        ),
+        run: withTopology(writeInfo),
       },
       {
         name: "myid",
@@ -179,11 +178,11 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
   },
 ];
 
-function unlessHidden(subcommands: readonly CommandRow[]): readonly CommandRow[] {
+function unlessRefused(subcommands: readonly CommandRow[]): readonly CommandRow[] {
   return subcommands.map((row) => ({
     ...row,
     run: (context, args, position) =>
-      hidesCluster(context)
+      refusesCluster(context)
         ? context.error(position, "ERR This instance has cluster support disabled")
         : runOf(row)!(context, args, position),
   }));
@@ -245,6 +244,12 @@ function withStatus(
     };
     context.server.handler.execute({ kind: "status", scope: "node" }, sink, 0, "forward");
   };
+}
+
+function writeInfo(writer: RespWriter, context: CommandContext, topology: Topology): void {
+  // A hidden cluster has no `cluster_state`. An error would keep the cluster client of ioredis from starting.
+  if (hidesCluster(context)) writer.verbatim("cluster_enabled:0\r\n");
+  else writer.verbatim(clusterInfoText(context.server.cluster.self, topology, viewFor(context, topology)));
 }
 
 /**

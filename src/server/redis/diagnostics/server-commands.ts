@@ -28,7 +28,8 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
         "it is an estimate, so use `DBSIZE` for the exact number.",
       "If the connection's database has a size limit, `maxmemory` is that limit, and `used_memory` is" +
         " the size of the database.",
-      "The node reports `cluster_enabled:1`, unless it was started with `--report-standalone`.",
+      "The node reports `cluster_enabled:1`, unless it " +
+        "[hides the cluster](../redis.md#programs-that-detect-a-cluster).",
     ],
     syntax: "[section ...]",
     run: info,
@@ -122,7 +123,8 @@ export function currentInfo(
 ): string {
   const status = ownStatus(server);
   const limit = limitOfDatabase(status, server.shards, database);
-  return infoText(status, { server }, server.keyCounts.cached, sections.map(sectionName), limit);
+  const asker = { server, database: database === "0" ? undefined : database };
+  return infoText(status, asker, server.keyCounts.cached, sections.map(sectionName), limit);
 }
 
 /** `undefined`: the node is loading or stopping. */

@@ -1,12 +1,14 @@
 /** Replays the commands with which clients find out what kind of server they have reached. */
 import { afterAll, expect, test } from "bun:test";
+import { Cluster } from "ioredis";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 
 const nodes = await startMemoryNodes(3);
 const single = (await startMemoryNodes(1))[0]!;
-afterAll(() => Promise.all([...nodes, single].map(({ node }) => node.stop())));
+const redirecting = (await startMemoryNodes(1, { redirect: "moved" }))[0]!;
+afterAll(() => Promise.all([...nodes, single, redirecting].map(({ node }) => node.stop())));
 
 /** Sends the commands in one pipeline on a new connection. */
 async function replay(port: number, ...commands: string[]): Promise<string[]> {
@@ -92,4 +94,61 @@ test("StackExchange.Redis finds a standalone server if its user may run neither 
   await replay(single.port, "ACL SETUSER app on >a-long-password ~* +@all -@dangerous");
   const replies = await replay(single.port, "AUTH app a-long-password", "CONFIG GET databases", ...PROBES);
   expect(replies.map((reply) => reply.split(" ")[0]).join(" ")).toBe("+OK -NOPERM -ERR -NOPERM -NOPERM -ERR");
+});
+
+test("a program that has selected another database detects no cluster", async () => {
+  for (const { port } of [nodes[0]!, single]) {
+    // Redis Commander reads INFO, and JuiceFS looks for a state in CLUSTER INFO.
+    const probes = ["INFO cluster", "CLUSTER INFO", "MULTI", "INFO cluster", "EXEC"];
+    const hidden = (await replay(port, "SELECT 5", ...probes)).join();
+    expect(hidden.match(/cluster_\w+:\w+/g)?.join("")).toBe("cluster_enabled:0".repeat(3));
+    for (const back of ["SELECT 0", "RESET"]) {
+      const shown = (await replay(port, "SELECT 5", back, ...probes)).join();
+      expect(shown.match(/cluster_(enabled:1|state:)/g)).toHaveLength(3);
+    }
+  }
+});
+
+test("a cluster client that selects a database on each connection still finds the nodes", async () => {
+  for (const { port } of [nodes[0]!, single]) {
+    const client = new Cluster([{ host: "127.0.0.1", port }], {
+      redisOptions: { db: 5 },
+      clusterRetryStrategy: () => null,
+    });
+    try {
+      await client.set("selected", "five");
+      expect((await replay(port, "SELECT 5", "GET selected"))[1]).toContain("five");
+    } finally {
+      client.disconnect();
+    }
+    const [, shards, lines] = await replay(port, "SELECT 5", "CLUSTER SHARDS", "CLUSTER NODES");
+    expect(shards).toContain(`:${port}`);
+    expect(lines).toContain("myself");
+  }
+});
+
+const goHandshake = (name: string): string[] => ["HELLO 3", "CLIENT TRACKING ON OPTIN", setLibrary(name)];
+
+test.each(["valkey", "rueidis"])(
+  "the Go client %s finds a cluster only if it can fail over",
+  async (name) => {
+    for (const select of ["SELECT 0", "SELECT 5"]) {
+      const commands = [...goHandshake(name), select, "CLUSTER SLOTS", "INFO cluster"];
+      const [slots, info] = (await replay(single.port, ...commands)).slice(-2);
+      expect(slots).toBe(NO_CLUSTER);
+      expect(info).toContain("cluster_enabled:0");
+      expect((await replay(nodes[0]!.port, ...commands)).at(-2)).toContain(":16383");
+    }
+  },
+);
+
+test("other Valkey clients find a cluster on a single node", async () => {
+  for (const name of ["valkey-py", "iovalkey"])
+    expect((await replay(single.port, setLibrary(name), "CLUSTER SLOTS"))[1]).toContain(":16383");
+});
+
+test("--redirect moved never hides the cluster", async () => {
+  const probes = ["CLUSTER SLOTS", "CLUSTER INFO", "INFO cluster"];
+  const replies = await replay(redirecting.port, ...goHandshake("valkey"), "SELECT 5", ...probes);
+  expect(replies.slice(-3).join()).toMatch(/:16383.*cluster_state:.*cluster_enabled:1/s);
 });

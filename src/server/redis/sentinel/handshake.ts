@@ -7,11 +7,14 @@
  * servers, it first sends CLIENT and CONFIG GET, and finally CLUSTER NODES. If CLUSTER NODES succeeds, the
  * library refuses commands on several slots, and databases other than 0.
  */
+import type { Keyspace } from "../../../../protocol/messages.ts";
 import type { NodeInfo } from "../../node-info.ts";
-import type { RedirectMode } from "../cluster/cluster-map.ts";
+import type { ClusterMap, RedirectMode } from "../cluster/cluster-map.ts";
 
 const SENTINEL_COMMAND = /^(auth|hello|ping|info|role|p?(un)?subscribe|sentinel\|.*)$/;
 const SETUP_COMMAND = /^(client\|.*|config\|get)$/;
+/** valkey-go and rueidis, which use their cluster mode unless the server refuses CLUSTER. */
+const GO_LIBRARY = /^(valkey|rueidis)$/;
 
 /**
  * Infers the kind of server that a client wants from the first commands of its connection, including refused
@@ -41,9 +44,15 @@ export class SentinelHandshake {
   }
 }
 
-/** The caller of a command such as INFO. If the caller is a script, only `server` is set. */
+/** The caller of a command such as INFO. If the caller is a script, only `server` and `database` are set. */
 export interface Asker {
-  readonly server: { readonly redirect: RedirectMode; readonly info: NodeInfo };
+  readonly server: {
+    readonly redirect: RedirectMode;
+    readonly info: NodeInfo;
+    readonly cluster: Pick<ClusterMap, "topology">;
+  };
+  /** The selected keyspace or its name; `undefined` for database 0. */
+  readonly database: Keyspace | string | undefined;
   readonly handshake?: SentinelHandshake;
   readonly libraryName?: string;
 }
@@ -54,9 +63,25 @@ export function serverMode({ server, handshake }: Asker): "cluster" | "sentinel"
   return handshake?.usesSentinel ? "sentinel" : "standalone";
 }
 
-/** Whether the node refuses CLUSTER, and reports `cluster_enabled:0`. */
+/**
+ * Whether INFO and CLUSTER INFO report no cluster. Programs detect a cluster with these commands, and then
+ * abandon the database that they have selected. Some cluster clients select a database too, so the other
+ * subcommands of CLUSTER keep working.
+ */
 export function hidesCluster(asker: Asker): boolean {
-  return asker.server.info.isStandalone === true || needsStandalone(asker);
+  return refusesCluster(asker) || (asker.server.redirect === "forward" && asker.database !== undefined);
+}
+
+/** Whether the node refuses all subcommands of CLUSTER, as a standalone Redis does. */
+export function refusesCluster(asker: Asker): boolean {
+  const { server, libraryName = "" } = asker;
+  if (server.info.isStandalone === true || needsStandalone(asker)) return true;
+  // In cluster mode, the Go libraries panic on keys of several slots. They need that mode only to fail over.
+  return (
+    server.redirect === "forward" &&
+    GO_LIBRARY.test(libraryName) &&
+    server.cluster.topology()?.nodes.length === 1
+  );
 }
 
 /**
