@@ -54,9 +54,10 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
     flags: [],
     summary: "Describes the nodes, and which of them serve which slots and keys.",
     differences: [
-      "By default, the node that you are connected to appears as the master of all slots, and the " +
-        "other nodes appear as its replicas. With `--redirect moved`, each leader appears as the master" +
-        " of its slots.",
+      "By default, one node appears as the master of all slots, and the other nodes appear as its " +
+        "replicas. With one Raft group, the master is the leader. With several groups, it is the node " +
+        "that you are connected to. With `--redirect moved`, each leader appears as the master of its " +
+        "slots.",
       "A node that was started with `--report-standalone` refuses all subcommands, as a standalone " +
         "Redis does. Without that flag, a node still " +
         "[hides the cluster from some programs](../redis.md#programs-that-detect-a-cluster).",
@@ -354,7 +355,7 @@ function writeReplicas(
 }
 
 function viewFor({ server }: CommandContext, topology: Topology): Topology {
-  return clientView(topology, server.redirect, server.cluster.self);
+  return clientView(topology, server.redirect, server.cluster.self, server.sentinel.health);
 }
 
 function viewOf(context: CommandContext, topology: Topology, status: NodeStatus): ClusterView {

@@ -4,20 +4,27 @@
 import type { NodeId } from "../../../../protocol/ids.ts";
 import { SLOTS } from "../../../../protocol/limits.ts";
 import type { PeerStatus, ShardPlace, ShardStatus, Topology } from "../../../../protocol/messages.ts";
+import { type NodeHealth, sentinelView } from "../sentinel/sentinel-view.ts";
 import type { ClusterMap, RedirectMode } from "./cluster-map.ts";
 
 /**
  * The cluster as CLUSTER describes it: each node has one role there, since cluster clients scan all masters,
  * and read from all replicas.
  *
- * - In mode `forward` every node serves everything. The asked node is the master of all slots, and the others
- *   are its replicas.
+ * - In mode `forward` every node serves everything. One node is the master of all slots, and the others are
+ *   its replicas.
  * - In mode `moved` the nodes that lead a shard are masters. Only nodes that lead none are replicas.
  */
-export function clientView(topology: Topology, redirect: RedirectMode, self: NodeId): Topology {
+export function clientView(
+  topology: Topology,
+  redirect: RedirectMode,
+  self: NodeId,
+  health: NodeHealth,
+): Topology {
   if (redirect === "forward") {
+    const leader = commonMaster(topology, health) ?? self;
     const replicas = topology.nodes.filter(({ id, isUp }) => isUp || id === self).map(({ id }) => id);
-    return { ...topology, shards: [{ leader: self, term: epochOf(topology, self), replicas, copies: [] }] };
+    return { ...topology, shards: [{ leader, term: epochOf(topology, leader), replicas, copies: [] }] };
   }
   const leaders = topology.shards.map(leaderOf);
   const shards = topology.shards.map((place, shard) => ({
@@ -26,6 +33,19 @@ export function clientView(topology: Topology, redirect: RedirectMode, self: Nod
     replicas: place.replicas.filter((node) => node === leaders[shard] || !leaders.includes(node)),
   }));
   return { ...topology, shards };
+}
+
+/**
+ * The master that all nodes name, because clients such as Nchan compare their answers. It is Sentinel's
+ * master, or the first responsive node until a leader is elected: a client gets no MOVED, so it would stay on
+ * a master that hangs. `undefined` if this node reaches no majority, or if there are several groups, whose
+ * clients should spread over the nodes.
+ */
+function commonMaster(topology: Topology, { isUp, isSilent }: NodeHealth): NodeId | undefined {
+  if ((topology.groups ?? topology.shards).length > 1) return undefined;
+  const responds = (node: NodeId): boolean => isUp(node) && !isSilent(node);
+  const { master, available } = sentinelView(topology, { isUp: responds, isSilent });
+  return (master ?? available[0])?.id;
 }
 
 /**

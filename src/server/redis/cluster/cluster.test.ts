@@ -220,7 +220,7 @@ test.each(["forward", "moved"] as const)(
   },
 );
 
-test("in forward mode the asked node is the only master, and no command is redirected", async () => {
+test("in forward mode with several groups, the asked node is the master and redirects nothing", async () => {
   const { port, handler } = await start();
   handler.topology = topology([place(n2, n1, n2), place(n3, n3)], 7001);
   const [slots, set, hello] = await transcript(port, ["cluster slots", "set a 1", "hello 2"]);

@@ -37,7 +37,7 @@ const ELECTION_WAIT_MS = 3_000;
 
 export class Sentinel {
   readonly names: readonly string[];
-  readonly #health: NodeHealth;
+  readonly health: NodeHealth;
   readonly #spreadOptions: SpreadOptions | undefined;
   readonly #server: SentinelServer;
   readonly #events: SentinelEvents;
@@ -52,7 +52,7 @@ export class Sentinel {
     this.#server = server;
     this.names = names;
     this.#events = new SentinelEvents(server.clock, server.subscriptions, names);
-    this.#health = health;
+    this.health = health;
     this.#spreadOptions = spread;
     this.#startedMs = server.clock.nowMs();
   }
@@ -92,7 +92,7 @@ export class Sentinel {
     if (!this.#wasAsked && !this.#events.haveSubscribers) {
       this.#events.reset();
       // Other nodes may be asked, and need this node's announcement. `isSilent` would cause frequent pings.
-      this.#spreadView({ isUp: this.#health.isUp, isSilent: () => false });
+      this.#spreadView({ isUp: this.health.isUp, isSilent: () => false });
       return;
     }
     const common = this.#observe();
@@ -114,8 +114,7 @@ export class Sentinel {
   }
 
   #observe(): SentinelView {
-    const view =
-      this.#spreadView(this.#health) ?? sentinelView(this.#server.cluster.topology(), this.#health);
+    const view = this.#spreadView(this.health) ?? sentinelView(this.#server.cluster.topology(), this.health);
     this.#events.observe(view);
     return view;
   }
