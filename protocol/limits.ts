@@ -9,7 +9,10 @@ export const VALUE_BYTES_MAX = 8 * 1024 * 1024;
  * answer. A step can store a value of the largest size and also publish or return it.
  */
 export const STEP_BYTES_MAX = 17 * 1024 * 1024;
-/** The same below feature level 7. Also the most bytes that a transaction, or a step across groups, may change and answer. */
+/**
+ * The same below feature level 7. Also the most bytes that a transaction, or a step across groups, may change
+ * and answer.
+ */
 export const CALL_BYTES_MAX = 12 * 1024 * 1024;
 /** Longest frame from a client, as its length field counts it. A batch has to fit into one frame. */
 export const CLIENT_FRAME_BYTES_MAX = 16 * 1024 * 1024;

@@ -4,7 +4,8 @@
  * A command is an array of bulk strings (`*2\r\n$3\r\nGET\r\n$1\r\nk\r\n`), or a line that does not begin
  * with `*`. The reader remembers its position in an incomplete command, so it reads each byte once, however
  * the stream is split. Like Redis, it does not check the byte after a CR and the two bytes after a bulk
- * string. It skips a command that Redis accepts but that exceeds `RespLimits`, so the connection stays usable.
+ * string. It skips a command that Redis accepts but that exceeds `RespLimits`, so the connection stays
+ * usable.
  */
 
 import { utf8 } from "../../src/lib/bytes.ts";

@@ -325,8 +325,9 @@ export interface KeyEntry {
   /** Whether the value is the metadata of a collection instead of a string. */
   readonly isCollection: boolean;
   /**
-   * Set if the coordinator has locked a string or a document without fetching its value. Such a key has neither pages nor fields. Reading `value` then ends the
-   * trial run, which is repeated after the value is fetched.
+   * Set if the coordinator has locked a string or a document without fetching its value. Such a key has
+   * neither pages nor fields. Reading `value` then ends the trial run, which is repeated after the value is
+   * fetched.
    */
   readonly lacksValue?: true;
 }

@@ -19,7 +19,9 @@ const FUNCTIONS = {
 } as const;
 /** The instruction of `luaD_precall` that loads the frame size for the stack check. */
 const FRAME_SIZE_OFFSET = 0xadc9;
-/** The instruction of `luaS_newlstr` that computes how many bytes the hash skips after each one that it reads. */
+/**
+ * The instruction of `luaS_newlstr` that computes how many bytes the hash skips after each one that it reads.
+ */
 const HASH_GAP_OFFSET = 0x1a776;
 
 /**

@@ -6,7 +6,10 @@ import type { DiskReads } from "../../storage/table/disk-reads.ts";
 import { ResidentPages } from "./resident-pages.ts";
 import { ResidentValues } from "./resident-values.ts";
 
-/** The memory for both caches of pages: edited pages (`ResidentPages`) and decoded ones (`KeptPages`). `ResidentValues` may take as much again. */
+/**
+ * The memory for both caches of pages: edited pages (`ResidentPages`) and decoded ones (`KeptPages`).
+ * `ResidentValues` may take as much again.
+ */
 export const DEFAULT_PAGE_CACHE_BYTES = 32 * 1024 * 1024;
 /** A batch is committed early at this size, so that its buffer stays small. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
@@ -35,8 +38,8 @@ export class ApplyBuffer {
   readonly residentPages: ResidentPages;
   readonly residentValues: ResidentValues;
   /**
-   * The size of the edits that went into resident pages and values, and not into the memtable, since the memtable was
-   * last sealed.
+   * The size of the edits that went into resident pages and values, and not into the memtable, since the
+   * memtable was last sealed.
    */
   absorbedBytes = 0;
   readonly disk: DiskReads | undefined;
@@ -122,7 +125,10 @@ export class ApplyBuffer {
     return this.#engine.prepareScan(entriesMax + this.#recentWrites);
   }
 
-  /** Writes the resident pages and values and the batch to the engine, which then has everything that was applied. */
+  /**
+   * Writes the resident pages and values and the batch to the engine, which then has everything that was
+   * applied.
+   */
   writeBack(): void {
     this.residentPages.writeBack();
     this.residentValues.writeBack();
@@ -148,7 +154,9 @@ export class ApplyBuffer {
     return this.residentValues.isEmpty ? this.#engine : this.#withResidentValues;
   }
 
-  /** A lookup finds a resident value in the cache. Other reads first write back the values that they cover. */
+  /**
+   * A lookup finds a resident value in the cache. Other reads first write back the values that they cover.
+   */
   #readerOfResidentValues(): EngineReader {
     const engine = this.#engine;
     const values = this.residentValues;

@@ -25,7 +25,8 @@ export class PendingValue {
 
   /**
    * The result is borrowed until the next read. After a rollback, a read repeats all pending edits of the
-   * value, so it calls `keepAlive` regularly. If `readApplied` returns an `EditedEntry`, that is edited in place.
+   * value, so it calls `keepAlive` regularly. If `readApplied` returns an `EditedEntry`, that is edited in
+   * place.
    */
   read(buffers: BufferPool, readApplied: () => KeyEntry, keepAlive?: () => void): KeyEntry {
     const before = this.#entry ?? readApplied();
