@@ -131,14 +131,21 @@ function countIn(value: Uint8Array, start: number, end: number): number {
   if (start > end) return 0;
   const firstByte = start >> 3;
   const lastByte = end >> 3;
+  const words = new DataView(value.buffer, value.byteOffset, value.length);
   let count = 0;
-  for (let at = firstByte; at <= lastByte; at++) {
-    let byte = value[at]!;
-    if (at === firstByte) byte &= 0xff >> (start & 7);
-    if (at === lastByte) byte &= 0xff << (7 - (end & 7));
-    for (; byte !== 0; byte &= byte - 1) count++;
-  }
-  return count;
+  let at = firstByte;
+  for (; at + 3 <= lastByte; at += 4) count += onesIn(words.getInt32(at, true));
+  for (; at <= lastByte; at++) count += onesIn(value[at]!);
+  const before = value[firstByte]! >> (8 - (start & 7));
+  const after = value[lastByte]! & (0x7f >> (end & 7));
+  return count - onesIn(before) - onesIn(after);
+}
+
+/** The population count of 32 bits: sums of two bits, then of four and of eight, then of all bytes. */
+function onesIn(word: number): number {
+  const pairs = (word - ((word >>> 1) & 0x5555_5555)) | 0;
+  const nibbles = (pairs & 0x3333_3333) + ((pairs >>> 2) & 0x3333_3333);
+  return Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f_0f0f, 0x0101_0101) >>> 24;
 }
 
 function firstBit(value: Uint8Array, bit: number, args: Arguments): number {
@@ -148,12 +155,12 @@ function firstBit(value: Uint8Array, bit: number, args: Arguments): number {
   const last = args.length > 4 ? integer(args[4]!) : -1;
   const [start, end] = bitRange(value, first, last, inBits);
   if (start > end || value.length === 0) return -1;
-  // Bytes without the bit are skipped as a whole.
-  const skipped = bit === 1 ? 0x00 : 0xff;
+  // Words without the bit are skipped as a whole.
+  const words = new DataView(value.buffer, value.byteOffset, value.length);
+  const skipped = bit - 1;
   for (let at = start; at <= end; ) {
-    const byte = value[at >> 3]!;
-    if ((at & 7) === 0 && byte === skipped) at += 8;
-    else if (((byte >> (7 - (at & 7))) & 1) === bit) return at;
+    if ((at & 31) === 0 && at + 31 <= end && words.getInt32(at >> 3, true) === skipped) at += 32;
+    else if (((value[at >> 3]! >> (7 - (at & 7))) & 1) === bit) return at;
     else at++;
   }
   // Clear bits follow the end of a value, unless the range has an end.
