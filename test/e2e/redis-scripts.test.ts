@@ -57,6 +57,10 @@ describe.each(["n1", "n2"])("through %s", (node) => {
       "of a transaction may have at most",
     ],
     ["local s = ('x'):rep(1e6) while true do redis.call('publish', 'c', s) end", "may publish at most"],
+    [
+      "local t = {} for i = 1, 99 do t[i] = 'k' end redis.call('setrange', 'k', 1e6, 'x') redis.pcall('mget', unpack(t))",
+      "the reply is larger than 67108864 bytes",
+    ],
     ["#!lua flags=no-writes\nredis.call('set', 'k', 1)", "Write commands are not allowed"],
   ])("%j fails and changes nothing", async (script, error) => {
     using client = await connect(node);
