@@ -26,7 +26,7 @@ export class DatabaseColumn {
     if (number === undefined) {
       if (!this.#hasWarned)
         this.#job.warn(
-          `line ${line}: the database "${shorten(text)}" is not a number, so that name is not imported`,
+          `line ${line}: "${shorten(text)}" is not the number of a database, so it is not imported, and such keys all go into one keyspace`,
         );
       this.#hasWarned = true;
       return undefined;
