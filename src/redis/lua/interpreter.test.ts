@@ -65,6 +65,16 @@ test.each([
   expect(costOf("1000 + i", 1000)).toBeLessThan(2 * costOf("((10000 + i) .. ''):rep(40)", 804));
 });
 
+test("hashing a long string takes no step of the interpreter for each byte", () => {
+  let heartbeats = 0;
+  const run = scriptHost();
+  run("return 1");
+  const script = "local s, part = '', ('x'):rep(1000) for i = 1, 300 do s = s .. part end return #s";
+  expect(run(script, () => heartbeats++)).toBe(":300000");
+  // The strings have 45 MB together. A loop over their bytes would read the clock 2,700 times.
+  expect(heartbeats).toBeLessThan(1000);
+});
+
 test("a command may take as many arguments as fit on Lua's stack", () => {
   const run = scriptHost({}, (args, reply) => void reply.arrayHeader(args.length > 8000 ? 0 : 1));
   expect(run("local t = {} for i = 1, 7999 do t[i] = i end return redis.call('a', 'b', unpack(t))")).toBe(

@@ -56,10 +56,15 @@ export class LuaInstance {
     this.heap = new Uint8Array(module.memory.buffer);
     this.view = new DataView(module.memory.buffer);
     const toInteger = (thread: number, index: number): number => toInt(module.lua_tonumber(thread, index));
+    const hashString = (at: number, bytes: number): number => {
+      work.charge(bytes);
+      return Number(Bun.hash.xxHash3(this.heap.subarray(at, at + bytes)) & 0x7fff_ffffn);
+    };
     module.__indirect_function_table.grow(Object.keys(CALLBACKS).length);
     this.setCallback("checkTime", checkTime, 0, 0);
     this.setCallback("refuseWrite", refuseWrite, 0, 0);
     this.setCallback("toInteger", toInteger, 2, 1);
+    this.setCallback("hashString", hashString, 2, 1);
     module.__wasm_call_ctors();
   }
 

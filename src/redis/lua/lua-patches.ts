@@ -33,6 +33,7 @@ export const CALLBACKS = {
   refuseWrite: { slot: 178, type: 12 },
   toInteger: { slot: 179, type: 4 },
   checkAllocation: { slot: 180, type: 4 },
+  hashString: { slot: 181, type: 4 },
 } as const;
 
 /**
@@ -50,6 +51,7 @@ const LOOP = 0x03;
 const RETURN = 0x0f;
 const CALL = 0x10;
 const DROP = 0x1a;
+const SET_LOCAL = 0x21;
 const IS_ZERO = 0x45;
 const ABOVE = 0x4b;
 const DOUBLE_LESS = 0x63;
@@ -113,11 +115,21 @@ const CHECK_ALLOCATION = when(
  */
 const RESERVE_TWO_FRAMES = [...constant(2), MULTIPLY];
 
+/** The local variable of `luaS_newlstr(state, bytes, length)` that holds the hash. */
+const HASH_VARIABLE = 4;
+/** Lua's loop takes a step for each byte. For a longer string, a call of the host is faster. */
+const SHORT_STRING_BYTES_MAX = 256;
+const IS_LONG = [...parameter(2), ...constant(SHORT_STRING_BYTES_MAX), ABOVE];
 /**
  * Lua 5.1 interns every string, and hashes at most 32 of its bytes. Long strings that differ elsewhere would
- * share one chain of the table, so that creating them takes quadratic time.
+ * share one chain of the table, so that creating them takes quadratic time. This replaces the gap between the
+ * hashed bytes: with 0 for a short string, and with the length for a long one, so that Lua skips its loop.
  */
-const HASH_ALL_BYTES = [DROP, ...constant(0)];
+const HASH_ALL_BYTES = [
+  DROP,
+  ...when(IS_LONG, [...call("hashString", parameter(1), parameter(2)), SET_LOCAL, HASH_VARIABLE]),
+  ...[...parameter(2), ...IS_LONG, MULTIPLY],
+];
 
 const CODE_AFTER: ReadonlyMap<number, Code> = new Map([
   [FRAME_SIZE_OFFSET, RESERVE_TWO_FRAMES],

@@ -64,7 +64,7 @@ const EXPRESSIONS = [
   "table.remove(list, $N), unpack(list)",
   "table.insert(list, $C, 'x'), unpack(list, -2, 6)",
   "table.maxn({[$N] = 1})",
-  "(function(t) for i = 1, 9 do t[('$D'):rep(9) .. i] = i end return cmsgpack.pack(t) end)({})",
+  "(function(t) for i = 1, 9 do t[('$D'):rep(8) .. i] = i end return cmsgpack.pack(t) end)({})",
   "math.ldexp(1, $N)",
   "math.randomseed($N), math.random($N), math.random($C, $C)",
   "bit.tobit($N), bit.bxor($N, $N), bit.rol($N, $N), bit.tohex($N, $C)",
