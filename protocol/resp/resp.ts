@@ -235,7 +235,6 @@ export class RespReader {
       const skipped = this.#skipped;
       if (skipped === undefined) return this.#command();
       this.#skipped = undefined;
-      this.#spans = [];
       return skipped;
     }
   }
@@ -256,6 +255,7 @@ export class RespReader {
       if (length > limits.bulkBytesMax || this.#at - this.#start + length > limits.commandBytesMax) {
         const count = this.#spans.length / 2 + this.#missing;
         this.#skipped ??= new SkippedCommand(limits, count, lineAt - this.#start);
+        this.#spans = [];
       }
       if (this.#skipped !== undefined) {
         this.#skipped.beginArgument(this.#at - lineAt, length);

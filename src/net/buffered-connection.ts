@@ -76,6 +76,8 @@ export interface InputBuffer {
   push(bytes: Uint8Array): void;
   /** Bytes that were not yet taken as requests. */
   readonly bufferedBytes: number;
+  /** Whether the current request is being discarded, so that its bytes do not count as buffered. */
+  readonly isSkipping?: boolean;
 }
 
 /**
@@ -255,10 +257,12 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   sweep(nowMs: number): void {
     if (this.#phase === "closed") return;
     if (this.#isPaused) this.#reviewPause();
+    const isSkipping = this.#needsBytes && this.#protocol.input.isSkipping;
+    const progressBytes = isSkipping ? this.receivedBytes : this.unfinishedBytes;
     const reason =
       this.firstRequestDeadlineMs !== undefined && nowMs > this.firstRequestDeadlineMs
         ? "no complete request came in time"
-        : (this.#backpressure.verdict() ?? this.#unfinished.verdict(nowMs, this.unfinishedBytes));
+        : (this.#backpressure.verdict() ?? this.#unfinished.verdict(nowMs, progressBytes));
     if (reason !== undefined) this.disconnect(reason);
     else if (this.#phase !== "quitting") this.#dismiss(this.#protocol.verdict(nowMs));
   }

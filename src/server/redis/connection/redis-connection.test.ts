@@ -122,6 +122,14 @@ test("an argument above the limit fails its command or transaction, and the conn
   ]);
 });
 
+test("a client that stops within an oversized argument is disconnected", async () => {
+  const { port, log } = await start({ stalledRequestMsMax: 50, sweepMs: 10 });
+  const client = await RawClient.connect(port);
+  client.write("*1\r\n$9000000\r\nxx");
+  expect(await client.end()).toBe("");
+  expect(log.lines.join("\n")).toContain("nothing of its rest");
+});
+
 test.each(["POST / HTTP/1.1\r\n", "Host: here\r\n", "GET / HTTP/1.1\r\nHost: here\r\n\r\n"])(
   "HTTP requests (%j) are not served",
   async (bytes) => {
