@@ -8,7 +8,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal, type Value } from "../items.ts";
 import type { Job, JobError } from "../job.ts";
-import { DATABASE_COLUMNS, DatabaseColumn } from "./database-column.ts";
+import { DATABASE_COLUMN, DatabaseColumn } from "./database-column.ts";
 import { hasNamedColumns, type ItemPage, mayHaveRows, type SourceOptions } from "./source.ts";
 import { badInput, lineBreaksIn, peek, readText, startingWith } from "./text-file.ts";
 import { expiryOf } from "./time-to-live.ts";
@@ -88,7 +88,7 @@ function findHeader(start: string, options: SourceOptions): Header {
       const databaseAt =
         hasWholeRows || hasNamedColumns(options)
           ? -1
-          : names.findIndex((name) => DATABASE_COLUMNS.includes(plainName(name)));
+          : names.findIndex((name) => plainName(name) === DATABASE_COLUMN);
       const header = {
         names,
         keyAt,

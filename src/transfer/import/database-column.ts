@@ -3,7 +3,7 @@ import { shorten } from "../../lib/printable-text.ts";
 import { Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 
-export const DATABASE_COLUMNS = ["db", "database"];
+export const DATABASE_COLUMN = "db";
 
 /** Reads the column or field of a file that holds the number of each key's Redis database. */
 export class DatabaseColumn {

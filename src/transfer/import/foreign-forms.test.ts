@@ -47,7 +47,7 @@ describe("a database number", () => {
   const records = [0, 1].map((db) => ({ db, key: "k", value: `v${db}` }));
   const files = [
     ["jsonl", lines(...records)],
-    ["json", '[{"Database":"0","key":"k","value":"v0"},{"Database":"db1","key":"k","value":"v1"}]'],
+    ["json", '[{"Db":"0","key":"k","value":"v0"},{"Db":"db1","key":"k","value":"v1"}]'],
     ["csv", "DB,key,value\n0,k,v0\n1,k,v1\n"],
   ];
 
@@ -75,6 +75,7 @@ describe("a database number", () => {
   test.each<[string, string, SourceOptions]>([
     ["jsonl", '{"db":"mysql","key":"k","value":"v"}', {}],
     ["jsonl", '{"db":3,"key":"k","value":"v"}', { valueColumn: "value" }],
+    ["csv", "database,key,value\n4711,k,v", {}],
     ["csv", "db,key,value\nmysql,k,v", {}],
     ["csv", "db,key,value\n3,k,v", { valueColumn: "value" }],
   ])("is not taken from the user's own data (%#)", async (format, content, options) => {
@@ -223,4 +224,10 @@ describe("indented records that follow one another", () => {
     const { found } = await read("jsonl", `${lines(first)}\n${indented(second)}`);
     expect(found[1]).toMatch(/^line 2: .* on one line/);
   });
+});
+
+test("a damaged first line of the gem's output costs only that line", async () => {
+  const record = { db: 0, key: "k", ttl: -1, type: "string", value: "v", size: 1 };
+  const { found } = await read("jsonl", `${lines(record).slice(0, -15)}\n${lines(record)}\n`);
+  expect(found).toEqual([expect.stringMatching(/^line 1: /), 'default/k string "v"']);
 });

@@ -12,7 +12,7 @@ import { EXPORT_FORMAT, EXPORT_VERSIONS } from "../export/json-lines.ts";
 import { type Collection, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
 import { type Job, JobError } from "../job.ts";
 import { plainName } from "./csv.ts";
-import { DATABASE_COLUMNS, DatabaseColumn } from "./database-column.ts";
+import { DATABASE_COLUMN, DatabaseColumn } from "./database-column.ts";
 import { expectedNames, JsonFields } from "./json-fields.ts";
 import type { JsonRecord } from "./json-pages.ts";
 import { JsonRules } from "./json-rules.ts";
@@ -22,7 +22,7 @@ import { dumpedExpiryOf, GEM_FIELDS } from "./redis-dump.ts";
 import { hasNamedColumns, type ItemPage, type SourceOptions } from "./source.ts";
 import { badInput } from "./text-file.ts";
 
-const KNOWN_FIELDS = ["keyspace", "type", "expiresAtMs", "siblings", "stream", "more", ...DATABASE_COLUMNS];
+const KNOWN_FIELDS = ["keyspace", "type", "expiresAtMs", "siblings", "stream", "more", DATABASE_COLUMN];
 const UNUSED_FIELDS_MAX = 20;
 const CONTINUED = /"more"\s*:\s*true/i;
 
@@ -157,10 +157,9 @@ export class RecordReader {
   }
 
   #keyspaceOf(fields: JsonFields): string | undefined {
-    const database = DATABASE_COLUMNS.find(fields.has, fields);
     return (
       keyspaceOf(fields.get("keyspace")) ??
-      this.#databases.keyspaceOf(database && fields.get(database), this.#line)
+      this.#databases.keyspaceOf(fields.get(DATABASE_COLUMN), this.#line)
     );
   }
 

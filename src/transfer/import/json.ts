@@ -44,7 +44,7 @@ export function jsonSource(format: "json" | "jsonl"): Source {
       else if (ETCD_START.test(start) && !options.hasWholeRows && !hasNamedColumns(options))
         yield* keysOfEtcd(start, pieces, job);
       else if (!mayBeOneObject) yield* recordsOrRows(job, linesOf(pieces), options);
-      else if (isSequence(start, format) || GEM_START.test(start))
+      else if (isSequence(start, format) || (format === "json" && GEM_START.test(start)))
         yield* recordsOrRows(job, objectsOf(pieces), options);
       else if (format === "jsonl") yield* recordsOrRows(job, linesOf(pieces), options);
       else if (options.hasWholeRows) yield* rowsOfObject(start, pieces, job, options);
