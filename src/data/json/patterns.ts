@@ -28,8 +28,10 @@ const TOKEN =
 const IGNORES_CASE = /\(\?[a-z]*i/i;
 /** The end of a range, if it may lie beyond ASCII. */
 const RANGE_END = /-(?:\\x\{([\da-f]+)\}|\\?(\P{ASCII}))/giu;
-/** The start of a part that RE2 rejects and Redis accepts: a Unicode property or escape, or a flag. */
-const RUST_ONLY = /^(?:\\[pPuU]|\(\?[imsU-]*[xuR])/;
+/**
+ * The start of a part that RE2 rejects and Redis accepts: a Unicode property or escape, a flag, or a name.
+ */
+const RUST_ONLY = /^(?:\\[pPuU]|\(\?(?:[imsU-]*[xuR]|P?<\w))/;
 
 /** Compiles each expression once for the evaluation of one path. */
 export class Patterns {

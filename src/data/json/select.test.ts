@@ -167,6 +167,7 @@ test.each([
   "(a{40}){40}",
   "a{1}{2}",
   "(?x) a",
+  "(?P<a.b>a)",
   String.raw`\p{Letter}`,
   String.raw`\p{sc=Latin}`,
   String.raw`\u0061`,

@@ -1,9 +1,8 @@
 import type { ShardId } from "../../../protocol/ids.ts";
-import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import { BUFFER_BYTES, type PageBuffer } from "../buffer-pool.ts";
 import type { PageUsage } from "../collection-header.ts";
 import type { DecodedCollection } from "../decoded-collection.ts";
-import { TransactionAborted, transactionTooLarge } from "../errors.ts";
+import { transactionTooLarge } from "../errors.ts";
 import type { PageStore } from "../transaction.ts";
 import type { Work } from "../work-meter.ts";
 import { Page, ROOT } from "./page.ts";
@@ -127,12 +126,6 @@ export class PageCache {
 
   /** Stores `bytes` in a new overflow page, without copying them. Returns the page's number. */
   createOverflow(bytes: Uint8Array): number {
-    // The change feed and backups carry a page in one frame of the client protocol.
-    if (bytes.length > CALL_BYTES_MAX)
-      throw new TransactionAborted(
-        "TOO_LARGE",
-        `an element or a name may have at most ${CALL_BYTES_MAX} bytes; nothing was changed`,
-      );
     this.reserve(bytes.length);
     const number = this.#allocate();
     this.usage.overflowBytes += bytes.length;
