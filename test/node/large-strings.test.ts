@@ -43,6 +43,14 @@ test.each([{}, { snapshot: true }])("a scan with %j sees the edits", async (opti
   expect(entries.map(({ value }) => value.length)).toEqual([BYTES + 3]);
 });
 
+test("a seal writes the edits to the engine, because a restart skips the entries before it", async () => {
+  const { engine } = node.components!;
+  await engine.flush();
+  const lengths = [];
+  for (const rows = engine.iterate({}); rows.next(); ) lengths.push(rows.value.length);
+  expect(lengths).toContain(BYTES + 3);
+});
+
 test("a copy to another group has the edits, and later edits stay apart", async () => {
   await run("COPY a b");
   await run("APPEND a more");

@@ -238,13 +238,19 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
       "a narrower snapshot deletes the upper shards, and a wider one is",
     "write-does-not-pin": "a step over several shards pins the only group, and a snapshot keeps",
   },
+  "src/replica/state/resident-values.test.ts": {
+    "draft-keeps-rolled-back-edits": "a new draft equals the applied value",
+  },
   "src/replica/write/executor.test.ts": {
     "effects-are-logged-below-level-3": "the first write gets the revision",
+    "resident-value-survives-a-put": "all resident values, transactions match a model",
+    "scan-lacks-resident-values": "all resident values, transactions match a model",
+    "evicted-value-is-not-written": "some resident values, transactions match a model",
     "splice-edits-an-expired-value": "transactions match a model",
     "watch-ignores-applied-splices": "an applied splice invalidates a watch token",
     "watched-keys-never-change": "an applied splice invalidates",
     "legacy-commands-run-before-the-log-is-applied":
-      "at level 2, transactions match a model while apply lags and some roll",
+      "at level 2 with no resident values, transactions match a model",
     "legacy-commands-miss-native-writes": "at level 2, a command sees a native write that precedes it in its",
     "retry-causes-an-event": "the retry of a put logs nothing",
   },
@@ -340,6 +346,9 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "table-is-not-synced": "a crash at any operation of such a recovery",
     "table-is-deleted-before-its-manifest-edit-is-durable":
       "a dropped table survives a start with a power loss while the edit",
+  },
+  "test/node/large-strings.test.ts": {
+    "seal-lacks-resident-values": "a seal writes the edits",
   },
   "test/node/across-groups-strain.slow.test.ts": {
     "lone-voter-ignores-locks": "a group with one voter answers no GET",

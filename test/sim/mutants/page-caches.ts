@@ -1,6 +1,8 @@
-/** Bugs of the resident pages of every replica, and of the collections that a leader keeps decoded. */
+/** Bugs of the resident pages and values of every replica, and of the collections that a leader keeps decoded. */
 import { type Mutant, mutant } from "./mutant.ts";
 
+const BUFFER = "src/replica/state/apply-buffer.ts";
+const VALUES = "src/replica/state/resident-values.ts";
 const DATA = "src/replica/state/group-data.ts";
 const EXECUTOR = "src/replica/write/executor.ts";
 const KEPT = "src/replica/write/kept-collections.ts";
@@ -55,7 +57,27 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
     "} else this.#evict(frame);",
     "} else this.#free(frame);",
   ),
-  mutant("hot-pages-cause-no-seal", "src/replica/state/apply-buffer.ts", " + this.absorbedBytes", ""),
+  mutant("hot-pages-cause-no-seal", BUFFER, " + this.absorbedBytes", ""),
+  mutant(
+    "draft-keeps-rolled-back-edits",
+    VALUES,
+    "this.applied, OWN_BUFFERS, this.#changed)",
+    "this.applied, OWN_BUFFERS)",
+  ),
+  mutant(
+    "resident-value-survives-a-put",
+    BUFFER,
+    "this.residentValues.delete(key);\n    this.#batch.put(",
+    "this.#batch.put(",
+  ),
+  mutant(
+    "scan-lacks-resident-values",
+    BUFFER,
+    "range.snapshot === undefined ? having(range) : engine",
+    "engine",
+  ),
+  mutant("evicted-value-is-not-written", VALUES, "this.#evict(oldest);", "this.#remove(oldest);"),
+  mutant("seal-lacks-resident-values", BUFFER, "    this.residentValues.writeBack();\n", ""),
   mutant(
     "kept-collection-survives-a-rollback",
     TRANSACTION,
