@@ -149,8 +149,8 @@ describe.each([
 
   test("after a transaction was rolled back", async () => {
     const { send, edit, verify } = await start(sizes);
-    const tooLarge = ["SETRANGE", "{a}1", "8000000", "x"];
-    const block = [["MULTI"], ["LTRIM", KEY, "20", "40"], tooLarge, tooLarge.with(1, "{a}2"), ["EXEC"]];
+    const tooLarge = ["{a}1", "{a}2", "{a}3"].map((key) => ["SETRANGE", key, "8000000", "x"]);
+    const block = [["MULTI"], ["LTRIM", KEY, "20", "40"], ...tooLarge, ["EXEC"]];
     expect(String((await send(block)).at(-1))).toEndWith("nothing was changed");
     await edit();
     await verify();

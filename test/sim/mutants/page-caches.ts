@@ -1,4 +1,6 @@
-/** Bugs of the resident pages and values of every replica, and of the collections that a leader keeps decoded. */
+/**
+ * Bugs of the resident pages and values of every replica, and of the collections that a leader keeps decoded.
+ */
 import { type Mutant, mutant } from "./mutant.ts";
 
 const BUFFER = "src/replica/state/apply-buffer.ts";
