@@ -4,7 +4,8 @@ import { concatBytes, fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { cpuMsOf } from "../../test/support/cpu-time.ts";
 import { ByteWriter } from "../cbor.ts";
 import { ProtocolError } from "../errors.ts";
-import { RESP_LIMITS, type RespCommand, type RespLimits, RespReader, RespWriter } from "./resp.ts";
+import { type RespCommand, RespReader, RespWriter } from "./resp.ts";
+import { RESP_LIMITS, type RespLimits } from "./resp-limits.ts";
 import { SkippedCommand } from "./skipped-command.ts";
 
 function all(reader: RespReader): RespCommand[] {

@@ -12,36 +12,14 @@ import { utf8 } from "../../src/lib/bytes.ts";
 import { formatDouble } from "../../src/lib/format-number.ts";
 import type { ByteWriter } from "../cbor.ts";
 import { ProtocolError } from "../errors.ts";
-import {
-  CLIENT_FRAME_BYTES_MAX,
-  RESP_ARGUMENTS_MAX,
-  RESP_INLINE_BYTES_MAX,
-  VALUE_BYTES_MAX,
-} from "../limits.ts";
 import { asUint8Array, partOf } from "../uint8-array.ts";
 import { type FoundGet, findGet } from "./resp-get.ts";
 import { splitInline } from "./resp-inline.ts";
+import { RESP_LIMITS, type RespLimits } from "./resp-limits.ts";
 import { SkippedCommand } from "./skipped-command.ts";
 
 /** The command's name and its arguments. They are copies, or views of received buffers. */
 export type RespCommand = readonly Uint8Array[];
-
-export interface RespLimits {
-  readonly argumentsMax: number;
-  /** The maximum length of an argument. */
-  readonly bulkBytesMax: number;
-  /** The maximum length of an inline command, and of a header line such as `*2` or `$3`. */
-  readonly inlineBytesMax: number;
-  /** The maximum length of a command, including its RESP framing. */
-  readonly commandBytesMax: number;
-}
-
-export const RESP_LIMITS: RespLimits = {
-  argumentsMax: RESP_ARGUMENTS_MAX,
-  bulkBytesMax: VALUE_BYTES_MAX,
-  inlineBytesMax: RESP_INLINE_BYTES_MAX,
-  commandBytesMax: CLIENT_FRAME_BYTES_MAX,
-};
 
 /** Beyond Redis' own limits, a length is a protocol error. */
 const REDIS_ARGUMENTS_MAX = 2 ** 31 - 1;

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { RESP_LIMITS, RespReader } from "./resp.ts";
+import { RespReader } from "./resp.ts";
+import { RESP_LIMITS } from "./resp-limits.ts";
 import { encodeCommand, fitsRespLimits } from "./single-command.ts";
 
 test("a command fits until its encoding exceeds the limit, and a node then reads it", () => {

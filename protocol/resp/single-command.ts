@@ -2,7 +2,8 @@
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { ByteWriter } from "../cbor.ts";
 import { type ErrorName, ProtocolError } from "../errors.ts";
-import { RESP_LIMITS, type RespCommand, RespWriter } from "./resp.ts";
+import { type RespCommand, RespWriter } from "./resp.ts";
+import { RESP_LIMITS } from "./resp-limits.ts";
 
 /** Commands that only affect later commands of their connection, or that do not have exactly one reply. */
 const NEEDS_CONNECTION =

@@ -1,4 +1,4 @@
-import type { RespLimits } from "./resp.ts";
+import type { RespLimits } from "./resp-limits.ts";
 
 /** A command that exceeds a limit. `RespReader` discards its bytes as they arrive, and only measures it. */
 export class SkippedCommand {

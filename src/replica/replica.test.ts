@@ -396,8 +396,10 @@ describe("transactions", () => {
     const { shard, core, turn } = setUp();
     const target = { shard: SHARD, keyspace: undefined, key: utf8("a"), event: "" };
     const splice = { kind: "splice", ...target, offset: 8_000_000, length: 1, value: utf8("x") } as const;
-    const edits = Array.from({ length: 7 }, (_, n) =>
-      dataOf(1, 0, { kind: "effects", revision: n + 2, completion: undefined, mutations: [splice] }),
+    // Further splices would edit the value in memory.
+    const persist = { kind: "setDeadline", ...target, deadline: 0, indexedDeadline: 0 } as const;
+    const edits = [splice, ...Array<typeof persist>(6).fill(persist)].map((edit, n) =>
+      dataOf(1, 0, { kind: "effects", revision: n + 2, completion: undefined, mutations: [edit] }),
     );
     core.script({ committed: entriesFrom(1, 1, [dataOf(1, 0, put("a", "")), ...edits]) });
     turn();

@@ -1,6 +1,7 @@
 /** A real node in this process. Each test makes one function throw, as a bug would. */
 
 import { afterAll, afterEach, beforeAll, expect, mock, spyOn, test } from "bun:test";
+import { BATCH_KEYS_MAX } from "../../protocol/limits.ts";
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import { type ClientRequest, NO_SESSION } from "../../protocol/messages.ts";
@@ -105,8 +106,8 @@ test.each<[string, string[], Parameters<typeof plantBug>]>([
 test("a command that fails with requests in flight gets only one reply", async () => {
   using client = await RespClient.connect(port);
   plantBug(ScatterGather, "reply");
-  // These keys are too long for one request.
-  const keys = Array<string>(210).fill("k".repeat(60_000));
+  // These keys are too many for one request.
+  const keys = Array<string>(BATCH_KEYS_MAX + 1).fill("k");
   expect(await client.call("DEL", ...keys)).toBe(INTERNAL);
   expect(await client.call("SET", "a", "1")).toBe("+OK");
 });

@@ -3,7 +3,7 @@
  */
 
 import { ProtocolError } from "../../../protocol/errors.ts";
-import { RESP_LIMITS } from "../../../protocol/resp/resp.ts";
+import { RESP_LIMITS } from "../../../protocol/resp/resp-limits.ts";
 import { type RespReply, RespReplyReader, replyAsJson } from "../../../protocol/resp/resp-reply.ts";
 import { encodeSingleCommand, errorCodeOf, isWritingScript } from "../../../protocol/resp/single-command.ts";
 import type { Connection } from "../../env/env.ts";
