@@ -1,9 +1,9 @@
 /** A real node in this process. Each test makes one function throw, as a bug would. */
 
 import { afterAll, afterEach, beforeAll, expect, mock, spyOn, test } from "bun:test";
-import { BATCH_KEYS_MAX } from "../../protocol/limits.ts";
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { nodeId } from "../../protocol/ids.ts";
+import { BATCH_KEYS_MAX } from "../../protocol/limits.ts";
 import { type ClientRequest, NO_SESSION } from "../../protocol/messages.ts";
 import { RespWriter } from "../../protocol/resp/resp.ts";
 import { AccessControl } from "../../src/cluster/access/access-control.ts";
@@ -26,6 +26,7 @@ import { ScatterGather } from "../../src/server/redis/connection/scatter-gather.
 import { KeyCounts } from "../../src/server/redis/diagnostics/key-counts.ts";
 import { memberAt } from "../../src/settings/config.ts";
 import { corrupt } from "../../src/storage/storage-error.ts";
+import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { inlineBackground } from "../support/inline-background.ts";
 import { MemoryFileSystem } from "../support/memory-fs.ts";
@@ -105,10 +106,12 @@ test.each<[string, string[], Parameters<typeof plantBug>]>([
 
 test("a command that fails with requests in flight gets only one reply", async () => {
   using client = await RespClient.connect(port);
+  await client.call("SET", "last", "1");
   plantBug(ScatterGather, "reply");
   // These keys are too many for one request.
-  const keys = Array<string>(BATCH_KEYS_MAX + 1).fill("k");
+  const keys = [...Array<string>(BATCH_KEYS_MAX).fill("k"), "last"];
   expect(await client.call("DEL", ...keys)).toBe(INTERNAL);
+  await eventually("all requests have run", async () => (await client.call("GET", "last")) === "$-1");
   expect(await client.call("SET", "a", "1")).toBe("+OK");
 });
 
