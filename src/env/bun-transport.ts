@@ -26,18 +26,27 @@ import {
 } from "./env.ts";
 import { NameWatcher } from "./name-watcher.ts";
 import { OutgoingQueue } from "./outgoing-queue.ts";
-import { writability } from "./system-calls.ts";
 import { isMovedNode, namesIn, type TlsSource } from "./system-certificates.ts";
 
 /**
  * Creates the TCP transport. A closing connection is destroyed if it makes no progress for `finishStallMs`,
  * which means that it neither writes bytes nor receives FIN. Without `tls`, all connections are unencrypted.
+ *
+ * Accepted connections need `isWritable` to report their `heldBytes`. It is a parameter because the client
+ * library includes this file, and must load on Node.js, which lacks `bun:ffi`.
  */
-export function bunTransport(finishStallMs = 5_000, tls?: TlsSource): Transport {
+export function bunTransport(finishStallMs = 5_000, tls?: TlsSource, isWritable?: WritableTest): Transport {
   const names = new NameWatcher(resolve);
   return {
     listen: (host, port, handler) =>
-      listen(host, port, handler, finishStallMs, tls?.certificate === undefined ? undefined : tls),
+      listen(
+        host,
+        port,
+        handler,
+        finishStallMs,
+        tls?.certificate === undefined ? undefined : tls,
+        isWritable,
+      ),
     connect: (host, port, handler, isEncrypted = tls?.isDefault) =>
       connect(
         host,
@@ -53,6 +62,8 @@ export function bunTransport(finishStallMs = 5_000, tls?: TlsSource): Transport 
     },
   };
 }
+
+type WritableTest = (descriptor: number) => boolean;
 
 async function resolve(host: string): Promise<readonly string[]> {
   if (isIP(host) !== 0) return [host];
@@ -70,6 +81,7 @@ async function listen(
   handler: ConnectionHandler,
   finishStallMs: number,
   tls: TlsSource | undefined,
+  isWritable: WritableTest | undefined,
 ): Promise<Listener> {
   try {
     const listener = Bun.listen<BunConnection>({
@@ -82,6 +94,7 @@ async function listen(
           const remote = addressOf(socket.remoteAddress, socket.remotePort);
           const connection = new BunConnection(handler, remote, finishStallMs, tls);
           connection.local = addressOf(socket.localAddress, socket.localPort);
+          connection.isWritable = isWritable;
           socket.data = connection;
           connection.onOpen(socket);
         },
@@ -185,6 +198,7 @@ const TLS_HELD_BYTES_MAX = 256 * 1024;
 class BunConnection implements Connection, SocketOwner {
   readonly remote: string;
   local: string | undefined = undefined;
+  isWritable: WritableTest | undefined = undefined;
   state: unknown = undefined;
   encryption: Encryption | undefined = undefined;
   readonly #handler: ConnectionHandler;
@@ -215,7 +229,7 @@ class BunConnection implements Connection, SocketOwner {
     if (this.encryption === undefined || this.#socket === undefined) return 0;
     // Bun's type declarations omit the descriptor.
     const { fd } = this.#socket as BunSocket & { readonly fd: number };
-    return writability(fd) === "ready" ? 0 : TLS_HELD_BYTES_MAX;
+    return this.isWritable?.(fd) === false ? TLS_HELD_BYTES_MAX : 0;
   }
 
   send(bytes: Uint8Array): void {

@@ -110,6 +110,11 @@ const poll = binding(
   (name) => dlopen(name, { poll: { args: ["ptr", "u64", "i32"], returns: "i32" } }).symbols.poll,
 );
 
+/** Whether the socket is connected, and has room for more bytes. */
+export function isWritable(descriptor: number): boolean {
+  return writability(descriptor) === "ready";
+}
+
 /** What a write to the descriptor would do. Always `ready` where the C library can't be called. */
 export function writability(descriptor: number): "ready" | "full" | "broken" {
   const asked = new DataView(new ArrayBuffer(POLLFD_BYTES));
