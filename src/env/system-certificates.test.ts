@@ -2,7 +2,7 @@ import { afterAll, afterEach, beforeEach, expect, jest, test } from "bun:test";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { TestCertificates } from "../../test/support/certificates.ts";
+import { expire, TestCertificates } from "../../test/support/certificates.ts";
 import { buildChain, certificatesIn, chainDefects } from "./certificate-chain.ts";
 import { consoleLog } from "./console-log.ts";
 import { CertificateFiles, type TlsTexts } from "./system-certificates.ts";
@@ -21,8 +21,9 @@ function issue(name: string, issuer: string, days: number, ...extensions: string
   openssl(`ecparam -name prime256v1 -genkey -noout -out ${name}.key`);
   openssl(`req -new -key ${name}.key -subj /CN=${name} -out request`);
   openssl(
-    `x509 -req -in request -CA ${issuer}.crt -CAkey ${issuer}.key -CAcreateserial -days ${days} -extfile extensions -out ${name}.crt`,
+    `x509 -req -in request -CA ${issuer}.crt -CAkey ${issuer}.key -CAcreateserial -days ${Math.abs(days)} -extfile extensions -out ${name}.crt`,
   );
+  if (days < 0) expire(join(own.directory, `${name}.crt`), join(own.directory, `${issuer}.key`));
   return own.texts(name) as Required<TlsTexts>;
 }
 

@@ -26,25 +26,9 @@ export class TestCertificates {
     return this;
   }
 
-  /**
-   * A certificate that has expired. Recent versions of OpenSSL refuse a negative number of days, so this
-   * changes the dates of a valid certificate, and signs it again.
-   */
+  /** A certificate that has expired. */
   expired(node: string): this {
-    const { cert } = createNodeCertificate(this.directory, node, []);
-    const der = Buffer.from(new X509Certificate(readFileSync(cert)).raw);
-    // The DER encoding is the signed part, the algorithm and the signature. No length may change.
-    const signedEnd = 8 + der.readUInt16BE(6);
-    const signature = der.subarray(signedEnd + 2 + der[signedEnd + 1]! + 3);
-    const validity = der.indexOf(Buffer.of(0x30, 30, 0x17, 13));
-    der.write("200101", validity + 4);
-    der.write("200102", validity + 19);
-    const key = readFileSync(authorityIn(this.directory).key);
-    let renewed: Buffer;
-    do renewed = sign("sha256", der.subarray(4, signedEnd), key);
-    while (renewed.length !== signature.length);
-    signature.set(renewed);
-    writeFileSync(cert, new X509Certificate(der).toString());
+    expire(createNodeCertificate(this.directory, node, []).cert, authorityIn(this.directory).key);
     return this;
   }
 
@@ -64,4 +48,24 @@ export class TestCertificates {
   remove(): void {
     rmSync(this.directory, { recursive: true, force: true });
   }
+}
+
+/**
+ * Moves the dates of the certificate in the file `cert` into the past, and signs it again. Recent versions of
+ * OpenSSL refuse a negative number of days.
+ */
+export function expire(cert: string, issuerKey: string): void {
+  const der = Buffer.from(new X509Certificate(readFileSync(cert)).raw);
+  // The DER encoding is the signed part, the algorithm and the signature. No length may change.
+  const signedEnd = 8 + der.readUInt16BE(6);
+  const signature = der.subarray(signedEnd + 2 + der[signedEnd + 1]! + 3);
+  const validity = der.indexOf(Buffer.of(0x30, 30, 0x17, 13));
+  der.write("200101", validity + 4);
+  der.write("200102", validity + 19);
+  const key = readFileSync(issuerKey);
+  let renewed: Buffer;
+  do renewed = sign("sha256", der.subarray(4, signedEnd), key);
+  while (renewed.length !== signature.length);
+  signature.set(renewed);
+  writeFileSync(cert, new X509Certificate(der).toString());
 }
