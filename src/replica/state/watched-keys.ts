@@ -1,4 +1,4 @@
-import { nameOfBytes } from "../../lib/bytes.ts";
+import { xxh32 } from "../../lib/hash.ts";
 
 /** The maximum number of keys that a shard tracks. */
 const KEYS_MAX = 16_384;
@@ -20,10 +20,13 @@ export class WatchedKeys {
   readonly #id: string;
   #counter = 0;
   /**
-   * By engine key: the value of `#counter` at the key's last change. The least recently watched key comes
-   * first.
+   * By the hash of an engine key: the value of `#counter` at the key's last change. The least recently
+   * watched key comes first. Entries outlive their clients, so they must be small. If two keys have the same
+   * hash, a change of either fails the EXEC of both, which is safe.
    */
-  readonly #changedAt = new Map<string, number>();
+  readonly #changedAt = new Map<number, number>();
+  /** Kept between evictions, because a new iterator would pass all deleted entries again. */
+  #oldest: Iterator<number> | undefined;
 
   constructor(id: string) {
     this.#id = id;
@@ -34,12 +37,15 @@ export class WatchedKeys {
    * now.
    */
   watch(engineKey: Uint8Array, exists: boolean): string {
-    const name = nameOfBytes(engineKey);
+    const hash = xxh32(engineKey) | 0;
     // Earlier changes of an untracked key are unknown, so treat it as changed just now.
-    const changedAt = this.#changedAt.get(name) ?? this.#counter;
-    this.#changedAt.delete(name);
-    this.#changedAt.set(name, changedAt);
-    if (this.#changedAt.size > KEYS_MAX) this.#changedAt.delete(this.#changedAt.keys().next().value!);
+    const changedAt = this.#changedAt.get(hash) ?? this.#counter;
+    this.#changedAt.delete(hash);
+    this.#changedAt.set(hash, changedAt);
+    if (this.#changedAt.size > KEYS_MAX) {
+      this.#oldest ??= this.#changedAt.keys();
+      this.#changedAt.delete(this.#oldest.next().value);
+    }
     return `${exists ? "+" : "-"}${++this.#counter} ${this.#id}`;
   }
 
@@ -50,19 +56,20 @@ export class WatchedKeys {
   isUnchanged(engineKey: Uint8Array, exists: boolean, token: string): boolean {
     const [counter, id] = token.split(" ");
     if (id !== this.#id || (token.startsWith("+") && !exists)) return false;
-    const changedAt = this.#changedAt.get(nameOfBytes(engineKey));
+    const changedAt = this.#changedAt.get(xxh32(engineKey) | 0);
     return changedAt !== undefined && changedAt < Number(counter!.slice(1));
   }
 
   changed(engineKey: Uint8Array): void {
     if (this.#changedAt.size === 0) return;
-    const name = nameOfBytes(engineKey);
-    if (this.#changedAt.has(name)) this.#changedAt.set(name, ++this.#counter);
+    const hash = xxh32(engineKey) | 0;
+    if (this.#changedAt.has(hash)) this.#changedAt.set(hash, ++this.#counter);
   }
 
   /** Invalidates all tokens, because the state at `revision` was loaded, from a snapshot or at startup. */
   forget(revision: number): void {
     this.deletedAt = revision;
     this.#changedAt.clear();
+    this.#oldest = undefined;
   }
 }
