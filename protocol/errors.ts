@@ -100,6 +100,18 @@ export const STILL_EVICTING: ErrorResponse = {
   leader: undefined,
 };
 
+/** A leader has dropped the long response of a forwarded read. The client's node repeats the read later. */
+export const NO_ROOM: ErrorResponse = {
+  kind: "error",
+  error: "UNAVAILABLE",
+  message: "too many large values wait to be sent between two nodes; try again",
+  leader: undefined,
+};
+
+export function isNoRoom(response: { readonly kind: string; readonly message?: string }): boolean {
+  return response.kind === "error" && response.message === NO_ROOM.message;
+}
+
 const BLOCKED_PREFIX = "blocked: ";
 
 /**

@@ -104,6 +104,11 @@ export class FrameReader {
     return this.#bufferedBytes;
   }
 
+  /** The length of the incomplete frame, or 0 if that is not known yet. */
+  get announcedBytes(): number {
+    return this.#partialLength < LENGTH_BYTES ? 0 : LENGTH_BYTES + readU32(this.#partial, 0);
+  }
+
   /**
    * Adds received bytes. The caller must not modify or reuse `chunk`, because the returned frames are views
    * of it.

@@ -15,6 +15,7 @@ export interface LocalPipeline extends Pipeline {
 /** A call or query that may carry its steps unencoded in `pipeline`, in which case `commands` is empty. */
 export type LocalCall = (Call | Query) & { readonly pipeline?: LocalPipeline | undefined };
 
+const NO_COMMAND = [new Uint8Array(0)];
 const scratch = new ByteWriter();
 
 export function pipelineOf(request: LocalCall): Pipeline {
@@ -23,4 +24,12 @@ export function pipelineOf(request: LocalCall): Pipeline {
 
 export function encodedCommandsOf({ pipeline, commands }: LocalCall): Uint8Array {
   return pipeline === undefined ? commands : encodePipeline(scratch, pipeline).commands;
+}
+
+/**
+ * Returns a query that makes the leader free the long read that `read` has started. A leader frees a read
+ * when a request with its cursor fails, so the query has a command that no leader knows.
+ */
+export function releaseOf(read: LocalCall, cursor: number): LocalCall {
+  return { ...read, pipeline: { database: undefined, scripts: [], steps: [NO_COMMAND], cursor, bytes: 0 } };
 }

@@ -1,14 +1,16 @@
-/** Estimates and reduces the memory that waiting requests occupy. */
+/** Estimates and reduces the memory that waiting requests and their responses occupy. */
 
-import type { ClientRequest } from "../messages.ts";
+import type { ClientRequest, ClientResponse } from "../messages.ts";
 import type { LocalCall } from "./local-pipeline.ts";
 import { REQUEST_KINDS } from "./request-kinds.ts";
-import { itemsOf, type KeyComparison, type KeyOperation } from "./transaction-messages.ts";
+import { itemsOf, type KeyComparison, type KeyOperation, writesOf } from "./transaction-messages.ts";
 
 type ByteFields = { [name: string]: Uint8Array | undefined };
 
 /** The approximate memory overhead of a request, in addition to its keys and values. */
 export const REQUEST_BYTES = 256;
+/** The approximate memory overhead of one argument of a parsed Redis command. */
+export const PARSED_ARGUMENT_BYTES = 96;
 /** The approximate memory overhead of one comparison or operation in a `transaction` request. */
 const ITEM_BYTES = 64;
 /** `unpinned` copies a request if the buffer that it points into is more than this many times its size. */
@@ -34,6 +36,30 @@ export function bytesOfRequest(request: ClientRequest): number {
   const fields = request as unknown as ByteFields;
   for (const name in REQUEST_KINDS[request.kind].byteFields) bytes += fields[name]?.length ?? 0;
   return bytes;
+}
+
+/** The bytes of clients' data in a response. */
+export function bytesOfResponse(response: ClientResponse): number {
+  if (response.kind === "value") return response.value?.length ?? 0;
+  if (response.kind === "changes") return response.body.length;
+  if (response.kind === "siblings") return response.values.reduce((sum, { length }) => sum + length, 0);
+  if (response.kind !== "entries") return 0;
+  return response.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+}
+
+/** Whether `request` may have a long response, which a node without room for it can drop and read again. */
+export function isDeferrable(request: ClientRequest): boolean {
+  switch (request.kind) {
+    case "get":
+    case "getWithRevision":
+    case "scan":
+    case "query":
+    case "watchStart":
+    case "changes":
+      return true;
+    default:
+      return request.kind === "transaction" && writesOf(request).length === 0;
+  }
 }
 
 /**

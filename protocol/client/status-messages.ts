@@ -9,6 +9,7 @@ import { DISK_STATES, MEMBER_STATES, type NodeLoad } from "../peer/gossip-messag
 import { requirementsSchema } from "../requirements.ts";
 import {
   boolean,
+  dictionary,
   list,
   node,
   nullable,
@@ -320,7 +321,14 @@ const nodeStatus = {
   storage: record<StorageStatus>(storageStatus),
   /** Missing before 0.3.0. */
   engines: optional(list(record<EngineStatus>(engineStatus))),
-  memory: record({ residentBytes: number, heapBytes: number }),
+  memory: record({
+    residentBytes: number,
+    heapBytes: number,
+    /** How the node divides its memory, in bytes. The sum is at most `--memory-mib`. */
+    shares: optional(dictionary(text, number)),
+    /** What clients hold, in bytes by use, and how many of their requests wait for memory. */
+    account: optional(record({ maxBytes: number, uses: dictionary(text, number), waiting: number })),
+  }),
   /** Missing from nodes of earlier versions. */
   access: optional(record<AccessStatus>(accessStatus)),
   /** Missing from nodes without a certificate. */

@@ -11,6 +11,7 @@
 import { utf8 } from "../../src/lib/bytes.ts";
 import { formatDouble } from "../../src/lib/format-number.ts";
 import type { ByteWriter } from "../cbor.ts";
+import { PARSED_ARGUMENT_BYTES } from "../client/request-memory.ts";
 import { ProtocolError } from "../errors.ts";
 import { asUint8Array, partOf } from "../uint8-array.ts";
 import { type FoundGet, findGet } from "./resp-get.ts";
@@ -87,6 +88,12 @@ export class RespReader {
   /** Received bytes that were not returned in commands yet. */
   get bufferedBytes(): number {
     return this.#end - this.#start + this.#followingBytes;
+  }
+
+  /** The memory that the incomplete command will take once it is parsed, as far as its headers tell. */
+  get announcedBytes(): number {
+    if (this.#missing === 0 || this.#skipped !== undefined) return 0;
+    return this.#wholeBytes + PARSED_ARGUMENT_BYTES * (this.#spans.length / 2 + this.#missing);
   }
 
   /** Whether the current command exceeds a limit. Its bytes are then missing from `bufferedBytes`. */

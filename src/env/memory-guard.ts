@@ -9,11 +9,12 @@ const CHECK_MS = 100;
 /**
  * Collects garbage whenever the process comes near its memory limit. The runtime lets the buffers of large
  * requests pile up to several hundred megabytes, which is harmless on a large machine, but gets a small
- * container killed.
+ * container killed. Returns the check, for callers that drop memory faster than the timer looks.
  */
-export function guardMemory(limitBytes: number): void {
+export function guardMemory(limitBytes: number): () => void {
   const check = memoryCheck(limitBytes, process.memoryUsage.rss, () => Bun.gc(true));
   setInterval(check, CHECK_MS).unref();
+  return check;
 }
 
 export function memoryCheck(

@@ -7,10 +7,14 @@ import { giveBuffer, LARGE_BUFFER_BYTES, takeBuffer } from "../lib/large-buffers
 const CHUNK_BYTES_MAX = 512 * 1024;
 
 interface Chunk {
-  readonly bytes: Uint8Array<ArrayBuffer>;
+  readonly bytes: Uint8Array;
+  /** Whether `bytes` is from `takeBuffer`. */
+  readonly isPooled: boolean;
   start: number;
   end: number;
 }
+
+const CONSUMED: Chunk = { bytes: new Uint8Array(0), isPooled: false, start: 0, end: 0 };
 
 /** A first-in, first-out queue of bytes that wait for a socket. Small writes share chunks. */
 export class OutgoingQueue {
@@ -29,7 +33,7 @@ export class OutgoingQueue {
       let tail = this.#chunks.at(-1);
       if (tail === undefined || tail.end === tail.bytes.length) {
         const wanted = Math.min(Math.max(bytes.length - at, LARGE_BUFFER_BYTES), CHUNK_BYTES_MAX);
-        tail = { bytes: takeBuffer(wanted), start: 0, end: 0 };
+        tail = { bytes: takeBuffer(wanted), isPooled: true, start: 0, end: 0 };
         this.#chunks.push(tail);
       }
       const end = Math.min(bytes.length, at + tail.bytes.length - tail.end);
@@ -37,6 +41,19 @@ export class OutgoingQueue {
       tail.end += end - at;
       at = end;
     }
+    this.#byteLength += bytes.length - from;
+  }
+
+  /** Adds `bytes[from, …)` without a copy. They must never change. */
+  pushShared(bytes: Uint8Array, from: number): void {
+    const tail = this.#chunks.at(-1);
+    if (tail !== undefined && tail.end < tail.bytes.length) {
+      // No later write can fill the last buffer, so its free space would be lost.
+      const used = tail.bytes.slice(tail.start, tail.end);
+      this.#chunks[this.#chunks.length - 1] = { bytes: used, isPooled: false, start: 0, end: used.length };
+      release(tail);
+    }
+    this.#chunks.push({ bytes, isPooled: false, start: from, end: bytes.length });
     this.#byteLength += bytes.length - from;
   }
 
@@ -52,7 +69,8 @@ export class OutgoingQueue {
     chunk.start += count;
     this.#byteLength -= count;
     if (chunk.start < chunk.end) return;
-    giveBuffer(chunk.bytes);
+    release(chunk);
+    this.#chunks[this.#head] = CONSUMED;
     this.#head += 1;
     if (this.#head === this.#chunks.length) {
       this.#chunks = [];
@@ -64,9 +82,13 @@ export class OutgoingQueue {
   }
 
   clear(): void {
-    for (let at = this.#head; at < this.#chunks.length; at++) giveBuffer(this.#chunks[at]!.bytes);
+    for (let at = this.#head; at < this.#chunks.length; at++) release(this.#chunks[at]!);
     this.#chunks = [];
     this.#head = 0;
     this.#byteLength = 0;
   }
+}
+
+function release({ bytes, isPooled }: Chunk): void {
+  if (isPooled) giveBuffer(bytes as Uint8Array<ArrayBuffer>);
 }

@@ -10,7 +10,7 @@
 /** The smallest buffer that is kept. Smaller ones are cheap to allocate. */
 export const LARGE_BUFFER_BYTES = 64 * 1024;
 /** Limits of the buffers that wait to be used again. */
-const SPARE_BYTES_MAX = 32 * 1024 * 1024;
+let spareBytesMax = 32 * 1024 * 1024;
 const SPARE_MAX = 64;
 /** A buffer is not used for something much smaller: the next large value would need it. */
 const TIMES_TOO_LARGE_MAX = 8;
@@ -18,6 +18,10 @@ const TIMES_TOO_LARGE_MAX = 8;
 /** The one that waits longest comes first. */
 const spare: Uint8Array<ArrayBuffer>[] = [];
 let spareBytes = 0;
+
+export function limitSpareBuffers(bytes: number): void {
+  spareBytesMax = bytes;
+}
 
 /** A buffer with at least `bytes` bytes, of any content. */
 export function takeBuffer(bytes: number): Uint8Array<ArrayBuffer> {
@@ -36,8 +40,8 @@ export function takeBuffer(bytes: number): Uint8Array<ArrayBuffer> {
 
 /** Gives a buffer away. Nothing may use it, or a view of it, from now on. */
 export function giveBuffer(buffer: Uint8Array<ArrayBuffer>): void {
-  if (buffer.length < LARGE_BUFFER_BYTES || buffer.length > SPARE_BYTES_MAX) return;
+  if (buffer.length < LARGE_BUFFER_BYTES || buffer.length > spareBytesMax) return;
   spare.push(buffer);
   spareBytes += buffer.length;
-  while (spareBytes > SPARE_BYTES_MAX || spare.length > SPARE_MAX) spareBytes -= spare.shift()!.length;
+  while (spareBytes > spareBytesMax || spare.length > SPARE_MAX) spareBytes -= spare.shift()!.length;
 }

@@ -26,15 +26,10 @@ export class Backpressure {
     this.#progressMs = clock.nowMs();
   }
 
-  /** Sends `bytes` (borrowed) and counts them. */
-  send(bytes: Uint8Array): void {
+  /** Sends `bytes` as `Connection.send` does, and counts them. */
+  send(bytes: Uint8Array, isShared = false): void {
     this.sentBytes += bytes.length;
-    this.#connection.send(bytes);
-  }
-
-  /** Whether so many bytes are unread that no further request should be handled now. */
-  get isCongested(): boolean {
-    return this.#connection.queuedBytes > this.#limits.replyBytesPause;
+    this.#connection.send(bytes, isShared);
   }
 
   /** Restarts the timeout after which a connection that reads no replies is closed. */

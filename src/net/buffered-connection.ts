@@ -1,7 +1,7 @@
 /**
  * What the connections of clients and peers share, whatever their protocol: the handshake (`handshake.ts`),
- * one socket write per turn of the event loop (`flush-queue.ts`), backpressure (`backpressure.ts`), and the
- * limits of a server (`limits.ts`).
+ * one socket write per turn of the event loop (`flush-queue.ts`), backpressure (`backpressure.ts`), the
+ * node's memory (`connection-memory.ts`), and the limits of a server (`limits.ts`).
  *
  * For example, a client sends three commands in one packet. `BufferedConnection` appends the bytes to the
  * protocol's input, and calls `handleNext` until no whole request is left. Each reply is appended to
@@ -10,7 +10,10 @@
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { ProtocolError } from "../../protocol/errors.ts";
 import type { Connection, Env } from "../env/env.ts";
+import { LARGE_BUFFER_BYTES } from "../lib/large-buffers.ts";
+import type { Holder, Holding, MemoryAccount } from "../memory/memory-account.ts";
 import { Backpressure } from "./backpressure.ts";
+import { ConnectionMemory } from "./connection-memory.ts";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
 import type { HeldInput } from "./large-inputs.ts";
 import type { ServerLimits } from "./limits.ts";
@@ -56,6 +59,8 @@ export interface ConnectionProtocol {
   quit(): void;
   /** Handles the next request in the input. Returns `false` if that request is incomplete or has to wait. */
   handleNext(): boolean;
+  /** Charges the state that the connection keeps between requests, such as subscriptions. */
+  chargeState?(): void;
   /** Dispatches the requests that `handleNext` has queued. Called when no further request can be handled. */
   sendQueued?(): void;
   /** Called after the output was handed to the socket, which may have queued a part of it. */
@@ -76,8 +81,15 @@ export interface InputBuffer {
   push(bytes: Uint8Array): void;
   /** Bytes that were not yet taken as requests. */
   readonly bufferedBytes: number;
+  /** The memory that the incomplete request will take, as far as its headers tell. */
+  readonly announcedBytes: number;
   /** Whether the current request is being discarded, so that its bytes do not count as buffered. */
   readonly isSkipping?: boolean;
+}
+
+export interface ConnectionDependencies extends Pick<Env, "clock" | "log"> {
+  readonly limits: ServerLimits;
+  readonly memory: MemoryAccount;
 }
 
 /**
@@ -91,11 +103,11 @@ const REQUESTS_IN_A_ROW = 128;
 const ROW_MS_MAX = 5;
 
 /**
- * A client's connection. The node normally stops reading from it while too many requests are in flight or too
- * many replies are unread. A client that does not read its replies, or stops in the middle of a request, is
- * disconnected.
+ * A client's connection. The node normally stops reading from it while too many requests are in flight, too
+ * many replies are unread, or the next request waits for memory. A client that does not read its replies, or
+ * stops in the middle of a request, is disconnected.
  */
-export class BufferedConnection implements ServerConnection, Flushable, HeldInput, Writer {
+export class BufferedConnection implements ServerConnection, Flushable, HeldInput, Writer, Holder {
   /** Replies that were not sent yet. Call `written` after writing to it. */
   readonly output = new ByteWriter();
   /** When the first request must have arrived, on the monotonic clock. */
@@ -110,12 +122,14 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   extraBytes = 0;
   /** When bytes last arrived, on the monotonic clock. */
   lastReceivedMs: number;
+  readonly memory: Holding;
   readonly #connection: Connection;
   readonly #protocol: ConnectionProtocol;
   readonly #env: Pick<Env, "clock" | "log">;
   readonly #limits: ServerLimits;
   readonly #flushQueue: FlushQueue;
   readonly #backpressure: Backpressure;
+  readonly #buffers: ConnectionMemory;
   readonly #unfinished: UnfinishedRequest;
   /**
    * In the phase `ending`, new input is ignored, but buffered requests are still handled. In `quitting`, no
@@ -135,21 +149,23 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   #isHeld = false;
   /** Whether the input holds no complete request. */
   #needsBytes = true;
-  /** The bytes of waiting requests in excess of `replyBytesPause`, as last reported to `ReadAhead`. */
-  #aheadBytes = 0;
 
+  /** `borrowed`: the holding to use, instead of one of its own. */
   constructor(
     connection: Connection,
     protocol: ConnectionProtocol,
-    env: Pick<Env, "clock" | "log">,
-    limits: ServerLimits,
+    env: ConnectionDependencies,
     flushQueue: FlushQueue,
+    borrowed?: Holding,
   ) {
+    const { limits } = env;
     this.#connection = connection;
     this.#protocol = protocol;
     this.#env = env;
     this.#limits = limits;
     this.#flushQueue = flushQueue;
+    this.#buffers = new ConnectionMemory(env.memory, this, this.resume, borrowed);
+    this.memory = this.#buffers.holding;
     this.#backpressure = new Backpressure(connection, env.clock, limits);
     this.#unfinished = new UnfinishedRequest(limits.stalledRequestMsMax);
     this.lastReceivedMs = env.clock.nowMs();
@@ -189,12 +205,30 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     return this.output.length + this.#connection.queuedBytes;
   }
 
-  /** Whether so many sent bytes are unread that no further request should be handled now. */
-  get isCongested(): boolean {
-    return this.#backpressure.isCongested;
+  /** With more bytes of replies waiting, the connection produces no further ones. */
+  get replyBytesPause(): number {
+    const { account } = this.memory;
+    const { replyBytesPause } = this.#limits;
+    return account.isShort ? Math.min(account.smallBytes, replyBytesPause) : replyBytesPause;
   }
 
-  get unfinishedBytes(): number {
+  /** Whether so many sent bytes are unread that no further request should be handled now. */
+  get isCongested(): boolean {
+    const { queuedBytes } = this;
+    return queuedBytes > 0 && queuedBytes > this.replyBytesPause;
+  }
+
+  get movedBytes(): number {
+    return this.receivedBytes + this.sentBytes - this.queuedBytes;
+  }
+
+  get awaitsClient(): boolean {
+    const protocol = this.#protocol;
+    return this.queuedBytes > 0 || (protocol.isIdle && !this.#isPaused) || protocol.isWaiting === true;
+  }
+
+  /** Bytes of a request that has not arrived completely. */
+  get #unfinishedBytes(): number {
     return this.#needsBytes ? this.#protocol.input.bufferedBytes : 0;
   }
 
@@ -229,9 +263,8 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.#flushQueue.writes.release(this, bytes, startedMs, hasSucceeded);
   }
 
-  resumeWrites(): void {
-    this.#handleRequests();
-  }
+  /** Continues with the requests that have waited for the `WriteGate` or for memory. */
+  readonly resume = (): void => this.#handleRequests();
 
   drained(): void {
     this.#backpressure.isStalled = false;
@@ -257,8 +290,9 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   sweep(nowMs: number): void {
     if (this.#phase === "closed") return;
     if (this.#isPaused) this.#reviewPause();
+    else this.#charge();
     const isSkipping = this.#needsBytes && this.#protocol.input.isSkipping;
-    const progressBytes = isSkipping ? this.receivedBytes : this.unfinishedBytes;
+    const progressBytes = this.#isPaused ? 0 : isSkipping ? this.receivedBytes : this.#unfinishedBytes;
     const reason =
       this.firstRequestDeadlineMs !== undefined && nowMs > this.firstRequestDeadlineMs
         ? "no complete request came in time"
@@ -300,7 +334,23 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
    */
   written(): void {
     this.queueFlush();
-    if (this.output.length >= SEND_AT_BYTES) this.#send();
+    const { account } = this.memory;
+    if (this.output.length >= (account.isShort ? account.smallBytes : SEND_AT_BYTES)) this.#send();
+    else this.#chargeOutput();
+  }
+
+  /** Sends a message that is no reply, and that never changes. Other connections may get the same array. */
+  push(message: Uint8Array): void {
+    if (this.isClosed) return;
+    if (message.length < LARGE_BUFFER_BYTES) this.output.append(message);
+    else {
+      this.#send();
+      this.#backpressure.send(message, true);
+      if (this.queuedBytes > 0) this.#buffers.share(message, this.sentBytes);
+    }
+    this.memory.hasMessages = true;
+    this.written();
+    this.memory.account.shed();
   }
 
   queueFlush(): void {
@@ -342,7 +392,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.#phase = "closed";
     this.hasLeft = true;
     this.#flushQueue.writes.closed(this);
-    this.#chargeInput();
+    this.#buffers.close();
   }
 
   #logEnd(reason: string): void {
@@ -359,6 +409,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.#needsBytes = false;
     const protocol = this.#protocol;
     try {
+      this.#charge();
       protocol.retryReads();
       let handled = 0;
       const endMs = (protocol.measuredMs ?? 0) + ROW_MS_MAX;
@@ -369,11 +420,12 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
           break;
         }
         if (this.#isBusy()) break;
-        if (protocol.handleNext()) continue;
-        this.#needsBytes = !protocol.isBlocked;
-        break;
+        const isHandled = protocol.handleNext();
+        this.#needsBytes = !isHandled && !protocol.isBlocked;
+        if (!this.#needsBytes) this.#buffers.parsed();
+        if (!isHandled) break;
       }
-      if (handled > 0 || this.unfinishedBytes === 0) this.firstRequestDeadlineMs = undefined;
+      if (handled > 0 || this.#unfinishedBytes === 0) this.firstRequestDeadlineMs = undefined;
       protocol.checkInput();
     } catch (error) {
       if (error instanceof ProtocolError) protocol.refuse(error);
@@ -388,17 +440,20 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   #isBusy(): boolean {
-    return this.#protocol.isBusy() || this.#flushQueue.writes.holds(this);
+    const protocol = this.#protocol;
+    if (protocol.isBusy() || this.#flushQueue.writes.holds(this)) return true;
+    // A request that was read has its memory already. A blocking command would not release any.
+    return this.#buffers.isBusy && !protocol.isBlocked && !protocol.isWaiting;
   }
 
   #isDone(): boolean {
     if (this.#phase !== "ending" && this.#phase !== "quitting") return false;
     if (!this.#protocol.isIdle) return false;
-    return this.#phase === "quitting" || !(this.#hasMore || this.#protocol.isBusy());
+    return this.#phase === "quitting" || !(this.#hasMore || this.#isBusy());
   }
 
   #pauseOrResume(): void {
-    this.#chargeInput();
+    this.#charge();
     const pause = this.#phase === "open" && this.#mustPause();
     if (pause === this.#isPaused) return;
     this.#isPaused = pause;
@@ -407,34 +462,46 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   #mustPause(): boolean {
-    const { isBlocked, input } = this.#protocol;
+    const { isBlocked, isWaiting, input } = this.#protocol;
+    const { bufferedBytes } = input;
     if (this.#isHeld) return true;
-    const isFull = (this.#hasMore || isBlocked) && input.bufferedBytes > this.#limits.replyBytesPause;
-    if (!isFull && !this.#isBusy()) return false;
-    return !((this.#backpressure.isStalled || this.#protocol.isWaiting) && this.#mayReadAhead());
+    const bytesMax = isWaiting ? this.#limits.replyBytesPause : this.replyBytesPause;
+    const isFull = (this.#hasMore || isBlocked) && bufferedBytes > bytesMax;
+    if (isFull || this.#isBusy())
+      return !((this.#backpressure.isStalled || isWaiting) && this.#mayReadAhead());
+    if (!this.#needsBytes || bufferedBytes === 0) return false;
+    if (this.#buffers.mayReceive(bufferedBytes, input.announcedBytes)) return false;
+    this.firstRequestDeadlineMs = undefined;
+    return true;
   }
 
   #mayReadAhead(): boolean {
-    return (
-      this.#protocol.mayReadAhead === true &&
-      this.#flushQueue.readAhead.hasRoom(this.#aheadBytes, this.#limits)
-    );
+    const { mayReadAhead, input } = this.#protocol;
+    const hasRoom = input.bufferedBytes < this.#limits.readAheadBytesMax && !this.memory.account.isShort;
+    return mayReadAhead === true && hasRoom;
   }
 
-  #chargeInput(): void {
-    const bytes = this.isClosed ? 0 : this.#protocol.input.bufferedBytes - this.#limits.replyBytesPause;
-    if (bytes <= 0 && this.#aheadBytes === 0) return;
-    // The read-ahead limit covers only complete requests that wait for their turn. An incomplete request
-    // (`#needsBytes`) counts toward a separate limit.
-    const aheadBytes = this.#needsBytes ? 0 : Math.max(0, bytes);
-    this.#flushQueue.readAhead.update(this.#aheadBytes, aheadBytes);
-    this.#aheadBytes = aheadBytes;
+  /** Brings the account up to date. Call it only between requests. */
+  #charge(): void {
+    const protocol = this.#protocol;
+    this.#buffers.chargeInput(protocol.input.bufferedBytes);
+    this.#chargeOutput();
+    protocol.chargeState?.();
+    // Others must not wait for the end of a blocking command.
+    if (this.memory.account.isShort && protocol.isWaiting) this.memory.account.repay(this.memory);
+    else this.memory.settle();
+  }
+
+  #chargeOutput(): void {
+    const { queuedBytes } = this;
+    this.#buffers.chargeOutput(this.output.length + queuedBytes, this.sentBytes - queuedBytes);
   }
 
   #send(): void {
     if (this.output.length === 0) return;
     this.#backpressure.send(this.output.view());
     this.output.reset();
+    this.#chargeOutput();
     if (this.#connection.queuedBytes > this.#limits.replyBytesMax) {
       this.disconnect(this.#backpressure.verdict() ?? "too many bytes of replies wait to be read");
     }

@@ -1,6 +1,5 @@
 import type { Clock } from "../env/env.ts";
 import { LargeInputs } from "./large-inputs.ts";
-import { ReadAhead } from "./read-ahead.ts";
 import { WriteGate } from "./write-gate.ts";
 
 /** A connection whose output is written at the end of a turn of the event loop. */
@@ -19,7 +18,6 @@ export interface Flushable {
 export class FlushQueue {
   /** Decides which of the connections that receive large requests may continue to read. */
   readonly largeInputs: LargeInputs;
-  readonly readAhead = new ReadAhead();
   readonly writes: WriteGate;
   /** The number of keys that the reads in flight of all clients name (`ReadWindow`). */
   readonly reads = { keys: 0 };
@@ -29,9 +27,10 @@ export class FlushQueue {
   #flushing: Flushable[] = [];
   #isScheduled = false;
 
-  constructor(clock: Clock) {
+  /** `writeBytesMax` bounds the writes in flight. */
+  constructor(clock: Clock, writeBytesMax?: number) {
     this.#clock = clock;
-    this.writes = new WriteGate(clock);
+    this.writes = new WriteGate(clock, writeBytesMax);
     this.largeInputs = new LargeInputs(clock);
   }
 

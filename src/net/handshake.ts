@@ -56,10 +56,6 @@ export class Handshake implements ServerConnection {
     this.#requiresTls = requiresTls;
   }
 
-  get unfinishedBytes(): number {
-    return this.#bytes.length;
-  }
-
   received(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
     if (this.#bytes.length === 0) this.#deadlineMs = this.#clock.nowMs() + this.#handshakeMsMax;

@@ -1,4 +1,5 @@
 import { assert } from "../lib/assert.ts";
+import { WRITE_BYTES_MAX } from "./write-gate.ts";
 
 /**
  * Limits of one server and of its connections to peers. Each is per node or per connection, as its comment
@@ -31,8 +32,10 @@ export interface ServerLimits {
   readonly failedLoginsMax: number;
   /** How long an unfinished request may go without new bytes before its connection is closed. */
   readonly stalledRequestMsMax: number;
-  /** Bytes of unfinished requests of all clients. Beyond it, the connections with the largest are closed. */
-  readonly unfinishedBytesMax: number;
+  /** The size of the node's `MemoryAccount`, on which all clients draw. */
+  readonly accountBytes: number;
+  /** Bytes of the writes that all clients have in flight; see `WriteGate`. */
+  readonly writeBytesMax: number;
   /** Requests in flight on one client connection. Beyond it, the node stops reading from the connection. */
   readonly requestsInFlightMax: number;
   /**
@@ -40,10 +43,12 @@ export interface ServerLimits {
    * connection.
    */
   readonly replyBytesPause: number;
-  /** Redis protocol: bytes of commands that the node reads ahead on one connection; see `ReadAhead`. */
+  /**
+   * Redis protocol: bytes of commands that the node reads ahead on one connection, while it cannot handle
+   * them until the client reads or a blocked command ends. Otherwise a client that writes a whole pipeline
+   * before it reads would wait forever, and a closed connection would go unnoticed.
+   */
   readonly readAheadBytesMax: number;
-  /** The same for all connections together. */
-  readonly nodeReadAheadBytesMax: number;
   /** Unread bytes of replies on one client connection. Beyond it, the connection is closed. */
   readonly replyBytesMax: number;
   /**
@@ -65,10 +70,7 @@ export interface ServerLimits {
    * (MGET, KEYS, SCANRANGE), together with its unread replies.
    */
   readonly gatherBytesMax: number;
-  /**
-   * Redis protocol: most memory that a command such as SORT or ZUNION may hold. Paused reads share half as
-   * much; see `PausedReads`.
-   */
+  /** Redis protocol: most memory that a command such as SORT or ZUNION may hold. */
   readonly heldBytesMax: number;
   /** Redis protocol: how many SCAN cursors a node remembers. */
   readonly scanCursorsMax: number;
@@ -117,11 +119,11 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   unknownClientBytesMax: 16 * KIB,
   failedLoginsMax: 5,
   stalledRequestMsMax: 30_000,
-  unfinishedBytesMax: 256 * MIB,
+  accountBytes: 2048 * MIB,
+  writeBytesMax: WRITE_BYTES_MAX,
   requestsInFlightMax: 1024,
   replyBytesPause: 1 * MIB,
   readAheadBytesMax: 512 * MIB,
-  nodeReadAheadBytesMax: 1024 * MIB,
   replyBytesMax: 128 * MIB,
   pushBytesMax: 32 * MIB,
   unreadReplyMsMax: 30_000,

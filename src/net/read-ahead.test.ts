@@ -35,7 +35,7 @@ async function largestInput(client: RespClient): Promise<number> {
 
 test("a client may write a whole pipeline before it reads, for as long as it makes progress", async () => {
   const clock = pushableClock();
-  const { port, server } = await start({ unfinishedBytesMax: 4 * MIB }, { clock });
+  const { port, server } = await start({}, { clock });
   using client = await writePipeline(port, 32);
   using admin = await RespClient.connect(port);
   await waitFor(() => client.raw.unsentBytes === 0);
@@ -49,13 +49,13 @@ test("a client may write a whole pipeline before it reads, for as long as it mak
   await readReplies(client, 35);
 });
 
-test.each(["readAheadBytesMax", "nodeReadAheadBytesMax"])(
+test.each(["readAheadBytesMax", "accountBytes"])(
   "beyond %s the node stops reading, and serves a client that then reads",
   async (limit) => {
     const { port, server } = await start({ [limit]: 4 * MIB });
     using client = await writePipeline(port, 48);
     using admin = await RespClient.connect(port);
-    await eventually("the node reads ahead", async () => (await largestInput(admin)) >= 5 * MIB);
+    await eventually("the node reads ahead", async () => (await largestInput(admin)) >= MIB);
     for (let i = 0; i < 20; i++) {
       server.sweep();
       expect(await largestInput(admin)).toBeLessThan(8 * MIB);
@@ -66,16 +66,16 @@ test.each(["readAheadBytesMax", "nodeReadAheadBytesMax"])(
 
 test("a client that is stuck at the limit of the node is disconnected, and the next one gets its memory", async () => {
   const clock = pushableClock();
-  const { port, server, log } = await start({ nodeReadAheadBytesMax: 24 * MIB }, { clock });
+  const { port, server, log } = await start({ accountBytes: 28 * MIB }, { clock });
   using admin = await RespClient.connect(port);
   await admin.call("PING");
   using _stuck = await writePipeline(port, 64);
-  await eventually("the node reads ahead", async () => (await largestInput(admin)) >= 25 * MIB);
+  await eventually("the node reads ahead", async () => (await largestInput(admin)) >= 22 * MIB);
   await waitFor(() => {
-    clock.push(10_000);
+    clock.push(1000);
     return server.connections === 1;
   });
-  expect(log.lines.join("\n")).toContain("were not read for");
+  expect(log.lines.join("\n")).toContain("has made no progress for 10 s");
   using next = await writePipeline(port, 24);
   await waitFor(() => next.raw.unsentBytes === 0);
   await readReplies(next, 24);

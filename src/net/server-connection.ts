@@ -2,8 +2,6 @@ import type { Connection } from "../env/env.ts";
 
 /** An accepted connection as the server sees it, whatever protocol it speaks. */
 export interface ServerConnection {
-  /** Bytes of a request that has not arrived completely. */
-  readonly unfinishedBytes: number;
   /** It refuses unencrypted input itself, so the server leaves it open during its TLS handshake. */
   readonly enforcesTls?: true;
   /** `bytes` belongs to the receiver. */

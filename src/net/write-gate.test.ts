@@ -14,10 +14,10 @@ class Loader {
 
   constructor(gate: WriteGate) {
     this.#gate = gate;
-    this.resumeWrites();
+    this.resume();
   }
 
-  resumeWrites(): void {
+  resume(): void {
     for (let at = this.#gate.admit(this, MIB); at !== undefined; at = this.#gate.admit(this, MIB)) {
       this.#inFlight.push(at);
       this.admitted++;
@@ -39,9 +39,9 @@ test("connections take turns at the bound, and those with little in flight pass"
     await clock.step();
   }
   expect(loaders.map(({ admitted }) => admitted)).toEqual([18, 2, 2]);
-  const idle = { writeBytes: 0, extraBytes: 0, resumeWrites() {} };
+  const idle = { writeBytes: 0, extraBytes: 0, resume() {} };
   expect([1, 2, 3].map(() => gate.admit(idle, 100_000))).toEqual([0, 0, undefined]);
-  const admit = (bytes: number) => gate.admit({ writeBytes: 0, extraBytes: 0, resumeWrites() {} }, bytes);
+  const admit = (bytes: number) => gate.admit({ writeBytes: 0, extraBytes: 0, resume() {} }, bytes);
   for (let i = 0; i < 64; i++) admit(MIB / 4);
   expect([admit(100_000), admit(300)]).toEqual([undefined, 0]);
 });
@@ -51,7 +51,7 @@ test("modest writers do not take the room of a connection that waits", async () 
   const gate = new WriteGate(clock);
   const [first, second] = [new Loader(gate), new Loader(gate)];
   for (let i = 0; i < 32; i++)
-    expect(gate.admit({ writeBytes: 0, extraBytes: 0, resumeWrites() {} }, MIB / 4)).toBe(0);
+    expect(gate.admit({ writeBytes: 0, extraBytes: 0, resume() {} }, MIB / 4)).toBe(0);
   first.answer(2);
   await clock.step();
   first.answer(2);
@@ -67,10 +67,10 @@ test("a connection that has exceeded its share continues after its own writes, w
   const writer = {
     writeBytes: 0,
     extraBytes: 0,
-    resumeWrites: () => admitted.push(gate.admit(writer, MIB / 4)),
+    resume: () => admitted.push(gate.admit(writer, MIB / 4)),
   };
-  writer.resumeWrites();
-  writer.resumeWrites();
+  writer.resume();
+  writer.resume();
   await clock.step();
   expect(admitted).toEqual([0, undefined]);
   gate.release(writer, MIB / 4, 0, true);

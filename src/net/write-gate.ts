@@ -7,11 +7,11 @@
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";
 
-const BYTES_MAX = 16 * 1024 * 1024;
+export const WRITE_BYTES_MAX = 16 * 1024 * 1024;
 const BYTES_MIN = 1024 * 1024;
 /** If a successful write takes longer than this, the bound on the bytes in flight is halved. */
 const SLOW_MS = 400;
-/** While no write is slow, the bound on the bytes in flight doubles in this time, up to `BYTES_MAX`. */
+/** While no write is slow, the bound on the bytes in flight doubles in this time, up to its maximum. */
 const DOUBLING_MS = 2000;
 /**
  * A connection without a write in flight may always send a write of up to this size, so that it does not wait
@@ -32,16 +32,17 @@ export interface Writer {
   /** The part of `writeBytes` that was admitted although the node was at its limit. */
   extraBytes: number;
   /** Synchronously handles the requests that have waited for the gate. */
-  resumeWrites(): void;
+  resume(): void;
 }
 
 export class WriteGate {
   readonly #clock: Pick<Clock, "endOfTurn">;
   readonly #turn: TurnClock;
+  readonly #bytesMax: number;
   #bytes = 0;
   #extraBytes = 0;
   /** The limit on bytes in flight right after it was last lowered, and the time of that change. */
-  #lowered = BYTES_MAX;
+  #lowered: number;
   #loweredMs = Number.NEGATIVE_INFINITY;
   /**
    * The waiting connections, in the order in which they will be admitted, each with the size of its next
@@ -51,8 +52,10 @@ export class WriteGate {
   #resumed: Writer | undefined;
   #isScheduled = false;
 
-  constructor(clock: Pick<Clock, "nowMs" | "endOfTurn">) {
+  constructor(clock: Pick<Clock, "nowMs" | "endOfTurn">, bytesMax = WRITE_BYTES_MAX) {
     this.#clock = clock;
+    this.#bytesMax = bytesMax;
+    this.#lowered = bytesMax;
     this.#turn = new TurnClock(clock);
   }
 
@@ -67,7 +70,7 @@ export class WriteGate {
 
   /**
    * Admits a write that takes `bytes` of memory, and returns its start time for `release`. Returns
-   * `undefined` if there is no room, in which case the connection must wait for `resumeWrites`.
+   * `undefined` if there is no room, in which case the connection must wait for `resume`.
    */
   admit(writer: Writer, bytes: number): number | undefined {
     const isFirst = this.#waiting.size === 0 || writer === this.#resumed;
@@ -79,6 +82,19 @@ export class WriteGate {
       return undefined;
     }
     return this.#turn.nowMs();
+  }
+
+  /** Waits until a write of a client without a `Writer` is admitted. Call the result after its reply. */
+  enter(bytes: number): Promise<(hasSucceeded: boolean) => void> {
+    return new Promise((resolve) => {
+      const resume = (): void => {
+        const startedMs = this.admit(writer, bytes);
+        if (startedMs !== undefined)
+          resolve((hasSucceeded) => this.release(writer, bytes, startedMs, hasSucceeded));
+      };
+      const writer: Writer = { writeBytes: 0, extraBytes: 0, resume };
+      resume();
+    });
   }
 
   /** Frees the bytes of a write that has got its reply, and lowers the bound if the write was slow. */
@@ -115,7 +131,10 @@ export class WriteGate {
   }
 
   get #bound(): number {
-    return Math.min(BYTES_MAX, this.#lowered * 2 ** ((this.#turn.nowMs() - this.#loweredMs) / DOUBLING_MS));
+    return Math.min(
+      this.#bytesMax,
+      this.#lowered * 2 ** ((this.#turn.nowMs() - this.#loweredMs) / DOUBLING_MS),
+    );
   }
 
   get #hasRoom(): boolean {
@@ -135,7 +154,7 @@ export class WriteGate {
       if (!this.#hasRoom && !this.#isModest(writer, bytes)) continue;
       if (!this.#waiting.delete(writer)) continue;
       this.#resumed = writer;
-      writer.resumeWrites();
+      writer.resume();
     }
     this.#resumed = undefined;
     if (this.#hasRoom) this.#schedule();

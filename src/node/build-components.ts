@@ -172,7 +172,7 @@ export async function buildComponents(
     self: id,
     incarnation: identity.incarnation,
     directory: `${dataDirectory}/quorum`,
-    engineOptions,
+    engineOptions: { ...engineOptions, ...services.options.leaderlessEngine },
     stats: services.stats,
     repair: services.options.repair ?? DEFAULT_REPAIR,
     features: featuresAt(() => membership.metadata.featureLevel.level),

@@ -43,6 +43,8 @@ export async function openHttpPort(
     access,
     requiresTls: () => services.enforcement.has("tls"),
     limits,
+    memory: services.memory,
+    writes: server.writes,
     // A node that has not recovered its data yet answers every request with a retryable error.
     features: featuresAt(
       () => services.components?.membership.metadata.featureLevel.level ?? program.featureLevel,

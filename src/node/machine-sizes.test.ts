@@ -1,7 +1,16 @@
 import { expect, test } from "bun:test";
+import { STEP_BYTES_MAX } from "../../protocol/limits.ts";
+import { MEMORY_BYTES_MIN } from "../memory/memory-shares.ts";
 import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";
 import { LSM_DEFAULTS, lsmOptions } from "../storage/lsm-options.ts";
-import { faultOfMachine, faultOfSettings, machineSizes, OPEN_FILES_MIN } from "./machine-sizes.ts";
+import {
+  faultOfMachine,
+  faultOfSettings,
+  machineSizes,
+  memoryWarning,
+  OPEN_FILES_MIN,
+  ownLimits,
+} from "./machine-sizes.ts";
 
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
@@ -14,7 +23,9 @@ test("on a large machine all sizes are the defaults, and more tables stay open",
     const { openTables, ...caches } = engine;
     expect(LSM_DEFAULTS).toMatchObject(caches);
     expect(openTables).toBe(openFilesMax === 20_000 ? 4000 : 32_768);
-    expect(DEFAULT_SERVER_LIMITS).toMatchObject(server);
+    const { accountBytes, ...limits } = server;
+    expect(DEFAULT_SERVER_LIMITS).toMatchObject(limits);
+    expect(accountBytes).toBeGreaterThan(DEFAULT_SERVER_LIMITS.accountBytes);
   }
 });
 
@@ -59,6 +70,34 @@ test("a block cache of more than a quarter of the memory is refused with the pos
   const machine = { openFilesMax: 1024, memoryBytes: 2 * GIB };
   expect(faultOfSettings(machine, { blockCacheMib: 512 })).toBeUndefined();
   expect(faultOfSettings(machine, { blockCacheMib: 513 })).toBe(
-    "--block-cache-mib must be a number from 1 to 512 here, found 513: the cache may take a quarter of the 2048 MiB of memory that this process may use",
+    "--block-cache-mib must be a number from 1 to 512 here, found 513: the cache may take a quarter of the 2048 MiB of memory that this node may use (see --memory-mib)",
   );
+});
+
+test("from the documented minimum on, the shares fit into the memory, and leave room for the largest requests", () => {
+  for (
+    let memoryBytes = MEMORY_BYTES_MIN;
+    memoryBytes < 1024 * GIB;
+    memoryBytes = Math.ceil(1.07 * memoryBytes)
+  ) {
+    const { shares, server } = machineSizes({ openFilesMax: Number.POSITIVE_INFINITY, memoryBytes });
+    expect(Object.values(shares).reduce((sum, bytes) => sum + bytes)).toBeLessThanOrEqual(memoryBytes);
+    expect(shares.account).toBeGreaterThan(4 * STEP_BYTES_MAX);
+    expect(shares.largestRequest).toBeGreaterThan(DEFAULT_SERVER_LIMITS.gatherBytesMax);
+    expect(server.connectionsMax).toBeGreaterThanOrEqual(8192);
+  }
+});
+
+test("--memory-mib lowers the memory but never raises it, and the node warns of too little or too much", () => {
+  const machine = { openFilesMax: 1024, memoryBytes: GIB };
+  const outcome = (memoryMib?: number) => {
+    const own = ownLimits(machine, { memoryMib });
+    return [own.memoryBytes / MIB, memoryWarning(own, { memoryMib })];
+  };
+  expect([undefined, 512, 511, 2048].map(outcome)).toEqual([
+    [1024, undefined],
+    [512, undefined],
+    [511, "this node has 511 MiB of memory, and may exceed that under load; give it at least 512 MiB"],
+    [1024, "--memory-mib is 2048, but this process may use only 1024 MiB; the node keeps to that"],
+  ]);
 });

@@ -6,12 +6,19 @@
  * them all.
  */
 import type { MachineLimits } from "../env/env.ts";
+import {
+  BLOCK_CACHE_SHARE_MAX,
+  type EngineSizes,
+  MEMORY_BYTES_MIN,
+  type MemoryShares,
+  memoryShares,
+} from "../memory/memory-shares.ts";
+import { CONNECTION_BYTES } from "../net/connection-memory.ts";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../net/limits.ts";
 import { DEFAULT_LOG_STORE_OPTIONS, type LogStoreOptions } from "../replica/log/log-store.ts";
-import { DEFAULT_PAGE_CACHE_BYTES } from "../replica/state/apply-buffer.ts";
 import { DEFAULT_LIMITS, type WaitingLimits } from "../settings/config.ts";
 import type { GivenSettings } from "../settings/plain-settings.ts";
-import { type LsmOptions, sizesFor } from "../storage/lsm-options.ts";
+import { LSM_DEFAULTS, type LsmOptions, OPEN_TABLE_BYTES, sizesFor } from "../storage/lsm-options.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -23,61 +30,70 @@ export const OPEN_FILES_MIN = 160;
  * tables that a flush and a compaction use, 8 for short uses.
  */
 const RESERVED_FILES = 80;
-/** The memory that an idle connection may cost. */
-const CONNECTION_BYTES = 64 * KIB;
-/** A queue must have room for a few requests of the largest size. */
-const QUEUE_BYTES_MIN = 32 * MIB;
-/**
- * A node with leaderless keyspaces has two block caches. Together they must stay below the share of the
- * memory at which the node collects garbage early (`env/memory-guard.ts`).
- */
-const BLOCK_CACHE_SHARE_MAX = 1 / 4;
+/** Idle connections may take this share of the account. */
+const CONNECTIONS_SHARE = 3 / 4;
+/** A write in flight has about this many copies: in the log, in messages to followers, and in the engine. */
+const WRITE_COPIES = 4;
+
+type Engine = Pick<LsmOptions, "openTables" | "blockCacheBytes" | "memtableBytes">;
 
 export interface MachineSizes {
-  readonly engine: Pick<LsmOptions, "openTables" | "blockCacheBytes" | "memtableBytes">;
+  readonly shares: MemoryShares;
+  readonly engine: Engine;
+  readonly leaderlessEngine: Engine;
   readonly server: Pick<
     ServerLimits,
-    | "connectionsMax"
-    | "handshakesMax"
-    | "refusalsMax"
-    | "unfinishedBytesMax"
-    | "nodeReadAheadBytesMax"
-    | "heldBytesMax"
+    "connectionsMax" | "handshakesMax" | "refusalsMax" | "accountBytes" | "writeBytesMax" | "heldBytesMax"
   >;
   readonly pageCacheBytes: number;
   readonly log: LogStoreOptions;
   readonly waiting: WaitingLimits;
 }
 
+/** The limits of the process, with the memory that `--memory-mib` allows. */
+export function ownLimits(machine: MachineLimits, { memoryMib }: GivenSettings): MachineLimits {
+  return {
+    ...machine,
+    memoryBytes: Math.min(machine.memoryBytes, (memoryMib ?? Number.POSITIVE_INFINITY) * MIB),
+  };
+}
+
 export function machineSizes(machine: MachineLimits, { blockCacheMib }: GivenSettings = {}): MachineSizes {
   const { openFilesMax, memoryBytes } = machine;
-  const engine = sizesFor(machine);
-  const { connectionsMax, handshakesMax, refusalsMax, unfinishedBytesMax, nodeReadAheadBytesMax } =
-    DEFAULT_SERVER_LIMITS;
+  const cache = blockCacheMib === undefined ? {} : { blockCacheBytes: blockCacheMib * MIB };
+  const engine = { ...sizesFor(machine), ...cache };
+  const second = sizesFor({ openFilesMax, memoryBytes: memoryBytes / 2 });
+  // Few nodes have leaderless keyspaces, so a second large cache must not shrink the account of the others.
+  const shares = memoryShares(memoryBytes, engineSizes(engine), engineSizes(second));
+  const { connectionsMax, handshakesMax, refusalsMax, writeBytesMax } = DEFAULT_SERVER_LIMITS;
   const handshakes = Math.min(handshakesMax, Math.floor(openFilesMax / 8));
   const refusals = Math.min(refusalsMax, Math.floor(openFilesMax / 32));
   // The connections that this node opens to its peers. Those that peers open count as handshakes.
   const toPeers = Math.min(handshakesMax, Math.floor(openFilesMax / 32));
   const forClients = openFilesMax - RESERVED_FILES - engine.openTables - handshakes - refusals - toPeers;
-  const queueBytes = Math.max(QUEUE_BYTES_MIN, Math.floor(memoryBytes / 8));
-  const { waiting } = DEFAULT_LIMITS;
+  const affordable = Math.floor((CONNECTIONS_SHARE * shares.account) / CONNECTION_BYTES);
   return {
-    engine: blockCacheMib === undefined ? engine : { ...engine, blockCacheBytes: blockCacheMib * MIB },
+    shares,
+    engine,
+    leaderlessEngine: { ...second, ...cache },
     server: {
-      connectionsMax: Math.min(connectionsMax, forClients, Math.floor(memoryBytes / CONNECTION_BYTES)),
+      connectionsMax: Math.min(connectionsMax, forClients, affordable),
       handshakesMax: handshakes,
       refusalsMax: refusals,
-      unfinishedBytesMax: Math.min(unfinishedBytesMax, queueBytes),
-      nodeReadAheadBytesMax: Math.min(nodeReadAheadBytesMax, Math.floor(memoryBytes / 3)),
-      heldBytesMax: Math.min(DEFAULT_SERVER_LIMITS.heldBytesMax, Math.floor(memoryBytes / 4)),
+      accountBytes: shares.account,
+      writeBytesMax: Math.min(writeBytesMax, shares.replication / WRITE_COPIES),
+      heldBytesMax: shares.largestRequest,
     },
-    pageCacheBytes: Math.min(DEFAULT_PAGE_CACHE_BYTES, Math.floor(memoryBytes / 64)),
-    log: {
-      ...DEFAULT_LOG_STORE_OPTIONS,
-      cacheBytes: Math.min(DEFAULT_LOG_STORE_OPTIONS.cacheBytes, Math.floor(memoryBytes / 64)),
-    },
-    waiting: { ...waiting, forwardedBytesMax: Math.min(waiting.forwardedBytesMax, queueBytes) },
+    pageCacheBytes: Math.floor(shares.pageCaches / 3),
+    log: { ...DEFAULT_LOG_STORE_OPTIONS, cacheBytes: shares.logCache },
+    // The account pays for the requests of connected clients. This limit is for those of the others.
+    waiting: { ...DEFAULT_LIMITS.waiting, forwardedBytesMax: shares.account + shares.largestRequest },
   };
+}
+
+function engineSizes({ blockCacheBytes, memtableBytes, openTables }: Engine): EngineSizes {
+  const memtables = LSM_DEFAULTS.sealedMemtablesStop + 1;
+  return { blockCacheBytes, otherBytes: memtables * memtableBytes + openTables * OPEN_TABLE_BYTES };
 }
 
 /** The sizes for the log, as `machineSizes` has chosen them. */
@@ -89,6 +105,7 @@ export function describeSizes(
     openFilesMax,
     memoryMiB: Math.floor(memoryBytes / MIB),
     clientsMax: server.connectionsMax,
+    clientMemoryMiB: Math.floor(server.accountBytes / MIB),
     openTables: engine.openTables,
     blockCacheMiB: Math.floor(engine.blockCacheBytes / MIB),
     pageCacheMiB: Math.floor(pageCacheBytes / MIB),
@@ -103,7 +120,19 @@ export function faultOfSettings(
 ): string | undefined {
   const cacheMibMax = Math.floor((BLOCK_CACHE_SHARE_MAX * memoryBytes) / MIB);
   if (blockCacheMib === undefined || blockCacheMib <= cacheMibMax) return undefined;
-  return `--block-cache-mib must be a number from 1 to ${cacheMibMax} here, found ${blockCacheMib}: the cache may take a quarter of the ${Math.floor(memoryBytes / MIB)} MiB of memory that this process may use`;
+  return `--block-cache-mib must be a number from 1 to ${cacheMibMax} here, found ${blockCacheMib}: the cache may take a quarter of the ${Math.floor(memoryBytes / MIB)} MiB of memory that this node may use (see --memory-mib)`;
+}
+
+/** What the operator should know about the node's memory, if anything. */
+export function memoryWarning(
+  { memoryBytes }: MachineLimits,
+  { memoryMib }: GivenSettings,
+): string | undefined {
+  const mib = Math.floor(memoryBytes / MIB);
+  if (memoryBytes < MEMORY_BYTES_MIN)
+    return `this node has ${mib} MiB of memory, and may exceed that under load; give it at least ${MEMORY_BYTES_MIN / MIB} MiB`;
+  if (memoryMib === undefined || memoryMib <= mib) return undefined;
+  return `--memory-mib is ${memoryMib}, but this process may use only ${mib} MiB; the node keeps to that`;
 }
 
 /** Why a node can't run within these limits, and what to do. `undefined`: it can. */

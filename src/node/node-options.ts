@@ -1,5 +1,6 @@
 import type { Program } from "../../protocol/features.ts";
 import type { RepairSettings } from "../leaderless/repair.ts";
+import type { MemoryShares } from "../memory/memory-shares.ts";
 import type { ServerLimits } from "../net/limits.ts";
 import type { FeedSizes } from "../replica/feed/feed-sizes.ts";
 import type { LogStoreOptions } from "../replica/log/log-store.ts";
@@ -17,8 +18,14 @@ export interface NodeOptions {
   readonly onRemoved?: (reason: string) => void;
   /** A cluster has admitted this new node. `explanation` tells the operator what follows from that. */
   readonly onJoined?: (explanation: string) => void;
+  /** Called after the node has dropped a few megabytes. It may collect garbage. */
+  readonly onGarbage?: () => void;
   /** Sizes that differ from the defaults. */
   readonly engine?: Partial<LsmOptions>;
+  /** Where the engine of leaderless keyspaces differs from `engine`. */
+  readonly leaderlessEngine?: Partial<LsmOptions>;
+  /** How the node's memory is divided, for its reports. */
+  readonly shares?: MemoryShares;
   readonly server?: Partial<ServerLimits>;
   readonly log?: LogStoreOptions;
   readonly replication?: ReplicationLimits;

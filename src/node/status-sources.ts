@@ -74,7 +74,15 @@ export function readNodeStatus(
     diskLoad: diskLoad.status(clock.nowMs()),
     keyspaces: keyspaceMeter.status(),
     ignoresMaxmemory: services.server.ignoresMaxmemory,
-    memoryUse: services.env.memoryUse,
+    memoryUse: () => {
+      const { maxBytes, uses, waiting } = services.memory;
+      const { shares } = services.options;
+      return {
+        ...services.env.memoryUse(),
+        ...(shares && { shares: { ...shares } }),
+        account: { maxBytes, uses, waiting },
+      };
+    },
     coordinator: coordinator.status(),
     leaderless: () => leaderless.status,
   });

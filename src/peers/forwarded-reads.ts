@@ -1,14 +1,17 @@
+import { decodeResult } from "../../protocol/client/call-codec.ts";
+import { releaseOf } from "../../protocol/client/local-pipeline.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
-import { errorResponse } from "../../protocol/errors.ts";
-import type { ClientResponse } from "../../protocol/messages.ts";
+import { bytesOfResponse } from "../../protocol/client/request-memory.ts";
+import { NO_ROOM } from "../../protocol/errors.ts";
+import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import type { Clock } from "../env/env.ts";
 import type { ServerLimits } from "../net/limits.ts";
-import { LONG_BYTES } from "./long-messages.ts";
 
 /** Executes a read. It is called again if the value did not fit into the connection's output. */
-type Execute = (sink: ReplySink) => void;
+type Execute = (request: ClientRequest, sink: ReplySink) => void;
 
 interface DeferredRead {
+  readonly request: ClientRequest;
   readonly execute: Execute;
   readonly requestId: number;
   /** The size of the value that did not fit into the output when the read first ran. */
@@ -22,16 +25,17 @@ interface Output extends ReplySink {
   readonly unreadBytes: number;
 }
 
-const NO_ROOM = errorResponse(
-  "UNAVAILABLE",
-  "too many large values wait to be sent between two nodes; try again",
-);
+/** Shorter responses never wait. */
+const LONG_BYTES = 64 * 1024;
+/** A read waits for this share of the time that its peer waits for a response. */
+const WAIT_SHARE = 1 / 5;
+const IGNORED: ReplySink = { reply() {} };
 
 /**
- * Backpressure for the single-key reads that a peer forwards. The peer cannot know the size of the values, so
- * it may request more than the connection can buffer. If there is no room for a long value, this node
- * discards the value and repeats the read once the peer has consumed enough. Short responses are sent without
- * waiting.
+ * Backpressure for the reads that a peer forwards. The peer cannot know the size of the values, so it may
+ * request more than the connection can buffer. If there is no room for a long value, this node discards the
+ * value and repeats the read once the peer has consumed enough. After a short time it responds with `NO_ROOM`
+ * instead, and the read waits in its client's connection, where it has no timeout.
  */
 export class ForwardedReads {
   readonly #output: Output;
@@ -47,13 +51,14 @@ export class ForwardedReads {
     this.#limits = limits;
   }
 
-  run(execute: Execute): void {
-    execute({
+  run(request: ClientRequest, execute: Execute): void {
+    execute(request, {
       reply: (requestId, response) => {
-        const bytes = valueBytesOf(response);
-        const isNext = this.#deferred.length === 0;
-        if (bytes <= LONG_BYTES || (isNext && this.#hasRoom)) this.#output.reply(requestId, response);
-        else this.#deferred.push({ execute, requestId, bytes, deferredMs: this.#clock.nowMs() });
+        const bytes = bytesOfResponse(response);
+        const mayWait = bytes > LONG_BYTES && (this.#deferred.length > 0 || !this.#hasRoom);
+        if (mayWait && this.#discard(request, execute, response))
+          this.#deferred.push({ request, execute, requestId, bytes, deferredMs: this.#clock.nowMs() });
+        else this.#output.reply(requestId, response);
       },
     });
   }
@@ -64,9 +69,9 @@ export class ForwardedReads {
    */
   resume(): void {
     while (this.#deferred.length > 0 && this.#hasRoom) {
-      const { bytes, execute } = this.#deferred.shift()!;
+      const { bytes, request, execute } = this.#deferred.shift()!;
       this.#expectedBytes += bytes;
-      execute({
+      execute(request, {
         reply: (requestId, response) => {
           this.#expectedBytes -= bytes;
           this.#output.reply(requestId, response);
@@ -75,22 +80,29 @@ export class ForwardedReads {
     }
   }
 
-  /** Fails the deferred reads that are so old that the peer has stopped waiting for them. */
+  /** Hands the reads that have waited too long back to the peer. */
   expire(nowMs: number): void {
-    while (this.#deferred.length > 0 && this.#deferred[0]!.deferredMs + this.#limits.forwardMsMax <= nowMs)
+    const oldestMs = nowMs - WAIT_SHARE * this.#limits.forwardMsMax;
+    while (this.#deferred.length > 0 && this.#deferred[0]!.deferredMs <= oldestMs)
       this.#output.reply(this.#deferred.shift()!.requestId, NO_ROOM);
   }
 
   /**
+   * Frees what this node holds for the rest of the response. Returns `false` for a later part of a long read,
+   * which cannot be read again, and for which the peer has reserved memory.
+   */
+  #discard(request: ClientRequest, execute: Execute, response: ClientResponse): boolean {
+    if (request.kind !== "query" || !request.isPipeline || response.kind !== "value") return true;
+    const { part } = decodeResult(response.value!);
+    if (part?.isFirst) this.#clock.endOfTurn(() => execute(releaseOf(request, part.cursor), IGNORED));
+    return part?.isFirst ?? true;
+  }
+
+  /**
    * Whether the connection has room for another long value. A short response has to wait behind the values
-   * that were sent before it, so long values may fill only an eighth of the connection's buffer.
+   * that were sent before it, so long values may fill only as much as the writes in flight.
    */
   get #hasRoom(): boolean {
-    return this.#output.unreadBytes + this.#expectedBytes < this.#limits.replyBytesMax / 8;
+    return this.#output.unreadBytes + this.#expectedBytes < this.#limits.writeBytesMax;
   }
-}
-
-function valueBytesOf(response: ClientResponse): number {
-  if (response.kind === "value") return response.value?.length ?? 0;
-  return response.kind === "siblings" ? response.values.reduce((sum, { length }) => sum + length, 0) : 0;
 }

@@ -1,6 +1,7 @@
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { decodeForwarded } from "../../protocol/client/request-codec.ts";
 import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
+import { isDeferrable } from "../../protocol/client/request-memory.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../protocol/frame.ts";
@@ -33,6 +34,8 @@ import type { PeersDependencies } from "./peers-dependencies.ts";
 
 /** The id in a pong that answers no ping. Pings are numbered from 1. */
 const NO_PING = 0;
+/** Smaller requests in flight count as having this size, which saves remembering theirs. */
+const LARGE_REQUEST_BYTES = 1024;
 
 export interface IncomingPeerEvents {
   admitted(incoming: IncomingPeer, node: NodeId): void;
@@ -77,6 +80,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   #challenge: string | undefined;
   #isProven = false;
   #inFlight = 0;
+  /** The sizes of the large requests in flight, by their id. */
+  readonly #largeRequests = new Map<number, number>();
   #isQueued = false;
   #stopping = false;
   #closed = false;
@@ -112,16 +117,15 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     return this.#hello?.node;
   }
 
-  /**
-   * Always 0, which exempts peers from the server's limit on incomplete requests. An admitted peer is
-   * trusted, and any other can send only a small hello.
-   */
-  get unfinishedBytes(): number {
-    return 0;
-  }
-
   get unreadBytes(): number {
     return this.#writer.length + this.#connection.queuedBytes;
+  }
+
+  /** The memory of the peer's requests and their responses. */
+  get heldBytes(): number {
+    let bytes = this.unreadBytes + this.#reader.bufferedBytes + this.#parts.announcedBytes;
+    for (const size of this.#largeRequests.values()) bytes += size - LARGE_REQUEST_BYTES;
+    return bytes + this.#inFlight * LARGE_REQUEST_BYTES;
   }
 
   received(bytes: Uint8Array): void {
@@ -146,6 +150,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
 
   reply(requestId: number, response: ClientResponse): void {
     this.#inFlight--;
+    this.#largeRequests.delete(requestId);
     if (this.#closed) return;
     const start = this.#writer.length;
     encodeResponse(this.#writer, response, requestId);
@@ -365,8 +370,9 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     }
     const { flags, requestId } = frame;
     const routing = (flags & FLAG_RELAY) === 0 ? "redirect" : "relay";
-    if (request.kind === "get" || request.kind === "getWithRevision")
-      this.#reads.run((sink) => this.#dispatch(request, sink, requestId, routing));
+    if (frame.body.length > LARGE_REQUEST_BYTES) this.#largeRequests.set(requestId, frame.body.length);
+    if (isDeferrable(request))
+      this.#reads.run(request, (read, sink) => this.#dispatch(read, sink, requestId, routing));
     else this.#dispatch(request, this, requestId, routing);
   }
 

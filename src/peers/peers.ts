@@ -33,6 +33,8 @@ export interface Peers extends PeerNetwork, GossipNetwork, PeerAcceptor {
   status(): OutgoingStatus[];
   /** The longest send queue (in bytes) and the most unanswered forwarded requests of any one peer. */
   readonly queues: readonly QueueStatus[];
+  /** The memory of the queues to all peers, and of the requests that they have forwarded. */
+  readonly heldBytes: number;
   /** Pings all connected nodes now. */
   ping(): void;
   /** Tells all nodes, including those that connect later, whether this node is ready for clients. */
@@ -127,6 +129,13 @@ class PeerSet implements Peers {
     const nowMs = this.#deps.env.clock.nowMs();
     const nodes = [...this.#outgoing.keys()].sort();
     return nodes.map((node) => this.#outgoing.get(node)!.status(nowMs));
+  }
+
+  get heldBytes(): number {
+    let bytes = 0;
+    for (const peer of this.#outgoing.values()) bytes += peer.queuedBytes;
+    for (const peer of this.#incoming.values()) bytes += peer.heldBytes;
+    return bytes;
   }
 
   get queues(): readonly QueueStatus[] {

@@ -88,3 +88,7 @@ export function wrongSubcommand(container: string, subcommand: string): string {
 export function notSupported(what: string): string {
   return `ERR ${what} is not supported`;
 }
+
+/** The reply to a command that would add to what the node keeps for a connection. */
+export const OUT_OF_MEMORY =
+  "OOM other clients hold too much of this node's memory (--memory-mib); nothing was done, try again";

@@ -3,7 +3,7 @@ import { isCoordinated } from "../../protocol/client/coordinated.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
 import { unpinned } from "../../protocol/client/request-memory.ts";
-import { type ErrorName, STILL_EVICTING } from "../../protocol/errors.ts";
+import { type ErrorName, isNoRoom, STILL_EVICTING } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION, type SessionStamp } from "../../protocol/messages.ts";
 import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
@@ -304,7 +304,8 @@ export class ForwardingQueue {
   #received(pending: PendingRequest, response: ClientResponse): void {
     const { self, clock, limits } = this.#deps;
     if (this.#target !== self) this.#mode.answered(pending.limit, response);
-    if (response.kind === "error" && this.#shouldRetry(pending, response.error)) {
+    // A retry of a long read would hold up the whole queue, so the read's connection repeats it instead.
+    if (response.kind === "error" && !isNoRoom(response) && this.#shouldRetry(pending, response.error)) {
       this.#mode.refused(this.#shards.first, this.#target!, response.leader?.node);
       this.#leaveRelay();
       this.#allowForElection(pending);

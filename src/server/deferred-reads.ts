@@ -1,22 +1,31 @@
-import type { Changes } from "../../protocol/client/feed-messages.ts";
-import type { ClientRequest, ReadRequest } from "../../protocol/messages.ts";
-
-export type DeferrableRequest = ReadRequest | Changes;
+import { bytesOfResponse } from "../../protocol/client/request-memory.ts";
+import { isNoRoom } from "../../protocol/errors.ts";
+import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
+import type { Holding } from "../memory/memory-account.ts";
+import { USE } from "../memory/uses.ts";
 
 /**
- * The reads of one connection whose values did not fit into its output. A value's length is known only when
- * it arrives, so a client that asks for a thousand values at once may cause more output than the node can
- * buffer. The connection drops a value that does not fit, and repeats the read once the client has consumed
- * enough output.
+ * The reads of one connection whose values did not fit into its output or into the node's memory. A value's
+ * length is known only when it arrives, so clients may ask for more than the node can buffer. The connection
+ * drops a value that does not fit, and repeats the read once it has reserved room for it.
  *
  * A read stays in flight until its value is written. Repeating it therefore does not change the order of
  * commands. A `slot` here is the connection's number for a request in flight, not a hash slot.
  */
-export class DeferredReads<Request extends DeferrableRequest = ReadRequest> {
+export class DeferredReads<Request extends ClientRequest = ClientRequest> {
+  readonly #memory: Holding;
+  readonly #resume: () => void;
   readonly #deferred = new Map<number, { readonly request: Request; readonly bytes: number }>();
   /** For each repeated read in flight, the expected length of its value. */
   readonly #expected = new Map<number, number>();
   #expectedBytes = 0;
+
+  /** `resume` must call `take` again, after `take` has had to wait for memory. */
+  constructor(memory: Holding, resume: () => void) {
+    this.#memory = memory;
+    this.#resume = resume;
+  }
 
   get isEmpty(): boolean {
     return this.#deferred.size === 0;
@@ -27,50 +36,63 @@ export class DeferredReads<Request extends DeferrableRequest = ReadRequest> {
     return this.#expectedBytes;
   }
 
-  /** Keeps a read for later. `bytes` is the length of the value that was dropped. */
-  defer(slot: number, request: Request, bytes: number): void {
-    this.#deferred.set(slot, { request, bytes });
+  /**
+   * Releases the bytes that were reserved for the read of `slot`, and returns whether there were any. Call it
+   * when the read has its response.
+   */
+  answered(slot: number): boolean {
+    const bytes = this.#expected.get(slot);
+    if (bytes === undefined) return false;
+    this.#expected.delete(slot);
+    this.#expect(-bytes);
+    return true;
   }
 
-  /** Releases the bytes that were reserved for a repeated read. Does nothing if the read was not repeated. */
-  answered(slot: number): void {
-    const bytes = this.#expected.get(slot);
-    if (bytes === undefined) return;
-    this.#expected.delete(slot);
-    this.#expectedBytes -= bytes;
+  /**
+   * Returns `true`, and keeps the read for later, if its response must be dropped. `isRepeated` is the result
+   * of `answered`, and `hasRoom` tells whether the connection's output has room.
+   */
+  defers(
+    slot: number,
+    request: Request,
+    response: ClientResponse,
+    isRepeated: boolean,
+    hasRoom: boolean,
+  ): boolean {
+    // The leader has dropped the value already, and does not tell its length.
+    const isRefused = isNoRoom(response);
+    const bytes = isRefused ? VALUE_BYTES_MAX : bytesOfResponse(response);
+    if (!isRefused && (bytes === 0 || (hasRoom && (isRepeated || this.#memory.fits(bytes))))) return false;
+    this.#deferred.set(slot, { request, bytes });
+    this.#memory.account.discard(bytes);
+    return true;
   }
 
   /**
    * Returns the first slot from `head` on that has a deferred read. Slots wrap around to 0 after `mask`.
    */
-  first(head: number, mask: number): number {
+  first(head = 0, mask = 0x7fff_ffff): number {
     let best = mask;
     for (const slot of this.#deferred.keys()) best = Math.min(best, (slot - head) & mask);
     return (head + best) & mask;
   }
 
-  /** Removes the read of `slot`, for the caller to send it again. */
-  take(slot: number): Request {
+  /** Removes the read of `slot` for the caller to send again, unless it has to wait for memory. */
+  take(slot: number): Request | undefined {
     const { request, bytes } = this.#deferred.get(slot)!;
+    if (!this.#memory.request(bytes, this.#resume)) return undefined;
     this.#deferred.delete(slot);
     this.#expected.set(slot, bytes);
-    this.#expectedBytes += bytes;
+    this.#expect(bytes);
     return request;
   }
 
   clear(): void {
     this.#deferred.clear();
   }
-}
 
-/** Whether `request` may have a long response, and is safe to repeat. */
-export function isDeferrable(request: ClientRequest): request is DeferrableRequest {
-  const { kind } = request;
-  return (
-    kind === "get" ||
-    kind === "getWithRevision" ||
-    kind === "scan" ||
-    kind === "watchStart" ||
-    kind === "changes"
-  );
+  #expect(bytes: number): void {
+    this.#expectedBytes += bytes;
+    this.#memory.add(USE.replies, bytes);
+  }
 }

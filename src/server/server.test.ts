@@ -167,24 +167,6 @@ test.each(["redis", "binary"])(
   },
 );
 
-test("the largest unfinished request is dropped when all of them have too many bytes", async () => {
-  const { port, server, log } = await start({ unfinishedBytesMax: 1_000_000 });
-  const slow = await Promise.all(Array.from({ length: 4 }, () => RawClient.connect(port)));
-  for (const i of [3, 2, 1, 0]) {
-    slow[i]!.write("*2\r\n$4\r\nECHO\r\n$8000000\r\n");
-    slow[i]!.write(new Uint8Array((i + 1) * 150_000));
-    if (i === 3) await waitFor(() => server.queues[0]!.used > 600_000);
-  }
-  await slow[3]!.end();
-  expect(log.lines.filter((line) => line.includes("unfinished requests")).length).toBe(1);
-  expect(server.connections).toBe(3);
-  expect(server.queues[0]).toMatchObject({ name: "unfinishedRequests", max: 1_000_000 });
-  expect(server.queues[0]!.used).toBeGreaterThan(150_000);
-  const witness = await RawClient.connect(port);
-  witness.write("PING\r\n");
-  expect(await witness.expect("+PONG\r\n")).toBe("+PONG\r\n");
-});
-
 test("a FIN in the middle of a preamble closes the connection", async () => {
   const { port, server } = await start();
   const client = await RawClient.connect(port);

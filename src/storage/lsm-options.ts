@@ -88,7 +88,8 @@ export const LSM_DEFAULTS: LsmOptions = {
 const LARGE_STORE_CACHES = 32;
 const LARGE_BLOCK_BYTES = 16 * 1024;
 
-/** An open table takes a few kilobytes, so all of them take about a hundredth of the memory. */
+/** The memory of an open table. All of them take a hundredth of the memory. */
+export const OPEN_TABLE_BYTES = 2560;
 const MEMORY_PER_OPEN_TABLE = 256 * 1024;
 
 /** The sizes that depend on the machine. The caches have their default sizes, or less on a small one. */

@@ -40,6 +40,7 @@ const LAYERS = [
   "src/placement/",
   "src/security/",
   "src/storage/",
+  "src/memory/",
   "src/env/",
   PROTOCOL,
   LIB,
@@ -62,8 +63,10 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/watch/": [PROTOCOL, LIB],
   "src/client/": ["src/watch/", PROTOCOL, LIB, ENV],
+  "src/memory/": [ENV],
   "src/server/": [
     "src/net/",
+    "src/memory/",
     "src/health/",
     "src/watch/",
     "src/redis/",

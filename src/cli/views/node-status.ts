@@ -9,6 +9,7 @@ import {
   clockError,
   duration,
   fullLatency,
+  inWords,
   NONE,
   percent,
   roleName,
@@ -109,7 +110,7 @@ function queuesInWords({ queues }: NodeStatus): string {
   if (used.length === 0) return "all empty";
   return used
     .map(({ name, unit, used, max }) => {
-      const words = name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+      const words = inWords(name);
       return unit === "bytes" ? `${words} ${bytes(used)} of ${bytes(max)}` : `${words} ${used} of ${max}`;
     })
     .join(", ");

@@ -15,7 +15,7 @@ import type {
   StorageStatus,
 } from "../../../protocol/messages.ts";
 import type { NodeLoad } from "../../../protocol/peer/gossip-messages.ts";
-import type { Env, OwnCertificate } from "../../env/env.ts";
+import type { OwnCertificate } from "../../env/env.ts";
 import type { LogStore } from "../../replica/log/log-store.ts";
 import type { ReplicaHost } from "../../replica/replica-host.ts";
 import type { RequestStats } from "../../replica/request-stats.ts";
@@ -49,7 +49,7 @@ export interface StatusSources {
   readonly ignoresMaxmemory?: boolean;
   /** One row per replica, if the caller has read it already. */
   readonly shards?: NodeStatus["shards"] | undefined;
-  readonly memoryUse: Env["memoryUse"];
+  readonly memoryUse: () => NodeStatus["memory"];
   readonly coordinator?: CoordinatorStatus | undefined;
   readonly leaderless: () => LeaderlessStatus | undefined;
 }

@@ -1,7 +1,7 @@
 import "./node.css";
 import type { JSX } from "preact";
 import type { NodeStatus } from "../../../protocol/messages.ts";
-import { ago, bytes, duration, NONE } from "../../health/figures.ts";
+import { ago, bytes, duration, inWords, NONE } from "../../health/figures.ts";
 import type { Overview } from "../../health/overview.ts";
 import type { Api } from "../api.ts";
 import { NodeState } from "../cluster/node-table.tsx";
@@ -10,6 +10,7 @@ import { count, milliseconds } from "../format.ts";
 import { linkTo, type Place } from "../location.ts";
 import { Disk } from "./disk.tsx";
 import { Engine } from "./engine.tsx";
+import { Memory } from "./memory.tsx";
 import { RaftLog } from "./raft-log.tsx";
 import { SlowCommands } from "./slow-commands.tsx";
 
@@ -67,6 +68,7 @@ export function NodeView(props: {
             />
             <div class="stack cards">
               <SlowCommands api={api} node={id} />
+              <Memory status={status} />
               <Queues status={status} />
             </div>
           </div>
@@ -110,8 +112,10 @@ function Vitals({ status }: { readonly status: NodeStatus }): JSX.Element {
 function Queues({ status }: { readonly status: NodeStatus }): JSX.Element {
   const rows = status.queues.map(({ name, unit, used, max }) => {
     const format = unit === "bytes" ? bytes : count;
-    const words = name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
-    return { key: name, cells: [words, <Bar key="bar" fraction={used / max} />, format(used), format(max)] };
+    return {
+      key: name,
+      cells: [inWords(name), <Bar key="bar" fraction={used / max} />, format(used), format(max)],
+    };
   });
   return (
     <Card title="Queues">

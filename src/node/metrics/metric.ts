@@ -24,6 +24,8 @@ export const LABELS = {
   peer: "The id of another node.",
   queue: "The name of a queue, such as `waitingWrites`. Of several queues with one name, the fullest counts.",
   reason: "Why an element was not delivered or not put back. The metric's description has the values.",
+  share: "A share of the node's memory, such as `blockCache`.",
+  use: "What clients hold memory for, such as `output` or `transactions`.",
   version: "The version of Flotilla that the node runs.",
   when_full: "What the keyspace does at its size limit: `refuse`, `evict` or `evict-expiring`.",
 } as const;

@@ -25,6 +25,35 @@ export const PROCESS_METRICS: readonly Metric[] = [
     ({ status }) => status.memory.residentBytes,
   ),
   gauge("flotilla_memory_heap_bytes", "JavaScript heap in use.", ({ status }) => status.memory.heapBytes),
+  gauge(
+    "flotilla_memory_share_bytes",
+    "How the node divides its memory. The share `account` is what all clients together may hold.",
+    by(["share"], ({ status }) =>
+      Object.entries(status.memory.shares ?? {}).map(([share, bytes]) => [{ share }, bytes]),
+    ),
+  ),
+  gauge(
+    "flotilla_memory_account_bytes",
+    "Memory that clients hold.",
+    by(["use"], ({ services }) =>
+      Object.entries(services.memory.uses).map(([use, bytes]) => [{ use }, bytes]),
+    ),
+  ),
+  gauge(
+    "flotilla_memory_waiting",
+    "Requests that wait for memory.",
+    ({ services }) => services.memory.waiting,
+  ),
+  counter(
+    "flotilla_memory_waits_total",
+    "Times that a request had to wait for memory.",
+    ({ services }) => services.memory.waits,
+  ),
+  counter(
+    "flotilla_memory_disconnects_total",
+    "Connections that the node has closed because it was short of memory.",
+    ({ services }) => services.memory.disconnects,
+  ),
   histogram(
     "flotilla_event_loop_delay_seconds",
     "How late the node's periodic timer ran. A long delay means that the node served no request for " +

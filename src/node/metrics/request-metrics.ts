@@ -60,7 +60,7 @@ export const REQUEST_METRICS: readonly Metric[] = [
   gauge(
     "flotilla_connections_waiting_to_write",
     "Connections from which the node has stopped reading, because too many writes are in flight.",
-    ({ services }) => services.server.waitingWriters,
+    ({ services }) => services.server.writes.waiting,
   ),
   gauge(
     "flotilla_queue_usage_ratio",

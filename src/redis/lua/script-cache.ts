@@ -23,6 +23,10 @@ export class ScriptCache {
     return this.#scripts.size;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Returns the error reply for a script that does not compile, and does not keep it. */
   add(text: Uint8Array): Script | string {
     const { sha } = scriptOf(text);

@@ -3,6 +3,7 @@ import type { Features } from "../../../protocol/features.ts";
 import type { ErrorResponse } from "../../../protocol/messages.ts";
 import type { KeyObserver } from "../../data/key-events.ts";
 import type { Clock, Random } from "../../env/env.ts";
+import type { MemoryAccount } from "../../memory/memory-account.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import type { MissingPermission } from "../admission.ts";
 import type { Arguments } from "../arguments.ts";
@@ -21,8 +22,8 @@ export interface RunnerDependencies extends WaitersDependencies {
   readonly cursors: ScanCursors;
   readonly scriptLimits: ScriptLimits;
   readonly replyBytesMax: number;
-  /** The number of bytes that all paused reads may hold together. */
-  readonly pausedBytesMax: number;
+  /** Paused reads draw on this account. */
+  readonly memory: MemoryAccount;
   /** A long read pauses when its reply has reached this number of bytes. */
   readonly partBytes: number;
   readonly access: {

@@ -1,6 +1,8 @@
 import { TransactionAborted } from "../../data/errors.ts";
 import type { ReadSnapshot, Transaction } from "../../data/transaction.ts";
 import type { Clock, Random } from "../../env/env.ts";
+import type { MemoryAccount } from "../../memory/memory-account.ts";
+import { USE } from "../../memory/uses.ts";
 import type { Resumable } from "../command.ts";
 
 export interface PausedRead {
@@ -32,13 +34,11 @@ export class PausedReads {
   readonly #clock: Pick<Clock, "nowMs" | "timer">;
   readonly #random: Random;
   readonly #reads = new Map<number, PausedRead & { readonly pausedMs: number }>();
-  readonly #heldBytesMax: number;
-  #heldBytes = 0;
+  readonly #memory: MemoryAccount;
   #isSweepScheduled = false;
 
-  /** While the reads hold more than `heldBytesMax` together, no further large read is admitted. */
-  constructor(clock: Pick<Clock, "nowMs" | "timer">, random: Random, heldBytesMax: number) {
-    this.#heldBytesMax = heldBytesMax;
+  constructor(clock: Pick<Clock, "nowMs" | "timer">, random: Random, memory: MemoryAccount) {
+    this.#memory = memory;
     this.#clock = clock;
     this.#random = random;
   }
@@ -54,16 +54,17 @@ export class PausedReads {
    * take their memory before their reply begins, so the client gets the error.
    */
   admit(heldBytes: number): void {
-    if (heldBytes <= SMALL_READ_BYTES || this.#heldBytes <= this.#heldBytesMax) return;
+    const { keptBytes, maxBytes } = this.#memory;
+    if (heldBytes <= SMALL_READ_BYTES || keptBytes <= maxBytes / 2) return;
     throw new TransactionAborted(
       "OVERLOADED",
-      `other long reads hold more than ${this.#heldBytesMax} bytes of this node's memory; try again when they have ended`,
+      `other long reads and clients hold ${keptBytes} bytes of this node's memory; try again when they have ended`,
     );
   }
 
   /** Returns the cursor. */
   add(read: PausedRead): number {
-    this.#heldBytes += read.heldBytes;
+    this.#memory.add(USE.pausedReads, read.heldBytes);
     const cursor = 1 + this.#random.below(2 ** 20) * 2 ** 32 + this.#random.below(2 ** 32);
     this.#reads.set(cursor, { ...read, pausedMs: this.#clock.nowMs() });
     this.#scheduleSweep();
@@ -78,7 +79,7 @@ export class PausedReads {
     const read = this.#reads.get(cursor);
     if (read === undefined || read.user !== user || !read.snapshot.resume(transaction)) return undefined;
     this.#reads.delete(cursor);
-    this.#heldBytes -= read.heldBytes;
+    this.#memory.add(USE.pausedReads, -read.heldBytes);
     return read;
   }
 
@@ -87,7 +88,7 @@ export class PausedReads {
     const read = this.#reads.get(cursor);
     if (read === undefined) return;
     read.snapshot.release();
-    this.#heldBytes -= read.heldBytes;
+    this.#memory.add(USE.pausedReads, -read.heldBytes);
     this.#reads.delete(cursor);
   }
 

@@ -69,6 +69,11 @@ export class ScanCursors {
     this.#bytesMax = bytesMax;
   }
 
+  /** The length of the keys that the cursors remember. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** The cursor of a position, whose key is copied. */
   cursorOf({ shard, keys }: ScanStop): bigint {
     const isShort = this.#features.isActive("shortCursors");

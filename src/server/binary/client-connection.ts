@@ -11,7 +11,7 @@ import { inFirstVersion } from "../../../protocol/client/first-version.ts";
 import { decodeRequest } from "../../../protocol/client/request-codec.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../../protocol/client/request-handler.ts";
 import { isRead, isWrite, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
-import { bytesOfRequest } from "../../../protocol/client/request-memory.ts";
+import { bytesOfRequest, isDeferrable } from "../../../protocol/client/request-memory.ts";
 import { encodeResponse } from "../../../protocol/client/response-codec.ts";
 import { itemsOf, writesOf } from "../../../protocol/client/transaction-messages.ts";
 import { type ErrorName, errorForClients, errorResponse, ProtocolError } from "../../../protocol/errors.ts";
@@ -23,11 +23,15 @@ import type {
   ClientResponse,
   ErrorResponse,
 } from "../../../protocol/messages.ts";
-import type { Connection, Env } from "../../env/env.ts";
+import type { Connection } from "../../env/env.ts";
+import { USE, type Use } from "../../memory/uses.ts";
 import { type Access, UNKNOWN_USERS } from "../../net/access.ts";
-import { BufferedConnection, type ConnectionProtocol } from "../../net/buffered-connection.ts";
+import {
+  BufferedConnection,
+  type ConnectionDependencies,
+  type ConnectionProtocol,
+} from "../../net/buffered-connection.ts";
 import type { FlushQueue } from "../../net/flush-queue.ts";
-import type { ServerLimits } from "../../net/limits.ts";
 import { ReadWindow } from "../../net/read-window.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import type { ServerConnection } from "../../net/server-connection.ts";
@@ -35,14 +39,12 @@ import { REQUEST_RULES } from "../../security/request-rules.ts";
 import type { RequestSampler, Sample } from "../activity/request-sampler.ts";
 import { isDataRequest, isRedirected, recordRequest } from "../activity/sampled-requests.ts";
 import { ClientIdentity } from "../client-identity.ts";
-import { type DeferrableRequest, DeferredReads, isDeferrable } from "../deferred-reads.ts";
+import { DeferredReads } from "../deferred-reads.ts";
 import type { TopologyFeed, TopologySubscriber, TopologyUpdate } from "./topology-feed.ts";
 
-export interface ClientConnectionParts {
-  readonly env: Pick<Env, "clock" | "log">;
+export interface ClientConnectionParts extends ConnectionDependencies {
   readonly handler: RequestHandler;
   readonly access: Access;
-  readonly limits: ServerLimits;
   readonly feed: Pick<TopologyFeed, "add" | "remove">;
   readonly sampler: RequestSampler;
 }
@@ -82,11 +84,8 @@ const TOO_MANY_WATCHES = errorResponse(
 /** A larger read-only transaction waits in the input, which bounds the memory of `#queuedReads`. */
 const QUEUED_TRANSACTION_BYTES_MAX = 64 * 1024;
 
-/**
- * The mask at which request slots wrap around, for `DeferredReads.first`. The slots of this connection never
- * wrap, so the mask is as large as possible.
- */
-const SLOT_MASK = 0x7fff_ffff;
+/** The memory of a request in flight, besides its frame. */
+const IN_FLIGHT_BYTES = 512;
 /** The value in `#ids` for a request that was answered. */
 const ANSWERED = -1;
 
@@ -111,7 +110,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
    * is repeated if its response does not fit into the output.
    */
   readonly #ids: number[] = [];
-  readonly #reads: (DeferrableRequest | undefined)[] = [];
+  readonly #reads: (ClientRequest | undefined)[] = [];
   /** By request slot: the request's record in the activity statistics, which sample only some requests. */
   readonly #samples: (Sample | undefined)[] = [];
   /**
@@ -121,8 +120,10 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   readonly #admittedMs: (number | undefined)[] = [];
   /** By request slot: the number of keys with which the request counts in `#window`. */
   readonly #windowKeys: number[] = [];
+  /** By request slot: what the request has charged to the node's memory. */
+  readonly #chargedBytes: number[] = [];
   readonly #freeSlots: number[] = [];
-  readonly #deferred = new DeferredReads<DeferrableRequest>();
+  readonly #deferred: DeferredReads;
   readonly #window: ReadWindow;
   /**
    * The reads that wait for room in `#window`, oldest first. They count as in flight. The connection keeps
@@ -141,10 +142,11 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   constructor(connection: Connection, version: number, parts: ClientConnectionParts, flushQueue: FlushQueue) {
     this.#version = version;
     this.#parts = parts;
-    this.connection = new BufferedConnection(connection, this, parts.env, parts.limits, flushQueue);
-    const { access, env, limits } = parts;
-    this.#identity = new ClientIdentity(access, connection, env.clock, limits, false);
-    this.#window = new ReadWindow(flushQueue.reads, env.clock);
+    this.connection = new BufferedConnection(connection, this, parts, flushQueue);
+    this.#deferred = new DeferredReads(this.connection.memory, this.connection.resume);
+    const { access, clock, limits } = parts;
+    this.#identity = new ClientIdentity(access, connection, clock, limits, false);
+    this.#window = new ReadWindow(flushQueue.reads, clock);
   }
 
   get isBlocked(): boolean {
@@ -182,8 +184,11 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   handleNext(): boolean {
     const frame = this.#blocked ?? this.input.next();
     if (frame === undefined) return false;
+    const { memory } = this.connection;
+    if (frame === this.#blocked) memory.add(USE.requests, -frame.body.length);
     this.#blocked = undefined;
     this.#execute(frame);
+    if (this.#blocked !== undefined) memory.add(USE.requests, frame.body.length);
     return this.#blocked === undefined;
   }
 
@@ -192,9 +197,11 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     if (this.#ids[slot] === ANSWERED) return;
     const read = this.#reads[slot];
     if (read !== undefined) {
-      this.#deferred.answered(slot);
-      if (response.kind !== "error" && !this.connection.isClosed && !this.#hasRoom()) {
-        this.#deferred.defer(slot, read, lengthOf(response));
+      const isRepeated = this.#deferred.answered(slot);
+      if (
+        !this.connection.isClosed &&
+        this.#deferred.defers(slot, read, response, isRepeated, this.#hasRoom())
+      ) {
         this.connection.queueFlush();
         return;
       }
@@ -215,6 +222,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#ids[slot] = ANSWERED;
     this.#inFlight--;
     if (this.#reads[slot]?.kind === "changes") this.#watching--;
+    this.connection.memory.add(useOf(this.#reads[slot]), -this.#chargedBytes[slot]!);
     this.#reads[slot] = undefined;
     const keys = this.#windowKeys[slot]!;
     if (keys > 0) this.#window.remove(keys, response.kind !== "error");
@@ -231,13 +239,13 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
    * never reused. The handler might still reply to that slot, and would then answer the wrong request.
    */
   #dispatch(request: ClientRequest, slot: number): void {
-    const { access, handler, env } = this.#parts;
+    const { access, handler, log } = this.#parts;
     try {
       const isAdmin = REQUEST_KINDS[request.kind].access === "admin";
       const sink = isAdmin ? access.audit.watch(request, this.#identity, this) : this;
       handler.execute(request, sink, slot, this.#routing);
     } catch (error) {
-      const response = failureResponse(error, env.log);
+      const response = failureResponse(error, log);
       if (this.#ids[slot] === ANSWERED) return;
       this.#deferred.answered(slot);
       this.#answer(slot, response);
@@ -246,8 +254,10 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
 
   retryReads(): void {
     while (!this.#deferred.isEmpty && this.#hasRoom()) {
-      const slot = this.#deferred.first(0, SLOT_MASK);
-      this.#dispatch(this.#deferred.take(slot), slot);
+      const slot = this.#deferred.first();
+      const read = this.#deferred.take(slot);
+      if (read === undefined) return;
+      this.#dispatch(read, slot);
     }
     while (this.#queuedReads.length > 0 && this.#deferred.isEmpty && !this.#window.isFull) {
       const { request, slot } = this.#queuedReads.shift()!;
@@ -256,7 +266,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   }
 
   refuse({ error, message }: ProtocolError): void {
-    this.#parts.env.log.warn("closed a client connection: what it sent is not a stream of frames", {
+    this.#parts.log.warn("closed a client connection: what it sent is not a stream of frames", {
       remote: this.connection.remote,
       error,
       reason: message,
@@ -289,7 +299,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       request = decodeRequest(frame);
     } catch (error) {
       if (error instanceof ProtocolError) this.#respondError(frame.requestId, error.error, error.message);
-      else this.#respond(frame.requestId, failureResponse(error, this.#parts.env.log));
+      else this.#respond(frame.requestId, failureResponse(error, this.#parts.log));
       return;
     }
     const refusal = this.#refusalOf(request);
@@ -303,7 +313,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       void this.#authenticate(request)
         .catch((error: unknown) => {
           this.quit();
-          return failureResponse(error, this.#parts.env.log);
+          return failureResponse(error, this.#parts.log);
         })
         .then((response) => {
           this.#inFlight--;
@@ -339,6 +349,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#writeBytes[slot] = writeBytes ?? 0;
     this.#admittedMs[slot] = admittedMs;
     this.#windowKeys[slot] = 0;
+    this.#chargedBytes[slot] = IN_FLIGHT_BYTES + frame.body.length;
+    this.connection.memory.add(useOf(request), this.#chargedBytes[slot]);
     this.#reads[slot] = isDeferrable(request) ? request : undefined;
     const { sampler } = this.#parts;
     const isSampled = sampler.isDue() && isDataRequest(request);
@@ -401,7 +413,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       encodeResponse(output, response, requestId);
     } catch (error) {
       output.truncate(start);
-      encodeResponse(output, failureResponse(error, this.#parts.env.log), requestId);
+      encodeResponse(output, failureResponse(error, this.#parts.log), requestId);
     }
     this.connection.written();
   }
@@ -413,7 +425,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   /** Whether the output has room for another response that may be long. */
   #hasRoom(): boolean {
     const ahead = this.connection.unreadBytes + this.#deferred.expectedBytes;
-    return ahead <= this.#parts.limits.replyBytesPause;
+    return ahead <= this.connection.replyBytesPause;
   }
 }
 
@@ -423,12 +435,7 @@ function keysToRead(request: ClientRequest): number {
   return request.kind !== "changes" && isRead(request) ? 1 : 0;
 }
 
-/** Roughly how many bytes a response takes. */
-function lengthOf(response: ClientResponse): number {
-  if (response.kind === "value") return response.value?.length ?? 0;
-  if (response.kind === "changes") return response.body.length;
-  if (response.kind !== "entries") return 0;
-  let bytes = 0;
-  for (const { key, value } of response.entries) bytes += key.length + value.length;
-  return bytes;
+/** A request that waits for changes is in flight for as long as its client watches. */
+function useOf(request: ClientRequest | undefined): Use {
+  return request?.kind === "changes" ? USE.subscriptions : USE.requests;
 }

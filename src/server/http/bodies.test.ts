@@ -1,45 +1,31 @@
 import { expect, test } from "bun:test";
+import { IDLE_HOLDER, memoryAccount } from "../../../test/support/memory-account.ts";
 import { Bodies } from "./bodies.ts";
 import { HttpRequest } from "./connection/request.ts";
-import type { BodyStream } from "./connection/response.ts";
 
-const LARGE = new Uint8Array(100_000);
+const LARGE = new Uint8Array(100_000).fill(1);
 
-test("a large response holds the budget until it is released", () => {
-  const bodies = new Bodies(LARGE.length);
-  const send = () => bodies.send(LARGE) as BodyStream;
-  const unread = send();
-  expect(send).toThrow("too many large");
-  expect(bodies.send(Uint8Array.of(1))).toEqual(Uint8Array.of(1));
-  unread.release();
-  expect(send().length).toBe(LARGE.length);
-});
-
-test("results that are copied in one callback share the budget", async () => {
-  const bodies = new Bodies(LARGE.length);
-  expect([LARGE.length, LARGE.length, 1].map((bytes) => bodies.mayCopy(bytes))).toEqual([true, false, true]);
-  await Promise.resolve();
-  expect(bodies.mayCopy(LARGE.length)).toBe(true);
-});
-
-test("an unfinished upload holds the budget until it fails", async () => {
-  const bodies = new Bodies(LARGE.length);
+test("uploads wait for memory, unless they are small or their connection closes", async () => {
+  const account = memoryAccount(LARGE.length);
   const upload = (body: Uint8Array, isComplete = true) => {
-    const request = new HttpRequest({
-      method: "PUT",
-      target: "/",
-      headers: new Map(),
-      isHttp11: true,
-      keepsAlive: true,
-    });
-    request.pushBody(body);
+    const head = { method: "PUT", target: "/", headers: new Map(), isHttp11: true, keepsAlive: true };
+    const request = new HttpRequest(head);
+    for (const half of [body.subarray(0, body.length >> 1), body.subarray(body.length >> 1)])
+      request.pushBody(half);
     if (isComplete) request.endBody();
-    return { request, result: bodies.receive(request, 1e6).catch((error: Error) => error.message) };
+    const memory = account.open(IDLE_HOLDER);
+    const result = new Bodies(request, memory).receive(1e6).catch((error: Error) => error.message);
+    return { request, memory, result };
   };
-  const unfinished = upload(LARGE, false);
-  expect(await upload(LARGE).result).toContain("too many large");
-  expect(await upload(Uint8Array.of(1)).result).toEqual(Uint8Array.of(1));
-  unfinished.request.endBody("truncated");
-  expect(await unfinished.result).toContain("incomplete");
-  expect(await upload(LARGE).result).toEqual(LARGE);
+  const [first, borrower, leaving, last] = [false, false, true, true].map((done) => upload(LARGE, done));
+  expect(await upload(Uint8Array.of(1, 2)).result).toEqual(Uint8Array.of(1, 2));
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(account.waiting).toBe(2);
+  leaving!.request.close();
+  expect(await leaving!.result).toContain("closed");
+  borrower!.request.endBody("truncated");
+  expect(await borrower!.result).toContain("incomplete");
+  for (const { memory } of [leaving!, borrower!]) memory.close();
+  expect(await last!.result).toEqual(LARGE);
+  expect(first!.request.awaitsBody).toBe(true);
 });

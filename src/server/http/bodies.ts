@@ -1,12 +1,14 @@
-import { type ErrorResponse, errorResponse } from "../../../protocol/errors.ts";
+import { bytesOfResponse } from "../../../protocol/client/request-memory.ts";
+import { isNoRoom } from "../../../protocol/errors.ts";
+import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import type { ClientResponse } from "../../../protocol/messages.ts";
+import type { Holding } from "../../memory/memory-account.ts";
+import { USE, type Use } from "../../memory/uses.ts";
 import type { HttpRequest, RequestHeaders } from "./connection/request.ts";
 import type { BodyStream } from "./connection/response.ts";
 import { Problem } from "./problem.ts";
 
-/**
- * Bodies up to this size count as the memory of their connection. Larger responses are sent in chunks of this
- * size.
- */
+/** Larger responses are sent in chunks of this size. */
 const CHUNK_BYTES = 64 * 1024;
 const EMPTY: Uint8Array = new Uint8Array(0);
 /** Headers that change the meaning of a body, each with its only supported value. */
@@ -16,125 +18,150 @@ const BODY_HEADERS = [
   ["transfer-encoding", "chunked"],
 ] as const;
 
-export const NO_ROOM: ErrorResponse = errorResponse(
-  "OVERLOADED",
-  "too many large HTTP bodies are in transit; try again",
-);
-
-/** Bytes of a response, or chunks that are produced on demand from `byteLength` bytes of data. */
-export type Part = Uint8Array | { readonly byteLength: number; readonly chunks: Iterable<Uint8Array> };
+/** Bytes of a response, or chunks that are produced on demand. */
+export type Part = Uint8Array | Iterable<Uint8Array>;
 
 /** Fetches the next part of a response, or `undefined` at its end. A rejection aborts the connection. */
 export type NextPart = () => Promise<Part | undefined>;
 
-/**
- * Receives and sends bodies within one memory budget, so that slow clients cannot exhaust the node's memory.
- */
+/** Receives and sends the bodies of one request, and waits for the node's memory if they are large. */
 export class Bodies {
-  #freeBytes: number;
+  readonly #request: HttpRequest;
+  readonly #memory: Holding;
+  /** What is charged for the results that have not been sent yet. */
+  #resultBytes = 0;
 
-  constructor(bytesMax: number) {
-    this.#freeBytes = bytesMax;
+  constructor(request: HttpRequest, memory: Holding) {
+    this.#request = request;
+    this.#memory = memory;
   }
 
-  /** The body of a request. Rejects with `Problem`. */
-  async receive(request: HttpRequest, bytesMax: number): Promise<Uint8Array> {
-    const { headers } = request;
-    requirePlainBody(headers);
-    const declared = Number(headers.get("content-length") ?? bytesMax);
-    if (declared > bytesMax) throw tooLarge(bytesMax);
+  /** The body of the request. Rejects with `Problem`. */
+  async receive(bytesMax: number): Promise<Uint8Array> {
+    const request = this.#request;
+    requirePlainBody(request.headers);
+    const declared = request.headers.get("content-length");
+    if (Number(declared) > bytesMax) throw tooLarge(bytesMax);
+    // One growing buffer, because a list of tiny chunks would take far more memory than their bytes.
     let body = EMPTY;
     let length = 0;
-    let reserved = 0;
-    try {
-      await request.readBody((chunk) => {
-        const needed = length + chunk.length;
-        if (needed > bytesMax) throw tooLarge(bytesMax);
-        // One growing buffer, because a list of tiny chunks would take far more memory than their bytes.
-        if (needed > body.length) {
-          const capacity = Math.min(declared, Math.max(needed, 2 * length));
-          if (needed > CHUNK_BYTES) reserved += this.#reserve(capacity - reserved);
-          const larger = new Uint8Array(capacity);
-          larger.set(body);
-          body = larger;
-        }
-        body.set(chunk, length);
-        length = needed;
-      });
-      return length === body.length ? body : body.slice(0, length);
-    } finally {
-      this.#freeBytes += reserved;
+    let needed = 0;
+    const append = (chunk: Uint8Array): boolean => {
+      needed = length + chunk.length;
+      if (needed > body.length) return false;
+      body.set(chunk, length);
+      length = needed;
+      return true;
+    };
+    while (!(await request.readBody(append))) {
+      if (needed > bytesMax) throw tooLarge(bytesMax);
+      const capacity = declared === undefined ? Math.min(bytesMax, 2 * needed) : Number(declared);
+      await this.#reserve(USE.requests, capacity - body.length);
+      const larger = new Uint8Array(capacity);
+      larger.set(body);
+      body = larger;
     }
+    return length === body.length ? body : body.slice(0, length);
+  }
+
+  /**
+   * Returns the result of a read. If there is no memory for it, the read is repeated once there is. `read`
+   * must pass its response to `accept`, which returns a copy or `undefined`. Rejects with `Problem`.
+   */
+  async read(
+    read: (
+      accept: (borrowed: ClientResponse) => ClientResponse | undefined,
+    ) => Promise<ClientResponse | undefined>,
+  ): Promise<ClientResponse> {
+    let bytes = 0;
+    let reserved = 0;
+    const accept = (borrowed: ClientResponse): ClientResponse | undefined => {
+      this.#memory.add(USE.replies, -reserved);
+      bytes = isNoRoom(borrowed) ? VALUE_BYTES_MAX : bytesOfResponse(borrowed);
+      if (!isNoRoom(borrowed) && (bytes === 0 || reserved > 0 || this.#memory.fits(bytes)))
+        return this.keep(borrowed);
+      this.#memory.account.discard(bytes);
+      return undefined;
+    };
+    for (;;) {
+      const response = await read(accept);
+      if (response !== undefined) return response;
+      await this.#reserve(USE.replies, bytes);
+      reserved = bytes;
+    }
+  }
+
+  /** Copies the bytes that a sink only borrows, whether or not there is memory for them. */
+  keep(response: ClientResponse): ClientResponse {
+    this.charge(bytesOfResponse(response));
+    return owned(response);
+  }
+
+  /** Charges a result until it has been sent. */
+  charge(bytes: number): void {
+    this.#resultBytes += bytes;
+    this.#memory.add(USE.replies, bytes);
   }
 
   /**
    * A response body that begins with `first`, and fetches each further part when the client has read the
-   * last. Throws `Problem`.
+   * last.
    */
   send(first: Part, nextPart?: NextPart): Uint8Array | BodyStream {
     const isWhole = nextPart === undefined && first instanceof Uint8Array;
     if (isWhole && first.length <= CHUNK_BYTES) return first;
     let chunks = chunksOf(first);
-    let reserved = this.#reserve(first.byteLength);
-    const release = (): void => {
-      this.#freeBytes += reserved;
-      reserved = 0;
-    };
     const next = async (): Promise<Uint8Array | undefined> => {
       for (;;) {
         const { done, value } = chunks.next();
         if (!done) return value;
-        release();
+        this.charge(-this.#resultBytes);
+        this.#memory.settle();
         const part = await nextPart?.();
         if (part === undefined) return undefined;
-        reserved = this.#reserve(part.byteLength);
         chunks = chunksOf(part);
       }
     };
-    return { length: isWhole ? first.length : undefined, next, release };
+    return { length: isWhole ? first.length : undefined, next };
   }
 
-  /**
-   * Whether there is room to copy a result that will be passed to `send`. Many reads can complete in one
-   * callback, before any of their routes continues, so the copy counts against the budget until then.
-   */
-  mayCopy(bytes: number): boolean {
-    if (bytes <= CHUNK_BYTES) return true;
-    if (this.#freeBytes <= 0) return false;
-    this.#freeBytes -= bytes;
-    queueMicrotask(() => {
-      this.#freeBytes += bytes;
+  /** Charges `bytes` as soon as they fit. Rejects with `Problem` if the connection closes before that. */
+  #reserve(use: Use, bytes: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const { onClose } = this.#request;
+      const abort = (): void => reject(new Problem("BAD_REQUEST", "the connection has closed"));
+      const attempt = (): void => {
+        if (!this.#memory.request(bytes, attempt)) return;
+        this.#memory.add(use, bytes);
+        onClose.delete(abort);
+        resolve();
+      };
+      onClose.add(abort);
+      attempt();
     });
-    return true;
   }
+}
 
-  /**
-   * Counts a result that arrives in parts against the budget, until it is disposed. `add` returns whether
-   * there is room for a part.
-   */
-  gather(): Disposable & { add(bytes: number): boolean } {
-    let length = 0;
-    let reserved = 0;
-    return {
-      add: (bytes) => {
-        length += bytes;
-        if (length <= CHUNK_BYTES) return true;
-        if (this.#freeBytes + reserved <= 0) return false;
-        this.#freeBytes -= length - reserved;
-        reserved = length;
-        return true;
-      },
-      [Symbol.dispose]: () => {
-        this.#freeBytes += reserved;
-      },
-    };
-  }
-
-  /** The last reservation may exceed the budget, so that a body of any size can be sent eventually. */
-  #reserve(bytes: number): number {
-    if (bytes > 0 && this.#freeBytes <= 0) throw new Problem(NO_ROOM.error, NO_ROOM.message);
-    this.#freeBytes -= bytes;
-    return bytes;
+function owned(response: ClientResponse): ClientResponse {
+  switch (response.kind) {
+    case "value":
+      return { ...response, value: response.value && new Uint8Array(response.value) };
+    case "siblings": {
+      const values = response.values.map((value) => new Uint8Array(value));
+      return { kind: "siblings", values, context: new Uint8Array(response.context) };
+    }
+    case "changes":
+      return { ...response, body: new Uint8Array(response.body) };
+    case "entries": {
+      const entries = response.entries.map(({ key, value, ...entry }) => ({
+        ...entry,
+        key: new Uint8Array(key),
+        value: new Uint8Array(value),
+      }));
+      return { ...response, entries };
+    }
+    default:
+      return response;
   }
 }
 
@@ -147,7 +174,7 @@ function requirePlainBody(headers: RequestHeaders): void {
 }
 
 function* chunksOf(part: Part): Generator<Uint8Array> {
-  if (!(part instanceof Uint8Array)) yield* part.chunks;
+  if (!(part instanceof Uint8Array)) yield* part;
   else for (let at = 0; at < part.length; at += CHUNK_BYTES) yield part.subarray(at, at + CHUNK_BYTES);
 }
 

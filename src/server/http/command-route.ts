@@ -64,40 +64,29 @@ interface Received {
 }
 
 async function runCommand(exchange: Exchange): Promise<HttpResponse> {
-  const { request, query, bodies, caller, node } = exchange;
+  const { query, bodies, caller, node, memory } = exchange;
   const { consistency = "linearizable" } = query;
   if (consistency !== "linearizable" && consistency !== "stale") {
     throw new Problem("BAD_REQUEST", "the consistency of a command must be linearizable or stale");
   }
   const database = await exchange.keyspace();
-  const args = parseCommand(await bodies.receive(request, RESP_LIMITS.commandBytesMax));
+  const args = parseCommand(await bodies.receive(RESP_LIMITS.commandBytesMax));
   const command = encodeOrRefuse(args);
   if (args.length >= MANY_ARGUMENTS)
     await new Promise<void>((resolve) => node.clock.timer(PAUSE_MS, resolve));
   // The cluster may have got its first user while the body arrived.
   if (caller === undefined && !node.access.isOpen) throw new Problem("UNAUTHENTICATED", "authenticate first");
   const user = caller?.user ?? DEFAULT_USER_NAME;
-  const preset = { user, database, readsStale: consistency === "stale" };
+  const preset = { user, database, readsStale: consistency === "stale", memory };
   const { reply: result, bytes } = await roundTrip(exchange, command, preset);
   if (bytes > REPLY_BYTES_MAX) {
     const detail = `a reply may have ${REPLY_BYTES_MAX} bytes; read the data in parts, or use a Redis client`;
     return problemResponse("TOO_LARGE", detail, isWritingScript(args));
   }
-  if (result === undefined) return noReply();
+  if (result === undefined)
+    return problemResponse("TIMEOUT", "the command may have run, but it was interrupted");
   if (result instanceof Error) return errorResponse(result.message, isWritingScript(args));
-  try {
-    return exchange.json({ result: replyAsJson(result) }, bytes);
-  } catch (error) {
-    if (!(error instanceof Problem)) throw error;
-    return noReply();
-  }
-}
-
-function noReply(): HttpResponse {
-  return problemResponse(
-    "TIMEOUT",
-    "the command may have run, but it was interrupted or too many large HTTP bodies are in transit",
-  );
+  return exchange.json({ result: replyAsJson(result) }, bytes);
 }
 
 function errorResponse(error: string, isScript: boolean): HttpResponse {
@@ -125,7 +114,6 @@ async function roundTrip(
   command: Uint8Array,
   preset: RedisPreset,
 ): Promise<Received> {
-  using room = bodies.gather();
   const reader = new RespReplyReader(bytesAsJson);
   const { promise, resolve } = Promise.withResolvers<Received["reply"]>();
   let bytes = 0;
@@ -144,10 +132,13 @@ async function roundTrip(
     },
     send: (part) => {
       if (!isOver) bytes += part.length;
-      if (isOver || bytes > REPLY_BYTES_MAX || !room.add(part.length)) {
+      if (isOver || bytes > REPLY_BYTES_MAX) {
         droppedBytes += part.length;
         end();
-      } else for (const reply of reader.read(new Uint8Array(part))) end(reply);
+        return;
+      }
+      bodies.charge(part.length);
+      for (const reply of reader.read(new Uint8Array(part))) end(reply);
     },
     pause() {},
     resume() {},
@@ -155,7 +146,7 @@ async function roundTrip(
     destroy: () => end(),
   };
   const server = node.serveRedis(connection, preset);
-  request.onAbort = connection.destroy;
+  request.onClose.add(connection.destroy);
   request.onEnding = () => server.ended();
   server.received(command);
   if (request.isEnding || request.hasLeft) server.ended();

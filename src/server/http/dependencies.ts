@@ -3,9 +3,11 @@ import type { Features } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { ClientRequest } from "../../../protocol/messages.ts";
 import type { Clock, Connection, Log } from "../../env/env.ts";
+import type { MemoryAccount } from "../../memory/memory-account.ts";
 import type { Access } from "../../net/access.ts";
 import type { ServerLimits } from "../../net/limits.ts";
 import type { ServerConnection } from "../../net/server-connection.ts";
+import type { WriteGate } from "../../net/write-gate.ts";
 import type { RequestSampler } from "../activity/request-sampler.ts";
 import type { RedisPreset } from "../redis/connection/redis-connection.ts";
 
@@ -25,6 +27,8 @@ export interface HttpDependencies {
   readonly access: Access;
   readonly requiresTls: () => boolean;
   readonly limits: ServerLimits;
+  readonly memory: MemoryAccount;
+  readonly writes: WriteGate;
   readonly features: Features;
   readonly version: string;
   /** The names that the `Host` header may have, besides `localhost` and IP addresses. */

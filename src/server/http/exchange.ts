@@ -1,15 +1,17 @@
 import { type Caller, setCaller } from "../../../protocol/client/caller.ts";
-import type { Routing } from "../../../protocol/client/request-handler.ts";
+import type { ReplySink, Routing } from "../../../protocol/client/request-handler.ts";
 import { isWrite, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
+import { bytesOfRequest, isDeferrable } from "../../../protocol/client/request-memory.ts";
 import { withoutSiblings } from "../../../protocol/client/siblings.ts";
 import { errorForClients } from "../../../protocol/errors.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
 import type { Connection } from "../../env/env.ts";
+import type { Holding } from "../../memory/memory-account.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { type RequestRefusal, refusalOfKeyspace } from "../../security/request-rules.ts";
 import { isDataRequest, isRedirected, recordRequest } from "../activity/sampled-requests.ts";
-import { type Bodies, NO_ROOM } from "./bodies.ts";
+import { Bodies } from "./bodies.ts";
 import type { HttpRequest } from "./connection/request.ts";
 import type { HttpResponse } from "./connection/response.ts";
 import type { HttpDependencies } from "./dependencies.ts";
@@ -23,6 +25,7 @@ type ResponseOf<Kind> = Extract<ClientResponse, { readonly kind: Kind }>;
 /** One admitted HTTP request. Its route uses this object to send native requests as the client's user. */
 export class Exchange {
   readonly node: HttpDependencies;
+  readonly memory: Holding;
   readonly bodies: Bodies;
   readonly request: HttpRequest;
   readonly query: Query;
@@ -33,14 +36,15 @@ export class Exchange {
 
   constructor(
     node: HttpDependencies,
-    bodies: Bodies,
+    memory: Holding,
     request: HttpRequest,
     query: Query,
     caller: Caller | undefined,
     client: Client,
   ) {
     this.node = node;
-    this.bodies = bodies;
+    this.memory = memory;
+    this.bodies = new Bodies(request, memory);
     this.request = request;
     this.query = query;
     this.caller = caller;
@@ -79,7 +83,7 @@ export class Exchange {
   ): Promise<ResponseOf<Kind>> {
     const response = await new Promise<ClientResponse>((resolve) => {
       this.node.askNode(this.query.node ?? this.node.self, request, {
-        reply: (_, borrowed) => resolve(owned(borrowed, this.bodies)),
+        reply: (_, borrowed) => resolve(this.bodies.keep(borrowed)),
       });
     });
     return this.#expect(response, request, expected);
@@ -139,39 +143,33 @@ export class Exchange {
     return response as ResponseOf<Kind>;
   }
 
-  #send(request: ClientRequest, routing: Routing, expected: ClientResponse["kind"]): Promise<ClientResponse> {
-    return new Promise((resolve) => {
-      this.node.handler.execute(
-        request,
-        {
+  async #send(
+    request: ClientRequest,
+    routing: Routing,
+    expected: ClientResponse["kind"],
+  ): Promise<ClientResponse> {
+    const send = <Result>(accept: (borrowed: ClientResponse) => Result): Promise<Result> =>
+      new Promise((resolve) => {
+        const sink: ReplySink = {
           ordersWrites: true,
           withdraws: (_, isDelayed) => isDelayed && this.request.hasLeft,
-          reply: (_, response) => {
-            if (isWrite(request)) resolve(ownedResult(response));
-            else
-              resolve(
-                owned(
-                  expected === "siblings" ? asSiblings(response) : withoutSiblings(response),
-                  this.bodies,
-                ),
-              );
-          },
-        },
-        0,
-        routing,
-      );
-    });
+          reply: (_, response) =>
+            resolve(accept(expected === "siblings" ? asSiblings(response) : withoutSiblings(response))),
+        };
+        this.node.handler.execute(request, sink, 0, routing);
+      });
+    if (isDeferrable(request)) return this.bodies.read(send);
+    const keep = (borrowed: ClientResponse): ClientResponse => this.bodies.keep(borrowed);
+    if (!isWrite(request)) return send(keep);
+    const release = await this.node.writes.enter(bytesOfRequest(request));
+    let response: ClientResponse | undefined;
+    try {
+      response = await send(keep);
+      return response;
+    } finally {
+      release(response !== undefined && response.kind !== "error");
+    }
   }
-}
-
-/**
- * The result of a write is copied whatever the memory budget says, because OVERLOADED would claim that
- * nothing was done.
- */
-function ownedResult(response: ClientResponse): ClientResponse {
-  return response.kind === "value"
-    ? { ...response, value: response.value && new Uint8Array(response.value) }
-    : response;
 }
 
 /** Outside keyspaces with siblings, a key has at most one value. */
@@ -182,35 +180,4 @@ function asSiblings(response: ClientResponse): ClientResponse {
     values: response.value === undefined ? [] : [response.value],
     context: new Uint8Array(0),
   };
-}
-
-/** Copies the bytes that a sink only borrows. */
-function owned(response: ClientResponse, bodies: Bodies): ClientResponse {
-  if (response.kind === "value" && response.value !== undefined) {
-    return bodies.mayCopy(response.value.length)
-      ? { ...response, value: new Uint8Array(response.value) }
-      : NO_ROOM;
-  }
-  if (response.kind === "siblings") {
-    return bodies.mayCopy(response.values.reduce((sum, { length }) => sum + length, 0))
-      ? {
-          kind: "siblings",
-          values: response.values.map((value) => new Uint8Array(value)),
-          context: new Uint8Array(response.context),
-        }
-      : NO_ROOM;
-  }
-  if (response.kind === "changes")
-    return bodies.mayCopy(response.body.length)
-      ? { ...response, body: new Uint8Array(response.body) }
-      : NO_ROOM;
-  if (response.kind !== "entries") return response;
-  if (!bodies.mayCopy(response.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0)))
-    return NO_ROOM;
-  const entries = response.entries.map(({ key, value, ...entry }) => ({
-    ...entry,
-    key: new Uint8Array(key),
-    value: new Uint8Array(value),
-  }));
-  return { ...response, entries };
 }

@@ -5,9 +5,9 @@
  */
 import type { Caller } from "../../../protocol/client/caller.ts";
 import type { Connection } from "../../env/env.ts";
+import type { Holding } from "../../memory/memory-account.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import type { ClientProtocol } from "../../net/server-connection.ts";
-import { Bodies } from "./bodies.ts";
 import { HttpConnection, type HttpSession } from "./connection/connection.ts";
 import type { HttpRequest } from "./connection/request.ts";
 import { encodeResponse, type HttpResponse } from "./connection/response.ts";
@@ -27,24 +27,17 @@ const TOO_MANY_CLIENTS = problemResponse("OVERLOADED", "this node has too many c
 const ONLY_HTTPS = problemResponse("BAD_REQUEST", "this node requires TLS: use https://");
 
 export function httpProtocol(node: HttpDependencies): ClientProtocol {
-  const { clock, limits } = node;
-  const bodies = new Bodies(limits.unfinishedBytesMax);
+  const { clock } = node;
   const warnings = new Warnings(node.log);
   return {
     accept: (connection, isOverLimit) =>
-      new HttpConnection(
-        connection,
-        new Session(node, bodies, warnings, connection, isOverLimit),
-        clock,
-        limits,
-      ),
+      new HttpConnection(connection, new Session(node, warnings, connection, isOverLimit), node),
     refusal: () => encodeResponse(TOO_MANY_CLIENTS, clock.wallMs(), { keepsAlive: false }),
   };
 }
 
 class Session implements HttpSession {
   readonly #node: HttpDependencies;
-  readonly #bodies: Bodies;
   readonly #warnings: Warnings;
   readonly #connection: Connection;
   /**
@@ -56,15 +49,8 @@ class Session implements HttpSession {
   /** `undefined`: the client has logged in, or needs no login. */
   #loginDeadlineMs: number | undefined;
 
-  constructor(
-    node: HttpDependencies,
-    bodies: Bodies,
-    warnings: Warnings,
-    connection: Connection,
-    isOverLimit: boolean,
-  ) {
+  constructor(node: HttpDependencies, warnings: Warnings, connection: Connection, isOverLimit: boolean) {
     this.#node = node;
-    this.#bodies = bodies;
     this.#warnings = warnings;
     this.#connection = connection;
     this.#isOverLimit = isOverLimit;
@@ -78,7 +64,7 @@ class Session implements HttpSession {
     return !this.#isOverLimit && !isLoginOverdue && !this.#lacksTls();
   }
 
-  async respond(request: HttpRequest): Promise<HttpResponse> {
+  async respond(request: HttpRequest, memory: Holding): Promise<HttpResponse> {
     const node = this.#node;
     if (this.#lacksTls()) return ONLY_HTTPS;
     try {
@@ -101,7 +87,7 @@ class Session implements HttpSession {
         this.#loginDeadlineMs = undefined;
       }
       const query = parseQuery(parameters, route.parameters);
-      const exchange = new Exchange(node, this.#bodies, request, query, caller, this.#connection);
+      const exchange = new Exchange(node, memory, request, query, caller, this.#connection);
       return this.#warnings.add(await route.serve(exchange), request, route, this.#connection.remote);
     } catch (error) {
       if (error instanceof Problem) {

@@ -10,7 +10,7 @@ const CHUNK_CHARACTERS = 16 * 1024;
 
 /** One line for each value. The values hold `dataBytes` of data, and contain no `undefined`. */
 export function jsonLines(values: readonly unknown[], dataBytes: number): Part {
-  if (dataBytes > AT_ONCE_BYTES_MAX) return { byteLength: dataBytes, chunks: chunksOf(values) };
+  if (dataBytes > AT_ONCE_BYTES_MAX) return chunksOf(values);
   return utf8(values.map((value) => `${JSON.stringify(value)}\n`).join(""));
 }
 

@@ -133,11 +133,11 @@ async function getSiblings(exchange: Exchange): Promise<HttpResponse> {
 }
 
 async function putKey(exchange: Exchange): Promise<HttpResponse> {
-  const { request, query, bodies } = exchange;
+  const { query, bodies } = exchange;
   const keyspace = await exchange.keyspace();
   const condition = conditionOf(exchange, keyspace);
   const target = targetOf(query, keyspace);
-  const value = await bodies.receive(request, VALUE_BYTES_MAX);
+  const value = await bodies.receive(VALUE_BYTES_MAX);
   const ttlMs = query.ttl ?? 0;
   const expiry = ttlMs === 0 ? "clear" : "after";
   if (typeof condition !== "string")

@@ -7,7 +7,6 @@ import { NO_SESSION } from "../../../protocol/messages.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";
-import { Problem, problemResponse } from "./problem.ts";
 import { BYTES_SCHEMA, REDIRECTED, type Route } from "./route.ts";
 import { parseTransaction } from "./transaction-json.ts";
 
@@ -60,23 +59,11 @@ export const TRANSACTION_ROUTE: Route = {
 
 async function runTransaction(exchange: Exchange): Promise<HttpResponse> {
   const keyspace = await exchange.keyspace();
-  const lists = parseTransaction(await exchange.bodies.receive(exchange.request, CLIENT_FRAME_BYTES_MAX));
+  const lists = parseTransaction(await exchange.bodies.receive(CLIENT_FRAME_BYTES_MAX));
   const request = transactionRequest(lists, NO_SESSION, { keyspace: keyspace?.id });
   const { value } = await exchange.execute(request, "value");
   const { succeeded, revision, results } = decodeTransactionResult(value);
-  try {
-    return exchange.json({ succeeded, revision, results: results.map(resultAsJson) }, value!.length);
-  } catch (error) {
-    const hasWritten = results.some(
-      (result) => result.kind === "put" || ("existed" in result && result.existed),
-    );
-    if (!(error instanceof Problem) || !hasWritten) throw error;
-    // OVERLOADED would claim that nothing was done.
-    return problemResponse(
-      "TIMEOUT",
-      "the transaction has run, but too many large HTTP bodies are in transit",
-    );
-  }
+  return exchange.json({ succeeded, revision, results: results.map(resultAsJson) }, value!.length);
 }
 
 function resultAsJson(result: OperationResult): object {

@@ -13,7 +13,7 @@ import type { CodedError, FeedSource } from "../../watch/feed-source.ts";
 import { Watch } from "../../watch/watch.ts";
 import type { WatchEvent } from "../../watch/watch-event.ts";
 import type { Part } from "./bodies.ts";
-import type { BodyStream, HttpResponse } from "./connection/response.ts";
+import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";
 import { AT_ONCE_BYTES_MAX, jsonLines } from "./json-lines.ts";
 import { contentHeaders, Problem, problemResponse } from "./problem.ts";
@@ -67,7 +67,8 @@ async function watchKeys(exchange: Exchange): Promise<HttpResponse> {
   const filter = { key: key ?? prefix ?? new Uint8Array(0), isPrefix: key === undefined };
   const after = request.headers.get("last-event-id") || (query.after && fromUtf8(query.after));
   const watch = await Watch.open(await sourceOf(exchange), { filter, after, initial });
-  request.onAbort = request.onEnding = () => watch.close();
+  request.onEnding = () => watch.close();
+  request.onClose.add(request.onEnding);
   const pages = watch.pages();
   let sentMs = Number.NEGATIVE_INFINITY;
   const nextPart = async (): Promise<Part | undefined> => {
@@ -89,12 +90,7 @@ async function watchKeys(exchange: Exchange): Promise<HttpResponse> {
   const first = (await nextPart()) ?? NEWLINE;
   // nginx would otherwise hold events back.
   const headers = { ...contentHeaders(EVENT_STREAM), "x-accel-buffering": "no" };
-  const body = bodies.send(first, nextPartOrProblem) as BodyStream;
-  const release = (): void => {
-    watch.close();
-    body.release();
-  };
-  return { status: 200, headers, body: { ...body, release } };
+  return { status: 200, headers, body: bodies.send(first, nextPartOrProblem) };
 }
 
 function isTransient({ code }: Problem): boolean {
@@ -134,7 +130,7 @@ async function sourceOf(exchange: Exchange): Promise<FeedSource> {
 
 function partOf(events: readonly WatchEvent[]): Part {
   const byteLength = events.reduce((sum, event) => sum + bytesOf(event), 0);
-  if (byteLength > AT_ONCE_BYTES_MAX) return { byteLength, chunks: chunksOf(events) };
+  if (byteLength > AT_ONCE_BYTES_MAX) return chunksOf(events);
   return utf8(events.map((event) => `${headOf(event)}${JSON.stringify(event)}\n\n`).join(""));
 }
 
@@ -144,7 +140,7 @@ function* chunksOf(events: readonly WatchEvent[]): Generator<Uint8Array> {
     if (line instanceof Uint8Array) yield concatBytes([utf8(headOf(event)), line, NEWLINE]);
     else {
       yield utf8(headOf(event));
-      yield* line.chunks;
+      yield* line;
       yield NEWLINE;
     }
   }

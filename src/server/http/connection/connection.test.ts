@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
 import { setImmediate } from "node:timers/promises";
+import { memoryAccount } from "../../../../test/support/memory-account.ts";
+import { MemoryLog } from "../../../../test/support/server/memory-log.ts";
 import { systemClock } from "../../../env/system-clock.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { DEFAULT_SERVER_LIMITS } from "../../../net/limits.ts";
@@ -9,7 +11,7 @@ const SESSION: HttpSession = {
   mayContinue: () => true,
   async respond(request) {
     if (request.target === "/denied") return { status: 401 };
-    await (request.target === "/slow" ? new Promise(() => {}) : request.readBody(() => {}));
+    await (request.target === "/slow" ? new Promise(() => {}) : request.readBody(() => true));
     return { status: 204 };
   },
 };
@@ -43,7 +45,8 @@ test.each([
     finish: close,
     destroy: close,
   };
-  const connection = new HttpConnection(socket, SESSION, clock, DEFAULT_SERVER_LIMITS);
+  const node = { clock, log: new MemoryLog(), limits: DEFAULT_SERVER_LIMITS, memory: memoryAccount() };
+  const connection = new HttpConnection(socket, SESSION, node);
   for (; second < 100 && closedAt === undefined; second++) {
     const input = second === 0 ? first : eachSecond;
     if (input !== "") connection.received(utf8(input));

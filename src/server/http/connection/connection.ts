@@ -3,8 +3,12 @@
  * of the main port. `Bun.serve` cannot limit its connections, and a process that runs out of file descriptors
  * ends.
  */
-import type { Clock, Connection } from "../../../env/env.ts";
+import type { Clock, Connection, Log } from "../../../env/env.ts";
 import { concatBytes, utf8 } from "../../../lib/bytes.ts";
+import type { Holder, Holding, MemoryAccount } from "../../../memory/memory-account.ts";
+import { USE } from "../../../memory/uses.ts";
+import type { ConnectionDependencies } from "../../../net/buffered-connection.ts";
+import { CONNECTION_BYTES } from "../../../net/connection-memory.ts";
 import type { ServerLimits } from "../../../net/limits.ts";
 import type { ServerConnection } from "../../../net/server-connection.ts";
 import { type Problem, problemResponse } from "../problem.ts";
@@ -14,8 +18,8 @@ import { type BodyStream, encodeChunk, encodeResponse, type HttpResponse } from 
 
 /** Answers the requests of one connection. */
 export interface HttpSession {
-  /** Never rejects. */
-  respond(request: HttpRequest): Promise<HttpResponse>;
+  /** Never rejects. What it charges to `memory` is released when the response has been sent. */
+  respond(request: HttpRequest, memory: Holding): Promise<HttpResponse>;
   /** Whether the connection may stay open after the current response. */
   mayContinue(): boolean;
 }
@@ -28,7 +32,7 @@ const EMPTY: Uint8Array = new Uint8Array(0);
 const CONTINUE = utf8("HTTP/1.1 100 Continue\r\n\r\n");
 
 /** Serves one request at a time, and stops reading while further input waits. */
-export class HttpConnection implements ServerConnection {
+export class HttpConnection implements ServerConnection, Holder {
   readonly enforcesTls = true;
   readonly #connection: Connection;
   readonly #session: HttpSession;
@@ -46,25 +50,52 @@ export class HttpConnection implements ServerConnection {
   #deadlineMs: number;
   #lingerUntilMs = 0;
   #onDrained: (() => void) | undefined;
+  readonly #log: Log;
+  readonly #account: MemoryAccount;
+  /** The holdings of the connection, and of the request that is being served. */
+  readonly #memory: Holding;
+  #requestMemory: Holding | undefined;
+  /** All bytes that were received or passed to the socket. */
+  #trafficBytes = 0;
 
-  constructor(connection: Connection, session: HttpSession, clock: Clock, limits: ServerLimits) {
+  constructor(connection: Connection, session: HttpSession, node: ConnectionDependencies) {
     this.#connection = connection;
     this.#session = session;
-    this.#clock = clock;
-    this.#limits = limits;
-    this.#deadlineMs = clock.nowMs() + limits.handshakeMsMax;
+    this.#clock = node.clock;
+    this.#limits = node.limits;
+    this.#log = node.log;
+    this.#account = node.memory;
+    this.#memory = node.memory.open(this);
+    this.#memory.set(USE.connections, CONNECTION_BYTES);
+    this.#deadlineMs = node.clock.nowMs() + node.limits.handshakeMsMax;
   }
 
-  get unfinishedBytes(): number {
-    return this.#input.length;
+  get movedBytes(): number {
+    return this.#trafficBytes - this.unreadBytes;
+  }
+
+  get unreadBytes(): number {
+    return this.#connection.queuedBytes;
+  }
+
+  get awaitsClient(): boolean {
+    return this.#onDrained !== undefined || this.#requests[0]?.awaitsBody === true;
+  }
+
+  disconnect(reason: string): void {
+    this.#log.warn("disconnected a client", { protocol: "HTTP", remote: this.#connection.remote, reason });
+    this.#connection.destroy();
+    this.closed();
   }
 
   received(bytes: Uint8Array): void {
+    this.#trafficBytes += bytes.length;
     this.#input = this.#input.length === 0 ? bytes : concatBytes([this.#input, bytes]);
     this.#advance();
   }
 
   drained(): void {
+    this.#memory.set(USE.output, 0);
     this.#onDrained?.();
     this.#onDrained = undefined;
   }
@@ -78,16 +109,18 @@ export class HttpConnection implements ServerConnection {
   closed(): void {
     this.#phase = "closed";
     this.#parser.close();
+    this.#memory.close();
+    this.#requestMemory?.close();
     for (const request of this.#requests) request.hasLeft = true;
     this.#requests[0]?.endBody("truncated");
-    this.#requests[0]?.onAbort?.();
+    this.#requests[0]?.close();
     this.drained();
   }
 
   sweep(nowMs: number): void {
     if (nowMs < this.#deadlineMs) return;
     if (this.#phase === "idle" || this.#phase === "lingering") this.#finish();
-    else if (this.#onDrained !== undefined || this.#requests[0]?.awaitsBody) this.#connection.destroy();
+    else if (this.awaitsClient) this.#connection.destroy();
   }
 
   stop(): void {
@@ -118,6 +151,7 @@ export class HttpConnection implements ServerConnection {
       this.#input = fits ? EMPTY : input.subarray(PARSE_BYTES);
       this.#malformed = this.#parser.parse(fits ? input : input.subarray(0, PARSE_BYTES));
     }
+    this.#memory.set(USE.input, this.#input.length);
     if (this.#input.length > 0) this.#connection.pause();
     else this.#connection.resume();
     const isExhausted = this.#malformed !== undefined || (this.#hasInputEnded && this.#input.length === 0);
@@ -131,11 +165,15 @@ export class HttpConnection implements ServerConnection {
   async #serve(request: HttpRequest): Promise<void> {
     this.#phase = "serving";
     this.#noteEnding();
+    let expectsContinue = request.isHttp11 && request.headers.has("expect");
     request.onAwaitsBody = () => {
-      if (request.isHttp11 && request.headers.has("expect")) this.#connection.send(CONTINUE);
+      if (expectsContinue) this.#send(CONTINUE);
+      expectsContinue = false;
       this.#advance();
     };
-    const response = await this.#session.respond(request);
+    const memory = this.#account.open(this);
+    this.#requestMemory = memory;
+    const response = await this.#session.respond(request, memory);
     const stream = response.body instanceof Uint8Array ? undefined : response.body;
     const hasLength = stream === undefined || stream.length !== undefined;
     const isChunked = !hasLength && request.isHttp11;
@@ -146,11 +184,10 @@ export class HttpConnection implements ServerConnection {
       (hasLength || isChunked) &&
       !this.#isStopping &&
       this.#session.mayContinue();
-    this.#connection.send(
-      encodeResponse(response, this.#clock.wallMs(), { keepsAlive, isChunked, omitsBody }),
-    );
+    this.#send(encodeResponse(response, this.#clock.wallMs(), { keepsAlive, isChunked, omitsBody }));
     if (stream !== undefined && !omitsBody) await this.#sendStream(stream, isChunked);
-    stream?.release();
+    request.close();
+    memory.close();
     if (this.#connection.queuedBytes > 0 || this.#requests.length > 1 || this.#input.length > 0)
       await this.#untilWritable();
     if (this.#phase !== "serving") return;
@@ -165,11 +202,17 @@ export class HttpConnection implements ServerConnection {
     this.#advance();
   }
 
+  #send(bytes: Uint8Array): void {
+    this.#trafficBytes += bytes.length;
+    this.#connection.send(bytes);
+    this.#memory.set(USE.output, this.unreadBytes);
+  }
+
   async #sendStream(stream: BodyStream, isChunked: boolean): Promise<void> {
     try {
       while (this.#phase === "serving") {
         const chunk = (await stream.next()) ?? EMPTY;
-        this.#connection.send(isChunked ? encodeChunk(chunk) : chunk);
+        this.#send(isChunked ? encodeChunk(chunk) : chunk);
         if (chunk.length === 0) return;
         await this.#untilWritable();
       }

@@ -29,7 +29,7 @@ test("requests are the same wherever their bytes are split", async () => {
     const parts: unknown[] = [problem];
     for (const request of requests) {
       parts.push(`|${request.method} ${request.target} ${request.headers.get("x")} `);
-      await request.readBody((chunk) => parts.push(Buffer.from(chunk)));
+      await request.readBody((chunk) => parts.push(Buffer.from(chunk)) > 0);
     }
     expect(parts.join("")).toBe("|PUT /a?b 1 abc|PUT /c 2, 3 def|GET /g 4 ");
   }

@@ -6,8 +6,9 @@ export type RequestHeaders = ReadonlyMap<string, string>;
 type Head = Pick<HttpRequest, "method" | "target" | "headers" | "isHttp11" | "keepsAlive">;
 
 interface BodyReader {
-  readonly onChunk: (chunk: Uint8Array) => void;
-  readonly resolve: () => void;
+  /** Returns whether it has taken the chunk. */
+  readonly onChunk: (chunk: Uint8Array) => boolean;
+  readonly resolve: (isComplete: boolean) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -23,8 +24,8 @@ export class HttpRequest {
   readonly keepsAlive: boolean;
   /** Called when a route begins to wait for the body. */
   onAwaitsBody: (() => void) | undefined;
-  /** Called when the connection closes before the response is complete. */
-  onAbort: (() => void) | undefined;
+  /** Called when the connection closes, or the response is complete. */
+  readonly onClose = new Set<() => void>();
   /**
    * The client has closed its side of the connection, or the node stops. A route must not wait any longer
    * then.
@@ -53,8 +54,11 @@ export class HttpRequest {
     return this.#reader !== undefined;
   }
 
-  /** Rejects with `Problem` if the body is truncated, and with any error of `onChunk`. */
-  readBody(onChunk: BodyReader["onChunk"]): Promise<void> {
+  /**
+   * Resolves with `true` at the end of the body, or with `false` when `onChunk` refuses a chunk. The next
+   * call then begins with that chunk. Rejects with `Problem` if the body is truncated.
+   */
+  readBody(onChunk: BodyReader["onChunk"]): Promise<boolean> {
     return new Promise((resolve, reject) => {
       this.#reader = { onChunk, resolve, reject };
       this.#deliver();
@@ -73,17 +77,19 @@ export class HttpRequest {
     this.#deliver();
   }
 
+  close(): void {
+    for (const listener of this.onClose) listener();
+    this.onClose.clear();
+  }
+
   #deliver(): void {
     const reader = this.#reader;
     if (reader === undefined) return;
-    try {
-      for (const chunk of this.#unread.splice(0)) reader.onChunk(chunk);
-      if (this.#body === "arriving") return;
-      if (this.isComplete) reader.resolve();
-      else reader.reject(new Problem("BAD_REQUEST", "the request body is incomplete or malformed"));
-    } catch (error) {
-      reader.reject(error);
-    }
+    const refused = this.#unread.findIndex((chunk) => !reader.onChunk(chunk));
+    this.#unread.splice(0, refused < 0 ? this.#unread.length : refused);
+    if (refused < 0 && this.#body === "arriving") return;
+    if (refused >= 0 || this.isComplete) reader.resolve(refused < 0);
+    else reader.reject(new Problem("BAD_REQUEST", "the request body is incomplete or malformed"));
     this.#reader = undefined;
   }
 }

@@ -11,8 +11,6 @@ export interface BodyStream {
   readonly length: number | undefined;
   /** Resolves with a non-empty chunk, or with `undefined` at the end. A rejection aborts the connection. */
   next(): Promise<Uint8Array | undefined>;
-  /** Called once, whether the body was sent or not, and never while `next` is pending. */
-  release(): void;
 }
 
 export const STATUS_TEXTS = {

@@ -37,7 +37,7 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
     scriptLimits: { ...SCRIPT_LIMITS, resetsVariables },
     random: server.random,
     replyBytesMax: server.limits.gatherBytesMax,
-    pausedBytesMax: server.limits.heldBytesMax / 2,
+    memory: server.memory,
     partBytes: server.limits.replyBytesPause / 4,
     wake: ({ node, client }, done) => {
       const reply = (_id: number, response: ClientResponse): void =>

@@ -6,8 +6,9 @@
 import type { Step } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { USE } from "../../../memory/uses.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import { CommandError, CROSS_SLOT } from "../../../redis/errors.ts";
+import { CommandError, CROSS_SLOT, OUT_OF_MEMORY } from "../../../redis/errors.ts";
 import { keysFrom } from "../../../redis/key-specs.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { type WriteReply, writeOk } from "../../../redis/translation.ts";
@@ -15,7 +16,7 @@ import { GroupMap } from "../cluster/group-map.ts";
 import { keysByGroup, queryGroups } from "../connection/group-queries.ts";
 import { replyIn } from "../connection/local-call.ts";
 import { isLocalInMulti, QueuedCommands } from "../connection/queued-commands.ts";
-import type { WatchedKey } from "../connection/watch-list.ts";
+import { bytesOfWatch, type WatchedKey } from "../connection/watch-list.ts";
 import type { CommandContext } from "../context.ts";
 import { validateAtomicKeys } from "../databases/database-scope.ts";
 import { prepareCall } from "./scripts.ts";
@@ -113,9 +114,11 @@ function requestTokens(context: CommandContext, args: Arguments, position: numbe
   const stepOf = (own: readonly Uint8Array[]): Step => [args[0]!, ...own];
   queryGroups(context, parts, { consistency: "lease", stepOf, parse: tokensIn }, (results) => {
     const error = results.find((result) => typeof result === "string");
+    const bytes = keys.reduce((sum, key) => sum + bytesOfWatch(key), context.watched.bytes);
     if (error?.startsWith(CROSS_SLOT) && groups.count < server.shards)
       requestTokens(context, args, position, new GroupMap(server.shards));
     else if (error !== undefined) context.error(position, error);
+    else if (!context.memory.keep(USE.watchedKeys, bytes)) context.error(position, OUT_OF_MEMORY);
     else {
       for (const [part, tokens] of results.entries())
         for (const [i, key] of parts[part]!.keys.entries())

@@ -7,6 +7,7 @@
 import { INTERNAL_MESSAGE } from "../../../../protocol/resp/single-command.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import { type Command, commandIn } from "../../../redis/command.ts";
+import { OUT_OF_MEMORY } from "../../../redis/errors.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
 import { isDefaultDatabase } from "../databases/database-search.ts";
 import type { PendingCommand } from "./pending-command.ts";
@@ -15,7 +16,7 @@ const SETS_STATE =
   /^(select|auth|hello|multi|watch|read(only|write)|monitor|[ps]?subscribe|client\|(setname|setinfo|reply|tracking|caching))$/;
 
 /** Matches the error replies after which another attempt may succeed. */
-const TEMPORARY = /^(LOADING|CLUSTERDOWN|TRYAGAIN|TIMEOUT|MISCONF|ERR the command ran for more than) /;
+const TEMPORARY = /^(LOADING|CLUSTERDOWN|TRYAGAIN|TIMEOUT|MISCONF|OOM|ERR the command ran for more than) /;
 
 /**
  * Whether a command such as AUTH or SELECT must wait because this node is still loading its users or
@@ -56,5 +57,6 @@ export function guardState(
   // that, because such keys count as changed. Closing the connection would be unsafe: the client could
   // reconnect and send the rest of its transaction without WATCH.
   const { database, watched } = context;
-  for (const key of args.slice(1)) watched.add(database, key, undefined);
+  if (error === OUT_OF_MEMORY) watched.abandon();
+  else for (const key of args.slice(1)) watched.add(database, key, undefined);
 }

@@ -72,6 +72,8 @@ export class DoubleRead {
   #collect(result: Result, known: VersionedRead | undefined): Result {
     if (typeof result !== "object" || result === known) return result;
     const bytes = bytesOf(result.values) - bytesOf(known?.values ?? []);
+    // The coordinator's response can wait for memory.
+    if (bytes > 0 && !this.#context.memory.fits(bytes)) return undefined;
     this.#reservedBytes += bytes;
     if (this.#context.reserve(bytes) || bytes <= 0) return result;
     return this.#commands.length > 1 ? undefined : this.#context.tooManyBytes;

@@ -3,6 +3,7 @@ import { ByteWriter } from "../../../../protocol/cbor.ts";
 import { encodeResult } from "../../../../protocol/client/call-codec.ts";
 import { type ErrorName, errorResponse } from "../../../../protocol/errors.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
+import { IDLE_HOLDER, memoryAccount } from "../../../../test/support/memory-account.ts";
 import { keyPerShard } from "../../../../test/support/server/groups.ts";
 import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
 import type { MemoryNode, MemoryNodeOptions } from "../../../../test/support/server/memory-node.ts";
@@ -151,7 +152,7 @@ test("the command of an HTTP request keeps the ordinary errors and timeouts", as
       finish: ignore,
       destroy: ignore,
     },
-    { user: "default", database: undefined, readsStale: false },
+    { user: "default", database: undefined, readsStale: false, memory: memoryAccount().open(IDLE_HOLDER) },
   );
   const held: HeldRequest[] = [];
   server.handler.held = held;

@@ -1,27 +1,52 @@
 import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
+import { PARSED_ARGUMENT_BYTES } from "../../../../protocol/client/request-memory.ts";
+import { ownedPart } from "../../../../protocol/uint8-array.ts";
+import type { Holding } from "../../../memory/memory-account.ts";
+import { USE } from "../../../memory/uses.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn, mayPublish } from "../../../redis/command.ts";
+import { OUT_OF_MEMORY } from "../../../redis/errors.ts";
 import { readsFunctions } from "../functions/function-cache.ts";
 
 /** The commands that a connection has queued since MULTI. */
 export class QueuedCommands {
   readonly commands: QueuedCommand[] = [];
   readonly keys: Uint8Array[] = [];
-  /** A command was rejected, so EXEC must fail. */
-  isAborted = false;
+  /** The number of commands that were queued. After `abort`, `commands` no longer holds them. */
+  count = 0;
   isReadOnly = true;
   mayPublish = false;
   readsFunctions = false;
   /** How many of the commands run on the client's node; see `mixed-block.ts`. */
   localCount = 0;
+  /** The encoded size of the commands, and their size in memory. */
   bytes = 0;
+  heldBytes = 0;
+  #isAborted = false;
+
+  get isAborted(): boolean {
+    return this.#isAborted;
+  }
+
+  /** Makes EXEC fail because a command was rejected, and frees the commands. */
+  abort(): void {
+    this.#isAborted = true;
+    this.commands.length = this.keys.length = this.localCount = this.heldBytes = 0;
+  }
 
   /** Returns the error if the command does not fit. */
-  add(command: Command, args: Arguments, bytesMax: number): string | undefined {
-    const bytes = this.bytes + sizeOfStep(args);
+  add(command: Command, received: Arguments, bytesMax: number, memory: Holding): string | undefined {
+    const bytes = this.bytes + sizeOfStep(received);
     if (bytes > bytesMax)
       return `ERR a transaction may have at most ${bytesMax} bytes, and would have ${bytes} with this command`;
+    const heldBytes = this.heldBytes + bytes - this.bytes + PARSED_ARGUMENT_BYTES * received.length;
+    if (!this.#isAborted && !memory.keep(USE.transactions, heldBytes)) return OUT_OF_MEMORY;
     this.bytes = bytes;
+    this.count++;
+    if (this.#isAborted) return undefined;
+    this.heldBytes = heldBytes;
+    // A short argument must not keep the whole buffer of its socket in memory.
+    const args = received.map(ownedPart);
     this.commands.push({ command, args });
     if (isLocalInMulti(command)) this.localCount++;
     this.isReadOnly &&= !command.isWrite;

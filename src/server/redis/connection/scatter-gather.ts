@@ -1,11 +1,13 @@
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import { isWrite } from "../../../../protocol/client/request-kinds.ts";
+import { isDeferrable } from "../../../../protocol/client/request-memory.ts";
 import { withoutSiblings } from "../../../../protocol/client/siblings.ts";
 import { ERRORS } from "../../../../protocol/errors.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { TransactionAborted } from "../../../data/errors.ts";
 import { errorText, partialWriteText } from "../../../redis/errors.ts";
 import type { NativeRequest, RequestSeries } from "../../../redis/translation.ts";
+import { DeferredReads } from "../../deferred-reads.ts";
 import type { CommandContext } from "../context.ts";
 import { sendsPipelines } from "./plan.ts";
 
@@ -25,6 +27,9 @@ export class ScatterGather implements ReplySink {
   readonly #context: CommandContext;
   readonly #position: number;
   readonly #series: RequestSeries;
+  /** The reads in flight by their index, and those that wait for memory. */
+  readonly #reads = new Map<number, NativeRequest>();
+  readonly #deferred: DeferredReads<NativeRequest>;
   /** The request to send next. */
   #next: NativeRequest | undefined;
   #sent = 0;
@@ -41,6 +46,7 @@ export class ScatterGather implements ReplySink {
   #mayHaveExecuted = false;
   /** Requests are being sent, or will be at the end of the turn. */
   #isSending = false;
+  #isFinished = false;
 
   /**
    * Sends the requests, and replies at `position`. `expectedBytes`: the size to assume for the first
@@ -52,18 +58,27 @@ export class ScatterGather implements ReplySink {
     this.#context = context;
     this.#position = position;
     this.#series = series;
+    this.#deferred = new DeferredReads(context.memory, this.#send);
     this.#send();
   }
 
   reply(index: number, received: ClientResponse): void {
     const response = withoutSiblings(received);
     this.#inFlight--;
+    const read = this.#reads.get(index);
+    const isRepeated = this.#deferred.answered(index);
+    if (read === undefined || !this.#deferred.defers(index, read, response, isRepeated, true))
+      this.#accept(index, response);
+    if (!this.#isSending) this.#continue();
+  }
+
+  #accept(index: number, response: ClientResponse): void {
+    this.#reads.delete(index);
     if (response.kind === "value") this.#context.server.times.lookedUp(response.value !== undefined);
     this.#mayHaveExecuted ||= response.kind !== "error" || ERRORS[response.error].outcome === "unknown";
     if (response.kind === "error") {
       if (response.error !== "WRONG_TYPE" || !this.#series.skipsCollections) this.#error ??= response;
     } else if (this.#error === undefined) this.#collect(index, response);
-    if (!this.#isSending) this.#continue();
   }
 
   #collect(index: number, response: ClientResponse): void {
@@ -82,7 +97,18 @@ export class ScatterGather implements ReplySink {
   }
 
   readonly #send = (): void => {
+    if (this.#isFinished) return;
     this.#isSending = true;
+    while (!this.#deferred.isEmpty && this.#error === undefined) {
+      const index = this.#deferred.first();
+      const read = this.#deferred.take(index);
+      if (read === undefined) {
+        this.#isSending = false;
+        return;
+      }
+      this.#inFlight++;
+      this.#context.execute(read, this, index);
+    }
     this.#next ??= this.#series.next();
     const room = this.#inFlightMax - this.#inFlight;
     const until = this.#sent + Math.min(SENT_AT_ONCE, room);
@@ -91,6 +117,7 @@ export class ScatterGather implements ReplySink {
       this.#next !== undefined &&
       this.#sent < until &&
       keys < KEYS_AT_ONCE &&
+      this.#deferred.isEmpty &&
       this.#error === undefined
     ) {
       const request = this.#next;
@@ -99,6 +126,7 @@ export class ScatterGather implements ReplySink {
       this.#next = this.#series.next();
       this.#inFlight++;
       this.#isWrite ||= isWrite(request);
+      if (isDeferrable(request)) this.#reads.set(this.#sent, request);
       this.#context.execute(request, this, this.#sent++);
     }
     this.#isSending = false;
@@ -107,7 +135,8 @@ export class ScatterGather implements ReplySink {
 
   #continue(): void {
     this.#next ??= this.#series.next();
-    if (this.#next === undefined || this.#error !== undefined) {
+    if (!this.#deferred.isEmpty && this.#error === undefined) this.#sendLater();
+    else if (this.#next === undefined || this.#error !== undefined) {
       if (this.#inFlight === 0) this.#finish();
     } else if (this.#inFlight < this.#inFlightMax) this.#sendLater();
   }
@@ -130,6 +159,7 @@ export class ScatterGather implements ReplySink {
   }
 
   #finish(): void {
+    this.#isFinished = true;
     const { reply } = this.#series;
     if (this.#error === undefined && typeof reply === "object") {
       this.#context.list(this.#position, reply, this.#bytes);

@@ -3,6 +3,8 @@ import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
+import type { Holding } from "../../../memory/memory-account.ts";
+import { USE } from "../../../memory/uses.ts";
 import { errorText } from "../../../redis/errors.ts";
 import type { LongReply } from "./list-reply.ts";
 
@@ -15,6 +17,9 @@ export interface StreamedReplyDependencies {
   release(cursor: number): void;
   /** Calls `write` soon. */
   resume(): void;
+  readonly memory: Holding;
+  /** Calls `write` at once, when the next part has waited for memory. */
+  readonly onMemory: () => void;
   /** Closes the connection, because a reply that has begun cannot be completed. */
   abort(reason: string): void;
 }
@@ -35,6 +40,10 @@ export class StreamedReply implements LongReply, ReplySink {
   /** 0 after the last part, and while the next part is in flight. */
   #cursor = 0;
   #isCancelled = false;
+  /** What is charged for the part that waits or is in flight. */
+  #chargedBytes = 0;
+  /** The length of the latest part, by which the next one is estimated. */
+  #partBytes = 0;
   readonly #sent = { bytes: 0, checksum: 0 };
   /** The same for the current execution of the read. */
   readonly #received = { bytes: 0, checksum: 0 };
@@ -54,25 +63,38 @@ export class StreamedReply implements LongReply, ReplySink {
 
   cancel(): void {
     this.#isCancelled = true;
+    this.#charge(0);
     if (this.#cursor !== 0) this.#deps.release(this.#cursor);
     this.#cursor = 0;
   }
 
   write(writer: RespWriter): boolean {
+    const { memory, onMemory } = this.#deps;
     const part = this.#part;
-    if (part === undefined) return false;
-    if (typeof part === "string") {
-      writer.error(part);
-      return true;
-    }
-    this.#part = undefined;
-    writer.append(part);
-    if (this.#received.bytes > this.#sent.bytes) Object.assign(this.#sent, this.#received);
     const cursor = this.#cursor;
-    if (cursor === 0) return true;
+    if (part !== undefined) {
+      this.#part = undefined;
+      this.#charge(0);
+      if (typeof part === "string") writer.error(part);
+      else writer.append(part);
+      if (this.#received.bytes > this.#sent.bytes) Object.assign(this.#sent, this.#received);
+      if (cursor === 0) return true;
+      // Other connections get their turn while the client reads this part.
+      if (memory.account.isShort) {
+        this.#deps.resume();
+        return false;
+      }
+    }
+    if (cursor === 0 || !memory.request(this.#partBytes, onMemory)) return false;
+    this.#charge(this.#partBytes);
     this.#cursor = 0;
     this.#deps.request(cursor, this);
     return false;
+  }
+
+  #charge(bytes: number): void {
+    this.#deps.memory.add(USE.replies, bytes - this.#chargedBytes);
+    this.#chargedBytes = bytes;
   }
 
   #accept({ replies, part: { isFirst, cursor } = { isFirst: true, cursor: 0 } }: CallResult): void {
@@ -90,6 +112,8 @@ export class StreamedReply implements LongReply, ReplySink {
       return;
     }
     this.#part = new Uint8Array(bytes.subarray(skipped));
+    this.#partBytes = bytes.length;
+    this.#charge(this.#part.length);
     received.checksum = Bun.hash.crc32(this.#part, received.checksum);
     received.bytes += this.#part.length;
   }

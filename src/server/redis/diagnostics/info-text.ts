@@ -1,6 +1,7 @@
 import { machine, release, totalmem, type } from "node:os";
 import { onePerGroup } from "../../../../protocol/client/shard-rows.ts";
 import type { NodeStatus } from "../../../../protocol/messages.ts";
+import { inWords } from "../../../health/figures.ts";
 import { announcedVersion } from "../../../redis/version.ts";
 import { activeModules, MODULE_VERSION } from "../commands/modules.ts";
 import type { ServerContext } from "../context.ts";
@@ -154,6 +155,12 @@ function allSections(
         ["maxmemory_human", human(maxmemory)],
         ["maxmemory_policy", policy],
         ["flotilla_heap_bytes", memory.heapBytes],
+        ["mem_clients_normal", server.memory.usedBytes],
+        ["flotilla_memory_waiting", server.memory.waiting],
+        ["flotilla_memory_waits", server.memory.waits],
+        ["flotilla_memory_disconnects", server.memory.disconnects],
+        ...fieldsOf("flotilla_share_", { ...memory.shares, account: server.memory.maxBytes }),
+        ...fieldsOf("flotilla_account_", server.memory.uses),
       ],
     ],
     [
@@ -226,7 +233,7 @@ function allSections(
       // How full the node's queues are, and their limits. Of several of a kind, the fullest one.
       "Queues",
       status.queues.flatMap(({ name, used, max }): Field[] => {
-        const field = `flotilla_queue_${name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}`;
+        const field = `flotilla_queue_${snakeCase(name)}`;
         return [
           [field, used],
           [`${field}_max`, max],
@@ -303,4 +310,12 @@ function human(bytes: number): string {
     unit++;
   }
   return unit === 0 ? `${bytes}B` : `${value.toFixed(2)}${units[unit]}`;
+}
+
+function fieldsOf(prefix: string, figures: Readonly<Record<string, number>>): [string, number][] {
+  return Object.entries(figures).map(([name, value]) => [prefix + snakeCase(name), value]);
+}
+
+function snakeCase(name: string): string {
+  return inWords(name).replaceAll(" ", "_");
 }

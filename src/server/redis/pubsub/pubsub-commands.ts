@@ -7,14 +7,15 @@ import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { bytesOfName, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import { escapeGlob } from "../../../lib/glob.ts";
+import { USE } from "../../../memory/uses.ts";
 import { type Arguments, shownText } from "../../../redis/arguments.ts";
-import { CommandError, errorText, wrongSubcommand } from "../../../redis/errors.ts";
+import { CommandError, errorText, OUT_OF_MEMORY, wrongSubcommand } from "../../../redis/errors.ts";
 import { keyAt, keysFrom } from "../../../redis/key-specs.ts";
 import { writeItems } from "../../../redis/reply.ts";
 import { askOtherNodes, publishToAll, readCounts } from "../cluster/other-nodes.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import type { Topic } from "./subscriptions.ts";
+import { bytesOfSubscription, type Topic } from "./subscriptions.ts";
 
 export const PUBSUB_COMMANDS: readonly CommandRow[] = [
   subscribeCommand("subscribe", "channels", "channel", "Receives the messages to channels."),
@@ -127,6 +128,11 @@ function subscribeCommand(name: string, topic: Topic, syntax: string, summary: s
       const { subscriptions, keyNotifications } = context.server;
       const names = args.slice(1);
       if (names.length > NAMES_MAX) return context.error(position, tooManyNames(name));
+      const bytes = names.reduce(
+        (sum, one) => sum + bytesOfSubscription(one),
+        subscriptions.bytesOf(context),
+      );
+      if (!context.memory.keep(USE.subscriptions, bytes)) return context.error(position, OUT_OF_MEMORY);
       const counts = names.map((one) => {
         subscriptions.add(topic, one, context);
         return countOf(context, topic);

@@ -25,6 +25,15 @@ interface Subscribed {
   readonly subscribers: Set<Subscriber>;
 }
 
+type OwnTopics = Readonly<Record<Topic, Map<string, Subscribed>>> & { bytes: number };
+
+/** The memory of a subscription, besides two copies of its name. */
+const SUBSCRIPTION_BYTES = 400;
+
+export function bytesOfSubscription(name: Uint8Array): number {
+  return SUBSCRIPTION_BYTES + 2 * name.length;
+}
+
 /** The subscriptions of this node's Redis clients. */
 export class Subscriptions {
   /** By name, one character for each byte. */
@@ -33,7 +42,7 @@ export class Subscriptions {
     patterns: new Map(),
     shardChannels: new Map(),
   };
-  readonly #ofSubscriber = new Map<Subscriber, Readonly<Record<Topic, Map<string, Subscribed>>>>();
+  readonly #ofSubscriber = new Map<Subscriber, OwnTopics>();
   readonly #work: WorkMeter;
 
   constructor(work: WorkMeter) {
@@ -50,9 +59,10 @@ export class Subscriptions {
     subscribed.subscribers.add(subscriber);
     let own = this.#ofSubscriber.get(subscriber);
     if (own === undefined) {
-      own = { channels: new Map(), patterns: new Map(), shardChannels: new Map() };
+      own = { channels: new Map(), patterns: new Map(), shardChannels: new Map(), bytes: 0 };
       this.#ofSubscriber.set(subscriber, own);
     }
+    if (!own[topic].has(text)) own.bytes += bytesOfSubscription(name);
     own[topic].set(text, subscribed);
   }
 
@@ -62,6 +72,7 @@ export class Subscriptions {
     const subscribed = own?.[topic].get(text);
     if (own === undefined || subscribed === undefined) return;
     own[topic].delete(text);
+    own.bytes -= bytesOfSubscription(name);
     if (own.channels.size + own.patterns.size + own.shardChannels.size === 0) {
       this.#ofSubscriber.delete(subscriber);
     }
@@ -104,6 +115,10 @@ export class Subscriptions {
 
   has(subscriber: Subscriber): boolean {
     return this.#ofSubscriber.has(subscriber);
+  }
+
+  bytesOf(subscriber: Subscriber): number {
+    return this.#ofSubscriber.get(subscriber)?.bytes ?? 0;
   }
 
   /** What `subscriber` has subscribed to. */

@@ -14,7 +14,7 @@ import { InvalidationSender } from "./invalidation-sender.ts";
 import { OwnWrites, predictedEvent } from "./own-writes.ts";
 import type { RecentChanges } from "./recent-changes.ts";
 import type { TrackedClient } from "./tracked-client.ts";
-import type { TrackingTable } from "./tracking-table.ts";
+import { bytesOfPrefix, type TrackingTable } from "./tracking-table.ts";
 
 export interface TrackingOptions {
   readonly isBroadcast: boolean;
@@ -74,6 +74,7 @@ export class Tracker {
   readonly #reads = new Map<string, PendingRead>();
   #commands = 0;
   #isClosed = false;
+  #prefixBytes = 0;
 
   constructor(host: TrackerHost, client: TrackedClient, options: TrackingOptions) {
     this.#host = host;
@@ -91,12 +92,18 @@ export class Tracker {
     return `t${this.sender.isBroken ? "R" : ""}${this.options.isBroadcast ? "B" : ""}`;
   }
 
+  /** The memory of the client's keys and prefixes. */
+  get bytes(): number {
+    return this.#prefixBytes + this.#host.table.bytesOf(this);
+  }
+
   configure(options: TrackingOptions): void {
     this.options = options;
     if (options.skipsOwnWrites) this.ownWrites ??= new OwnWrites((keys) => this.#invalidateCached(keys));
     else this.ownWrites = undefined;
     this.sender.redirectTo(options.redirect);
     for (const prefix of options.prefixes) {
+      if (!this.prefixes.has(prefix)) this.#prefixBytes += bytesOfPrefix(prefix);
       this.prefixes.add(prefix);
       this.#host.table.addPrefix(prefix, this);
     }

@@ -1,11 +1,14 @@
 /** The subcommands of CLIENT for client-side caching. */
+
 import { bytesOfName, nameOfBytes } from "../../../lib/bytes.ts";
+import { USE } from "../../../memory/uses.ts";
 import { type Arguments, optionName, parseCount, shownText } from "../../../redis/arguments.ts";
-import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { CommandError, NOT_AN_INTEGER, OUT_OF_MEMORY, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { CHANNEL, checkReceiver } from "./invalidation-sender.ts";
 import type { Tracker, TrackingOptions } from "./tracker.ts";
+import { bytesOfPrefix } from "./tracking-table.ts";
 
 const COMMON = {
   flags: ["noscript", "loading", "stale"],
@@ -87,7 +90,13 @@ function setTracking(context: CommandContext, args: Arguments, position: number)
     else if (!server.features.isActive("effects")) context.error(position, NEEDS_LEVEL);
     else {
       const prefixes = options.isBroadcast && options.prefixes.length === 0 ? [""] : options.prefixes;
-      server.tracking.enable(context, { ...options, prefixes }, () => context.simple(position, "OK"));
+      const bytes = prefixes.reduce(
+        (sum, prefix) => sum + bytesOfPrefix(prefix),
+        context.tracker?.bytes ?? 0,
+      );
+      if (prefixes.length > 0 && !context.memory.keep(USE.trackedKeys, bytes))
+        context.error(position, OUT_OF_MEMORY);
+      else server.tracking.enable(context, { ...options, prefixes }, () => context.simple(position, "OK"));
     }
   };
   const isLocal = server.connection(options.redirect) !== undefined;

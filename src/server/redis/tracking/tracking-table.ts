@@ -1,10 +1,20 @@
+/** The memory of a key or prefix besides its name, and of each client that tracks it. */
+const KEY_BYTES = 300;
+const ITEM_BYTES = 100;
+
+export function bytesOfPrefix(prefix: string): number {
+  return KEY_BYTES + ITEM_BYTES + prefix.length;
+}
+
 /**
  * Which clients may have cached which keys. Names have one character for each byte. As in Redis, the database
  * plays no part.
  */
 export class TrackingTable<Client> {
-  /** The length of all key names. */
+  /** The memory of all keys. */
   bytes = 0;
+  /** The number of pairs of a key and a client. */
+  itemCount = 0;
   /** The oldest key comes first. */
   readonly #keys = new Map<string, Set<Client>>();
   readonly #keysOf = new Map<Client, Set<string>>();
@@ -22,11 +32,10 @@ export class TrackingTable<Client> {
     return this.#prefixes.size;
   }
 
-  /** The number of pairs of a key and a client. */
-  get itemCount(): number {
-    let count = 0;
-    for (const keys of this.#keysOf.values()) count += keys.size;
-    return count;
+  /** The client's part of `bytes`, in proportion to its keys. */
+  bytesOf(client: Client): number {
+    const count = this.#keysOf.get(client)?.size ?? 0;
+    return count === 0 ? 0 : Math.round((this.bytes * count) / this.itemCount);
   }
 
   has(key: string, client: Client): boolean {
@@ -34,12 +43,14 @@ export class TrackingTable<Client> {
   }
 
   add(key: string, client: Client): void {
-    if (addTo(this.#keys, key, client)) this.bytes += key.length;
+    if (this.has(key, client)) return;
+    this.#count(key, 1, addTo(this.#keys, key, client));
     addTo(this.#keysOf, client, key);
   }
 
   remove(key: string, client: Client): void {
-    if (removeFrom(this.#keys, key, client)) this.bytes -= key.length;
+    if (!this.has(key, client)) return;
+    this.#count(key, -1, removeFrom(this.#keys, key, client));
     removeFrom(this.#keysOf, client, key);
     if (this.#keys.size === 0) this.#oldest = undefined;
   }
@@ -68,6 +79,12 @@ export class TrackingTable<Client> {
     this.#oldest ??= this.#keys.keys();
     const key: string = this.#oldest.next().value;
     for (const client of this.#keys.get(key)!) evict(key, client);
+  }
+
+  #count({ length }: string, change: number, isOnlyClient: boolean): void {
+    this.itemCount += change;
+    // Each client may have its own copy of the name.
+    this.bytes += change * (ITEM_BYTES + length + (isOnlyClient ? KEY_BYTES : 0));
   }
 
   #countLength({ length }: string, change: number): void {

@@ -5,6 +5,7 @@
 import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
 import { FLUSH_EVENT } from "../../../data/key-events.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
+import type { MemoryAccount } from "../../../memory/memory-account.ts";
 import type { Access } from "../../../net/access.ts";
 import { mayUseKeyspace } from "../databases/keyspace-access.ts";
 import type { Settings } from "../diagnostics/settings.ts";
@@ -17,13 +18,14 @@ import { TrackingTable } from "./tracking-table.ts";
 
 export interface TrackingServer extends KeyFeedServer {
   readonly access: Access;
+  readonly memory: Pick<MemoryAccount, "maxBytes">;
   readonly settings: Pick<Settings, "trackedKeysMax">;
 }
 
 type TrackingClient = TrackedClient & { tracker: Tracker | undefined };
 
-/** The limit for the names of all tracked keys, whatever `tracking-table-max-keys` says. */
-const TABLE_BYTES_MAX = 128 * 1024 * 1024;
+/** The share of the node's account that the table may take, whatever `tracking-table-max-keys` says. */
+const TABLE_SHARE = 1 / 4;
 const EVERYTHING = { isOnlyExpiry: false, extras: "" };
 
 export class Tracking implements TrackerHost {
@@ -80,7 +82,7 @@ export class Tracking implements TrackerHost {
   evict(): void {
     const { table } = this;
     const keysMax = this.#server.settings.trackedKeysMax || Number.POSITIVE_INFINITY;
-    while (table.keyCount > keysMax || table.bytes > TABLE_BYTES_MAX)
+    while (table.keyCount > keysMax || table.bytes > TABLE_SHARE * this.#server.memory.maxBytes)
       table.evictOldest((key, tracker) => tracker.invalidate([key]));
   }
 

@@ -1,0 +1,194 @@
+import { expect, test } from "bun:test";
+import { memoryAccount } from "../../test/support/memory-account.ts";
+import { nextRandom } from "../../test/support/seed.ts";
+import { STALL_MS_MAX } from "./memory-account.ts";
+import { USE, type Use } from "./uses.ts";
+
+const MIB = 1024 * 1024;
+
+function setUp(maxMib: number) {
+  const ends: (() => void)[] = [];
+  const account = memoryAccount(maxMib * MIB, { endOfTurn: (callback) => void ends.push(callback) });
+  const closed: string[] = [];
+  const granted: string[] = [];
+  let nowMs = 0;
+  const connect = (name: string, use: Use = USE.requests, mib = 0) => {
+    const holder = {
+      movedBytes: 0,
+      unreadBytes: 0,
+      awaitsClient: false,
+      disconnect() {
+        closed.push(name);
+        holder.unreadBytes = 0;
+        holding.close();
+      },
+    };
+    const holding = account.open(holder);
+    holding.add(use, mib * MIB);
+    const ask = (bytes: number) => {
+      const attempt = () => {
+        if (!holding.request(bytes, attempt)) return;
+        holding.add(USE.requests, bytes);
+        granted.push(name);
+      };
+      attempt();
+    };
+    const finish = () => {
+      holding.set(USE.requests, 0);
+      holding.settle();
+    };
+    return { holder, holding, ask, finish };
+  };
+  const endTurn = () => {
+    for (const end of ends.splice(0)) end();
+  };
+  const pass = (ms: number, stepMs = 100) => {
+    for (const untilMs = nowMs + ms; nowMs <= untilMs; nowMs += stepMs) account.sweep(nowMs);
+  };
+  return { account, connect, closed, granted, endTurn, pass };
+}
+
+test("large requests wait in the order of their arrival, one may borrow, and small ones pass", () => {
+  const { account, connect, granted, endTurn } = setUp(10);
+  const [a, b, c, d, small] = ["a", "b", "c", "d", "small"].map((name) => connect(name));
+  for (const client of [a, b, c]) client!.ask(8 * MIB);
+  d!.ask(MIB);
+  small!.ask(1000);
+  expect(granted).toEqual(["a", "small"]);
+  endTurn();
+  endTurn();
+  expect(granted.slice(2)).toEqual(["b"]);
+  a!.finish();
+  endTurn();
+  expect([granted.length, account.waiting]).toEqual([3, 2]);
+  b!.finish();
+  endTurn();
+  expect(granted.slice(3)).toEqual(["c", "d"]);
+});
+
+test("the borrower keeps its right while it resumes, and passes those that wait for it", () => {
+  const { connect, granted, endTurn } = setUp(1);
+  const [borrower, other] = [connect("borrower", USE.replies, 2), connect("other")];
+  borrower.holding.request(MIB, () => {});
+  other.ask(MIB);
+  borrower.ask(MIB);
+  endTurn();
+  expect(granted).toEqual(["borrower"]);
+  borrower.holding.close();
+  const settles = connect("settles");
+  connect("full", USE.input, 1);
+  endTurn();
+  const resume = () => {
+    settles.holding.settle();
+    settles.ask(MIB);
+  };
+  settles.holding.request(MIB, resume);
+  other.finish();
+  endTurn();
+  expect(granted).toEqual(["borrower", "other", "settles"]);
+});
+
+test("requests that grow in steps all finish, within the account and one largest request", () => {
+  const random = nextRandom();
+  const STEPS_MAX = 16;
+  const { account, connect, endTurn } = setUp(8);
+  const clients = Array.from({ length: 100 }, (_, i) => ({
+    ...connect(String(i)),
+    steps: 1 + random.below(STEPS_MAX),
+    isWaiting: false,
+  }));
+  for (let turn = 0; clients.length > 0; turn++) {
+    expect(turn).toBeLessThan(1e6);
+    const at = random.below(clients.length);
+    const client = clients[at]!;
+    const grow = () => {
+      client.isWaiting = !client.holding.request(MIB, grow);
+      if (client.isWaiting) return;
+      client.holding.add(USE.requests, MIB);
+      client.steps--;
+    };
+    if (client.steps === 0) clients.splice(at, 1)[0]!.finish();
+    else if (!client.isWaiting && random.below(50) === 0) clients.splice(at, 1)[0]!.holding.close();
+    else if (!client.isWaiting) grow();
+    if (random.below(4) === 0) endTurn();
+    if (account.usedBytes > (8 + STEPS_MAX) * MIB) throw new Error(`${account.usedBytes} bytes are in use`);
+  }
+  expect([account.usedBytes, account.waiting]).toEqual([0, 0]);
+});
+
+test("stalled clients are closed after ten seconds, largest first, and only as many as needed", () => {
+  const { connect, closed, pass } = setUp(20);
+  const sizes = { small: 2, large: 6, medium: 4, slow: 7, waitsForNode: 1 };
+  const clients = Object.fromEntries(
+    Object.entries(sizes).map(([name, mib]) => [name, connect(name, USE.output, mib)]),
+  );
+  for (const name of ["small", "large", "medium", "slow"]) clients[name]!.holder.awaitsClient = true;
+  const wait = (ms: number) => {
+    for (let passed = 0; passed < ms; passed += 1000) {
+      clients.slow!.holder.movedBytes += 10_000;
+      pass(900);
+    }
+  };
+  connect("waiter").ask(8 * MIB);
+  wait(STALL_MS_MAX - 1000);
+  expect(closed).toEqual([]);
+  wait(5 * STALL_MS_MAX);
+  expect(closed).toEqual(["large", "medium"]);
+});
+
+test("a stalled client stays while there is room, and is not blamed for a pause of the node", () => {
+  const { connect, closed, pass } = setUp(20);
+  const idle = connect("idle", USE.transactions, 10);
+  idle.holder.awaitsClient = true;
+  pass(3 * STALL_MS_MAX);
+  idle.holder.movedBytes += MIB;
+  connect("waiter").ask(11 * MIB);
+  pass(4 * STALL_MS_MAX, STALL_MS_MAX);
+  expect(closed).toEqual([]);
+  pass(STALL_MS_MAX);
+  expect(closed).toEqual(["idle"]);
+});
+
+test("the subscribers that are furthest behind are closed, but not for the memory of others", () => {
+  const { account, connect, closed } = setUp(16);
+  for (const [name, mib] of Object.entries({ a: 3, b: 9, c: 5 })) {
+    const { holder, holding } = connect(name, USE.messages, mib);
+    holder.unreadBytes = mib * MIB;
+    holding.hasMessages = true;
+  }
+  account.shed();
+  expect(closed).toEqual(["b"]);
+  connect("writer", USE.requests, 30);
+  account.shed();
+  expect(closed).toEqual(["b", "c"]);
+});
+
+test("beyond the overdraft, clients that read nothing are closed at once", () => {
+  const { connect, closed, pass } = setUp(4);
+  for (const [name, mib] of Object.entries({ a: 2, b: 4, reads: 5 })) {
+    const { holder } = connect(name, USE.output, mib);
+    holder.unreadBytes = mib * MIB;
+    if (name === "reads") holder.movedBytes = 1;
+  }
+  pass(0);
+  expect(closed).toEqual(["b"]);
+});
+
+test("a shared message is charged once, until its last holder has sent it", () => {
+  const { account } = setUp(1);
+  const message = new Uint8Array(1000);
+  const charged = ([1, 1, -1, -1] as const).map((change) => {
+    account.share(message, change);
+    return account.usedBytes;
+  });
+  expect(charged).toEqual([1000, 1000, 1000, 0]);
+});
+
+test("lasting state is refused if it does not fit, unless it is small or the only transaction", () => {
+  const { connect } = setUp(8);
+  const [a, b, c] = ["a", "b", "c"].map((name) => connect(name).holding);
+  expect([a!.keep(USE.subscriptions, 3 * MIB), b!.keep(USE.watchedKeys, 2 * MIB)]).toEqual([true, false]);
+  a!.close();
+  expect([10, 20].map((mib) => b!.keep(USE.transactions, mib * MIB))).toEqual([true, true]);
+  expect([MIB, 1000].map((bytes) => c!.keep(USE.transactions, bytes))).toEqual([false, true]);
+});

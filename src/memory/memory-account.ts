@@ -1,0 +1,342 @@
+/**
+ * The one account for all memory that clients can make a node use (`docs/internals/decisions/memory.md`).
+ * Each connection has a `Holding` on it. For example, a client announces a value of 8 MB. Its connection
+ * requests that much, and stops reading until the request is granted.
+ *
+ * Charges never fail, because they record memory that is already in use. The account bounds the total in
+ * four ways:
+ *
+ * - Large requests and replies wait in one line until there is room. Small ones never wait.
+ * - Partly served requests may fill the account and then wait for each other. So the first in line may
+ *   borrow beyond the limit, one holding at a time, until its request is finished.
+ * - State that stays for as long as a client likes, such as a subscription, is refused if it does not fit.
+ * - Connections are closed if their clients do not do their part: see `sweep` and `shed`.
+ */
+import type { Clock } from "../env/env.ts";
+import { USE, USE_NAMES, type Use, type UseName } from "./uses.ts";
+
+const KIB = 1024;
+/** The range of `smallBytes`. An unauthenticated client may send no more than the minimum. */
+const SMALL_BYTES_MAX = 64 * KIB;
+const SMALL_BYTES_MIN = 16 * KIB;
+/** A client makes progress if it sends or reads `PROGRESS_BYTES` within `STALL_MS_MAX`. */
+export const STALL_MS_MAX = 10_000;
+const PROGRESS_BYTES = 64 * KIB;
+/** A longer time between two sweeps is a stall of this node, for which no client is to blame. */
+const SWEEP_GAP_MS_MAX = 1000;
+/** Subscribers that fall behind keep this share of the account, even if it is empty. */
+const MESSAGES_SHARE = 1 / 4;
+/** `onGarbage` is called each time that this much memory has been released. */
+const GARBAGE_BYTES = 4096 * KIB;
+
+export interface MemoryAccountOptions {
+  readonly maxBytes: number;
+  /** By how much the largest request and its reply can exceed `maxBytes`. */
+  readonly overdraftBytes: number;
+  /** Released memory stays resident until the next garbage collection, which this function may start. */
+  readonly onGarbage?: (() => void) | undefined;
+}
+
+/** The connection that owns a holding. */
+export interface Holder {
+  /** All bytes that the client has sent and read so far. */
+  readonly movedBytes: number;
+  /** The replies and messages that the client has not read. */
+  readonly unreadBytes: number;
+  /** Whether the next step is the client's: to send more, or to read. */
+  readonly awaitsClient: boolean;
+  /** Logs the reason, and closes the connection and its holding at once. */
+  disconnect(reason: string): void;
+}
+
+export class MemoryAccount {
+  readonly maxBytes: number;
+  usedBytes = 0;
+  /** How many requests had to wait for memory, and how many connections were closed to free some. */
+  waits = 0;
+  disconnects = 0;
+  readonly #options: MemoryAccountOptions;
+  readonly #clock: Pick<Clock, "endOfTurn">;
+  readonly #bytes = new Float64Array(USE_NAMES.length);
+  readonly #holdings = new Set<Holding>();
+  /** The waiting requests in the order of their arrival, by the function that resumes each. */
+  readonly #line = new Map<() => void, { readonly holding: Holding; readonly bytes: number }>();
+  #borrower: Holding | undefined;
+  /** The holding whose turn it is, while it resumes. */
+  #resumed: Holding | undefined;
+  #isScheduled = false;
+  readonly #gauges: { readonly use: Use; readonly read: () => number; bytes: number }[] = [];
+  /** For each message that several connections share, the number of those that have not sent it yet. */
+  readonly #shared = new Map<Uint8Array, number>();
+  #garbageBytes = 0;
+  #sweptMs = Number.POSITIVE_INFINITY;
+
+  constructor(clock: Pick<Clock, "endOfTurn">, options: MemoryAccountOptions) {
+    this.#clock = clock;
+    this.#options = options;
+    this.maxBytes = options.maxBytes;
+  }
+
+  /** Whether connections should keep as little as they can. */
+  get isShort(): boolean {
+    return this.usedBytes >= this.maxBytes || this.#line.size > 0;
+  }
+
+  /** What each holding may use without waiting. That makes half of the account for all of them together. */
+  get smallBytes(): number {
+    return Math.max(SMALL_BYTES_MIN, Math.min(SMALL_BYTES_MAX, this.maxBytes / 2 / this.#holdings.size));
+  }
+
+  get waiting(): number {
+    return this.#line.size;
+  }
+
+  get uses(): Record<UseName, number> {
+    return Object.fromEntries(USE_NAMES.map((name) => [name, this.#bytes[USE[name]]!])) as never;
+  }
+
+  /** The memory that no request in flight will release. */
+  get keptBytes(): number {
+    const bytes = this.#bytes;
+    const watching = bytes[USE.subscriptions]! + bytes[USE.watchedKeys]! + bytes[USE.trackedKeys]!;
+    return watching + bytes[USE.transactions]! + bytes[USE.pausedReads]!;
+  }
+
+  open(holder: Holder): Holding {
+    const holding = new Holding(this, holder);
+    this.#holdings.add(holding);
+    return holding;
+  }
+
+  /** Charges `bytes`, or releases them if the number is negative. */
+  add(use: Use, bytes: number): void {
+    this.#bytes[use]! += bytes;
+    this.usedBytes += bytes;
+    if (bytes >= 0) return;
+    this.discard(-bytes);
+    this.#schedule();
+  }
+
+  /** Reports memory that was in use only for a moment, and so was never charged. */
+  discard(bytes: number): void {
+    this.#garbageBytes += bytes;
+    if (this.#garbageBytes < GARBAGE_BYTES) return;
+    this.#garbageBytes = 0;
+    this.#options.onGarbage?.();
+  }
+
+  /** Charges what `read` returns, as of the latest sweep. For memory that has a limit of its own. */
+  gauge(use: Use, read: () => number): void {
+    this.#gauges.push({ use, read, bytes: 0 });
+  }
+
+  /** Adds or removes a connection that holds `message`, which is charged once for all of them. */
+  share(message: Uint8Array, change: 1 | -1): void {
+    const holders = (this.#shared.get(message) ?? 0) + change;
+    if (holders === 0) this.#shared.delete(message);
+    else this.#shared.set(message, holders);
+    if (holders === Math.max(0, change)) this.add(USE.messages, change * message.length);
+  }
+
+  /**
+   * Closes the subscribers that are furthest behind, while their messages do not fit. A publisher must not
+   * wait for them.
+   */
+  shed(): void {
+    while (this.usedBytes > this.maxBytes && this.#bytes[USE.messages]! > MESSAGES_SHARE * this.maxBytes)
+      if (!this.#closeFurthestBehind((holding) => holding.hasMessages)) return;
+  }
+
+  /** Closes the connections whose clients keep others waiting. Call it several times a second. */
+  sweep(nowMs: number): void {
+    for (const gauge of this.#gauges) {
+      const bytes = gauge.read();
+      this.add(gauge.use, bytes - gauge.bytes);
+      gauge.bytes = bytes;
+    }
+    const elapsedMs = Math.max(0, Math.min(nowMs - this.#sweptMs, SWEEP_GAP_MS_MAX));
+    this.#sweptMs = nowMs;
+    const { smallBytes } = this;
+    const stalled: Holding[] = [];
+    for (const holding of this.#holdings)
+      if (holding.stalledMs(elapsedMs, smallBytes) >= STALL_MS_MAX) stalled.push(holding);
+    let wantedBytes = 0;
+    for (const { bytes } of this.#line.values()) wantedBytes += bytes;
+    for (const holding of stalled.sort((a, b) => b.bytes - a.bytes)) {
+      if (this.usedBytes + wantedBytes <= this.maxBytes) break;
+      this.#disconnect(holding, `holds ${holding.bytes} bytes, and has made no progress for 10 s`);
+    }
+    // The reply of a write cannot wait for room, because its size is unknown until the write has happened.
+    while (this.#bytes[USE.output]! > this.maxBytes + this.#options.overdraftBytes)
+      if (!this.#closeFurthestBehind((holding) => holding.isIdle)) return;
+  }
+
+  /** See `Holding.fits`. */
+  hasRoom(holding: Holding, bytes: number): boolean {
+    if (holding === this.#borrower) return true;
+    return (this.#line.size === 0 || holding === this.#resumed) && this.usedBytes + bytes <= this.maxBytes;
+  }
+
+  /** See `Holding.request`. */
+  enqueue(holding: Holding, bytes: number, resume: () => void): void {
+    if (!this.#line.has(resume)) this.waits++;
+    this.#line.set(resume, { holding, bytes });
+    this.#schedule();
+  }
+
+  /** Lets the next in line borrow, if `holding` is the borrower and has had its turn. */
+  repay(holding: Holding): void {
+    if (holding !== this.#borrower || holding === this.#resumed) return;
+    this.#borrower = undefined;
+    this.#schedule();
+  }
+
+  /** See `Holding.close`. */
+  remove(holding: Holding): void {
+    this.#holdings.delete(holding);
+    for (const [resume, waiter] of this.#line) if (waiter.holding === holding) this.#line.delete(resume);
+    if (holding === this.#borrower) this.#borrower = undefined;
+    this.#schedule();
+  }
+
+  #closeFurthestBehind(isCandidate: (holding: Holding) => boolean): boolean {
+    let worst: Holding | undefined;
+    for (const holding of this.#holdings)
+      if (holding.holder.unreadBytes > (worst?.holder.unreadBytes ?? 0) && isCandidate(holding))
+        worst = holding;
+    if (worst !== undefined) this.#disconnect(worst, `has not read ${worst.holder.unreadBytes} bytes`);
+    return worst !== undefined;
+  }
+
+  #disconnect(holding: Holding, fault: string): void {
+    this.disconnects++;
+    holding.holder.disconnect(`the node is short of memory (--memory-mib), and this client ${fault}`);
+  }
+
+  #schedule(): void {
+    if (this.#line.size === 0 || this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#clock.endOfTurn(this.#serveLine);
+  }
+
+  readonly #serveLine = (): void => {
+    this.#isScheduled = false;
+    // A request that joins the line meanwhile waits for the next turn, so that other work can run.
+    let left = this.#line.size;
+    let isBlocked = false;
+    for (const [resume, { holding, bytes }] of this.#line) {
+      if (left-- === 0) return;
+      // The borrower passes the others, because they wait for it.
+      if (holding !== this.#borrower) {
+        const lacksRoom = this.usedBytes + bytes > this.maxBytes;
+        isBlocked ||= lacksRoom && this.#borrower !== undefined;
+        if (isBlocked) continue;
+        if (lacksRoom) this.#borrower = holding;
+      }
+      this.#line.delete(resume);
+      this.#resumed = holding;
+      resume();
+      this.#resumed = undefined;
+      holding.settle();
+    }
+  };
+}
+
+/** What one connection, or one HTTP request, has charged to the account. */
+export class Holding {
+  readonly account: MemoryAccount;
+  readonly holder: Holder;
+  bytes = 0;
+  /** Whether published messages are among the client's unread bytes. */
+  hasMessages = false;
+  /** Whether the client has sent and read nothing between the last two sweeps. */
+  isIdle = false;
+  readonly #bytes = new Float64Array(USE_NAMES.length);
+  #isClosed = false;
+  #stalledMs = 0;
+  /** `Holder.movedBytes` at the last sweep, and at the last progress. */
+  #sweptBytes = 0;
+  #progressBytes = 0;
+
+  constructor(account: MemoryAccount, holder: Holder) {
+    this.account = account;
+    this.holder = holder;
+  }
+
+  /** The memory of requests and their replies, which returns once the client has read those replies. */
+  get workBytes(): number {
+    const bytes = this.#bytes;
+    return bytes[USE.requests]! + bytes[USE.replies]! + bytes[USE.output]! + bytes[USE.messages]!;
+  }
+
+  /** Charges `bytes`, or releases them if the number is negative. Does nothing after `close`. */
+  add(use: Use, bytes: number): void {
+    if (bytes === 0 || this.#isClosed) return;
+    this.#bytes[use]! += bytes;
+    this.bytes += bytes;
+    this.account.add(use, bytes);
+  }
+
+  set(use: Use, bytes: number): void {
+    this.add(use, bytes - this.#bytes[use]!);
+  }
+
+  /** Whether `bytes` more may be charged now. */
+  fits(bytes: number): boolean {
+    const { account } = this;
+    if (account.hasRoom(this, bytes) || this.#isClosed) return true;
+    return Math.max(bytes, this.#bytes[USE.replies]!) <= account.smallBytes;
+  }
+
+  /**
+   * Like `fits`, but joins the line if the answer is no. When its turn has come, `resume` must request again
+   * and charge the bytes before it returns. It is not called after `close`.
+   */
+  request(bytes: number, resume: () => void): boolean {
+    if (this.fits(bytes)) return true;
+    this.account.enqueue(this, bytes, resume);
+    return false;
+  }
+
+  /** Ends the right to borrow once the request is finished. Call it between requests. */
+  settle(): void {
+    if (this.workBytes <= this.account.smallBytes) this.account.repay(this);
+  }
+
+  /**
+   * Sets `use` to `bytes` of state that the client may keep for any time, or returns `false` if that does not
+   * fit. One client may keep more than the account has, if the others keep little.
+   */
+  keep(use: Use, bytes: number): boolean {
+    const { keptBytes, maxBytes, smallBytes } = this.account;
+    const isAlone = use === USE.transactions && keptBytes - this.#bytes[use]! < maxBytes / 8;
+    // An open transaction can be ended by closing its connection, so it may fill the whole account.
+    const isFitting =
+      use === USE.transactions ? keptBytes < maxBytes : keptBytes - this.#bytes[use]! + bytes <= maxBytes / 2;
+    if (!isFitting && !isAlone && bytes > smallBytes) return false;
+    this.set(use, bytes);
+    return true;
+  }
+
+  /** For how long the client has held more than `smallBytes` without progress, as of this sweep. */
+  stalledMs(elapsedMs: number, smallBytes: number): number {
+    const { movedBytes, awaitsClient } = this.holder;
+    this.isIdle = movedBytes === this.#sweptBytes;
+    this.#sweptBytes = movedBytes;
+    const heldBytes = this.workBytes + this.#bytes[USE.input]! + this.#bytes[USE.transactions]!;
+    if (awaitsClient && heldBytes > smallBytes && movedBytes < this.#progressBytes + PROGRESS_BYTES) {
+      this.#stalledMs += elapsedMs;
+    } else {
+      this.#stalledMs = 0;
+      this.#progressBytes = movedBytes;
+    }
+    return this.#stalledMs;
+  }
+
+  /** Releases everything, and leaves the line. */
+  close(): void {
+    for (const name of USE_NAMES) this.set(USE[name], 0);
+    this.#isClosed = true;
+    this.account.remove(this);
+  }
+}

@@ -1,0 +1,233 @@
+/** The accounting of memory, on nodes whose account is far smaller than what their clients ask for. */
+import { afterEach, describe, expect, test } from "bun:test";
+import { ASK_TOPOLOGY, NO_SESSION } from "../../protocol/messages.ts";
+import { utf8 } from "../../src/lib/bytes.ts";
+import { MemoryAccount } from "../../src/memory/memory-account.ts";
+import { CONNECTION_BYTES } from "../../src/net/connection-memory.ts";
+import { OUT_OF_MEMORY } from "../../src/redis/errors.ts";
+import { eventually } from "../support/eventually.ts";
+import { BinaryClient } from "../support/server/binary-client.ts";
+import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
+import { pushableClock } from "../support/server/pushable-clock.ts";
+import { RespClient, type Word } from "../support/server/resp-client.ts";
+import { waitFor } from "../support/server/wait-for.ts";
+
+const MIB = 1024 * 1024;
+const ACCOUNT_BYTES = 2 * MIB;
+const VALUE = "x".repeat(MIB);
+const BULK = `$${MIB}\r\n${VALUE}`;
+const CLIENTS = 12;
+
+const running: MemoryNode[] = [];
+const sockets: { close(): void }[] = [];
+afterEach(async () => {
+  for (const socket of sockets.splice(0)) socket.close();
+  await Promise.all(running.splice(0).map(({ node }) => node.stop()));
+});
+
+/** With several nodes, the clients are on a follower. */
+async function start(count = 1, options = {}) {
+  const clock = pushableClock();
+  const server = { accountBytes: ACCOUNT_BYTES, sweepMs: 5, stopMsMax: 200 };
+  const nodes = await startMemoryNodes(count, { clock, server, http: true, ...options });
+  running.push(...nodes);
+  const connect = async (port: number) => {
+    const client = await RespClient.connect(port);
+    sockets.push(client.raw);
+    return client;
+  };
+  const isLeader = async ({ port }: MemoryNode) =>
+    (await (await connect(port)).call("ROLE")).includes("master");
+  const node = count > 1 && (await isLeader(nodes[0]!)) ? nodes[1]! : nodes[0]!;
+  const admin = await connect(node.port);
+  const info = async () => {
+    const fields = (await admin.call("INFO", "memory")).matchAll(/flotilla_(\w+):(-?\d+)/g);
+    return Object.fromEntries<number>([...fields].map(([, name, value]) => [name!, Number(value)]));
+  };
+  return {
+    ...node,
+    clock,
+    admin,
+    info,
+    clients: (n = CLIENTS) => Promise.all(Array.from({ length: n }, () => connect(node.port))),
+    /** Waits until the open connections hold nothing. INFO itself is a request in flight. */
+    expectEmpty: () =>
+      eventually("the account returns to zero", async () => {
+        const held = Object.entries(await info()).filter(
+          ([name, bytes]) =>
+            name.startsWith("account_") &&
+            !/connections|scripts/.test(name) &&
+            Math.abs(bytes) > (/requests|input/.test(name) ? 1024 : 0),
+        );
+        return held.length === 0;
+      }),
+  };
+}
+
+/** The most that any account has held while `work` ran. */
+async function peakDuring(work: () => Promise<unknown>): Promise<number> {
+  const { add } = MemoryAccount.prototype;
+  let peak = 0;
+  MemoryAccount.prototype.add = function (this: MemoryAccount, use, bytes) {
+    add.call(this, use, bytes);
+    peak = Math.max(peak, this.usedBytes - this.uses.input - this.uses.peers);
+  };
+  await work().finally(() => {
+    MemoryAccount.prototype.add = add;
+  });
+  return peak;
+}
+
+const KEYS = ["a", "b", "c"];
+const ARRAY = `*3\r\n${BULK}\r\n${BULK}\r\n${BULK}`;
+const COMMANDS: Record<string, [commands: Word[][], replies: string[]]> = {
+  GET: [KEYS.map((key) => ["GET", key]), [BULK, BULK, BULK]],
+  HGET: [[["HGET", "hash", "f"]], [BULK]],
+  MGET: [[["MGET", ...KEYS]], [ARRAY]],
+  LRANGE: [[["LRANGE", "list", "0", "-1"]], [ARRAY]],
+  SET: [KEYS.map((key) => ["SET", key, VALUE]), ["+OK", "+OK", "+OK"]],
+  MSET: [[["MSET", ...KEYS.flatMap((key) => [key, VALUE])]], ["+OK"]],
+  PUBLISH: [[["PUBLISH", "nobody", VALUE]], [":0"]],
+  MULTI: [
+    [["MULTI"], ["SET", "a", VALUE], ["EXEC"]],
+    ["+OK", "+QUEUED", "*1\r\n+OK"],
+  ],
+};
+
+describe.each([
+  ["a single node", 1, {}],
+  ["a node with four groups", 1, { shards: 4 }],
+  ["a follower", 3, {}],
+])("on %s", (_, count, options) => {
+  test("large Redis commands wait for memory, all get their replies, and the account returns to zero", async () => {
+    const { admin, clients, info, expectEmpty } = await start(count, options);
+    for (const key of KEYS)
+      await admin.pipeline([
+        ["SET", key, VALUE],
+        ["RPUSH", "list", VALUE],
+      ]);
+    await admin.call("HSET", "hash", "f", VALUE);
+    const all = await clients();
+    for (const [name, [commands, replies]] of Object.entries(COMMANDS)) {
+      const ask = async (client: RespClient) => Bun.deepEquals(await client.pipeline(commands), replies);
+      const peak = await peakDuring(async () =>
+        expect([name, await Promise.all(all.map(ask))]).toEqual([name, all.map(() => true)]),
+      );
+      expect([name, peak < 5 * ACCOUNT_BYTES]).toEqual([name, true]);
+      await expectEmpty();
+    }
+    expect((await info()).memory_waits).toBeGreaterThan(CLIENTS);
+    expect((await info()).memory_disconnects).toBe(0);
+  });
+
+  test("so do large requests of the binary protocol and of HTTP", async () => {
+    const { port, httpPort, info, expectEmpty } = await start(count, options);
+    const [key, value] = [utf8("k"), utf8(VALUE)];
+    const binary = async () => {
+      const client = await BinaryClient.connect(port);
+      sockets.push(client.raw);
+      client.send({ ...ASK_TOPOLOGY, forward: true }, 1);
+      await client.next();
+      client.send({ kind: "put", stamp: NO_SESSION, key, value, condition: "always" }, 2);
+      expect((await client.next()).response.kind).toBe("boolean");
+      client.send({ kind: "get", key, consistency: "linearizable" }, 3);
+      expect((await client.next()).response).toHaveProperty("value.length", MIB);
+    };
+    const http = async () => {
+      const url = `http://127.0.0.1:${httpPort}/v1`;
+      expect((await fetch(`${url}/keys/k`, { method: "PUT", body: value })).status).toBe(204);
+      expect((await (await fetch(`${url}/keys/k`)).text()).length).toBe(MIB);
+      const headers = { "content-type": "application/json" };
+      const command = await fetch(`${url}/command`, { method: "POST", headers, body: '["GET","k"]' });
+      expect(await command.json()).toHaveProperty("result.length", MIB);
+    };
+    for (const run of [binary, http]) {
+      const before = (await info()).memory_waits!;
+      const peak = await peakDuring(() => Promise.all(Array.from({ length: CLIENTS }, run)));
+      expect(peak).toBeLessThan(3 * ACCOUNT_BYTES);
+      expect((await info()).memory_waits).toBeGreaterThan(before);
+      await expectEmpty();
+    }
+  });
+});
+
+test("small requests pass clients that have stalled, which are closed after ten seconds with a reason", async () => {
+  const { admin, clients, clock, log, info, expectEmpty } = await start();
+  const [writer, ...stalled] = await clients(4);
+  const stall = `*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${MIB}\r\n${VALUE.slice(MIB / 2)}`;
+  for (const { raw } of stalled.slice(0, 2)) raw.write(stall);
+  await eventually("the account is empty", async () => (await info()).account_requests! > ACCOUNT_BYTES);
+  const written = writer!.call("SET", "k", VALUE);
+  await eventually("the writer waits", async () => (await info()).memory_waiting === 1);
+  expect(
+    await admin.pipeline([
+      ["SET", "a", "1"],
+      ["GET", "a"],
+    ]),
+  ).toEqual(["+OK", "$1\r\n1"]);
+  expect(await admin.call("CLIENT", "LIST")).toMatch(/tot-mem=1\d{6}\b/);
+  await waitFor(() => {
+    clock.push(500);
+    return log.lines.some((line) => line.includes("has made no progress for 10 s"));
+  });
+  expect(await written).toBe("+OK");
+  for (const { raw } of stalled) raw.close();
+  await expectEmpty();
+  await eventually(
+    "two connections are left",
+    async () => (await info()).account_connections === 2 * CONNECTION_BYTES,
+  );
+});
+
+test.each([1000, 100_000])(
+  "a subscriber that falls behind with messages of %d bytes is closed, and one that reads gets all",
+  async (bytes) => {
+    const { admin, clients, log, expectEmpty } = await start();
+    const [reader, ...stalled] = await clients(3);
+    for (const client of [reader!, ...stalled]) await client.call("SUBSCRIBE", "c");
+    for (const { raw } of stalled) raw.pause();
+    const publishes = Array<Word[]>(100_000 / bytes).fill(["PUBLISH", "c", VALUE.slice(0, bytes)]);
+    while ((await admin.pipeline(publishes)).at(-1) !== ":1")
+      for (const _ of publishes) expect((await reader!.next()).length).toBeGreaterThan(bytes);
+    expect(log.lines.filter((line) => line.includes("short of memory"))).toHaveLength(2);
+    reader!.raw.close();
+    await expectEmpty();
+  },
+);
+
+test("a transaction that does not fit changes nothing, and one that is alone may exceed the account", async () => {
+  const { admin, clients, info, expectEmpty } = await start();
+  const [first, second] = await clients(2);
+  const block = (key: string) => [["MULTI"], ...Array<Word[]>(15_000).fill(["INCR", key])];
+  expect((await first!.pipeline(block("a"))).at(-1)).toBe("+QUEUED");
+  expect((await info()).account_transactions).toBeGreaterThan(ACCOUNT_BYTES);
+  expect(await admin.call("CLIENT", "LIST")).toMatch(/multi-mem=\d{7}/);
+  expect(await second!.pipeline(block("b"))).toContain(`-${OUT_OF_MEMORY}`);
+  expect(await second!.call("EXEC")).toStartWith("-EXECABORT");
+  expect(await first!.call("EXEC")).toStartWith("*15000\r\n");
+  expect(await admin.call("MGET", "a", "b")).toBe("*2\r\n$5\r\n15000\r\n$-1");
+  await expectEmpty();
+});
+
+test("subscriptions and watches that do not fit are refused, and tracked keys are invalidated", async () => {
+  const { clients, info, expectEmpty } = await start();
+  const [subscriber, watcher, tracker] = await clients(3);
+  const names = Array.from({ length: 5000 }, (_, i) => `name:${i}`);
+  expect(await subscriber!.call("SUBSCRIBE", ...names)).toBe(`-${OUT_OF_MEMORY}`);
+  await subscriber!.raw.end();
+  const transaction = [["WATCH", ...names], ["MULTI"], ["SET", "k", "v"], ["EXEC"], ["EXISTS", "k"]];
+  expect(await watcher!.pipeline(transaction)).toEqual([`-${OUT_OF_MEMORY}`, "+OK", "+QUEUED", "*-1", ":0"]);
+  await tracker!.pipeline([
+    ["HELLO", "3"],
+    ["CLIENT", "TRACKING", "ON"],
+  ]);
+  tracker!.raw.write(`EXISTS ${names.join(" ")}\r\n`);
+  await tracker!.raw.until(() => tracker!.raw.received.includes("invalidate"));
+  await eventually(
+    "the table is charged",
+    async () => (await info()).account_tracked_keys! > ACCOUNT_BYTES / 8,
+  );
+  expect((await info()).account_tracked_keys).toBeLessThanOrEqual(ACCOUNT_BYTES / 4);
+  tracker!.raw.close();
+  await expectEmpty();
+});
