@@ -14,6 +14,8 @@ x-node: &node
   init: true
   restart: unless-stopped
   stop_grace_period: 60s
+  # Each node sizes itself for this limit. See docs/memory.md.
+  mem_limit: 1g
   ulimits:
     nofile: 65536
   depends_on:

@@ -7,6 +7,7 @@ import { addSettingFlags, allSettings, Settings } from "../node/command-line/set
 import type { Variables } from "../node/command-line/settings-variables.ts";
 import { DEFAULT_HOST, DEFAULT_PORT } from "../settings/config.ts";
 import type { SettingKey, SettingTexts } from "../settings/node-settings.ts";
+import type { GivenSettings } from "../settings/plain-settings.ts";
 import { flagOf } from "../settings/setting.ts";
 import { timingsOf } from "../settings/timings.ts";
 
@@ -29,6 +30,8 @@ export interface ClusterOptions {
   readonly certs: string | undefined;
   /** The flags that every node gets. */
   readonly nodeFlags: readonly string[];
+  /** The settings that bound a node's share of the memory, if they are given. */
+  readonly memory: Pick<GivenSettings, "memoryMib" | "blockCacheMib">;
   /** A node that takes longer than this to stop is killed. It gives up by itself before that. */
   readonly stopMsMax: number;
 }
@@ -110,7 +113,7 @@ export function parseClusterOptions(argv: readonly string[]): ClusterOptions {
   const settings = new Settings(flags);
   const passedOn: readonly SettingKey[] = ["host", "logLevel", ...SHARED_SETTINGS];
   for (const key of passedOn) settings.get(key);
-  settings.plain();
+  const { memoryMib, blockCacheMib } = settings.plain();
   // Existing nodes may remember their certificates.
   if (settings.getOrDefault("requireTls") && flags.certs === undefined && !existsSync(flags.data)) {
     throw new Stop("--require-tls needs the certificates of the nodes: --certs");
@@ -128,6 +131,7 @@ export function parseClusterOptions(argv: readonly string[]): ClusterOptions {
     logFormat: settings.getOrDefault("logFormat"),
     certs: flags.certs,
     nodeFlags: passedOn.flatMap((key) => flagsFor(key, flags[key])),
+    memory: { memoryMib, blockCacheMib },
     stopMsMax: timingsOf(settings.timings()).stopMsMax + 3_000,
   };
 }

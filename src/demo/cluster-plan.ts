@@ -5,9 +5,12 @@
 import { join } from "node:path";
 import { type DisplacedNode, type LocalNode, localClusterIn } from "../cluster/local-cluster.ts";
 import type { FileSystem } from "../env/env.ts";
+import { systemLimits } from "../env/system-limits.ts";
 import { formatAddress, parseAddress } from "../lib/address.ts";
 import { ownCommand } from "../lib/own-command.ts";
+import { BLOCK_CACHE_SHARE_MAX } from "../memory/memory-shares.ts";
 import { DEFAULT_HOST, DEFAULT_PORT, reachableHost } from "../settings/config.ts";
+import { MEMORY_MIB_MIN } from "../settings/plain-settings.ts";
 import { type ClusterOptions, DEFAULT_NODES } from "./cluster-options.ts";
 
 /** A node to start, and the arguments of `bun run node` for it. */
@@ -20,6 +23,30 @@ export interface PlannedNode {
 
 /** `complain` gets sentences for the user. */
 export function planNodes(
+  fs: FileSystem,
+  options: ClusterOptions,
+  complain: (line: string) => void,
+): readonly PlannedNode[] {
+  const nodes = chooseNodes(fs, options, complain);
+  const flags = memoryFlags(options, nodes.length);
+  return nodes.map((node) => ({ ...node, args: [...node.args, ...flags] }));
+}
+
+/**
+ * The flag that gives each of `count` nodes an equal share of the machine, unless the user has set it. The
+ * share is large enough for `--block-cache-mib`, so that the launcher's choice does not stop the nodes.
+ */
+export function memoryFlags(
+  { memory: { memoryMib, blockCacheMib = 0 } }: Pick<ClusterOptions, "memory">,
+  count: number,
+  machineBytes = systemLimits().memoryBytes,
+): readonly string[] {
+  if (memoryMib !== undefined) return [];
+  const share = Math.floor(machineBytes / 2 ** 20 / count);
+  return ["--memory-mib", String(Math.max(share, blockCacheMib / BLOCK_CACHE_SHARE_MAX, MEMORY_MIB_MIN))];
+}
+
+function chooseNodes(
   fs: FileSystem,
   options: ClusterOptions,
   complain: (line: string) => void,

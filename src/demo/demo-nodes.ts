@@ -7,7 +7,7 @@ import { formatAddress, parseAddress } from "../lib/address.ts";
 import { DEFAULT_HOST } from "../settings/config.ts";
 import { freePortFor, type HttpNode, withHttpPorts } from "./cluster-http.ts";
 import { parseClusterOptions } from "./cluster-options.ts";
-import { planNodes } from "./cluster-plan.ts";
+import { memoryFlags, planNodes } from "./cluster-plan.ts";
 import { shareSecret } from "./cluster-secret.ts";
 import type { ControllerParts } from "./controller.ts";
 import { isFree } from "./free-ports.ts";
@@ -40,6 +40,7 @@ export function planDemo(fs: FileSystem, firstPort: number, data: string): DemoP
     const directory = join(data, id);
     shareSecret([nodes[0]!.directory, directory]);
     const args = ["--id", id, "--port", String(port), "--data", directory, ...options.nodeFlags];
+    args.push(...memoryFlags(options, nodes.length + 1));
     const tokenFile = join(data, `${id}.token`);
     writeFileSync(tokenFile, token);
     args.push("--join", seeds.join(","), "--join-token-file", tokenFile);
