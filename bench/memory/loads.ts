@@ -1,0 +1,174 @@
+/** The ways in which clients can make a node use memory. */
+import { concatBytes } from "../../src/lib/bytes.ts";
+import {
+  type CountingClient,
+  command,
+  commandOf,
+  type Outcome,
+  type PROTOCOLS,
+  type Protocol,
+} from "./crowd.ts";
+
+const MB = 1_000_000;
+export const LARGE_VALUE = new Uint8Array(8 * MB).fill(120);
+export const MEDIUM_VALUE = LARGE_VALUE.subarray(0, MB / 10);
+export const MEDIUM_KEYS = Array.from({ length: 300 }, (_, i) => `medium:${i}`);
+/** How long the clients of some loads wait before they read or leave. */
+const STALL_MS = 2000;
+
+export interface Crowd {
+  readonly clients: readonly CountingClient[];
+  readonly protocol: Protocol;
+  /** One more Redis client. */
+  readonly other: CountingClient;
+  /** Freezes a node that neither leads nor has the clients. Does nothing on a single node. */
+  pauseThirdNode(): void;
+}
+
+export interface Load {
+  readonly protocols: readonly (keyof typeof PROTOCOLS)[];
+  /** Whether the clients do their part, so that each must get its reply. */
+  readonly isNormal?: true;
+  run(crowd: Crowd): Promise<readonly Outcome[]>;
+}
+
+const ALL = ["Redis", "binary", "HTTP"] as const;
+const REDIS = ["Redis"] as const;
+
+export const LOADS: Readonly<Record<string, Load>> = {
+  "large reads": {
+    protocols: ALL,
+    isNormal: true,
+    run: ({ clients, protocol }) => late(clients, protocol.get("large"), LARGE_VALUE.length),
+  },
+  "large writes": { protocols: ALL, isNormal: true, run: writeLarge },
+  "large writes, paused node": {
+    protocols: REDIS,
+    isNormal: true,
+    run: (crowd) => {
+      crowd.pauseThirdNode();
+      return writeLarge(crowd);
+    },
+  },
+  "unread pipelines": {
+    protocols: ALL,
+    isNormal: true,
+    run: ({ clients, protocol }) =>
+      late(clients, concatBytes(MEDIUM_KEYS.slice(0, 80).map(protocol.get)), 80 * MEDIUM_VALUE.length),
+  },
+  "unfinished requests": {
+    protocols: ALL,
+    run: async ({ clients, protocol }) => {
+      const bytes = protocol.put("k", LARGE_VALUE).subarray(0, 7 * MB);
+      for (const client of clients) void client.ask(bytes);
+      await Bun.sleep(STALL_MS);
+      return [];
+    },
+  },
+  "deep pipelines": {
+    protocols: REDIS,
+    isNormal: true,
+    run: ({ clients }) => {
+      const bytes = concatBytes(names("k", 2000).map((key) => command("SET", key, "v".repeat(200))));
+      return Promise.all(clients.map((client) => client.ask(bytes, 2000 * "+OK\r\n".length)));
+    },
+  },
+  "large MGET": {
+    protocols: REDIS,
+    isNormal: true,
+    run: ({ clients }) =>
+      late(clients, commandOf(["MGET", ...MEDIUM_KEYS.slice(0, 150)]), 150 * MEDIUM_VALUE.length),
+  },
+  "long lists": {
+    protocols: REDIS,
+    isNormal: true,
+    run: async ({ clients, other }) => {
+      await other.ask(commandOf(["RPUSH", "list", ...Array<Uint8Array>(80).fill(MEDIUM_VALUE)]));
+      return late(clients, command("LRANGE", "list", "0", "-1"), 80 * MEDIUM_VALUE.length);
+    },
+  },
+  "large replies of scripts": {
+    protocols: REDIS,
+    isNormal: true,
+    run: ({ clients }) => {
+      const bytes = command("EVAL", "return string.rep('x', 2000000)", "1", "k");
+      return Promise.all(clients.map((client) => client.ask(bytes, 2 * MB)));
+    },
+  },
+  "a script that drops large values": {
+    protocols: REDIS,
+    isNormal: true,
+    run: async ({ other }) => {
+      const script = "for i = 1, 20 do redis.call('MGET', KEYS[1], KEYS[1]) end";
+      return [await other.ask(command("EVAL", script, "1", "large"))];
+    },
+  },
+  "stalled subscribers, large messages": { protocols: REDIS, run: (crowd) => publish(crowd, 28, MB) },
+  "stalled subscribers, small messages": { protocols: REDIS, run: (crowd) => publish(crowd, 1000, 10_000) },
+  "open transactions": {
+    protocols: REDIS,
+    run: ({ clients }) => {
+      const bytes = concatBytes([command("MULTI"), ...names("k", 10_000).map((k) => command("SET", k, "v"))]);
+      return Promise.all(clients.map((client) => client.ask(bytes, 10_000 * "+QUEUED\r\n".length)));
+    },
+  },
+  subscriptions: { protocols: REDIS, run: ({ clients }) => withOwnNames(clients, "SUBSCRIBE") },
+  "watched keys": { protocols: REDIS, run: ({ clients }) => withOwnNames(clients, "WATCH") },
+  "tracked keys": {
+    protocols: REDIS,
+    isNormal: true,
+    run: async ({ clients }) => {
+      for (const client of clients) {
+        await client.ask(command("HELLO", "3"));
+        await client.ask(command("CLIENT", "TRACKING", "ON"));
+      }
+      return withOwnNames(clients, "EXISTS");
+    },
+  },
+};
+
+/** The clients send their requests at once, and begin to read after a while. */
+async function late(
+  clients: readonly CountingClient[],
+  bytes: Uint8Array,
+  replyBytes: number,
+): Promise<Outcome[]> {
+  for (const client of clients) client.pause();
+  const outcomes = clients.map((client) => client.ask(bytes, replyBytes));
+  await Bun.sleep(STALL_MS);
+  for (const client of clients) client.resume();
+  return Promise.all(outcomes);
+}
+
+/** One in ten clients writes 8 MB, and the others write 1 MB twice. */
+function writeLarge({ clients, protocol }: Crowd): Promise<Outcome[]> {
+  const [large, medium] = [protocol.put("a", LARGE_VALUE), protocol.put("b", LARGE_VALUE.subarray(0, MB))];
+  const write = async (client: CountingClient, i: number): Promise<Outcome> => {
+    if (i % 10 === 0) return client.ask(large);
+    const first = await client.ask(medium);
+    return first === "answered" ? client.ask(medium) : first;
+  };
+  return Promise.all(clients.map(write));
+}
+
+async function publish({ clients, other }: Crowd, count: number, bytes: number): Promise<Outcome[]> {
+  for (const client of clients) {
+    await client.ask(command("SUBSCRIBE", "news"));
+    client.pause();
+  }
+  const message = command("PUBLISH", "news", LARGE_VALUE.subarray(0, bytes));
+  const outcomes: Outcome[] = [];
+  for (let i = 0; i < count; i++) outcomes.push(await other.ask(message));
+  return outcomes;
+}
+
+async function withOwnNames(clients: readonly CountingClient[], name: string): Promise<Outcome[]> {
+  const outcomes: Promise<Outcome>[] = [];
+  for (const [i, client] of clients.entries())
+    outcomes.push(client.ask(commandOf([name, ...names(`client:${i}:name`, 5000)])));
+  return Promise.all(outcomes);
+}
+
+function names(prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, i) => `${prefix}:${i}`);
+}
