@@ -104,8 +104,8 @@ export class SlowDiskDetector {
     this.#beganRunningMs = this.#running.at(nowMs);
   }
 
-  /** `wasShared` says that the disks of the other nodes stalled too. */
-  syncEnded(nowMs: number, wasShared = false): void {
+  /** After a sluggish sync, `wasShared` is asked whether the disks of the other nodes stalled too. */
+  syncEnded(nowMs: number, wasShared?: () => boolean): void {
     const tookMs = nowMs - this.#beganMs!;
     this.#beganMs = undefined;
     this.#latency.record(tookMs);
@@ -115,7 +115,7 @@ export class SlowDiskDetector {
     this.#sluggishMs[this.#at] = isSluggish ? seenMs : 0;
     // A follower syncs only what its leader sends, so it can miss the next stall of shared storage. The
     // leader would then hand over, if this stall still counted as long.
-    if (isSluggish && wasShared)
+    if (isSluggish && wasShared?.())
       for (const [at, ms] of this.#sluggishMs.entries())
         this.#sluggishMs[at] = Math.min(ms, this.#limits.sluggishSyncMs);
     this.#at = (this.#at + 1) % SYNCS_KEPT;
