@@ -185,7 +185,7 @@ test("evict-expiring removes only keys with an expiry time, and then refuses", a
 
 /** Makes the metadata of the only node seem too old for an eviction. */
 const stallEviction = () =>
-  spyOn(nodes[0]!.node.components!.host.systemReplica, "dataAgeMs").mockReturnValue(2000);
+  spyOn(nodes[0]!.node.components!.host.systemReplica.age, "currentMs").mockReturnValue(2000);
 
 test.each([1, 4])("while %d groups cannot evict, only the steps that could add data wait", async (groups) => {
   await start(1, { groups });

@@ -114,7 +114,7 @@ export class ReadinessCheck {
     const lastMs = this.#lastCurrentMs(shard);
     // A quiescent leader does not notice that its followers are gone.
     if (shard.isQuiescent && shard.isLeader && !hasMajority(shard.members, this.#deps.isUp)) return lastMs;
-    const atMs = Math.max(lastMs, nowMs - shard.dataAgeMs(nowMs));
+    const atMs = Math.max(lastMs, nowMs - shard.age.currentMs(nowMs));
     this.#currentAtMs.set(shard, atMs);
     return atMs;
   }

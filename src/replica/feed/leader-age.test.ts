@@ -11,7 +11,12 @@ test.each([
   ["a quiescent leader that is cut off", true, true, [0, 8_000, 9_000], 8_000],
   ["a follower", false, true, [0, 0, 0], Number.POSITIVE_INFINITY],
 ])("the age of %s", (_case, isLeader, isQuiescent, silences, ageMs) => {
-  const replica = { isLeader, isQuiescent, members: initialConfiguration(VOTERS), dataAgeMs: () => 5 };
+  const replica = {
+    isLeader,
+    isQuiescent,
+    members: initialConfiguration(VOTERS),
+    age: { currentMs: () => 5 },
+  };
   const silentMs = (node: NodeId): number => silences[VOTERS.indexOf(node)]!;
   expect(leaderAgeMs(replica, 0, silentMs)).toBe(ageMs);
 });

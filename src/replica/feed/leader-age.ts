@@ -7,7 +7,7 @@ import type { Replica } from "../replica.ts";
  * `silentMs`: how long this node has not heard from a member.
  */
 export function leaderAgeMs(
-  replica: Pick<Replica, "isLeader" | "isQuiescent" | "members" | "dataAgeMs">,
+  replica: Pick<Replica, "isLeader" | "isQuiescent" | "members" | "age">,
   nowMs: number,
   silentMs: (node: NodeId) => number,
 ): number {
@@ -16,5 +16,5 @@ export function leaderAgeMs(
   const isolatedMs = replica.isQuiescent
     ? -reachedByMajority(replica.members.voters.map((node) => -silentMs(node)))
     : 0;
-  return Math.max(0, isolatedMs, replica.dataAgeMs(nowMs));
+  return Math.max(0, isolatedMs, replica.age.currentMs(nowMs));
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
+import { logIndex, nodeId, shardId } from "../../../protocol/ids.ts";
 import type { ClientResponse, Scan } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
@@ -62,7 +62,7 @@ async function leaderWithScan(clockMs: number, fill: (batch: WriteBatch, keys: E
     core,
     state,
     { timeMs: clockMs, wallMs: clockMs },
-    () => term(1),
+    { statedMs: () => 0, noticePause: () => {} },
     () => {},
   );
   const answers: ClientResponse[] = [];

@@ -9,17 +9,9 @@
  */
 
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
-import type { LogIndex, NodeId, ShardId, Term } from "../../../protocol/ids.ts";
+import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import type { ClientResponse, ReadRequest } from "../../../protocol/messages.ts";
-import {
-  AGE_UNKNOWN_MS,
-  type AppendReply,
-  type AppendRequest,
-  type Heartbeat,
-  type HeartbeatReply,
-} from "../../../protocol/peer/peer-messages.ts";
 import { failureResponse } from "../../net/request-failure.ts";
-import { reachedByMajority } from "../../raft/quorum.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
 import type { DiskWait } from "../../storage/table/disk-wait.ts";
 import type { AppliedState } from "../applied-state.ts";
@@ -29,14 +21,14 @@ import { LockWaits, type WaitingRequest } from "../locks/lock-waits.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { notLeader, type WriteQueue } from "../write/write-queue.ts";
 import { COUNTED_ENTRIES_PER_SLICE } from "./count-keys.ts";
+import type { DataAge } from "./data-age.ts";
 import { ReadQueue, type WaitingRead } from "./read-queue.ts";
 import type { ReadTime } from "./read-transaction.ts";
 import { continuationOf, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
-import { Staleness } from "./staleness.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
-  "self" | "clock" | "pauses" | "reader" | "stats" | "log" | "budget" | "machine" | "disk"
+  "clock" | "reader" | "stats" | "log" | "budget" | "machine" | "disk"
 >;
 
 /** A read of a single key. It is fast unless the value is large. */
@@ -99,7 +91,7 @@ export class ReadPath {
   readonly #core: RaftCore;
   readonly #state: AppliedState;
   readonly #writes: Pick<WriteQueue, "timeMs" | "wallMs">;
-  readonly #termOf: (index: LogIndex) => Term | undefined;
+  readonly #age: Pick<DataAge, "statedMs" | "noticePause">;
   readonly #queue = new ReadQueue();
   /** Scans and reads of long values, in the order in which `servePostponed` answers them. */
   readonly #postponed: PostponedRead[] = [];
@@ -111,13 +103,7 @@ export class ReadPath {
   /** The value of `WorkMeter.measuredCpuMs` before the most recent read. */
   #startCpuMs = 0;
   #skippedAtOnce = 0;
-  readonly #staleness = new Staleness();
-  /** On a leader: the last time at which each member is known to have accepted this node as its leader. */
-  readonly #heardAtMs = new Map<NodeId, number>();
-  #followedTerm = 0;
   #lostRounds = 0;
-  /** The number of suspensions of this machine that `noticePause` has handled. */
-  #pausesSeen = 0;
   /** The times that a read needs to decide whether a key has expired. All reads reuse this object. */
   readonly #time: ReadTime = { index: 0, logMs: 0, clockMs: 0, wallMs: 0, checksClockExpiry: false };
 
@@ -126,11 +112,11 @@ export class ReadPath {
     core: RaftCore,
     state: AppliedState,
     writes: Pick<WriteQueue, "timeMs" | "wallMs">,
-    termOf: (index: LogIndex) => Term | undefined,
+    age: Pick<DataAge, "statedMs" | "noticePause">,
     wake: () => void,
   ) {
     this.#parked = new Parked(wake);
-    this.#termOf = termOf;
+    this.#age = age;
     this.#deps = deps;
     this.#core = core;
     this.#state = state;
@@ -197,7 +183,7 @@ export class ReadPath {
     const response =
       request.kind === "scan" || request.kind === "count" || request.kind === "query"
         ? undefined
-        : this.#read(home, request, this.#statedAgeMs(nowMs), this.#timeOfRead(false));
+        : this.#read(home, request, this.#age.statedMs(nowMs), this.#timeOfRead(false));
     if (response === undefined || response === ON_DISK || costOf(response) > LONG_BYTES) {
       if (!mayWait) return false;
       const read = { home, request, sink, requestId, startedMs: nowMs };
@@ -238,75 +224,9 @@ export class ReadPath {
     }
   }
 
-  #statedAgeMs(nowMs: number): number {
-    return Math.min(Math.max(0, this.ageMs(nowMs)), Number.MAX_SAFE_INTEGER);
-  }
-
-  /**
-   * Records that the leader had committed nothing beyond `commit` at the time `atMs`. Once this replica has
-   * applied `commit`, its data is at least as new as `atMs`.
-   */
-  noteCommit(commit: LogIndex, atMs: number): void {
-    if (atMs > Number.NEGATIVE_INFINITY) this.#staleness.heard(commit, this.#state.index, atMs);
-  }
-
-  /**
-   * Adds `ageMs` to a leader's message: the time since a majority last confirmed this leader. During that
-   * time, a newer leader may have committed entries that the message does not show. The follower therefore
-   * counts `ageMs` when it reports how stale its data may be.
-   */
-  withAge<Message extends AppendRequest | Heartbeat>(message: Message): Message {
-    if (message.commit < this.#core.commitIndex) return { ...message, ageMs: AGE_UNKNOWN_MS };
-    this.noticePause();
-    const nowMs = this.#deps.clock.nowMs();
-    // Assume that the receiver, `message.to`, still follows this leader. If it follows a newer leader, it
-    // ignores the message, so a wrong assumption does no harm.
-    const ageMs = Math.ceil(nowMs - this.#followedAtMs(nowMs, message.to));
-    return ageMs === 0 ? message : { ...message, ageMs: Math.min(ageMs, AGE_UNKNOWN_MS) };
-  }
-
-  /** Records from a member's reply that the member still followed this leader at `atMs`. */
-  noteReply({ from, term }: AppendReply | HeartbeatReply, atMs: number): void {
-    if (this.#core.role !== "leader" || term !== this.#core.term) return;
-    if (term !== this.#followedTerm) {
-      this.#followedTerm = term;
-      this.#heardAtMs.clear();
-    }
-    if (atMs > (this.#heardAtMs.get(from) ?? Number.NEGATIVE_INFINITY)) this.#heardAtMs.set(from, atMs);
-  }
-
-  /**
-   * Returns how far this replica's data may be out of date. Even on a leader this can be above 0: another
-   * node may have been elected since a majority last responded, and committed entries may not be applied yet.
-   */
-  ageMs(nowMs: number): number {
-    this.noticePause();
-    const { commitIndex, role, term } = this.#core;
-    const applied = this.#state.index;
-    if (role !== "leader" || this.#termOf(commitIndex) !== term) return this.#staleness.ageMs(applied, nowMs);
-    this.noteCommit(commitIndex, this.#followedAtMs(nowMs));
-    return this.#staleness.ageMs(applied, nowMs);
-  }
-
-  /**
-   * Returns the last time at which a majority was known to follow this leader. If `follower` is given, that
-   * node is assumed to follow it at `nowMs`.
-   */
-  #followedAtMs(nowMs: number, follower?: NodeId): number {
-    const { term, membership } = this.#core;
-    const { voters, outgoing } = membership.configuration;
-    const atMs = (node: NodeId): number => {
-      if (node === this.#deps.self || node === follower) return nowMs;
-      const heardMs = term === this.#followedTerm ? this.#heardAtMs.get(node) : undefined;
-      return heardMs ?? Number.NEGATIVE_INFINITY;
-    };
-    const sets = outgoing.length === 0 ? [voters] : [voters, outgoing];
-    return Math.min(...sets.map((set) => reachedByMajority(set.map(atMs))));
-  }
-
   /** Starts a ReadIndex round for the newly queued reads, or refuses them if this node does not lead. */
   submit(): void {
-    this.noticePause();
+    this.#age.noticePause();
     // Read the clock only now, after the reads have arrived and after `noticePause`. With an earlier time, an
     // expired lease could seem valid.
     const nowMs = this.#deps.clock.nowMs();
@@ -363,7 +283,7 @@ export class ReadPath {
       return;
     }
     const time = this.#timeOfRead(checksClockExpiry);
-    const ageMs = isStale ? this.#statedAgeMs(nowMs) : 0;
+    const ageMs = isStale ? this.#age.statedMs(nowMs) : 0;
     const skipsMax = SKIPPED_KEYS_PER_TURN * 2 ** Math.floor(restarts / RESTARTS_PER_DOUBLING);
     const response = this.#read(read.home, read.request, ageMs, time, read.missedRuns, skipsMax);
     if (this.#deps.disk?.shouldYield) turn.bytesLeft = 0;
@@ -473,19 +393,6 @@ export class ReadPath {
     // advance the log time. Redirect the reads rather than return expired keys.
     this.#deps.stats.errors += reads.length;
     for (const { sink, requestId } of reads) sink.reply(requestId, notLeader());
-  }
-
-  /**
-   * Ends the lease and forgets the age of the data if this machine was suspended. The monotonic clock stands
-   * still during a suspension, so an expired lease would seem valid, and old data would seem fresh.
-   */
-  noticePause(): void {
-    const pauses = this.#deps.pauses?.check() ?? 0;
-    if (pauses === this.#pausesSeen) return;
-    this.#pausesSeen = pauses;
-    this.#core.endLease();
-    this.#staleness.forget();
-    this.#heardAtMs.clear();
   }
 
   /**

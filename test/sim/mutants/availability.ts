@@ -29,7 +29,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     "if (this.#isTargetLost()) this.#abandonTarget();",
     "",
   ]),
-  unavailable("follower-trusts-a-leader-without-a-majority", "src/replica/read/read-path.ts", [
+  unavailable("follower-trusts-a-leader-without-a-majority", "src/replica/read/data-age.ts", [
     "Math.ceil(nowMs - this.#followedAtMs(nowMs, message.to));",
     "Math.ceil(nowMs - Math.max(nowMs, this.#followedAtMs(nowMs, message.to)));",
   ]),

@@ -6,7 +6,7 @@ const RUNNER = "src/client/request-runner.ts";
 export const CLIENT_MUTANTS: readonly Mutant[] = [
   mutant(
     "lagging-follower-reports-current-data",
-    "src/replica/read/read-path.ts",
+    "src/replica/read/data-age.ts",
     "    if (message.commit < this.#core.commitIndex) return { ...message, ageMs: AGE_UNKNOWN_MS };\n",
     "",
   ),
@@ -18,9 +18,9 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "cut-off-leader-reports-current-data",
-    "src/replica/read/read-path.ts",
-    "    this.noteCommit(commitIndex, this.#followedAtMs(nowMs));\n",
-    "    this.noteCommit(commitIndex, Math.max(nowMs, this.#followedAtMs(nowMs)));\n",
+    "src/replica/read/data-age.ts",
+    "    this.#heard(commitIndex, this.#followedAtMs(nowMs));\n",
+    "    this.#heard(commitIndex, Math.max(nowMs, this.#followedAtMs(nowMs)));\n",
   ),
   mutant(
     "client-retries-writes-of-unknown-outcome",

@@ -110,7 +110,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
   },
   mutant(
     "lease-survives-a-pause",
-    "src/replica/read/read-path.ts",
+    "src/replica/read/data-age.ts",
     "    this.#pausesSeen = pauses;\n    this.#core.endLease();\n",
     "    this.#pausesSeen = pauses;\n",
   ),
