@@ -14,6 +14,7 @@ import { LuaInterpreter } from "../../src/redis/lua/interpreter.ts";
 import { RedisRunner } from "../../src/redis/runner/runner.ts";
 import { AppliedState } from "../../src/replica/applied-state.ts";
 import { Participant } from "../../src/replica/locks/participant.ts";
+import { ReadPath } from "../../src/replica/read/read-path.ts";
 import { Replica } from "../../src/replica/replica.ts";
 import { GroupData } from "../../src/replica/state/group-data.ts";
 import { WriteTransaction } from "../../src/replica/write/write-transaction.ts";
@@ -68,7 +69,7 @@ export function countCalls(count: Count): Disposable {
   before(OutgoingPeer.prototype, "forward", () => count("forward"));
   before(Leadership.prototype, "propose", () => count("entry"));
   before(AppliedState.prototype, "apply", () => count("appliedEntry"));
-  before(Replica.prototype, "read", () => count("read"));
+  before(ReadPath.prototype, "add", () => count("read"));
   before(Replica.prototype, "write", () => count("write"));
   before(RedisRunner.prototype, "run", () => count("step"));
   before(LuaInterpreter.prototype, "run", () => count("script"));

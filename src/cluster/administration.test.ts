@@ -76,8 +76,10 @@ function setUp() {
       systemReplica: {
         isLeader: true,
         leader: n1,
-        read: (_home: number, request: Get, sink: ReplySink, requestId: number) =>
-          sink.reply(requestId, SYSTEM_READER.read(shardId(0), request, 0, undefined as never)!),
+        reads: {
+          add: (_home: number, request: Get, sink: ReplySink, requestId: number) =>
+            sink.reply(requestId, SYSTEM_READER.read(shardId(0), request, 0, undefined as never)!),
+        },
         proposeRaw: (bytes: Uint8Array) => proposed.push(decodeSystemCommand(bytes.slice())),
       },
     },

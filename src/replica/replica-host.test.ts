@@ -74,10 +74,10 @@ test("a get does not wait for scans, and the scans of several shards take turns"
     consistency: "linearizable",
     shard: undefined,
   };
-  for (const id of [11, 12, 13]) member.host.group(groupId(1))!.read(shardId(0), scan, sink, id, nowMs);
-  for (const id of [21, 22]) member.host.group(groupId(2))!.read(shardId(1), scan, sink, id, nowMs);
+  for (const id of [11, 12, 13]) member.host.group(groupId(1))!.reads.add(shardId(0), scan, sink, id, nowMs);
+  for (const id of [21, 22]) member.host.group(groupId(2))!.reads.add(shardId(1), scan, sink, id, nowMs);
   const get: Get = { kind: "get", key: utf8("k"), consistency: "linearizable" };
-  member.host.group(groupId(2))!.read(shardId(1), get, sink, 1, nowMs);
+  member.host.group(groupId(2))!.reads.add(shardId(1), get, sink, 1, nowMs);
   await hosts.clock.until(() => order.length === 6);
   expect(order).toEqual([1, 11, 21, 12, 22, 13]);
 });
@@ -99,8 +99,9 @@ test("long values wait in line, and a short one does not wait behind them", asyn
   const shard = member.host.group(groupId(1))!;
   const get = (id: number, key: string, consistency: "linearizable" | "stale" = "linearizable") => {
     const request: Get = { kind: "get", key: utf8(key), consistency };
-    if (consistency === "stale") shard.readStale(shard.shards.first, request, sink, id, hosts.clock.nowMs());
-    else shard.read(shard.shards.first, request, sink, id, hosts.clock.nowMs());
+    if (consistency === "stale")
+      shard.reads.readStale(shard.shards.first, request, sink, id, hosts.clock.nowMs());
+    else shard.reads.add(shard.shards.first, request, sink, id, hosts.clock.nowMs());
   };
   for (let id = 1; id <= 6; id++) get(id, "long", id === 2 ? "stale" : "linearizable");
   get(9, "short");
@@ -121,7 +122,7 @@ describe("a get that is answered at once", () => {
     let seen: ClientResponse | "applying" | undefined;
     const sink: ReplySink = {
       reply: () => {
-        seen = host.isApplying ? "applying" : shard.answerAtOnce(shard.shards.first, get);
+        seen = host.isApplying ? "applying" : shard.reads.answerAtOnce(shard.shards.first, get);
       },
     };
     const put = {
@@ -133,17 +134,20 @@ describe("a get that is answered at once", () => {
     } as const;
     shard.write(shard.shards.first, put, sink, 1, clock.nowMs());
     // A new leader first has to commit an entry of its own term.
-    expect(shard.answerAtOnce(shard.shards.first, get)).toBeUndefined();
+    expect(shard.reads.answerAtOnce(shard.shards.first, get)).toBeUndefined();
     await clock.until(() => seen !== undefined);
     expect(seen).toBe("applying");
     expect(host.isApplying).toBe(false);
-    expect(shard.answerAtOnce(shard.shards.first, get)).toMatchObject({ kind: "value", value: utf8("v") });
+    expect(shard.reads.answerAtOnce(shard.shards.first, get)).toMatchObject({
+      kind: "value",
+      value: utf8("v"),
+    });
   });
 
   test("needs a group without other members", async () => {
     const hosts = new Hosts(3);
     const leader = await hosts.leaderOf(1);
-    expect(leader.host.group(groupId(1))!.answerAtOnce(shardId(0), get)).toBeUndefined();
+    expect(leader.host.group(groupId(1))!.reads.answerAtOnce(shardId(0), get)).toBeUndefined();
   });
 });
 

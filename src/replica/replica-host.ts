@@ -382,8 +382,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     let reads = { used: 0, max };
     for (const replica of this.#replicas) {
       writes = Math.max(writes, replica.writes.limitedCount);
-      if (replica.reads.waiting / replica.waitingReadsMax >= reads.used / reads.max)
-        reads = { used: replica.reads.waiting, max: replica.waitingReadsMax };
+      if (replica.reads.waiting / replica.reads.waitingMax >= reads.used / reads.max)
+        reads = { used: replica.reads.waiting, max: replica.reads.waitingMax };
     }
     return [
       { name: "waitingWrites", unit: "requests", used: writes, max },
@@ -573,14 +573,14 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     const areSomeWaiting = postponing.size > 0;
     turn.bytesLeft = areSomeWaiting ? 0 : READ_BYTES_PER_TURN;
     for (const replica of advanced) {
-      replica.serveReads(nowMs, turn);
+      replica.reads.serve(nowMs, turn);
       if (replica.reads.hasPostponed) postponing.add(replica);
     }
     if (areSomeWaiting) turn.bytesLeft = READ_BYTES_PER_TURN;
     for (const replica of postponing) {
       if (turn.bytesLeft <= 0 || this.budget.isSpent) break;
       postponing.delete(replica);
-      replica.servePostponedRead(nowMs, turn);
+      replica.reads.servePostponed(nowMs, turn);
       // Adding the replica again moves it to the end of the set, where this loop will reach it once more.
       if (replica.reads.hasPostponed) postponing.add(replica);
     }

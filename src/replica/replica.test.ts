@@ -136,11 +136,11 @@ function setUp(
       shard.advance(true);
       shard.applyCommitted(time.nowMs);
       buffer.commit();
-      shard.serveReads(time.nowMs, { bytesLeft: 0 });
+      shard.reads.serve(time.nowMs, { bytesLeft: 0 });
     },
     write: (id: number, request: WriteRequest) => shard.write(shardId(0), request, sink, id, time.nowMs),
     read: (id: number, key: string) =>
-      shard.read(
+      shard.reads.add(
         shardId(0),
         { kind: "get", key: utf8(key), consistency: "linearizable" },
         sink,
@@ -148,7 +148,13 @@ function setUp(
         time.nowMs,
       ),
     readStale: (key: string) => {
-      shard.readStale(shardId(0), { kind: "get", key: utf8(key), consistency: "stale" }, sink, 0, time.nowMs);
+      shard.reads.readStale(
+        shardId(0),
+        { kind: "get", key: utf8(key), consistency: "stale" },
+        sink,
+        0,
+        time.nowMs,
+      );
       const [, response] = answers.pop()!;
       return response.kind === "value" ? { value: response.value, ageMs: response.ageMs } : undefined;
     },
@@ -249,7 +255,13 @@ test("stale scans wait in the same queue as other reads, while stale gets never 
   core.lead(1);
   const page = { kind: "scan", start: utf8(""), end: undefined, limit: 1, keysOnly: true } as const;
   const scan = (id: number) =>
-    shard.readStale(shardId(0), { ...page, consistency: "stale", shard: undefined }, sink, id, time.nowMs);
+    shard.reads.readStale(
+      shardId(0),
+      { ...page, consistency: "stale", shard: undefined },
+      sink,
+      id,
+      time.nowMs,
+    );
   for (let id = 1; id <= 2; id++) read(id, "a");
   for (let id = 11; id <= 13; id++) scan(id);
   expect(shard.reads.waiting).toBe(4);

@@ -44,7 +44,7 @@ test.each(["n1", "n2"])(
     const { hosts, runs } = await setUp(500);
     const { replicas } = hosts.of(id).host;
     expect(replicas.every(({ isQuiescent }) => isQuiescent)).toBe(true);
-    replicas[1]!.readStale(shardId(0), READ, IGNORED, 1, hosts.clock.nowMs());
+    replicas[1]!.reads.readStale(shardId(0), READ, IGNORED, 1, hosts.clock.nowMs());
     await hosts.clock.until(() => runs.length === 1);
     for (const times of runs[0]!.sentAtMs) {
       const gaps = [...times, 500].map((ms, at) => ms - (times[at - 1] ?? 0));
@@ -58,7 +58,7 @@ test.each(["writing", "reading"])("shards with queues of %s scripts take turns",
   for (const shard of hosts.of("n1").host.replicas.slice(1)) {
     for (let n = 0; n < 10; n++) {
       if (kind === "writing") shard.write(shard.shards.first, WRITE, IGNORED, n, hosts.clock.nowMs());
-      else shard.readStale(shard.shards.first, READ, IGNORED, n, hosts.clock.nowMs());
+      else shard.reads.readStale(shard.shards.first, READ, IGNORED, n, hosts.clock.nowMs());
     }
   }
   await hosts.clock.until(() => runs.length === 30);

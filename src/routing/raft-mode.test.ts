@@ -35,8 +35,10 @@ test("a replica answers stale reads once it has joined, and names the leader bef
   const shard = {
     hasJoined: false,
     isLeader: false,
-    readStale: (_home: number, _request: unknown, sink: ReplySink, requestId: number) =>
-      sink.reply(requestId, { kind: "value", value: undefined, ageMs: 0 }),
+    reads: {
+      readStale: (_home: number, _request: unknown, sink: ReplySink, requestId: number) =>
+        sink.reply(requestId, { kind: "value", value: undefined, ageMs: 0 }),
+    },
   };
   const mode = new RaftMode({
     self: nodeId("n1"),

@@ -148,7 +148,7 @@ export class RaftMode implements Mode {
     const { host } = this.#deps;
     // While a replica applies entries, it replies to a write before the engine has stored it. The reply may
     // trigger the client's next read, which would miss the write on this fast path.
-    return host.isApplying ? undefined : host.replicaOf(shard)?.answerAtOnce(shard, request);
+    return host.isApplying ? undefined : host.replicaOf(shard)?.reads.answerAtOnce(shard, request);
   }
 
   canAnswerHere(shard: ShardId, request: ShardRequest): boolean {
@@ -165,7 +165,7 @@ export class RaftMode implements Mode {
     const replica = host.replicaOf(shard);
     const reads = isRead(request);
     if (reads && canReadStale(replica, request)) {
-      replica.readStale(shard, request, sink, requestId, clock.nowMs());
+      replica.reads.readStale(shard, request, sink, requestId, clock.nowMs());
     } else if (replica === undefined || !replica.isLeader) {
       sink.reply(requestId, this.redirect(shard, leaders.leaderOf(shard)));
     } else if (!reads) {
@@ -173,7 +173,7 @@ export class RaftMode implements Mode {
     } else if (request.kind === "query" && isCoordinated(request)) {
       this.#deps.coordinate(request, sink, requestId);
     } else {
-      replica.read(shard, request, sink, requestId, this.#turn.nowMs());
+      replica.reads.add(shard, request, sink, requestId, this.#turn.nowMs());
     }
   }
 

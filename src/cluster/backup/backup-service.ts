@@ -101,7 +101,7 @@ export class BackupService {
       if (response.kind === "error") reply(response.error === "NOT_LEADER" ? NO_LEADER : response);
       else clock.endOfTurn(() => reply(this.#takeSnapshot(replica, request)));
     };
-    replica.read(request.shard, LEADERSHIP_CHECK, { reply: confirmed }, 0, clock.nowMs());
+    replica.reads.add(request.shard, LEADERSHIP_CHECK, { reply: confirmed }, 0, clock.nowMs());
   }
 
   #takeSnapshot(replica: Replica, { shard, stream, knowsBatches }: OpenBackup): ClientResponse {

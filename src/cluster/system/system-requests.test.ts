@@ -46,8 +46,10 @@ function setUp({ leader = n1 as NodeId | undefined, clusterId = "c", handsOver =
         get appliedIndex() {
           return applied.index;
         },
-        read: (_home: number, _request: Get, sink: ReplySink, requestId: number) =>
-          void checks.push({ sink, requestId }),
+        reads: {
+          add: (_home: number, _request: Get, sink: ReplySink, requestId: number) =>
+            void checks.push({ sink, requestId }),
+        },
         proposeRaw: (bytes: Uint8Array) => {
           if (handsOver) return undefined;
           return proposed.push(decodeSystemCommand(bytes.slice()));

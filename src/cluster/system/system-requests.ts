@@ -134,7 +134,7 @@ export class SystemRequests {
         else sink.reply(requestId, refusalOf(response));
       },
     };
-    host.systemReplica.read(shardId(0), LEADERSHIP_CHECK, check, 0, clock.nowMs());
+    host.systemReplica.reads.add(shardId(0), LEADERSHIP_CHECK, check, 0, clock.nowMs());
   }
 
   #decide<Request extends SystemRequest>(

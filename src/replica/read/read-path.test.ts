@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { logIndex, nodeId, shardId } from "../../../protocol/ids.ts";
+import { type LogIndex, logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
 import type { ClientResponse, Scan } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
@@ -50,26 +50,31 @@ async function leaderWithScan(clockMs: number, fill: (batch: WriteBatch, keys: E
   const deps = {
     self: nodeId("n1"),
     clock,
-    pauses: undefined,
+    limits: { waitingRequestsMax: 1 },
+    space: undefined,
     machine,
     reader,
     budget,
     stats: new RequestStats(),
     log: new MemoryLog(),
   };
-  const reads = new ReadPath(
-    deps,
+  const replica = { proposeRaw: (): LogIndex | undefined => undefined };
+  const reads = new ReadPath(deps, {
+    replica,
     core,
     state,
-    { timeMs: clockMs, wallMs: clockMs },
-    { statedMs: () => 0, noticePause: () => {} },
-    () => {},
-  );
+    writes: { timeMs: clockMs, wallMs: clockMs },
+    splits: { mustRepeat: false },
+    age: { staleReadArrived: () => {}, statedMs: () => 0, noticePause: () => {} },
+    termOf: () => term(1),
+    wake: () => {},
+    noteWork: () => {},
+  });
   const answers: ClientResponse[] = [];
   reads.add(shardId(0), SCAN, { reply: (_id, response) => void answers.push(response) }, 1, 0);
   reads.submit();
   reads.confirm({ reads: [{ round: 1, index: logIndex(1) }], lostReadsUpTo: 0 } as never);
-  return { engine, machine, reads, answers };
+  return { engine, machine, replica, reads, answers };
 }
 
 test("a scan over many deleted keys goes on in later turns, and finds what is behind them", async () => {
@@ -77,11 +82,11 @@ test("a scan over many deleted keys goes on in later turns, and finds what is be
     for (let n = 0; n < 50_000; n++) batch.delete(keys.of(SHARD, undefined, utf8(`key${n + 100_000}`)));
     batch.put(keys.of(SHARD, undefined, utf8("last")), utf8("value"));
   });
-  reads.serve(0, { bytesLeft: 0 }, () => undefined);
+  reads.serve(0, { bytesLeft: 0 });
   let turns = 0;
   for (; reads.hasPostponed; turns++) {
     const before = engine.stats().deletedKeysScanned;
-    reads.servePostponed(0, { bytesLeft: 0 }, () => undefined);
+    reads.servePostponed(0, { bytesLeft: 0 });
     expect(engine.stats().deletedKeysScanned - before).toBeLessThan(11_000);
   }
   expect(turns).toBeGreaterThan(4);
@@ -97,9 +102,9 @@ test("a scan over deleted keys ends although writes keep cutting the engine's em
     for (let n = 0; n < 32_000; n++) batch.delete(keyAt(keys, n));
   });
   const keys = new EngineKeys();
-  reads.serve(0, { bytesLeft: 0 }, () => undefined);
+  reads.serve(0, { bytesLeft: 0 });
   for (let turn = 0; turn < 70 && reads.hasPostponed; turn++) {
-    reads.servePostponed(0, { bytesLeft: 0 }, () => undefined);
+    reads.servePostponed(0, { bytesLeft: 0 });
     const batch = engine.newBatch();
     for (let n = 0; n < 32_000; n += 32) {
       batch.put(keyAt(keys, n), utf8("value"));
@@ -112,19 +117,19 @@ test("a scan over deleted keys ends although writes keep cutting the engine's em
 });
 
 test("a scan ends although each entry that moves the log time comes with the next lock", async () => {
-  const { engine, machine, reads, answers } = await leaderWithScan(9, (batch, keys) =>
+  const { engine, machine, replica, reads, answers } = await leaderWithScan(9, (batch, keys) =>
     batch.put(keys.of(SHARD, undefined, utf8("overdue")), utf8("value"), 5),
   );
   let id = { generation: 1, number: 0 };
   // The log time stays behind, as it does when further keys keep reaching their deadlines.
-  const moveLogTime = () => {
+  replica.proposeRaw = () => {
     id = { ...id, number: id.number + 1 };
     machine.locks.apply({ kind: "lock", id, locks: [{ shard: SHARD, keyspace: undefined, hashes: [1] }] }, 1);
     return logIndex(1);
   };
   const serve = (): void => {
-    reads.serve(0, { bytesLeft: 0 }, moveLogTime);
-    while (reads.hasPostponed) reads.servePostponed(0, { bytesLeft: 0 }, moveLogTime);
+    reads.serve(0, { bytesLeft: 0 });
+    while (reads.hasPostponed) reads.servePostponed(0, { bytesLeft: 0 });
   };
   serve();
   serve();

@@ -9,17 +9,21 @@
  */
 
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
-import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
+import { INDEX_ZERO, type LogIndex, type ShardId, TERM_ZERO, type Term } from "../../../protocol/ids.ts";
+import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import type { ClientResponse, ReadRequest } from "../../../protocol/messages.ts";
+import { widthOf } from "../../../protocol/shard-range.ts";
 import { failureResponse } from "../../net/request-failure.ts";
+import { isOnlyMember, type Membership } from "../../raft/configuration.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
 import type { DiskWait } from "../../storage/table/disk-wait.ts";
 import type { AppliedState } from "../applied-state.ts";
 import { MISSED_RUNS_MAX, ON_DISK, Parked, type ParkedRequest } from "../disk/parked.ts";
 import { LOCKED } from "../locks/lock-table.ts";
 import { LockWaits, type WaitingRequest } from "../locks/lock-waits.ts";
-import type { ReplicaDependencies } from "../replica-dependencies.ts";
-import { notLeader, type WriteQueue } from "../write/write-queue.ts";
+import type { ReplicaDependencies, ReplicaLimits } from "../replica-dependencies.ts";
+import type { Splitter } from "../split/splitter.ts";
+import { notLeader, overloaded, type WriteQueue } from "../write/write-queue.ts";
 import { COUNTED_ENTRIES_PER_SLICE } from "./count-keys.ts";
 import type { DataAge } from "./data-age.ts";
 import { ReadQueue, type WaitingRead } from "./read-queue.ts";
@@ -28,8 +32,21 @@ import { continuationOf, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
-  "clock" | "reader" | "stats" | "log" | "budget" | "machine" | "disk"
->;
+  "self" | "space" | "clock" | "reader" | "stats" | "log" | "budget" | "machine" | "disk"
+> & { readonly limits: Pick<ReplicaLimits, "waitingRequestsMax"> };
+
+interface Parts {
+  readonly replica: { proposeRaw(command: LogCommand | undefined): LogIndex | undefined };
+  readonly core: RaftCore;
+  readonly state: AppliedState;
+  readonly writes: Pick<WriteQueue, "timeMs" | "wallMs">;
+  readonly splits: Pick<Splitter, "mustRepeat">;
+  readonly age: Pick<DataAge, "staleReadArrived" | "statedMs" | "noticePause">;
+  readonly termOf: (index: LogIndex) => Term | undefined;
+  readonly wake: () => void;
+  /** Keeps the group from becoming quiescent for a while. */
+  readonly noteWork: () => void;
+}
 
 /** A read of a single key. It is fast unless the value is large. */
 export type KeyRead = Extract<ReadRequest, { readonly kind: "get" | "getWithRevision" | "exists" }>;
@@ -87,11 +104,15 @@ const LONG_BYTES = 64 * 1024;
 const ENTRY_BYTES = 512;
 
 export class ReadPath {
+  /**
+   * The number of waiting reads at which new reads are refused. It is high, because a Redis pipeline can
+   * bring many reads at once, and Redis clients do not retry.
+   */
+  readonly waitingMax: number;
   readonly #deps: Dependencies;
+  readonly #parts: Parts;
   readonly #core: RaftCore;
   readonly #state: AppliedState;
-  readonly #writes: Pick<WriteQueue, "timeMs" | "wallMs">;
-  readonly #age: Pick<DataAge, "statedMs" | "noticePause">;
   readonly #queue = new ReadQueue();
   /** Scans and reads of long values, in the order in which `servePostponed` answers them. */
   readonly #postponed: PostponedRead[] = [];
@@ -106,21 +127,23 @@ export class ReadPath {
   #lostRounds = 0;
   /** The times that a read needs to decide whether a key has expired. All reads reuse this object. */
   readonly #time: ReadTime = { index: 0, logMs: 0, clockMs: 0, wallMs: 0, checksClockExpiry: false };
+  /**
+   * A cache for `answerAtOnce`: the applied index, term and membership at which this replica was last allowed
+   * to answer a read at once. While all three are unchanged, the log need not be checked again.
+   */
+  #decidedAlone: { readonly index: LogIndex; readonly term: Term; readonly membership?: Membership } = {
+    index: INDEX_ZERO,
+    term: TERM_ZERO,
+  };
 
-  constructor(
-    deps: Dependencies,
-    core: RaftCore,
-    state: AppliedState,
-    writes: Pick<WriteQueue, "timeMs" | "wallMs">,
-    age: Pick<DataAge, "statedMs" | "noticePause">,
-    wake: () => void,
-  ) {
-    this.#parked = new Parked(wake);
-    this.#age = age;
+  constructor(deps: Dependencies, parts: Parts) {
+    this.waitingMax =
+      deps.limits.waitingRequestsMax * (deps.space === undefined ? 1 : widthOf(deps.space.shards));
+    this.#parked = new Parked(parts.wake);
     this.#deps = deps;
-    this.#core = core;
-    this.#state = state;
-    this.#writes = writes;
+    this.#parts = parts;
+    this.#core = parts.core;
+    this.#state = parts.state;
   }
 
   get waiting(): number {
@@ -140,21 +163,28 @@ export class ReadPath {
     return this.#postponed.length > 0;
   }
 
-  /** Whether any queued read still needs `submit` to start its ReadIndex round. */
-  get hasUnconfirmed(): boolean {
-    return this.#queue.hasUnconfirmed;
-  }
-
-  /** Queues a linearizable read, or one that accepts a lease. */
+  /** Queues a read with the consistency `linearizable` or `lease`. Call this method only on the leader. */
   add(home: ShardId, request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
+    if (this.waiting >= this.waitingMax) {
+      this.#refuseOverload(sink, requestId);
+      return;
+    }
     this.#queue.add({ home, request, sink, requestId, startedMs: nowMs });
+    this.#parts.wake();
   }
 
   /**
-   * The fast path for reading one key: returns the response directly from the applied state. Returns
-   * `undefined` if the response is long, or if the read must wait for a lock, a log entry or the disk.
+   * A fast path for a linearizable read of one key. If this replica is the group's only member, no other node
+   * can be the leader. So once it has applied all committed entries, it answers at once, unless the response
+   * is long or the read must wait for a lock, a log entry or the disk. In all other cases the result is
+   * `undefined`, and the caller must use `add`.
+   *
+   * The caller must first commit buffered writes to the engine. The response is valid only until the next
+   * call into the engine.
    */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
+    if (!this.#decidesAlone) return undefined;
+    this.#parts.noteWork();
     if (this.#skippedAtOnce > 0) {
       this.#skippedAtOnce--;
       return undefined;
@@ -167,34 +197,52 @@ export class ReadPath {
     return response;
   }
 
+  get #decidesAlone(): boolean {
+    const core = this.#core;
+    const { index } = this.#state;
+    if (core.role !== "leader" || core.quiescent || index !== core.commitIndex) return false;
+    const { membership, term } = core;
+    const known = this.#decidedAlone;
+    if (known.index === index && known.term === term && known.membership === membership) return true;
+    // The last applied entry must be of the current term. Until then, a new leader does not know which
+    // entries are committed (Raft §8).
+    if (
+      !isOnlyMember(membership.configuration, this.#deps.self) ||
+      membership.index > index ||
+      this.#parts.termOf(index) !== term
+    )
+      return false;
+    this.#decidedAlone = { index, term, membership };
+    return true;
+  }
+
   /**
-   * Answers a stale read, at once if possible. A long read, or one that needs the disk, is queued if
-   * `mayWait` is true. Returns `false` if the read was neither answered nor queued.
+   * Answers a stale read from the entries that this replica has applied. The response says how old that data
+   * may be. A long read, or one that needs the disk, is queued.
    */
-  readStale(
-    home: ShardId,
-    request: ReadRequest,
-    sink: ReplySink,
-    requestId: number,
-    nowMs: number,
-    mayWait: boolean,
-  ): boolean {
-    const { stats } = this.#deps;
+  readStale(home: ShardId, request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
+    const { age, wake } = this.#parts;
+    age.staleReadArrived(nowMs);
     const response =
       request.kind === "scan" || request.kind === "count" || request.kind === "query"
         ? undefined
-        : this.#read(home, request, this.#age.statedMs(nowMs), this.#timeOfRead(false));
-    if (response === undefined || response === ON_DISK || costOf(response) > LONG_BYTES) {
-      if (!mayWait) return false;
+        : this.#read(home, request, age.statedMs(nowMs), this.#timeOfRead(false));
+    if (response !== undefined && response !== ON_DISK && costOf(response) <= LONG_BYTES) {
+      this.#deps.stats.read(0);
+      sink.reply(requestId, response);
+    } else if (this.waiting >= this.waitingMax) this.#refuseOverload(sink, requestId);
+    else {
       const read = { home, request, sink, requestId, startedMs: nowMs };
       const ready = { read, checksClockExpiry: false, isStale: true };
       if (response === ON_DISK) this.#park(ready);
       else this.#postponed.push(ready);
-      return true;
     }
-    stats.read(0);
-    sink.reply(requestId, response);
-    return true;
+    if (this.hasPostponed || this.#core.hasOutput) wake();
+  }
+
+  #refuseOverload(sink: ReplySink, requestId: number): void {
+    this.#deps.stats.errors++;
+    sink.reply(requestId, overloaded());
   }
 
   /**
@@ -226,7 +274,9 @@ export class ReadPath {
 
   /** Starts a ReadIndex round for the newly queued reads, or refuses them if this node does not lead. */
   submit(): void {
-    this.#age.noticePause();
+    if (!this.#queue.hasUnconfirmed) return;
+    this.#parts.noteWork();
+    this.#parts.age.noticePause();
     // Read the clock only now, after the reads have arrived and after `noticePause`. With an earlier time, an
     // expired lease could seem valid.
     const nowMs = this.#deps.clock.nowMs();
@@ -248,28 +298,26 @@ export class ReadPath {
 
   /**
    * Answers the reads whose ReadIndex is confirmed and applied. Long reads are postponed, so that short reads
-   * go first.
-   *
-   * A read of an expired key may have to wait until the log time has passed the key's deadline. For that
-   * case, `moveLogTime` proposes an entry and returns its index, or `undefined` if this node does not lead.
+   * go first. The caller must first commit buffered writes to the engine.
    */
-  serve(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
-    this.#serveUnlocked(nowMs, turn, moveLogTime);
+  serve(nowMs: number, turn: ReadTurn): void {
+    if (this.#parts.splits.mustRepeat) return;
+    this.#serveUnlocked(nowMs, turn);
     if (this.#parked.hasReady) {
       const fetched = this.#parked.takeReady();
       for (const { ready, missedRuns } of fetched) ready.read.missedRuns = missedRuns;
-      this.#serveAgain(fetched, nowMs, turn, moveLogTime);
+      this.#serveAgain(fetched, nowMs, turn);
     }
     for (;;) {
       const ready = this.#queue.takeReady(this.#state.index);
       if (ready === undefined) return;
       const late = this.#serve(ready.reads, !ready.hasWaited, nowMs, turn);
-      if (late !== undefined) this.#serveLater(late, moveLogTime);
+      if (late !== undefined) this.#serveLater(late);
     }
   }
 
   /** Runs the oldest postponed read. A scan that does not finish goes to the back of the queue. */
-  servePostponed(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
+  servePostponed(nowMs: number, turn: ReadTurn): void {
     const postponed = this.#postponed.shift();
     if (postponed === undefined) return;
     const { read, checksClockExpiry, isStale, preparations = 0, restarts = 0 } = postponed;
@@ -283,7 +331,7 @@ export class ReadPath {
       return;
     }
     const time = this.#timeOfRead(checksClockExpiry);
-    const ageMs = isStale ? this.#age.statedMs(nowMs) : 0;
+    const ageMs = isStale ? this.#parts.age.statedMs(nowMs) : 0;
     const skipsMax = SKIPPED_KEYS_PER_TURN * 2 ** Math.floor(restarts / RESTARTS_PER_DOUBLING);
     const response = this.#read(read.home, read.request, ageMs, time, read.missedRuns, skipsMax);
     if (this.#deps.disk?.shouldYield) turn.bytesLeft = 0;
@@ -292,7 +340,7 @@ export class ReadPath {
         ? continuationOf(read.request, response)
         : undefined;
     if (response === undefined) {
-      this.#serveLater([read], moveLogTime);
+      this.#serveLater([read]);
     } else if (response === LOCKED) {
       this.#waitForLocks(postponed);
     } else if (response === ON_DISK) {
@@ -360,31 +408,30 @@ export class ReadPath {
   }
 
   /** Retries the reads that wait for locks, if any lock was released since they began to wait. */
-  #serveUnlocked(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
+  #serveUnlocked(nowMs: number, turn: ReadTurn): void {
     const locked = this.#locked;
     if (locked === undefined || locked.releases === this.#deps.machine.locks!.releases) return;
     this.#locked = undefined;
-    this.#serveAgain(locked.waits.resume(), nowMs, turn, moveLogTime);
+    this.#serveAgain(locked.waits.resume(), nowMs, turn);
   }
 
   /** Retries reads that waited for a lock or the disk. They need no second ReadIndex round. */
-  #serveAgain(
-    reads: readonly { readonly ready: PostponedRead }[],
-    nowMs: number,
-    turn: ReadTurn,
-    moveLogTime: () => LogIndex | undefined,
-  ): void {
+  #serveAgain(reads: readonly { readonly ready: PostponedRead }[], nowMs: number, turn: ReadTurn): void {
     const late: WaitingRead[] = [];
     for (const { ready } of reads) {
       if (ready.isStale || isScan(ready.read.request)) this.#postponed.push(ready);
       else late.push(...(this.#serve([ready.read], ready.checksClockExpiry, nowMs, turn) ?? []));
     }
-    if (late.length > 0) this.#serveLater(late, moveLogTime);
+    if (late.length > 0) this.#serveLater(late);
   }
 
-  /** Makes reads wait until a new entry has advanced the log time. */
-  #serveLater(reads: readonly WaitingRead[], moveLogTime: () => LogIndex | undefined): void {
-    const index = moveLogTime();
+  /**
+   * Proposes an entry, and makes the reads wait for it. The entry advances the log time, for a read whose key
+   * has expired by the clock but not yet by the log time. If a read needs the group pinned (never split
+   * automatically), the entry also carries the `pin` command.
+   */
+  #serveLater(reads: readonly WaitingRead[]): void {
+    const index = this.#parts.replica.proposeRaw(this.#deps.reader.takePin());
     if (index !== undefined) {
       this.#queue.wait(reads, index);
       return;
@@ -447,8 +494,8 @@ export class ReadPath {
   }
 
   #readClock(): void {
-    this.#time.clockMs = this.#writes.timeMs;
-    this.#time.wallMs = this.#writes.wallMs;
+    this.#time.clockMs = this.#parts.writes.timeMs;
+    this.#time.wallMs = this.#parts.writes.wallMs;
   }
 
   #timeOfRead(checksClockExpiry: boolean): ReadTime {

@@ -642,3 +642,7 @@ function isWaiting({ response }: QueuedWrite): boolean {
 export function notLeader(): ErrorResponse {
   return errorResponse("NOT_LEADER", "this node does not lead the shard any more; nothing was done");
 }
+
+export function overloaded(): ErrorResponse {
+  return errorResponse("OVERLOADED", "too many requests of this group are waiting; try again later");
+}

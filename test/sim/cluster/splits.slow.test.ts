@@ -414,7 +414,7 @@ test("a recovered leader that has missed a split executes nothing until it has r
   const answers: unknown[] = [];
   const sink = { reply: (_id: number, response: unknown) => void answers.push(response) };
   parent.write(shardId(0), { kind: "batch", stamp: NO_SESSION, entries }, sink, 1, Number.MAX_SAFE_INTEGER);
-  parent.read(
+  parent.reads.add(
     shardId(0),
     { kind: "scan", consistency: "linearizable", ...scan },
     sink,

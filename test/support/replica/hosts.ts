@@ -311,7 +311,13 @@ export class Member {
       },
     };
     const get = { kind: "get", key: utf8(key), consistency: "stale" } as const;
-    this.host.replicas[group]!.readStale(shardOfGroup(groupId(group)), get, sink, 1, this.clock.nowMs());
+    this.host.replicas[group]!.reads.readStale(
+      shardOfGroup(groupId(group)),
+      get,
+      sink,
+      1,
+      this.clock.nowMs(),
+    );
     return answer!;
   }
 
