@@ -617,10 +617,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
         for (const replica of replicas) replica.unreachable(leader);
     }
     if (mayTakePart && this.readOnlyReason === undefined && !this.#isOverwhelmed)
-      for (const replica of this.#replicas) {
-        replica.expireKeys();
-        replica.enforceLimits();
-      }
+      for (const replica of this.#replicas) replica.cleanup.tick();
     this.#deps.stats.tick(nowMs);
     this.#flusher.tick(nowMs);
     for (const replica of this.#changingMembers) this.#followMembersOf(replica);

@@ -1,0 +1,73 @@
+import type { RaftCore } from "../../raft/types.ts";
+import type { GroupLimits } from "../limits/group-limits.ts";
+import type { SnapshotInstaller } from "../snapshot/snapshot-installer.ts";
+import type { WriteQueue } from "./write-queue.ts";
+
+interface Parts {
+  readonly core: Pick<RaftCore, "role">;
+  readonly writes: Pick<
+    WriteQueue,
+    "hasDueKeys" | "proposeExpiry" | "mustEvict" | "tickEviction" | "proposeEviction"
+  >;
+  readonly installer: Pick<SnapshotInstaller, "isInProgress">;
+  readonly wake: () => void;
+}
+
+/**
+ * Decides when a leader deletes keys without a request: those that have expired, and those that it must evict
+ * from a keyspace with a size limit. A tick notices the work, and the following turns do it in small steps.
+ * Every replica counts the keys of such keyspaces.
+ */
+export class KeyCleanup {
+  /** Is `undefined` for the system group. */
+  readonly #limits: GroupLimits | undefined;
+  readonly #parts: Parts;
+  #isExpiring = false;
+  /** Whether the keys of a keyspace with a size limit are being counted. */
+  #isCounting = false;
+
+  constructor(limits: GroupLimits | undefined, parts: Parts) {
+    this.#limits = limits;
+    this.#parts = parts;
+  }
+
+  /** Whether the leader has expired keys to delete. */
+  get isExpiring(): boolean {
+    return this.#isExpiring;
+  }
+
+  /** Whether `propose` has work. */
+  get hasDeletions(): boolean {
+    return this.#isExpiring || this.#mustEvict;
+  }
+
+  get #mustEvict(): boolean {
+    return this.#parts.core.role === "leader" && this.#parts.writes.mustEvict;
+  }
+
+  /** To be called with every tick, also while the replica is idle. */
+  tick(): void {
+    const { core, writes, installer, wake } = this.#parts;
+    if (core.role === "leader" && writes.hasDueKeys) {
+      this.#isExpiring = true;
+      wake();
+    }
+    if (this.#limits === undefined || this.#limits.isEmpty || installer.isInProgress) return;
+    this.#isCounting = this.#limits.count();
+    writes.tickEviction();
+    if (this.#isCounting || this.#mustEvict) wake();
+  }
+
+  /** To be called in every turn of the replica. */
+  continueCounting(): void {
+    this.#isCounting &&= this.#limits!.count();
+    if (this.#isCounting) this.#parts.wake();
+  }
+
+  /** Proposes the next deletions. */
+  propose(): void {
+    const { writes } = this.#parts;
+    this.#isExpiring &&= writes.proposeExpiry();
+    if (this.#mustEvict) writes.proposeEviction();
+  }
+}
