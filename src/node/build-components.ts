@@ -91,7 +91,7 @@ export async function buildComponents(
     lost: identity.lost,
     place: initialReplicaSets,
     lease: { leaseMs, promiseMs },
-    isInGroup: (node) => host.replicas.some((replica) => replica.hasMember(node)),
+    isInGroup: (node) => host.replicas.some((replica) => replica.membership.includes(node)),
     program: services.program,
   });
   services.access.learn(membership.metadata.users, membership.knowsUsers);

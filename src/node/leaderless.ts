@@ -65,7 +65,7 @@ export function createLeaderlessService(deps: LeaderlessDependencies): Leaderles
         failureResponse: (error) => failureResponse(error, env.log),
         engine,
         setsOf,
-        memberSince: (shard) => host.replicaOf(shard)!.memberSince,
+        memberSince: (shard) => host.replicaOf(shard)!.membership.memberSince,
         settingsOf: (keyspace) => deps.keyspaces().quorumSettings(keyspace),
         ledShards: () => host.ledShards(),
         heldShards: () => host.heldShards(),
@@ -97,7 +97,7 @@ export function createLeaderlessMode(
     host: () => service.host,
     isReplica: (shard) => {
       const replica = host.replicaOf(shard);
-      return replica?.hasFormerLog === true && isVoter(replica.members, self);
+      return replica?.membership.hasFormerLog === true && isVoter(replica.members, self);
     },
   });
 }
@@ -111,11 +111,11 @@ function replicaSetsOf(host: ReplicaHost, self: NodeId): (shard: ShardId) => Rep
   const known: ({ readonly members: Configuration; readonly sets: ReplicaSets } | undefined)[] = [];
   return (shard) => {
     const replica = host.replicaOf(shard);
-    if (replica?.hasFormerLog !== true || !isMember(replica.members, self)) return undefined;
+    if (replica?.membership.hasFormerLog !== true || !isMember(replica.members, self)) return undefined;
     const { members } = replica;
     const last = known[shard];
     if (last?.members === members) return last.sets;
-    const sets = new ReplicaSets(members, replica.membersIndex);
+    const sets = new ReplicaSets(members, replica.membership.index);
     known[shard] = { members, sets };
     return sets;
   };

@@ -16,7 +16,13 @@ function replica(
 ) {
   const { leads = false, leader = leads ? n1 : undefined, caughtUp = [n2, n3], voters = MEMBERS } = state;
   const members = { voters, outgoing: [], learners: [] };
-  return { group, leader, members, isLeader: leads, caughtUpMembers: () => caughtUp } as unknown as Replica;
+  return {
+    group,
+    leader,
+    members,
+    isLeader: leads,
+    membership: { caughtUpVoters: () => caughtUp },
+  } as unknown as Replica;
 }
 
 /** A balancer on n1, with replicas that were added at time 0. */

@@ -111,7 +111,7 @@ export class LeaderBalancer {
       const sinceMs = this.#connectedSinceMs.get(to);
       if (sinceMs === undefined || nowMs < sinceMs + STEADY_MS) continue;
       if (nowMs < (this.#held.get(replica) ?? 0) || replica.hasLaggingReceiver) continue;
-      if (replica.caughtUpMembers().includes(to)) transfers.push({ replica, to });
+      if (replica.membership.caughtUpVoters().includes(to)) transfers.push({ replica, to });
     }
     return transfers;
   }
@@ -123,7 +123,7 @@ export class LeaderBalancer {
    */
   successor(replica: Replica): NodeId | undefined {
     if (!replica.isLeader) return undefined;
-    const able = replica.caughtUpMembers().filter((node) => !this.#declining.has(node));
+    const able = replica.membership.caughtUpVoters().filter((node) => !this.#declining.has(node));
     return able[replica.group % able.length];
   }
 

@@ -396,7 +396,9 @@ describe("a replica that its group does not need", () => {
     if (!knows) hosts.passes = ({ from, to }) => from !== n3.id && to !== n3.id;
     hosts.desired = { voters: [nodeId("n1"), nodeId("n2")], learners: [] };
     const members = () =>
-      [...hosts.members.values()].map(({ host }) => host.group(groupId(1))?.committedMembers).find(Boolean);
+      [...hosts.members.values()]
+        .map(({ host }) => host.group(groupId(1))?.membership.committed)
+        .find(Boolean);
     await hosts.clock.until(() => members()?.voters.join() === "n1,n2", 20_000);
     await hosts.pass(300);
     return { n3, current: members()! };
@@ -489,14 +491,14 @@ test("members are reported once they are committed", async () => {
   const led = () =>
     [...hosts.members.values()].map(({ host }) => host.group(groupId(1))).find((shard) => shard?.isLeader);
   hosts.desired = { voters: [n1, n2], learners: [] };
-  await hosts.clock.until(() => led()?.committedMembers?.voters.join() === `${n1},${n2}`, 20_000);
+  await hosts.clock.until(() => led()?.membership.committed?.voters.join() === `${n1},${n2}`, 20_000);
   // No follower acknowledges. The entry that adds n3 as a learner counts once it is in the leader's log.
   hosts.passes = ({ kind }) => kind !== "appendReply";
   hosts.desired = { voters: [n1, n2], learners: [n3] };
   await hosts.clock.until(() => led()?.members.learners.join() === n3, 20_000);
-  expect(led()!.committedMembers).toBeUndefined();
+  expect(led()!.membership.committed).toBeUndefined();
   hosts.passes = () => true;
-  await hosts.clock.until(() => led()?.committedMembers?.learners.join() === n3, 20_000);
+  await hosts.clock.until(() => led()?.membership.committed?.learners.join() === n3, 20_000);
 });
 
 test("a dead newcomer does not delay other changes of members", async () => {
@@ -504,7 +506,7 @@ test("a dead newcomer does not delay other changes of members", async () => {
   for (let group = 0; group < GROUPS; group++) await hosts.leaderOf(group);
   const [n1, n2, n3] = [...hosts.members.keys()] as [NodeId, NodeId, NodeId];
   const members = () =>
-    [...hosts.members.values()].map(({ host }) => host.group(groupId(1))?.committedMembers).find(Boolean);
+    [...hosts.members.values()].map(({ host }) => host.group(groupId(1))?.membership.committed).find(Boolean);
   const until = (voters: readonly NodeId[], learners: readonly NodeId[]): Promise<void> =>
     hosts.clock.until(
       () => String(members()?.voters) === String(voters) && String(members()?.learners) === String(learners),

@@ -681,7 +681,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   #followMembersOf(replica: Replica): void {
     const desired = replica.isLeader ? this.#deps.desiredMembers(replica.group) : undefined;
-    if (desired === undefined || !replica.followMembers(desired, this.#balancer.declining)) {
+    if (desired === undefined || !replica.membership.follow(desired, this.#balancer.declining)) {
       this.#changingMembers.delete(replica);
       return;
     }

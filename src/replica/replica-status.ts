@@ -1,5 +1,5 @@
 import { SYSTEM_SHARD, shardRow } from "../../protocol/client/shard-rows.ts";
-import { indexPlus, type LogIndex, logIndex, type NodeId } from "../../protocol/ids.ts";
+import { indexPlus, type LogIndex, logIndex } from "../../protocol/ids.ts";
 import type { GroupLogStatus, ShardStatus } from "../../protocol/messages.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
 import type { RaftCore, RaftStatus } from "../raft/types.ts";
@@ -38,9 +38,4 @@ export function logStatus(
   const firstIndex = log?.firstIndex ?? end;
   const entries = log?.describe(logIndex(Math.max(firstIndex, end - limit)), end) ?? [];
   return { ...status, firstIndex, membersIndex: core.membership.index, entries };
-}
-
-/** Other voters that are active and have all entries that the leader knows to be committed. */
-export function caughtUp({ replicas, commitIndex }: RaftStatus): NodeId[] {
-  return replicas.filter((r) => r.votes && r.active && r.matchIndex >= commitIndex).map((r) => r.node);
 }

@@ -737,14 +737,14 @@ test("a new leader does not say that it is up to date before it has committed an
 
 test("a replica has joined once it has applied the entry that made it a member", () => {
   const { shard, core, turn } = setUp();
-  expect(shard.hasJoined).toBe(false);
+  expect(shard.membership.hasJoined).toBe(false);
   core.script({ committed: entriesFrom(1, 1, [dataOf(1, 0)]) });
   turn();
-  expect(shard.hasJoined).toBe(true);
+  expect(shard.membership.hasJoined).toBe(true);
   const data = encodeConfiguration(initialConfiguration([nodeId("n2")]));
   core.script({ committed: [{ ...entriesFrom(2, 1, [data])[0]!, kind: "config" }] });
   turn();
-  expect(shard.hasJoined).toBe(false);
+  expect(shard.membership.hasJoined).toBe(false);
 });
 
 test("a replica that refuses appends does not report itself as up to date", () => {

@@ -33,7 +33,7 @@ test("a leader with a full disk refuses writes for ever only if no other node ca
 test("a replica answers stale reads once it has joined, and names the leader before that", () => {
   const n2 = nodeId("n2");
   const shard = {
-    hasJoined: false,
+    membership: { hasJoined: false },
     isLeader: false,
     reads: {
       readStale: (_home: number, _request: unknown, sink: ReplySink, requestId: number) =>
@@ -53,7 +53,7 @@ test("a replica answers stale reads once it has joined, and names the leader bef
   const sink: ReplySink = { reply: (_, response) => void answers.push(response) };
   expect(mode.canAnswerHere(shardId(0), read)).toBe(false);
   mode.execute(shardId(0), read, sink, 1);
-  shard.hasJoined = true;
+  shard.membership.hasJoined = true;
   expect(mode.canAnswerHere(shardId(0), read)).toBe(true);
   expect(mode.canAnswerHere(shardId(0), { ...read, consistency: "linearizable" })).toBe(false);
   mode.execute(shardId(0), read, sink, 2);

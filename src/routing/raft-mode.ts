@@ -222,7 +222,9 @@ export class RaftMode implements Mode {
  * receiving its first snapshot would report existing keys as missing.
  */
 function canReadStale(replica: Replica | undefined, request: ShardRequest): replica is Replica {
-  return "consistency" in request && request.consistency === "stale" && replica?.hasJoined === true;
+  return (
+    "consistency" in request && request.consistency === "stale" && replica?.membership.hasJoined === true
+  );
 }
 
 /**

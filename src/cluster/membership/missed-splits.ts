@@ -24,7 +24,7 @@ export function repeatMissedSplits(
     // An incomplete request must not delete the last copy.
     if (membersOf(child.current).some(isOtherSurvivor))
       replica.proposeRaw({ kind: "split", at, discardsChild: true });
-  } else if (replica.membersIndex <= child.current.index) {
+  } else if (replica.membership.index <= child.current.index) {
     // The child inherits the index of its members, and the metadata ignores reports of an older one.
     replica.continueAlone(logIndex(child.current.index));
   } else replica.proposeRaw({ kind: "split", at, discardsChild: false });

@@ -36,7 +36,7 @@ function setUp() {
       members: { voters: [n1, n2, n3], outgoing: [], learners: [] } as Configuration,
       isLeader: false,
       status: () => ({ lastIndex: 0 }),
-      committedMembers: undefined as object | undefined,
+      membership: { committed: undefined as object | undefined, hasFormerLog: false },
       continueAlone: (index: LogIndex) => {
         events.push(`${name} after ${index}`);
         replica.members = { voters: [n1], outgoing: [], learners: [] };
@@ -93,7 +93,7 @@ test("lost nodes are shut out durably before a group goes on, and a repeated req
   const answer = begin([n2, n3], GROUP);
   expect(events).toEqual(["saved n2,n3", "disconnected", "group 1 after 40"]);
   expect(answer()).toBeUndefined();
-  replicas.get(GROUP)!.committedMembers = {};
+  replicas.get(GROUP)!.membership.committed = {};
   expect(answer()).toEqual(DONE as never);
   expect(begin([n2, n3], GROUP)()).toEqual(DONE as never);
   expect(events).toHaveLength(3);
@@ -102,7 +102,7 @@ test("lost nodes are shut out durably before a group goes on, and a repeated req
 test("the system group is recovered once its metadata says that the lost nodes are removed", () => {
   const { begin, membership, replicas } = setUp();
   const answer = begin([n2, n3], SYSTEM_GROUP);
-  replicas.get(SYSTEM_GROUP)!.committedMembers = {};
+  replicas.get(SYSTEM_GROUP)!.membership.committed = {};
   expect(answer()).toBeUndefined();
   const removed = { ...membership.metadata.nodes.n2!, state: "removed" as const };
   membership.metadata = {
@@ -133,7 +133,7 @@ test("a node that answers is not lost, and a group with a majority is refused", 
 
 test("a voter without data restarts its group although most of its outdated members are alive", () => {
   const { begin, events, replicas } = setUp();
-  const replica = Object.assign(replicas.get(GROUP)!, { appliedIndex: 0, hasFormerLog: false, leader: n2 });
+  const replica = Object.assign(replicas.get(GROUP)!, { appliedIndex: 0, leader: n2 });
   expect(begin([n3], GROUP)()).toMatchObject({ error: "BAD_REQUEST" });
   Object.assign(replica, { leader: undefined });
   begin([n3], GROUP)();
@@ -162,6 +162,6 @@ test("a shard of which nothing is left starts again on this node, unless another
   replicas.set(GROUP, replica);
   expect(answer()).toBeUndefined();
   expect(events.at(-1)).toBe("group 1 after 40");
-  replica.committedMembers = {};
+  replica.membership.committed = {};
   expect(answer()).toEqual(DONE as never);
 });

@@ -120,7 +120,7 @@ export class Recovery {
         hasLostMajority(replica.members, membership.lost)
       )
         this.#continueAlone(group, inventory);
-      if (replica.committedMembers === undefined) return false;
+      if (replica.membership.committed === undefined) return false;
       if (group === SYSTEM_GROUP || !replica.isOnlyMember) return true;
       return repeatMissedSplits(replica, membership.metadata.shards, groups, isOtherSurvivor);
     };
@@ -286,5 +286,5 @@ export class Recovery {
 
 /** A voter that skipped its group's split has no data. Even a majority of such voters elects no leader. */
 function isEmptyVoter(replica: Replica): boolean {
-  return replica.appliedIndex === 0 && !replica.hasFormerLog && replica.leader === undefined;
+  return replica.appliedIndex === 0 && !replica.membership.hasFormerLog && replica.leader === undefined;
 }

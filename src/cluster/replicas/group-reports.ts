@@ -45,7 +45,8 @@ export class GroupReports {
       const shard = shardOfGroup(replica.group);
       const set = shards[shard];
       if (set === undefined) continue;
-      const { membersIndex, term } = replica;
+      const { term } = replica;
+      const membersIndex = replica.membership.index;
       const isPinned = replica.machine?.isPinned === true;
       const known = set.current;
       const isUnrecorded = set.shards.first !== shard || (isPinned && !set.isPinned);
@@ -56,7 +57,7 @@ export class GroupReports {
       const last = this.#reported.get(shard);
       const isReported = last?.index === membersIndex && last.term === term;
       if (isReported && nowMs < last.atMs + REPORT_AGAIN_MS) continue;
-      const members = replica.committedMembers;
+      const members = replica.membership.committed;
       if (members === undefined) continue;
       this.#reported.set(shard, { index: members.index, term, atMs: nowMs });
       const width = widthOf(replica.shards);

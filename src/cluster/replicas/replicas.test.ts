@@ -224,10 +224,12 @@ test("a leader reports changed members at once, and others once per term", () =>
     group: G1,
     shards: shardRange(0),
     isLeader: true,
-    membersIndex: 8,
     term: 2,
-    get committedMembers(): CommittedMembers {
-      return { ...current, index: this.membersIndex, term: this.term };
+    membership: {
+      index: 8,
+      get committed(): CommittedMembers {
+        return { ...current, index: this.index, term: replica.term };
+      },
     },
   };
   const parts = {
@@ -247,11 +249,11 @@ test("a leader reports changed members at once, and others once per term", () =>
   expect(told(500)).toEqual([]);
   expect(told(1000)).toEqual([[8, 2]]);
   // An active group reports changes at once.
-  replica.membersIndex = 9;
+  replica.membership.index = 9;
   expect(told(1100)).toEqual([]);
   parts.host.active = [replica];
   expect(told(1200)).toEqual([[9, 2]]);
-  replica.membersIndex = 8;
+  replica.membership.index = 8;
   known.current = { ...current, index: 8 };
   expect(told(20_000)).toEqual([]);
   // After a new term, a node that almost became a member must learn that it never did.
@@ -263,7 +265,7 @@ test("a leader reports changed members at once, and others once per term", () =>
   known.current = { ...current, index: 8, term: 3 };
   expect(told(60_000)).toEqual([]);
   // An old leader knows less than the metadata.
-  replica.membersIndex = 7;
+  replica.membership.index = 7;
   replica.term = 4;
   expect([told(70_000), told(90_000)]).toEqual([[], []]);
 });

@@ -105,8 +105,8 @@ test("a leader changes no members between the proposal of a split and its commit
   const { leader, other, propose } = await start();
   await propose((group, _from, to) => group === PARENT && to === leader.name);
   const parent = parentOn(leader)!;
-  parent.followMembers({ voters: idsOf(leader, other), learners: [] });
-  expect(parent.membersIndex).toBe(logIndex(0));
+  parent.membership.follow({ voters: idsOf(leader, other), learners: [] });
+  expect(parent.membership.index).toBe(logIndex(0));
 });
 
 test("a leader changes no members until the metadata has the split", async () => {
@@ -114,8 +114,8 @@ test("a leader changes no members until the metadata has the split", async () =>
   await propose((group) => group === SYSTEM_GROUP);
   await until(() => childOn(leader));
   const parent = parentOn(leader)!;
-  parent.followMembers({ voters: idsOf(leader, other), learners: [] });
-  expect(parent.membersIndex).toBe(logIndex(0));
+  parent.membership.follow({ voters: idsOf(leader, other), learners: [] });
+  expect(parent.membership.index).toBe(logIndex(0));
 });
 
 test("the parent keeps the entry of an unrecorded split for a member that lacks it", async () => {
@@ -227,7 +227,7 @@ test("a voter that skipped the split elects a leader of the child, and then gets
   await compactPast(await propose((group, _from, to) => group !== SYSTEM_GROUP && to === follower.name));
   [leader, other].find((machine) => childOn(machine)!.isLeader)!.end("killed");
   network.filters.clear();
-  await until(() => childOn(follower)?.hasJoined);
+  await until(() => childOn(follower)?.membership.hasJoined);
 });
 
 test("a voter that skipped the split does not campaign in the child", async () => {
@@ -272,7 +272,7 @@ test("a parent that replays a split accepts neither its removal nor a snapshot",
   expect(parent.canBeRemoved(members)).toBe(false);
   for (const part of parts) parent.receive(part);
   release();
-  await until(() => childOn(follower)?.hasJoined);
+  await until(() => childOn(follower)?.membership.hasJoined);
 });
 
 test("a configuration that follows an unapplied split does not count for the upper shards", async () => {
@@ -280,9 +280,9 @@ test("a configuration that follows an unapplied split does not count for the upp
   const index = logIndex(await propose((_group, _from, to) => to === follower.name));
   const parent = parentOn(leader)!;
   await until(() => parent.appliedIndex > index && parent.splits.isRecorded);
-  parent.followMembers({ voters: idsOf(leader, other), learners: [] });
+  parent.membership.follow({ voters: idsOf(leader, other), learners: [] });
   const log = leader.components!.logStore.group(PARENT);
-  await until(() => parent.membersIndex > index && log.lastIndex >= parent.membersIndex);
+  await until(() => parent.membership.index > index && log.lastIndex >= parent.membership.index);
   const { term } = parent;
   parentOn(follower)!.receive({
     kind: "append",
@@ -301,7 +301,7 @@ test("a group does not split while leaderless keyspaces keep it in a joint confi
   const { leader, other, wait } = await start();
   spyOn(leader.components!.leaderless, "hasMerged").mockReturnValue(false);
   const parent = parentOn(leader)!;
-  parent.followMembers({ voters: idsOf(leader, other), learners: [] });
+  parent.membership.follow({ voters: idsOf(leader, other), learners: [] });
   await wait(100);
   parent.splits.request(SPLIT);
   await wait(100);
@@ -479,7 +479,7 @@ test("a group that restarts empty adds no member that could replay its log from 
   const compact = spyOn(follower.components!.logStore, "compact").mockImplementation(() => {});
   await recover(CHILD);
   const addsLearner = () =>
-    childOn(follower)!.followMembers({ voters: idsOf(follower), learners: [nodeId("n4")] });
+    childOn(follower)!.membership.follow({ voters: idsOf(follower), learners: [nodeId("n4")] });
   expect(addsLearner()).toBe(false);
   compact.mockRestore();
   await until(addsLearner);

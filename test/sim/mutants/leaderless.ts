@@ -111,7 +111,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "returned-replica-trusts-outdated-members",
-    "src/replica/replica.ts",
+    "src/replica/group-membership.ts",
     "return this.#core.hasFormerLog;",
     "return this.#core.commitIndex >= 0;",
   ),

@@ -34,8 +34,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "uncommitted-configuration-is-reported",
-    "src/replica/member-changes.ts",
-    " || index > appliedIndex",
+    "src/replica/group-membership.ts",
+    " || index > this.#state.index",
     "",
   ),
   mutant(
