@@ -25,8 +25,8 @@ export const COLD_DISK_MUTANTS: readonly Mutant[] = [
   // The entry counts as applied, because a gap in the indexes would stop the node at once.
   mutant(
     "follower-applies-past-an-entry-that-waits",
-    "src/replica/replica.ts",
+    "src/replica/entry-applier.ts",
     "proposed) === false) break;",
-    "proposed) === false) {\nif (this.isLeader) break;\nthis.#apply(entry, nowMs, []);\ncontinue;\n}",
+    "proposed) === false) {\nif (proposed !== undefined) break;\nthis.#apply(entry, nowMs, []);\ncontinue;\n}",
   ),
 ];
