@@ -655,14 +655,14 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.history.update(logStore.segments, nowMs, this.#deps.freeDiskBytes());
     const mayForget = logStore.byteLength > this.#deps.logBytesMax;
     for (const replica of this.#replicas) {
-      replica.maintain(seals.flushedIndex(replica.group), this.history.oldestSegment, mayForget);
+      replica.compactor.compact(seals.flushedIndex(replica.group), this.history.oldestSegment, mayForget);
     }
     this.followMembers();
     if (!this.#mustHandOver)
       for (const { replica, to } of this.#balancer.toTransfer(this.#replicas, nowMs))
         replica.transferLeadership(to);
     this.#deps.onMaintenance();
-    // `replica.maintain` may have added compaction marks to the log store. Flush them now, because on an idle
+    // Compacting may have added marks to the log store. Flush them now, because on an idle
     // node nothing else starts a flush.
     this.#flusher.flush();
     logStore.noteEnd().catch((error: Error) => {

@@ -623,7 +623,7 @@ test("an idle leader moves the log time, more often while keys wait to expire", 
     core.lead(2);
     return wallMs.map((now) => {
       time.wallMs = now;
-      shard.maintain(logIndex(0), 0, false);
+      shard.compactor.compact(logIndex(0), 0, false);
       return core.proposed.length;
     });
   };
@@ -834,15 +834,15 @@ test("the log is compacted up to the entries that are in tables, applied and on 
   turn();
   await flush();
   core.script({ committed: entriesFrom(1, 1, data) });
-  shard.maintain(logIndex(4), 2, false);
+  shard.compactor.compact(logIndex(4), 2, false);
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(1));
   turn();
   // Watchers keep the first segment.
-  shard.maintain(logIndex(4), 1, true);
+  shard.compactor.compact(logIndex(4), 1, true);
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(1));
-  shard.maintain(logIndex(1), 2, false);
+  shard.compactor.compact(logIndex(1), 2, false);
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(2));
-  shard.maintain(logIndex(4), 2, false);
+  shard.compactor.compact(logIndex(4), 2, false);
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(3));
 });
 
@@ -1061,11 +1061,11 @@ test("the log behind a snapshot stays while it is sent, however large the log is
   turn();
   core.script({ committed: entries.slice(3) });
   turn();
-  shard.maintain(logIndex(8), 2, true);
+  shard.compactor.compact(logIndex(8), 2, true);
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(4));
   // This replica does not lead any more, so no member waits for the snapshot.
   core.role = "follower";
   shard.tick(0);
-  shard.maintain(logIndex(8), 2, true);
+  shard.compactor.compact(logIndex(8), 2, true);
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(9));
 });

@@ -42,7 +42,7 @@ export const LOG_STORE_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "log-is-compacted-before-the-tables-are-durable",
-    "src/replica/replica.ts",
+    "src/replica/log-compactor.ts",
     "logIndex(Math.min(flushedIndex, needed, ",
     "logIndex(Math.min(needed, ",
   ),

@@ -59,8 +59,8 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "parent-compacts-before-the-split-is-recorded",
-    REPLICA,
-    "mayForget && this.splits.isRecorded",
+    "src/replica/log-compactor.ts",
+    "mayForget && splits.isRecorded",
     "mayForget",
   ),
   mutant(

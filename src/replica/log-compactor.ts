@@ -1,0 +1,84 @@
+import { type LogIndex, logIndex } from "../../protocol/ids.ts";
+import type { RaftCore, RaftStatus } from "../raft/types.ts";
+import type { AppliedState } from "./applied-state.ts";
+import type { GroupLog } from "./log/group-log.ts";
+import type { ReplicaDependencies } from "./replica-dependencies.ts";
+import type { SnapshotExchange } from "./snapshot/snapshot-exchange.ts";
+import type { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
+import type { Splitter } from "./split/splitter.ts";
+import type { WriteQueue } from "./write/write-queue.ts";
+
+type Dependencies = Pick<ReplicaDependencies, "group" | "logStore" | "legacy">;
+
+interface Parts {
+  readonly core: Pick<RaftCore, "role" | "lastIndex" | "status">;
+  readonly log: Pick<GroupLog, "compacted" | "oldestSegment" | "lastIndexBefore">;
+  readonly state: Pick<AppliedState, "index" | "replicatedIndex">;
+  readonly writes: Pick<
+    WriteQueue,
+    "followLogTime" | "replicatedIndex" | "isTimeDue" | "hasQueued" | "proposeAlone"
+  >;
+  readonly snapshots: Pick<SnapshotExchange, "oldestNeeded">;
+  readonly installer: Pick<SnapshotInstaller, "isInProgress">;
+  readonly splits: Pick<Splitter, "isRecorded">;
+  readonly wake: () => void;
+}
+
+/** Drops the entries of a group's log that no restart, member or watcher needs any more. */
+export class LogCompactor {
+  readonly #deps: Dependencies;
+  readonly #parts: Parts;
+
+  constructor(deps: Dependencies, parts: Parts) {
+    this.#deps = deps;
+    this.#parts = parts;
+  }
+
+  /**
+   * Compacts the log, and advances the log time of an idle group. To be called about once a second.
+   *
+   * - `flushedIndex`: the last entry that the engine has on disk. A restart needs the later entries.
+   * - `oldestSegmentMax`: the first log segment that must be kept for clients that watch changes.
+   * - `mayForget`: whether to drop even entries that a lagging member lacks, because the log is too large.
+   *   That member then needs a snapshot.
+   */
+  compact(flushedIndex: LogIndex, oldestSegmentMax: number, mayForget: boolean): void {
+    const { core, log, state, writes, snapshots, installer, splits } = this.#parts;
+    if (installer.isInProgress) return;
+    const { replicas } = core.status();
+    writes.followLogTime();
+    if (core.role === "leader") this.#advanceIdleLog(replicas, flushedIndex, oldestSegmentMax);
+    const sent = snapshots.oldestNeeded(replicas, state.index);
+    // After a split, keep the entries that lagging members need, even with `mayForget`. A member creates its
+    // replica of the new group by applying the split's entry, and a snapshot would skip that entry. This
+    // holds until the cluster metadata records the split.
+    const needed = mayForget && splits.isRecorded ? (sent ?? state.index) : state.replicatedIndex;
+    const unwatched = log.lastIndexBefore(oldestSegmentMax);
+    const compactTo = logIndex(Math.min(flushedIndex, needed, state.index, unwatched));
+    if (compactTo > log.compacted.index) this.#deps.logStore.compact(this.#deps.group, compactTo);
+  }
+
+  /**
+   * Proposes an entry without writes if an idle group needs one:
+   * - to advance the log time;
+   * - to switch to the record format of feature level 3;
+   * - to tell the members how far all of them have the log, so that they can delete old segments.
+   */
+  #advanceIdleLog(replicas: RaftStatus["replicas"], flushedIndex: LogIndex, oldestSegmentMax: number): void {
+    const { core, log, state, writes, wake } = this.#parts;
+    let replicatedIndex: LogIndex = core.lastIndex;
+    for (const replica of replicas)
+      if (replica.matchIndex < replicatedIndex) replicatedIndex = replica.matchIndex;
+    writes.replicatedIndex = replicatedIndex;
+    const oldest = log.oldestSegment;
+    const known = state.replicatedIndex;
+    const canCompact = replicatedIndex > known && flushedIndex > known;
+    const holdsOldSegment = oldest !== undefined && oldest.number < oldestSegmentMax;
+    const upgrade = this.#deps.legacy?.upgradeRecord;
+    const isDue = upgrade !== undefined || (canCompact && holdsOldSegment) || writes.isTimeDue;
+    if (isDue && !writes.hasQueued) {
+      writes.proposeAlone(upgrade);
+      wake();
+    }
+  }
+}
