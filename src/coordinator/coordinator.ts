@@ -138,7 +138,7 @@ export class Coordinator {
       ordersWrites: sink.ordersWrites === true,
       withdraws: (_id, isDelayed) => sink.withdraws?.(requestId, isDelayed) === true,
     };
-    if (host.readOnlyReason !== undefined && this.#mayBeUnlocked(request))
+    if (host.disk.readOnlyReason !== undefined && this.#mayBeUnlocked(request))
       this.#unlockedReads(replica).add(request, sink, requestId);
     else this.#start(replica).add(request, queued, requestId);
   }

@@ -11,7 +11,7 @@ import { Backlog } from "./backlog.ts";
 /** What the coordinator needs from its node. */
 export interface CoordinatorDependencies {
   readonly env: Pick<Env, "clock" | "log" | "random">;
-  readonly host: Pick<ReplicaHost, "replicaOf" | "budget" | "readOnlyReason" | "runningMs">;
+  readonly host: Pick<ReplicaHost, "replicaOf" | "budget" | "disk" | "runningMs">;
   /** The number of shards. */
   readonly shards: () => number;
   /** That of the cluster, which each recovery raises. */

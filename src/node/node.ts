@@ -169,7 +169,7 @@ class Node implements FlotillaNode {
     components.backups.stop();
     // Flush the memtable, so that the next start has no log to replay. Skip this if the disk is full, because
     // the flush would never end.
-    if (components.host.readOnlyReason === undefined) await components.engine.flush();
+    if (components.host.disk.readOnlyReason === undefined) await components.engine.flush();
     await components.engine.close();
     components.logStore.close();
     this.#services.audit.stop();

@@ -244,7 +244,7 @@ describe("a slow disk", () => {
     await hosts.pass(20);
     const second = n1.put(3, "k", "v");
     await hosts.clock.until(() => n1.leads().length === 0, 700);
-    expect(n1.host.diskHealth).toMatchObject({ isSlow: true, spells: 1 });
+    expect(n1.host.disk.syncs).toMatchObject({ isSlow: true, spells: 1 });
     // Writes that arrived during the sync need not wait for it.
     await hosts.clock.until(() => second.answer !== undefined, 100);
     expect(outcome(second)).toBe("NOT_LEADER");
@@ -260,7 +260,7 @@ describe("a slow disk", () => {
     }
     n1.syncMs = 1;
     await hosts.clock.until(() => n1.leads().join() === "0,3");
-    expect(n1.host.diskHealth).toMatchObject({ isSlow: false, spells: 1 });
+    expect(n1.host.disk.syncs).toMatchObject({ isSlow: false, spells: 1 });
   });
 
   test("of a minority does not delay writes", async () => {
@@ -279,7 +279,7 @@ describe("a slow disk", () => {
       const written = leader.put(3, "k", "v");
       await hosts.clock.until(() => written.answer !== undefined);
     }
-    await hosts.clock.until(() => others.every((member) => member.host.diskHealth.isSlow));
+    await hosts.clock.until(() => others.every((member) => member.host.disk.syncs.isSlow));
     await hosts.pass(3_000);
     const now = await hosts.leaderOf(3);
     const before = now.leads().length;
@@ -298,7 +298,7 @@ test("a node with a full disk hands over all leaderships, as soon as others can 
   fillDisk(n1);
   n1.put(3, "k", "v");
   await hosts.pass(300);
-  expect(n1.host.readOnlyReason).toContain("full");
+  expect(n1.host.disk.readOnlyReason).toContain("full");
   hosts.passes = () => true;
   await hosts.clock.until(() => n1.leads().length === 0);
   const leader = await hosts.leaderOf(3);
@@ -313,7 +313,7 @@ test("a node with a full disk hands over all leaderships, as soon as others can 
   // With space it catches up, and leads the groups that prefer it again.
   n1.disk.onOperation = undefined;
   await hosts.clock.until(() => n1.leads().length === 2);
-  expect(n1.host.readOnlyReason).toBeUndefined();
+  expect(n1.host.disk.readOnlyReason).toBeUndefined();
   expect(n1.readStale(3, "k2")).toMatchObject({ value: utf8("v2") });
   expect(n1.fatal).toEqual([]);
 });

@@ -33,6 +33,7 @@ import { RunningTime } from "../lib/running-time.ts";
 import type { Members } from "../raft/configuration.ts";
 import type { Engine } from "../storage/engine.ts";
 import { ActiveReplicas } from "./active-replicas.ts";
+import { DiskHealth, GATHERED_BYTES_MAX } from "./disk-health.ts";
 import { LeaderBalancer, type LeaderPreference } from "./leader-balancer.ts";
 import { LogFlusher, type LogFlusherOptions } from "./log/log-flusher.ts";
 import { LogHistory } from "./log/log-history.ts";
@@ -103,8 +104,6 @@ export interface HostDependencies {
   readonly onMaintenance: () => void;
 }
 
-/** While the log is being synced, new entries of all replicas collect in memory, up to this many bytes. */
-const GATHERED_BYTES_MAX = 64 * 1024 * 1024;
 /** The bytes of long responses that all replicas together may produce in one turn. */
 const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
@@ -125,6 +124,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
    * budget.
    */
   readonly budget: TurnBudget;
+  readonly disk: DiskHealth;
   readonly history: LogHistory;
   readonly pacer: WritePacer;
   readonly #deps: HostDependencies;
@@ -183,7 +183,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       clock: env.clock,
       engine,
       // Writes wait until a slow disk catches up. On a full disk, they must fail instead of waiting.
-      mustStop: () => this.#isOverwhelmed && this.readOnlyReason === undefined,
+      mustStop: () => this.disk.isOverwhelmed && this.disk.readOnlyReason === undefined,
       timer: (delayMs, callback) => this.#timer(delayMs, callback),
       resume: () => {
         for (const replica of this.#active) replica.resumeWrites();
@@ -205,6 +205,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       },
       timings,
     );
+    this.disk = new DiskHealth(engine, logStore, this.#flusher);
   }
 
   /** Begins to drive the replicas, those added already and those to come. */
@@ -327,22 +328,17 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#running.at(this.#deps.env.clock.nowMs());
   }
 
-  /** The reason why this node refuses writes, or `undefined` if it accepts them. */
-  get readOnlyReason(): string | undefined {
-    return this.#flusher.diskFull ?? this.#deps.engine.readOnlyReason;
-  }
-
   /**
    * Whether this node asks its peers to transfer no leadership to it. A node does so before its disk counts
    * as slow. So if all disks slow down together, their nodes find no successors, and the leaders stay.
    */
   get declinesToLead(): boolean {
-    return this.#flusher.disk.isSuspect || this.#mustHandOver;
+    return this.disk.syncs.isSuspect || this.#mustHandOver;
   }
 
   /** Whether this node gives up its leaderships, because its disk is slow or full or it is stopping. */
   get #mustHandOver(): boolean {
-    return this.#flusher.disk.isDelaying || this.#isStopping || this.readOnlyReason !== undefined;
+    return this.disk.syncs.isDelaying || this.#isStopping || this.disk.readOnlyReason !== undefined;
   }
 
   /**
@@ -353,23 +349,9 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#mustHandOver && this.#balancer.successor(replica) !== undefined;
   }
 
-  /** The latency of the log's syncs, and whether it is too high for a leader. */
-  get diskHealth(): LogFlusher["disk"] {
-    return this.#flusher.disk;
-  }
-
   /** Records a peer's report of whether it declines to lead. */
   heardWhetherDeclines(node: NodeId, declines: boolean): void {
     this.#balancer.heardWhetherDeclines(node, declines);
-  }
-
-  /**
-   * Whether the disk is so far behind, with the log or with compactions, that this node must take no more
-   * entries.
-   */
-  get #isOverwhelmed(): boolean {
-    const { engine, logStore } = this.#deps;
-    return engine.pressure === "stop" || logStore.gatheredBytes >= GATHERED_BYTES_MAX;
   }
 
   /**
@@ -410,7 +392,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       return;
     }
     const hasEntries = message.kind === "append" && message.entries.length > 0;
-    if (hasEntries && (this.#flusher.diskFull !== undefined || this.#isOverwhelmed)) {
+    if (hasEntries && !this.disk.takesEntries) {
       replica.refuse(message, sentMs);
     } else replica.receive(message, sentMs);
   }
@@ -463,7 +445,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   /** Begins to transfer every leadership that another node can take. Returns the number of transfers. */
   #transferAll(): number {
-    const isOnlySlow = !this.#isStopping && this.readOnlyReason === undefined;
+    const isOnlySlow = !this.#isStopping && this.disk.readOnlyReason === undefined;
     let count = 0;
     for (const replica of this.#replicas) {
       const to = this.#balancer.successor(replica);
@@ -616,7 +598,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       if (replicas.size > 0 && this.#isSilent(leader))
         for (const replica of replicas) replica.unreachable(leader);
     }
-    if (mayTakePart && this.readOnlyReason === undefined && !this.#isOverwhelmed)
+    if (mayTakePart && this.disk.readOnlyReason === undefined && !this.disk.isOverwhelmed)
       for (const replica of this.#replicas) replica.cleanup.tick();
     this.#deps.stats.tick(nowMs);
     this.#flusher.tick(nowMs);

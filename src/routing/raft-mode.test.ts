@@ -12,7 +12,7 @@ test("a leader with a full disk refuses writes for ever only if no other node ca
   const mode = new RaftMode({
     host: {
       replicaOf: () => ({ isLeader: true }),
-      readOnlyReason: "the disk is full",
+      disk: { readOnlyReason: "the disk is full" },
       isHandingOver: () => isHandingOver,
     },
   } as unknown as RaftModeDependencies);

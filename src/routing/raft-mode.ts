@@ -185,7 +185,7 @@ export class RaftMode implements Mode {
     requestId: number,
   ): void {
     const { host } = this.#deps;
-    const readOnly = host.readOnlyReason;
+    const readOnly = host.disk.readOnlyReason;
     if (readOnly !== undefined) {
       sink.reply(requestId, host.isHandingOver(replica) ? HANDS_OVER : errorResponse("READ_ONLY", readOnly));
     } else if (request.kind === "lockKeys" || request.kind === "finishBatch") {

@@ -33,9 +33,8 @@ function shard(group: number, leader: typeof n1 | undefined): Replica {
 const host = (readOnlyReason?: string) =>
   ({
     replicas: [shard(0, n1), shard(1, n2), shard(2, undefined)],
-    readOnlyReason,
     history: { spanMs: 1500.5 },
-    diskHealth: { isSlow: true, spells: 3, syncMs: null },
+    disk: { readOnlyReason, syncs: { isSlow: true, spells: 3, syncMs: null } },
   }) as unknown as ReplicaHost;
 
 class CountingEngine extends MemoryEngine {

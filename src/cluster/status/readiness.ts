@@ -79,7 +79,7 @@ export class ReadinessCheck {
     if (this.#isStopping) return "the node is stopping";
     if (metadata.clusterId === "") return "the cluster is bootstrapping, which needs all nodes of --peers";
     if (metadata.nodes[self]?.state === "removed") return "the node was removed from its cluster";
-    if (host.readOnlyReason !== undefined)
+    if (host.disk.readOnlyReason !== undefined)
       return "the node accepts no writes: it is out of disk space or file descriptors";
     const lag = this.#lag();
     // Probes need no login, so the reason names no addresses or paths.

@@ -56,6 +56,6 @@ export const DISK_METRICS: readonly Metric[] = [
   histogram(
     "flotilla_raft_log_sync_duration_seconds",
     "Time to sync the Raft log to disk.",
-    ({ components }) => components.host.diskHealth.syncDurations,
+    ({ components }) => components.host.disk.syncs.syncDurations,
   ),
 ];

@@ -18,7 +18,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     "",
   ]),
   unavailable("node-without-room-for-tables-keeps-its-shards", HOST, [
-    " || this.readOnlyReason !== undefined;",
+    " || this.disk.readOnlyReason !== undefined;",
     ";",
   ]),
   unavailable("deposed-leader-lets-its-writes-wait", "src/replica/replica.ts", [
