@@ -156,7 +156,7 @@ class Node implements FlotillaNode {
     if (components === undefined) return;
     components.readiness.stop();
     this.#services.peers.setServing(false);
-    await components.host.handOver();
+    await components.host.handover.beforeShutdown();
     this.#http?.close();
     await this.#services.server.stop();
     this.#services.gossip.stop();

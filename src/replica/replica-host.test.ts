@@ -184,7 +184,7 @@ test("handing over moves all leaderships of a node to others", async () => {
   for (let group = 0; group < GROUPS; group++) await hosts.leaderOf(group);
   const n1 = hosts.of("n1");
   let done = false;
-  void n1.host.handOver().then(() => {
+  void n1.host.handover.beforeShutdown().then(() => {
     done = true;
   });
   await hosts.clock.until(() => done);
@@ -205,7 +205,7 @@ test("a node that hands over waits for replies to its proposals, and gets no lea
   const written = n1.put(1, "k", "v");
   await hosts.pass(1);
   let answers: number | undefined;
-  void n1.host.handOver().then(() => {
+  void n1.host.handover.beforeShutdown().then(() => {
     answers = written.answer === undefined ? 0 : 1;
   });
   await hosts.clock.until(() => answers !== undefined);
@@ -636,7 +636,7 @@ test("a leader removes itself if all remaining voters decline to lead and would 
   const hosts = new Hosts(3);
   const leader = await hosts.leaderOf(1);
   const others = [...hosts.members.values()].filter((member) => member !== leader);
-  for (const { host } of others) void host.handOver();
+  for (const { host } of others) void host.handover.beforeShutdown();
   await hosts.pass(300);
   const replica = leader.host.group(groupId(1))!;
   const { term } = replica;

@@ -34,6 +34,7 @@ import type { Members } from "../raft/configuration.ts";
 import type { Engine } from "../storage/engine.ts";
 import { ActiveReplicas } from "./active-replicas.ts";
 import { DiskHealth, GATHERED_BYTES_MAX } from "./disk-health.ts";
+import { Handover } from "./handover.ts";
 import { LeaderBalancer, type LeaderPreference } from "./leader-balancer.ts";
 import { LogFlusher, type LogFlusherOptions } from "./log/log-flusher.ts";
 import { LogHistory } from "./log/log-history.ts";
@@ -115,8 +116,6 @@ const STALL_TICKS = 4;
  * quiescent replicas (`Replica.keepAlive` says why). That is well within an election timeout.
  */
 const WAKE_AT_SILENCE = 0.25;
-/** How often a node with a full or slow disk tries to hand over the groups that it still leads. */
-const HANDOVER_RETRY_MS = 200;
 
 export class ReplicaHost implements Omit<PeerListener, "reported"> {
   /**
@@ -125,6 +124,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
    */
   readonly budget: TurnBudget;
   readonly disk: DiskHealth;
+  readonly handover: Handover;
   readonly history: LogHistory;
   readonly pacer: WritePacer;
   readonly #deps: HostDependencies;
@@ -153,7 +153,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   readonly #readTurn: ReadTurn = { bytesLeft: 0 };
   #turnScheduled = false;
   #isApplying = false;
-  #isStopping = false;
   #stopped = false;
   #timers: Timer[] = [];
   #lastMaintenanceMs = 0;
@@ -161,8 +160,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   #keepAliveAtMs = 0;
   #tickedAtMs = 0;
   readonly #running: RunningTime;
-  /** When this node last began to hand over its leaderships. */
-  #handedOverMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: HostDependencies) {
     this.#deps = deps;
@@ -198,7 +195,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
         logStore,
         removals: this.#removals,
         wake: (replica) => this.wake(replica),
-        handOver: () => void this.#transferAll(),
+        handOver: () => void this.handover.transferAll(),
         othersDecline: (replica) => this.#balancer.othersDecline(replica),
         guard: (work) => this.#guard(work),
         timer: (delayMs, callback) => this.#timer(delayMs, callback),
@@ -206,6 +203,13 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       timings,
     );
     this.disk = new DiskHealth(engine, logStore, this.#flusher);
+    this.handover = new Handover({
+      clock: env.clock,
+      timings,
+      disk: this.disk,
+      balancer: this.#balancer,
+      replicas: () => this.#replicas,
+    });
   }
 
   /** Begins to drive the replicas, those added already and those to come. */
@@ -329,32 +333,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * Whether this node asks its peers to transfer no leadership to it. A node does so before its disk counts
-   * as slow. So if all disks slow down together, their nodes find no successors, and the leaders stay.
-   */
-  get declinesToLead(): boolean {
-    return this.disk.syncs.isSuspect || this.#mustHandOver;
-  }
-
-  /** Whether this node gives up its leaderships, because its disk is slow or full or it is stopping. */
-  get #mustHandOver(): boolean {
-    return this.disk.syncs.isDelaying || this.#isStopping || this.disk.readOnlyReason !== undefined;
-  }
-
-  /**
-   * Whether this node leads the group, wants to give up leadership, and has found a node that can take over
-   * at once.
-   */
-  isHandingOver(replica: Replica): boolean {
-    return this.#mustHandOver && this.#balancer.successor(replica) !== undefined;
-  }
-
-  /** Records a peer's report of whether it declines to lead. */
-  heardWhetherDeclines(node: NodeId, declines: boolean): void {
-    this.#balancer.heardWhetherDeclines(node, declines);
-  }
-
-  /**
    * The usage of three queues: the fullest write queue of any replica, the fullest read queue of any replica,
    * and the log bytes that wait for a flush.
    */
@@ -417,21 +395,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * Before a shutdown, transfers every leadership that another node can take. Resolves when the transfers are
-   * done and the writes proposed here are answered, or after `handoverMs`.
-   */
-  async handOver(): Promise<void> {
-    const { clock } = this.#deps.env;
-    const deadline = clock.nowMs() + this.#deps.timings.handoverMs;
-    this.#isStopping = true;
-    for (;;) {
-      const isDone = this.#transferAll() === 0 && !this.#replicas.some((it) => !it.isLeader && it.hasWaiting);
-      if (isDone || clock.nowMs() > deadline) return;
-      await new Promise<void>((resolve) => clock.timer(this.#deps.timings.tickMs, resolve));
-    }
-  }
-
-  /**
    * Stops driving the replicas. Resolves when the flush in progress has ended. Requests are not answered any
    * more.
    */
@@ -441,21 +404,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     while (this.#flusher.isFlushing && this.#flusher.diskFull === undefined) {
       await new Promise<void>((resolve) => this.#deps.env.clock.timer(1, resolve));
     }
-  }
-
-  /** Begins to transfer every leadership that another node can take. Returns the number of transfers. */
-  #transferAll(): number {
-    const isOnlySlow = !this.#isStopping && this.disk.readOnlyReason === undefined;
-    let count = 0;
-    for (const replica of this.#replicas) {
-      const to = this.#balancer.successor(replica);
-      if (to === undefined) continue;
-      // A successor that needs the slow disk gains nothing, and its elections time out waiting for the vote.
-      if (isOnlySlow && !this.#balancer.hasMajorityWithoutSelf(replica)) continue;
-      count++;
-      replica.transferLeadership(to);
-    }
-    return count;
   }
 
   #scheduleTurn(): void {
@@ -604,21 +552,11 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#flusher.tick(nowMs);
     for (const replica of this.#changingMembers) this.#followMembersOf(replica);
     if (mayTakePart) for (const replica of this.#balancer.toCampaign(nowMs)) replica.campaign();
-    this.#retryHandover(nowMs);
+    this.handover.tick(nowMs);
     this.#deps.onTick();
     if (nowMs - this.#lastMaintenanceMs < this.#deps.timings.maintenanceMs) return;
     this.#lastMaintenanceMs = nowMs;
     this.#maintain(nowMs);
-  }
-
-  /**
-   * Transfers the leaderships of a node that must give them up. It retries after `HANDOVER_RETRY_MS`, because
-   * a successor may have declined, or may not have had the whole log.
-   */
-  #retryHandover(nowMs: number): void {
-    if (!this.#mustHandOver || nowMs < this.#handedOverMs + HANDOVER_RETRY_MS) return;
-    this.#handedOverMs = nowMs;
-    this.#transferAll();
   }
 
   /**
@@ -640,7 +578,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       replica.compactor.compact(seals.flushedIndex(replica.group), this.history.oldestSegment, mayForget);
     }
     this.followMembers();
-    if (!this.#mustHandOver)
+    if (!this.handover.isWanted)
       for (const { replica, to } of this.#balancer.toTransfer(this.#replicas, nowMs))
         replica.transferLeadership(to);
     this.#deps.onMaintenance();

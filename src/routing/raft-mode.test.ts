@@ -13,7 +13,7 @@ test("a leader with a full disk refuses writes for ever only if no other node ca
     host: {
       replicaOf: () => ({ isLeader: true }),
       disk: { readOnlyReason: "the disk is full" },
-      isHandingOver: () => isHandingOver,
+      handover: { isHandingOver: () => isHandingOver },
     },
   } as unknown as RaftModeDependencies);
   const put = {

@@ -187,7 +187,10 @@ export class RaftMode implements Mode {
     const { host } = this.#deps;
     const readOnly = host.disk.readOnlyReason;
     if (readOnly !== undefined) {
-      sink.reply(requestId, host.isHandingOver(replica) ? HANDS_OVER : errorResponse("READ_ONLY", readOnly));
+      sink.reply(
+        requestId,
+        host.handover.isHandingOver(replica) ? HANDS_OVER : errorResponse("READ_ONLY", readOnly),
+      );
     } else if (request.kind === "lockKeys" || request.kind === "finishBatch") {
       replica.locks.write(request, sink, requestId, this.#turn.nowMs());
     } else if (request.kind !== "openSession" && !isSoundStamp(request.stamp)) {

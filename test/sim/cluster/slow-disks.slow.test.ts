@@ -92,6 +92,6 @@ test("a slow leader hands over to followers that need 250 ms for every third syn
 test("a leader that stops two seconds after a stall of all disks hands over", async () => {
   const { cluster, leader, others, stallAllDisks } = await start();
   await stallAllDisks([2_000]);
-  await cluster.run(leader.components!.host.handOver());
+  await cluster.run(leader.components!.host.handover.beforeShutdown());
   expect(others).toContain(cluster.leader);
 });

@@ -9,7 +9,6 @@ function unavailable(name: string, file: string, ...edits: readonly (readonly [s
   };
 }
 
-const HOST = "src/replica/replica-host.ts";
 const FORWARDER = "src/routing/forwarding-queue.ts";
 
 export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
@@ -17,8 +16,8 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     "if (this.#hasDownNodes) this.#reviveNodes(pending.attempts > 1);",
     "",
   ]),
-  unavailable("node-without-room-for-tables-keeps-its-shards", HOST, [
-    " || this.disk.readOnlyReason !== undefined;",
+  unavailable("node-without-room-for-tables-keeps-its-shards", "src/replica/handover.ts", [
+    " || disk.readOnlyReason !== undefined;",
     ";",
   ]),
   unavailable("deposed-leader-lets-its-writes-wait", "src/replica/replica.ts", [

@@ -91,7 +91,7 @@ export class Hosts {
   #ping(): void {
     for (const { id, host } of this.members.values()) {
       for (const other of this.members.values()) {
-        if (other.id !== id) other.host.heardWhetherDeclines(id, host.declinesToLead);
+        if (other.id !== id) other.host.handover.heardWhetherDeclines(id, host.handover.declinesToLead);
       }
     }
     this.clock.timer(500, () => this.#ping());
@@ -103,10 +103,10 @@ export class Hosts {
 
   send(group: GroupId, message: GroupMessage): void {
     if (!this.passes(message)) return;
-    const declines = this.members.get(message.from)?.host.declinesToLead === true;
+    const declines = this.members.get(message.from)?.host.handover.declinesToLead === true;
     this.clock.timer(0, () => {
       const to = this.members.get(message.to)?.host;
-      to?.heardWhetherDeclines(message.from, declines);
+      to?.handover.heardWhetherDeclines(message.from, declines);
       to?.received(group, message);
     });
   }

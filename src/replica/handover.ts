@@ -1,0 +1,96 @@
+import type { NodeId } from "../../protocol/ids.ts";
+import type { Clock } from "../env/env.ts";
+import type { DiskHealth } from "./disk-health.ts";
+import type { LeaderBalancer } from "./leader-balancer.ts";
+import type { Replica } from "./replica.ts";
+
+interface Dependencies {
+  readonly clock: Pick<Clock, "nowMs" | "timer">;
+  readonly timings: { readonly tickMs: number; readonly handoverMs: number };
+  readonly disk: Pick<DiskHealth, "syncs" | "readOnlyReason">;
+  readonly balancer: Pick<LeaderBalancer, "successor" | "hasMajorityWithoutSelf" | "heardWhetherDeclines">;
+  readonly replicas: () => readonly Replica[];
+}
+
+/** How often a node with a full or slow disk tries to hand over the groups that it still leads. */
+const HANDOVER_RETRY_MS = 200;
+
+/** Gives this node's leaderships to other nodes while its disk is slow or full, and before it stops. */
+export class Handover {
+  readonly #deps: Dependencies;
+  #isStopping = false;
+  /** When this node last began to hand over its leaderships. */
+  #handedOverMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Whether this node asks its peers to transfer no leadership to it. A node does so before its disk counts
+   * as slow. So if all disks slow down together, their nodes find no successors, and the leaders stay.
+   */
+  get declinesToLead(): boolean {
+    return this.#deps.disk.syncs.isSuspect || this.isWanted;
+  }
+
+  /** Whether this node gives up its leaderships, because its disk is slow or full or it is stopping. */
+  get isWanted(): boolean {
+    const { disk } = this.#deps;
+    return disk.syncs.isDelaying || this.#isStopping || disk.readOnlyReason !== undefined;
+  }
+
+  /**
+   * Whether this node leads the group, wants to give up leadership, and has found a node that can take over
+   * at once.
+   */
+  isHandingOver(replica: Replica): boolean {
+    return this.isWanted && this.#deps.balancer.successor(replica) !== undefined;
+  }
+
+  /** Records a peer's report of whether it declines to lead. */
+  heardWhetherDeclines(node: NodeId, declines: boolean): void {
+    this.#deps.balancer.heardWhetherDeclines(node, declines);
+  }
+
+  /**
+   * Before a shutdown, transfers every leadership that another node can take. Resolves when the transfers are
+   * done and the writes proposed here are answered, or after `handoverMs`.
+   */
+  async beforeShutdown(): Promise<void> {
+    const { clock, timings, replicas } = this.#deps;
+    const deadline = clock.nowMs() + timings.handoverMs;
+    this.#isStopping = true;
+    for (;;) {
+      const isDone = this.transferAll() === 0 && !replicas().some((it) => !it.isLeader && it.hasWaiting);
+      if (isDone || clock.nowMs() > deadline) return;
+      await new Promise<void>((resolve) => clock.timer(timings.tickMs, resolve));
+    }
+  }
+
+  /** Begins to transfer every leadership that another node can take. Returns the number of transfers. */
+  transferAll(): number {
+    const { disk, balancer, replicas } = this.#deps;
+    const isOnlySlow = !this.#isStopping && disk.readOnlyReason === undefined;
+    let count = 0;
+    for (const replica of replicas()) {
+      const to = balancer.successor(replica);
+      if (to === undefined) continue;
+      // A successor that needs the slow disk gains nothing, and its elections time out waiting for the vote.
+      if (isOnlySlow && !balancer.hasMajorityWithoutSelf(replica)) continue;
+      count++;
+      replica.transferLeadership(to);
+    }
+    return count;
+  }
+
+  /**
+   * Transfers the leaderships of a node that must give them up. It retries after `HANDOVER_RETRY_MS`, because
+   * a successor may have declined, or may not have had the whole log.
+   */
+  tick(nowMs: number): void {
+    if (!this.isWanted || nowMs < this.#handedOverMs + HANDOVER_RETRY_MS) return;
+    this.#handedOverMs = nowMs;
+    this.transferAll();
+  }
+}
