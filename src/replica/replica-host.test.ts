@@ -122,7 +122,7 @@ describe("a get that is answered at once", () => {
     let seen: ClientResponse | "applying" | undefined;
     const sink: ReplySink = {
       reply: () => {
-        seen = host.isApplying ? "applying" : shard.reads.answerAtOnce(shard.shards.first, get);
+        seen = host.turns.isApplying ? "applying" : shard.reads.answerAtOnce(shard.shards.first, get);
       },
     };
     const put = {
@@ -137,7 +137,7 @@ describe("a get that is answered at once", () => {
     expect(shard.reads.answerAtOnce(shard.shards.first, get)).toBeUndefined();
     await clock.until(() => seen !== undefined);
     expect(seen).toBe("applying");
-    expect(host.isApplying).toBe(false);
+    expect(host.turns.isApplying).toBe(false);
     expect(shard.reads.answerAtOnce(shard.shards.first, get)).toMatchObject({
       kind: "value",
       value: utf8("v"),

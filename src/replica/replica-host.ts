@@ -1,20 +1,13 @@
 /**
- * All replicas on this node, and the loop that drives them.
+ * All replicas on this node. The host finds them by group or shard, passes on their peers' messages, and
+ * gives them ticks.
  *
- * Whatever happens to a replica during a turn of the event loop (a request, a message, a tick, the end of a
- * flush) only marks it as awake. At the end of the turn `#endTurn` drives all awake replicas together:
+ * Ticks drive elections and timeouts; quiescent replicas get none (`active-replicas.ts`). About once a second
+ * the host compacts logs, moves groups towards the members that the cluster has decided, and moves leaders to
+ * the nodes that should lead (`leader-balancer.ts`).
  *
- *  1. each executes and proposes its writes, appends to the log store and queues its messages;
- *  2. messages leave in one frame per peer, and the log is flushed with one write and one fdatasync
- *     (`log/log-flusher.ts`);
- *  3. meanwhile committed entries are applied, in one batch to the engine;
- *  4. reads that are ready are answered. Scans and long values wait in line, and each turn answers a few of
- *     them.
- *
- * So a busy node does more per system call, and an idle one does nothing. Ticks drive elections and timeouts;
- * quiescent replicas get none (`active-replicas.ts`). About once a second the host compacts logs, moves
- * groups towards the members that the cluster has decided, and moves leaders to the nodes that should lead
- * (`leader-balancer.ts`).
+ * The replicas do their work at the end of each turn of the event loop (`turn-loop.ts`). If the disk is full
+ * or slow (`disk-health.ts`), or the node stops, its leaderships go to other nodes (`handover.ts`).
  *
  * The host does not decide which replicas belong here, nor which nodes are members of a group: `src/cluster`
  * does. It does not route requests to replicas: `src/routing` does.
@@ -24,14 +17,13 @@ import { type GroupId, type NodeId, type ShardId, SYSTEM_GROUP, shardOfGroup } f
 import { SHARDS_MAX } from "../../protocol/limits.ts";
 import type { QueueStatus } from "../../protocol/messages.ts";
 import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
-import type { PeerListener, PeerNetwork } from "../../protocol/peer/peer-network.ts";
+import type { PeerListener } from "../../protocol/peer/peer-network.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
 import { type WorkLimits, WorkMeter } from "../data/work-meter.ts";
 import type { Env, Timer } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
 import { RunningTime } from "../lib/running-time.ts";
 import type { Members } from "../raft/configuration.ts";
-import type { Engine } from "../storage/engine.ts";
 import { ActiveReplicas } from "./active-replicas.ts";
 import { DiskHealth, GATHERED_BYTES_MAX } from "./disk-health.ts";
 import { Handover } from "./handover.ts";
@@ -39,13 +31,12 @@ import { LeaderBalancer, type LeaderPreference } from "./leader-balancer.ts";
 import { LogFlusher, type LogFlusherOptions } from "./log/log-flusher.ts";
 import { LogHistory } from "./log/log-history.ts";
 import type { LogStore } from "./log/log-store.ts";
-import type { ReadTurn } from "./read/read-path.ts";
 import type { Replica } from "./replica.ts";
 import { ReplicaRemovals } from "./replica-removals.ts";
 import type { RequestStats } from "./request-stats.ts";
 import type { SealTracker } from "./seal-tracker.ts";
-import type { ApplyBuffer } from "./state/apply-buffer.ts";
 import { TurnBudget } from "./turn-budget.ts";
+import { type TurnDependencies, TurnLoop } from "./turn-loop.ts";
 import { WritePacer } from "./write-pacer.ts";
 
 export interface HostTimings extends LogFlusherOptions {
@@ -64,7 +55,7 @@ export interface HostTimings extends LogFlusherOptions {
   readonly settleMs: number;
 }
 
-export interface HostDependencies {
+export interface HostDependencies extends TurnDependencies {
   readonly env: Pick<Env, "clock" | "log">;
   readonly self: NodeId;
   /** Returns the members that a group should have, or `undefined` while the cluster has not decided. */
@@ -72,19 +63,10 @@ export interface HostDependencies {
   readonly leaderPreference: LeaderPreference;
   /** Whether this node may vote, acknowledge entries and campaign. Once true, it stays true. */
   readonly mayTakePart: () => boolean;
-  /**
-   * Whether the wall clock can be trusted for the timestamps of new entries. After a start or a jump of the
-   * clock, this is false for at most a second, and writes wait.
-   */
-  readonly isTimeSettled: () => boolean;
-  /** The current spacing for the group of these shards; see `entry-spacing.ts`. */
-  readonly entrySpacingMs: (shards: ShardRange) => number;
   readonly timings: HostTimings;
   readonly workLimits: WorkLimits;
   /** Called each time that the host sends heartbeats from within work that blocks the event loop. */
   readonly onKeepAlive?: () => void;
-  readonly engine: Engine;
-  readonly buffer: ApplyBuffer;
   readonly logStore: LogStore;
   readonly seals: SealTracker;
   readonly stats: RequestStats;
@@ -98,15 +80,12 @@ export interface HostDependencies {
   readonly freeDiskBytes: () => number;
   /** The maximum number of waiting requests per replica. The host only reports it, in `queues`. */
   readonly waitingRequestsMax: number;
-  readonly network: PeerNetwork;
   /** Called if the log cannot be trusted or an invariant is broken. The node must stop at once. */
   readonly onFatal: (error: Error) => void;
   readonly onTick: () => void;
   readonly onMaintenance: () => void;
 }
 
-/** The bytes of long responses that all replicas together may produce in one turn. */
-const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
 const LATE_TICKS = 1.5;
 /** The node counts as stalled after this many tick intervals without a tick or a call of `keepAlive`. */
@@ -127,6 +106,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   readonly handover: Handover;
   readonly history: LogHistory;
   readonly pacer: WritePacer;
+  readonly turns: TurnLoop;
   readonly #deps: HostDependencies;
   readonly #groups = new Map<GroupId, Replica>();
   /** The replicas of `#groups`, sorted by group id. The system group comes first. */
@@ -139,20 +119,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   readonly #removals: ReplicaRemovals;
   readonly #flusher: LogFlusher;
   readonly #balancer: LeaderBalancer;
-  /** Replicas with work for the end of this turn. */
-  #awake = new Set<Replica>();
-  /** The replicas of the turn that is ending. Swapped with `#awake`, so that no turn allocates a set. */
-  #advancing = new Set<Replica>();
-  /**
-   * Replicas with long reads that wait for a share of `READ_BYTES_PER_TURN`. Each replica in turn answers one
-   * read and moves to the end of the set.
-   */
-  readonly #postponing = new Set<Replica>();
-  /** Replicas whose writes did not fit into a turn's time budget, in the order in which they will resume. */
-  readonly #overBudget = new Set<Replica>();
-  readonly #readTurn: ReadTurn = { bytesLeft: 0 };
-  #turnScheduled = false;
-  #isApplying = false;
   #stopped = false;
   #timers: Timer[] = [];
   #lastMaintenanceMs = 0;
@@ -194,7 +160,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
         log: env.log,
         logStore,
         removals: this.#removals,
-        wake: (replica) => this.wake(replica),
+        wake: (replica) => this.turns.wake(replica),
         handOver: () => void this.handover.transferAll(),
         othersDecline: (replica) => this.#balancer.othersDecline(replica),
         guard: (work) => this.#guard(work),
@@ -202,6 +168,15 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       },
       timings,
     );
+    this.turns = new TurnLoop(deps, {
+      budget: this.budget,
+      pacer: this.pacer,
+      flusher: this.#flusher,
+      active: this.#active,
+      isHosted: (replica) => this.#groups.get(replica.group) === replica,
+      isStopped: () => this.#stopped,
+      guard: (work) => this.#guard(work),
+    });
     this.disk = new DiskHealth(engine, logStore, this.#flusher);
     this.handover = new Handover({
       clock: env.clock,
@@ -241,7 +216,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     // replica's log time, or the engine would drop keys that have not expired in this group.
     if (replica.group !== SYSTEM_GROUP) this.#deps.engine.rewindTime(replica.logTimeMs);
     this.#balancer.added(replica, this.#deps.env.clock.nowMs());
-    this.wake(replica);
+    this.turns.wake(replica);
   }
 
   /**
@@ -274,9 +249,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#replicas = this.#replicas.filter((other) => other !== replica);
     this.#active.remove(replica);
     this.#changingMembers.delete(replica);
-    this.#awake.delete(replica);
-    this.#postponing.delete(replica);
-    this.#overBudget.delete(replica);
+    this.turns.removed(replica);
     this.#flusher.removed(replica);
     this.#deps.seals.detach(replica);
     this.#balancer.removed(replica);
@@ -322,11 +295,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#groups.get(SYSTEM_GROUP)!;
   }
 
-  /** Whether the host is in the middle of applying entries, so that the engine may lack their writes. */
-  get isApplying(): boolean {
-    return this.#isApplying;
-  }
-
   /** A clock that stands still while the process is stalled. Long commands do not stop it. */
   get runningMs(): number {
     return this.#running.at(this.#deps.env.clock.nowMs());
@@ -350,14 +318,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       { name: "waitingReads", unit: "requests", ...reads },
       { name: "unsyncedLog", unit: "bytes", used: logStore.gatheredBytes, max: GATHERED_BYTES_MAX },
     ];
-  }
-
-  wake(replica: Replica): void {
-    if (this.#awake.has(replica)) return;
-    // Asynchronous work, such as a read from the disk, may end after its replica was removed.
-    if (this.#groups.get(replica.group) !== replica) return;
-    this.#awake.add(replica);
-    this.#scheduleTurn();
   }
 
   received(group: GroupId, message: GroupMessage, sentMs = this.#deps.env.clock.nowMs()): void {
@@ -406,75 +366,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     }
   }
 
-  #scheduleTurn(): void {
-    if (this.#turnScheduled || this.#stopped) return;
-    this.#turnScheduled = true;
-    this.#deps.env.clock.endOfTurn(() => this.#guard(() => this.#endTurn()));
-  }
-
-  #endTurn(): void {
-    this.#turnScheduled = false;
-    if (this.#stopped) return;
-    const { buffer, engine, network, env } = this.#deps;
-    const advanced = this.#awake;
-    // Group commit: while the log is being synced, new writes stay queued, and later share one entry. That
-    // costs them no time, because they would have to wait for the next sync anyway.
-    const mayPropose = !this.#flusher.isFlushing && this.#deps.isTimeSettled();
-    this.#awake = this.#advancing;
-    this.#advancing = advanced;
-    if (mayPropose && this.#overBudget.size > 0) this.#resumeWrites(advanced);
-    for (const replica of advanced) {
-      this.#active.activate(replica);
-      replica.advance(mayPropose && !this.#holdsWrites(replica));
-      this.#flusher.advanced(replica);
-      if (this.budget.isSpent && replica.hasQueuedWrites) this.#overBudget.add(replica);
-    }
-    this.#renewBudget();
-    // Start to send and to sync first, so that the network and the disk work while this node applies entries.
-    network.flush();
-    this.#flusher.flush();
-    this.#isApplying = true;
-    const appliedAtMs = env.clock.nowMs();
-    for (const replica of advanced) replica.applyCommitted(appliedAtMs);
-    buffer.endTurn();
-    this.#isApplying = false;
-    this.#serveReads(advanced, env.clock.nowMs());
-    this.#renewBudget();
-    advanced.clear();
-    // Seal the memtable only at this point, where it holds exactly the writes up to each group's applied
-    // index. A restart replays the log from that index, and must neither skip nor repeat a write.
-    engine.sealIfFull(buffer.heldBytes);
-    this.pacer.update();
-  }
-
-  /** Whether the queued writes wait for the last entry's commit. The followers' replies wake the replica. */
-  #holdsWrites(replica: Replica): boolean {
-    const proposedAtMs = replica.uncommittedSinceMs;
-    if (proposedAtMs === undefined || !replica.hasQueuedWrites || replica.space === undefined) return false;
-    return this.#deps.env.clock.nowMs() - proposedAtMs < this.#deps.entrySpacingMs(replica.shards);
-  }
-
-  /**
-   * Starts a new time budget for commands, and records how long the commands of the previous budget ran.
-   * While commands run, the node cannot notice a finished sync. So their time must not
-   * count toward detecting a slow disk.
-   */
-  #renewBudget(): void {
-    this.#flusher.wasBusy(this.budget.renew());
-  }
-
-  /**
-   * Resumes the replicas in round-robin order, so that one with many queued scripts cannot starve the rest.
-   */
-  #resumeWrites(advanced: Set<Replica>): void {
-    for (const replica of this.#overBudget) {
-      if (this.budget.isSpent) return;
-      this.#overBudget.delete(replica);
-      replica.proposeWrites();
-      advanced.add(replica);
-    }
-  }
-
   /**
    * Sends heartbeats from within long work that delays a tick, so that no group on this node loses its
    * leader.
@@ -489,32 +380,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     for (const replica of this.#replicas) replica.keepAlive(wakes);
     network.keepAlive();
     this.#deps.onKeepAlive?.();
-  }
-
-  /**
-   * Answers short reads at once. Long reads share `READ_BYTES_PER_TURN`, so that they do not delay other
-   * clients for long.
-   */
-  #serveReads(advanced: Iterable<Replica>, nowMs: number): void {
-    const postponing = this.#postponing;
-    const turn = this.#readTurn;
-    // While reads from earlier turns are waiting, they get all bytes of this turn, and new long reads queue
-    // behind them.
-    const areSomeWaiting = postponing.size > 0;
-    turn.bytesLeft = areSomeWaiting ? 0 : READ_BYTES_PER_TURN;
-    for (const replica of advanced) {
-      replica.reads.serve(nowMs, turn);
-      if (replica.reads.hasPostponed) postponing.add(replica);
-    }
-    if (areSomeWaiting) turn.bytesLeft = READ_BYTES_PER_TURN;
-    for (const replica of postponing) {
-      if (turn.bytesLeft <= 0 || this.budget.isSpent) break;
-      postponing.delete(replica);
-      replica.reads.servePostponed(nowMs, turn);
-      // Adding the replica again moves it to the end of the set, where this loop will reach it once more.
-      if (replica.reads.hasPostponed) postponing.add(replica);
-    }
-    if (postponing.size > 0) this.#scheduleTurn();
   }
 
   #scheduleTick(): void {
@@ -536,7 +401,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       if (mayTakePart) replica.tick(expireBeforeMs);
       // Writes may be queued because the clock is not trusted yet (`isTimeSettled`). No event signals the end
       // of that wait, so retry on every tick.
-      if (replica.hasQueuedWrites) this.wake(replica);
+      if (replica.hasQueuedWrites) this.turns.wake(replica);
       if (replica.isIdle) this.#active.rest(replica, replica.leader ?? this.#deps.self);
       else if (replica.hasQuiescentLeader && this.#isSilent(replica.leader))
         replica.unreachable(replica.leader!);

@@ -148,7 +148,7 @@ export class RaftMode implements Mode {
     const { host } = this.#deps;
     // While a replica applies entries, it replies to a write before the engine has stored it. The reply may
     // trigger the client's next read, which would miss the write on this fast path.
-    return host.isApplying ? undefined : host.replicaOf(shard)?.reads.answerAtOnce(shard, request);
+    return host.turns.isApplying ? undefined : host.replicaOf(shard)?.reads.answerAtOnce(shard, request);
   }
 
   canAnswerHere(shard: ShardId, request: ShardRequest): boolean {

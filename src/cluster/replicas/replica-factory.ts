@@ -177,7 +177,7 @@ export class ReplicaFactory {
           quiesceTicks: timings.quiesceTicks,
         },
         send: this.#deps.send,
-        wake: (replica) => host.wake(replica),
+        wake: (replica) => host.turns.wake(replica),
       },
       meta,
       (log, hardState, applied, membership) =>

@@ -182,7 +182,7 @@ async function votesFor(dropped: boolean): Promise<boolean> {
       add: (shard: Replica) => {
         replica = shard;
       },
-      wake: silent,
+      turns: { wake: silent },
       budget: endlessBudget(),
     },
     calls: { waiters: NO_WAITERS },

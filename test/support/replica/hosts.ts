@@ -242,7 +242,7 @@ export class Member {
                 runner: hosts,
               })),
           send: (of, message) => hosts.send(of, message),
-          wake: (shard) => host.wake(shard),
+          wake: (shard) => host.turns.wake(shard),
         },
         meta,
         (log, hardState, applied) =>
