@@ -13,6 +13,8 @@ export interface ReplySink {
    * reorder its writes.
    */
   readonly ordersWrites?: boolean;
+  /** The sender repeats a read that has failed with `NO_ROOM`, once it has memory for the response. */
+  readonly defersReads?: boolean;
   /**
    * Asked before a waiting request is sent. `true`: its client has left, and the request fails instead.
    * `isDelayed`: it has waited for a leader. Other requests may come from a client that does not wait for

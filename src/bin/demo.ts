@@ -17,6 +17,7 @@ import { bunFileSystem } from "../env/bun-fs.ts";
 import { FileError } from "../env/env.ts";
 import { attempt } from "../env/file-errors.ts";
 import { systemClock } from "../env/system-clock.ts";
+import { systemLimits } from "../env/system-limits.ts";
 import { commandPrefix } from "../lib/own-command.ts";
 import { numberOption, parseOptions, Stop } from "../node/command-line/command-line.ts";
 import { DEFAULT_HOST, DEFAULT_PORT } from "../settings/config.ts";
@@ -60,7 +61,7 @@ async function main(): Promise<number> {
     if (hasPrompt && !isScript) process.stdout.write("Starting a cluster of three nodes...\n");
     const clock = systemClock();
     const { consolePort, ...plan } = attempt(`cannot use ${data}`, () =>
-      planDemo(bunFileSystem(), port, data),
+      planDemo(bunFileSystem(), port, data, systemLimits().memoryBytes),
     );
     const demo = new Controller({ ...plan, clock, connect });
     controller = demo;

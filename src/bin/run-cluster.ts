@@ -23,6 +23,7 @@ import { attempt } from "../env/file-errors.ts";
 import { LineOutput } from "../env/line-output.ts";
 import { logLine } from "../env/log-line.ts";
 import type { StopRequests } from "../env/stop-requests.ts";
+import { systemLimits } from "../env/system-limits.ts";
 import { formatAddress, parseAddress } from "../lib/address.ts";
 import { ownCommand } from "../lib/own-command.ts";
 import { adviceOn } from "../node/command-line/advice.ts";
@@ -82,7 +83,7 @@ function prepareNodes(): readonly HttpNode[] {
     const failure = `cannot use the data directory ${options.data}`;
     attempt(failure, () => mkdirSync(options.data, { recursive: true }));
     isNewCluster = localClusterIn(bunFileSystem(), options.data)?.isCreated !== true;
-    const planned = planNodes(bunFileSystem(), options, complain);
+    const planned = planNodes(bunFileSystem(), options, systemLimits().memoryBytes, complain);
     if (options.certs === undefined)
       attempt(failure, () => shareSecret(planned.map(({ directory }) => directory)));
     return withHttpPorts(planned, options.httpPort);

@@ -5,7 +5,6 @@
 import { join } from "node:path";
 import { type DisplacedNode, type LocalNode, localClusterIn } from "../cluster/local-cluster.ts";
 import type { FileSystem } from "../env/env.ts";
-import { systemLimits } from "../env/system-limits.ts";
 import { formatAddress, parseAddress } from "../lib/address.ts";
 import { ownCommand } from "../lib/own-command.ts";
 import { BLOCK_CACHE_SHARE_MAX } from "../memory/memory-shares.ts";
@@ -25,10 +24,11 @@ export interface PlannedNode {
 export function planNodes(
   fs: FileSystem,
   options: ClusterOptions,
+  machineBytes: number,
   complain: (line: string) => void,
 ): readonly PlannedNode[] {
   const nodes = chooseNodes(fs, options, complain);
-  const flags = memoryFlags(options, nodes.length);
+  const flags = memoryFlags(options, nodes.length, machineBytes);
   return nodes.map((node) => ({ ...node, args: [...node.args, ...flags] }));
 }
 
@@ -39,7 +39,7 @@ export function planNodes(
 export function memoryFlags(
   { memory: { memoryMib, blockCacheMib = 0 } }: Pick<ClusterOptions, "memory">,
   count: number,
-  machineBytes = systemLimits().memoryBytes,
+  machineBytes: number,
 ): readonly string[] {
   if (memoryMib !== undefined) return [];
   const share = Math.floor(machineBytes / 2 ** 20 / count);

@@ -22,9 +22,9 @@ export interface DemoPlan extends Pick<ControllerParts, "founders" | "prepareJoi
 }
 
 /** Plans the cluster that `flotilla start` would run in the directory `data`. */
-export function planDemo(fs: FileSystem, firstPort: number, data: string): DemoPlan {
+export function planDemo(fs: FileSystem, firstPort: number, data: string, machineBytes: number): DemoPlan {
   const options = parseClusterOptions(["--port", String(firstPort), "--data", data]);
-  const planned = planNodes(fs, options, () => {});
+  const planned = planNodes(fs, options, machineBytes, () => {});
   const nodes = [...withHttpPorts(planned, undefined)];
   shareSecret(nodes.map(({ directory }) => directory));
   // The ports of a stopped node look free.
@@ -40,7 +40,7 @@ export function planDemo(fs: FileSystem, firstPort: number, data: string): DemoP
     const directory = join(data, id);
     shareSecret([nodes[0]!.directory, directory]);
     const args = ["--id", id, "--port", String(port), "--data", directory, ...options.nodeFlags];
-    args.push(...memoryFlags(options, nodes.length + 1));
+    args.push(...memoryFlags(options, nodes.length + 1, machineBytes));
     const tokenFile = join(data, `${id}.token`);
     writeFileSync(tokenFile, token);
     args.push("--join", seeds.join(","), "--join-token-file", tokenFile);

@@ -184,10 +184,10 @@ test("a shared message is charged once, until its last holder has sent it", () =
   expect(charged).toEqual([1000, 1000, 1000, 0]);
 });
 
-test("lasting state is refused if it does not fit, unless it is small or the only transaction", () => {
+test("lasting state is refused if it does not fit, unless it is small or the only one", () => {
   const { connect } = setUp(8);
   const [a, b, c] = ["a", "b", "c"].map((name) => connect(name).holding);
-  expect([a!.keep(USE.subscriptions, 3 * MIB), b!.keep(USE.watchedKeys, 2 * MIB)]).toEqual([true, false]);
+  expect([a!.keep(USE.subscriptions, 9 * MIB), b!.keep(USE.watchedKeys, 2 * MIB)]).toEqual([true, false]);
   a!.close();
   expect([10, 20].map((mib) => b!.keep(USE.transactions, mib * MIB))).toEqual([true, true]);
   expect([MIB, 1000].map((bytes) => c!.keep(USE.transactions, bytes))).toEqual([false, true]);

@@ -26,6 +26,7 @@ const PROGRESS_BYTES = 64 * KIB;
 const SWEEP_GAP_MS_MAX = 1000;
 /** Subscribers that fall behind keep this share of the account, even if it is empty. */
 const MESSAGES_SHARE = 1 / 4;
+const LITTLE_SHARE = 1 / 8;
 /** `onGarbage` is called each time that this much memory has been released. */
 const GARBAGE_BYTES = 4096 * KIB;
 
@@ -162,9 +163,9 @@ export class MemoryAccount {
       if (holding.stalledMs(elapsedMs, smallBytes) >= STALL_MS_MAX) stalled.push(holding);
     let wantedBytes = 0;
     for (const { bytes } of this.#line.values()) wantedBytes += bytes;
-    for (const holding of stalled.sort((a, b) => b.bytes - a.bytes)) {
+    for (const holding of stalled.sort((a, b) => b.heldBytes - a.heldBytes)) {
       if (this.usedBytes + wantedBytes <= this.maxBytes) break;
-      this.#disconnect(holding, `holds ${holding.bytes} bytes, and has made no progress for 10 s`);
+      this.#disconnect(holding, `holds ${holding.heldBytes} bytes, and has made no progress for 10 s`);
     }
     // The reply of a write cannot wait for room, because its size is unknown until the write has happened.
     while (this.#bytes[USE.output]! > this.maxBytes + this.#options.overdraftBytes)
@@ -251,8 +252,8 @@ export class Holding {
   hasMessages = false;
   /** Whether the client has sent and read nothing between the last two sweeps. */
   isIdle = false;
+  isClosed = false;
   readonly #bytes = new Float64Array(USE_NAMES.length);
-  #isClosed = false;
   #stalledMs = 0;
   /** `Holder.movedBytes` at the last sweep, and at the last progress. */
   #sweptBytes = 0;
@@ -269,9 +270,18 @@ export class Holding {
     return bytes[USE.requests]! + bytes[USE.replies]! + bytes[USE.output]! + bytes[USE.messages]!;
   }
 
+  /** What closing the connection would free, with shared messages but without subscriptions and the like. */
+  get heldBytes(): number {
+    const bytes = this.#bytes;
+    const unreadBytes = Math.max(this.holder.unreadBytes, bytes[USE.output]! + bytes[USE.messages]!);
+    return (
+      unreadBytes + bytes[USE.input]! + bytes[USE.requests]! + bytes[USE.replies]! + bytes[USE.transactions]!
+    );
+  }
+
   /** Charges `bytes`, or releases them if the number is negative. Does nothing after `close`. */
   add(use: Use, bytes: number): void {
-    if (bytes === 0 || this.#isClosed) return;
+    if (bytes === 0 || this.isClosed) return;
     this.#bytes[use]! += bytes;
     this.bytes += bytes;
     this.account.add(use, bytes);
@@ -284,7 +294,7 @@ export class Holding {
   /** Whether `bytes` more may be charged now. */
   fits(bytes: number): boolean {
     const { account } = this;
-    if (account.hasRoom(this, bytes) || this.#isClosed) return true;
+    if (account.hasRoom(this, bytes) || this.isClosed) return true;
     return Math.max(bytes, this.#bytes[USE.replies]!) <= account.smallBytes;
   }
 
@@ -305,15 +315,17 @@ export class Holding {
 
   /**
    * Sets `use` to `bytes` of state that the client may keep for any time, or returns `false` if that does not
-   * fit. One client may keep more than the account has, if the others keep little.
+   * fit. While the others keep little, a single request or transaction fits whatever its size.
    */
   keep(use: Use, bytes: number): boolean {
     const { keptBytes, maxBytes, smallBytes } = this.account;
-    const isAlone = use === USE.transactions && keptBytes - this.#bytes[use]! < maxBytes / 8;
-    // An open transaction can be ended by closing its connection, so it may fill the whole account.
+    const othersBytes = keptBytes - this.#bytes[use]!;
+    // A stalled transaction is ended by closing its connection, so transactions may fill the whole account.
     const isFitting =
-      use === USE.transactions ? keptBytes < maxBytes : keptBytes - this.#bytes[use]! + bytes <= maxBytes / 2;
-    if (!isFitting && !isAlone && bytes > smallBytes) return false;
+      use === USE.transactions
+        ? keptBytes < maxBytes || othersBytes < LITTLE_SHARE * maxBytes
+        : othersBytes + bytes <= maxBytes / 2 || keptBytes < LITTLE_SHARE * maxBytes;
+    if (!isFitting && bytes > smallBytes) return false;
     this.set(use, bytes);
     return true;
   }
@@ -323,8 +335,7 @@ export class Holding {
     const { movedBytes, awaitsClient } = this.holder;
     this.isIdle = movedBytes === this.#sweptBytes;
     this.#sweptBytes = movedBytes;
-    const heldBytes = this.workBytes + this.#bytes[USE.input]! + this.#bytes[USE.transactions]!;
-    if (awaitsClient && heldBytes > smallBytes && movedBytes < this.#progressBytes + PROGRESS_BYTES) {
+    if (awaitsClient && this.heldBytes > smallBytes && movedBytes < this.#progressBytes + PROGRESS_BYTES) {
       this.#stalledMs += elapsedMs;
     } else {
       this.#stalledMs = 0;
@@ -336,7 +347,7 @@ export class Holding {
   /** Releases everything, and leaves the line. */
   close(): void {
     for (const name of USE_NAMES) this.set(USE[name], 0);
-    this.#isClosed = true;
+    this.isClosed = true;
     this.account.remove(this);
   }
 }

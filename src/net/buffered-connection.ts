@@ -283,14 +283,16 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
 
   closed(): void {
     this.#close();
+    this.#buffers.close();
     this.output.reset();
     this.#protocol.closed();
   }
 
   sweep(nowMs: number): void {
+    // After `finish`, the last replies stay in memory until the client has read them.
+    this.#charge();
     if (this.#phase === "closed") return;
     if (this.#isPaused) this.#reviewPause();
-    else this.#charge();
     const isSkipping = this.#needsBytes && this.#protocol.input.isSkipping;
     const progressBytes = this.#isPaused ? 0 : isSkipping ? this.receivedBytes : this.#unfinishedBytes;
     const reason =
@@ -385,6 +387,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   disconnect(reason: string): void {
     this.#logEnd(reason);
     this.#close();
+    this.#buffers.close();
     this.#connection.destroy();
   }
 
@@ -392,7 +395,6 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.#phase = "closed";
     this.hasLeft = true;
     this.#flushQueue.writes.closed(this);
-    this.#buffers.close();
   }
 
   #logEnd(reason: string): void {

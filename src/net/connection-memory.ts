@@ -2,8 +2,8 @@ import type { Holder, Holding, MemoryAccount } from "../memory/memory-account.ts
 import { USE } from "../memory/uses.ts";
 import { SharedMessages } from "./shared-messages.ts";
 
-/** The memory of an idle connection, measured with ten thousand of them. */
-export const CONNECTION_BYTES = 8 * 1024;
+/** The memory of an idle connection. */
+export const CONNECTION_BYTES = 12 * 1024;
 
 /** Charges the socket buffers of a `BufferedConnection` to the node's account. */
 export class ConnectionMemory {

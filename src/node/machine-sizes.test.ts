@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { STEP_BYTES_MAX } from "../../protocol/limits.ts";
 import { MEMORY_BYTES_MIN } from "../memory/memory-shares.ts";
+import { CONNECTION_BYTES } from "../net/connection-memory.ts";
 import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";
 import { LSM_DEFAULTS, lsmOptions } from "../storage/lsm-options.ts";
 import {
@@ -84,7 +85,7 @@ test("from the documented minimum on, the shares fit into the memory, and leave 
     expect(Object.values(shares).reduce((sum, bytes) => sum + bytes)).toBeLessThanOrEqual(memoryBytes);
     expect(shares.account).toBeGreaterThan(4 * STEP_BYTES_MAX);
     expect(shares.largestRequest).toBeGreaterThan(DEFAULT_SERVER_LIMITS.gatherBytesMax);
-    expect(server.connectionsMax).toBeGreaterThanOrEqual(8192);
+    expect(server.connectionsMax * CONNECTION_BYTES).toBeLessThan(shares.account);
   }
 });
 

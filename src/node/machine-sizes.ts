@@ -13,7 +13,6 @@ import {
   type MemoryShares,
   memoryShares,
 } from "../memory/memory-shares.ts";
-import { CONNECTION_BYTES } from "../net/connection-memory.ts";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../net/limits.ts";
 import { DEFAULT_LOG_STORE_OPTIONS, type LogStoreOptions } from "../replica/log/log-store.ts";
 import { DEFAULT_LIMITS, type WaitingLimits } from "../settings/config.ts";
@@ -30,8 +29,8 @@ export const OPEN_FILES_MIN = 160;
  * tables that a flush and a compaction use, 8 for short uses.
  */
 const RESERVED_FILES = 80;
-/** Idle connections may take this share of the account. */
-const CONNECTIONS_SHARE = 3 / 4;
+/** A node accepts one client for this much of its memory, so that idle ones cannot fill the account. */
+const MEMORY_PER_CLIENT = 64 * KIB;
 /** A write in flight has about this many copies: in the log, in messages to followers, and in the engine. */
 const WRITE_COPIES = 4;
 
@@ -71,13 +70,12 @@ export function machineSizes(machine: MachineLimits, { blockCacheMib }: GivenSet
   // The connections that this node opens to its peers. Those that peers open count as handshakes.
   const toPeers = Math.min(handshakesMax, Math.floor(openFilesMax / 32));
   const forClients = openFilesMax - RESERVED_FILES - engine.openTables - handshakes - refusals - toPeers;
-  const affordable = Math.floor((CONNECTIONS_SHARE * shares.account) / CONNECTION_BYTES);
   return {
     shares,
     engine,
     leaderlessEngine: { ...second, ...cache },
     server: {
-      connectionsMax: Math.min(connectionsMax, forClients, affordable),
+      connectionsMax: Math.min(connectionsMax, forClients, Math.floor(memoryBytes / MEMORY_PER_CLIENT)),
       handshakesMax: handshakes,
       refusalsMax: refusals,
       accountBytes: shares.account,

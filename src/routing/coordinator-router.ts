@@ -101,7 +101,7 @@ export class CoordinatorRouter {
     forwarders.groups.execute(
       home,
       request,
-      { reply, withdraws, ordersWrites: sink.ordersWrites === true },
+      { reply, withdraws, ordersWrites: sink.ordersWrites === true, defersReads: sink.defersReads === true },
       requestId,
       routing,
     );

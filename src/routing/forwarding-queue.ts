@@ -305,7 +305,8 @@ export class ForwardingQueue {
     const { self, clock, limits } = this.#deps;
     if (this.#target !== self) this.#mode.answered(pending.limit, response);
     // A retry of a long read would hold up the whole queue, so the read's connection repeats it instead.
-    if (response.kind === "error" && !isNoRoom(response) && this.#shouldRetry(pending, response.error)) {
+    const isDeferred = isNoRoom(response) && pending.sink.defersReads === true;
+    if (response.kind === "error" && !isDeferred && this.#shouldRetry(pending, response.error)) {
       this.#mode.refused(this.#shards.first, this.#target!, response.leader?.node);
       this.#leaveRelay();
       this.#allowForElection(pending);

@@ -69,7 +69,7 @@ test("an incomplete preamble or first command has a deadline, but a silent conne
   const wholeText = await RawClient.connect(port);
   wholeText.write("PING\r\n");
   await wholeText.expect("+PONG\r\n");
-  await waitFor(() => server.connections === 5 && server.queues[0]!.used === 18);
+  await waitFor(() => server.connections === 5 && server.queues[0]!.used === 14);
   clock.push(2_000);
   await half.end();
   await slowText.end();

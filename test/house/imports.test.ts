@@ -76,7 +76,7 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
     LIB,
     ENV,
   ],
-  "src/redis/": ["src/data/", "src/security/", PROTOCOL, LIB, ENV],
+  "src/redis/": ["src/data/", "src/security/", "src/memory/", PROTOCOL, LIB, ENV],
   "src/data/": [PROTOCOL, LIB],
   "src/security/": [PROTOCOL, LIB],
   "src/leaderless/core/": ["src/data/deadlines.ts", PROTOCOL, LIB],

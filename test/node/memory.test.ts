@@ -211,8 +211,9 @@ test("a transaction that does not fit changes nothing, and one that is alone may
 
 test("subscriptions and watches that do not fit are refused, and tracked keys are invalidated", async () => {
   const { clients, info, expectEmpty } = await start();
-  const [subscriber, watcher, tracker] = await clients(3);
+  const [first, subscriber, watcher, tracker] = await clients(4);
   const names = Array.from({ length: 5000 }, (_, i) => `name:${i}`);
+  expect(await first!.call("WATCH", ...names)).toBe("+OK");
   expect(await subscriber!.call("SUBSCRIBE", ...names)).toBe(`-${OUT_OF_MEMORY}`);
   await subscriber!.raw.end();
   const transaction = [["WATCH", ...names], ["MULTI"], ["SET", "k", "v"], ["EXEC"], ["EXISTS", "k"]];
@@ -229,5 +230,22 @@ test("subscriptions and watches that do not fit are refused, and tracked keys ar
   );
   expect((await info()).account_tracked_keys).toBeLessThanOrEqual(ACCOUNT_BYTES / 4);
   tracker!.raw.close();
+  await first!.call("UNWATCH");
+  await expectEmpty();
+});
+
+test("the last reply of a connection that is closing stays charged until it is read", async () => {
+  const { admin, clients, info, expectEmpty } = await start();
+  const [client] = await clients(1);
+  await admin.call("SET", "k", VALUE.repeat(8));
+  client!.raw.pause();
+  client!.raw.write("GET k\r\n");
+  client!.raw.shutdown();
+  await eventually("the reply is sent", async () =>
+    (await admin.call("INFO", "commandstats")).includes("_get:"),
+  );
+  for (let i = 0; i < 10; i++) expect((await info()).account_output).toBeGreaterThan(MIB);
+  client!.raw.resume();
+  expect((await client!.next()).length).toBeGreaterThan(8 * MIB);
   await expectEmpty();
 });

@@ -91,6 +91,7 @@ const ANSWERED = -1;
 
 class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscriber {
   readonly protocolName = "binary";
+  readonly defersReads = true;
   readonly input = new FrameReader(CLIENT_FRAME_BYTES_MAX);
   readonly connection: BufferedConnection;
   /** The version of the protocol. */

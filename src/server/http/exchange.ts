@@ -152,6 +152,7 @@ export class Exchange {
       new Promise((resolve) => {
         const sink: ReplySink = {
           ordersWrites: true,
+          defersReads: true,
           withdraws: (_, isDelayed) => isDelayed && this.request.hasLeft,
           reply: (_, response) =>
             resolve(accept(expected === "siblings" ? asSiblings(response) : withoutSiblings(response))),

@@ -107,6 +107,7 @@ export class HttpConnection implements ServerConnection, Holder {
   }
 
   closed(): void {
+    if (this.#memory.isClosed) return;
     this.#phase = "closed";
     this.#parser.close();
     this.#memory.close();

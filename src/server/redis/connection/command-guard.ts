@@ -56,7 +56,12 @@ export class CommandGuard {
         try {
           handler.execute(
             request,
-            { reply, withdraws, ordersWrites: sink.ordersWrites === true },
+            {
+              reply,
+              withdraws,
+              ordersWrites: sink.ordersWrites === true,
+              defersReads: sink.defersReads === true,
+            },
             requestId,
             routing,
           );

@@ -24,6 +24,7 @@ const BYTES_IN_FLIGHT_MAX = 32 * 1024 * 1024;
  */
 export class ScatterGather implements ReplySink {
   readonly ordersWrites: boolean;
+  readonly defersReads = true;
   readonly #context: CommandContext;
   readonly #position: number;
   readonly #series: RequestSeries;
@@ -87,7 +88,9 @@ export class ScatterGather implements ReplySink {
       const { advice } = this.#series;
       this.#bytes += bytes;
       this.#largestBytes = Math.max(this.#largestBytes, bytes);
-      if (!this.#context.reserve(bytes))
+      // Nothing pays for the reply of a client that is gone.
+      const { isClosed, account } = this.#context.memory;
+      if (!this.#context.reserve(bytes) || (isClosed && this.#bytes > account.smallBytes))
         this.#error = this.#context.tooManyBytes + (advice ? `; ${advice}` : "");
     } catch (error) {
       // The command must still end in `#finish`, which releases the reserved bytes.

@@ -28,7 +28,7 @@ interface Subscribed {
 type OwnTopics = Readonly<Record<Topic, Map<string, Subscribed>>> & { bytes: number };
 
 /** The memory of a subscription, besides two copies of its name. */
-const SUBSCRIPTION_BYTES = 400;
+const SUBSCRIPTION_BYTES = 600;
 
 export function bytesOfSubscription(name: Uint8Array): number {
   return SUBSCRIPTION_BYTES + 2 * name.length;
