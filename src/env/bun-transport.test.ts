@@ -3,6 +3,7 @@ import { Side } from "../../test/support/connection-side.ts";
 import { freePorts } from "../../test/support/free-port.ts";
 import { bunTransport } from "./bun-transport.ts";
 import { type Connection, type ConnectionHandler, ListenError, type Listener } from "./env.ts";
+import * as socketCalls from "./system-calls.ts";
 
 const HOST = "127.0.0.1";
 const MEBIBYTE = 1024 * 1024;
@@ -363,3 +364,19 @@ describe("connecting and listening", () => {
     expect(await new Response(child.stdout).text()).toBe("uncaught: broken\n");
   });
 });
+
+test.skipIf(process.platform !== "linux")(
+  "a connection with limited buffers leaves little to the kernel",
+  async () => {
+    const [server, client] = [new Side(), new Side()];
+    const listener = await bunTransport(undefined, undefined, socketCalls).listen(HOST, 0, server);
+    const clientEnd = transport.connect(HOST, listener.port, client);
+    clientEnd.pause();
+    await server.until(() => server.connection !== undefined);
+    const serverEnd = server.connection!;
+    cleanUps.push(...[serverEnd, clientEnd].map((end) => () => end.destroy()), () => listener.close());
+    serverEnd.limitBuffers!(64 * 1024);
+    serverEnd.send(new Uint8Array(8 * MEBIBYTE), true);
+    expect(serverEnd.queuedBytes).toBeGreaterThan(7.5 * MEBIBYTE);
+  },
+);

@@ -22,7 +22,8 @@ test("returns the bytes in order, whatever their sizes", () => {
     const skipped = random.below(3);
     const bytes = new Uint8Array(length + skipped);
     for (let i = 0; i < length; i++) bytes[skipped + i] = put++ & 0xff;
-    queue.push(bytes, skipped);
+    if (length > 0 && random.below(4) === 0) queue.pushShared(bytes, skipped);
+    else queue.push(bytes, skipped);
     for (let i = random.below(4); i > 0; i--) takeSome();
     if (queue.byteLength !== put - taken) throw new Error(`${queue.byteLength} of ${put - taken} bytes`);
   }

@@ -99,6 +99,24 @@ export const pageCacheCalls: () => PageCacheCalls | undefined = binding(LINUX_LI
   return { readNoWait, willNeed };
 });
 
+const SOL_SOCKET = 1;
+const SO_SNDBUF = 7;
+const SO_RCVBUF = 8;
+
+const setsockopt = binding(
+  LINUX_LIBRARIES,
+  (name) =>
+    dlopen(name, { setsockopt: { args: ["i32", "i32", "i32", "ptr", "u32"], returns: "i32" } }).symbols
+      .setsockopt,
+);
+
+/** Fixes the sizes of a socket's buffers, which Linux doubles. Does nothing on other systems. */
+export function limitBuffers(descriptor: number, bytes: number): void {
+  const value = Int32Array.of(bytes);
+  for (const option of [SO_SNDBUF, SO_RCVBUF])
+    setsockopt()?.(descriptor, SOL_SOCKET, option, value, value.byteLength);
+}
+
 const POLLOUT = 4;
 /** The length of `struct pollfd`, and the offsets of the requested and the returned events. */
 const POLLFD_BYTES = 8;

@@ -5,7 +5,7 @@ import { hasSecondLoopback } from "../../test/support/prerequisites.ts";
 import { bunTransport } from "./bun-transport.ts";
 import { createNodeCertificate, createUserCertificate } from "./certificate-authority.ts";
 import type { Connection, ConnectionHandler, Encryption, Listener } from "./env.ts";
-import { isWritable } from "./system-calls.ts";
+import * as socketCalls from "./system-calls.ts";
 import type { TlsTexts } from "./system-certificates.ts";
 
 const HOST = "127.0.0.1";
@@ -150,7 +150,7 @@ test("bytes that are no handshake end the connection, and the listener goes on",
 test("a connection reports that TLS may hold sent bytes until the other side has made room", async () => {
   const accepted = Promise.withResolvers<Connection>();
   const handler = { opened: () => {}, received: accepted.resolve, closed: () => {} };
-  const listener = await bunTransport(200, source(own.texts("n1")), isWritable).listen(HOST, 0, handler);
+  const listener = await bunTransport(200, source(own.texts("n1")), socketCalls).listen(HOST, 0, handler);
   listeners.push(listener);
   const client = bunTransport(200, source(own.texts())).connect(HOST, listener.port, {
     ...handler,
