@@ -1,7 +1,11 @@
+import type { MemoryAccount } from "../../memory/memory-account.ts";
+import { USE } from "../../memory/uses.ts";
 import { type Script, scriptOf } from "./script.ts";
 
 export const SCRIPTS_MAX = 10_000;
 const BYTES_MAX = 32 * 1024 * 1024;
+/** The share of the node's account that a cache may take, if that is less. */
+const ACCOUNT_SHARE = 1 / 8;
 
 /**
  * The scripts that the clients of this node have sent. The oldest are forgotten first; clients send them
@@ -12,19 +16,18 @@ export class ScriptCache {
   clearings = 0;
   readonly #scripts = new Map<string, Script>();
   readonly #validate: (script: Script) => string | undefined;
+  readonly #bytesMax: number;
   #bytes = 0;
 
   /** `validate` returns the error reply for a script that does not compile. */
-  constructor(validate: (script: Script) => string | undefined) {
+  constructor(memory: MemoryAccount, validate: (script: Script) => string | undefined) {
+    memory.gauge(USE.scriptsAndCursors, () => this.#bytes);
+    this.#bytesMax = Math.min(BYTES_MAX, ACCOUNT_SHARE * memory.maxBytes);
     this.#validate = validate;
   }
 
   get size(): number {
     return this.#scripts.size;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
   }
 
   /** Returns the error reply for a script that does not compile, and does not keep it. */
@@ -43,7 +46,7 @@ export class ScriptCache {
     this.#scripts.set(sha, script);
     this.#bytes += text.length;
     for (const [oldest, { text: old }] of this.#scripts) {
-      if (this.#scripts.size <= SCRIPTS_MAX && this.#bytes <= BYTES_MAX) break;
+      if (oldest === sha || (this.#scripts.size <= SCRIPTS_MAX && this.#bytes <= this.#bytesMax)) break;
       this.#scripts.delete(oldest);
       this.#bytes -= old.length;
     }
