@@ -125,7 +125,10 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
     collectionBytes: 4096 << random.below(4),
   };
   // A long read is returned in parts of a quarter of this size.
-  const server = random.below(3) === 0 ? {} : { replyBytesPause: 4096 << random.below(2) };
+  const replyBytesPause = random.below(3) === 0 ? undefined : 4096 << random.below(2);
+  // A few connections fill this account, so the node is nearly always short of memory.
+  const account = replyBytesPause === 8192 ? { accountBytes: 96 * 1024 } : {};
+  const server = replyBytesPause === undefined ? {} : { replyBytesPause, ...account };
   const drawnScenario = drawScenario(scenarioRandom, options.faults ?? drawn.kinds, options.nodes);
   const scenario = options.scenario ?? drawnScenario;
   const needed = FAULTS_NEEDED[scenario].filter((kind) => !drawn.kinds.includes(kind));
