@@ -147,11 +147,10 @@ test("repeated wrong passwords are throttled, but a connection that has logged i
   }));
 
 test("slow readers take bounded memory, and release it when they leave", () =>
-  withCluster(ONE_NODE, async (cluster) => {
+  withCluster({ ...ONE_NODE, flags: ["--memory-mib", "512"] }, async (cluster) => {
     const node = cluster.node("n1");
     const http = await HttpClient.connect(node);
     await http.send("PUT /v1/keys/large", Buffer.alloc(VALUE_BYTES_MAX, "x"));
-    const before = node.residentBytes();
     const readers: RawClient[] = [];
     for (let i = 0; i < 200; i++) {
       const reader = await RawClient.connect(node.httpPort);
@@ -160,13 +159,10 @@ test("slow readers take bounded memory, and release it when they leave", () =>
       reader.write("GET /v1/keys/large HTTP/1.1\r\nHost: localhost\r\n\r\n");
       expect(await http.status("GET /v1/keys/missing")).toBe(404);
     }
-    expect(await http.status("GET /v1/keys/large")).toBe(503);
-    expect((node.residentBytes() - before) / MIB).toBeLessThan(800);
+    const waiting = http.status("GET /v1/keys/large");
+    expect(node.residentBytes() / MIB).toBeLessThan(512);
     for (const reader of readers) reader.close();
-    await eventually(
-      "large values are served again",
-      async () => (await http.status("GET /v1/keys/large")) === 200,
-    );
+    expect(await waiting).toBe(200);
   }));
 
 test.skipIf(process.platform !== "linux").each([
