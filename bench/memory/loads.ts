@@ -91,8 +91,8 @@ export const LOADS: Readonly<Record<string, Load>> = {
     protocols: REDIS,
     isNormal: true,
     run: ({ clients }) => {
-      const bytes = command("EVAL", "return string.rep('x', 2000000)", "1", "k");
-      return Promise.all(clients.map((client) => client.ask(bytes, 2 * MB)));
+      const bytes = command("EVAL", "return string.rep('x', 500000)", "1", "k");
+      return Promise.all(clients.map((client) => client.ask(bytes, MB / 2)));
     },
   },
   "a script that drops large values": {
