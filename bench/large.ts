@@ -28,6 +28,7 @@ import { compareInMemory } from "./large/memory.ts";
 import { measureCounts, measureReads } from "./large/reads.ts";
 import { type Figures, type Run, SUBJECTS, type Subject } from "./large/store.ts";
 import { fill, measureJoin, measureLoad } from "./large/writes.ts";
+import { someOf } from "./some-of.ts";
 import { whole } from "./whole-number.ts";
 
 interface Options extends Pick<Run, "dir" | "keys" | "seconds" | "keep" | "baseline"> {
@@ -113,12 +114,4 @@ function parseOptions(args: readonly string[]): Options {
 function directoryOf(text: string): string {
   if (statSync(text, { throwIfNoEntry: false })?.isDirectory()) return resolve(text);
   throw new InvalidArgumentError("Expected an existing directory.");
-}
-
-function someOf(names: readonly string[]): (text: string) => string[] {
-  return (text) => {
-    const chosen = text.split(",");
-    if (chosen.every((name) => names.includes(name))) return chosen;
-    throw new InvalidArgumentError(`Expected some of ${names.join()}.`);
-  };
 }

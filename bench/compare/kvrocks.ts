@@ -105,7 +105,8 @@ export async function besideKvrocks(effort: Effort): Promise<Comparison[]> {
   return comparisons;
 }
 
-function startKvrocks(...flags: readonly string[]): Promise<Servers> {
+/** A Kvrocks that syncs every write. */
+export function startKvrocks(...flags: readonly string[]): Promise<Servers> {
   const ports = freePorts(1);
   return startPrograms(ports, (directory) => [
     [

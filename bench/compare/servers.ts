@@ -26,6 +26,7 @@ export interface Servers extends AsyncDisposable {
 }
 
 export interface ServerProcess {
+  readonly pid: number;
   cpuSeconds(): number;
   /** Sends SIGKILL at once, and resolves when the process has ended. */
   kill(): Promise<unknown>;
@@ -184,6 +185,9 @@ export async function startPrograms(
   const children = commands.map(spawn);
   const processes = commands.map(
     (command, i): ServerProcess => ({
+      get pid() {
+        return children[i]!.pid;
+      },
       cpuSeconds: () => cpuSecondsOf(children[i]!.pid),
       kill() {
         children[i]!.kill("SIGKILL");

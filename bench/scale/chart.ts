@@ -1,4 +1,5 @@
 /** Draws the throughput of each load over the number of nodes, as SVG. */
+import { COLORS, svgOf, text } from "../svg.ts";
 
 export interface Series {
   readonly name: string;
@@ -7,12 +8,8 @@ export interface Series {
 }
 
 const PLOT = { left: 70, right: 560, top: 40, bottom: 340 };
-const WIDTH = 720;
-const HEIGHT = 390;
 const LINE_HEIGHT = 14;
 const GRID_LINES_MAX = 6;
-/** Distinguishable with the common kinds of color blindness. */
-const COLORS = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#b87f00", "#3d9bd1", "#000000", "#777777"];
 
 export function chartOf(title: string, sizes: readonly number[], series: readonly Series[]): string {
   const highest = Math.max(...series.flatMap(({ rates }) => rates));
@@ -23,8 +20,6 @@ export function chartOf(title: string, sizes: readonly number[], series: readonl
     Math.round(PLOT.left + ((PLOT.right - PLOT.left) * size) / Math.max(...sizes));
   const y = (rate: number): number =>
     Math.round(PLOT.bottom - ((PLOT.bottom - PLOT.top) * rate) / (steps * step));
-  const text = (atX: number, atY: number, content: string, attributes: string): string =>
-    `<text x="${atX}" y="${atY}" ${attributes}>${content}</text>`;
 
   const grid = Array.from({ length: steps + 1 }, (_, i) => i * step).flatMap((rate) => [
     `<path d="M${PLOT.left} ${y(rate)}H${PLOT.right}" stroke="#ddd"/>`,
@@ -43,15 +38,10 @@ export function chartOf(title: string, sizes: readonly number[], series: readonl
         text(PLOT.right + 8, labelY, name, `fill="${color}"`),
       ];
     });
-  return [
-    `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${HEIGHT}" font-family="sans-serif" font-size="12">`,
-    `<title>${title}</title>`,
-    `<rect width="${WIDTH}" height="${HEIGHT}" fill="#fff"/>`,
-    text(PLOT.left, 22, title, 'font-size="14"'),
+  return svgOf(title, [
     ...grid,
     ...sizes.map((size) => text(x(size), PLOT.bottom + 18, String(size), 'text-anchor="middle"')),
     text((PLOT.left + PLOT.right) / 2, PLOT.bottom + 38, "nodes", 'text-anchor="middle"'),
     ...lines,
-    "</svg>\n",
-  ].join("\n");
+  ]);
 }
