@@ -59,6 +59,9 @@ class Workshop {
   readonly fs = new MemoryFileSystem();
   snapshots: number[] = [];
   now = 0;
+  /** Values are padded to this length. */
+  valueBytes = 0;
+  pauses = 0;
   #number = 0;
   #sequence = 0;
 
@@ -69,7 +72,11 @@ class Workshop {
     for (const [i, operation] of operations.entries()) {
       const { kind } = operation;
       if (kind === "put")
-        batch.put(utf8(operation.key), utf8(String(this.#sequence + i + 1)), operation.expiresAt);
+        batch.put(
+          utf8(operation.key),
+          utf8(String(this.#sequence + i + 1).padEnd(this.valueBytes)),
+          operation.expiresAt,
+        );
       else if (kind === "delete") batch.delete(utf8(operation.key));
       else batch.deleteRange(utf8(operation.gte), utf8(operation.lt));
     }
@@ -83,7 +90,7 @@ class Workshop {
       now: this.now,
       table: TABLE,
     };
-    return metaOf(await flushMemtable(this.fs, argument, async () => {}), 0);
+    return metaOf(await flushMemtable(this.fs, argument, async () => void this.pauses++), 0);
   }
 
   async compact(
@@ -110,7 +117,7 @@ class Workshop {
         table: TABLE,
         stop: new Int32Array(new SharedArrayBuffer(4)),
       },
-      async () => {},
+      async () => void this.pauses++,
     );
     return written.map((table) => metaOf(table, 1));
   }
@@ -277,4 +284,13 @@ test("an expired value still hides older versions, and is removed at the deepest
   const [bottom] = await workshop.compact([gone!, old], [], 1000);
   expect([bottom!.entries, bottom!.tombstones]).toEqual([1, 0]);
   expect(compareBytes(bottom!.smallestKey, utf8("d"))).toBe(0);
+});
+
+test("jobs with few but large values pause, so that they take turns", async () => {
+  const workshop = new Workshop();
+  workshop.valueBytes = 512 * 1024;
+  const table = await workshop.flush([..."abcdefgh"].map((key) => put(key)));
+  expect(workshop.pauses).toBe(2);
+  await workshop.compact([table], [], 1 << 30);
+  expect(workshop.pauses).toBe(2 + 4);
 });

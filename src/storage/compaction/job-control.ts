@@ -1,7 +1,16 @@
 /** How a background job shares its thread, and how the engine ends it early. */
+import type { Entry } from "../entry.ts";
 
 /** Lets other jobs of the same thread run. */
 export type Pause = () => Promise<void>;
+
+/** The fixed cost of an entry, as the number of bytes that take as long to copy and write. */
+const ENTRY_BYTES = 64;
+
+/** The work that an entry causes, in bytes. Jobs pause after equal amounts of work, whatever the values. */
+export function workOf({ valueStart, valueEnd }: Entry): number {
+  return ENTRY_BYTES + valueEnd - valueStart;
+}
 
 /** What a job rejects with after it was ended early and has undone its work. */
 export class JobStopped extends Error {
