@@ -20,6 +20,7 @@ test("spare log files are removed if a table needs their space", async () => {
   const spares = (): string[] => fs.list("/d/store").filter((name) => name.startsWith("spare-"));
   for (let i = 0; i < 300; i++) await put("key");
   await engine.flush();
+  while (spares().length > 4) await new Promise((resolve) => setImmediate(resolve));
   expect(spares().length).toBe(4);
   const spareBytes = spares().map((name) => fs.readFile(`/d/store/${name}`).length);
   expect(engine.stats().walSpareBytes).toBe(spareBytes.reduce((sum, bytes) => sum + bytes));
@@ -50,11 +51,13 @@ test("a flush ends even if an old log file can't be removed", async () => {
     expect(logs().length).toBeGreaterThan(3);
     let failures = 0;
     fs.onOperation = (operation, path) => {
-      if (operation !== "remove" || !path.endsWith(".wal") || ++failures > 1) return;
+      // A file that cannot be renamed is removed at once, and that fails too.
+      const isRetired = (operation === "rename" || operation === "remove") && path.endsWith(".wal");
+      if (!isRetired || ++failures > 2) return;
       throw new FileError(code, `cannot remove ${path}`);
     };
     await engine.flush();
-    expect([failures > 0, engine.readOnlyReason]).toEqual([true, undefined]);
+    expect([failures > 1, engine.readOnlyReason]).toEqual([true, undefined]);
     await put("last");
     await engine.close();
     fs.onOperation = undefined;

@@ -245,6 +245,7 @@ test("spare files are limited in number, and removed when space is needed or the
   for (let i = 0; i < 40; i++) await harness.write("x".repeat(100));
   expect(walNumbers(fs).length).toBeGreaterThan(5);
   harness.wal.removeFlushed(harness.wal.lastRecord);
+  while (spares().length > 2) await new Promise((resolve) => setImmediate(resolve));
   expect(spares().length).toBe(2);
   // One of them may still be being made.
   while (harness.wal.spareBytes < 800) await new Promise((resolve) => setImmediate(resolve));
