@@ -115,7 +115,8 @@ async function boot(fs: MemoryFileSystem, random: Random): Promise<Booted> {
     onFatal: silent,
     engine: { memtableBytes: 2048 << (2 * random.below(4)), blockBytes: 256 },
     pageCacheBytes: 4096 << (2 * random.below(4)),
-    log: { segmentBytes: 4096, cacheBytes: 1024 },
+    // Writes are padded only in segments of several pages.
+    log: { segmentBytes: 4096 << random.below(3), cacheBytes: 1024 },
   });
   let started = false;
   const start = node.start().then(() => {

@@ -12,10 +12,12 @@ import {
   previousEnd,
   readSegment,
   SEGMENT_HEADER_BYTES,
+  type Segment,
   sealRecord,
   segmentHeader,
   visitRecords,
   wasInterrupted,
+  writeRecord,
 } from "./log-segment.ts";
 import { LogStore } from "./log-store.ts";
 
@@ -123,3 +125,23 @@ function hexDump(bytes: Uint8Array): string {
   }
   return dump;
 }
+
+test.each([
+  ["enters a page", 4000, 200, 16_384, 8192],
+  ["begins a page", 4096, 200, 16_384, 8192],
+  ["ends a page", 4000, 96, 16_384, 4096],
+  ["stays in its page", 100, 200, 16_384, 300],
+  ["enters the last, partial page", 4000, 200, 5000, 4200],
+  ["extends the file", 4000, 200, 0, 4200],
+])(
+  "zeros follow a record only in a new, preallocated page: it %s",
+  (_, end, length, allocatedBytes, upTo) => {
+    const fs = new MemoryFileSystem();
+    fs.writeFile("file", new Uint8Array(end));
+    const writer = new ByteWriter();
+    writer.append(new Uint8Array(length).fill(1));
+    writeRecord(writer, { file: fs.open("file", "write"), end, allocatedBytes } as Segment);
+    expect(fs.readFile("file")).toEqual(new Uint8Array(upTo).fill(1, end, end + length));
+    expect(writer.length).toBe(length);
+  },
+);

@@ -26,6 +26,8 @@ export const SEGMENT_MAGIC = "FLOTRAFT";
 export const SEGMENT_HEADER_BYTES = LOG_HEADER_BYTES;
 /** The only record type. */
 const FLUSH = 1;
+const PAGE_BYTES = 4096;
+const ZEROS = new Uint8Array(PAGE_BYTES);
 
 export interface Segment {
   readonly number: number;
@@ -75,6 +77,23 @@ export function sealRecord(
   { salt, end, durable }: Omit<Segment, "file" | "entries">,
 ): void {
   seal(writer.view(), 0, writer.length, FLUSH, end, durable, salt);
+}
+
+/**
+ * Writes the sealed record at the end of the segment. If the record enters a new page of a preallocated file,
+ * zeros fill the rest of that page. The page may have left the page cache, and the kernel would then read it
+ * from the disk before overwriting only a part of it.
+ */
+export function writeRecord(writer: ByteWriter, { file, end: start, allocatedBytes }: Segment): void {
+  const { length } = writer;
+  const pageEnd = Math.ceil((start + length) / PAGE_BYTES) * PAGE_BYTES;
+  if (pageEnd - PAGE_BYTES >= start && pageEnd <= allocatedBytes)
+    writer.appendRange(ZEROS, 0, pageEnd - start - length);
+  try {
+    file.write(writer.view(), 0, writer.length, start);
+  } finally {
+    writer.truncate(length);
+  }
 }
 
 /**

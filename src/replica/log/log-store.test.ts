@@ -6,9 +6,11 @@ import { groupId, logIndex, nodeId, term } from "../../../protocol/ids.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
+import { testSeed } from "../../../test/support/seed.ts";
 import { bunFileSystem } from "../../env/bun-fs.ts";
 import { FileError, type FileHandle, type FileSystem } from "../../env/env.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
+import { seededRandom } from "../../lib/prng.ts";
 import { isShortage } from "../../storage/storage-error.ts";
 import { LogDamageError, LogSyncError } from "./log-errors.ts";
 import { LogStore } from "./log-store.ts";
@@ -508,6 +510,32 @@ describe("log store on a failing disk", () => {
     }
     expect(created).toBe(0);
     expect(contents(openOn(fs.crash(forgetful)))).toEqual(contents(store));
+  });
+
+  test("a power loss keeps every flushed entry, also where writes are padded in reused segments", async () => {
+    const random = seededRandom(testSeed("padded writes"));
+    const options = { segmentBytes: 16_384, cacheBytes: 1 << 20 };
+    for (let round = 0; round < 40; round++) {
+      const fs = new MemoryFileSystem();
+      const store = LogStore.open({ fs, background: inlineBackground(fs) }, "/data/log", options);
+      const data = Array.from({ length: 30 + random.below(30) }, (_, i) => `${i}`.padEnd(random.below(6000)));
+      for (const [i, text] of data.entries()) {
+        store.append(G1, undefined, [entry(i + 1, 1, text)]);
+        if (i > 4) store.compact(G1, logIndex(i - 4));
+        if (i === data.length - 1) {
+          fs.onOperation = (operation) => {
+            if (operation === "sync") throw new FileError("EIO", "the power is lost");
+          };
+          await failure(store.flush());
+        } else await store.flush();
+      }
+      const again = openOn(fs.crash(random));
+      const { firstIndex, lastIndex } = again.group(G1);
+      expect(lastIndex).toBeGreaterThanOrEqual(data.length - 1);
+      expect(contents(again)).toEqual(
+        data.map((text, i) => `${i + 1}/1:${text}`).slice(firstIndex - 1, lastIndex),
+      );
+    }
   });
 
   test("a closed segment without its end is damage, even if it ends behind a record", async () => {
