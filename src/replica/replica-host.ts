@@ -160,6 +160,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
         log: env.log,
         logStore,
         removals: this.#removals,
+        stats: deps.stats,
         wake: (replica) => this.turns.wake(replica),
         handOver: () => void this.handover.transferAll(),
         othersDecline: (replica) => this.#balancer.othersDecline(replica),

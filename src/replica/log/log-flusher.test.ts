@@ -6,7 +6,7 @@ import { LogFlusher, type LogFlusherDependencies } from "./log-flusher.ts";
  * A flusher with one shard, on a disk whose syncs take `syncMs`. `flush` resolves to the thread that synced.
  */
 function setUp() {
-  const state = { nowMs: 0, syncMs: 0.1, isOnlyMember: true, thread: "", flushed: 0 };
+  const state = { nowMs: 0, syncMs: 0.1, isOnlyMember: true, thread: "", flushed: 0, reads: 0 };
   const syncOn = (thread: string): void => {
     state.thread = thread;
     state.nowMs += state.syncMs;
@@ -19,6 +19,7 @@ function setUp() {
     clock: { nowMs: () => state.nowMs },
     logStore: { hasGathered: true, flush: async () => syncOn("pool"), flushNow: () => syncOn("loop") },
     removals: { flushStarted: () => {}, flushEnded: () => {} },
+    stats: state,
     guard: (work: () => void) => work(),
   } as unknown as LogFlusherDependencies;
   const flusher = new LogFlusher(deps, {
@@ -56,6 +57,30 @@ test("a node that is alone syncs on the event loop's thread while the last syncs
   state.syncMs = 0.1;
   expect(await flush()).toBe("pool");
   expect(state.flushed).toBe(19);
+});
+
+test("syncs leave the event loop's thread while clients read during them", async () => {
+  const { state, flush } = setUp();
+  const count = async (flushOnce: () => Promise<string>): Promise<number> => {
+    let onLoop = 0;
+    for (let i = 0; i < 64; i++) if ((await flushOnce()) === "loop") onLoop++;
+    return onLoop;
+  };
+  const readBefore = (): Promise<string> => {
+    state.reads++;
+    return flush();
+  };
+  const readDuring = (): Promise<string> => {
+    const flushed = flush();
+    state.reads++;
+    return flushed;
+  };
+  await count(flush);
+  expect(await count(readBefore)).toBe(62);
+  await count(readDuring);
+  expect(await count(flush)).toBe(0);
+  state.nowMs += 1000;
+  expect(await count(flush)).toBe(62);
 });
 
 test("a node of a cluster never blocks the event loop with a sync", async () => {
