@@ -7,12 +7,13 @@ import {
   type TestEntry,
   text,
 } from "../../test/support/sorted-entries.ts";
+import { utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { SEQUENCE_MAX } from "./entry.ts";
 import { Levels } from "./levels.ts";
 import type { TableMeta } from "./manifest/manifest.ts";
 import { Memtable } from "./memtable/memtable.ts";
-import { BlockCache } from "./table/block-cache.ts";
+import { BlockCache, CacheOwner } from "./table/block-cache.ts";
 import { TableCache } from "./table/table-cache.ts";
 import { TableWriter } from "./table/table-writer.ts";
 import { BATCH_HEADER_BYTES, EncodedBatch } from "./write-batch.ts";
@@ -144,4 +145,21 @@ test("the file of a dropped table stays until its last reader is closed", () => 
   two.release();
   expect(fs.list("/d")).toEqual([]);
   expect(() => levels.change([], [1])).toThrow("an edit removes tables that do not exist: 1");
+});
+
+test.each([100, 20_000, 100_000])("a large cache admits a block at its second get: %d bytes", (bytes) => {
+  const fs = new MemoryFileSystem();
+  const entries = ["a", "b"].map((key) => ({ key: utf8(key), sequence: 1, value: utf8(key.repeat(bytes)) }));
+  const blocks = new BlockCache(512 << 20);
+  blocks.add(new CacheOwner<string>(), 0, "other blocks", 64 << 20, 0, "normal");
+  const levels = new Levels(new TableCache(fs, "/d", blocks, 2), [writeTable(fs, 1, 1, entries)]);
+  const getAll = () => entries.map(({ key }) => levels.get(key, SEQUENCE_MAX, 0));
+  const values = entries.map(({ value }) => value);
+  expect(getAll()).toEqual(values);
+  const before = blocks.bytes;
+  expect(getAll()).toEqual(values);
+  expect(blocks.bytes - before).toBeGreaterThan(2 * bytes);
+  const { misses } = blocks;
+  expect(getAll()).toEqual(values);
+  expect(blocks.misses).toBe(misses);
 });

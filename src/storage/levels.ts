@@ -131,7 +131,7 @@ export class Levels {
     copyAttributes(entry, attributes);
     // Copy small values. The first `subarray` of a block makes JavaScriptCore allocate an `ArrayBuffer`
     // object, which costs more than copying a few kilobytes.
-    return valueEnd - valueStart <= VIEW_BYTES_MIN
+    return valueEnd - valueStart <= VIEW_BYTES_MIN || this.#cache.isTransient(valueBytes)
       ? valueBytes.slice(valueStart, valueEnd)
       : valueBytes.subarray(valueStart, valueEnd);
   }
@@ -323,7 +323,9 @@ function newestCovering(table: Table, key: Uint8Array, sequence: number): number
   return table.rangeTombstones.newestOver(key, 0, key.length, sequence);
 }
 
-/** `get` returns a value of more than this many bytes as a view of its block, and copies a shorter one. */
+/**
+ * `get` returns a value of more than this many bytes as a view of a cached block, and copies a shorter one.
+ */
 const VIEW_BYTES_MIN = 8192;
 
 function newestFirst(a: Table, b: Table): number {

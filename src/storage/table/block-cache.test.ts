@@ -124,3 +124,10 @@ test("closing a table removes its blocks", () => {
   two.remove();
   expect(cache.bytes).toBe(0);
 });
+
+test("a refused block is forgotten after 16 MiB of others", () => {
+  const cache = new BlockCache(512 << 20);
+  cache.add(new CacheOwner<string>(), 0, "other blocks", 64 << 20, 0, "normal");
+  for (let id = 1; id <= 20; id++) expect(cache.admits(id, 1 << 20)).toBe(false);
+  expect([cache.admits(10, 1 << 20), cache.admits(1, 1 << 20)]).toEqual([true, false]);
+});

@@ -7,6 +7,10 @@
  * time, it enters the main queue directly. At the end of the main queue, a block that was used starts over.
  * So the blocks of a scan only pass through the small queue, and frequently read blocks stay.
  *
+ * Once the cache has a certain size, a `get` caches its block only if that was read shortly before
+ * (`admits`). Otherwise random reads would fill the cache with blocks that are rarely hit, and every garbage
+ * collection would pause to mark the thousands of new ones.
+ *
  * A table finds its cached blocks by number, in arrays of its own. A hit therefore needs no hashing and no
  * list operation; it only increments a counter.
  */
@@ -76,12 +80,19 @@ export type Priority = "normal" | "high";
 /** Estimated bookkeeping per block, in bytes. */
 export const OVERHEAD_BYTES = 200;
 
+/** Up to this size, the cache admits every block. */
+const OPEN_BYTES = 32 * 1024 * 1024;
+/** Beyond it, a block is admitted if it is read again before this many bytes of other blocks were refused. */
+const RECENT_BYTES = 16 * 1024 * 1024;
+
 export class BlockCache {
   /** The limit. If it falls, the next block that is cached evicts others. */
   capacityBytes: number;
   readonly #small = new Queue();
   readonly #main = new Queue();
   readonly #ghosts: GhostList;
+  /** Created on demand, because small caches refuse nothing. */
+  #refused: GhostList | undefined;
   /** For reading blocks that are not cached. */
   readonly readBuffer = new ReadBuffer();
   /** Memory for new data blocks. */
@@ -101,6 +112,15 @@ export class BlockCache {
 
   get bytes(): number {
     return this.#small.bytes + this.#main.bytes;
+  }
+
+  /** Whether a block of `bytes` that a `get` has missed should be cached. `id` is as for `add`. */
+  admits(id: number, bytes: number): boolean {
+    if (this.bytes <= OPEN_BYTES) return true;
+    this.#refused ??= new GhostList(RECENT_BYTES / 2048);
+    if (this.#refused.take(id, RECENT_BYTES / bytes)) return true;
+    this.#refused.add(id);
+    return false;
   }
 
   /**

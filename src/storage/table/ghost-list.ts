@@ -1,7 +1,7 @@
 /**
- * Remembers recently evicted blocks (S3-FIFO: ghost queue). It stores only a fingerprint and a time for each,
- * in two flat arrays; a new one overwrites another at the same position. So it forgets some blocks and rarely
- * confuses two, which only costs a little speed.
+ * Remembers recently evicted or refused blocks (S3-FIFO: ghost queue). It stores only a fingerprint and a
+ * time for each, in two flat arrays; a new one overwrites another at the same position. So it forgets some
+ * blocks and rarely confuses two, which only costs a little speed.
  */
 export class GhostList {
   readonly #fingerprints: Uint32Array;

@@ -26,6 +26,11 @@ export class ReadBuffer {
     return view;
   }
 
+  /** Whether `bytes` is a view of this buffer, which the next read overwrites. */
+  holds(bytes: Uint8Array): boolean {
+    return bytes.buffer === this.#bytes.buffer;
+  }
+
   #grow(length: number): void {
     let size = this.#bytes.length;
     while (size < length) size *= 2;

@@ -60,6 +60,11 @@ export class TableCache {
     this.#openTables = openTables;
   }
 
+  /** Whether `bytes` belong to a block that the cache has refused, and that the next read overwrites. */
+  isTransient(bytes: Uint8Array): boolean {
+    return this.#blocks.readBuffer.holds(bytes);
+  }
+
   /** Number of open tables. */
   get size(): number {
     return this.#open.length;
