@@ -234,3 +234,8 @@ test("a range tombstone is kept under newer ones for readers at its sequence num
   expect(sequences()).toEqual([8, 6]);
   expect([5, 6, 7, 8].map((at) => memtable.newestCovering(utf8("b"), at))).toEqual([0, 6, 6, 8]);
 });
+
+test("a new memtable reserves little memory beside its arena", () => {
+  const { nodes, arena } = new Memtable(1 << 20).share();
+  expect(nodes.byteLength).toBeLessThanOrEqual(arena.byteLength / 4);
+});
