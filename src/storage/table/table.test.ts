@@ -218,6 +218,16 @@ test("range tombstones extend the table's bounds, and can be its only content", 
   checkCursor(alone.cursor(), []);
 });
 
+test("a table is synced in small steps, so that syncs of the log never wait for much", () => {
+  const fs = new MemoryFileSystem();
+  const value = new Uint8Array(256 * 1024);
+  writeTable(
+    fs,
+    [..."abcdefghijklmnop"].map((key, i) => ({ key: utf8(key), sequence: i + 1, value })),
+  );
+  expect(fs.syncs).toBeGreaterThanOrEqual(4);
+});
+
 test("a second read of a block comes from the cache", () => {
   const fs = new MemoryFileSystem();
   const entries = randomEntries(seededRandom(5), 50);
