@@ -141,3 +141,31 @@ export function writability(descriptor: number): "ready" | "full" | "broken" {
   if (poll()?.(ptr(asked), 1, 0) === 0) return "full";
   return (asked.getInt16(POLLFD_REVENTS, true) & ~POLLOUT) === 0 ? "ready" : "broken";
 }
+
+/** Sets a thread's nice value and the length of its time slices. A failure is ignored. */
+export type ScheduleThread = (thread: number, nice: number, sliceMs: number) => void;
+
+/** Older C libraries have no function for `sched_setattr`. */
+const SYS_SCHED_SETATTR = process.arch === "arm64" ? 274 : 314;
+/** The length of `struct sched_attr`, and the offsets of its fields. */
+const SCHED_ATTR_BYTES = 48;
+const SCHED_FLAGS = 8;
+const SCHED_NICE = 16;
+const SCHED_RUNTIME = 24;
+const SCHED_FLAG_RESET_ON_FORK = 1;
+
+/** `undefined` on systems other than Linux, or where the C library can't be called. */
+export const scheduleThread: () => ScheduleThread | undefined = binding(LINUX_LIBRARIES, (name) => {
+  const { syscall } = dlopen(name, {
+    syscall: { args: ["i64", "i64", "ptr", "i64"], returns: "i32" },
+  }).symbols;
+  return (thread, nice, sliceMs) => {
+    const attributes = new DataView(new ArrayBuffer(SCHED_ATTR_BYTES));
+    attributes.setUint32(0, SCHED_ATTR_BYTES, true);
+    // Threads that this one starts get the default slices.
+    attributes.setUint32(SCHED_FLAGS, SCHED_FLAG_RESET_ON_FORK, true);
+    attributes.setInt32(SCHED_NICE, nice, true);
+    attributes.setUint32(SCHED_RUNTIME, sliceMs * 1e6, true);
+    syscall(SYS_SCHED_SETATTR, thread, ptr(attributes), 0);
+  };
+});
