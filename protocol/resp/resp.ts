@@ -26,6 +26,9 @@ export type RespCommand = readonly Uint8Array[];
 const REDIS_ARGUMENTS_MAX = 2 ** 31 - 1;
 const REDIS_BULK_BYTES_MAX = 512 * 1024 * 1024;
 
+/** `partOf` copies a name of up to this length, and no command has a longer one. */
+const NAME_BYTES_MAX = 256;
+
 const LF = 0x0a;
 const CR = 0x0d;
 const DOLLAR = 0x24;
@@ -291,8 +294,11 @@ export class RespReader {
     const last = this.#lastName;
     let same = 0;
     if (last.length === length) while (same < length && last[same] === this.#buffer[from + same]) same++;
-    if (same < length || length === 0) this.#lastName = partOf(this.#buffer, from, from + length);
-    return this.#lastName;
+    if (same === length && length > 0) return last;
+    const name = partOf(this.#buffer, from, from + length);
+    // A view would keep the whole buffer in memory for as long as the connection is idle.
+    this.#lastName = length > NAME_BYTES_MAX ? NOTHING : name;
+    return name;
   }
 
   /**

@@ -1,3 +1,5 @@
+import { onGarbage } from "../lib/garbage.ts";
+
 /**
  * Shares of the memory limit: from where garbage is collected, and how much the process must grow before the
  * next collection.
@@ -5,16 +7,17 @@
 const COLLECTION_SHARE = 0.6;
 const GROWTH_SHARE = 0.05;
 const CHECK_MS = 100;
+const CHECK_BYTES = 4 * 1024 * 1024;
 
 /**
  * Collects garbage whenever the process comes near its memory limit. The runtime lets the buffers of large
  * requests pile up to several hundred megabytes, which is harmless on a large machine, but gets a small
- * container killed. Returns the check, for callers that drop memory faster than the timer looks.
+ * container killed.
  */
-export function guardMemory(limitBytes: number): () => void {
+export function guardMemory(limitBytes: number): void {
   const check = memoryCheck(limitBytes, process.memoryUsage.rss, () => Bun.gc(true));
   setInterval(check, CHECK_MS).unref();
-  return check;
+  onGarbage(CHECK_BYTES, check);
 }
 
 export function memoryCheck(

@@ -6,6 +6,7 @@
  * For values of a megabyte that costs several times as much as copying the bytes. So a few buffers stay with
  * the process. They are kept here and not by their users, so that idle connections hold none.
  */
+import { countGarbage } from "./garbage.ts";
 
 /** The smallest buffer that is kept. Smaller ones are cheap to allocate. */
 export const LARGE_BUFFER_BYTES = 64 * 1024;
@@ -33,7 +34,10 @@ export function takeBuffer(bytes: number): Uint8Array<ArrayBuffer> {
     best = i;
     bestBytes = length;
   }
-  if (best < 0) return new Uint8Array(bytes);
+  if (best < 0) {
+    countGarbage(bytes);
+    return new Uint8Array(bytes);
+  }
   spareBytes -= bestBytes;
   return spare.splice(best, 1)[0]!;
 }

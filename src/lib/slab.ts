@@ -1,3 +1,5 @@
+import { countGarbage } from "./garbage.ts";
+
 /**
  * Packs copies of many small byte strings into a few large buffers. The garbage collector visits every
  * buffer, so a hundred thousand small buffers would make its pauses long. A large buffer stays in memory as
@@ -19,6 +21,7 @@ export class Slab {
   /** A copy of `bytes`, owned by the caller. */
   copy(bytes: Uint8Array): Uint8Array {
     const { length } = bytes;
+    countGarbage(length);
     if (length * 4 > this.#chunkBytes) return new Uint8Array(bytes);
     if (this.#used + length > this.#chunk.length) {
       this.#chunk = new Uint8Array(this.#chunkBytes);

@@ -15,11 +15,11 @@ function setUp(maxMib: number) {
   const connect = (name: string, use: Use = USE.requests, mib = 0) => {
     const holder = {
       movedBytes: 0,
-      unreadBytes: 0,
+      queuedBytes: 0,
       awaitsClient: false,
       disconnect() {
         closed.push(name);
-        holder.unreadBytes = 0;
+        holder.queuedBytes = 0;
         holding.close();
       },
     };
@@ -153,8 +153,8 @@ test("the subscribers that are furthest behind are closed, but not for the memor
   const { account, connect, closed } = setUp(16);
   for (const [name, mib] of Object.entries({ a: 3, b: 9, c: 5 })) {
     const { holder, holding } = connect(name, USE.messages, mib);
-    holder.unreadBytes = mib * MIB;
-    holding.hasMessages = true;
+    holder.queuedBytes = mib * MIB;
+    holding.messageBytes = mib * MIB;
   }
   account.shed();
   expect(closed).toEqual(["b"]);
@@ -167,7 +167,7 @@ test("beyond the overdraft, clients that read nothing are closed at once", () =>
   const { connect, closed, pass } = setUp(4);
   for (const [name, mib] of Object.entries({ a: 2, b: 4, reads: 5 })) {
     const { holder } = connect(name, USE.output, mib);
-    holder.unreadBytes = mib * MIB;
+    holder.queuedBytes = mib * MIB;
     if (name === "reads") holder.movedBytes = 1;
   }
   pass(0);

@@ -12,7 +12,9 @@
  * - State that stays for as long as a client likes, such as a subscription, is refused if it does not fit.
  * - Connections are closed if their clients do not do their part: see `sweep` and `shed`.
  */
+
 import type { Clock } from "../env/env.ts";
+import { countGarbage } from "../lib/garbage.ts";
 import { USE, USE_NAMES, type Use, type UseName } from "./uses.ts";
 
 const KIB = 1024;
@@ -27,25 +29,25 @@ const SWEEP_GAP_MS_MAX = 1000;
 /** Subscribers that fall behind keep this share of the account, even if it is empty. */
 const MESSAGES_SHARE = 1 / 4;
 const LITTLE_SHARE = 1 / 8;
-/** `onGarbage` is called each time that this much memory has been released. */
-const GARBAGE_BYTES = 4096 * KIB;
+/** Pipelines that are read ahead may take this share of the account, even if it is empty. */
+const READ_AHEAD_SHARE = 1 / 2;
 
 export interface MemoryAccountOptions {
   readonly maxBytes: number;
   /** By how much the largest request and its reply can exceed `maxBytes`. */
   readonly overdraftBytes: number;
-  /** Released memory stays resident until the next garbage collection, which this function may start. */
-  readonly onGarbage?: (() => void) | undefined;
 }
 
 /** The connection that owns a holding. */
 export interface Holder {
   /** All bytes that the client has sent and read so far. */
   readonly movedBytes: number;
-  /** The replies and messages that the client has not read. */
-  readonly unreadBytes: number;
+  /** The replies and messages that the operating system has refused, because the client has not read. */
+  readonly queuedBytes: number;
   /** Whether the next step is the client's: to send more, or to read. */
   readonly awaitsClient: boolean;
+  /** Called when a request of the holding has joined the line. */
+  onWait?(): void;
   /** Logs the reason, and closes the connection and its holding at once. */
   disconnect(reason: string): void;
 }
@@ -69,7 +71,6 @@ export class MemoryAccount {
   readonly #gauges: { readonly use: Use; readonly read: () => number; bytes: number }[] = [];
   /** For each message that several connections share, the number of those that have not sent it yet. */
   readonly #shared = new Map<Uint8Array, number>();
-  #garbageBytes = 0;
   #sweptMs = Number.POSITIVE_INFINITY;
 
   constructor(clock: Pick<Clock, "endOfTurn">, options: MemoryAccountOptions) {
@@ -88,6 +89,14 @@ export class MemoryAccount {
     return Math.max(SMALL_BYTES_MIN, Math.min(SMALL_BYTES_MAX, this.maxBytes / 2 / this.#holdings.size));
   }
 
+  /**
+   * Reading ahead does not join the line. Its client reads no reply meanwhile, and so would count as stalled
+   * for as long as it waits.
+   */
+  get mayReadAhead(): boolean {
+    return !this.isShort || this.#bytes[USE.readAhead]! < READ_AHEAD_SHARE * this.maxBytes;
+  }
+
   get waiting(): number {
     return this.#line.size;
   }
@@ -100,7 +109,7 @@ export class MemoryAccount {
   get keptBytes(): number {
     const bytes = this.#bytes;
     const watching = bytes[USE.subscriptions]! + bytes[USE.watchedKeys]! + bytes[USE.trackedKeys]!;
-    return watching + bytes[USE.transactions]! + bytes[USE.pausedReads]!;
+    return watching + bytes[USE.transactions]! + bytes[USE.pausedReads]! + bytes[USE.clientNames]!;
   }
 
   open(holder: Holder): Holding {
@@ -114,16 +123,8 @@ export class MemoryAccount {
     this.#bytes[use]! += bytes;
     this.usedBytes += bytes;
     if (bytes >= 0) return;
-    this.discard(-bytes);
+    countGarbage(-bytes);
     this.#schedule();
-  }
-
-  /** Reports memory that was in use only for a moment, and so was never charged. */
-  discard(bytes: number): void {
-    this.#garbageBytes += bytes;
-    if (this.#garbageBytes < GARBAGE_BYTES) return;
-    this.#garbageBytes = 0;
-    this.#options.onGarbage?.();
   }
 
   /** Charges what `read` returns, as of the latest sweep. For memory that has a limit of its own. */
@@ -145,7 +146,8 @@ export class MemoryAccount {
    */
   shed(): void {
     while (this.usedBytes > this.maxBytes && this.#bytes[USE.messages]! > MESSAGES_SHARE * this.maxBytes)
-      if (!this.#closeFurthestBehind((holding) => holding.hasMessages)) return;
+      if (!this.#closeFurthestBehind((holding) => Math.min(holding.messageBytes, holding.holder.queuedBytes)))
+        return;
   }
 
   /** Closes the connections whose clients keep others waiting. Call it several times a second. */
@@ -169,7 +171,7 @@ export class MemoryAccount {
     }
     // The reply of a write cannot wait for room, because its size is unknown until the write has happened.
     while (this.#bytes[USE.output]! > this.maxBytes + this.#options.overdraftBytes)
-      if (!this.#closeFurthestBehind((holding) => holding.isIdle)) return;
+      if (!this.#closeFurthestBehind(({ isIdle, holder }) => (isIdle ? holder.queuedBytes : 0))) return;
   }
 
   /** See `Holding.fits`. */
@@ -180,9 +182,13 @@ export class MemoryAccount {
 
   /** See `Holding.request`. */
   enqueue(holding: Holding, bytes: number, resume: () => void): void {
-    if (!this.#line.has(resume)) this.waits++;
+    const isNew = !this.#line.has(resume);
     this.#line.set(resume, { holding, bytes });
     this.#schedule();
+    if (!isNew) return;
+    this.waits++;
+    holding.waiting++;
+    holding.holder.onWait?.();
   }
 
   /** Lets the next in line borrow, if `holding` is the borrower and has had its turn. */
@@ -195,17 +201,20 @@ export class MemoryAccount {
   /** See `Holding.close`. */
   remove(holding: Holding): void {
     this.#holdings.delete(holding);
-    for (const [resume, waiter] of this.#line) if (waiter.holding === holding) this.#line.delete(resume);
+    for (const [resume, waiter] of holding.waiting > 0 ? this.#line : []) {
+      if (waiter.holding !== holding) continue;
+      this.#line.delete(resume);
+      this.#clock.endOfTurn(resume);
+    }
     if (holding === this.#borrower) this.#borrower = undefined;
     this.#schedule();
   }
 
-  #closeFurthestBehind(isCandidate: (holding: Holding) => boolean): boolean {
+  #closeFurthestBehind(behindBy: (holding: Holding) => number): boolean {
     let worst: Holding | undefined;
     for (const holding of this.#holdings)
-      if (holding.holder.unreadBytes > (worst?.holder.unreadBytes ?? 0) && isCandidate(holding))
-        worst = holding;
-    if (worst !== undefined) this.#disconnect(worst, `has not read ${worst.holder.unreadBytes} bytes`);
+      if (behindBy(holding) > (worst ? behindBy(worst) : 0)) worst = holding;
+    if (worst !== undefined) this.#disconnect(worst, `has not read ${worst.holder.queuedBytes} bytes`);
     return worst !== undefined;
   }
 
@@ -235,6 +244,7 @@ export class MemoryAccount {
         if (lacksRoom) this.#borrower = holding;
       }
       this.#line.delete(resume);
+      holding.waiting--;
       this.#resumed = holding;
       resume();
       this.#resumed = undefined;
@@ -248,8 +258,10 @@ export class Holding {
   readonly account: MemoryAccount;
   readonly holder: Holder;
   bytes = 0;
-  /** Whether published messages are among the client's unread bytes. */
-  hasMessages = false;
+  /** How many of the client's unread bytes are published messages, the shared ones included. */
+  messageBytes = 0;
+  /** The number of its requests in the line. */
+  waiting = 0;
   /** Whether the client has sent and read nothing between the last two sweeps. */
   isIdle = false;
   isClosed = false;
@@ -273,9 +285,14 @@ export class Holding {
   /** What closing the connection would free, with shared messages but without subscriptions and the like. */
   get heldBytes(): number {
     const bytes = this.#bytes;
-    const unreadBytes = Math.max(this.holder.unreadBytes, bytes[USE.output]! + bytes[USE.messages]!);
+    const unreadBytes = Math.max(this.holder.queuedBytes, bytes[USE.output]! + bytes[USE.messages]!);
     return (
-      unreadBytes + bytes[USE.input]! + bytes[USE.requests]! + bytes[USE.replies]! + bytes[USE.transactions]!
+      unreadBytes +
+      bytes[USE.input]! +
+      bytes[USE.readAhead]! +
+      bytes[USE.requests]! +
+      bytes[USE.replies]! +
+      bytes[USE.transactions]!
     );
   }
 
@@ -300,7 +317,8 @@ export class Holding {
 
   /**
    * Like `fits`, but joins the line if the answer is no. When its turn has come, `resume` must request again
-   * and charge the bytes before it returns. It is not called after `close`.
+   * and charge the bytes before it returns. After `close`, it is called at the end of the turn, and
+   * everything fits.
    */
   request(bytes: number, resume: () => void): boolean {
     if (this.fits(bytes)) return true;

@@ -22,6 +22,10 @@ export const USE = {
   scriptsAndCursors: 11,
   /** The queues to other nodes, and the requests that they have forwarded. */
   peers: 12,
+  /** Pipelines that wait until their client reads, or until a blocking command ends. */
+  readAhead: 13,
+  /** What clients have set with CLIENT SETNAME and CLIENT SETINFO. */
+  clientNames: 14,
 } as const;
 
 export type UseName = keyof typeof USE;

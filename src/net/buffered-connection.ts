@@ -97,6 +97,7 @@ export interface ConnectionDependencies extends Pick<Env, "clock" | "log"> {
  * be reused.
  */
 const SEND_AT_BYTES = 256 * 1024;
+const SHARED_BYTES_MIN = 4096;
 /** After handling this many requests in a row, a connection yields to the other connections. */
 const REQUESTS_IN_A_ROW = 128;
 /** A connection also yields once the requests that it has handled in a row have taken this long. */
@@ -266,6 +267,11 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   /** Continues with the requests that have waited for the `WriteGate` or for memory. */
   readonly resume = (): void => this.#handleRequests();
 
+  /** Lets the protocol give up what others may be waiting for. */
+  onWait(): void {
+    this.queueFlush();
+  }
+
   drained(): void {
     this.#backpressure.isStalled = false;
     this.#handleRequests();
@@ -344,13 +350,16 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   /** Sends a message that is no reply, and that never changes. Other connections may get the same array. */
   push(message: Uint8Array): void {
     if (this.isClosed) return;
-    if (message.length < LARGE_BUFFER_BYTES) this.output.append(message);
+    // Sharing takes a system call for each message, unless the message has to wait anyway.
+    if (message.length < (this.queuedBytes > 0 ? SHARED_BYTES_MIN : LARGE_BUFFER_BYTES))
+      this.output.append(message);
     else {
       this.#send();
+      if (this.isClosed) return;
       this.#backpressure.send(message, true);
       if (this.queuedBytes > 0) this.#buffers.share(message, this.sentBytes);
     }
-    this.memory.hasMessages = true;
+    this.memory.messageBytes += message.length;
     this.written();
     this.memory.account.shed();
   }
@@ -468,10 +477,11 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     const { bufferedBytes } = input;
     if (this.#isHeld) return true;
     const bytesMax = isWaiting ? this.#limits.replyBytesPause : this.replyBytesPause;
-    const isFull = (this.#hasMore || isBlocked) && bufferedBytes > bytesMax;
+    const isFull = (this.#hasMore || isBlocked || isWaiting) && bufferedBytes > bytesMax;
     if (isFull || this.#isBusy())
       return !((this.#backpressure.isStalled || isWaiting) && this.#mayReadAhead());
-    if (!this.#needsBytes || bufferedBytes === 0) return false;
+    // A connection with a blocking command must notice its client's disconnect, so it cannot wait in line.
+    if (!this.#needsBytes || bufferedBytes === 0 || isWaiting) return false;
     if (this.#buffers.mayReceive(bufferedBytes, input.announcedBytes)) return false;
     this.firstRequestDeadlineMs = undefined;
     return true;
@@ -479,8 +489,11 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
 
   #mayReadAhead(): boolean {
     const { mayReadAhead, input } = this.#protocol;
-    const hasRoom = input.bufferedBytes < this.#limits.readAheadBytesMax && !this.memory.account.isShort;
-    return mayReadAhead === true && hasRoom;
+    return (
+      mayReadAhead === true &&
+      input.bufferedBytes < this.#limits.readAheadBytesMax &&
+      this.#buffers.readAhead()
+    );
   }
 
   /** Brings the account up to date. Call it only between requests. */

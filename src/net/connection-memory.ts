@@ -13,6 +13,8 @@ export class ConnectionMemory {
   #shared: SharedMessages | undefined;
   /** The memory that is reserved for the large request that is arriving. */
   #reservedBytes = 0;
+  /** Whether the input has grown because the node has read ahead. */
+  #isAhead = false;
 
   /**
    * `resume` is called when a request that has waited may be read. A connection that runs the command of an
@@ -25,10 +27,20 @@ export class ConnectionMemory {
     this.holding.set(USE.connections, CONNECTION_BYTES);
   }
 
-  /** Whether the node is short of memory, and the connection must finish some requests before the next. */
+  /**
+   * Whether the node is short of memory, and the connection must finish some requests before the next. An
+   * HTTP request has no other command that could finish.
+   */
   get isBusy(): boolean {
     const { account, workBytes } = this.holding;
-    return account.isShort && workBytes - this.#reservedBytes > account.smallBytes;
+    return account.isShort && !this.#isBorrowed && workBytes - this.#reservedBytes > account.smallBytes;
+  }
+
+  /** Whether the node may read requests that it cannot handle yet. If so, they count as read ahead. */
+  readAhead(): boolean {
+    const { mayReadAhead } = this.holding.account;
+    this.#isAhead ||= mayReadAhead;
+    return mayReadAhead;
   }
 
   /**
@@ -55,20 +67,24 @@ export class ConnectionMemory {
   }
 
   chargeInput(bufferedBytes: number): void {
-    this.holding.set(USE.input, Math.max(0, bufferedBytes - this.#reservedBytes));
+    const bytes = Math.max(0, bufferedBytes - this.#reservedBytes);
+    const aheadBytes = this.#isAhead ? bytes : 0;
+    this.holding.set(USE.readAhead, aheadBytes);
+    this.holding.set(USE.input, bytes - aheadBytes);
+    this.#isAhead &&= bytes > 0;
   }
 
   /** `takenBytes`: how many bytes the operating system has taken so far. */
   chargeOutput(unreadBytes: number, takenBytes: number): void {
     const { holding } = this;
-    const bytes = unreadBytes - (this.#shared?.advance(takenBytes) ?? 0);
-    if (!holding.hasMessages) {
-      holding.set(USE.output, bytes);
+    if (holding.messageBytes === 0) {
+      holding.set(USE.output, unreadBytes);
       return;
     }
-    holding.set(USE.output, 0);
-    holding.set(USE.messages, bytes);
-    holding.hasMessages = unreadBytes > 0;
+    // The client reads the oldest bytes first, so assume that the messages are the newest.
+    holding.messageBytes = Math.min(holding.messageBytes, unreadBytes);
+    holding.set(USE.output, unreadBytes - holding.messageBytes);
+    holding.set(USE.messages, holding.messageBytes - (this.#shared?.advance(takenBytes) ?? 0));
   }
 
   /** Records that the send queue holds `message` itself, which ends at the position `end`. */

@@ -1,5 +1,8 @@
 import type { MemoryAccount } from "../memory/memory-account.ts";
 
+/** The memory of a queue's reference to a message. */
+const REFERENCE_BYTES = 256;
+
 /**
  * The large messages in a connection's send queue. All subscribers share one copy of each, so the account is
  * charged once, until the last of them has sent it.
@@ -16,17 +19,20 @@ export class SharedMessages {
 
   add(message: Uint8Array, end: number): void {
     this.#queued.push({ message, end });
-    this.#bytes += message.length;
+    this.#bytes += message.length - REFERENCE_BYTES;
     this.#account.share(message, 1);
   }
 
-  /** Releases the messages that end at or before `position`, and returns the shared bytes after it. */
+  /**
+   * Releases the messages that end at or before `position`, and returns the bytes that sharing saves after
+   * it.
+   */
   advance(position: number): number {
     for (let first = this.#queued[0]; first !== undefined; first = this.#queued[0]) {
       const { message, end } = first;
       if (end > position) return this.#bytes - Math.max(0, position - (end - message.length));
       this.#queued.shift();
-      this.#bytes -= message.length;
+      this.#bytes -= message.length - REFERENCE_BYTES;
       this.#account.share(message, -1);
     }
     return 0;

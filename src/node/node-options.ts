@@ -18,8 +18,6 @@ export interface NodeOptions {
   readonly onRemoved?: (reason: string) => void;
   /** A cluster has admitted this new node. `explanation` tells the operator what follows from that. */
   readonly onJoined?: (explanation: string) => void;
-  /** Called after the node has dropped a few megabytes. It may collect garbage. */
-  readonly onGarbage?: () => void;
   /** Sizes that differ from the defaults. */
   readonly engine?: Partial<LsmOptions>;
   /** Where the engine of leaderless keyspaces differs from `engine`. */

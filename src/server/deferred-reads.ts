@@ -2,6 +2,7 @@ import { bytesOfResponse } from "../../protocol/client/request-memory.ts";
 import { isNoRoom } from "../../protocol/errors.ts";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
+import { countGarbage } from "../lib/garbage.ts";
 import type { Holding } from "../memory/memory-account.ts";
 import { USE } from "../memory/uses.ts";
 
@@ -64,7 +65,7 @@ export class DeferredReads<Request extends ClientRequest = ClientRequest> {
     const bytes = isRefused ? VALUE_BYTES_MAX : bytesOfResponse(response);
     if (!isRefused && (bytes === 0 || (hasRoom && (isRepeated || this.#memory.fits(bytes))))) return false;
     this.#deferred.set(slot, { request, bytes });
-    this.#memory.account.discard(bytes);
+    countGarbage(bytes);
     return true;
   }
 

@@ -63,7 +63,7 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/watch/": [PROTOCOL, LIB],
   "src/client/": ["src/watch/", PROTOCOL, LIB, ENV],
-  "src/memory/": [ENV],
+  "src/memory/": [LIB, ENV],
   "src/server/": [
     "src/net/",
     "src/memory/",

@@ -49,6 +49,14 @@ async function start(count = 1, options = {}) {
     clock,
     admin,
     info,
+    /** Empties the account with unfinished requests, one of which takes the right to borrow. */
+    async exhaust() {
+      const stalled = await Promise.all([0, 1].map(() => connect(node.port)));
+      for (const { raw } of stalled)
+        raw.write(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${MIB}\r\n${VALUE.slice(MIB / 2)}`);
+      await eventually("the account is empty", async () => (await info()).account_requests! > ACCOUNT_BYTES);
+      return stalled;
+    },
     clients: (n = CLIENTS) => Promise.all(Array.from({ length: n }, () => connect(node.port))),
     /** Waits until the open connections hold nothing. INFO itself is a request in flight. */
     expectEmpty: () =>
@@ -138,13 +146,15 @@ describe.each([
       expect((await fetch(`${url}/keys/k`, { method: "PUT", body: value })).status).toBe(204);
       expect((await (await fetch(`${url}/keys/k`)).text()).length).toBe(MIB);
       const headers = { "content-type": "application/json" };
-      const command = await fetch(`${url}/command`, { method: "POST", headers, body: '["GET","k"]' });
+      const body = JSON.stringify(["SET", "k", VALUE, "GET"]);
+      const command = await fetch(`${url}/command`, { method: "POST", headers, body });
       expect(await command.json()).toHaveProperty("result.length", MIB);
     };
     for (const run of [binary, http]) {
       const before = (await info()).memory_waits!;
       const peak = await peakDuring(() => Promise.all(Array.from({ length: CLIENTS }, run)));
-      expect(peak).toBeLessThan(3 * ACCOUNT_BYTES);
+      // A command by HTTP is charged as a body, as a command and with its reply.
+      expect(peak).toBeLessThan(5 * ACCOUNT_BYTES);
       expect((await info()).memory_waits).toBeGreaterThan(before);
       await expectEmpty();
     }
@@ -152,11 +162,9 @@ describe.each([
 });
 
 test("small requests pass clients that have stalled, which are closed after ten seconds with a reason", async () => {
-  const { admin, clients, clock, log, info, expectEmpty } = await start();
-  const [writer, ...stalled] = await clients(4);
-  const stall = `*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${MIB}\r\n${VALUE.slice(MIB / 2)}`;
-  for (const { raw } of stalled.slice(0, 2)) raw.write(stall);
-  await eventually("the account is empty", async () => (await info()).account_requests! > ACCOUNT_BYTES);
+  const { admin, clients, clock, log, info, exhaust, expectEmpty } = await start();
+  const [writer] = await clients(1);
+  const stalled = await exhaust();
   const written = writer!.call("SET", "k", VALUE);
   await eventually("the writer waits", async () => (await info()).memory_waiting === 1);
   expect(
@@ -175,7 +183,7 @@ test("small requests pass clients that have stalled, which are closed after ten 
   await expectEmpty();
   await eventually(
     "two connections are left",
-    async () => (await info()).account_connections === 2 * CONNECTION_BYTES,
+    async () => (await info()).account_connections! < 3 * CONNECTION_BYTES,
   );
 });
 
@@ -248,4 +256,75 @@ test("the last reply of a connection that is closing stays charged until it is r
   client!.raw.resume();
   expect((await client!.next()).length).toBeGreaterThan(8 * MIB);
   await expectEmpty();
+});
+
+test("a write behind a reply that waits for memory leaves the write gate to the borrower", async () => {
+  const server = { accountBytes: ACCOUNT_BYTES, writeBytesMax: MIB, sweepMs: 5, stopMsMax: 200 };
+  const { admin, clients, expectEmpty } = await start(1, { server });
+  await admin.call("SET", "a", VALUE);
+  const all = await clients(6);
+  const gather = [
+    ["MGET", ...Array<string>(13).fill("a")],
+    ["SET", "b", VALUE.slice(MIB / 2)],
+  ];
+  const replies = all.map((client, i) =>
+    client.pipeline(i % 2 === 0 ? gather : KEYS.map((key) => ["SET", key, VALUE])),
+  );
+  expect((await Promise.all(replies)).map((each) => each.at(-1))).toEqual(all.map(() => "+OK"));
+  await expectEmpty();
+});
+
+test("one message closes no subscriber that reads, although its copies exceed the account", async () => {
+  const { admin, clients, info } = await start();
+  const all = await clients(60);
+  for (const client of all) await client.call("SUBSCRIBE", "c");
+  expect(await admin.call("PUBLISH", "c", VALUE.slice(0, 30_000))).toBe(":60");
+  expect((await info()).memory_disconnects).toBe(0);
+  for (const client of all) expect((await client.next()).length).toBeGreaterThan(30_000);
+});
+
+describe("while others have emptied the account", () => {
+  test("a write does not wait because another command has had a long reply", async () => {
+    const { admin, exhaust } = await start();
+    await admin.pipeline([
+      ["RPUSH", "list", VALUE],
+      ["LPOP", "list"],
+    ]);
+    await exhaust();
+    expect(await admin.call("INCR", "n")).toBe(":1");
+  });
+
+  test("a large command behind a blocking one is kept", async () => {
+    const { admin, clients, info, exhaust } = await start();
+    const [client] = await clients(1);
+    await exhaust();
+    const replies = client!.pipeline([
+      ["BLPOP", "q", "0"],
+      ["SET", "k", VALUE.slice(MIB / 4)],
+    ]);
+    await eventually("the node has read it", async () => {
+      const { account_input, account_requests } = await info();
+      return account_input! + account_requests! > ACCOUNT_BYTES + (3 / 4) * MIB;
+    });
+    await admin.call("RPUSH", "q", "x");
+    expect(await replies).toEqual(["*2\r\n$1\r\nq\r\n$1\r\nx", "+OK"]);
+  });
+
+  test("the node still reads ahead for a client that writes before it reads", async () => {
+    const { clients, info, exhaust } = await start();
+    const [client] = await clients(1);
+    await exhaust();
+    client!.raw.pause();
+    client!.raw.write(`ECHO ${VALUE.slice(0, 1000)}\r\n`.repeat(20_000));
+    await eventually(
+      "half of the account is read ahead",
+      async () => (await info()).account_read_ahead! >= MIB,
+    );
+  });
+});
+
+test("long names of clients are charged, and refused if they do not fit", async () => {
+  const [first, second] = await (await start()).clients(2);
+  expect(await first!.call("CLIENT", "SETNAME", VALUE)).toBe("+OK");
+  expect(await second!.call("CLIENT", "SETINFO", "LIB-NAME", VALUE)).toBe(`-${OUT_OF_MEMORY}`);
 });

@@ -10,4 +10,4 @@ export function memoryAccount(
 }
 
 /** The owner of a holding that the account has no reason to close. */
-export const IDLE_HOLDER: Holder = { movedBytes: 0, unreadBytes: 0, awaitsClient: false, disconnect() {} };
+export const IDLE_HOLDER: Holder = { movedBytes: 0, queuedBytes: 0, awaitsClient: false, disconnect() {} };

@@ -2,6 +2,7 @@ import { bytesOfResponse } from "../../../protocol/client/request-memory.ts";
 import { isNoRoom } from "../../../protocol/errors.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
+import { countGarbage } from "../../lib/garbage.ts";
 import type { Holding } from "../../memory/memory-account.ts";
 import { USE, type Use } from "../../memory/uses.ts";
 import type { HttpRequest, RequestHeaders } from "./connection/request.ts";
@@ -80,7 +81,7 @@ export class Bodies {
       bytes = isNoRoom(borrowed) ? VALUE_BYTES_MAX : bytesOfResponse(borrowed);
       if (!isNoRoom(borrowed) && (bytes === 0 || reserved > 0 || this.#memory.fits(bytes)))
         return this.keep(borrowed);
-      this.#memory.account.discard(bytes);
+      countGarbage(bytes);
       return undefined;
     };
     for (;;) {

@@ -71,10 +71,10 @@ export class HttpConnection implements ServerConnection, Holder {
   }
 
   get movedBytes(): number {
-    return this.#trafficBytes - this.unreadBytes;
+    return this.#trafficBytes - this.queuedBytes;
   }
 
-  get unreadBytes(): number {
+  get queuedBytes(): number {
     return this.#connection.queuedBytes;
   }
 
@@ -206,7 +206,7 @@ export class HttpConnection implements ServerConnection, Holder {
   #send(bytes: Uint8Array): void {
     this.#trafficBytes += bytes.length;
     this.#connection.send(bytes);
-    this.#memory.set(USE.output, this.unreadBytes);
+    this.#memory.set(USE.output, this.queuedBytes);
   }
 
   async #sendStream(stream: BodyStream, isChunked: boolean): Promise<void> {

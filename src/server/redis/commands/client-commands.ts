@@ -1,8 +1,9 @@
 /** CLIENT: commands about connections. */
 
 import { fromUtf8 } from "../../../lib/bytes.ts";
+import { USE } from "../../../memory/uses.ts";
 import { type Arguments, optionName, parseCount, shownText } from "../../../redis/arguments.ts";
-import { CommandError, SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { CommandError, OUT_OF_MEMORY, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { UNBLOCK } from "../blocking/unblock-command.ts";
 import { killClients, listClients } from "../cluster/client-list.ts";
 import type { CommandContext } from "../context.ts";
@@ -149,10 +150,9 @@ export const CLIENT_COMMAND: CommandRow = {
  * The error for a client name with other than visible ASCII characters, which Redis refuses. `undefined` if
  * `name` is valid.
  */
-export function clientNameError(name: string): string | undefined {
-  return isPlainText(name)
-    ? undefined
-    : "ERR Client names cannot contain spaces, newlines or special characters.";
+export function clientNameError(context: CommandContext, name: string): string | undefined {
+  if (!isPlainText(name)) return "ERR Client names cannot contain spaces, newlines or special characters.";
+  return context.memory.keep(USE.clientNames, name.length) ? undefined : OUT_OF_MEMORY;
 }
 
 function isPlainText(text: string): boolean {
@@ -169,7 +169,7 @@ function getName(context: CommandContext, _args: Arguments, position: number): v
 
 function setName(context: CommandContext, args: Arguments, position: number): void {
   const name = fromUtf8(args[2]!);
-  const error = clientNameError(name);
+  const error = clientNameError(context, name);
   if (error !== undefined) throw new CommandError(error);
   context.name = name;
   context.simple(position, "OK");
@@ -184,6 +184,7 @@ function setInfo(context: CommandContext, args: Arguments, position: number): vo
     throw new CommandError(
       `ERR ${option.toLowerCase()} cannot contain spaces, newlines or special characters.`,
     );
+  if (!context.memory.keep(USE.clientNames, value.length)) throw new CommandError(OUT_OF_MEMORY);
   if (option === "LIB-NAME") context.libraryName = value;
   else context.libraryVersion = value;
   context.simple(position, "OK");

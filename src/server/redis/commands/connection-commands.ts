@@ -182,8 +182,8 @@ async function hello(context: CommandContext, args: Arguments, position: number)
 }
 
 /** What HELLO asks for, or its error. */
-function greetingOf({ protocolVersion }: CommandContext, args: Arguments): Greeting | string {
-  let version = protocolVersion;
+function greetingOf(context: CommandContext, args: Arguments): Greeting | string {
+  let version = context.protocolVersion;
   let name: string | undefined;
   let login: Greeting["login"];
   if (args.length > 1) {
@@ -199,7 +199,7 @@ function greetingOf({ protocolVersion }: CommandContext, args: Arguments): Greet
       i += 2;
     } else if (option === "SETNAME" && i + 1 < args.length) {
       name = fromUtf8(args[++i]!);
-      const error = clientNameError(name);
+      const error = clientNameError(context, name);
       if (error !== undefined) return error;
     } else {
       return `ERR Syntax error in HELLO option '${quotedArgument(args, i)}'`;
