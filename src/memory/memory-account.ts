@@ -102,7 +102,10 @@ export class MemoryAccount {
   }
 
   get uses(): Record<UseName, number> {
-    return Object.fromEntries(USE_NAMES.map((name) => [name, this.#bytes[USE[name]]!])) as never;
+    return Object.fromEntries(USE_NAMES.map((name) => [name, this.#bytes[USE[name]]!])) as Record<
+      UseName,
+      number
+    >;
   }
 
   /** The memory that no request in flight will release. */
