@@ -40,7 +40,8 @@ export class WatchedKeys {
     const hash = xxh32(engineKey) | 0;
     // Earlier changes of an untracked key are unknown, so treat it as changed just now.
     const changedAt = this.#changedAt.get(hash) ?? this.#counter;
-    this.#changedAt.delete(hash);
+    // An iterator that does not advance keeps every earlier version of the table in memory.
+    if (this.#changedAt.delete(hash)) this.#oldest = undefined;
     this.#changedAt.set(hash, changedAt);
     if (this.#changedAt.size > KEYS_MAX) {
       this.#oldest ??= this.#changedAt.keys();

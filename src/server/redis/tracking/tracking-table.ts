@@ -52,7 +52,8 @@ export class TrackingTable<Client> {
     if (!this.has(key, client)) return;
     this.#count(key, -1, removeFrom(this.#keys, key, client));
     removeFrom(this.#keysOf, client, key);
-    if (this.#keys.size === 0) this.#oldest = undefined;
+    // An iterator that does not advance keeps every earlier version of the table in memory.
+    this.#oldest = undefined;
   }
 
   removeKeysOf(client: Client): void {
@@ -76,9 +77,10 @@ export class TrackingTable<Client> {
 
   /** Calls `evict` for each client of the oldest key; it must remove the key. The table must have a key. */
   evictOldest(evict: (key: string, client: Client) => void): void {
-    this.#oldest ??= this.#keys.keys();
-    const key: string = this.#oldest.next().value;
+    const oldest = this.#oldest ?? this.#keys.keys();
+    const key: string = oldest.next().value;
     for (const client of this.#keys.get(key)!) evict(key, client);
+    this.#oldest = oldest;
   }
 
   #count({ length }: string, change: number, isOnlyClient: boolean): void {
