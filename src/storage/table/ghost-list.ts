@@ -26,7 +26,7 @@ export class GhostList {
   take(id: number, depth: number): boolean {
     const place = id & (this.#times.length - 1);
     const time = this.#times[place]!;
-    if (time === 0 || this.#fingerprints[place] !== id || this.#now - time > depth) return false;
+    if (time === 0 || this.#fingerprints[place] !== id || (this.#now - time) >>> 0 > depth) return false;
     this.#times[place] = 0;
     return true;
   }
