@@ -156,11 +156,17 @@ test("the subscribers that are furthest behind are closed, but not for the memor
     holder.queuedBytes = mib * MIB;
     holding.messageBytes = mib * MIB;
   }
+  const reader = connect("a long reply and one short message");
+  reader.holder.queuedBytes = 20 * MIB;
+  reader.holding.messageBytes = 100;
   account.shed();
   expect(closed).toEqual(["b"]);
   connect("writer", USE.requests, 30);
   account.shed();
   expect(closed).toEqual(["b", "c"]);
+  connect("messages that were not sent yet", USE.messages, 8);
+  account.shed();
+  expect(closed).toEqual(["b", "c", "a"]);
 });
 
 test("beyond the overdraft, clients that read nothing are closed at once", () => {

@@ -149,8 +149,7 @@ export class MemoryAccount {
    */
   shed(): void {
     while (this.usedBytes > this.maxBytes && this.#bytes[USE.messages]! > MESSAGES_SHARE * this.maxBytes)
-      if (!this.#closeFurthestBehind((holding) => Math.min(holding.messageBytes, holding.holder.queuedBytes)))
-        return;
+      if (!this.#closeFurthestBehind((holding) => holding.backlogBytes)) return;
   }
 
   /** Closes the connections whose clients keep others waiting. Call it several times a second. */
@@ -283,6 +282,12 @@ export class Holding {
   get workBytes(): number {
     const bytes = this.#bytes;
     return bytes[USE.requests]! + bytes[USE.replies]! + bytes[USE.output]! + bytes[USE.messages]!;
+  }
+
+  /** The messages that the client has fallen behind by, or 0 if they are few. */
+  get backlogBytes(): number {
+    const bytes = Math.min(this.messageBytes, this.holder.queuedBytes);
+    return bytes > this.account.smallBytes ? bytes : 0;
   }
 
   /** What closing the connection would free, with shared messages but without subscriptions and the like. */

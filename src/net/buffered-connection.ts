@@ -361,7 +361,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     }
     this.memory.messageBytes += message.length;
     this.written();
-    this.memory.account.shed();
+    if (this.memory.backlogBytes > 0) this.memory.account.shed();
   }
 
   queueFlush(): void {

@@ -294,6 +294,22 @@ describe("while others have emptied the account", () => {
     expect(await admin.call("INCR", "n")).toBe(":1");
   });
 
+  test("a write waits if the same command has had a long reply, even with others in between", async () => {
+    const { clients, info, exhaust } = await start();
+    const [worker] = await clients(1);
+    await worker!.call("RPUSH", "list", VALUE, "next");
+    for (const words of [
+      ["LPOP", "list"],
+      ["INCR", "done"],
+    ])
+      await worker!.call(...words);
+    const stalled = await exhaust();
+    const popped = worker!.call("LPOP", "list");
+    await eventually("the pop waits", async () => (await info()).memory_waiting === 1);
+    for (const { raw } of stalled) raw.close();
+    expect(await popped).toBe("$4\r\nnext");
+  });
+
   test("a large command behind a blocking one is kept", async () => {
     const { admin, clients, info, exhaust } = await start();
     const [client] = await clients(1);
