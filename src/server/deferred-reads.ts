@@ -60,13 +60,9 @@ export class DeferredReads<Request extends ClientRequest = ClientRequest> {
     isRepeated: boolean,
     hasRoom: boolean,
   ): boolean {
-    // The leader has dropped the value already, and does not tell its length.
-    const isRefused = isNoRoom(response);
-    const bytes = isRefused ? VALUE_BYTES_MAX : bytesOfResponse(response);
-    if (!isRefused && (bytes === 0 || (hasRoom && (isRepeated || this.#memory.fits(bytes))))) return false;
-    this.#deferred.set(slot, { request, bytes });
-    countGarbage(bytes);
-    return true;
+    const bytes = droppedBytes(response, this.#memory, isRepeated, hasRoom);
+    if (bytes > 0) this.#deferred.set(slot, { request, bytes });
+    return bytes > 0;
   }
 
   /**
@@ -96,4 +92,22 @@ export class DeferredReads<Request extends ClientRequest = ClientRequest> {
     this.#expectedBytes += bytes;
     this.#memory.add(USE.replies, bytes);
   }
+}
+
+/**
+ * Decides whether the response of a read must be dropped. If so, returns the bytes to reserve before the read
+ * is repeated, and otherwise 0.
+ */
+export function droppedBytes(
+  response: ClientResponse,
+  memory: Holding,
+  isRepeated: boolean,
+  hasRoom = true,
+): number {
+  // The leader has dropped the value already, and does not tell its length.
+  const isRefused = isNoRoom(response);
+  const bytes = isRefused ? VALUE_BYTES_MAX : bytesOfResponse(response);
+  if (!isRefused && (bytes === 0 || (hasRoom && (isRepeated || memory.fits(bytes))))) return 0;
+  countGarbage(bytes);
+  return bytes;
 }

@@ -1,10 +1,8 @@
 import { bytesOfResponse } from "../../../protocol/client/request-memory.ts";
-import { isNoRoom } from "../../../protocol/errors.ts";
-import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
-import { countGarbage } from "../../lib/garbage.ts";
 import type { Holding } from "../../memory/memory-account.ts";
 import { USE, type Use } from "../../memory/uses.ts";
+import { droppedBytes } from "../deferred-reads.ts";
 import type { HttpRequest, RequestHeaders } from "./connection/request.ts";
 import type { BodyStream } from "./connection/response.ts";
 import { Problem } from "./problem.ts";
@@ -78,11 +76,8 @@ export class Bodies {
     let reserved = 0;
     const accept = (borrowed: ClientResponse): ClientResponse | undefined => {
       this.#memory.add(USE.replies, -reserved);
-      bytes = isNoRoom(borrowed) ? VALUE_BYTES_MAX : bytesOfResponse(borrowed);
-      if (!isNoRoom(borrowed) && (bytes === 0 || reserved > 0 || this.#memory.fits(bytes)))
-        return this.keep(borrowed);
-      countGarbage(bytes);
-      return undefined;
+      bytes = droppedBytes(borrowed, this.#memory, reserved > 0);
+      return bytes === 0 ? this.keep(borrowed) : undefined;
     };
     for (;;) {
       const response = await read(accept);
