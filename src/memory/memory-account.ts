@@ -15,6 +15,7 @@
 
 import type { Clock } from "../env/env.ts";
 import { countGarbage } from "../lib/garbage.ts";
+import { RunningTime } from "../lib/running-time.ts";
 import { USE, USE_NAMES, type Use, type UseName } from "./uses.ts";
 
 const KIB = 1024;
@@ -28,6 +29,7 @@ const PROGRESS_BYTES = 64 * KIB;
 const SWEEP_GAP_MS_MAX = 1000;
 /** Subscribers that fall behind keep this share of the account, even if it is empty. */
 const MESSAGES_SHARE = 1 / 4;
+/** While clients keep less than this share of the account, one more may keep any amount: see `keep`. */
 const LITTLE_SHARE = 1 / 8;
 /** Pipelines that are read ahead may take this share of the account, even if it is empty. */
 const READ_AHEAD_SHARE = 1 / 2;
@@ -71,7 +73,7 @@ export class MemoryAccount {
   readonly #gauges: { readonly use: Use; readonly read: () => number; bytes: number }[] = [];
   /** For each message that several connections share, the number of those that have not sent it yet. */
   readonly #shared = new Map<Uint8Array, number>();
-  #sweptMs = Number.POSITIVE_INFINITY;
+  readonly #running = new RunningTime(0, SWEEP_GAP_MS_MAX);
 
   constructor(clock: Pick<Clock, "endOfTurn">, options: MemoryAccountOptions) {
     this.#clock = clock;
@@ -159,17 +161,18 @@ export class MemoryAccount {
       this.add(gauge.use, bytes - gauge.bytes);
       gauge.bytes = bytes;
     }
-    const elapsedMs = Math.max(0, Math.min(nowMs - this.#sweptMs, SWEEP_GAP_MS_MAX));
-    this.#sweptMs = nowMs;
+    this.#running.tick(nowMs);
+    const runningMs = this.#running.at(nowMs);
     const { smallBytes } = this;
     const stalled: Holding[] = [];
     for (const holding of this.#holdings)
-      if (holding.stalledMs(elapsedMs, smallBytes) >= STALL_MS_MAX) stalled.push(holding);
+      if (holding.stalledMs(runningMs, smallBytes) >= STALL_MS_MAX) stalled.push(holding);
     let wantedBytes = 0;
     for (const { bytes } of this.#line.values()) wantedBytes += bytes;
     for (const holding of stalled.sort((a, b) => b.heldBytes - a.heldBytes)) {
       if (this.usedBytes + wantedBytes <= this.maxBytes) break;
-      this.#disconnect(holding, `holds ${holding.heldBytes} bytes, and has made no progress for 10 s`);
+      const fault = `holds ${holding.heldBytes} bytes, and has made no progress for ${STALL_MS_MAX / 1000} s`;
+      this.#disconnect(holding, fault);
     }
     // The reply of a write cannot wait for room, because its size is unknown until the write has happened.
     while (this.#bytes[USE.output]! > this.maxBytes + this.#options.overdraftBytes)
@@ -268,7 +271,8 @@ export class Holding {
   isIdle = false;
   isClosed = false;
   readonly #bytes = new Float64Array(USE_NAMES.length);
-  #stalledMs = 0;
+  /** The running time of the last sweep at which the client was not stalled, or else of its first sweep. */
+  #progressMs: number | undefined;
   /** `Holder.movedBytes` at the last sweep, and at the last progress. */
   #sweptBytes = 0;
   #progressBytes = 0;
@@ -357,17 +361,17 @@ export class Holding {
   }
 
   /** For how long the client has held more than `smallBytes` without progress, as of this sweep. */
-  stalledMs(elapsedMs: number, smallBytes: number): number {
+  stalledMs(runningMs: number, smallBytes: number): number {
     const { movedBytes, awaitsClient } = this.holder;
     this.isIdle = movedBytes === this.#sweptBytes;
     this.#sweptBytes = movedBytes;
-    if (awaitsClient && this.heldBytes > smallBytes && movedBytes < this.#progressBytes + PROGRESS_BYTES) {
-      this.#stalledMs += elapsedMs;
-    } else {
-      this.#stalledMs = 0;
+    const isStalled =
+      awaitsClient && this.heldBytes > smallBytes && movedBytes < this.#progressBytes + PROGRESS_BYTES;
+    if (!isStalled || this.#progressMs === undefined) {
+      this.#progressMs = runningMs;
       this.#progressBytes = movedBytes;
     }
-    return this.#stalledMs;
+    return runningMs - this.#progressMs;
   }
 
   /** Releases everything, and leaves the line. */

@@ -10,7 +10,7 @@ import { ResidentValues } from "./resident-values.ts";
  * The memory for both caches of pages: edited pages (`ResidentPages`) and decoded ones (`KeptPages`).
  * `ResidentValues` may take as much again.
  */
-export const DEFAULT_PAGE_CACHE_BYTES = 32 * 1024 * 1024;
+const DEFAULT_PAGE_CACHE_BYTES = 32 * 1024 * 1024;
 /** A batch is committed early at this size, so that its buffer stays small. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
 
