@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { heapGrowth } from "../../../test/support/heap-growth.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
@@ -26,4 +27,17 @@ test("a second watcher does not invalidate the token of the first", () => {
   const first = watched.watch(KEY, true);
   watched.watch(KEY, true);
   expect(watched.isUnchanged(KEY, true, first)).toBe(true);
+});
+
+test("watching known keys again and again after an eviction takes no memory", () => {
+  const watched = new WatchedKeys("n1");
+  watchOthers(watched);
+  const token = watched.watch(KEY, true);
+  const keys = Array.from({ length: 10_000 }, (_, i) => utf8(`other${7000 + i}`));
+  const grownBytes = heapGrowth(() => {
+    for (let round = 0; round < 50; round++) for (const key of keys) watched.watch(key, true);
+  });
+  expect(grownBytes).toBeLessThan(4 << 20);
+  // This also keeps the table alive during the measurement.
+  expect(watched.isUnchanged(KEY, true, token)).toBe(true);
 });
