@@ -340,3 +340,18 @@ test("a connection that was accepted while the server stopped is closed without 
   expect(await client.end()).toBe("");
   await stopped;
 });
+
+test("a crowded node limits the socket buffers of new clients, and leaves those of earlier ones", async () => {
+  const limited: number[] = [];
+  const limitBuffers = (descriptor: number): void => void limited.push(descriptor);
+  const transport = bunTransport(undefined, undefined, { isWritable: () => true, limitBuffers });
+  // The account has room for the chunks of two clients.
+  const { port, server } = await start({ accountBytes: 1024 * 1024 }, { transport });
+  for (const count of [0, 0, 1, 2]) {
+    const client = await RawClient.connect(port);
+    client.write("PING\r\n");
+    await client.expect("+PONG\r\n");
+    server.sweep();
+    expect(limited.length).toBe(count);
+  }
+});
