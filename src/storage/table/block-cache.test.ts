@@ -131,3 +131,11 @@ test("a refused block is forgotten after 16 MiB of others", () => {
   for (let id = 1; id <= 20; id++) expect(cache.admits(id, 1 << 20)).toBe(false);
   expect([cache.admits(10, 1 << 20), cache.admits(1, 1 << 20)]).toEqual([true, false]);
 });
+
+test("a large block is admitted although many small ones are refused between its reads", () => {
+  const cache = new BlockCache(512 << 20);
+  cache.add(new CacheOwner<string>(), 0, "other blocks", 64 << 20, 0, "normal");
+  expect(cache.admits(1, 1 << 20)).toBe(false);
+  for (let id = 2; id < 1000; id++) cache.admits(id, 4096);
+  expect(cache.admits(1, 1 << 20)).toBe(true);
+});

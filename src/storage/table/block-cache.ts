@@ -118,8 +118,8 @@ export class BlockCache {
   admits(id: number, bytes: number): boolean {
     if (this.bytes <= OPEN_BYTES) return true;
     this.#refused ??= new GhostList(RECENT_BYTES / 2048);
-    if (this.#refused.take(id, RECENT_BYTES / bytes)) return true;
-    this.#refused.add(id);
+    if (this.#refused.take(id, RECENT_BYTES / 1024)) return true;
+    this.#refused.add(id, Math.ceil(bytes / 1024));
     return false;
   }
 

@@ -13,3 +13,10 @@ test("a block is remembered once, and only for a while", () => {
   // Another block at the same position.
   expect(ghosts.take(idOf(29) + 128 * 100, 100)).toBe(false);
 });
+
+test("the clock may wrap around", () => {
+  const ghosts = new GhostList(100);
+  ghosts.add(1, 2 ** 32 + 5);
+  ghosts.add(2);
+  expect(ghosts.take(2, 1)).toBe(true);
+});

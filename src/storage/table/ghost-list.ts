@@ -15,11 +15,12 @@ export class GhostList {
     this.#times = new Uint32Array(size);
   }
 
-  /** `id`: a 32-bit hash. */
-  add(id: number): void {
+  /** `id`: a 32-bit hash. `weight`: a whole number, by which the block counts toward the `depth` of `take`. */
+  add(id: number, weight = 1): void {
     const place = id & (this.#times.length - 1);
     this.#fingerprints[place] = id;
-    this.#times[place] = this.#now++;
+    this.#times[place] = this.#now;
+    this.#now = (this.#now + weight) >>> 0;
   }
 
   /** Whether `id` is among the last `depth` blocks that were added. Removes it. */
