@@ -23,6 +23,7 @@ export class TrackingTable<Client> {
   readonly #prefixLengths = new Map<number, number>();
   /** Kept between evictions, because a new iterator would pass all deleted entries again. */
   #oldest: Iterator<string> | undefined;
+  #removalsSinceEviction = 0;
 
   get keyCount(): number {
     return this.#keys.size;
@@ -53,7 +54,7 @@ export class TrackingTable<Client> {
     this.#count(key, -1, removeFrom(this.#keys, key, client));
     removeFrom(this.#keysOf, client, key);
     // An iterator that does not advance keeps every earlier version of the table in memory.
-    this.#oldest = undefined;
+    if (++this.#removalsSinceEviction > this.#keys.size) this.#oldest = undefined;
   }
 
   removeKeysOf(client: Client): void {
@@ -81,6 +82,7 @@ export class TrackingTable<Client> {
     const key: string = oldest.next().value;
     for (const client of this.#keys.get(key)!) evict(key, client);
     this.#oldest = oldest;
+    this.#removalsSinceEviction = 0;
   }
 
   #count({ length }: string, change: number, isOnlyClient: boolean): void {
