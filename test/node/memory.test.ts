@@ -294,13 +294,22 @@ describe("while others have emptied the account", () => {
     expect(await admin.call("INCR", "n")).toBe(":1");
   });
 
-  test("a write waits if the same command has had a long reply, even with others in between", async () => {
+  test("a write stops waiting once the same command has had many short replies", async () => {
+    const { admin, exhaust } = await start();
+    await admin.call("RPUSH", "list", VALUE);
+    await admin.pipeline(Array.from({ length: 9 }, () => ["LPOP", "list"]));
+    await exhaust();
+    expect(await admin.call("LPOP", "list")).toBe("$-1");
+  });
+
+  test("a write waits if the same command has had a long reply, even with short ones in between", async () => {
     const { clients, info, exhaust } = await start();
     const [worker] = await clients(1);
     await worker!.call("RPUSH", "list", VALUE, "next");
     for (const words of [
       ["LPOP", "list"],
       ["INCR", "done"],
+      ["LPOP", "empty"],
     ])
       await worker!.call(...words);
     const stalled = await exhaust();
