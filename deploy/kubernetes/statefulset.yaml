@@ -54,6 +54,9 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            # Kubernetes 1.35 copies this label from the machine to the pod. It is empty in earlier versions.
+            - name: POD_ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
             - name: PEER_DOMAIN
               value: flotilla-peers.$(POD_NAMESPACE).svc
             - name: FLOTILLA_NODE_ADVERTISE
@@ -105,13 +108,10 @@ spec:
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
             - { name: data, mountPath: /var/lib/flotilla }
-            - { name: run, mountPath: /run/flotilla }
             - { name: tls, mountPath: /etc/flotilla/tls, readOnly: true }
             - { name: ids, mountPath: /etc/flotilla/ids, readOnly: true }
             - { name: scripts, mountPath: /etc/flotilla/scripts, readOnly: true }
       volumes:
-        - name: run
-          emptyDir: { medium: Memory, sizeLimit: 1Mi }
         - name: tls
           secret: { secretName: flotilla-tls, defaultMode: 0440 }
         - name: ids

@@ -5,6 +5,7 @@ import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { Monitor, withMonitoredCluster } from "../support/monitored-cluster.ts";
+import type { NodeProcess } from "../support/node-process.ts";
 import { rounds } from "../support/rounds.ts";
 import { Ballast, canMount } from "../support/small-disk.ts";
 
@@ -135,4 +136,21 @@ test.skipIf(!canMount())("a node is not ready while its disk is full", async () 
       await monitor.untilReadiness("200");
     },
   );
+});
+
+test("the successor of a dead node is ready only with its replicas, and a spare is ready without any", async () => {
+  await withCluster({ shards: "default", flags: ["--move-mib-per-second", "4"] }, async (cluster) => {
+    const client = await cluster.connect();
+    for (let key = 0; key < 32; key++) await client.put(`key${key}`, LARGE);
+    expect(await cli(cluster.addresses(), "auto-split", "off")).toMatchObject({ code: 0 });
+    await cluster.node("n3").kill();
+    const replicasOnceReady = async (node: NodeProcess) => {
+      await node.start();
+      const scope = { scope: "node", address: node.address } as const;
+      await eventually(`${node.id} is ready`, async () => (await client.status(scope)).readiness!.isReady);
+      return (await client.status({ scope: "node", address: cluster.node("n1").address })).shards[1]!.voters;
+    };
+    expect(await replicasOnceReady(cluster.joiner("n4", "--replaces", "n3"))).toEqual(["n1", "n2", "n4"]);
+    expect(await replicasOnceReady(cluster.joiner("n5"))).toEqual(["n1", "n2", "n4"]);
+  });
 });

@@ -32,8 +32,8 @@ const GRACE_MS_MIN = 5_000;
 
 /**
  * Decides whether the cluster can rely on this node for its majorities, so that another node may be stopped.
- * Learners do not count: a node stays ready while shards move to it. The check sends no messages and wakes no
- * quiescent group.
+ * Learners do not count: a node stays ready while shards move to it, unless it replaces a node that is down.
+ * The check sends no messages and wakes no quiescent group.
  */
 export class ReadinessCheck {
   readonly #deps: ReadinessDependencies;
@@ -85,10 +85,23 @@ export class ReadinessCheck {
     // Probes need no login, so the reason names no addresses or paths.
     if (lag !== undefined)
       return waitsFor() === undefined ? lag : "the node reaches no majority of the cluster";
+    if (this.#awaitsReplicas()) return "the node does not yet hold the replicas of the node that it replaces";
     if (this.#deps.isOpeningLeaderless() && !this.#wasReady)
       return "the node is opening its leaderless keyspaces";
     const isLevelDue = !this.#wasReady && upgradeOf(metadata, membership.programs)?.waitsFor.length === 0;
     return isLevelDue ? "the cluster is raising its feature level" : undefined;
+  }
+
+  /** Whether this node is the successor of a node that is down, and that a group still counts as a voter. */
+  #awaitsReplicas(): boolean {
+    const { host, membership, self, isUp } = this.#deps;
+    const { nodes } = membership.metadata;
+    const isLost = (node: NodeId): boolean =>
+      (nodes[self]?.replaces === node || nodes[node]?.successor === self) && !isUp(node);
+    return [
+      host.systemReplica.members,
+      ...groupsOf(membership.replicaSets).map(({ current }) => current),
+    ].some(({ voters, outgoing }) => voters.some(isLost) || outgoing.some(isLost));
   }
 
   #lag(): string | undefined {

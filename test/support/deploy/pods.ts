@@ -36,7 +36,11 @@ export interface Pod {
  */
 export async function startPod(network: ContainerNetwork, ordinal: number): Promise<Pod> {
   const pod = `${metadata.name}-${ordinal}`;
-  const fields: Record<string, string> = { "metadata.name": pod, "metadata.namespace": NAMESPACE };
+  const fields: Record<string, string> = {
+    "metadata.name": pod,
+    "metadata.namespace": NAMESPACE,
+    "metadata.labels['topology.kubernetes.io/zone']": `zone-${ordinal % 3}`,
+  };
   const variables: Record<string, string> = {};
   for (const { name, value, valueFrom } of TEMPLATE.env) {
     variables[name] =
