@@ -25,6 +25,9 @@ x-node: &node
 x-environment: &environment
   FLOTILLA_NODE_PEERS: n1=n1:7001,n2=n2:7001,n3=n3:7001
   FLOTILLA_NODE_CLUSTER_SECRET_FILE: /run/flotilla/cluster-secret
+  # The published ports lead to this second port, whose Sentinel and Cluster clients are told the host's addresses.
+  FLOTILLA_NODE_EXTERNAL_PORT: "7101"
+  FLOTILLA_NODE_EXTERNAL_ADDRESSES: n1:7001=127.0.0.1:7001,n2:7001=127.0.0.1:7002,n3:7001=127.0.0.1:7003
 
 services:
   # Generates the secret with which the nodes authenticate each other, at the first start.
@@ -48,7 +51,7 @@ services:
       <<: *environment
       FLOTILLA_NODE_ID: n1
       FLOTILLA_NODE_HTTP_ADVERTISE: 127.0.0.1:8001
-    ports: ["127.0.0.1:7001:7001", "127.0.0.1:8001:8001"]
+    ports: ["127.0.0.1:7001:7101", "127.0.0.1:8001:8001"]
     volumes: ["n1:/var/lib/flotilla", "secret:/run/flotilla:ro"]
 
   n2:
@@ -57,7 +60,7 @@ services:
       <<: *environment
       FLOTILLA_NODE_ID: n2
       FLOTILLA_NODE_HTTP_ADVERTISE: 127.0.0.1:8002
-    ports: ["127.0.0.1:7002:7001", "127.0.0.1:8002:8001"]
+    ports: ["127.0.0.1:7002:7101", "127.0.0.1:8002:8001"]
     volumes: ["n2:/var/lib/flotilla", "secret:/run/flotilla:ro"]
 
   n3:
@@ -66,7 +69,7 @@ services:
       <<: *environment
       FLOTILLA_NODE_ID: n3
       FLOTILLA_NODE_HTTP_ADVERTISE: 127.0.0.1:8003
-    ports: ["127.0.0.1:7003:7001", "127.0.0.1:8003:8001"]
+    ports: ["127.0.0.1:7003:7101", "127.0.0.1:8003:8001"]
     volumes: ["n3:/var/lib/flotilla", "secret:/run/flotilla:ro"]
 
 volumes:

@@ -54,6 +54,8 @@ const OWN_SETTINGS: readonly SettingKey[] = [
   "joinTokenFile",
   "supersedeStart",
   "advertise",
+  "externalPort",
+  "externalAddresses",
   "httpPort",
   "httpBind",
   "httpAdvertise",

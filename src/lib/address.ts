@@ -4,6 +4,15 @@ export interface Address {
   readonly port: number;
 }
 
+/** For each advertised address, the address at which clients behind forwarded ports reach that node. */
+export type ExternalAddresses = ReadonlyMap<string, string>;
+
+/** The port on which such clients arrive. */
+export interface ExternalPort {
+  readonly port: number;
+  readonly addresses: ExternalAddresses;
+}
+
 /**
  * Parses `host:port`, with an IPv6 host in brackets (`[::1]:7001`). Returns `undefined` for anything else.
  */

@@ -1,7 +1,15 @@
 /** The settings that say where a node listens, and where clients and other nodes reach it. */
 import { parseAddress } from "../lib/address.ts";
 import { DEFAULT_HOST, DEFAULT_PORT } from "./config.ts";
-import { MAY_DIFFER, NO_COST, numberFrom, SettingError, setting, syntax } from "./setting.ts";
+import {
+  MAY_DIFFER,
+  NO_COST,
+  numberFrom,
+  SAME_ON_ALL_NODES,
+  SettingError,
+  setting,
+  syntax,
+} from "./setting.ts";
 
 const PORT = numberFrom(1, 65_535, "port");
 const HOST = syntax("host", "a host name or an address", (text) =>
@@ -11,6 +19,7 @@ const ADDRESS = syntax("address", "host:port", (text) =>
   parseAddress(text) === undefined ? undefined : text,
 );
 const HOST_NAMES = "host names without scheme or port";
+const EXTERNAL_FORM = "n1:7001=127.0.0.1:7001,n2:7001=127.0.0.1:7002";
 const MOVES_THE_NODE =
   "Yes. If the address of the node changes, restart the node without `--peers`, and give your clients the new address.";
 const EXPOSES_THE_NODE =
@@ -38,11 +47,32 @@ export const ADDRESS_SETTINGS = {
     ...ADDRESS,
     help: "host:port at which clients and other nodes reach this node",
     details:
-      "A node that joins a cluster with `--host 0.0.0.0` needs this setting, because other machines cannot connect to 0.0.0.0.",
+      "A node that joins a cluster with `--host 0.0.0.0` needs this setting, because other machines cannot connect to 0.0.0.0. " +
+      "A single node with `--host 0.0.0.0` names 127.0.0.1 to Sentinel and Cluster clients, unless you set this.",
     defaultText: "the entry of this node in --peers, or else --host and --port",
     cost: NO_COST,
     rollingRestart: MOVES_THE_NODE,
     isRemembered: true,
+  }),
+  externalPort: setting({
+    ...PORT,
+    help: "second port for clients that reach the nodes at other addresses, such as ports that Docker publishes",
+    details:
+      "The port serves the same protocols as `--port`, and needs `--external-addresses`. Forward the outside port to this port.",
+    defaultText: "no second port",
+    cost: "Protect this port like the main port.",
+    rollingRestart: MAY_DIFFER,
+  }),
+  externalAddresses: setting({
+    placeholder: "list",
+    range: `a list like ${EXTERNAL_FORM}`,
+    parse: parseExternalAddresses,
+    help: `for each advertised address, the address to name to Redis clients of --external-port: ${EXTERNAL_FORM},...`,
+    details:
+      "The node uses the list in the replies of `SENTINEL` and `CLUSTER`, in Sentinel's events and in `MOVED` errors. An address that is not listed stays unchanged.",
+    cost: NO_COST,
+    rollingRestart: SAME_ON_ALL_NODES,
+    isRepeatable: true,
   }),
   httpPort: setting({
     ...PORT,
@@ -82,4 +112,16 @@ function parseHostNames(text: string): readonly string[] {
   const invalid = names.find((name) => !/^[\w.-]+$/.test(name));
   if (invalid === undefined) return names;
   throw new SettingError(`must list ${HOST_NAMES}, found "${invalid}"`);
+}
+
+function parseExternalAddresses(text: string): ReadonlyMap<string, string> {
+  const addresses = new Map<string, string>();
+  for (const part of text.split(",")) {
+    const pair = part.split("=").map((address) => address.trim());
+    if (pair.length !== 2 || pair.some((address) => parseAddress(address) === undefined))
+      throw new SettingError(`must look like ${EXTERNAL_FORM}, found "${part}"`);
+    if (addresses.has(pair[0]!)) throw new SettingError(`lists ${pair[0]} twice`);
+    addresses.set(pair[0]!, pair[1]!);
+  }
+  return addresses;
 }

@@ -3,7 +3,7 @@
  * `timings.ts` the timings; the limits of a single part stand with that part.
  */
 import type { NodeId } from "../../protocol/ids.ts";
-import { formatAddress } from "../lib/address.ts";
+import { type ExternalPort, formatAddress } from "../lib/address.ts";
 import { MOVE_LIMITS, type MoveLimits } from "../placement/plan.ts";
 import type { GivenSettings, PlainSettings } from "./plain-settings.ts";
 import type { TimingOptions } from "./timings.ts";
@@ -19,6 +19,8 @@ export interface NodeConfig extends GivenSettings {
    * `host:port` where clients and other nodes reach this node, if it differs from the address to listen on.
    */
   readonly address?: string | undefined;
+  /** A second port, whose Redis clients are told other addresses for the nodes. */
+  readonly external?: ExternalPort | undefined;
   /** `undefined`: the node opens no HTTP port. */
   readonly http?: HttpConfig | undefined;
   /** The failure domains of this node (`host`, `zone`), and its `weight`. */

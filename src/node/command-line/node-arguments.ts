@@ -1,7 +1,7 @@
 /** The arguments of `flotilla node`. */
 import type { Command } from "commander";
 import type { KnownNode, LastStart } from "../../cluster/membership/identity.ts";
-import { formatAddress, parseAddress } from "../../lib/address.ts";
+import { type ExternalPort, formatAddress, parseAddress } from "../../lib/address.ts";
 import { DEFAULT_HOST, DEFAULT_PORT, type NodeConfig, reachableHost } from "../../settings/config.ts";
 import type { SettingTexts } from "../../settings/node-settings.ts";
 import { type EXIT_OK, type EXIT_USAGE, newCommand, parseOptions, Stop } from "./command-line.ts";
@@ -140,6 +140,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     port,
     dataDirectory: directory,
     address: settings.get("advertise") ?? self?.address ?? byDefault,
+    external: externalPortOf(settings, port),
     http: httpConfigOf(settings, host, port),
     labels: settings.get("label") ?? known?.labels ?? {},
     members,
@@ -150,6 +151,20 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     ...securityOf(settings, known?.security),
     timings: settings.timings(),
   };
+}
+
+function externalPortOf(settings: Settings, mainPort: number): ExternalPort | undefined {
+  const port = settings.get("externalPort");
+  const addresses = settings.get("externalAddresses");
+  if (port === undefined && addresses === undefined) return undefined;
+  if (port === undefined) throw new Stop(`${settings.nameOf("externalAddresses")} needs --external-port`);
+  if (addresses === undefined)
+    throw new Stop(`${settings.nameOf("externalPort")} needs --external-addresses`);
+  if (port === mainPort || port === settings.get("httpPort"))
+    throw new Stop(
+      `${settings.nameOf("externalPort")} must differ from the node's other ports, found ${port}`,
+    );
+  return { port, addresses };
 }
 
 /** A member has used its token, so the file may be gone. */

@@ -268,8 +268,9 @@ function writeSlots(writer: RespWriter, context: CommandContext, topology: Topol
   }
 }
 
-function writeEndpoint(writer: RespWriter, { server: { cluster } }: CommandContext, node: NodeId): void {
-  const endpoint = cluster.endpointOf(node);
+function writeEndpoint(writer: RespWriter, context: CommandContext, node: NodeId): void {
+  const { cluster } = context.server;
+  const endpoint = cluster.endpointOf(node, context.externalAddresses);
   writer.arrayHeader(4);
   writer.text(endpoint?.host ?? "");
   writer.integer(endpoint?.port ?? 0);
@@ -304,7 +305,7 @@ function writeShards(
     writer.text("nodes");
     writer.arrayHeader(nodes.length);
     for (const node of nodes) {
-      const endpoint = cluster.endpointOf(node);
+      const endpoint = cluster.endpointOf(node, context.externalAddresses);
       writer.mapHeader(7);
       writeText(writer, "id", cluster.hexId(node));
       writer.text("port");
@@ -365,5 +366,6 @@ function viewOf(context: CommandContext, topology: Topology, status: NodeStatus)
     topology: viewFor(context, topology),
     peers: status.peers,
     wallMs: server.clock.wallMs(),
+    external: context.externalAddresses,
   };
 }

@@ -14,7 +14,7 @@ import type { NodeId } from "../../../../protocol/ids.ts";
 import type { ClientResponse, Keyspace, ShardPlace, Topology } from "../../../../protocol/messages.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import type { Clock } from "../../../env/env.ts";
-import { parseAddress } from "../../../lib/address.ts";
+import { type Address, type ExternalAddresses, parseAddress } from "../../../lib/address.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn } from "../../../redis/command.ts";
 import { CROSS_SLOT } from "../../../redis/errors.ts";
@@ -74,9 +74,9 @@ export class ClusterMap implements ReplySink {
       this.#groups = new GroupMap(shards.length, groups);
   }
 
-  endpointOf(node: NodeId): { readonly host: string; readonly port: number } | undefined {
+  endpointOf(node: NodeId, external: ExternalAddresses | undefined): Address | undefined {
     const address = this.#topology?.nodes.find(({ id }) => id === node)?.address;
-    return address === undefined ? undefined : parseAddress(address);
+    return address === undefined ? undefined : parseAddress(external?.get(address) ?? address);
   }
 
   /**
@@ -96,7 +96,12 @@ export class ClusterMap implements ReplySink {
    * Returns `MOVED` or `CROSSSLOT` if this node should not serve the command. After READONLY (`readsStale`),
    * a follower serves reads too.
    */
-  redirectOf(command: Command, args: Arguments, readsStale: boolean): string | undefined {
+  redirectOf(
+    command: Command,
+    args: Arguments,
+    readsStale: boolean,
+    external: ExternalAddresses | undefined,
+  ): string | undefined {
     // A script is forwarded instead of redirected, because the leader may not have the script in its cache.
     const keys = command.isScript ? [] : keysIn(command, args);
     if (keys.length === 0) return undefined;
@@ -106,7 +111,7 @@ export class ClusterMap implements ReplySink {
     // If no leader is known, do not redirect. The command is forwarded instead, and waits for an election.
     if (place === undefined || place.leader === null || place.leader === this.self) return undefined;
     if (readsStale && command.isRead && place.replicas.includes(this.self)) return undefined;
-    const endpoint = this.endpointOf(place.leader);
+    const endpoint = this.endpointOf(place.leader, external);
     return endpoint === undefined ? undefined : `MOVED ${slot} ${endpoint.host}:${endpoint.port}`;
   }
 

@@ -4,6 +4,7 @@
 import type { NodeId } from "../../../../protocol/ids.ts";
 import { SLOTS } from "../../../../protocol/limits.ts";
 import type { PeerStatus, ShardPlace, ShardStatus, Topology } from "../../../../protocol/messages.ts";
+import type { ExternalAddresses } from "../../../lib/address.ts";
 import { type NodeHealth, sentinelView } from "../sentinel/sentinel-view.ts";
 import type { ClusterMap, RedirectMode } from "./cluster-map.ts";
 
@@ -101,14 +102,15 @@ export interface ClusterView {
   readonly topology: Topology;
   readonly peers: readonly PeerStatus[];
   readonly wallMs: number;
+  readonly external?: ExternalAddresses | undefined;
 }
 
 /**
  * The line of `node` in CLUSTER NODES. A replica names the master that it shares most slots with. A master's
  * epoch is the highest term in which it leads a shard.
  */
-export function nodeLine({ cluster, topology, peers, wallMs }: ClusterView, node: NodeId): string {
-  const endpoint = cluster.endpointOf(node);
+export function nodeLine({ cluster, topology, peers, wallMs, external }: ClusterView, node: NodeId): string {
+  const endpoint = cluster.endpointOf(node, external);
   const isSelf = node === cluster.self;
   const peer = peers.find(({ id }) => id === node);
   const isConnected = isSelf || peer?.connected === true;

@@ -1,6 +1,7 @@
 import { ByteWriter } from "../../../../protocol/cbor.ts";
 import { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { CpuLimitExceeded, type WorkMeter } from "../../../data/work-meter.ts";
+import type { ExternalAddresses } from "../../../lib/address.ts";
 import { equalBytes, nameOfBytes } from "../../../lib/bytes.ts";
 import { escapeGlob, globMatches, globPrefix } from "../../../lib/glob.ts";
 
@@ -12,6 +13,8 @@ export type Topic = (typeof TOPICS)[number];
 export interface Subscriber {
   readonly identity: { readonly user: string | undefined; readonly client: string };
   readonly protocolVersion: 2 | 3;
+  /** Set for a client of the external port, which knows the nodes by these addresses. */
+  readonly externalAddresses?: ExternalAddresses | undefined;
   /** Sends a message that is no reply. It is complete, and in the connection's version of the protocol. */
   push(message: Uint8Array): void;
   readonly connection: { disconnect(reason: string): void };

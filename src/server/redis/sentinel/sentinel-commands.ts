@@ -13,7 +13,7 @@ import { refused } from "../../../redis/refusal.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
 import { needsStandalone } from "./handshake.ts";
-import type { SentinelView } from "./sentinel-view.ts";
+import { type SentinelView, seenBy } from "./sentinel-view.ts";
 
 /** Replies to a question. `name`: the master name in the command, if it has one. */
 type Answer = (writer: RespWriter, view: SentinelView, server: ServerContext, name: string) => void;
@@ -83,11 +83,21 @@ function question(name: string, arity: 2 | 3, summary: string, answer: Answer): 
       const masterName = arity === 3 ? fromUtf8(args[2]!) : "";
       const listsReplicas = needsReplicas(context, args);
       context.server.sentinel.ask(masterName, context.identity.client, (view) => {
-        const shown = listsReplicas ? view : { ...view, replicas: [] };
+        const shown = viewOfClient(view, context, listsReplicas);
         answer(context.begin(position), shown, context.server, masterName);
         context.end(position);
       });
     },
+  };
+}
+
+function viewOfClient(view: SentinelView, context: CommandContext, listsReplicas: boolean): SentinelView {
+  const seen = (node: TopologyNode): TopologyNode => seenBy(node, context.externalAddresses);
+  return {
+    ...view,
+    master: view.master && seen(view.master),
+    replicas: listsReplicas ? view.replicas.map(seen) : [],
+    available: view.available.map(seen),
   };
 }
 

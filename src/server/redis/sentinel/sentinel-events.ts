@@ -5,7 +5,7 @@ import { parseAddress } from "../../../lib/address.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import type { ReceiverFilter, Subscriber, Subscriptions } from "../pubsub/subscriptions.ts";
 import { masterFor } from "./master-for.ts";
-import type { SentinelView } from "./sentinel-view.ts";
+import { type SentinelView, seenBy } from "./sentinel-view.ts";
 
 /**
  * How long a new master must last before `+switch-master` names it. The clients of a killed master reconnect
@@ -133,7 +133,11 @@ export class SentinelEvents {
       const from = view.masters === undefined ? pending.from : used.find((node) => !includes(masters, node));
       if (from === undefined) continue;
       this.#mayUse.delete(subscriber);
-      moves.set(subscriber, `${hostAndPort(from)} ${hostAndPort(masterOf(subscriber, masters))}`);
+      const nodes = [from, masterOf(subscriber, masters)];
+      moves.set(
+        subscriber,
+        nodes.map((node) => hostAndPort(seenBy(node, subscriber.externalAddresses))).join(" "),
+      );
     }
     for (const move of new Set(moves.values())) {
       this.#publish(
@@ -149,14 +153,14 @@ export class SentinelEvents {
     if (nodes.length === 0) return;
     const channel = utf8(event);
     const subscribers = this.#subscriptions.allSubscribersOf(channel);
-    for (const [master, clients] of Map.groupBy(subscribers, (each) => masterOf(each, masters))) {
-      const receivers = new Set(clients);
-      for (const node of nodes) {
-        const content = (name: string): string =>
-          node.id === master.id
-            ? `master ${name} ${hostAndPort(node)}`
-            : `slave ${node.address} ${hostAndPort(node)} @ ${name} ${hostAndPort(master)}`;
-        this.#publish(channel, content, (subscriber) => receivers.has(subscriber));
+    for (const [external, all] of Map.groupBy(subscribers, (each) => each.externalAddresses)) {
+      for (const [master, clients] of Map.groupBy(all, (each) => masterOf(each, masters))) {
+        const receivers = new Set(clients);
+        for (const node of nodes) {
+          const content = (name: string): string =>
+            describe(name, seenBy(node, external), seenBy(master, external));
+          this.#publish(channel, content, (subscriber) => receivers.has(subscriber));
+        }
       }
     }
   }
@@ -180,6 +184,12 @@ function includes(nodes: readonly TopologyNode[], node: TopologyNode): boolean {
 function without(nodes: readonly TopologyNode[], others: readonly TopologyNode[]): readonly TopologyNode[] {
   const ids = new Set(others.map(({ id }) => id));
   return nodes.filter(({ id }) => !ids.has(id));
+}
+
+function describe(name: string, node: TopologyNode, master: TopologyNode): string {
+  return node.id === master.id
+    ? `master ${name} ${hostAndPort(node)}`
+    : `slave ${node.address} ${hostAndPort(node)} @ ${name} ${hostAndPort(master)}`;
 }
 
 function hostAndPort({ address }: TopologyNode): string {

@@ -2,8 +2,10 @@
  * The cluster as a Redis Sentinel would describe it: one master, and the other nodes as both replicas and
  * sentinels.
  */
+
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { ShardPlace, Topology, TopologyNode } from "../../../../protocol/messages.ts";
+import type { ExternalAddresses } from "../../../lib/address.ts";
 import { masterFor } from "./master-for.ts";
 
 export interface NodeHealth {
@@ -77,4 +79,10 @@ export function viewFor(view: SentinelView, remote: string): SentinelView {
 function reachesMajority({ replicas, copies }: ShardPlace, isUp: (node: NodeId) => boolean): boolean {
   const voters = replicas.filter((node) => !copies.includes(node));
   return 2 * voters.filter(isUp).length > voters.length;
+}
+
+/** The node with the address at which a client reaches it. */
+export function seenBy(node: TopologyNode, external: ExternalAddresses | undefined): TopologyNode {
+  const address = external?.get(node.address);
+  return address === undefined ? node : { ...node, address };
 }
