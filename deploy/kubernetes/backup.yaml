@@ -11,6 +11,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
+      # 23 hours. A job that never ends would prevent all later backups.
+      activeDeadlineSeconds: 82800
       template:
         metadata:
           # The services select the name flotilla, and must not send clients here.

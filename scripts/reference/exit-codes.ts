@@ -27,7 +27,7 @@ export function exitCodesPage(): string {
 }
 
 function nodeSection(): string {
-  const { usage, removed, disk } = EXIT_CODES;
+  const { usage, removed, refused, disk } = EXIT_CODES;
   return blocks(
     "## A node",
     "These are the exit codes of `flotilla node`. Before a node exits with an error, it writes the reason to its log.",
@@ -47,6 +47,10 @@ function nodeSection(): string {
           "The cluster has removed this node. The node can never start again.",
           "Delete the node's data directory. To use the machine again, join it to the cluster with a new id.",
         ],
+        refused: [
+          "The cluster refuses this node's data directory. The directory was emptied, belongs to another node with the same id, or is a copy of a running node's directory.",
+          `Start the node with its own data directory. If that is lost, ${REPLACE}.`,
+        ],
         bug: [
           "The node has hit a bug in Flotilla.",
           "Restart the node, and report the stack trace from its log.",
@@ -62,7 +66,7 @@ function nodeSection(): string {
         "Restart the node. After code 137, check whether the machine ran out of memory.",
       ],
     ),
-    `A supervisor such as systemd should restart a node that has failed, except after the codes ${usage}, ${removed} and ${disk}.`,
+    `A supervisor such as systemd should restart a node that has failed, except after the codes ${usage}, ${removed}, ${refused} and ${disk}. Docker and Kubernetes [restart it after every code](../deployment.md#restarts-after-a-failure).`,
   );
 }
 

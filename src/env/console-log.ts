@@ -8,14 +8,14 @@ import { logLine } from "./log-line.ts";
  */
 export function consoleLog(
   level: LogLevel,
-  write: (line: string) => void = toStandardError(),
+  write: (line: string, level: LogLevel) => void = toStandardError(),
   format: LogFormat = "text",
 ): Log {
   const lowest = LOG_LEVELS.indexOf(level);
   const line = (of: LogLevel): Log["info"] =>
     LOG_LEVELS.indexOf(of) < lowest
       ? nothing
-      : (message, fields) => write(logLine(format, of, message, fields));
+      : (message, fields) => write(logLine(format, of, message, fields), of);
   return { debug: line("debug"), info: line("info"), warn: line("warn"), error: line("error") };
 }
 

@@ -117,6 +117,32 @@ export function limitBuffers(descriptor: number, bytes: number): void {
     setsockopt()?.(descriptor, SOL_SOCKET, option, value, value.byteLength);
 }
 
+const AF_UNIX = 1;
+const SOCK_DGRAM = 2;
+
+const datagramCalls = binding(
+  LINUX_LIBRARIES,
+  (name) =>
+    dlopen(name, {
+      socket: { args: ["i32", "i32", "i32"], returns: "i32" },
+      sendto: { args: ["i32", "ptr", "u64", "i32", "ptr", "u32"], returns: "i32" },
+      close: { args: ["i32"], returns: "i32" },
+    }).symbols,
+);
+
+/** Sends one datagram to a Unix socket, whose abstract `path` may begin with a zero byte. Linux only. */
+export function sendDatagram(path: string, message: string): boolean {
+  const calls = datagramCalls();
+  if (calls === undefined) return false;
+  // A `struct sockaddr_un` of a little-endian system.
+  const address = Buffer.concat([Uint8Array.of(AF_UNIX, 0), Buffer.from(path)]);
+  const bytes = Buffer.from(message);
+  const socket = calls.socket(AF_UNIX, SOCK_DGRAM, 0);
+  const sent = calls.sendto(socket, bytes, bytes.length, 0, address, address.length);
+  calls.close(socket);
+  return sent === bytes.length;
+}
+
 const POLLOUT = 4;
 /** The length of `struct pollfd`, and the offsets of the requested and the returned events. */
 const POLLFD_BYTES = 8;

@@ -16,6 +16,8 @@ export interface NodeOptions {
    * for its log.
    */
   readonly onRemoved?: (reason: string) => void;
+  /** This new node begins to wait for a cluster to admit it. */
+  readonly onJoining?: () => void;
   /** A cluster has admitted this new node. `explanation` tells the operator what follows from that. */
   readonly onJoined?: (explanation: string) => void;
   /** Sizes that differ from the defaults. */

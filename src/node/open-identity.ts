@@ -98,6 +98,7 @@ async function join(services: Services, identity: Identity, isStopping: () => bo
     replaces: services.config.replaces,
   };
   const credentials = { token: services.config.joinToken, hasProof };
+  services.options.onJoining?.();
   const cluster = await joinCluster(services.env, seeds, request, isStopping, credentials);
   if (cluster === undefined) throw new StartError(`${node} was stopped before it could join`);
   services.inherit(cluster.requires ?? []);

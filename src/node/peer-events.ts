@@ -115,7 +115,7 @@ export class PeerEvents implements PeerListener {
     if (reason === undefined) return;
     const isRemoved = error === "REMOVED";
     if (isRemoved) this.#node.components?.identityFile.saveRemoval();
-    this.#rejection = new StartError(reason, { isRemoved });
+    this.#rejection = new StartError(reason, { refusal: error });
     if (isRemoved) this.#node.options.onRemoved?.(reason);
   }
 }

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
+import type { Topology } from "../../protocol/messages.ts";
 import { createUserCertificate } from "../../src/env/certificate-authority.ts";
 import type { CommandProcess } from "../support/command-process.ts";
 import { cronJob, timerJob } from "../support/deploy/backup-jobs.ts";
@@ -231,6 +232,9 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     cpSync(await certificates(network, "certs node flotilla-1b"), tls, { recursive: true });
     writeFileSync(join(network.volume("ids"), "flotilla-1"), "flotilla-1b");
     await recreate(1);
+    const { nodes, shards } = JSON.parse(await inside.run("flotilla --json topology")) as Topology;
+    expect(shards.flatMap(({ replicas }) => replicas)).not.toContain("flotilla-1");
+    expect(nodes).toContainEqual(expect.objectContaining({ id: "flotilla-1b", labels: { zone: "zone-1" } }));
     await inside.run("flotilla replace flotilla-1 flotilla-1b");
     await eventually(
       "the replacement leads a shard",
@@ -253,7 +257,7 @@ describe.skipIf(!canRunContainers())("deployments", () => {
   scenario("systemd: the unit's command and configuration file run a cluster with TLS", async (network) => {
     const certs = await certificates(network, "certs init", "security.md");
     createUserCertificate(certs, "backup");
-    const [program, ...args] = /^ExecStart=(.*)$/m
+    const [nohup, program, ...args] = /^ExecStart=(.*)$/m
       .exec(deployFile("systemd/flotilla.service"))![1]!
       .split(" ");
     const servers = await Promise.all(
@@ -276,7 +280,7 @@ describe.skipIf(!canRunContainers())("deployments", () => {
           variables: { ...FEW_SHARDS, FLOTILLA_TLS_CA: "/etc/flotilla/ca.crt" },
         });
         network.publish(`db${number}.example`, server);
-        server.start([basename(program!), ...args]);
+        server.start([nohup!, basename(program!), ...args]);
         return server;
       }),
     );

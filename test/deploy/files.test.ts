@@ -17,9 +17,9 @@ test("the build context has exactly the files that the Dockerfile copies", () =>
   expect([...deployFile("Dockerfile.dockerignore").match(/(?<=^!).*/gm)!]).toEqual(copied);
 });
 
-test("systemd does not restart a removed node or one with a failing disk", () => {
+test("systemd does not restart a removed or refused node, or one with a failing disk", () => {
   expect(deployFile("systemd/flotilla.service")).toContain(
-    `RestartPreventExitStatus=2 ${EXIT_CODES.removed} ${EXIT_CODES.disk}\n`,
+    `RestartPreventExitStatus=2 ${EXIT_CODES.removed} ${EXIT_CODES.refused} ${EXIT_CODES.disk}\n`,
   );
 });
 

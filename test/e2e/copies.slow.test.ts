@@ -15,7 +15,7 @@ test("copies of a founder and of a joined node are refused, and the live nodes k
     const output = () => cluster.nodes.flatMap(({ lines }) => lines).join("\n");
     await Promise.all(
       [cluster.node("n1"), cluster.node("n3")].map((node) =>
-        expectRefusal(copyOf(node), `${node.id} is already running at ${node.address}`),
+        expectRefusal(copyOf(node), `${node.id} is already running at ${node.address}`, 4),
       ),
     );
     expect(output()).toContain("runs on a copy of its data directory");

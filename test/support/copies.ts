@@ -19,15 +19,15 @@ export function copyOf(node: NodeProcess, port = freePorts(1)[0]!, ...flags: str
   return new NodeProcess(node.id, port, ["--data", join(backupDirectory(node), node.id), ...flags]);
 }
 
-/** Starts `node`, which must print `reason` and exit with code 1. */
-export async function expectRefusal(node: NodeProcess, reason: string): Promise<void> {
+/** Starts `node`, which must print `reason` and exit with `code`. */
+export async function expectRefusal(node: NodeProcess, reason: string, code = 1): Promise<void> {
   try {
     await node.start();
     await eventually(
       `${node.id} exits with "${reason}"`,
       () => !node.isRunning && node.lines.join().includes(reason),
     );
-    expect(node.lines).toContain(`--- ${node.id} ended: exit code 1`);
+    expect(node.lines).toContain(`--- ${node.id} ended: exit code ${code}`);
   } finally {
     await node.kill();
   }

@@ -71,10 +71,9 @@ export async function joinCluster(
       isEncrypted = hasCertificate && (handshakes.failed === 0 || handshakes.succeeded > 0);
       if (isTokenRejected && !wasTokenRejected) pauseMs = REJECTED_TOKEN_PAUSE_MS;
       else if (FINAL.has(error.code) && !isTlsMissing) {
-        const isRemoved = error.code === "REMOVED";
         throw new StartError(`${node.node} can't join the cluster: ${error.message}${adviceOn(error)}`, {
           cause: error,
-          isRemoved,
+          refusal: error.code,
         });
       }
       wasTokenRejected ||= isTokenRejected;

@@ -15,7 +15,9 @@ export class GhostList {
     this.#times = new Uint32Array(size);
   }
 
-  /** `id`: a 32-bit hash. `weight`: a whole number, by which the block counts toward the `depth` of `take`. */
+  /**
+   * `id`: a 32-bit hash. `weight`: a whole number, by which the block counts toward the `depth` of `take`.
+   */
   add(id: number, weight = 1): void {
     const place = id & (this.#times.length - 1);
     this.#fingerprints[place] = id;
