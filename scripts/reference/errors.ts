@@ -50,7 +50,7 @@ const OF_CLIENTS = {
     "history. Read the keys again, and start a new watch.",
   KEYSPACE_FULL:
     "The write could add data to a keyspace that is at its [size " +
-    "limit](../redis.md#caches-and-size-limits). Delete keys, or raise the limit.",
+    "limit](../caches.md). Delete keys, or raise the limit.",
   READ_ONLY_COPY:
     "`flotilla import --follow --read-only` is copying data into the cluster. Other clients may write " +
     "after the cut-over.",
@@ -95,7 +95,7 @@ const OF_REDIS: Readonly<Record<string, string>> = {
   TIMEOUT:
     "The write may have been applied, in whole or in part, or may still be applied. Repeat the write " +
     "only if running it twice is harmless. Redis has no such error.",
-  OOM: "The database is at its [size limit](../redis.md#caches-and-size-limits). Nothing was done.",
+  OOM: "The database is at its [size limit](../caches.md). Nothing was done.",
   MISCONF: "A disk is full, and the write was refused. A single node still serves reads.",
   READONLY:
     "`flotilla import --follow --read-only` is copying data into the cluster, and the write was refused.",

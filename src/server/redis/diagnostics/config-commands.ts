@@ -47,7 +47,7 @@ export const CONFIG_COMMAND: CommandRow = {
           "`requirepass` is refused.",
         "Other settings of Redis are accepted and have no effect, and the node logs a warning. That " +
           "includes `maxmemory`. To evict keys, give the database a [size " +
-          "limit](../redis.md#caches-and-size-limits).",
+          "limit](../caches.md).",
       ],
       syntax: "(parameter value) ...",
       run: set,

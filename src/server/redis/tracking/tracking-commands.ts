@@ -26,8 +26,15 @@ export const TRACKING_COMMANDS: readonly CommandRow[] = [
         "transactions and scripts.",
       "With `BCAST`, a user learns only the names of keys that it may read. A connection may have at " +
         "most 1,024 prefixes of 1,024 bytes each.",
+      "Without `REDIRECT` and `NOLOOP`, a connection receives the invalidations for its own write before " +
+        "its next reply. Other invalidations [may arrive late](../caches.md#client-side-caching).",
       "With `NOLOOP`, a key stays tracked after the connection writes it.",
-      "The receiver of `REDIRECT` may be connected to another node.",
+      "Despite `NOLOOP`, some of the connection's own writes cause an invalidation: writes with an unknown " +
+        "outcome, `COPY` to another database, and some writes that exceed 1 MiB or span groups.",
+      "The receiver of `REDIRECT` may be connected to another node. If that node does not answer, the " +
+        "tracking connection is closed.",
+      "If the receiver of `REDIRECT` is logged in as another user, the tracking user needs permission for " +
+        "the channel `__redis__:invalidate`.",
       "A tracking connection ignores `READONLY`. Its reads of leaderless keyspaces are invalidated at" +
         " once.",
     ],
