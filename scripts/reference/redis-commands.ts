@@ -37,8 +37,8 @@ const GROUPS: Readonly<Record<string, readonly [heading: string, introduction?: 
     "Bloom filters",
     "[Bloom filters](bloom-filters.md) describes their size, their limits, and how to copy one.",
   ],
-  transactions: ["Transactions", "See also [transactions](../redis.md#transactions) in the manual."],
-  scripting: ["Scripts and functions", "See also [scripts](../redis.md#scripts) in the manual."],
+  transactions: ["Transactions", "See also [transactions](../scripts.md#transactions) in the manual."],
+  scripting: ["Scripts and functions", "See also [scripts](../scripts.md#scripts) in the manual."],
   pubsub: [
     "Publish and subscribe",
     "A message reaches the subscribers on all nodes. Subscribers on different nodes may receive concurrent " +

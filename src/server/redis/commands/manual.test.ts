@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { COMMANDS } from "./command-table.ts";
 
-const PAGE = readFileSync(join(import.meta.dir, "../../../../docs/reference/redis-details.md"), "utf8");
+const PAGE = readFileSync(join(import.meta.dir, "../../../../docs/scripts.md"), "utf8");
 
 const all = COMMANDS.flatMap((command) => [command, ...command.subcommands.values()]);
 

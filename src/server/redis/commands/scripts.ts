@@ -17,10 +17,8 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
     flags: [],
     summary: "Commands about the scripts that this node knows.",
     differences: [
-      "Each node has its own cache of scripts, which is empty after a restart. The cache holds at " +
-        "most 10,000 scripts and 32 MiB, and drops the oldest scripts first.",
-      "While Sentinel spreads its clients over the nodes, a node fetches a script that it lacks from " +
-        "the other nodes. `SCRIPT FLUSH` then empties the caches of all nodes.",
+      "Each node has its own [cache of scripts](../scripts.md#cached-scripts), which has a size limit and " +
+        "is empty after a restart.",
     ],
     subcommands: [
       {

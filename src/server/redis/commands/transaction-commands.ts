@@ -45,7 +45,7 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
       "The command also returns null if the leader of a watched key has changed.",
       "The command also returns null if `WATCH` has failed with a temporary error, or at the limit of" +
         " CPU time.",
-      "The queued commands may have at most 17 MiB together.",
+      "The total size of the queued commands is [limited](../scripts.md#limits).",
     ],
     prepare: takeBlock,
   },
@@ -73,8 +73,8 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     summary: "Makes the next EXEC do nothing if one of the keys changes until then.",
     differences: [
       "The watched keys must belong to the database of the transaction.",
-      "At most 16,384 keys of one shard can be watched at a time. Beyond that number, `EXEC` returns " +
-        "null for the oldest watches.",
+      "If [too many keys](../scripts.md#limits) of one shard are watched, `EXEC` returns null for the " +
+        "oldest watches.",
     ],
     syntax: "key ...",
     run: watch,
