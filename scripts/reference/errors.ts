@@ -89,14 +89,17 @@ const OF_HTTP: Readonly<Record<Exclude<ProblemCode, ErrorName>, string>> = {
 const OF_REDIS: Readonly<Record<string, string>> = {
   LOADING: "The node has just started, or a restore is running. Nothing was done, so try again.",
   CLUSTERDOWN:
-    "The key's Raft group has no leader, the node is stopping, a key stays locked, or the disk is too " +
-    "slow. Nothing was done, so try again.",
+    "The key's Raft group has no leader, the node is stopping, a key stays locked, or the [disk is too " +
+    "slow](../limits.md#data-larger-than-memory). Nothing was done, so try again.",
   TRYAGAIN: "Too many requests are waiting. Nothing was done, so try again after a pause.",
   TIMEOUT:
     "The write may have been applied, in whole or in part, or may still be applied. Repeat the write " +
     "only if running it twice is harmless. Redis has no such error.",
-  OOM: "The database is at its [size limit](../caches.md). Nothing was done.",
-  MISCONF: "A disk is full, and the write was refused. A single node still serves reads.",
+  OOM:
+    "The database is at its [size limit](../caches.md), or a transaction does not fit into the [node's " +
+    "memory](../memory.md#when-the-account-is-empty). Nothing was done. Delete keys or raise the limit; " +
+    "retry the transaction after a pause.",
+  MISCONF: "A [disk is full](../operations.md#a-disk-is-full), and the write was refused. A single node still serves reads.",
   READONLY:
     "`flotilla import --follow --read-only` is copying data into the cluster, and the write was refused.",
   MOVED:

@@ -64,7 +64,7 @@ export const TIMING_SETTINGS = {
   blockingOutageMs: {
     ...milliseconds(15_000, 0),
     help: "how long a blocking Redis command such as BLPOP keeps waiting during an outage; with 0, it fails as early as other commands",
-    cost: "With a longer time, a [blocked client](../redis.md#blocking-commands) learns of an outage later.",
+    cost: "With a longer time, a [blocked client](../failover.md#blocking-commands) learns of an outage later.",
     rollingRestart: SAME_ON_ALL_NODES,
   },
   idleMs: {

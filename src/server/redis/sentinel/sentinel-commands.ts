@@ -50,6 +50,13 @@ export const SENTINEL_COMMAND: CommandRow = {
       "may run them.",
     "`SENTINEL REPLICAS` lists the other nodes only for ioredis, node-redis and Lettuce, which can " +
       "be set to need a replica. For other clients, the list is empty.",
+    "The node recognizes those libraries by `CLIENT SETINFO`. It recognizes older versions of ioredis " +
+      "because they send `sentinel slaves` in lower case.",
+    "`INFO` and `HELLO` report the mode `sentinel` on a connection that has sent `SENTINEL` commands and " +
+      "no data commands.",
+    "While Sentinel [spreads its clients](../failover.md#sentinel-in-larger-clusters), each subscriber " +
+      "gets its own events. The event `+sdown` calls a failed node `master` for the clients of that node, " +
+      "and `slave` for all other clients. The events `-sdown` and `+slave` are not published.",
   ],
   subcommands: [
     question("get-master-addr-by-name", 3, "Returns the host and port of the master.", masterAddress),
