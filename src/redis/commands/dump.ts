@@ -43,6 +43,9 @@ export const RESTORE: CommandRow = {
     "A payload may have at most 8 MiB, and may expand to at most 12 MiB and 250,000 elements.",
     "The node serves no other request during the command, so move a large collection in parts.",
     "`IDLETIME` and `FREQ` are accepted and have no effect.",
+    "For example, this command copies the key `queue` from Redis or Valkey on port 6379 to Flotilla: " +
+      "`redis-cli -p 6379 -D '' --raw dump queue | redis-cli -p 7001 -X payload restore queue 0 payload`. " +
+      "To copy many keys, see [Moving data](../moving-data.md).",
   ],
   syntax:
     "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] [FREQ frequency:integer]",

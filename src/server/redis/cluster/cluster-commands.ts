@@ -58,6 +58,11 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
         "replicas. With one Raft group, the master is the leader. With several groups, it is the node " +
         "that you are connected to. With `--redirect moved`, each leader appears as the master of its " +
         "slots.",
+      "By default and with one Raft group, `CLUSTER` names the same master as Sentinel. During an " +
+        "election, the nodes name the first node that responds. A node that reaches no majority names itself.",
+      "A node that `CLUSTER` lists as a replica still reports the role `master` in `ROLE`, `INFO` and " +
+        "`HELLO`, because other clients may write to it.",
+      "A node never replies `ASK`, and has no cluster bus port.",
       "A node that was started with `--report-standalone` refuses all subcommands, as a standalone " +
         "Redis does. Without that flag, a node still " +
         "[hides the cluster from some programs](../redis.md#programs-that-detect-a-cluster).",

@@ -73,8 +73,8 @@ export const CLIENT_COMMAND: CommandRow = {
       tips: ["nondeterministic_output"],
       summary: "Describes the connection.",
       differences: [
-        "The reply lacks the fields about Redis' internals, such as `fd`, `qbuf-free`, `obl`, `oll`, " +
-          "`tot-mem` and `events`. The lines of `CLIENT LIST` lack them too.",
+        "The reply lacks the fields about Redis' internals, such as `fd`, `qbuf-free`, `obl`, `oll` " +
+          "and `events`. The lines of `CLIENT LIST` lack them too.",
       ],
       run: (context, _args, position) => {
         context.begin(position).verbatim(`${context.describe()}\n`);

@@ -24,8 +24,18 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
     differences: [
       "The command describes only the node that you are connected to. In a transaction or script, it " +
         "describes the leader that runs the transaction or script.",
-      "`INFO keyspace` is exact for a database of up to 10,000 keys and 8 MiB. For a larger database " +
-        "it is an estimate, so use `DBSIZE` for the exact number.",
+      "For a database of up to 10,000 keys and 8 MiB, `INFO keyspace` counts the keys in the node's own " +
+        "replicas at each call. For a larger database, `keys` is an estimate, which may be off by a tenth " +
+        "or more. A recently overwritten key may count several times. Use `DBSIZE` for the exact number.",
+      "After many deletions, `keys` is an estimate until compaction has removed the deleted values. For a " +
+        "large leaderless database, the estimate may be far too low. Just after a node has started on a " +
+        "slow disk, a large database may be missing from the list.",
+      "With more than 64 keys, `expires` and `avg_ttl` are estimates. With more than 64 hashes, " +
+        "`subexpiry` is an estimate.",
+      "`INFO keyspace` returns the previous counts if counting takes more than half a second, and inside a " +
+        "transaction or script.",
+      "The leader counts pipelined reads in `keyspace_hits` and `keyspace_misses`. A single `GET` counts " +
+        "on the client's node.",
       "If the connection's database has a size limit, `maxmemory` is that limit, and `used_memory` is" +
         " the size of the database.",
       "The node reports `cluster_enabled:1`, unless it " +

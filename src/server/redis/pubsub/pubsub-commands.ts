@@ -203,6 +203,10 @@ function publishCommand(name: string, topic: Channels, syntax: string, summary: 
     flags: ["pubsub", "loading", "stale", "fast"],
     publishes: true,
     summary,
+    differences: [
+      "In a transaction or script, the reply counts only the subscribers on the leader's node, although " +
+        "all subscribers get the message.",
+    ],
     syntax: `${syntax} message`,
     run: (context, args, position) =>
       publishToAll(context.server, topic, args[1]!, args[2]!, (count) => {
