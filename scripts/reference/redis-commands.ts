@@ -75,7 +75,7 @@ Redis 7.2 is the model for replies and error texts. For commands that Redis 7.2 
 
 Some differences apply to many commands, and are not repeated here:
 
-- A key may have 65,535 bytes, and a value 8 MiB. [Limits](../limits.md) has the other limits on size and work.
+- Keys, values, writes and the work of a command have lower [limits](../limits.md) than in Redis.
 - [Redis clients](../redis.md) describes databases, pipelines, blocking commands and notifications. [Failover](../failover.md) describes what happens when a node fails.
 - A leaderless keyspace holds only strings, and [refuses many commands](../consistency.md#leaderless-keyspaces). The databases 0 to 15 are not leaderless.
 

@@ -28,8 +28,8 @@ export const COPY: CommandRow = {
   alsoReads: true,
   summary: "Copies a key with its expiry.",
   differences: [
-    "A collection may have at most 128 MiB, as `MEMORY USAGE` reports it. If the two keys belong to" +
-      " different Raft groups, the limit is 12 MiB.",
+    "The size of a collection is [limited](../limits.md#large-collections). The limit is " +
+      "[lower](../limits.md#atomic-operations-across-groups) if the two keys belong to different Raft groups.",
     "A copy to another database is not atomic: it misses a change of the source between its read " +
       "and its write.",
     "A copy to another database works only outside of transactions and scripts, and takes at most " +
@@ -40,9 +40,8 @@ export const COPY: CommandRow = {
 };
 
 const RENAME_LIMITS = [
-  "A collection that moves to another shard may have at most 128 MiB, as `MEMORY USAGE` reports " +
-    "it. If it moves to another Raft group, the limit is 12 MiB.",
-  "There is no size limit if both names have the same `{hash tag}`, or in the databases 1 to 15.",
+  "The size of a collection that moves to another shard is [limited](../limits.md#large-collections). " +
+    "The limit is [lower](../limits.md#atomic-operations-across-groups) if it moves to another Raft group.",
 ];
 
 export const COPY_COMMANDS: readonly CommandRow[] = [

@@ -40,7 +40,8 @@ export const RESTORE: CommandRow = {
   differences: [
     "The command reads the payloads of Redis 6.2 to 8.8 and of Valkey 9, except those of arrays and" +
       " of module types other than JSON documents and Bloom filters.",
-    "A payload may have at most 8 MiB, and may expand to at most 12 MiB and 250,000 elements.",
+    "A payload may have at most 8 MiB, and may expand to at most 12 MiB and 250,000 elements. " +
+      "The `DUMP` of a string of the maximum size is a few bytes too long.",
     "The node serves no other request during the command, so move a large collection in parts.",
     "`IDLETIME` and `FREQ` are accepted and have no effect.",
     "For example, this command copies the key `queue` from Redis or Valkey on port 6379 to Flotilla: " +

@@ -45,7 +45,7 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
       "The command does not block other clients.",
       "A pattern with a literal prefix, such as `user:*`, reads only the keys with that prefix. Any " +
         "other pattern reads all keys.",
-      "The reply may have at most 64 MiB.",
+      "The size of the reply is [limited](../limits.md#requests-and-replies).",
     ],
     syntax: "pattern:pattern",
     translate: listKeys,

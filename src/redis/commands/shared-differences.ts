@@ -6,8 +6,8 @@ export const STORES_REPLY =
 export const CONDITION_READS =
   "A condition on the value, such as `IFEQ`, needs the permission to read the key.";
 export const DIVIDED_WHEN_LARGE =
-  "With more than 10,000 keys, or with 12 MiB of arguments in several Raft groups, the command runs " +
-  "separately on each shard, and is not atomic.";
+  "With very many keys or very large arguments, the command runs separately on each shard, and " +
+  "[is not atomic](../limits.md#commands-that-are-not-atomic).";
 export const REPEATED_PICKS =
   "With a negative count, the command returns at most 1,000,000 elements. A larger count is an " + "error.";
 export const CHECKS_KEY_FIRST = "The command checks its key before its other arguments, as Redis 7.2 does.";

@@ -82,8 +82,8 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     keys: [{ first: 1, last: 1, step: 1, flags: ["RO", "access"] }],
     summary: "Returns the longest common subsequence of two values.",
     differences: [
-      "The command fails if the product of the two lengths exceeds about 33 million. Two values of " +
-        "equal length may therefore have about 5,800 bytes each.",
+      "The command fails if the two lengths, each plus 1, have a product above 33,554,432. Two values " +
+        "of equal length may therefore have 5,791 bytes each.",
     ],
     syntax: "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]",
     execute: commonSubsequence,
