@@ -172,7 +172,12 @@ export class FetchedKeys implements StoredKeys {
     }
   }
 
-  /** Whether the run would have been the same with all that is fetched now. */
+  /**
+   * Whether a run's result is still valid, now that the batch has fetched the data that the run lacked. The
+   * run assumed that each unfetched key was missing, and that its keyspace had `roomBytes` of room. The
+   * result is valid if these guesses were right, its other needs are fetched, and no command failed for lack
+   * of data.
+   */
   confirms({ guesses, others, errors, roomBytes }: Misses): boolean {
     if (errors > 0 || !others.every((need) => this.has(need))) return false;
     return guesses.values().every((need) => {

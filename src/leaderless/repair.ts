@@ -194,8 +194,8 @@ export class Repair {
   }
 
   /**
-   * Looks for the shards that have to be repaired one by one: their replicas differ, or have something to
-   * forget.
+   * Queues each shard of `led` that needs its own repair. A shard needs one if its replicas differ, or if it
+   * has records of deleted or expired keys that are old enough to be removed.
    */
   async #compare(led: readonly ShardId[]): Promise<void> {
     const nowMs = this.#context.clock.nowMs();

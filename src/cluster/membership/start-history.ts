@@ -63,8 +63,9 @@ export class StartHistory {
   }
 
   /**
-   * The next start will not count. Otherwise a supervisor could restart a copy until its history is too long
-   * to check.
+   * Records that the cluster has refused this node, so that the next start is not added to the history. Peers
+   * accept a history that is `RUN_IDS_MAX` starts ahead, because they cannot check it. If refused starts
+   * counted, a supervisor that keeps restarting an outdated copy would get that copy admitted.
    */
   markRefused(): void {
     this.#save({ wasRefused: true });

@@ -5,7 +5,10 @@ import type { Work } from "../work-meter.ts";
 import { replacing, spliced } from "./splices.ts";
 import { countChildren, firstChild, nextSibling, SEPARATOR, type Value } from "./text.ts";
 
-/** Edits or removes a child of a container. A member from another text is added after the last one. */
+/**
+ * Edits, removes or adds one child of an array or object. If `child` points into another JSON text than the
+ * container does, such as the patch of `JSON.MERGE`, it is a new member, and is added after the last child.
+ */
 export interface Change {
   readonly child: Value;
   /** The edits within the child, or `undefined` to remove it. */

@@ -36,9 +36,9 @@ export interface Sibling extends Dot {
 
 export interface SiblingsRecord {
   readonly kind: "siblings";
-  /** Of the newest change, deletions included. */
+  /** The timestamp of the newest change, which may be a deletion. */
   readonly latest: Timestamp;
-  /** All changes that are included here, those that were replaced as well. */
+  /** Covers every change that this record reflects, including writes whose values were replaced later. */
   readonly seen: VersionVector;
   /** Ordered by timestamp and actor. */
   readonly values: readonly Sibling[];

@@ -327,8 +327,9 @@ export class RangeIterator implements EngineIterator {
   }
 
   /**
-   * The key that was taken last does not exist. In a long run of such keys, skips what earlier scans have
-   * seen. Returns true if the scan is interrupted.
+   * Called after the scan has passed a deleted or expired key. In a long run of such keys, the cursor jumps
+   * over any span that an earlier scan has found empty. Returns true if the scan has stepped over so many of
+   * these keys that it must be interrupted.
    */
   #passGone(): boolean {
     this.#stepped++;

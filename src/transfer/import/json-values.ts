@@ -135,7 +135,9 @@ function scoreOf(score: unknown): number {
   return typeof score === "number" ? score : (parseDouble(bytesOf(score)) ?? unexpected("a score", score));
 }
 
-/** `undefined` if it keeps no field. */
+/**
+ * Builds a stream entry from the fields whose values `keeps` accepts. Returns `undefined` if none is left.
+ */
 function entryOf(id: unknown, value: unknown, keeps: Keeps): RdbEntry | undefined {
   const all = arrayOf(value).flat();
   if (all.length === 0 || all.length % 2 === 1) unexpected("fields and their values", value);
