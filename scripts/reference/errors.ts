@@ -99,7 +99,8 @@ const OF_REDIS: Readonly<Record<string, string>> = {
     "The database is at its [size limit](../caches.md), or a transaction does not fit into the [node's " +
     "memory](../memory.md#when-the-account-is-empty). Nothing was done. Delete keys or raise the limit; " +
     "retry the transaction after a pause.",
-  MISCONF: "A [disk is full](../operations.md#a-disk-is-full), and the write was refused. A single node still serves reads.",
+  MISCONF:
+    "A [disk is full](../operations.md#a-disk-is-full), and the write was refused. A single node still serves reads.",
   READONLY:
     "`flotilla import --follow --read-only` is copying data into the cluster, and the write was refused.",
   MOVED:
@@ -168,7 +169,7 @@ You can always repeat a read. After the outcome \`unknown\`, repeat a write only
 The table shows the usual outcome of each code. Trust the \`outcome\` of the error itself, which is also \`unknown\` in these cases:
 
 - A write or an administrative change was sent, and got no response.
-- A script or function replied with an error. Its earlier writes stay in effect.
+- A script or function replied with an error. Its earlier writes [may stay in effect](../scripts.md#what-a-failed-script-leaves-behind).
 - A node failed, or the call was aborted, during a \`command\` of the client library that writes. The library does not repeat such a command.
 - The response to an increment in a leaderless keyspace was lost.
 

@@ -140,14 +140,17 @@ describe("commands", () => {
     expect(flagsIn(textOf("docs/commands.md")).filter((flag) => !known.includes(flag))).toEqual([]);
   });
 
-  test.each(["deployment", "monitoring", "operations"])("the flags that docs/%s.md names exist", (name) => {
-    const help = parseNodeConfig(["--help"]);
-    const known = [
-      ...((help.kind === "stop" ? help.text : "").match(/(?<=^ {2})--[a-z-]+/gm) ?? []),
-      ...COMMANDS.flatMap(({ options }) => options.map(({ flags }) => flags.split(" ")[0]!)),
-    ];
-    const named = textOf(`docs/${name}.md`).match(/(?<=`)--[a-z-]+/g) ?? [];
-    expect(named.length).toBeGreaterThan(2);
-    expect(named.filter((flag) => !known.includes(flag))).toEqual([]);
-  });
+  test.each(["deployment", "failover", "monitoring", "operations"])(
+    "the flags that docs/%s.md names exist",
+    (name) => {
+      const help = parseNodeConfig(["--help"]);
+      const known = [
+        ...((help.kind === "stop" ? help.text : "").match(/(?<=^ {2})--[a-z-]+/gm) ?? []),
+        ...COMMANDS.flatMap(({ options }) => options.map(({ flags }) => flags.split(" ")[0]!)),
+      ];
+      const named = textOf(`docs/${name}.md`).match(/(?<=`)--[a-z-]+/g) ?? [];
+      expect(named.length).toBeGreaterThan(2);
+      expect(named.filter((flag) => !known.includes(flag))).toEqual([]);
+    },
+  );
 });
