@@ -50,7 +50,7 @@ const OF_CLIENTS = {
     "history. Read the keys again, and start a new watch.",
   KEYSPACE_FULL:
     "The write could add data to a keyspace that is at its [size " +
-    "limit](../redis.md#caches-and-size-limits). Delete keys, or raise the limit.",
+    "limit](../caches.md). Delete keys, or raise the limit.",
   READ_ONLY_COPY:
     "`flotilla import --follow --read-only` is copying data into the cluster. Other clients may write " +
     "after the cut-over.",
@@ -89,14 +89,18 @@ const OF_HTTP: Readonly<Record<Exclude<ProblemCode, ErrorName>, string>> = {
 const OF_REDIS: Readonly<Record<string, string>> = {
   LOADING: "The node has just started, or a restore is running. Nothing was done, so try again.",
   CLUSTERDOWN:
-    "The key's Raft group has no leader, the node is stopping, a key stays locked, or the disk is too " +
-    "slow. Nothing was done, so try again.",
+    "The key's Raft group has no leader, the node is stopping, a key stays locked, or the [disk is too " +
+    "slow](../limits.md#data-larger-than-memory). Nothing was done, so try again.",
   TRYAGAIN: "Too many requests are waiting. Nothing was done, so try again after a pause.",
   TIMEOUT:
     "The write may have been applied, in whole or in part, or may still be applied. Repeat the write " +
     "only if running it twice is harmless. Redis has no such error.",
-  OOM: "The database is at its [size limit](../redis.md#caches-and-size-limits). Nothing was done.",
-  MISCONF: "A disk is full, and the write was refused. A single node still serves reads.",
+  OOM:
+    "The database is at its [size limit](../caches.md), or a transaction does not fit into the [node's " +
+    "memory](../memory.md#when-the-account-is-empty). Nothing was done. Delete keys or raise the limit; " +
+    "retry the transaction after a pause.",
+  MISCONF:
+    "A [disk is full](../operations.md#a-disk-is-full), and the write was refused. A single node still serves reads.",
   READONLY:
     "`flotilla import --follow --read-only` is copying data into the cluster, and the write was refused.",
   MOVED:
@@ -165,7 +169,7 @@ You can always repeat a read. After the outcome \`unknown\`, repeat a write only
 The table shows the usual outcome of each code. Trust the \`outcome\` of the error itself, which is also \`unknown\` in these cases:
 
 - A write or an administrative change was sent, and got no response.
-- A script or function replied with an error. Its earlier writes stay in effect.
+- A script or function replied with an error. Its earlier writes [may stay in effect](../scripts.md#what-a-failed-script-leaves-behind).
 - A node failed, or the call was aborted, during a \`command\` of the client library that writes. The library does not repeat such a command.
 - The response to an increment in a leaderless keyspace was lost.
 
