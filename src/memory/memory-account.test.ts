@@ -198,3 +198,17 @@ test("lasting state is refused if it does not fit, unless it is small or the onl
   expect([10, 20].map((mib) => b!.keep(USE.transactions, mib * MIB))).toEqual([true, true]);
   expect([MIB, 1000].map((bytes) => c!.keep(USE.transactions, bytes))).toEqual([false, true]);
 });
+
+test("a refusal closes the stalled transactions that have caused it", () => {
+  const { connect, closed, pass } = setUp(10);
+  const abandoned = connect("abandoned", USE.transactions, 9);
+  abandoned.holder.awaitsClient = true;
+  pass(STALL_MS_MAX);
+  expect(closed).toEqual([]);
+  const { holding } = connect("healthy");
+  expect(holding.keep(USE.transactions, 2 * MIB)).toBe(true);
+  expect(holding.keep(USE.transactions, 3 * MIB)).toBe(false);
+  holding.set(USE.transactions, 0);
+  pass(0);
+  expect(closed).toEqual(["abandoned"]);
+});

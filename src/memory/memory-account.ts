@@ -60,6 +60,8 @@ export class MemoryAccount {
   /** How many requests had to wait for memory, and how many connections were closed to free some. */
   waits = 0;
   disconnects = 0;
+  /** The room that would have saved a request from its refusal since the last sweep. */
+  missedBytes = 0;
   readonly #options: MemoryAccountOptions;
   readonly #clock: Pick<Clock, "endOfTurn">;
   readonly #bytes = new Float64Array(USE_NAMES.length);
@@ -167,7 +169,8 @@ export class MemoryAccount {
     const stalled: Holding[] = [];
     for (const holding of this.#holdings)
       if (holding.stalledMs(runningMs, smallBytes) >= STALL_MS_MAX) stalled.push(holding);
-    let wantedBytes = 0;
+    let wantedBytes = this.missedBytes;
+    this.missedBytes = 0;
     for (const { bytes } of this.#line.values()) wantedBytes += bytes;
     for (const holding of stalled.sort((a, b) => b.heldBytes - a.heldBytes)) {
       if (this.usedBytes + wantedBytes <= this.maxBytes) break;
@@ -355,7 +358,11 @@ export class Holding {
       use === USE.transactions
         ? keptBytes < maxBytes || othersBytes < LITTLE_SHARE * maxBytes
         : othersBytes + bytes <= maxBytes / 2 || keptBytes < LITTLE_SHARE * maxBytes;
-    if (!isFitting && bytes > smallBytes) return false;
+    if (!isFitting && bytes > smallBytes) {
+      const roomBytes = use === USE.transactions ? bytes : bytes + maxBytes / 2;
+      this.account.missedBytes = Math.max(this.account.missedBytes, roomBytes);
+      return false;
+    }
     this.set(use, bytes);
     return true;
   }
