@@ -84,7 +84,6 @@ async function measure(load: Load, protocol: Protocol, place: Place): Promise<Re
   await admin.put("large", LARGE_VALUE);
   for (const key of MEDIUM_KEYS) await admin.put(key, MEDIUM_VALUE);
   const leader = await mainLeader(admin, nodes);
-  admin.close();
   const followers = nodes.filter((node) => node !== leader);
   const node = place === "follower" ? followers[0]! : leader;
   const [other, prober] = await Promise.all(
@@ -95,7 +94,13 @@ async function measure(load: Load, protocol: Protocol, place: Place): Promise<Re
     clients.push(await CountingClient.connect(protocol.isHttp ? node.httpPort : node.port, protocol));
   const startMs = performance.now();
   let outcomes: readonly Outcome[] | undefined;
-  const running = load.run({ clients, protocol, other: other!, pauseThirdNode: () => followers[1]?.pause() });
+  const running = load.run({
+    admin,
+    clients,
+    protocol,
+    other: other!,
+    pauseThirdNode: () => followers[1]?.pause(),
+  });
   void running.then((result) => {
     outcomes = result;
   });
@@ -108,6 +113,6 @@ async function measure(load: Load, protocol: Protocol, place: Place): Promise<Re
   }
   const seconds = (performance.now() - startMs) / 1000;
   const peakMib = Math.max(...nodes.map(({ pid }) => peakMibOf(pid)));
-  for (const client of [...clients, other!, prober!]) client.close();
+  for (const client of [...clients, admin, other!, prober!]) client.close();
   return { peakMib, outcomes, seconds, slowestProbeMs };
 }

@@ -1,4 +1,5 @@
 /** The ways in which clients can make a node use memory. */
+import type { Client } from "../../src/client/client.ts";
 import { concatBytes } from "../../src/lib/bytes.ts";
 import {
   type CountingClient,
@@ -19,6 +20,7 @@ const STALL_MS = 2000;
 export interface Crowd {
   readonly clients: readonly CountingClient[];
   readonly protocol: Protocol;
+  readonly admin: Client;
   /** One more Redis client. */
   readonly other: CountingClient;
   /** Freezes a node that neither leads nor has the clients. Does nothing on a single node. */
@@ -49,6 +51,19 @@ export const LOADS: Readonly<Record<string, Load>> = {
       crowd.pauseThirdNode();
       return writeLarge(crowd);
     },
+  },
+  "large writes, leaderless": {
+    protocols: REDIS,
+    isNormal: true,
+    run: async (crowd) => {
+      await crowd.admin.createKeyspace("leaderless", { mode: "quorum" });
+      for (const client of crowd.clients) await client.ask(command("SELECT", "leaderless"));
+      return writeLarge(crowd);
+    },
+  },
+  "a million arguments": {
+    protocols: REDIS,
+    run: async ({ other }) => [await other.ask(commandOf(["RPUSH", "list", ...names("", 1_000_000)]))],
   },
   "unread pipelines": {
     protocols: ALL,

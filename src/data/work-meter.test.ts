@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { onGarbage } from "../lib/garbage.ts";
 import { WorkMeter } from "./work-meter.ts";
 
 function setUp() {
@@ -83,4 +84,23 @@ test("held memory is limited for each measurement", () => {
       expect(() => meter.hold(1)).toThrow("may hold at most 1000 bytes");
     });
   }
+});
+
+test("charged work starts collections of garbage, whose time does not count", () => {
+  const { time, meter } = setUp();
+  let collections = 0;
+  onGarbage(1024 * 1024, () => {
+    collections++;
+    time.nowMs += 60;
+    time.cpuMs += 60;
+  });
+  try {
+    meter.measure(() => {
+      for (let i = 0; i < 4096; i++) meter.charge();
+      meter.check();
+    });
+  } finally {
+    onGarbage(Number.POSITIVE_INFINITY, () => {});
+  }
+  expect(collections).toBeGreaterThanOrEqual(4);
 });

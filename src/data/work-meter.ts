@@ -10,6 +10,7 @@
  * that are due, and aborts the transaction if that has used too much CPU time. The charged amounts only
  * decide how often the clock is read. `docs/internals/decisions/work-limits.md` has the reasons.
  */
+import { countGarbage } from "../lib/garbage.ts";
 import { TransactionAborted } from "./errors.ts";
 
 /**
@@ -205,8 +206,11 @@ export class WorkMeter implements Work {
    * limit.
    */
   check(): void {
-    this.#bytes = 0;
     const nowMs = this.#clock.nowMs();
+    // Work leaves garbage in proportion. Collecting it is not the command's fault.
+    if (countGarbage(this.#bytes) && this.#current !== undefined)
+      this.#current.startCpuMs += this.#clock.nowMs() - nowMs;
+    this.#bytes = 0;
     if (nowMs >= this.#keptAliveMs + 1) {
       this.#keptAliveMs = nowMs;
       this.keepAlive();

@@ -8,6 +8,7 @@
 import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { Clock } from "../env/env.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
+import { countGarbage } from "../lib/garbage.ts";
 import type { Engine, EngineIterator, WriteBatch } from "../storage/engine.ts";
 import type { HashTree } from "./core/hash-tree.ts";
 import { deadFromEncoded, mergeEncoded } from "./core/record-format.ts";
@@ -115,6 +116,7 @@ export class RecordStore {
   /** Replaces `before`, the newest record. */
   put(place: Place, before: Uint8Array | undefined, record: Uint8Array): void {
     const key = recordKey(place);
+    countGarbage(record.length + (before?.length ?? 0));
     this.#trees.replace(place.shard, key, before, record);
     this.#batch.put(key, record);
     const deadFrom = deadFromEncoded(record);

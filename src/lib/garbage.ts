@@ -1,7 +1,7 @@
 /**
- * Counts the large buffers that this thread will soon drop. The runtime frees them only at a collection, and
- * lets hundreds of megabytes pile up before it starts one. A timer cannot help, because a single callback can
- * allocate that much.
+ * Counts the large buffers and the masses of small objects that this thread will soon drop. The runtime frees
+ * them only at a collection, and lets hundreds of megabytes pile up before it starts one. A timer cannot
+ * help, because a single callback can allocate that much.
  */
 
 let listener: (() => void) | undefined;
@@ -14,9 +14,11 @@ export function onGarbage(bytes: number, collect: () => void): void {
   intervalBytes = bytes;
 }
 
-export function countGarbage(bytes: number): void {
+/** Returns whether the listener was called. */
+export function countGarbage(bytes: number): boolean {
   countedBytes += bytes;
-  if (countedBytes < intervalBytes) return;
+  if (countedBytes < intervalBytes) return false;
   countedBytes = 0;
   listener?.();
+  return true;
 }
