@@ -42,8 +42,9 @@ export function memoryFlags(
   machineBytes: number,
 ): readonly string[] {
   if (memoryMib !== undefined) return [];
-  const share = Math.floor(machineBytes / 2 ** 20 / count);
-  return ["--memory-mib", String(Math.max(share, blockCacheMib / BLOCK_CACHE_SHARE_MAX, MEMORY_MIB_MIN))];
+  const machineMib = Math.floor(machineBytes / 2 ** 20);
+  const forCache = Math.min(machineMib, blockCacheMib / BLOCK_CACHE_SHARE_MAX);
+  return ["--memory-mib", String(Math.max(Math.floor(machineMib / count), forCache, MEMORY_MIB_MIN))];
 }
 
 function chooseNodes(
