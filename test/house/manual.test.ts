@@ -15,7 +15,8 @@ function unknownNames(pages: readonly string[], pattern: RegExp, known: Readonly
 }
 
 test("every metric that the manual names exists", () => {
-  const metric = /\bflotilla_\w+?(?=(_bucket|_sum|_count)?\b)/g;
+  // Compose gives its volumes the same prefix.
+  const metric = /(?<!docker .*)\bflotilla_\w+?(?=(_bucket|_sum|_count)?\b)/g;
   // The fields that Flotilla adds to INFO have the same prefix.
   const defined = textOf("docs/reference/metrics.md") + textOf("src/server/redis/diagnostics/info-text.ts");
   expect(unknownNames(PAGES, metric, new Set(defined.match(metric)))).toEqual([]);

@@ -45,8 +45,8 @@ export async function buildExecutable(directory: string): Promise<string> {
   return join(directory, relative(instructions("WORKDIR")[0]!, dirname(executable!)));
 }
 
-/** The shell commands in the first code block of a page in `docs/` that contains `text`. */
+/** The first shell or TOML code block of a page in `docs/` that contains `text`. */
 export function documented(text: string, name = "deployment.md"): string {
   const page = readFileSync(join(ROOT, "docs", name), "utf8");
-  return [...page.matchAll(/```sh\n(.*?)```/gs)].find(([, block]) => block!.includes(text))![1]!;
+  return [...page.matchAll(/```(?:sh|toml)\n(.*?)```/gs)].find(([, block]) => block!.includes(text))![1]!;
 }
