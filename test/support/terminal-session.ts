@@ -13,10 +13,14 @@ export interface Running extends AsyncDisposable {
 
 /** Types the password whenever it is asked for, and `answer` after any other question. */
 export function onTerminal(script: string, cwd: string, answer: string): Running {
+  return spawnOnTerminal(["bash", "-c", `${PROGRAM}\n${script}`], cwd, answer);
+}
+
+export function spawnOnTerminal(command: string[], cwd: string, answer: string): Running {
   let shown = "";
   let answered = 0;
   const closed = Promise.withResolvers<void>();
-  const child = Bun.spawn(["bash", "-c", `${PROGRAM}\n${script}`], {
+  const child = Bun.spawn(command, {
     cwd,
     env: { PATH: process.env.PATH, HOME: cwd },
     terminal: {
