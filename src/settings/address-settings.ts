@@ -69,7 +69,7 @@ export const ADDRESS_SETTINGS = {
     parse: parseExternalAddresses,
     help: `for each advertised address, the address to name to Redis clients of --external-port: ${EXTERNAL_FORM},...`,
     details:
-      "The node uses the list in the replies of `SENTINEL` and `CLUSTER`, in Sentinel's events and in `MOVED` errors. An address that is not listed stays unchanged.",
+      "The node uses the list in the replies of `SENTINEL` and `CLUSTER`, in Sentinel's events and in `MOVED` errors. The list must have the node's own address. Another address that is not listed stays unchanged.",
     cost: NO_COST,
     rollingRestart: SAME_ON_ALL_NODES,
     isRepeatable: true,

@@ -144,7 +144,7 @@ test("the successor of a dead node is ready only with its replicas, and a spare 
     for (let key = 0; key < 32; key++) await client.put(`key${key}`, LARGE);
     expect(await cli(cluster.addresses(), "auto-split", "off")).toMatchObject({ code: 0 });
     await cluster.node("n3").kill();
-    const replicasOnceReady = async (node: NodeProcess) => {
+    const replicasOnceReady = async (node: NodeProcess): Promise<readonly string[]> => {
       await node.start();
       const scope = { scope: "node", address: node.address } as const;
       await eventually(`${node.id} is ready`, async () => (await client.status(scope)).readiness!.isReady);

@@ -134,13 +134,14 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
   if (replaces === id) {
     throw new Stop(`${id} cannot replace itself: give the new node a new --id and an empty data directory`);
   }
+  const address = settings.get("advertise") ?? self?.address ?? byDefault;
   return {
     id,
     host,
     port,
     dataDirectory: directory,
-    address: settings.get("advertise") ?? self?.address ?? byDefault,
-    external: externalPortOf(settings, port),
+    address,
+    external: externalPortOf(settings, port, address),
     http: httpConfigOf(settings, host, port),
     labels: settings.get("label") ?? known?.labels ?? {},
     members,
@@ -153,7 +154,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
   };
 }
 
-function externalPortOf(settings: Settings, mainPort: number): ExternalPort | undefined {
+function externalPortOf(settings: Settings, mainPort: number, own: string): ExternalPort | undefined {
   const port = settings.get("externalPort");
   const addresses = settings.get("externalAddresses");
   if (port === undefined && addresses === undefined) return undefined;
@@ -163,6 +164,10 @@ function externalPortOf(settings: Settings, mainPort: number): ExternalPort | un
   if (port === mainPort || port === settings.get("httpPort"))
     throw new Stop(
       `${settings.nameOf("externalPort")} must differ from the node's other ports, found ${port}`,
+    );
+  if (!addresses.has(own))
+    throw new Stop(
+      `${settings.nameOf("externalAddresses")} must list this node's advertised address ${own} before a =`,
     );
   return { port, addresses };
 }
