@@ -93,7 +93,7 @@ const OF_REDIS: Readonly<Record<string, string>> = {
     "slow](../limits.md#data-larger-than-memory). Nothing was done, so try again.",
   TRYAGAIN: "Too many requests are waiting. Nothing was done, so try again after a pause.",
   TIMEOUT:
-    "The write may have been applied, in whole or in part, or may still be applied. Repeat the write " +
+    "The write may have been applied, or may still be applied. Only a command that is [not atomic](../limits.md#commands-that-are-not-atomic) can be applied in part. Repeat the write " +
     "only if running it twice is harmless. Redis has no such error.",
   OOM:
     "The database is at its [size limit](../caches.md), or a transaction does not fit into the [node's " +
