@@ -1,11 +1,11 @@
 /** What the probes, the metrics and `doctor` say while nodes fail, join and leave. */
 import { expect, test } from "bun:test";
 import { cli } from "../support/cli.ts";
-import { withCluster } from "../support/cluster.ts";
+import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { Monitor, withMonitoredCluster } from "../support/monitored-cluster.ts";
-import type { NodeProcess } from "../support/node-process.ts";
+import { NodeProcess } from "../support/node-process.ts";
 import { rounds } from "../support/rounds.ts";
 import { Ballast, canMount } from "../support/small-disk.ts";
 
@@ -144,13 +144,33 @@ test("the successor of a dead node is ready only with its replicas, and a spare 
     for (let key = 0; key < 32; key++) await client.put(`key${key}`, LARGE);
     expect(await cli(cluster.addresses(), "auto-split", "off")).toMatchObject({ code: 0 });
     await cluster.node("n3").kill();
-    const replicasOnceReady = async (node: NodeProcess): Promise<readonly string[]> => {
-      await node.start();
-      const scope = { scope: "node", address: node.address } as const;
-      await eventually(`${node.id} is ready`, async () => (await client.status(scope)).readiness!.isReady);
-      return (await client.status({ scope: "node", address: cluster.node("n1").address })).shards[1]!.voters;
-    };
-    expect(await replicasOnceReady(cluster.joiner("n4", "--replaces", "n3"))).toEqual(["n1", "n2", "n4"]);
-    expect(await replicasOnceReady(cluster.joiner("n5"))).toEqual(["n1", "n2", "n4"]);
+    expect(await votersOnceReady(cluster, cluster.joiner("n4", "--replaces", "n3"))).toEqual([
+      "n1",
+      "n2",
+      "n4",
+    ]);
+    expect(await votersOnceReady(cluster, cluster.joiner("n5"))).toEqual(["n1", "n2", "n4"]);
   });
 });
+
+test("a new node at the address of a dead, removed one is ready only with its replicas", async () => {
+  await withCluster({ shards: "default", flags: ["--move-mib-per-second", "4"] }, async (cluster) => {
+    const client = await cluster.connect();
+    for (let key = 0; key < 32; key++) await client.put(`key${key}`, LARGE);
+    const [n1, n3] = [cluster.node("n1"), cluster.node("n3")];
+    await n3.kill();
+    expect(await cli([n1.address], "remove", "n3", "--yes")).toMatchObject({ code: 0 });
+    const n4 = new NodeProcess("n4", n3.port, ["--data", `${n3.dataDirectory}-next`, "--join", n1.address]);
+    cluster.nodes = [...cluster.nodes, n4];
+    expect(await votersOnceReady(cluster, n4)).toEqual(["n1", "n2", "n4"]);
+  });
+});
+
+/** Starts the node, and returns the voters of the only group as soon as the node is ready. */
+async function votersOnceReady(cluster: TestCluster, node: NodeProcess): Promise<readonly string[]> {
+  await node.start();
+  const client = await cluster.connect({ addresses: [cluster.node("n1").address] });
+  const statusOf = ({ address }: NodeProcess) => client.status({ scope: "node", address });
+  await eventually(`${node.id} is ready`, async () => (await statusOf(node)).readiness!.isReady);
+  return (await statusOf(cluster.node("n1"))).shards[1]!.voters;
+}

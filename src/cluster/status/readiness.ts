@@ -1,4 +1,4 @@
-import type { NodeId } from "../../../protocol/ids.ts";
+import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import type { Readiness } from "../../../protocol/messages.ts";
 import type { Clock } from "../../env/env.ts";
 import { counted } from "../../lib/counted.ts";
@@ -6,8 +6,10 @@ import type { Replica } from "../../replica/replica.ts";
 import type { ReplicaHost } from "../../replica/replica-host.ts";
 import { upgradeOf } from "../membership/feature-levels.ts";
 import type { Membership } from "../membership/membership.ts";
-import { groupsOf } from "../system/cluster-metadata.ts";
+import { currentSettings, groupsOf } from "../system/cluster-metadata.ts";
 import { hasMajority } from "./redundancy.ts";
+
+type Voters = Pick<Replica["members"], "voters" | "outgoing">;
 
 export interface ReadinessDependencies {
   readonly self: NodeId;
@@ -92,16 +94,36 @@ export class ReadinessCheck {
     return isLevelDue ? "the cluster is raising its feature level" : undefined;
   }
 
-  /** Whether this node is the successor of a node that is down, and that a group still counts as a voter. */
+  /**
+   * Whether this node succeeds a node that is down, and has yet to take that node's place in a group. A pod
+   * succeeds every node that had its address.
+   */
   #awaitsReplicas(): boolean {
     const { host, membership, self, isUp } = this.#deps;
-    const { nodes } = membership.metadata;
-    const isLost = (node: NodeId): boolean =>
-      (nodes[self]?.replaces === node || nodes[node]?.successor === self) && !isUp(node);
-    return [
-      host.systemReplica.members,
-      ...groupsOf(membership.replicaSets).map(({ current }) => current),
-    ].some(({ voters, outgoing }) => voters.some(isLost) || outgoing.some(isLost));
+    const { metadata } = membership;
+    const own = metadata.nodes[self];
+    const lost: NodeId[] = [];
+    let members = 0;
+    for (const [id, { state, successor, address }] of Object.entries(metadata.nodes)) {
+      const node = nodeId(id);
+      const isOld = own?.replaces === node || successor === self || address === own?.address;
+      if (isOld && !isUp(node)) lost.push(node);
+      else if (state === "member") members++;
+    }
+    if (lost.length === 0) return false;
+    // If the lost node was removed before this one joined, its groups may have gone on with fewer voters.
+    const mayFill = !this.#wasReady && own?.state === "member";
+    const awaits = ({ voters, outgoing }: Voters, size: number): boolean =>
+      [voters, outgoing].some(
+        (nodes) =>
+          lost.some((node) => nodes.includes(node)) ||
+          (mayFill && nodes.length > 0 && nodes.length < size && !nodes.includes(self)),
+      );
+    const size = Math.min(members, currentSettings(metadata).replicas);
+    return (
+      awaits(host.systemReplica.members, members >= 3 ? 3 : 1) ||
+      groupsOf(membership.replicaSets).some(({ current }) => awaits(current, size))
+    );
   }
 
   #lag(): string | undefined {
