@@ -86,21 +86,21 @@ test("held memory is limited for each measurement", () => {
   }
 });
 
-test("charged work starts collections of garbage, whose time does not count", () => {
+test("charged work starts collections of garbage, whose time counts only beyond half the limit", () => {
   const { time, meter } = setUp();
   let collections = 0;
   onGarbage(1024 * 1024, () => {
     collections++;
-    time.nowMs += 60;
-    time.cpuMs += 60;
+    time.nowMs += 10;
+    time.cpuMs += 10;
   });
   try {
-    meter.measure(() => {
-      for (let i = 0; i < 4096; i++) meter.charge();
-      meter.check();
-    });
+    const endless = () => {
+      for (let i = 0; i < 100_000; i++) meter.charge();
+    };
+    expect(() => meter.measure(endless)).toThrow("more than 100 ms");
   } finally {
     onGarbage(Number.POSITIVE_INFINITY, () => {});
   }
-  expect(collections).toBeGreaterThanOrEqual(4);
+  expect(collections).toBe(16);
 });

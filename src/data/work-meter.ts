@@ -64,6 +64,8 @@ const OPERATION_BYTES = 1024;
  */
 const ITEM_CPU_MS = 0.005;
 const ITEMS_SHARE_MAX = 2 / 3;
+/** Garbage collections may take this share of a command's limit in addition. */
+const EXCUSED_SHARE_MAX = 1 / 2;
 
 export class CpuLimitExceeded extends TransactionAborted {
   constructor(subject: "command" | "script" | "transaction", limitMs: number) {
@@ -82,6 +84,7 @@ class Measurement {
   allowanceMs = 0;
   isTransaction = false;
   items = 0;
+  excusedMs = 0;
   /** The clock readings at the first `check`. Most commands end before it, and so never read a clock. */
   startMs: number | undefined;
   startCpuMs = 0;
@@ -207,9 +210,8 @@ export class WorkMeter implements Work {
    */
   check(): void {
     const nowMs = this.#clock.nowMs();
-    // Work leaves garbage in proportion. Collecting it is not the command's fault.
-    if (countGarbage(this.#bytes) && this.#current !== undefined)
-      this.#current.startCpuMs += this.#clock.nowMs() - nowMs;
+    // Work leaves garbage in proportion.
+    if (countGarbage(this.#bytes)) this.#excuse(this.#clock.nowMs() - nowMs);
     this.#bytes = 0;
     if (nowMs >= this.#keptAliveMs + 1) {
       this.#keptAliveMs = nowMs;
@@ -233,6 +235,17 @@ export class WorkMeter implements Work {
     const { transactionCpuMs } = this.#limits;
     if (current.isTransaction && usedMs > transactionCpuMs)
       throw new CpuLimitExceeded("transaction", transactionCpuMs);
+  }
+
+  /**
+   * Keeps the time of a garbage collection from counting, up to a total that bounds the stall of the node.
+   */
+  #excuse(collectionMs: number): void {
+    const current = this.#current;
+    if (current === undefined) return;
+    const ms = Math.min(collectionMs, EXCUSED_SHARE_MAX * this.#limits.commandCpuMs - current.excusedMs);
+    current.excusedMs += ms;
+    current.startCpuMs += ms;
   }
 
   #limitMs({ subject, items }: Measurement): number {
