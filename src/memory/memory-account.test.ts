@@ -212,3 +212,13 @@ test("a refusal closes the stalled transactions that have caused it", () => {
   pass(0);
   expect(closed).toEqual(["abandoned"]);
 });
+
+test("a refused subscription closes no connection", () => {
+  const { connect, closed, pass } = setUp(10);
+  connect("subscriber", USE.subscriptions, 5);
+  connect("paused", USE.transactions, 1).holder.awaitsClient = true;
+  pass(STALL_MS_MAX);
+  expect(connect("late").holding.keep(USE.subscriptions, MIB)).toBe(false);
+  pass(0);
+  expect(closed).toEqual([]);
+});

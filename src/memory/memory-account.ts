@@ -60,7 +60,7 @@ export class MemoryAccount {
   /** How many requests had to wait for memory, and how many connections were closed to free some. */
   waits = 0;
   disconnects = 0;
-  /** The room that would have saved a request from its refusal since the last sweep. */
+  /** The room that would have saved a transaction from its refusal since the last sweep. */
   missedBytes = 0;
   readonly #options: MemoryAccountOptions;
   readonly #clock: Pick<Clock, "endOfTurn">;
@@ -359,8 +359,8 @@ export class Holding {
         ? keptBytes < maxBytes || othersBytes < LITTLE_SHARE * maxBytes
         : othersBytes + bytes <= maxBytes / 2 || keptBytes < LITTLE_SHARE * maxBytes;
     if (!isFitting && bytes > smallBytes) {
-      const roomBytes = use === USE.transactions ? bytes : bytes + maxBytes / 2;
-      this.account.missedBytes = Math.max(this.account.missedBytes, roomBytes);
+      // Closing stalled clients frees no subscriptions, so it helps only transactions.
+      if (use === USE.transactions) this.account.missedBytes = Math.max(this.account.missedBytes, bytes);
       return false;
     }
     this.set(use, bytes);
