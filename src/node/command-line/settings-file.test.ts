@@ -18,7 +18,9 @@ function read(content: string | Uint8Array) {
   return parsed.kind === "run" ? parsed.config : parsed.text.replace(`${path}`, "FILE");
 }
 
-const SAMPLE = /^```toml\n(.*?)^```$/ms.exec(readFileSync(join(ROOT, "docs/deployment.md"), "utf8"))![1]!;
+const SAMPLE = /^## Configuration$.*?^```toml\n(.*?)^```$/ms.exec(
+  readFileSync(join(ROOT, "docs/deployment.md"), "utf8"),
+)![1]!;
 const utf16 = (text: string): Buffer => Buffer.from(text, "utf16le");
 
 test("the sample in the documentation is valid", () => {
