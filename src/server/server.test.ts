@@ -345,8 +345,8 @@ test("a crowded node limits the socket buffers of new clients, and leaves those 
   const limited: number[] = [];
   const limitBuffers = (descriptor: number): void => void limited.push(descriptor);
   const transport = bunTransport(undefined, undefined, { isWritable: () => true, limitBuffers });
-  // The account has room for the chunks of two clients.
-  const { port, server } = await start({ accountBytes: 1024 * 1024 }, { transport });
+  // Half of the account has room for the chunks of two clients.
+  const { port, server } = await start({ accountBytes: 2 * 1024 * 1024 }, { transport });
   for (const count of [0, 0, 1, 2]) {
     const client = await RawClient.connect(port);
     client.write("PING\r\n");

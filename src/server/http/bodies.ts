@@ -1,5 +1,6 @@
 import { bytesOfResponse } from "../../../protocol/client/request-memory.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
+import { countGarbage } from "../../lib/garbage.ts";
 import type { Holding } from "../../memory/memory-account.ts";
 import { USE, type Use } from "../../memory/uses.ts";
 import { droppedBytes } from "../deferred-reads.ts";
@@ -56,6 +57,7 @@ export class Bodies {
       if (needed > bytesMax) throw tooLarge(bytesMax);
       const capacity = declared === undefined ? Math.min(bytesMax, 2 * needed) : Number(declared);
       await this.#reserve(USE.requests, capacity - body.length);
+      countGarbage(capacity);
       const larger = new Uint8Array(capacity);
       larger.set(body);
       body = larger;

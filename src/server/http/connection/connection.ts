@@ -5,6 +5,7 @@
  */
 import type { Clock, Connection, Log } from "../../../env/env.ts";
 import { concatBytes, utf8 } from "../../../lib/bytes.ts";
+import { countGarbage } from "../../../lib/garbage.ts";
 import type { Holder, Holding, MemoryAccount } from "../../../memory/memory-account.ts";
 import { USE } from "../../../memory/uses.ts";
 import type { ConnectionDependencies } from "../../../net/buffered-connection.ts";
@@ -90,6 +91,8 @@ export class HttpConnection implements ServerConnection, Holder {
 
   received(bytes: Uint8Array): void {
     this.#trafficBytes += bytes.length;
+    // The bytes are copied to a body, and again if earlier ones are still waiting.
+    countGarbage(this.#input.length + bytes.length);
     this.#input = this.#input.length === 0 ? bytes : concatBytes([this.#input, bytes]);
     this.#advance();
   }
