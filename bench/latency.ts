@@ -32,9 +32,9 @@ process.exit(await main(process.argv.slice(2)));
 async function main(args: readonly string[]): Promise<number> {
   const progress = createProgress(process.stderr);
   try {
-    const { rate, keys, valueBytes, seconds, rounds, subjects, baseline, results, chart } =
+    const { rate, keys, valueBytes, seconds, warmup, rounds, subjects, baseline, results, chart } =
       parseOptions(args);
-    const load: Load = { rate, keys, valueBytes, seconds };
+    const load: Load = { rate, keys, valueBytes, seconds, warmup };
     const runs = results === undefined ? [] : earlierRuns(results, load);
     for (let round = 1; round <= rounds; round++) {
       for (const subject of subjects) {
@@ -74,6 +74,7 @@ function parseOptions(args: readonly string[]): Options {
     .option("--keys <n>", "number of keys", whole(1, 100_000_000), 300_000)
     .option("--value-bytes <n>", "length of each value", whole(1, 1_000_000), 1000)
     .option("--seconds <n>", "duration of each run", whole(1, 3600), 100)
+    .option("--warmup <seconds>", "how long the load runs before it is measured", whole(0, 3600), 10)
     .option("--rounds <n>", "number of runs of each subject", whole(0, 100), 5)
     .option("--subjects <list>", `some of ${names.join()} (default: all available)`, someOf(names))
     .option("--baseline <directory>", "another checkout of Flotilla", checkoutOf)

@@ -19,7 +19,7 @@ test.if(process.platform === "linux")(
             "--rounds",
             "1",
           ],
-          ...["--seconds", "1", "--rate", "100", "--keys", String(keys)],
+          ...["--seconds", "1", "--warmup", "1", "--rate", "100", "--keys", String(keys)],
           ...["--results", join(directory, "runs"), "--chart", chart],
         ],
         { stderr: "ignore" },

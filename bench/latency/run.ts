@@ -1,6 +1,6 @@
 /** One run: starts a server, fills it, sends the load, and measures what the server and the machine use. */
 import { existsSync, readFileSync, statSync } from "node:fs";
-import type { Percentiles } from "../../src/load/recorder.ts";
+import type { Percentiles, Summary } from "../../src/load/recorder.ts";
 import { freePorts } from "../../test/support/free-port.ts";
 import { MIB } from "../collections/bench-node.ts";
 import { startKvrocks } from "../compare/kvrocks.ts";
@@ -29,6 +29,8 @@ export interface Load extends Dataset {
   /** Requests per second. */
   readonly rate: number;
   readonly seconds: number;
+  /** Seconds of the same load before the measurement. */
+  readonly warmup: number;
 }
 
 export interface Run {
@@ -52,13 +54,17 @@ const SECTOR_BYTES = 512;
 export async function measureRun(subject: SubjectName, load: Load, baseline?: string): Promise<Run> {
   await using servers = await SUBJECTS[subject].start(baseline);
   const { ports, directory, processes } = servers;
-  const { rate, seconds } = load;
+  const { rate, seconds, warmup } = load;
+  const send = (duration: number, seed: number): Promise<[Summary, Summary]> =>
+    Promise.all([
+      sendSteadily(ports, load, "get", rate * (1 - WRITE_SHARE), duration, seed),
+      sendSteadily(ports, load, "put", rate * WRITE_SHARE, duration, seed + 1),
+    ]);
   await fill(ports, load);
+  // With the seed of the measurement, the warm-up would cache exactly the keys that are read next.
+  if (warmup > 0) await send(warmup, 3);
   const before = { cpu: servers.cpuSeconds(), stolen: stolenSeconds(), written: writtenBytes(directory) };
-  const [get, set] = await Promise.all([
-    sendSteadily(ports, load, "get", rate * (1 - WRITE_SHARE), seconds),
-    sendSteadily(ports, load, "put", rate * WRITE_SHARE, seconds),
-  ]);
+  const [get, set] = await send(seconds, 1);
   if (get.misses > 0) throw new Error(`${get.misses} reads found no value`);
   return {
     subject,

@@ -30,8 +30,9 @@ export function sendSteadily(
   kind: "get" | "put",
   rate: number,
   seconds: number,
+  seed: number,
 ): Promise<Summary> {
-  const source = new Workload(kind, new KeySpace(dataset.keys), seededRandom(kind === "get" ? 1 : 2));
+  const source = new Workload(kind, new KeySpace(dataset.keys), seededRandom(seed));
   return send(ports, dataset, source, { rate, seconds });
 }
 
