@@ -2,7 +2,6 @@ import { consoleLog } from "../env/console-log.ts";
 import type { Log, LogFormat, LogLevel } from "../env/env.ts";
 import { LineOutput } from "../env/line-output.ts";
 import { logLine } from "../env/log-line.ts";
-import { isJournal, withPriority } from "../env/systemd.ts";
 
 /** Everything that a node prints: its log, and the messages for its operator, which no log level hides. */
 export interface NodeOutput extends Log {
@@ -18,9 +17,7 @@ export function nodeOutput(logLevel: LogLevel, format: LogFormat = "text", print
   const standardError = new LineOutput(2);
   standardOutput.format = format;
   standardError.format = format;
-  const hasPriorities = isJournal(2);
-  const write = (lines: string, level: LogLevel): void =>
-    standardError.write(hasPriorities ? withPriority(lines, level) : lines);
+  const write = (lines: string, level: LogLevel): void => standardError.write(lines, level);
   return {
     ...consoleLog(logLevel, write, format),
     print(text, fields) {

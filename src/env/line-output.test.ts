@@ -1,11 +1,15 @@
 import { expect, test } from "bun:test";
+import { fstatSync } from "node:fs";
 import { eventually } from "../../test/support/eventually.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import { LineOutput } from "./line-output.ts";
 
 /** A reader that takes up to `room` bytes. */
-function reader() {
+function reader({ isJournal = false } = {}) {
   const it = { room: Number.POSITIVE_INFINITY, text: "", isGone: false };
+  const { dev, ino } = fstatSync(2, { bigint: true });
+  const inherited = process.env.JOURNAL_STREAM;
+  process.env.JOURNAL_STREAM = isJournal ? `${dev}:${ino}` : "";
   const output = new LineOutput(2, () => (bytes, from) => {
     if (it.isGone) throw new Error("EPIPE");
     const taken = Math.min(it.room, bytes.length - from);
@@ -13,6 +17,8 @@ function reader() {
     it.text += fromUtf8(bytes.subarray(from, from + taken));
     return taken;
   });
+  if (inherited === undefined) delete process.env.JOURNAL_STREAM;
+  else process.env.JOURNAL_STREAM = inherited;
   return { it, output };
 }
 
@@ -50,4 +56,13 @@ test("lines that found no reader are counted when there is one again", () => {
   it.isGone = false;
   output.write("c\n");
   expect(it.text).toMatch(/^\S+ warn lines were dropped here, because nothing read them lines=2\nc\n$/);
+});
+
+test("the journal gets the count of dropped lines as a warning", () => {
+  const { it, output } = reader({ isJournal: true });
+  it.isGone = true;
+  output.write("a\n", "error");
+  it.isGone = false;
+  output.write("b\n", "info");
+  expect(it.text).toMatch(/^<4>\S+ warn lines were dropped .* lines=1\n<6>b\n$/);
 });

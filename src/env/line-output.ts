@@ -1,8 +1,9 @@
 import { constants, fstatSync, openSync, writeSync } from "node:fs";
 import { utf8 } from "../lib/bytes.ts";
-import type { LogFormat } from "./env.ts";
+import type { LogFormat, LogLevel } from "./env.ts";
 import { logLine } from "./log-line.ts";
 import { writability } from "./system-calls.ts";
+import { isJournal, withPriority } from "./systemd.ts";
 
 /**
  * Writes bytes from `from` on, and returns how many were taken: 0 if the reader takes none now. Throws if
@@ -32,6 +33,7 @@ const PIECE_BYTES = 512;
 export class LineOutput {
   /** The format of the line that reports dropped lines. */
   format: LogFormat = "text";
+  readonly #isJournal: boolean;
   readonly #open: () => TakeBytes;
   #take: TakeBytes | undefined;
   readonly #waiting: Waiting[] = [];
@@ -44,23 +46,24 @@ export class LineOutput {
 
   /** `open` replaces the real output in tests. */
   constructor(descriptor: 1 | 2, open: () => TakeBytes = () => nonBlocking(descriptor)) {
+    this.#isJournal = isJournal(descriptor);
     this.#open = open;
   }
 
-  /** `line` ends with a line feed. */
-  write(line: string): void {
+  /** `line` ends with a line feed. In systemd's journal, `level` becomes its priority. */
+  write(line: string, level?: LogLevel): void {
     const isBehind = this.#waiting.length > 0 && this.#dropped > 0;
     if (isBehind || this.#waitingBytes >= WAITING_BYTES_MAX) {
       this.#dropped++;
       return;
     }
     this.#reportDropped();
-    this.#add(line, 1);
+    this.#add(line, 1, level);
     if (this.#retry === undefined) this.#flush();
   }
 
-  #add(line: string, lines: number): void {
-    const bytes = utf8(line);
+  #add(line: string, lines: number, level: LogLevel | undefined): void {
+    const bytes = utf8(this.#isJournal && level !== undefined ? withPriority(line, level) : line);
     this.#waiting.push({ bytes, lines });
     this.#waitingBytes += bytes.length;
   }
@@ -72,6 +75,7 @@ export class LineOutput {
     this.#add(
       logLine(this.format, "warn", "lines were dropped here, because nothing read them", { lines }),
       lines,
+      "warn",
     );
   }
 
