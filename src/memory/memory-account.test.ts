@@ -213,7 +213,25 @@ test("a refusal closes the stalled transactions that have caused it", () => {
   expect(closed).toEqual(["abandoned"]);
 });
 
-test("a refused subscription closes no connection", () => {
+test.each(["transactions", "subscriptions", "watchedKeys"] as const)(
+  "one refusal of %s closes enough abandoned transactions for the next attempt, and no other client",
+  (use) => {
+    const { connect, closed, pass } = setUp(100);
+    for (let i = 0; i < 97; i++) connect("abandoned", USE.transactions, 1).holder.awaitsClient = true;
+    connect("paused reader", USE.output, 2).holder.awaitsClient = true;
+    pass(STALL_MS_MAX);
+    const { holding } = connect("healthy");
+    const sizes = use === "transactions" ? Array.from({ length: 20 }, (_, i) => i + 1) : [4];
+    const attempt = () => sizes.every((mib) => holding.keep(USE[use], mib * MIB));
+    expect(attempt()).toBe(false);
+    holding.set(USE[use], 0);
+    pass(0);
+    expect(attempt()).toBe(true);
+    expect(closed).toEqual(Array(51).fill("abandoned"));
+  },
+);
+
+test("a refusal that subscriptions have caused closes no connection", () => {
   const { connect, closed, pass } = setUp(10);
   connect("subscriber", USE.subscriptions, 5);
   connect("paused", USE.transactions, 1).holder.awaitsClient = true;

@@ -29,7 +29,9 @@ const PROGRESS_BYTES = 64 * KIB;
 const SWEEP_GAP_MS_MAX = 1000;
 /** Subscribers that fall behind keep this share of the account, even if it is empty. */
 const MESSAGES_SHARE = 1 / 4;
-/** While clients keep less than this share of the account, one more may keep any amount: see `keep`. */
+/** Subscriptions and the like are refused beyond this share of the account: see `mayKeep`. */
+const KEPT_SHARE = 1 / 2;
+/** While clients keep less than this share of the account, one more may keep any amount. */
 const LITTLE_SHARE = 1 / 8;
 /** Pipelines that are read ahead may take this share of the account, even if it is empty. */
 const READ_AHEAD_SHARE = 1 / 2;
@@ -60,8 +62,8 @@ export class MemoryAccount {
   /** How many requests had to wait for memory, and how many connections were closed to free some. */
   waits = 0;
   disconnects = 0;
-  /** The room that would have saved a transaction from its refusal since the last sweep. */
-  missedBytes = 0;
+  /** The largest amount since the last sweep that `mayKeep` has refused because of open transactions. */
+  #refusedBytes = 0;
   readonly #options: MemoryAccountOptions;
   readonly #clock: Pick<Clock, "endOfTurn">;
   readonly #bytes = new Float64Array(USE_NAMES.length);
@@ -169,11 +171,15 @@ export class MemoryAccount {
     const stalled: Holding[] = [];
     for (const holding of this.#holdings)
       if (holding.stalledMs(runningMs, smallBytes) >= STALL_MS_MAX) stalled.push(holding);
-    let wantedBytes = this.missedBytes;
-    this.missedBytes = 0;
+    // A transaction is refused before its full size is known, so it gets as much room as a subscription.
+    const keptBytesMax =
+      this.#refusedBytes > 0 ? KEPT_SHARE * this.maxBytes - this.#refusedBytes : Number.POSITIVE_INFINITY;
+    this.#refusedBytes = 0;
+    let wantedBytes = 0;
     for (const { bytes } of this.#line.values()) wantedBytes += bytes;
     for (const holding of stalled.sort((a, b) => b.heldBytes - a.heldBytes)) {
-      if (this.usedBytes + wantedBytes <= this.maxBytes) break;
+      const causesRefusals = holding.transactionBytes > smallBytes && this.keptBytes > keptBytesMax;
+      if (!causesRefusals && this.usedBytes + wantedBytes <= this.maxBytes) continue;
       const fault = `holds ${holding.heldBytes} bytes, and has made no progress for ${STALL_MS_MAX / 1000} s`;
       this.#disconnect(holding, fault);
     }
@@ -186,6 +192,23 @@ export class MemoryAccount {
   hasRoom(holding: Holding, bytes: number): boolean {
     if (holding === this.#borrower) return true;
     return (this.#line.size === 0 || holding === this.#resumed) && this.usedBytes + bytes <= this.maxBytes;
+  }
+
+  /**
+   * Whether a client's lasting state may grow from `ownBytes` to `bytes`; see `Holding.keep`. If open
+   * transactions are in the way, the next sweep closes those that have stalled.
+   */
+  mayKeep(use: Use, ownBytes: number, bytes: number): boolean {
+    const { maxBytes } = this;
+    // A stalled transaction is ended by closing its connection, so transactions may fill the whole account.
+    const fitsWith = (keptBytes: number): boolean =>
+      use === USE.transactions
+        ? keptBytes < maxBytes || keptBytes - ownBytes < LITTLE_SHARE * maxBytes
+        : keptBytes - ownBytes + bytes <= KEPT_SHARE * maxBytes || keptBytes < LITTLE_SHARE * maxBytes;
+    if (bytes <= this.smallBytes || fitsWith(this.keptBytes)) return true;
+    if (fitsWith(this.keptBytes - this.#bytes[USE.transactions]!))
+      this.#refusedBytes = Math.max(this.#refusedBytes, bytes);
+    return false;
   }
 
   /** See `Holding.request`. */
@@ -291,6 +314,10 @@ export class Holding {
     return bytes[USE.requests]! + bytes[USE.replies]! + bytes[USE.output]! + bytes[USE.messages]!;
   }
 
+  get transactionBytes(): number {
+    return this.#bytes[USE.transactions]!;
+  }
+
   /** The messages that the client has fallen behind by, or 0 if they are few. */
   get backlogBytes(): number {
     const bytes = Math.min(this.messageBytes, this.holder.queuedBytes);
@@ -351,18 +378,7 @@ export class Holding {
    * fit. While the others keep little, a single request or transaction fits whatever its size.
    */
   keep(use: Use, bytes: number): boolean {
-    const { keptBytes, maxBytes, smallBytes } = this.account;
-    const othersBytes = keptBytes - this.#bytes[use]!;
-    // A stalled transaction is ended by closing its connection, so transactions may fill the whole account.
-    const isFitting =
-      use === USE.transactions
-        ? keptBytes < maxBytes || othersBytes < LITTLE_SHARE * maxBytes
-        : othersBytes + bytes <= maxBytes / 2 || keptBytes < LITTLE_SHARE * maxBytes;
-    if (!isFitting && bytes > smallBytes) {
-      // Closing stalled clients frees no subscriptions, so it helps only transactions.
-      if (use === USE.transactions) this.account.missedBytes = Math.max(this.account.missedBytes, bytes);
-      return false;
-    }
+    if (!this.account.mayKeep(use, this.#bytes[use]!, bytes)) return false;
     this.set(use, bytes);
     return true;
   }

@@ -54,8 +54,9 @@ export class PausedReads {
    * take their memory before their reply begins, so the client gets the error.
    */
   admit(heldBytes: number): void {
-    const { keptBytes, maxBytes } = this.#memory;
-    if (heldBytes <= SMALL_READ_BYTES || keptBytes <= maxBytes / 2) return;
+    // Only the others count, so that a read of any allowed size can run.
+    if (heldBytes <= SMALL_READ_BYTES || this.#memory.mayKeep(USE.pausedReads, heldBytes, heldBytes)) return;
+    const { keptBytes } = this.#memory;
     throw new TransactionAborted(
       "OVERLOADED",
       `other long reads and clients hold ${keptBytes} bytes of this node's memory; try again when they have ended`,
