@@ -221,13 +221,13 @@ test.each(["transactions", "subscriptions", "watchedKeys"] as const)(
     connect("paused reader", USE.output, 2).holder.awaitsClient = true;
     pass(STALL_MS_MAX);
     const { holding } = connect("healthy");
-    const sizes = use === "transactions" ? Array.from({ length: 20 }, (_, i) => i + 1) : [4];
+    const sizes = Array.from({ length: use === "transactions" ? 20 : 10 }, (_, i) => i + 1);
     const attempt = () => sizes.every((mib) => holding.keep(USE[use], mib * MIB));
     expect(attempt()).toBe(false);
     holding.set(USE[use], 0);
     pass(0);
     expect(attempt()).toBe(true);
-    expect(closed).toEqual(Array(51).fill("abandoned"));
+    expect(closed).toEqual(Array(60).fill("abandoned"));
   },
 );
 

@@ -171,9 +171,10 @@ export class MemoryAccount {
     const stalled: Holding[] = [];
     for (const holding of this.#holdings)
       if (holding.stalledMs(runningMs, smallBytes) >= STALL_MS_MAX) stalled.push(holding);
-    // A transaction is refused before its full size is known, so it gets as much room as a subscription.
+    // The refused client may have wanted more in its following commands, so it gets some room to spare.
+    const roomBytes = Math.max(this.#refusedBytes, LITTLE_SHARE * this.maxBytes);
     const keptBytesMax =
-      this.#refusedBytes > 0 ? KEPT_SHARE * this.maxBytes - this.#refusedBytes : Number.POSITIVE_INFINITY;
+      this.#refusedBytes > 0 ? KEPT_SHARE * this.maxBytes - roomBytes : Number.POSITIVE_INFINITY;
     this.#refusedBytes = 0;
     let wantedBytes = 0;
     for (const { bytes } of this.#line.values()) wantedBytes += bytes;
