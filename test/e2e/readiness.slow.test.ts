@@ -166,6 +166,21 @@ test("a new node at the address of a dead, removed one is ready only with its re
   });
 });
 
+test("in a cluster of two, a former successor is ready while the other node is being replaced", async () => {
+  await withCluster({ nodes: 2, shards: "default" }, async (cluster) => {
+    const n3 = cluster.joiner("n3", "--replaces", "n2");
+    await n3.start();
+    expect(await cli([cluster.node("n1").address], "replace", "n2", "n3", "--wait")).toMatchObject({
+      code: 0,
+    });
+    await cluster.node("n2").kill();
+    // With this id, the new node becomes the only voter of the system group.
+    await votersOnceReady(cluster, cluster.joiner("n1b", "--replaces", "n1"));
+    await n3.kill("SIGTERM");
+    expect(await votersOnceReady(cluster, n3)).toContain("n3");
+  });
+});
+
 /** Starts the node, and returns the voters of the only group as soon as the node is ready. */
 async function votersOnceReady(cluster: TestCluster, node: NodeProcess): Promise<readonly string[]> {
   await node.start();

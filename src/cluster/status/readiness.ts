@@ -6,7 +6,7 @@ import type { Replica } from "../../replica/replica.ts";
 import type { ReplicaHost } from "../../replica/replica-host.ts";
 import { upgradeOf } from "../membership/feature-levels.ts";
 import type { Membership } from "../membership/membership.ts";
-import { currentSettings, groupsOf } from "../system/cluster-metadata.ts";
+import { currentSettings, groupsOf, replacedBy } from "../system/cluster-metadata.ts";
 import { hasMajority } from "./redundancy.ts";
 
 type Voters = Pick<Replica["members"], "voters" | "outgoing">;
@@ -103,12 +103,12 @@ export class ReadinessCheck {
     const { metadata } = membership;
     const own = metadata.nodes[self];
     const lost: NodeId[] = [];
-    let members = 0;
+    const members = new Set<NodeId>();
     for (const [id, { state, successor, address }] of Object.entries(metadata.nodes)) {
       const node = nodeId(id);
       const isOld = own?.replaces === node || successor === self || address === own?.address;
       if (isOld && !isUp(node)) lost.push(node);
-      else if (state === "member") members++;
+      else if (state === "member") members.add(replacedBy(metadata.nodes, node) ?? node);
     }
     if (lost.length === 0) return false;
     // If the lost node was removed before this one joined, its groups may have gone on with fewer voters.
@@ -119,9 +119,9 @@ export class ReadinessCheck {
           lost.some((node) => nodes.includes(node)) ||
           (mayFill && nodes.length > 0 && nodes.length < size && !nodes.includes(self)),
       );
-    const size = Math.min(members, currentSettings(metadata).replicas);
+    const size = Math.min(members.size, currentSettings(metadata).replicas);
     return (
-      awaits(host.systemReplica.members, members >= 3 ? 3 : 1) ||
+      awaits(host.systemReplica.members, members.size >= 3 ? 3 : 1) ||
       groupsOf(membership.replicaSets).some(({ current }) => awaits(current, size))
     );
   }
