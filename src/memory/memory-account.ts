@@ -200,13 +200,14 @@ export class MemoryAccount {
    * transactions are in the way, the next sweep closes those that have stalled.
    */
   mayKeep(use: Use, ownBytes: number, bytes: number): boolean {
+    if (bytes <= this.smallBytes) return true;
     const { maxBytes } = this;
     // A stalled transaction is ended by closing its connection, so transactions may fill the whole account.
     const fitsWith = (keptBytes: number): boolean =>
       use === USE.transactions
         ? keptBytes < maxBytes || keptBytes - ownBytes < LITTLE_SHARE * maxBytes
         : keptBytes - ownBytes + bytes <= KEPT_SHARE * maxBytes || keptBytes < LITTLE_SHARE * maxBytes;
-    if (bytes <= this.smallBytes || fitsWith(this.keptBytes)) return true;
+    if (fitsWith(this.keptBytes)) return true;
     if (fitsWith(this.keptBytes - this.#bytes[USE.transactions]!))
       this.#refusedBytes = Math.max(this.#refusedBytes, bytes);
     return false;
