@@ -1,4 +1,4 @@
-import { type NodeId, nodeId } from "../../../protocol/ids.ts";
+import type { NodeId } from "../../../protocol/ids.ts";
 import type { Readiness } from "../../../protocol/messages.ts";
 import type { Clock } from "../../env/env.ts";
 import { counted } from "../../lib/counted.ts";
@@ -6,10 +6,9 @@ import type { Replica } from "../../replica/replica.ts";
 import type { ReplicaHost } from "../../replica/replica-host.ts";
 import { upgradeOf } from "../membership/feature-levels.ts";
 import type { Membership } from "../membership/membership.ts";
-import { currentSettings, groupsOf, replacedBy } from "../system/cluster-metadata.ts";
+import { currentSettings, groupsOf } from "../system/cluster-metadata.ts";
 import { hasMajority } from "./redundancy.ts";
-
-type Voters = Pick<Replica["members"], "voters" | "outgoing">;
+import { awaitsReplicas } from "./succession.ts";
 
 export interface ReadinessDependencies {
   readonly self: NodeId;
@@ -94,36 +93,18 @@ export class ReadinessCheck {
     return isLevelDue ? "the cluster is raising its feature level" : undefined;
   }
 
-  /**
-   * Whether this node succeeds a node that is down, and has yet to take that node's place in a group. A pod
-   * succeeds every node that had its address.
-   */
   #awaitsReplicas(): boolean {
     const { host, membership, self, isUp } = this.#deps;
-    const { metadata } = membership;
-    const own = metadata.nodes[self];
-    const lost: NodeId[] = [];
-    const members = new Set<NodeId>();
-    for (const [id, { state, successor, address }] of Object.entries(metadata.nodes)) {
-      const node = nodeId(id);
-      const isOld = own?.replaces === node || successor === self || address === own?.address;
-      if (isOld && !isUp(node)) lost.push(node);
-      else if (state === "member") members.add(replacedBy(metadata.nodes, node) ?? node);
-    }
-    if (lost.length === 0) return false;
-    // If the lost node was removed before this one joined, its groups may have gone on with fewer voters.
-    const mayFill = !this.#wasReady && own?.state === "member";
-    const awaits = ({ voters, outgoing }: Voters, size: number): boolean =>
-      [voters, outgoing].some(
-        (nodes) =>
-          lost.some((node) => nodes.includes(node)) ||
-          (mayFill && nodes.length > 0 && nodes.length < size && !nodes.includes(self)),
-      );
-    const size = Math.min(members.size, currentSettings(metadata).replicas);
-    return (
-      awaits(host.systemReplica.members, members.size >= 3 ? 3 : 1) ||
-      groupsOf(membership.replicaSets).some(({ current }) => awaits(current, size))
-    );
+    const { metadata, replicaSets } = membership;
+    return awaitsReplicas({
+      self,
+      wasReady: this.#wasReady,
+      nodes: metadata.nodes,
+      isUp,
+      replicas: currentSettings(metadata).replicas,
+      systemGroup: host.systemReplica.members,
+      dataGroups: groupsOf(replicaSets).map(({ current }) => current),
+    });
   }
 
   #lag(): string | undefined {
