@@ -231,6 +231,21 @@ test.each(["transactions", "subscriptions", "watchedKeys"] as const)(
   },
 );
 
+test("a client that subscribes in many steps needs few attempts to displace abandoned transactions", () => {
+  const { connect, pass } = setUp(100);
+  for (let i = 0; i < 388; i++) connect("abandoned", USE.transactions, 1 / 4).holder.awaitsClient = true;
+  pass(STALL_MS_MAX);
+  const sizes = Array.from({ length: 320 }, (_, i) => ((i + 1) * MIB) / 8);
+  const attempt = () => {
+    const { holding } = connect("healthy");
+    const hasSucceeded = sizes.every((bytes) => holding.keep(USE.subscriptions, bytes));
+    holding.close();
+    pass(0);
+    return hasSucceeded;
+  };
+  expect(Array.from({ length: 4 }, attempt)).toEqual([false, false, false, true]);
+});
+
 test("a refusal that subscriptions have caused closes no connection", () => {
   const { connect, closed, pass } = setUp(10);
   connect("subscriber", USE.subscriptions, 5);

@@ -172,7 +172,7 @@ export class MemoryAccount {
     for (const holding of this.#holdings)
       if (holding.stalledMs(runningMs, smallBytes) >= STALL_MS_MAX) stalled.push(holding);
     // The refused client may have wanted more in its following commands, so it gets some room to spare.
-    const roomBytes = Math.max(this.#refusedBytes, LITTLE_SHARE * this.maxBytes);
+    const roomBytes = Math.max(2 * this.#refusedBytes, LITTLE_SHARE * this.maxBytes);
     const keptBytesMax =
       this.#refusedBytes > 0 ? KEPT_SHARE * this.maxBytes - roomBytes : Number.POSITIVE_INFINITY;
     this.#refusedBytes = 0;
