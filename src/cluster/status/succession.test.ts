@@ -1,15 +1,19 @@
 import { expect, test } from "bun:test";
+import { nodeId } from "../../../protocol/ids.ts";
 import { awaitsReplicas } from "./succession.ts";
 
 /** Each letter is a node. The node "s" asks, and has not been ready since its start. */
-function awaits(nodes, { down, system, data }) {
-  const group = (voters) => ({ voters: [...voters], outgoing: [] });
+function awaits(
+  nodes: Record<string, object>,
+  { down, system, data }: Record<"down" | "system" | "data", string>,
+) {
+  const group = (voters: string) => ({ voters: [...voters].map(nodeId), outgoing: [] });
   const entries = Object.entries({ a: {}, b: {}, c: {}, s: {}, ...nodes });
   return awaitsReplicas({
-    self: "s",
+    self: nodeId("s"),
     wasReady: false,
     nodes: Object.fromEntries(
-      entries.map(([id, node]) => [id, { address: id, state: "member", successor: "", ...node }]),
+      entries.map(([id, node]) => [id, { address: id, labels: {}, state: "member", successor: "", ...node }]),
     ),
     isUp: (id) => !down.includes(id),
     replicas: 3,
