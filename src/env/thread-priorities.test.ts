@@ -10,7 +10,7 @@ import { threadCheck } from "./thread-priorities.ts";
 const isLinux = process.platform === "linux";
 
 test.if(isLinux)(
-  "the compiler gets a smaller share of the CPU, and the background thread keeps its",
+  "the compiler and the background thread are scheduled, and keep their shares of the CPU",
   async () => {
     const background = bunBackground();
     try {
@@ -27,7 +27,7 @@ test.if(isLinux)(
         threadCheck(note)();
         return added.has("JITWorker");
       });
-      expect(Object.fromEntries(added)).toEqual({ Worker: 0, JITWorker: 10 });
+      expect(Object.fromEntries(added)).toEqual({ Worker: 0, JITWorker: 0 });
     } finally {
       await background.close();
     }

@@ -4,17 +4,14 @@
  *
  * These threads get longer slices than the default. Since Linux 6.12, a thread that wakes up preempts one
  * with longer slices, and both keep their shares of the CPU. So a busy machine cannot starve compactions.
- * Only the compiler also gets a smaller share.
+ * A smaller share would also delay failovers: a killed process keeps its sockets until its last thread ends.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { getPriority } from "node:os";
 import { type ScheduleThread, scheduleThread } from "./system-calls.ts";
 
-/** What is added to a thread's nice value, by the name that Bun gives the thread. */
-const NICENESS: ReadonlyMap<string, number> = new Map([
-  ["Worker", 0],
-  ["JITWorker", 10],
-]);
+/** Bun's names for the background thread and the compiler's threads. */
+const THREAD_NAMES: readonly string[] = ["Worker", "JITWorker"];
 /** The default is at most 3 ms. */
 const SLICE_MS = 4;
 /** The runtime ends idle threads and starts new ones. */
@@ -32,8 +29,8 @@ export function threadCheck(schedule: ScheduleThread): () => void {
     try {
       const threads = new Set(readdirSync("/proc/self/task"));
       for (const thread of threads.difference(known)) {
-        const niceness = NICENESS.get(readFileSync(`/proc/self/task/${thread}/comm`, "latin1").trimEnd());
-        if (niceness !== undefined) schedule(Number(thread), getPriority() + niceness, SLICE_MS);
+        const name = readFileSync(`/proc/self/task/${thread}/comm`, "latin1").trimEnd();
+        if (THREAD_NAMES.includes(name)) schedule(Number(thread), getPriority(), SLICE_MS);
       }
       known = threads;
     } catch {
