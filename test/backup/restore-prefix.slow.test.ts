@@ -926,9 +926,14 @@ test("a second run completes an interrupted one across a failover, and a large k
     const done = await client.command<number>(["DBSIZE"]);
     expect(done).toBeWithin(1, count);
     const leader = await cluster.busiestLeader();
-    const failing = restoreJobThat(() => void leader.kill("SIGKILL"));
+    // Otherwise the remaining keys may all belong to a group that keeps its leader.
+    for (const shard of (await client.topology()).groups!) await client.transferLeader(leader.id, { shard });
+    let exit: Promise<unknown> | undefined;
+    const failing = restoreJobThat(() => {
+      exit = leader.kill("SIGKILL");
+    });
     expect(await restored(store, client, options, failing)).toMatchObject({ replace: done, written: count });
-    expect(leader.isAlive).toBe(false);
+    expect(await exit).toMatchObject({ signal: "SIGKILL" });
     const entries = await Array.fromAsync(client.scan({ prefix: "" }));
     expect(entries.filter(({ key, value }) => fromUtf8(key) === `in:${fromUtf8(value)}`)).toHaveLength(count);
 

@@ -175,12 +175,12 @@ test("a restore survives a node's death, stays interrupted across a restart, and
     await eventually("n1 is ready", async () => (await fetch(`${http}/readyz`)).ok);
 
     const leader = await cluster.busiestLeader();
-    await restore(
-      store,
-      client,
-      restoreJobThat(() => void leader.kill("SIGKILL")),
-    );
-    expect(leader.isAlive).toBe(false);
+    let exit: Promise<unknown> | undefined;
+    const failing = restoreJobThat(() => {
+      exit = leader.kill("SIGKILL");
+    });
+    await restore(store, client, failing);
+    expect(await exit).toMatchObject({ signal: "SIGKILL" });
     await expectFiller(await cluster.connect({ user: "admin", password: "new" }));
     const reader = await cluster.connect({ user: "reader", password: "secret" });
     expect(await reader.getText("filler:1")).toBe(FILLER.value);
