@@ -216,5 +216,7 @@ test("the leadership stays if a second stall of all disks catches only the leade
     await holdSyncs(cluster, cluster.machines, 1_500);
     await cluster.pass(500);
     await holdSyncs(cluster, [cluster.leader], 1_500);
+    // The leader may miss the next shared stall. Two of its own in a row would show that its disk is slow.
+    await cluster.pass(4_000);
   });
 });
