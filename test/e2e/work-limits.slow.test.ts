@@ -156,7 +156,9 @@ describe("three nodes", () => {
 
 // One node, because a change of leader would restart the reads while their memory is still in use.
 test("clients that do not read their unions share a bounded amount of memory", async () => {
-  await withCluster({ nodes: 1, shards: "default", flags: LONG_REQUESTS }, async ({ nodes: [node] }) => {
+  // The bound is a share of the node's memory, which by default depends on the machine.
+  const flags = [...LONG_REQUESTS, "--memory-mib", "1024"];
+  await withCluster({ nodes: 1, shards: "default", flags }, async ({ nodes: [node] }) => {
     using writer = await RespClient.connect(node!.port);
     for (const n of numbers(40)) expect(await writer.call("SADD", "big", n.padEnd(MIB, "x"))).toBe(":1");
     const clients = await Promise.all(numbers(12).map(() => RespClient.connect(node!.port)));
