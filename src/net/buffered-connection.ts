@@ -61,6 +61,8 @@ export interface ConnectionProtocol {
   handleNext(): boolean;
   /** Charges the state that the connection keeps between requests, such as subscriptions. */
   chargeState?(): void;
+  /** Frees the tables that an earlier burst of requests has enlarged. Called with each sweep. */
+  trim(): void;
   /** Dispatches the requests that `handleNext` has queued. Called when no further request can be handled. */
   sendQueued?(): void;
   /** Called after the output was handed to the socket, which may have queued a part of it. */
@@ -298,6 +300,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     // After `finish`, the last replies stay in memory until the client has read them.
     this.#charge();
     if (this.#phase === "closed") return;
+    this.#protocol.trim();
     if (this.#isPaused) this.#reviewPause();
     const isSkipping = this.#needsBytes && this.#protocol.input.isSkipping;
     const progressBytes = this.#isPaused ? 0 : isSkipping ? this.receivedBytes : this.#unfinishedBytes;

@@ -36,6 +36,10 @@ export interface ServerLimits {
   readonly accountBytes: number;
   /** Bytes of the writes that all clients have in flight; see `WriteGate`. */
   readonly writeBytesMax: number;
+  /** While the reads of all clients name fewer keys than this, no `ReadWindow` is full. */
+  readonly crowdedReadKeys: number;
+  /** Redis protocol: pipelined steps that all clients have at the coordinator; see `GuestGate`. */
+  readonly guestStepsMax: number;
   /** Requests in flight on one client connection. Beyond it, the node stops reading from the connection. */
   readonly requestsInFlightMax: number;
   /**
@@ -121,6 +125,8 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   stalledRequestMsMax: 30_000,
   accountBytes: 2048 * MIB,
   writeBytesMax: WRITE_BYTES_MAX,
+  crowdedReadKeys: 1024,
+  guestStepsMax: 512,
   requestsInFlightMax: 1024,
   replyBytesPause: 1 * MIB,
   readAheadBytesMax: 512 * MIB,

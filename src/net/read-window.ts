@@ -1,8 +1,6 @@
 import type { Clock } from "../env/env.ts";
 import type { FlushQueue } from "./flush-queue.ts";
 
-/** While the node reads fewer keys than this, no connection is limited. */
-const CROWDED_KEYS = 1024;
 /** A connection may always read this many keys at a time. */
 const KEYS_MIN = 4;
 const PERIOD_MS = 250;
@@ -19,6 +17,7 @@ const PERIOD_MS = 250;
 export class ReadWindow {
   readonly #node: FlushQueue["reads"];
   readonly #clock: Pick<Clock, "nowMs">;
+  readonly #crowdedKeys: number;
   #keys = 0;
   #isClosed = false;
   #periodStartMs = Number.NEGATIVE_INFINITY;
@@ -26,14 +25,15 @@ export class ReadWindow {
   #current = 0;
   #previous = 0;
 
-  constructor(node: FlushQueue["reads"], clock: Pick<Clock, "nowMs">) {
+  constructor(node: FlushQueue["reads"], clock: Pick<Clock, "nowMs">, crowdedKeys: number) {
+    this.#crowdedKeys = crowdedKeys;
     this.#node = node;
     this.#clock = clock;
   }
 
   /** Whether the connection must wait for a reply. If so, it has a read in flight. */
   get isFull(): boolean {
-    if (this.#keys < KEYS_MIN || this.#node.keys < CROWDED_KEYS) return false;
+    if (this.#keys < KEYS_MIN || this.#node.keys < this.#crowdedKeys) return false;
     const nowMs = this.#clock.nowMs();
     const elapsedMs = nowMs - this.#periodStartMs;
     if (elapsedMs >= PERIOD_MS) {

@@ -59,6 +59,10 @@ export class WriteGate {
     this.#turn = new TurnClock(clock);
   }
 
+  get bytesInFlight(): number {
+    return this.#bytes;
+  }
+
   get waiting(): number {
     return this.#waiting.size;
   }

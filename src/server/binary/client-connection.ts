@@ -147,7 +147,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#deferred = new DeferredReads(this.connection.memory, this.connection.resume);
     const { access, clock, limits } = parts;
     this.#identity = new ClientIdentity(access, connection, clock, limits, false);
-    this.#window = new ReadWindow(flushQueue.reads, clock);
+    this.#window = new ReadWindow(flushQueue.reads, clock, limits.crowdedReadKeys);
   }
 
   get isBlocked(): boolean {
@@ -177,6 +177,13 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     return this.#identity.verdict(nowMs);
   }
 
+  trim(): void {
+    if (this.#ids.length <= 1 || this.#freeSlots.length < this.#ids.length) return;
+    const sizes = [this.#writeBytes, this.#windowKeys, this.#chargedBytes];
+    for (const table of [this.#ids, this.#reads, this.#samples, this.#admittedMs, this.#freeSlots, ...sizes])
+      table.length = 0;
+  }
+
   quit(): void {
     this.#blocked = undefined;
     this.connection.quit();
@@ -195,7 +202,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
 
   /** `slot` is the request's index in `#ids`, which holds the id that the client chose. */
   reply(slot: number, response: ClientResponse): void {
-    if (this.#ids[slot] === ANSWERED) return;
+    if ((this.#ids[slot] ?? ANSWERED) === ANSWERED) return;
     const read = this.#reads[slot];
     if (read !== undefined) {
       const isRepeated = this.#deferred.answered(slot);

@@ -1,6 +1,3 @@
-/** The steps in flight. A larger batch is sent when no other one is in flight. */
-const STEPS_MAX = 512;
-
 /**
  * Bounds the pipelined steps that the connections of a node have at the coordinator. With `--pipeline-order
  * connection`, every pipeline may go there. Without a bound, they would fill the coordinator's queue and hold
@@ -10,11 +7,19 @@ const STEPS_MAX = 512;
 export class GuestGate {
   readonly #later: (callback: () => void) => void;
   readonly #waiting: { readonly steps: number; readonly send: (isDelayed: boolean) => void }[] = [];
+  readonly #stepsMax: number;
   #steps = 0;
   #hasSeenOutage = false;
 
-  constructor(later: (callback: () => void) => void) {
+  /** A batch of more than `stepsMax` steps is sent when no other one is in flight. */
+  constructor(later: (callback: () => void) => void, stepsMax: number) {
     this.#later = later;
+    this.#stepsMax = stepsMax;
+  }
+
+  /** The steps that are in flight or waiting. */
+  get steps(): number {
+    return this.#waiting.reduce((sum, { steps }) => sum + steps, this.#steps);
   }
 
   /** Calls `send` when there is room. `isDelayed` is true after an outage. Call `leave` at the response. */
@@ -35,7 +40,7 @@ export class GuestGate {
     const isDelayed = this.#hasSeenOutage;
     this.#hasSeenOutage = false;
     for (let next = this.#waiting[0]; next !== undefined; next = this.#waiting[0]) {
-      if (!isDelayed && this.#steps > 0 && this.#steps + next.steps > STEPS_MAX) return;
+      if (!isDelayed && this.#steps > 0 && this.#steps + next.steps > this.#stepsMax) return;
       this.#waiting.shift();
       this.#steps += next.steps;
       next.send(isDelayed);
