@@ -99,6 +99,12 @@ test("a cluster that lost its majority is recovered, with every write that a sur
     await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "lost-majority" });
 });
 
+test("with tiny windows and little memory, every client gets its replies, and every gate ends empty", async () => {
+  const seed = testSeed("gates");
+  for (let at = 0; at < rounds(8, 30); at++)
+    await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "gates" });
+});
+
 test("job queues lose no element under random faults, and blocked workers learn their outcomes", async () => {
   const seed = testSeed("queues");
   let pops = 0;

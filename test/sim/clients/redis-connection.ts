@@ -52,7 +52,7 @@ export class RedisConnection implements ConnectionHandler {
   ): Promise<readonly (Reply | typeof NO_REPLY)[]> {
     if (this.#connection === undefined) return commands.map(() => NO_REPLY);
     const { random, timeoutMsMax = TIMEOUT_MS_MAX } = this.#options;
-    this.#connection.send(new Uint8Array(Buffer.from(commands.map(encode).join(""))));
+    this.#connection.send(new Uint8Array(Buffer.from(commands.map(encodeCommand).join(""))));
     timeoutMs ??= random.float() * (random.below(24) === 0 ? SHORT_TIMEOUT_MS_MAX : timeoutMsMax);
     return await this.#expect(commands.length, timeoutMs);
   }
@@ -126,6 +126,6 @@ export class RedisConnection implements ConnectionHandler {
   }
 }
 
-function encode(words: readonly string[]): string {
+export function encodeCommand(words: readonly string[]): string {
   return `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join("")}`;
 }

@@ -4,6 +4,10 @@
  * `detecting-tests.ts`. Disks are cold only with `--cold`.
  */
 export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
+  "--scenario gates --nodes 1 --clients 60": [
+    "oldest-read-waits-for-the-window",
+    "reply-queue-never-shrinks",
+  ],
   "--scenario writes": [
     "vote-sent-before-durable",
     "leader-counts-itself-before-its-sync",

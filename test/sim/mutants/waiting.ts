@@ -16,5 +16,12 @@ export const WAITING_MUTANTS: readonly Mutant[] = [
     "if (this.#heldBytes > 0 && this.#heldBytes + bytes > this.#deps.limits.bytesMax) {",
     "if (this.#heldBytes < 0) {",
   ),
+  mutant(
+    "oldest-read-waits-for-the-window",
+    "src/server/redis/connection/scheduler.ts",
+    "isQuery && pending !== this.#queue[0] && ",
+    "isQuery && ",
+  ),
+  mutant("reply-queue-never-shrinks", "src/net/buffered-connection.ts", "    this.#protocol.trim();\n", ""),
   mutant("forwarded-bytes-are-never-released", FORWARDER, "    this.#heldBytes -= pending.bytes;\n", ""),
 ];

@@ -221,6 +221,7 @@ const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
   writes: [],
   queues: [],
   "lost-majority": [],
+  gates: [],
 };
 
 /** The collections of a client fit into this many round trips of a snapshot stream. */
@@ -232,7 +233,8 @@ const SPARSE_NODES = 4;
 /** How a scenario changes the drawn profile. */
 const PROFILE_CHANGES: Readonly<Record<Scenario, (random: Random, drawn: Profile) => Partial<Profile>>> = {
   any: () => ({}),
-  // It has a simulation of its own.
+  // These two have simulations of their own.
+  gates: () => ({}),
   "lost-majority": () => ({}),
   splits: drawSplits,
   transactions: drawTransactions,

@@ -17,6 +17,7 @@ import { memberAt } from "../../../src/settings/config.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { shardOf } from "../clients/keys.ts";
 import type { SimulationOptions } from "../runs/options.ts";
+import { runScript } from "../runs/scripted-run.ts";
 import { Trace } from "../runs/trace.ts";
 import type { RunResult } from "../simulation.ts";
 import { SimulatedMachine } from "../world/machine.ts";
@@ -42,8 +43,6 @@ const LOSS_MS_MAX = 40;
 const OPERATIONS_MAX = 40;
 const CRASHES_MAX = 3;
 const ENTRIES_MAX = 1000;
-/** Longest simulated duration of a run. */
-const RUN_MS_MAX = 120_000;
 
 export async function loseMajority(
   options: SimulationOptions,
@@ -99,35 +98,10 @@ class LostMajority {
   }
 
   async run(): Promise<RunResult> {
-    let problem: string | undefined;
-    let isDone = false;
-    this.#script().then(
-      () => {
-        isDone = true;
-      },
-      (error: Error) => {
-        problem = error.message;
-      },
-    );
-    while (!isDone && problem === undefined) {
-      if (this.#clock.nowMs() > RUN_MS_MAX) problem = "the cluster was not recovered in time";
-      problem ??= this.#machines.flatMap(({ failures }) => failures)[0];
-      await this.#clock.step();
-    }
-    return {
-      seed: this.#seed,
-      ok: problem === undefined,
-      trace: this.#trace.hash,
-      events: this.#trace.events,
-      simulatedS: Math.round(this.#clock.nowMs()) / 1000,
-      faults: { diskloss: 1, crash: this.#crashes },
-      problem,
-      lastEvents: this.#trace.last,
-      operations: this.#written.length,
-      snapshots: 0,
-      planned: 0,
-      profile: undefined,
-    };
+    const world = { seed: this.#seed, clock: this.#clock, trace: this.#trace, machines: this.#machines };
+    const overdue = () => "the cluster was not recovered in time";
+    const result = await runScript({ ...world, overdue }, this.#script());
+    return { ...result, faults: { diskloss: 1, crash: this.#crashes }, operations: this.#written.length };
   }
 
   async #script(): Promise<void> {

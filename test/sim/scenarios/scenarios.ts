@@ -68,6 +68,8 @@ export const SCENARIOS = [
    * reach their sockets.
    */
   "queues",
+  /** Clients send slowly, read late or leave, on healthy nodes with tiny windows and little memory. */
+  "gates",
 ] as const;
 
 /**

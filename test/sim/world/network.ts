@@ -117,6 +117,10 @@ export class MemoryNetwork {
     if (how === "powerless") this.#processes.delete(host);
   }
 
+  listenerAt(address: string): ConnectionHandler | undefined {
+    return this.#listeners.get(address)?.handler;
+  }
+
   /** Whether a machine has power, and so answers packets. */
   isUp(host: string): boolean {
     return this.#processes.has(host);
