@@ -234,9 +234,14 @@ export class MemoryAccount {
   /** See `Holding.close`. */
   remove(holding: Holding): void {
     this.#holdings.delete(holding);
+  }
+
+  /** See `Holding.abandon`. */
+  leaveLine(holding: Holding): void {
     for (const [resume, waiter] of holding.waiting > 0 ? this.#line : []) {
       if (waiter.holding !== holding) continue;
       this.#line.delete(resume);
+      holding.waiting--;
       this.#clock.endOfTurn(resume);
     }
     if (holding === this.#borrower) this.#borrower = undefined;
@@ -297,6 +302,8 @@ export class Holding {
   waiting = 0;
   /** Whether the client has sent and read nothing between the last two sweeps. */
   isIdle = false;
+  /** Whether the client is gone. Its replies are dropped, so its requests do not wait for memory. */
+  isAbandoned = false;
   isClosed = false;
   readonly #bytes = new Float64Array(USE_NAMES.length);
   /** The running time of the last sweep at which the client was not stalled, or else of its first sweep. */
@@ -355,13 +362,13 @@ export class Holding {
   /** Whether `bytes` more may be charged now. */
   fits(bytes: number): boolean {
     const { account } = this;
-    if (account.hasRoom(this, bytes) || this.isClosed) return true;
+    if (account.hasRoom(this, bytes) || this.isAbandoned) return true;
     return Math.max(bytes, this.#bytes[USE.replies]!) <= account.smallBytes;
   }
 
   /**
    * Like `fits`, but joins the line if the answer is no. When its turn has come, `resume` must request again
-   * and charge the bytes before it returns. After `close`, it is called at the end of the turn, and
+   * and charge the bytes before it returns. After `abandon`, it is called at the end of the turn, and
    * everything fits.
    */
   request(bytes: number, resume: () => void): boolean {
@@ -399,10 +406,17 @@ export class Holding {
     return runningMs - this.#progressMs;
   }
 
+  /** Leaves the line for good, but keeps the charges. */
+  abandon(): void {
+    this.isAbandoned = true;
+    this.account.leaveLine(this);
+  }
+
   /** Releases everything, and leaves the line. */
   close(): void {
     for (const name of USE_NAMES) this.set(USE[name], 0);
     this.isClosed = true;
+    this.abandon();
     this.account.remove(this);
   }
 }

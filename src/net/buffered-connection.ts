@@ -44,9 +44,7 @@ export interface ConnectionProtocol {
    * grown by `ROW_MS_MAX`.
    */
   readonly measuredMs?: number;
-  /**
-   * Whether further requests have to wait: too many are in flight, or too many bytes of replies are unread.
-   */
+  /** Whether further requests have to wait for those in flight. */
   isBusy(): boolean;
   /** Throws `ProtocolError` if `input` holds more bytes than this client is allowed to send. */
   checkInput(): void;
@@ -74,6 +72,8 @@ export interface ConnectionProtocol {
    * request begins.
    */
   refuse(error: ProtocolError): void;
+  /** Called when the client has reset the connection. Returns whether its received requests still run. */
+  outlivesClient?(): boolean;
   closed(): void;
 }
 
@@ -120,6 +120,8 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
    * side, the client may still read replies.
    */
   hasLeft = false;
+  /** Whether the node has closed the connection with `disconnect`. No waiting request may start then. */
+  isDisconnected = false;
   receivedBytes = 0;
   writeBytes = 0;
   extraBytes = 0;
@@ -140,6 +142,8 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
    * answered.
    */
   #phase: "open" | "ending" | "quitting" | "closed" = "open";
+  /** Set while the connection has no socket, and runs its remaining requests without replies. */
+  #onDone: (() => void) | undefined;
   #isQueued = false;
   #isHandling = false;
   #isPaused = false;
@@ -184,13 +188,14 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     return this.#phase === "open";
   }
 
+  /** Whether no further reply can reach the client. */
   get isClosed(): boolean {
-    return this.#phase === "closed";
+    return this.#phase === "closed" || this.#onDone !== undefined;
   }
 
   /** Bytes of replies that wait for the operating system to take them. */
   get queuedBytes(): number {
-    return this.#connection.queuedBytes;
+    return this.#onDone === undefined ? this.#connection.queuedBytes : 0;
   }
 
   get sentBytes(): number {
@@ -205,7 +210,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
 
   /** Bytes of replies that the client has not read, those in `output` included. */
   get unreadBytes(): number {
-    return this.output.length + this.#connection.queuedBytes;
+    return this.output.length + this.queuedBytes;
   }
 
   /** With more bytes of replies waiting, the connection produces no further ones. */
@@ -215,10 +220,9 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     return account.isShort ? Math.min(account.smallBytes, replyBytesPause) : replyBytesPause;
   }
 
-  /** Whether so many sent bytes are unread that no further request should be handled now. */
+  /** Whether the client has so much to read that no request may start, and no long reply may continue. */
   get isCongested(): boolean {
-    const { queuedBytes } = this;
-    return queuedBytes > 0 && queuedBytes > this.replyBytesPause;
+    return !this.isClosed && this.unreadBytes > this.replyBytesPause;
   }
 
   get movedBytes(): number {
@@ -289,6 +293,17 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.#handleRequests();
   }
 
+  outlive(onDone: () => void): boolean {
+    const protocol = this.#protocol;
+    if (this.isClosed || (protocol.isIdle && protocol.input.bufferedBytes === 0)) return false;
+    this.#onDone = onDone;
+    this.hasLeft = true;
+    if (!protocol.outlivesClient?.()) return false;
+    this.memory.abandon();
+    this.stop();
+    return true;
+  }
+
   closed(): void {
     this.#close();
     this.#buffers.close();
@@ -299,7 +314,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   sweep(nowMs: number): void {
     // After `finish`, the last replies stay in memory until the client has read them.
     this.#charge();
-    if (this.#phase === "closed") return;
+    if (this.isClosed) return;
     this.#protocol.trim();
     if (this.#isPaused) this.#reviewPause();
     const isSkipping = this.#needsBytes && this.#protocol.input.isSkipping;
@@ -344,6 +359,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
    * once if it is large.
    */
   written(): void {
+    if (this.#phase === "closed") return;
     this.queueFlush();
     const { account } = this.memory;
     if (this.output.length >= (account.isShort ? account.smallBytes : SEND_AT_BYTES)) this.#send();
@@ -390,7 +406,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   finish(): void {
     this.#send();
     // `#send` may have closed the connection already, because the client has left too many bytes unread.
-    if (this.isClosed) return;
+    if (this.#phase === "closed") return;
     this.#close();
     this.#connection.finish();
   }
@@ -398,12 +414,14 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   /** Closes the connection at once. Replies that the client has not read are lost. */
   disconnect(reason: string): void {
     this.#logEnd(reason);
+    this.isDisconnected = true;
     this.#close();
     this.#buffers.close();
     this.#connection.destroy();
   }
 
   #close(): void {
+    if (this.#onDone !== undefined && this.#phase !== "closed") this.#env.clock.endOfTurn(this.#onDone);
     this.#phase = "closed";
     this.hasLeft = true;
     this.#flushQueue.writes.closed(this);
@@ -455,7 +473,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
 
   #isBusy(): boolean {
     const protocol = this.#protocol;
-    if (protocol.isBusy() || this.#flushQueue.writes.holds(this)) return true;
+    if (protocol.isBusy() || this.isCongested || this.#flushQueue.writes.holds(this)) return true;
     // A request that was read has its memory already. A blocking command would not release any.
     return this.#buffers.isBusy && !protocol.isBlocked && !protocol.isWaiting;
   }
@@ -517,10 +535,10 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
 
   #send(): void {
     if (this.output.length === 0) return;
-    this.#backpressure.send(this.output.view());
+    if (this.#onDone === undefined) this.#backpressure.send(this.output.view());
     this.output.reset();
     this.#chargeOutput();
-    if (this.#connection.queuedBytes > this.#limits.replyBytesMax) {
+    if (this.queuedBytes > this.#limits.replyBytesMax) {
       this.disconnect(this.#backpressure.verdict() ?? "too many bytes of replies wait to be read");
     }
     this.#protocol.sent?.();

@@ -10,6 +10,11 @@ export interface ServerConnection {
   drained(): void;
   /** The other side will send no more, and may still read. */
   ended(): void;
+  /**
+   * The socket is gone. Returns `true` if received requests still have to run. The server then keeps the
+   * connection until `onDone` is called.
+   */
+  outlive?(onDone: () => void): boolean;
   /** The connection is gone. */
   closed(): void;
   /** Checks deadlines. The server calls it every `sweepMs`. */

@@ -163,9 +163,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     return (
       this.#inFlight - this.#watching >= limits.requestsInFlightMax ||
       this.#identity.isChecking ||
-      this.connection.output.length > limits.replyBytesPause ||
-      !this.#deferred.isEmpty ||
-      this.connection.isCongested
+      !this.#deferred.isEmpty
     );
   }
 

@@ -21,6 +21,7 @@ function connect(level: number = THIS_PROGRAM.featureLevel) {
   const events: string[] = [];
   const scheduler = new Scheduler(client, window, {
     publish: () => events.push("published"),
+    holds: () => false,
     skip: ({ command }) => events.push(`${command.name} skipped`),
   });
   const enqueue = (text: string): PendingCommand => {

@@ -89,8 +89,8 @@ export class ScatterGather implements ReplySink {
       this.#bytes += bytes;
       this.#largestBytes = Math.max(this.#largestBytes, bytes);
       // Nothing pays for the reply of a client that is gone.
-      const { isClosed, account } = this.#context.memory;
-      if (!this.#context.reserve(bytes) || (isClosed && this.#bytes > account.smallBytes))
+      const { isAbandoned, account } = this.#context.memory;
+      if (!this.#context.reserve(bytes) || (isAbandoned && this.#bytes > account.smallBytes))
         this.#error = this.#context.tooManyBytes + (advice ? `; ${advice}` : "");
     } catch (error) {
       // The command must still end in `#finish`, which releases the reserved bytes.
