@@ -102,6 +102,8 @@ export const pageCacheCalls: () => PageCacheCalls | undefined = binding(LINUX_LI
 const SOL_SOCKET = 1;
 const SO_SNDBUF = 7;
 const SO_RCVBUF = 8;
+const IPPROTO_TCP = 6;
+const TCP_NOTSENT_LOWAT = 25;
 
 const setsockopt = binding(
   LINUX_LIBRARIES,
@@ -115,6 +117,12 @@ export function limitBuffers(descriptor: number, bytes: number): void {
   const value = Int32Array.of(bytes);
   for (const option of [SO_SNDBUF, SO_RCVBUF])
     setsockopt()?.(descriptor, SOL_SOCKET, option, value, value.byteLength);
+}
+
+/** Makes a socket refuse writes while it holds `bytes` that it has not sent. Linux only. */
+export function limitUnsent(descriptor: number, bytes: number): void {
+  const value = Int32Array.of(bytes);
+  setsockopt()?.(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, value, value.byteLength);
 }
 
 const AF_UNIX = 1;

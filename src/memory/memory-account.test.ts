@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { memoryAccount } from "../../test/support/memory-account.ts";
 import { nextRandom } from "../../test/support/seed.ts";
+import type { Need } from "./holding.ts";
 import { STALL_MS_MAX } from "./memory-account.ts";
 import { USE, type Use } from "./uses.ts";
 
@@ -17,6 +18,7 @@ function setUp(maxMib: number) {
       movedBytes: 0,
       queuedBytes: 0,
       awaitsClient: false,
+      awaitsData: false,
       disconnect() {
         closed.push(name);
         holder.queuedBytes = 0;
@@ -25,9 +27,9 @@ function setUp(maxMib: number) {
     };
     const holding = account.open(holder);
     holding.add(use, mib * MIB);
-    const ask = (bytes: number) => {
+    const ask = (bytes: number, need?: Need) => {
       const attempt = () => {
-        if (!holding.request(bytes, attempt)) return;
+        if (!holding.request(bytes, attempt, need)) return;
         holding.add(USE.requests, bytes);
         granted.push(name);
       };
@@ -114,6 +116,40 @@ test("requests that grow in steps all finish, within the account and one largest
     if (account.usedBytes > (8 + STEPS_MAX) * MIB) throw new Error(`${account.usedBytes} bytes are in use`);
   }
   expect([account.usedBytes, account.waiting]).toEqual([0, 0]);
+});
+
+test.each([0.3, 1, 3, 8])(
+  "any number of slow uploads of %d MiB leave room for smaller ones, and for a reply",
+  (mib) => {
+    const { account, connect, granted, endTurn } = setUp(109);
+    for (let i = 0; i < 500; i++) connect("slow").ask(Math.floor(mib * MIB), "upload");
+    endTurn();
+    granted.length = 0;
+    connect("smaller").ask(Math.floor((mib * MIB) / 3), "upload");
+    const [first, second] = [connect("first"), connect("second")];
+    for (const reader of [first, second]) reader.ask(8 * MIB);
+    endTurn();
+    expect(granted).toEqual(["smaller", "first"]);
+    first.finish();
+    endTurn();
+    expect(granted).toEqual(["smaller", "first", "second"]);
+    expect(account.usedBytes).toBeLessThan((109 * (1 + 3 / 16) + mib) * MIB);
+  },
+);
+
+test("clients that wait for data are closed only while they hold more than half of the account", () => {
+  const { connect, closed, pass } = setUp(20);
+  for (const [name, mib] of Object.entries({ small: 1, large: 9, medium: 8 }))
+    connect(name, USE.requests, mib).holder.awaitsData = true;
+  connect("waiter").ask(30 * MIB);
+  pass(3 * STALL_MS_MAX);
+  expect(closed).toEqual(["large"]);
+});
+
+test("a client that is alone may subscribe in steps until it fills the account", () => {
+  const { holding } = setUp(8).connect("subscriber");
+  const sizes = [1, 2, 4, 6, 8, 9];
+  expect(sizes.filter((mib) => !holding.keep(USE.subscriptions, mib * MIB))).toEqual([9]);
 });
 
 test("stalled clients are closed after ten seconds, largest first, and only as many as needed", () => {

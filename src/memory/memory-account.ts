@@ -6,7 +6,8 @@
  * Charges never fail, because they record memory that is already in use. The account bounds the total in
  * four ways:
  *
- * - Large requests and replies wait in one line until there is room. Small ones never wait.
+ * - Large requests and replies wait in one line until there is room. Small ones never wait, and
+ *   those that fit into a `Reserve` pass the line.
  * - Partly served requests may fill the account and then wait for each other. So the first in line may
  *   borrow beyond the limit, one holding at a time, until its request is finished.
  * - State that stays for as long as a client likes, such as a subscription, is refused if it does not fit.
@@ -16,25 +17,39 @@
 import type { Clock } from "../env/env.ts";
 import { countGarbage } from "../lib/garbage.ts";
 import { RunningTime } from "../lib/running-time.ts";
+import { type Holder, Holding, type Need } from "./holding.ts";
+import { Reserve } from "./reserve.ts";
 import { USE, USE_NAMES, type Use, type UseName } from "./uses.ts";
 
 const KIB = 1024;
 /** The range of `smallBytes`. An unauthenticated client may send no more than the minimum. */
 const SMALL_BYTES_MAX = 64 * KIB;
 const SMALL_BYTES_MIN = 16 * KIB;
-/** A client makes progress if it sends or reads `PROGRESS_BYTES` within `STALL_MS_MAX`. */
+/** A client that makes no progress for this long may be closed. */
 export const STALL_MS_MAX = 10_000;
-const PROGRESS_BYTES = 64 * KIB;
 /** A longer time between two sweeps is a stall of this node, for which no client is to blame. */
 const SWEEP_GAP_MS_MAX = 1000;
 /** Subscribers that fall behind keep this share of the account, even if it is empty. */
 const MESSAGES_SHARE = 1 / 4;
 /** Subscriptions and the like are refused beyond this share of the account: see `mayKeep`. */
 const KEPT_SHARE = 1 / 2;
-/** While clients keep less than this share of the account, one more may keep any amount. */
+/** While clients keep less than this share of the account, one more may fill the account. */
 const LITTLE_SHARE = 1 / 8;
 /** Pipelines that are read ahead may take this share of the account, even if it is empty. */
 const READ_AHEAD_SHARE = 1 / 2;
+/** Clients that only wait for data are not closed while together they hold less than this share. */
+const BLOCKED_SHARE = 1 / 2;
+/**
+ * Replies have a reserve of their own, so that no slow upload delays them. The largest value fits into it.
+ */
+const REPLY_RESERVE_SHARE = 1 / 8;
+const UPLOAD_RESERVE_SHARE = 1 / 16;
+
+interface Waiter {
+  readonly holding: Holding;
+  readonly bytes: number;
+  readonly need: Need;
+}
 
 export interface MemoryAccountOptions {
   readonly maxBytes: number;
@@ -42,22 +57,9 @@ export interface MemoryAccountOptions {
   readonly overdraftBytes: number;
 }
 
-/** The connection that owns a holding. */
-export interface Holder {
-  /** All bytes that the client has sent and read so far. */
-  readonly movedBytes: number;
-  /** The replies and messages that the operating system has refused, because the client has not read. */
-  readonly queuedBytes: number;
-  /** Whether the next step is the client's: to send more, or to read. */
-  readonly awaitsClient: boolean;
-  /** Called when a request of the holding has joined the line. */
-  onWait?(): void;
-  /** Logs the reason, and closes the connection and its holding at once. */
-  disconnect(reason: string): void;
-}
-
 export class MemoryAccount {
   readonly maxBytes: number;
+  readonly reserves: Readonly<Record<Need, Reserve>>;
   usedBytes = 0;
   /** How many requests had to wait for memory, and how many connections were closed to free some. */
   waits = 0;
@@ -69,7 +71,7 @@ export class MemoryAccount {
   readonly #bytes = new Float64Array(USE_NAMES.length);
   readonly #holdings = new Set<Holding>();
   /** The waiting requests in the order of their arrival, by the function that resumes each. */
-  readonly #line = new Map<() => void, { readonly holding: Holding; readonly bytes: number }>();
+  readonly #line = new Map<() => void, Waiter>();
   #borrower: Holding | undefined;
   /** The holding whose turn it is, while it resumes. */
   #resumed: Holding | undefined;
@@ -83,6 +85,10 @@ export class MemoryAccount {
     this.#clock = clock;
     this.#options = options;
     this.maxBytes = options.maxBytes;
+    this.reserves = {
+      upload: new Reserve(UPLOAD_RESERVE_SHARE * this.maxBytes),
+      reply: new Reserve(REPLY_RESERVE_SHARE * this.maxBytes),
+    };
   }
 
   /** Whether connections should keep as little as they can. */
@@ -178,9 +184,15 @@ export class MemoryAccount {
     this.#refusedBytes = 0;
     let wantedBytes = 0;
     for (const { bytes } of this.#line.values()) wantedBytes += bytes;
+    let blockedBytes = 0;
+    for (const { holder, heldBytes } of stalled) if (!holder.awaitsClient) blockedBytes += heldBytes;
     for (const holding of stalled.sort((a, b) => b.heldBytes - a.heldBytes)) {
       const causesRefusals = holding.transactionBytes > smallBytes && this.keptBytes > keptBytesMax;
       if (!causesRefusals && this.usedBytes + wantedBytes <= this.maxBytes) continue;
+      if (!holding.holder.awaitsClient) {
+        if (blockedBytes <= BLOCKED_SHARE * this.maxBytes) continue;
+        blockedBytes -= holding.heldBytes;
+      }
       const fault = `holds ${holding.heldBytes} bytes, and has made no progress for ${STALL_MS_MAX / 1000} s`;
       this.#disconnect(holding, fault);
     }
@@ -202,11 +214,13 @@ export class MemoryAccount {
   mayKeep(use: Use, ownBytes: number, bytes: number): boolean {
     if (bytes <= this.smallBytes) return true;
     const { maxBytes } = this;
-    // A stalled transaction is ended by closing its connection, so transactions may fill the whole account.
-    const fitsWith = (keptBytes: number): boolean =>
-      use === USE.transactions
-        ? keptBytes < maxBytes || keptBytes - ownBytes < LITTLE_SHARE * maxBytes
-        : keptBytes - ownBytes + bytes <= KEPT_SHARE * maxBytes || keptBytes < LITTLE_SHARE * maxBytes;
+    const fitsWith = (keptBytes: number): boolean => {
+      const isAlone = keptBytes - ownBytes < LITTLE_SHARE * maxBytes;
+      // A stalled transaction is ended by closing its connection, so transactions may fill the whole account.
+      if (use === USE.transactions) return keptBytes < maxBytes || isAlone;
+      const bytesMax = isAlone ? maxBytes : KEPT_SHARE * maxBytes;
+      return keptBytes - ownBytes + bytes <= bytesMax || keptBytes < LITTLE_SHARE * maxBytes;
+    };
     if (fitsWith(this.keptBytes)) return true;
     if (fitsWith(this.keptBytes - this.#bytes[USE.transactions]!))
       this.#refusedBytes = Math.max(this.#refusedBytes, bytes);
@@ -214,9 +228,10 @@ export class MemoryAccount {
   }
 
   /** See `Holding.request`. */
-  enqueue(holding: Holding, bytes: number, resume: () => void): void {
+  enqueue(waiter: Waiter, resume: () => void): void {
+    const { holding } = waiter;
     const isNew = !this.#line.has(resume);
-    this.#line.set(resume, { holding, bytes });
+    this.#line.set(resume, waiter);
     this.#schedule();
     if (!isNew) return;
     this.waits++;
@@ -272,14 +287,14 @@ export class MemoryAccount {
     // A request that joins the line meanwhile waits for the next turn, so that other work can run.
     let left = this.#line.size;
     let isBlocked = false;
-    for (const [resume, { holding, bytes }] of this.#line) {
+    for (const [resume, { holding, bytes, need }] of this.#line) {
       if (left-- === 0) return;
       // The borrower passes the others, because they wait for it.
       if (holding !== this.#borrower) {
         const lacksRoom = this.usedBytes + bytes > this.maxBytes;
         isBlocked ||= lacksRoom && this.#borrower !== undefined;
-        if (isBlocked) continue;
-        if (lacksRoom) this.#borrower = holding;
+        if (isBlocked && !holding.fits(bytes, need)) continue;
+        if (!isBlocked && lacksRoom) this.#borrower = holding;
       }
       this.#line.delete(resume);
       holding.waiting--;
@@ -289,134 +304,4 @@ export class MemoryAccount {
       holding.settle();
     }
   };
-}
-
-/** What one connection, or one HTTP request, has charged to the account. */
-export class Holding {
-  readonly account: MemoryAccount;
-  readonly holder: Holder;
-  bytes = 0;
-  /** How many of the client's unread bytes are published messages, the shared ones included. */
-  messageBytes = 0;
-  /** The number of its requests in the line. */
-  waiting = 0;
-  /** Whether the client has sent and read nothing between the last two sweeps. */
-  isIdle = false;
-  /** Whether the client is gone. Its replies are dropped, so its requests do not wait for memory. */
-  isAbandoned = false;
-  isClosed = false;
-  readonly #bytes = new Float64Array(USE_NAMES.length);
-  /** The running time of the last sweep at which the client was not stalled, or else of its first sweep. */
-  #progressMs: number | undefined;
-  /** `Holder.movedBytes` at the last sweep, and at the last progress. */
-  #sweptBytes = 0;
-  #progressBytes = 0;
-
-  constructor(account: MemoryAccount, holder: Holder) {
-    this.account = account;
-    this.holder = holder;
-  }
-
-  /** The memory of requests and their replies, which returns once the client has read those replies. */
-  get workBytes(): number {
-    const bytes = this.#bytes;
-    return bytes[USE.requests]! + bytes[USE.replies]! + bytes[USE.output]! + bytes[USE.messages]!;
-  }
-
-  get transactionBytes(): number {
-    return this.#bytes[USE.transactions]!;
-  }
-
-  /** The messages that the client has fallen behind by, or 0 if they are few. */
-  get backlogBytes(): number {
-    const bytes = Math.min(this.messageBytes, this.holder.queuedBytes);
-    return bytes > this.account.smallBytes ? bytes : 0;
-  }
-
-  /** What closing the connection would free, with shared messages but without subscriptions and the like. */
-  get heldBytes(): number {
-    const bytes = this.#bytes;
-    const unreadBytes = Math.max(this.holder.queuedBytes, bytes[USE.output]! + bytes[USE.messages]!);
-    return (
-      unreadBytes +
-      bytes[USE.input]! +
-      bytes[USE.readAhead]! +
-      bytes[USE.requests]! +
-      bytes[USE.replies]! +
-      bytes[USE.transactions]!
-    );
-  }
-
-  /** Charges `bytes`, or releases them if the number is negative. Does nothing after `close`. */
-  add(use: Use, bytes: number): void {
-    if (bytes === 0 || this.isClosed) return;
-    this.#bytes[use]! += bytes;
-    this.bytes += bytes;
-    this.account.add(use, bytes);
-  }
-
-  set(use: Use, bytes: number): void {
-    this.add(use, bytes - this.#bytes[use]!);
-  }
-
-  /** Whether `bytes` more may be charged now. */
-  fits(bytes: number): boolean {
-    const { account } = this;
-    if (account.hasRoom(this, bytes) || this.isAbandoned) return true;
-    return Math.max(bytes, this.#bytes[USE.replies]!) <= account.smallBytes;
-  }
-
-  /**
-   * Like `fits`, but joins the line if the answer is no. When its turn has come, `resume` must request again
-   * and charge the bytes before it returns. After `abandon`, it is called at the end of the turn, and
-   * everything fits.
-   */
-  request(bytes: number, resume: () => void): boolean {
-    if (this.fits(bytes)) return true;
-    this.account.enqueue(this, bytes, resume);
-    return false;
-  }
-
-  /** Ends the right to borrow once the request is finished. Call it between requests. */
-  settle(): void {
-    if (this.workBytes <= this.account.smallBytes) this.account.repay(this);
-  }
-
-  /**
-   * Sets `use` to `bytes` of state that the client may keep for any time, or returns `false` if that does not
-   * fit. While the others keep little, a single request or transaction fits whatever its size.
-   */
-  keep(use: Use, bytes: number): boolean {
-    if (!this.account.mayKeep(use, this.#bytes[use]!, bytes)) return false;
-    this.set(use, bytes);
-    return true;
-  }
-
-  /** For how long the client has held more than `smallBytes` without progress, as of this sweep. */
-  stalledMs(runningMs: number, smallBytes: number): number {
-    const { movedBytes, awaitsClient } = this.holder;
-    this.isIdle = movedBytes === this.#sweptBytes;
-    this.#sweptBytes = movedBytes;
-    const isStalled =
-      awaitsClient && this.heldBytes > smallBytes && movedBytes < this.#progressBytes + PROGRESS_BYTES;
-    if (!isStalled || this.#progressMs === undefined) {
-      this.#progressMs = runningMs;
-      this.#progressBytes = movedBytes;
-    }
-    return runningMs - this.#progressMs;
-  }
-
-  /** Leaves the line for good, but keeps the charges. */
-  abandon(): void {
-    this.isAbandoned = true;
-    this.account.leaveLine(this);
-  }
-
-  /** Releases everything, and leaves the line. */
-  close(): void {
-    for (const name of USE_NAMES) this.set(USE[name], 0);
-    this.isClosed = true;
-    this.abandon();
-    this.account.remove(this);
-  }
 }

@@ -22,7 +22,7 @@ export const USE = {
   scriptsAndCursors: 11,
   /** The queues to other nodes, and the requests that they have forwarded. */
   peers: 12,
-  /** Pipelines that wait until their client reads, or until a blocking command ends. */
+  /** Requests that wait until their client reads, a blocking command ends, or their reply has memory. */
   readAhead: 13,
   /** What clients have set with CLIENT SETNAME and CLIENT SETINFO. */
   clientNames: 14,
@@ -31,3 +31,10 @@ export const USE = {
 export type UseName = keyof typeof USE;
 export type Use = (typeof USE)[UseName];
 export const USE_NAMES = Object.keys(USE) as readonly UseName[];
+
+/**
+ * Whether the memory belongs to requests and their replies, and so returns once the client has read those.
+ */
+export function isWork(use: Use): boolean {
+  return use >= USE.requests && use <= USE.messages;
+}

@@ -11,7 +11,8 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import { ProtocolError } from "../../protocol/errors.ts";
 import type { Connection, Env } from "../env/env.ts";
 import { LARGE_BUFFER_BYTES } from "../lib/large-buffers.ts";
-import type { Holder, Holding, MemoryAccount } from "../memory/memory-account.ts";
+import type { Holder, Holding } from "../memory/holding.ts";
+import type { MemoryAccount } from "../memory/memory-account.ts";
 import { Backpressure } from "./backpressure.ts";
 import { ConnectionMemory } from "./connection-memory.ts";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
@@ -230,8 +231,11 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   get awaitsClient(): boolean {
-    const protocol = this.#protocol;
-    return this.queuedBytes > 0 || (protocol.isIdle && !this.#isPaused) || protocol.isWaiting === true;
+    return this.queuedBytes > 0 || (this.#protocol.isIdle && !this.#isPaused);
+  }
+
+  get awaitsData(): boolean {
+    return this.#protocol.isWaiting === true;
   }
 
   /** Bytes of a request that has not arrived completely. */
@@ -524,7 +528,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.#chargeOutput();
     protocol.chargeState?.();
     // Others must not wait for the end of a blocking command.
-    if (this.memory.account.isShort && protocol.isWaiting) this.memory.account.repay(this.memory);
+    if (this.memory.account.isShort && protocol.isWaiting) this.memory.repay();
     else this.memory.settle();
   }
 

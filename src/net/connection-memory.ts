@@ -1,4 +1,5 @@
-import type { Holder, Holding, MemoryAccount } from "../memory/memory-account.ts";
+import type { Holder, Holding } from "../memory/holding.ts";
+import type { MemoryAccount } from "../memory/memory-account.ts";
 import { USE } from "../memory/uses.ts";
 import { SharedMessages } from "./shared-messages.ts";
 
@@ -15,6 +16,7 @@ export class ConnectionMemory {
   #reservedBytes = 0;
   /** Whether the input has grown because the node has read ahead. */
   #isAhead = false;
+  #aheadBytes = 0;
 
   /**
    * `resume` is called when a request that has waited may be read. A connection that runs the command of an
@@ -53,7 +55,7 @@ export class ConnectionMemory {
     if (bufferedBytes < reserved && announcedBytes <= reserved) return true;
     // The reader doubles its buffer for a request whose whole length is unknown.
     const bytes = bufferedBytes < reserved ? announcedBytes : Math.max(announcedBytes, 2 * bufferedBytes);
-    if (!this.holding.request(bytes - reserved, this.#resume)) return false;
+    if (!this.holding.request(bytes - reserved, this.#resume, "upload")) return false;
     this.holding.add(USE.requests, bytes - reserved);
     this.#reservedBytes = bytes;
     this.chargeInput(bufferedBytes);
@@ -69,7 +71,8 @@ export class ConnectionMemory {
   chargeInput(bufferedBytes: number): void {
     const bytes = Math.max(0, bufferedBytes - this.#reservedBytes);
     const aheadBytes = this.#isAhead ? bytes : 0;
-    this.holding.set(USE.readAhead, aheadBytes);
+    this.holding.add(USE.readAhead, aheadBytes - this.#aheadBytes);
+    this.#aheadBytes = aheadBytes;
     this.holding.set(USE.input, bytes - aheadBytes);
     this.#isAhead &&= bytes > 0;
   }

@@ -3,7 +3,7 @@ import { isNoRoom } from "../../protocol/errors.ts";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import { countGarbage } from "../lib/garbage.ts";
-import type { Holding } from "../memory/memory-account.ts";
+import type { Holding } from "../memory/holding.ts";
 import { USE } from "../memory/uses.ts";
 
 /**
@@ -30,6 +30,10 @@ export class DeferredReads<Request extends ClientRequest = ClientRequest> {
 
   get isEmpty(): boolean {
     return this.#deferred.size === 0;
+  }
+
+  has(slot: number): boolean {
+    return this.#deferred.has(slot);
   }
 
   /** The total expected length of the values of the repeated reads in flight. */
@@ -72,6 +76,13 @@ export class DeferredReads<Request extends ClientRequest = ClientRequest> {
     let best = mask;
     for (const slot of this.#deferred.keys()) best = Math.min(best, (slot - head) & mask);
     return (head + best) & mask;
+  }
+
+  /** Returns the slot of the deferred read with the shortest value, and the oldest one among equals. */
+  shortest(): number {
+    let [best, bestBytes] = [0, Number.POSITIVE_INFINITY];
+    for (const [slot, { bytes }] of this.#deferred) if (bytes < bestBytes) [best, bestBytes] = [slot, bytes];
+    return best;
   }
 
   /** Removes the read of `slot` for the caller to send again, unless it has to wait for memory. */

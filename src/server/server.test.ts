@@ -344,7 +344,11 @@ test("a connection that was accepted while the server stopped is closed without 
 test("a crowded node limits the socket buffers of new clients, and leaves those of earlier ones", async () => {
   const limited: number[] = [];
   const limitBuffers = (descriptor: number): void => void limited.push(descriptor);
-  const transport = bunTransport(undefined, undefined, { isWritable: () => true, limitBuffers });
+  const transport = bunTransport(undefined, undefined, {
+    isWritable: () => true,
+    limitBuffers,
+    limitUnsent() {},
+  });
   // Half of the account has room for the chunks of two clients.
   const { port, server } = await start({ accountBytes: 2 * 1024 * 1024 }, { transport });
   for (const count of [0, 0, 1, 2]) {

@@ -1,6 +1,8 @@
 /** The accounting of memory, on nodes whose account is far smaller than what their clients ask for. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { ASK_TOPOLOGY, NO_SESSION } from "../../protocol/messages.ts";
+import { bunTransport } from "../../src/env/bun-transport.ts";
+import * as socketCalls from "../../src/env/system-calls.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { MemoryAccount } from "../../src/memory/memory-account.ts";
 import { CONNECTION_BYTES } from "../../src/net/connection-memory.ts";
@@ -258,6 +260,23 @@ test("the last reply of a connection that is closing stays charged until it is r
   await expectEmpty();
 });
 
+test.skipIf(process.platform !== "linux")(
+  "an unread reply stays in the account, not in the kernel",
+  async () => {
+    const { admin, clients, info } = await start(1, {
+      transport: bunTransport(undefined, undefined, socketCalls),
+    });
+    const [client] = await clients(1);
+    await admin.call("SET", "k", VALUE);
+    client!.raw.pause();
+    client!.raw.write("GET k\r\n");
+    await eventually("the reply is sent", async () =>
+      (await admin.call("INFO", "commandstats")).includes("_get:"),
+    );
+    expect((await info()).account_output).toBeGreaterThan(MIB / 2);
+  },
+);
+
 test("a write behind a reply that waits for memory leaves the write gate to the borrower", async () => {
   const server = { accountBytes: ACCOUNT_BYTES, writeBytesMax: MIB, sweepMs: 5, stopMsMax: 200 };
   const { admin, clients, expectEmpty } = await start(1, { server });
@@ -283,7 +302,77 @@ test("one message closes no subscriber that reads, although its copies exceed th
   for (const client of all) expect((await client.next()).length).toBeGreaterThan(30_000);
 });
 
+test("a worker that waits for data stays connected, while stalled clients are closed", async () => {
+  const { admin, clients, clock, info, exhaust } = await start();
+  const [worker, writer] = await clients(2);
+  const replies = worker!.pipeline([
+    ["BLPOP", ...Array.from({ length: 800 }, (_, i) => `q${i}`), "0"],
+    ["SET", "k", VALUE.slice(0, 100_000)],
+  ]);
+  await eventually("the worker waits", async () => (await admin.call("CLIENT", "LIST")).includes("flags=b"));
+  const stalled = await exhaust();
+  const written = writer!.call("SET", "k", VALUE.repeat(2));
+  await eventually("the writer waits", async () => (await info()).memory_waiting === 1);
+  await eventually("a client is closed", async () => {
+    clock.push(500);
+    return (await info()).memory_disconnects! > 0;
+  });
+  for (const { raw } of stalled) raw.close();
+  expect(await written).toBe("+OK");
+  await admin.call("RPUSH", "q7", "x");
+  expect(await replies).toEqual(["*2\r\n$2\r\nq7\r\n$1\r\nx", "+OK"]);
+});
+
+test.each([[["PING"]], [["BLPOP", "q", "0"]]])(
+  "a connection returns to its idle size after a deep pipeline and %j",
+  async (last) => {
+    const { clients, info } = await start();
+    const [client] = await clients(1);
+    await client!.pipeline([["SET", "a", "1"], ...Array<Word[]>(520).fill(["PING"])]);
+    client!.raw.write(`${last.join(" ")}\r\n`);
+    await eventually(
+      "it has shrunk",
+      async () => (await info()).account_connections === 2 * CONNECTION_BYTES,
+    );
+  },
+);
+
 describe("while others have emptied the account", () => {
+  test("much smaller reads and writes pass them and the requests that wait for them", async () => {
+    const { admin, clients, httpPort, info, exhaust } = await start();
+    await exhaust();
+    (await clients(1))[0]!.raw.write(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n${BULK}`);
+    await eventually("a large write waits", async () => (await info()).memory_waiting === 1);
+    const [url, body] = [`http://127.0.0.1:${httpPort}/v1/keys/v`, VALUE.slice(0, 80_000)];
+    for (let i = 0; i < 5; i++) {
+      expect((await fetch(url, { method: "PUT", body })).status).toBe(204);
+      expect(await admin.call("APPEND", "v", body)).toBe(":160000");
+      expect(await admin.call("GET", "v")).toStartWith("$160000");
+      expect((await (await fetch(url)).text()).length).toBe(160_000);
+    }
+    expect(await info()).toMatchObject({ memory_waiting: 1, memory_disconnects: 0 });
+  });
+
+  test.each([1, 500])("binary requests pass %d reads of their connection that wait", async (reads) => {
+    const server = { accountBytes: ACCOUNT_BYTES, crowdedReadKeys: 1, stopMsMax: 200 };
+    const { admin, port, info, exhaust } = await start(1, { server });
+    await admin.call("MSET", "large", VALUE.slice(0, 200_000), "medium", VALUE.slice(0, 100_000));
+    const stalled = await exhaust();
+    const client = await BinaryClient.connect(port);
+    sockets.push(client.raw);
+    const get = (key: string) => ({ kind: "get", key: utf8(key), consistency: "linearizable" }) as const;
+    for (let i = 0; i < reads; i++) client.send(get("large"), 10 + i);
+    await eventually("the read waits", async () => (await info()).memory_waiting === 1);
+    const put = { stamp: NO_SESSION, key: utf8("a"), value: utf8("1"), condition: "always" } as const;
+    for (const request of [{ kind: "ping" }, { kind: "put", ...put }, get("a"), get("medium")] as const) {
+      client.send(request, 1);
+      expect((await client.next()).id).toBe(1);
+    }
+    for (const { raw } of stalled) raw.close();
+    for (let i = 0; i < reads; i++)
+      expect((await client.next()).response).toHaveProperty("value.length", 200_000);
+  });
+
   test("a write does not wait because another command has had a long reply", async () => {
     const { admin, exhaust } = await start();
     await admin.pipeline([

@@ -1,6 +1,7 @@
 import type { Clock } from "../../src/env/env.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
-import { type Holder, MemoryAccount } from "../../src/memory/memory-account.ts";
+import type { Holder } from "../../src/memory/holding.ts";
+import { MemoryAccount } from "../../src/memory/memory-account.ts";
 
 export function memoryAccount(
   maxBytes = 2 ** 30,

@@ -55,7 +55,7 @@ export class PausedReads {
    */
   admit(heldBytes: number): void {
     // Only the others count, so that a read of any allowed size can run.
-    if (heldBytes <= SMALL_READ_BYTES || this.#memory.mayKeep(USE.pausedReads, heldBytes, heldBytes)) return;
+    if (heldBytes <= SMALL_READ_BYTES || this.#memory.mayKeep(USE.pausedReads, 0, SMALL_READ_BYTES)) return;
     const { keptBytes } = this.#memory;
     throw new TransactionAborted(
       "OVERLOADED",

@@ -163,8 +163,17 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     return (
       this.#inFlight - this.#watching >= limits.requestsInFlightMax ||
       this.#identity.isChecking ||
-      !this.#deferred.isEmpty
+      this.#awaitsRoom
     );
+  }
+
+  /**
+   * Whether deferred reads hold back the next requests. Reads that wait for memory do not, because other
+   * clients may have caused that wait, and this client's pings and renewals of locks must pass them.
+   */
+  get #awaitsRoom(): boolean {
+    const { waiting, account } = this.connection.memory;
+    return !this.#deferred.isEmpty && (waiting === 0 || !account.mayReadAhead);
   }
 
   checkInput(): void {
@@ -208,6 +217,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
         !this.connection.isClosed &&
         this.#deferred.defers(slot, read, response, isRepeated, this.#hasRoom())
       ) {
+        this.#leaveWindow(slot, false);
+        this.#moveCharge(slot, useOf(read), USE.readAhead);
         this.connection.queueFlush();
         return;
       }
@@ -230,14 +241,23 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     if (this.#reads[slot]?.kind === "changes") this.#watching--;
     this.connection.memory.add(useOf(this.#reads[slot]), -this.#chargedBytes[slot]!);
     this.#reads[slot] = undefined;
-    const keys = this.#windowKeys[slot]!;
-    if (keys > 0) this.#window.remove(keys, response.kind !== "error");
+    this.#leaveWindow(slot, response.kind !== "error");
     const admittedMs = this.#admittedMs[slot];
     if (admittedMs !== undefined)
       this.connection.releaseWrite(this.#writeBytes[slot]!, admittedMs, response.kind !== "error");
     const sample = this.#samples[slot];
     if (sample !== undefined && isRedirected(response)) sample.weight = 0;
     this.#respond(requestId, response);
+  }
+
+  #leaveWindow(slot: number, hasSucceeded: boolean): void {
+    this.#window.remove(this.#windowKeys[slot]!, hasSucceeded);
+    this.#windowKeys[slot] = 0;
+  }
+
+  #moveCharge(slot: number, from: Use, to: Use): void {
+    this.connection.memory.add(to, this.#chargedBytes[slot]!);
+    this.connection.memory.add(from, -this.#chargedBytes[slot]!);
   }
 
   /**
@@ -260,12 +280,13 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
 
   retryReads(): void {
     while (!this.#deferred.isEmpty && this.#hasRoom()) {
-      const slot = this.#deferred.first();
+      const slot = this.#deferred.shortest();
       const read = this.#deferred.take(slot);
-      if (read === undefined) return;
-      this.#dispatch(read, slot);
+      if (read === undefined) break;
+      this.#moveCharge(slot, USE.readAhead, useOf(read));
+      this.#start(read, slot);
     }
-    while (this.#queuedReads.length > 0 && this.#deferred.isEmpty && !this.#window.isFull) {
+    while (this.#queuedReads.length > 0 && !this.#awaitsRoom && !this.#window.isFull) {
       const { request, slot } = this.#queuedReads.shift()!;
       this.#start(request, slot);
     }
@@ -368,7 +389,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   #start(request: ClientRequest, slot: number): void {
     this.#dispatch(request, slot);
     // A read that was answered at once must not widen the window, which is for the reads that wait.
-    if (this.#ids[slot] === ANSWERED) return;
+    if (this.#ids[slot] === ANSWERED || this.#deferred.has(slot)) return;
     const keys = keysToRead(request);
     this.#windowKeys[slot] = keys;
     this.#window.add(keys);

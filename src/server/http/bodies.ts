@@ -1,7 +1,7 @@
 import { bytesOfResponse } from "../../../protocol/client/request-memory.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import { countGarbage } from "../../lib/garbage.ts";
-import type { Holding } from "../../memory/memory-account.ts";
+import type { Holding } from "../../memory/holding.ts";
 import { USE, type Use } from "../../memory/uses.ts";
 import { droppedBytes } from "../deferred-reads.ts";
 import type { HttpRequest, RequestHeaders } from "./connection/request.ts";
@@ -129,7 +129,7 @@ export class Bodies {
       const { onClose } = this.#request;
       const abort = (): void => reject(new Problem("BAD_REQUEST", "the connection has closed"));
       const attempt = (): void => {
-        if (!this.#memory.request(bytes, attempt)) return;
+        if (!this.#memory.request(bytes, attempt, use === USE.requests ? "upload" : "reply")) return;
         this.#memory.add(use, bytes);
         onClose.delete(abort);
         resolve();
