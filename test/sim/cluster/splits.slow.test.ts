@@ -381,7 +381,7 @@ test("a member that accepts no entries delays writes for one attempt to split, n
   const { leader, follower, until, wait } = await start();
   const parent = parentOn(leader)!;
   const { host } = follower.components!;
-  Object.defineProperty(host, "isOverwhelmed", { value: true, configurable: true });
+  Object.defineProperty(host.disk, "isOverwhelmed", { value: true, configurable: true });
   parent.proposeRaw(undefined);
   parent.splits.request(SPLIT);
   await wait(300);
@@ -389,7 +389,7 @@ test("a member that accepts no entries delays writes for one attempt to split, n
   void leader.execute(PUT_UPPER, "redirect");
   await wait(50);
   expect(parent.hasQueuedWrites).toBe(false);
-  Reflect.deleteProperty(host, "isOverwhelmed");
+  Reflect.deleteProperty(host.disk, "isOverwhelmed");
   await wait(1000);
   parent.splits.request(SPLIT);
   await until(() => childOn(leader));
