@@ -13,7 +13,7 @@ import type { KeptPages } from "../data/tree/kept-pages.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import type { CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
-import { FETCHED_BYTES_MAX, FetchedKeys } from "./fetched-keys.ts";
+import { FetchedKeys } from "./fetched-keys.ts";
 import { Fetcher } from "./fetcher.ts";
 import type { Finisher } from "./finisher.ts";
 import type { KeyMap } from "./key-map.ts";
@@ -155,7 +155,9 @@ export class CoordinatorBatch {
       // A step keeps only its keys for the next batch. So it does not give way while it is fetching pages or
       // scans.
       const ends = isShared
-        ? isTimeUp || round >= SHARED_ROUNDS_MAX || this.#keys.bytes > FETCHED_BYTES_MAX
+        ? isTimeUp ||
+          round >= SHARED_ROUNDS_MAX ||
+          this.#keys.bytes > this.#context.deps.backlog.queuedBytesMax
         : isTimeUp && found.length > 0 && this.#keys.exhausted === undefined;
       if (!ends) continue;
       first.isAlone ||= runs.list.length === 0;
@@ -243,11 +245,11 @@ export class CoordinatorBatch {
 
   /** Makes the next run of a step fail if it needs more although it has reached a limit. */
   #limitStep({ search, startedMs }: PendingRequest, roundMs: number): void {
-    const { env, timings } = this.#context.deps;
+    const { env, timings, backlog } = this.#context.deps;
     // A further round would need a run after it, and the request may have waited for other batches.
     const isLate = env.clock.nowMs() + 2 * roundMs >= startedMs + PATIENCE * timings.waitMs;
-    if (this.#keys.bytes > FETCHED_BYTES_MAX)
-      this.#keys.exhausted = exceededLimit(`may read at most ${FETCHED_BYTES_MAX} bytes`);
+    if (this.#keys.bytes > backlog.queuedBytesMax)
+      this.#keys.exhausted = exceededLimit(`may read at most ${backlog.queuedBytesMax} bytes`);
     else if (search.spentMs >= timings.waitMs || isLate)
       this.#keys.exhausted = exceededLimit(`must find its keys within ${timings.waitMs} ms`);
   }

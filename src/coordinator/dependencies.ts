@@ -5,6 +5,7 @@ import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
 import type { CommandRunner } from "../data/command-runner.ts";
 import type { Env } from "../env/env.ts";
+import type { BacklogLimits } from "../memory/memory-shares.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
 import { Backlog } from "./backlog.ts";
 
@@ -29,6 +30,7 @@ export interface CoordinatorDependencies {
     readonly waitMs: number;
   };
   readonly waitingRequestsMax: number;
+  readonly backlog: BacklogLimits;
   /** Counts a step that a full keyspace has refused. */
   readonly refused: (keyspace: KeyspaceId | undefined) => void;
   /** Keeps the keys of a few committed requests, for `doctor`. */

@@ -32,8 +32,8 @@ interface FetchedKey extends PlacedKey {
   readonly timeChanges: number;
 }
 
-/** The maximum number of bytes that a batch may fetch. */
-export const FETCHED_BYTES_MAX = 64 * 1024 * 1024;
+/** A batch that has fetched this much fetches only the pages that its runs have missed. */
+const READ_AHEAD_BYTES_MAX = 32 * 1024 * 1024;
 /** What a key or a page counts besides its bytes. */
 const ITEM_BYTES = 128;
 /** Once a batch has fetched this much, it fetches a string or document only after a run has missed it. */
@@ -227,7 +227,7 @@ export class FetchedKeys implements StoredKeys {
 
   #pagesAhead(needs: readonly Need[]): Need[] {
     const pages = needs.filter((need) => need.kind === "page");
-    if (pages.length === 0 || this.bytes > FETCHED_BYTES_MAX / 2) return [];
+    if (pages.length === 0 || this.bytes > READ_AHEAD_BYTES_MAX) return [];
     const neighbors = [...Map.groupBy(pages, (need) => this.#collectionOf(need, need.id))].flatMap(
       ([collection, missed]) => collection.readAhead(new Set(missed.map(({ page }) => page))),
     );

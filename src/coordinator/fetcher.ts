@@ -12,7 +12,7 @@ import type { BatchId } from "../../protocol/log/batch-commands.ts";
 import type { Work } from "../data/work-meter.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
-import { FETCHED_BYTES_MAX, type FetchedKeys } from "./fetched-keys.ts";
+import type { FetchedKeys } from "./fetched-keys.ts";
 import { KeyMap } from "./key-map.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
 import { UnlockedView } from "./unlocked-view.ts";
@@ -74,7 +74,7 @@ export class Fetcher {
    * data last arrived or, if none has, at which fetching began.
    */
   async #fetchAll(needs: readonly Need[], progressMs: number, isRetry = false): Promise<void> {
-    const isFull = this.#keys.bytes > FETCHED_BYTES_MAX;
+    const isFull = this.#keys.bytes > this.#deps.backlog.queuedBytesMax;
     const allowed = needs.filter(
       ({ kind, shard }) => !this.silent.has(shard) && (!isFull || kind === "shard"),
     );

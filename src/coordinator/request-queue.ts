@@ -68,7 +68,6 @@ export interface PendingRequest {
  */
 export const PATIENCE = 1.8;
 const BATCH_REQUESTS_MAX = 256;
-const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
 /**
  * Replicas could not lock and write more keys of one step within the request timeout. The limit grows with a
  * timeout above the default. It does not apply to a coordinator without other voters, whose steps are several
@@ -128,8 +127,8 @@ export class RequestQueue {
 
   /** Throws `ProtocolError` for malformed commands. */
   add(received: AtomicRequest, sink: ReplySink, requestId: number): void {
-    const { env, waitingRequestsMax } = this.#deps;
-    if (this.length >= waitingRequestsMax || this.#bytes >= QUEUED_BYTES_MAX) {
+    const { env, waitingRequestsMax, backlog } = this.#deps;
+    if (this.length >= waitingRequestsMax || this.#bytes >= backlog.queuedBytesMax) {
       sink.reply(requestId, OVERLOADED);
       return;
     }

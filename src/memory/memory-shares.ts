@@ -61,3 +61,21 @@ export function memoryShares(
   const account = Math.max(ACCOUNT_BYTES_MIN, Math.min(left, Math.floor(ACCOUNT_SHARE_MAX * memoryBytes)));
   return { ...fixed, account };
 }
+
+/** The bounds on the writes that pile up behind a slow disk, a lock or the coordinator. */
+export interface BacklogLimits {
+  /** Of a queue that refuses further requests, and of the data that the coordinator fetches for a batch. */
+  readonly queuedBytesMax: number;
+  /** Of a group's unapplied writes, and of the node's unsynced log. Further writes wait. */
+  readonly pendingBytesMax: number;
+}
+
+/** Programs rely on queues of this size. More pending writes would only lengthen the syncs. */
+export const DEFAULT_BACKLOG: BacklogLimits = { queuedBytesMax: 64 * MIB, pendingBytesMax: 64 * MIB };
+
+export function backlogLimits({ largestRequest, replication }: MemoryShares): BacklogLimits {
+  return {
+    queuedBytesMax: Math.max(DEFAULT_BACKLOG.queuedBytesMax, Math.floor(largestRequest / 2)),
+    pendingBytesMax: Math.min(DEFAULT_BACKLOG.pendingBytesMax, replication),
+  };
+}

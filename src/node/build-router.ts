@@ -128,6 +128,7 @@ export function buildRouter(
     features,
     timings: { silentMs: services.timings.silentGroupMs, waitMs: services.timings.forwardWaitMs },
     waitingRequestsMax: services.waiting.requestsMax,
+    backlog: services.backlog,
     refused: dependencies.keyspaceMeter.refused,
     sampler: {
       isDue: () => steps.isDue(),

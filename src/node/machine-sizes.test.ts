@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { STEP_BYTES_MAX } from "../../protocol/limits.ts";
-import { MEMORY_BYTES_MIN } from "../memory/memory-shares.ts";
+import { backlogLimits, MEMORY_BYTES_MIN } from "../memory/memory-shares.ts";
 import { CONNECTION_BYTES } from "../net/connection-memory.ts";
 import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";
 import { LSM_DEFAULTS, lsmOptions } from "../storage/lsm-options.ts";
@@ -28,6 +28,15 @@ test("on a large machine all sizes are the defaults, and more tables stay open",
     expect(DEFAULT_SERVER_LIMITS).toMatchObject(limits);
     expect(accountBytes).toBeGreaterThan(DEFAULT_SERVER_LIMITS.accountBytes);
   }
+});
+
+test.each([
+  [256, 64, 16],
+  [512, 64, 32],
+  [8192, 128, 64],
+])("with %d MiB, queues refuse at %d MiB, and writes wait at %d MiB", (memory, queued, pending) => {
+  const { shares } = machineSizes({ openFilesMax: 20_000, memoryBytes: memory * MIB });
+  expect(backlogLimits(shares)).toEqual({ queuedBytesMax: queued * MIB, pendingBytesMax: pending * MIB });
 });
 
 test("clients, peers and open tables together leave descriptors for everything else", () => {

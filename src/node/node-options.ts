@@ -24,7 +24,7 @@ export interface NodeOptions {
   readonly engine?: Partial<LsmOptions>;
   /** Where the engine of leaderless keyspaces differs from `engine`. */
   readonly leaderlessEngine?: Partial<LsmOptions>;
-  /** How the node's memory is divided, for its reports. */
+  /** How the node's memory is divided, for its reports and its `BacklogLimits`. */
   readonly shares?: MemoryShares;
   readonly server?: Partial<ServerLimits>;
   readonly log?: LogStoreOptions;

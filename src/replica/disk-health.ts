@@ -2,16 +2,16 @@ import type { Engine } from "../storage/engine.ts";
 import type { LogFlusher } from "./log/log-flusher.ts";
 import type { LogStore } from "./log/log-store.ts";
 
-/** While the log is being synced, new entries of all replicas collect in memory, up to this many bytes. */
-export const GATHERED_BYTES_MAX = 64 * 1024 * 1024;
-
 /** Whether this node's disk is full, behind or slow, judging by both the Raft log and the engine. */
 export class DiskHealth {
   readonly #engine: Pick<Engine, "pressure" | "readOnlyReason">;
   readonly #logStore: Pick<LogStore, "gatheredBytes">;
   readonly #flusher: Pick<LogFlusher, "diskFull" | "disk">;
+  /** While the log is being synced, new entries of all replicas collect in memory, up to this many bytes. */
+  readonly #gatheredBytesMax: number;
 
-  constructor(engine: Engine, logStore: LogStore, flusher: LogFlusher) {
+  constructor(engine: Engine, logStore: LogStore, flusher: LogFlusher, gatheredBytesMax: number) {
+    this.#gatheredBytesMax = gatheredBytesMax;
     this.#engine = engine;
     this.#logStore = logStore;
     this.#flusher = flusher;
@@ -32,7 +32,7 @@ export class DiskHealth {
    * entries.
    */
   get isOverwhelmed(): boolean {
-    return this.#engine.pressure === "stop" || this.#logStore.gatheredBytes >= GATHERED_BYTES_MAX;
+    return this.#engine.pressure === "stop" || this.#logStore.gatheredBytes >= this.#gatheredBytesMax;
   }
 
   /** Whether followers on this node may add their leaders' entries to the log. */

@@ -3,6 +3,7 @@
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
 import type { Clock, Log } from "../env/env.ts";
+import type { BacklogLimits } from "../memory/memory-shares.ts";
 import type { DiskReads } from "../storage/table/disk-reads.ts";
 import type { LegacyExecutor } from "./legacy/legacy-executor.ts";
 import type { GroupLimits } from "./limits/group-limits.ts";
@@ -73,6 +74,7 @@ export interface ReplicaLimits {
    * time.
    */
   readonly waitingRequestsMax: number;
+  readonly backlog: BacklogLimits;
   /** This long after it was deposed, a leader answers the writes in its log with an unknown outcome. */
   readonly electionTicks: number;
   /** A group becomes quiescent after this many ticks without work. */

@@ -23,9 +23,10 @@ import { type WorkLimits, WorkMeter } from "../data/work-meter.ts";
 import type { Env, Timer } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
 import { RunningTime } from "../lib/running-time.ts";
+import type { BacklogLimits } from "../memory/memory-shares.ts";
 import type { Members } from "../raft/configuration.ts";
 import { ActiveReplicas } from "./active-replicas.ts";
-import { DiskHealth, GATHERED_BYTES_MAX } from "./disk-health.ts";
+import { DiskHealth } from "./disk-health.ts";
 import { Handover } from "./handover.ts";
 import { LeaderBalancer, type LeaderPreference } from "./leader-balancer.ts";
 import { LogFlusher, type LogFlusherOptions } from "./log/log-flusher.ts";
@@ -80,6 +81,7 @@ export interface HostDependencies extends TurnDependencies {
   readonly freeDiskBytes: () => number;
   /** The maximum number of waiting requests per replica. The host only reports it, in `queues`. */
   readonly waitingRequestsMax: number;
+  readonly backlog: BacklogLimits;
   /** Called if the log cannot be trusted or an invariant is broken. The node must stop at once. */
   readonly onFatal: (error: Error) => void;
   readonly onTick: () => void;
@@ -178,7 +180,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       isStopped: () => this.#stopped,
       guard: (work) => this.#guard(work),
     });
-    this.disk = new DiskHealth(engine, logStore, this.#flusher);
+    this.disk = new DiskHealth(engine, logStore, this.#flusher, deps.backlog.pendingBytesMax);
     this.handover = new Handover({
       clock: env.clock,
       timings,
@@ -306,7 +308,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
    * and the log bytes that wait for a flush.
    */
   get queues(): readonly QueueStatus[] {
-    const { waitingRequestsMax: max, logStore } = this.#deps;
+    const { waitingRequestsMax: max, backlog, logStore } = this.#deps;
     let writes = 0;
     let reads = { used: 0, max };
     for (const replica of this.#replicas) {
@@ -317,7 +319,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return [
       { name: "waitingWrites", unit: "requests", used: writes, max },
       { name: "waitingReads", unit: "requests", ...reads },
-      { name: "unsyncedLog", unit: "bytes", used: logStore.gatheredBytes, max: GATHERED_BYTES_MAX },
+      { name: "unsyncedLog", unit: "bytes", used: logStore.gatheredBytes, max: backlog.pendingBytesMax },
     ];
   }
 

@@ -19,6 +19,7 @@ import { plentiful } from "../../test/support/replica/plentiful.ts";
 import { entriesFrom, ScriptedCore } from "../../test/support/replica/scripted-core.ts";
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
+import { DEFAULT_BACKLOG } from "../memory/memory-shares.ts";
 import { initialConfiguration, type Membership } from "../raft/configuration.ts";
 import type { HardState, LogReader } from "../raft/types.ts";
 import { decodeMeta, emptyMeta, encodeMeta } from "./group-meta.ts";
@@ -98,7 +99,13 @@ function setUp(
     fail: (error) => void failures.push(error),
     buffers: new EntryBuffers(1024),
     stats: new RequestStats(),
-    limits: { entryBytesMax: 1000, waitingRequestsMax: 4, electionTicks: 10, quiesceTicks: 40 },
+    limits: {
+      entryBytesMax: 1000,
+      backlog: DEFAULT_BACKLOG,
+      waitingRequestsMax: 4,
+      electionTicks: 10,
+      quiesceTicks: 40,
+    },
     send: (_group, message) => void sent.push(message),
     wake: () => void awake.count++,
   };

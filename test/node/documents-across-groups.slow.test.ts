@@ -1,11 +1,15 @@
 /** The coordinator fetches the text of a document only for a command that reads it. */
+
 import { afterAll, beforeEach, expect, test } from "bun:test";
-import { FETCHED_BYTES_MAX } from "../../src/coordinator/fetched-keys.ts";
+import { DEFAULT_BACKLOG } from "../../src/memory/memory-shares.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 const TEXT = JSON.stringify({ n: 1, text: "x".repeat(90_000) });
-const KEYS = Array.from({ length: Math.ceil(FETCHED_BYTES_MAX / TEXT.length) + 10 }, (_, i) => `doc:${i}`);
+const KEYS = Array.from(
+  { length: Math.ceil(DEFAULT_BACKLOG.queuedBytesMax / TEXT.length) + 10 },
+  (_, i) => `doc:${i}`,
+);
 const { node, port } = (await startMemoryNodes(1, { shards: 4, groups: 4 }))[0]!;
 const client = await RespClient.connect(port);
 const block = async (...lines: string[]) =>

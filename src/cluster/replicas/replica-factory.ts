@@ -8,6 +8,7 @@ import type { CommandRunner } from "../../data/command-runner.ts";
 import type { KeyObserver } from "../../data/key-events.ts";
 import type { Env } from "../../env/env.ts";
 import type { LeaderlessService } from "../../leaderless/leaderless-service.ts";
+import type { BacklogLimits } from "../../memory/memory-shares.ts";
 import { createRaft } from "../../raft/raft.ts";
 import type { LogFloor } from "../../raft/types.ts";
 import type { ChangeFeed } from "../../replica/feed/change-feed.ts";
@@ -56,6 +57,7 @@ export interface ReplicasDependencies {
   readonly replication: ReplicationLimits;
   /** The maximum number of waiting writes of a group, and of waiting reads for each of its shards. */
   readonly waitingRequestsMax: number;
+  readonly backlog: BacklogLimits;
   readonly snapshots: SnapshotSizes;
   readonly feedSizes: FeedSizes;
   /** The maximum number of bytes of snapshots that this node sends in a second. */
@@ -173,6 +175,7 @@ export class ReplicaFactory {
         limits: {
           entryBytesMax: DEFAULT_LIMITS.entryBytesMax,
           waitingRequestsMax: this.#deps.waitingRequestsMax,
+          backlog: this.#deps.backlog,
           electionTicks: timings.electionTicks,
           quiesceTicks: timings.quiesceTicks,
         },
@@ -216,6 +219,7 @@ export class ReplicaFactory {
       ...commands,
       features,
       limits: sizeLimits,
+      pendingBytesMax: this.#deps.backlog.pendingBytesMax,
       returnStats: this.#deps.stats.returns,
       log: env.log,
       restore: () => membership.metadata.restore,

@@ -22,7 +22,7 @@ import { broken } from "../../lib/assert.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import type { EntryEncoder } from "../state/entry-codec.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
-import { type EntryBuilder, type ExecutorDependencies, PENDING_BYTES_MAX } from "../write/executor.ts";
+import type { EntryBuilder, ExecutorDependencies } from "../write/executor.ts";
 import { type GroupWrite, isCrossGroupWrite } from "../write/group-write.ts";
 import { Overlay } from "../write/overlay.ts";
 import { WriteTransaction } from "../write/write-transaction.ts";
@@ -69,7 +69,7 @@ export class LegacyExecutor implements EntryBuilder {
   }
 
   get isFull(): boolean {
-    return this.#pendingBytes >= PENDING_BYTES_MAX;
+    return this.#pendingBytes >= this.#deps.pendingBytesMax;
   }
 
   /** Whether the group and the cluster are below feature level 3. */

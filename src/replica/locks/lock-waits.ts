@@ -10,7 +10,6 @@ export interface WaitingRequest {
 }
 
 const REQUESTS_MAX = 65_536;
-const BYTES_MAX = 64 * 1024 * 1024;
 /**
  * A stall of this node can use up the time that a request may wait for a lock. So the lock must also stay for
  * this many ticks, of which a stalled node runs none.
@@ -27,12 +26,14 @@ const TICKS_MIN = 10;
  */
 export class LockWaits<Request extends WaitingRequest> {
   readonly #stats: Pick<RequestStats, "errors">;
+  readonly #bytesMax: number;
   #requests: Request[] = [];
   #bytes = 0;
   #ticks = 0;
   #failsFast = false;
 
-  constructor(stats: Pick<RequestStats, "errors">) {
+  constructor(stats: Pick<RequestStats, "errors">, bytesMax: number) {
+    this.#bytesMax = bytesMax;
     this.#stats = stats;
   }
 
@@ -42,7 +43,7 @@ export class LockWaits<Request extends WaitingRequest> {
 
   /** Returns `false` if the request has failed instead. */
   add(request: Request): boolean {
-    if (this.#failsFast || this.count >= REQUESTS_MAX || this.#bytes >= BYTES_MAX) {
+    if (this.#failsFast || this.count >= REQUESTS_MAX || this.#bytes >= this.#bytesMax) {
       this.#fail([request]);
       return false;
     }

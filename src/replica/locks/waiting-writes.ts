@@ -26,9 +26,9 @@ export class WaitingWrites<Queued extends Write> {
   readonly #names = new Set<string>();
   #hasClear = false;
 
-  constructor(clock: Pick<Clock, "nowMs">, stats: Pick<RequestStats, "errors">) {
+  constructor(clock: Pick<Clock, "nowMs">, stats: Pick<RequestStats, "errors">, bytesMax: number) {
     this.#clock = clock;
-    this.#waits = new LockWaits(stats);
+    this.#waits = new LockWaits(stats, bytesMax);
   }
 
   get count(): number {

@@ -10,6 +10,7 @@ import { MemoryLog } from "../../../test/support/server/memory-log.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { consoleLog } from "../../env/console-log.ts";
 import { utf8 } from "../../lib/bytes.ts";
+import { DEFAULT_BACKLOG } from "../../memory/memory-shares.ts";
 import type { WriteBatch } from "../../storage/engine.ts";
 import { openLsm } from "../../storage/lsm.ts";
 import type { AppliedState } from "../applied-state.ts";
@@ -50,7 +51,7 @@ async function leaderWithScan(clockMs: number, fill: (batch: WriteBatch, keys: E
   const deps = {
     self: nodeId("n1"),
     clock,
-    limits: { waitingRequestsMax: 1 },
+    limits: { backlog: DEFAULT_BACKLOG, waitingRequestsMax: 1 },
     space: undefined,
     machine,
     reader,

@@ -33,7 +33,7 @@ import { continuationOf, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
 type Dependencies = Pick<
   ReplicaDependencies,
   "self" | "space" | "clock" | "reader" | "stats" | "log" | "budget" | "machine" | "disk"
-> & { readonly limits: Pick<ReplicaLimits, "waitingRequestsMax"> };
+> & { readonly limits: Pick<ReplicaLimits, "waitingRequestsMax" | "backlog"> };
 
 interface Parts {
   readonly replica: { proposeRaw(command: LogCommand | undefined): LogIndex | undefined };
@@ -403,7 +403,10 @@ export class ReadPath {
       sink.reply(requestId, notLeader());
       return;
     }
-    this.#locked ??= { waits: new LockWaits(this.#deps.stats), releases: this.#deps.machine.locks!.releases };
+    this.#locked ??= {
+      waits: new LockWaits(this.#deps.stats, this.#deps.limits.backlog.queuedBytesMax),
+      releases: this.#deps.machine.locks!.releases,
+    };
     this.#locked.waits.add({ sink, requestId, startedMs, ready });
   }
 

@@ -80,6 +80,8 @@ export interface ExecutorDependencies {
   readonly layout: KeyLayout;
   readonly budget: TurnBudget;
   readonly limits?: GroupLimits | undefined;
+  /** New writes wait while the executed but unapplied writes take this much memory. */
+  readonly pendingBytesMax: number;
   readonly returnStats: ReturnStats;
   readonly log: Pick<Log, "error" | "warn">;
 }
@@ -120,9 +122,6 @@ interface PendingEntry {
   completions: number;
 }
 
-/** New writes wait while the executed but unapplied writes take this much memory. */
-export const PENDING_BYTES_MAX = 64 * 1024 * 1024;
-
 /** An entry of this size takes no further returns of receipts. */
 const RETURNS_ENTRY_BYTES = 512 * 1024;
 
@@ -154,7 +153,7 @@ export class Executor implements EntryBuilder {
   }
 
   get isFull(): boolean {
-    return this.#pendingBytes >= PENDING_BYTES_MAX;
+    return this.#pendingBytes >= this.#deps.pendingBytesMax;
   }
 
   /** Whether any entry of this executor is not applied yet. */

@@ -82,7 +82,6 @@ interface QueuedWrite extends WaitingWrite {
  */
 const EXPIRY_LAG_MS = 60_000;
 const IDLE_LAG_MS = 600_000;
-const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
 const NOT_IN_TIME = errorResponse(
   "TIMEOUT",
   "no majority confirmed this write in time; it may have happened or may still happen",
@@ -204,7 +203,7 @@ export class WriteQueue {
     const admitted = this.#proposals.waiting + this.#queue.length + this.#parked.count;
     return (
       admitted >= this.#deps.limits.waitingRequestsMax ||
-      this.#queuedBytes + this.#parked.bytes >= QUEUED_BYTES_MAX
+      this.#queuedBytes + this.#parked.bytes >= this.#deps.limits.backlog.queuedBytesMax
     );
   }
 
@@ -533,7 +532,11 @@ export class WriteQueue {
     if (write.response === ON_DISK)
       this.#parked.add({ ...write, response: undefined }, wait!, work.measuredCpuMs - startCpuMs);
     else if (write.response === LOCKED) {
-      this.#locked ??= new WaitingWrites(this.#deps.clock, this.#deps.stats);
+      this.#locked ??= new WaitingWrites(
+        this.#deps.clock,
+        this.#deps.stats,
+        this.#deps.limits.backlog.queuedBytesMax,
+      );
       // Store a copy with no response, so that the write can run again later. The original must keep its
       // response `LOCKED` until the current log entry is built.
       this.#locked.add({ ...write, response: undefined, isExempt: true });

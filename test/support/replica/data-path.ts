@@ -1,6 +1,7 @@
 import { featuresAt } from "../../../protocol/features.ts";
 import type { CommandRunner } from "../../../src/data/command-runner.ts";
 import { NO_EVENT } from "../../../src/data/transaction.ts";
+import { DEFAULT_BACKLOG } from "../../../src/memory/memory-shares.ts";
 import { DEFAULT_FEED_SIZES } from "../../../src/replica/feed/feed-sizes.ts";
 import { LegacyExecutor } from "../../../src/replica/legacy/legacy-executor.ts";
 import { GroupReader } from "../../../src/replica/read/group-reader.ts";
@@ -40,6 +41,7 @@ export function dataPathOf(
     features: featuresAt(level),
     log: new MemoryLog(),
     restore: () => undefined,
+    pendingBytesMax: DEFAULT_BACKLOG.pendingBytesMax,
     returnStats: new ReturnStats(),
   };
   return {

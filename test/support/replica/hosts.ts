@@ -9,6 +9,7 @@ import { SYSTEM_READER } from "../../../src/cluster/system/system-requests.ts";
 import type { CommandRunner } from "../../../src/data/command-runner.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
+import { DEFAULT_BACKLOG } from "../../../src/memory/memory-shares.ts";
 import { initialConfiguration, type Members } from "../../../src/raft/configuration.ts";
 import { createRaft } from "../../../src/raft/raft.ts";
 import { emptyMeta, type GroupMeta } from "../../../src/replica/group-meta.ts";
@@ -44,7 +45,13 @@ export const TIMINGS = {
   sluggishSyncMs: 62.5,
   calmMs: 5000,
 };
-const LIMITS = { entryBytesMax: 1 << 20, waitingRequestsMax: 1000, electionTicks: 10, quiesceTicks: 40 };
+const LIMITS = {
+  entryBytesMax: 1 << 20,
+  backlog: DEFAULT_BACKLOG,
+  waitingRequestsMax: 1000,
+  electionTicks: 10,
+  quiesceTicks: 40,
+};
 const REPLICATION = { appendBytesMax: 1 << 20, inflightAppendsMax: 8, inflightBytesMax: 1 << 20 };
 /** The system group and three shards. */
 export const GROUPS = 4;
@@ -180,6 +187,7 @@ export class Member {
       logBytesMax: hosts.logBytesMax,
       historyMs: 0,
       freeDiskBytes: () => 0,
+      backlog: DEFAULT_BACKLOG,
       waitingRequestsMax: LIMITS.waitingRequestsMax,
       network: {
         send: (group, message) => hosts.send(group, message),
