@@ -48,6 +48,13 @@ export const RELEASES = [
     nodeFile: "src/bin/node.ts",
     redisCasesFile: "test/support/server/redis-cases.ts",
   },
+  {
+    version: "0.7.0",
+    commit: "b986592",
+    featureLevel: 7,
+    nodeFile: "src/bin/node.ts",
+    redisCasesFile: "test/support/server/redis-cases.ts",
+  },
 ] as const;
 
 export type Release = (typeof RELEASES)[number];

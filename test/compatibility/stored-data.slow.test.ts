@@ -21,6 +21,7 @@ import { checkCollectionData, TYPES_PORT } from "./released-collections.ts";
 import { checkClusterData, engineEntries, LATER_MS, unpackReleased } from "./released-data.ts";
 import { checkDocumentData, DOCUMENTS_PORT } from "./released-documents.ts";
 import { checkLimitedData, LIMITS_PORT } from "./released-limits.ts";
+import { checkStepData, STEPS_PORT } from "./released-steps.ts";
 import { restoredNode } from "./restored-node.ts";
 
 const COMMITS = RELEASES.map(({ commit }) => commit);
@@ -259,3 +260,27 @@ test.each(COMMITS.slice(5))("an export of %s with documents and filters can be i
     await checkDocumentData(await cluster.connect(), { redelivers: false });
   });
 });
+
+test.each(COMMITS.slice(6))(
+  "a killed cluster of %s keeps a large step, an edited bitmap and the writes of scripts that publish",
+  async (release) => {
+    using data = await unpackReleased(release, "steps");
+    await using cluster = new ReleasedCluster(data.path, { basePort: STEPS_PORT });
+    for (const _ of startsOf(release, [1, 2])) {
+      await cluster.start();
+      await checkStepData(await cluster.connect());
+      await cluster.stop();
+    }
+  },
+  90_000,
+);
+
+test.each(COMMITS.slice(6))(
+  "a backup of %s with a large step can be restored",
+  async (release) => {
+    using data = await unpackReleased(release, "backup-steps");
+    await using copy = await restoredNode(new DirectoryStore(data.path));
+    await checkStepData(copy.client);
+  },
+  90_000,
+);
