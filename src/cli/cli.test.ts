@@ -116,7 +116,10 @@ describe("replies and exit codes", () => {
     });
     const counted = await run("keyspace", "show", "default", "--count", "--json");
     expect(JSON.parse(counted.out)).toMatchObject({ id: 0, keys: 0 });
-    expect(await run("keyspace", "drop", "orders")).toMatchObject({ code: 0 });
+    expect(await run("keyspace", "drop", "orders")).toMatchObject({
+      code: 0,
+      errors: "warning: this command will drop the keyspace orders and delete all its keys\n",
+    });
     expect(await run("keyspace", "show", "orders")).toMatchObject({ code: 1 });
     expect(await run("get", "a", "--keyspace", "orders")).toMatchObject({
       code: 1,

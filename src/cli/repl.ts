@@ -308,7 +308,8 @@ export class Repl {
 
   async #runRedis(line: RedisLine, signal: AbortSignal): Promise<LineResult> {
     const { args, isConfirmed, ownError, times } = line;
-    if (isConfirmed !== true && (await isDeclined(args, this.#parts.ask))) {
+    const warn = (text: string): void => this.#complain(text);
+    if (isConfirmed !== true && (await isDeclined(args, { ask: this.#parts.ask, warn }))) {
       this.#show(DECLINED, signal);
       return "done";
     }

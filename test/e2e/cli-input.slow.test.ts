@@ -140,6 +140,19 @@ test("keyspace drop asks on a terminal only", async () => {
   expect((await shell("flotilla keyspace drop t3")).output).toStartWith("dropped t3");
 });
 
+test.each(["flushdb", "flushall", "delete a b"])("%s warns a script that lacks --yes", async (line) => {
+  for (const [flag, errors] of [
+    ["", /^warning: this command will delete .* keys/],
+    ["--yes", /^$/],
+  ] as const) {
+    await shell("flotilla put a 1");
+    expect(await shell(`flotilla ${line} ${flag}`)).toMatchObject({
+      code: 0,
+      errors: expect.stringMatching(errors),
+    });
+  }
+});
+
 test.each([
   ["SET Case V", "OK"],
   ["KEYSPACE LIST", "default"],

@@ -54,6 +54,16 @@ export async function acceptsWarnings(
   return isConfirmed(ask, "Continue?");
 }
 
+/** Asks on a terminal, and warns a script. `deletion` is a phrase such as "delete 3 keys". */
+export async function acceptsDeletion(
+  { warn, ask }: Pick<CommandContext, "warn" | "ask">,
+  deletion: string,
+): Promise<boolean> {
+  if (ask !== undefined) return isConfirmed(ask, `${deletion[0]!.toUpperCase()}${deletion.slice(1)}?`);
+  warn(`warning: this command will ${deletion}`);
+  return true;
+}
+
 export async function isConfirmed(
   ask: (question: string) => Promise<string>,
   question: string,

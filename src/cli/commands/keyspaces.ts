@@ -20,7 +20,7 @@ import { quoteIfNeeded } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { bytesOf, levelOf, textOf } from "./arguments.ts";
-import { acceptsWarnings, DECLINED, isConfirmed } from "./consent.ts";
+import { acceptsDeletion, acceptsWarnings, DECLINED } from "./consent.ts";
 import { doubtAboutSize, type LimitChange, limitChangeOf, objectionTo, usageOrNone } from "./size-limits.ts";
 
 const CONFLICTS = ["lww", "siblings", "counter"] as const satisfies readonly QuorumSettings["conflicts"][];
@@ -133,12 +133,13 @@ function planKeyspace(args: readonly Uint8Array[], options: Options): Action {
   if (action === "show") return ({ client }) => show(client, name!, options.count !== undefined);
   if (action === "create") return planCreate(name!, options);
   if (action === "change") return planChange(name!, options);
-  return async ({ client, ask }) => {
-    const question = `Drop the keyspace ${quoteIfNeeded(args[1]!)} and delete all its keys?`;
-    if (options.yes === undefined && ask !== undefined) {
+  return async (context) => {
+    const { client, ask } = context;
+    const deletion = `drop the keyspace ${quoteIfNeeded(args[1]!)} and delete all its keys`;
+    if (options.yes === undefined) {
       // The drop of an unknown keyspace fails without a question.
-      const exists = (await client.listKeyspaces()).some((keyspace) => keyspace.name === name);
-      if (exists && !(await isConfirmed(ask, question))) return DECLINED;
+      const mayExist = ask === undefined || (await client.listKeyspaces()).some((each) => each.name === name);
+      if (mayExist && !(await acceptsDeletion(context, deletion))) return DECLINED;
     }
     await client.dropKeyspace(name!);
     return textReply(true, `dropped ${name}; its space is freed in the background`, { dropped: name });

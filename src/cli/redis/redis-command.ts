@@ -1,6 +1,6 @@
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
-import { DECLINED, isConfirmed } from "../commands/consent.ts";
+import { acceptsDeletion, DECLINED } from "../commands/consent.ts";
 import { wrapped } from "../layout.ts";
 import { CONNECTION_COMMANDS, nameOf, REDIS_COMMAND_GROUPS } from "./command-names.ts";
 import { redisHelp } from "./redis-help.ts";
@@ -14,9 +14,9 @@ const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
   ["auth", LOGIN],
   ["hello", LOGIN],
 ]);
-const FLUSH_QUESTIONS: ReadonlyMap<string, string> = new Map([
-  ["flushdb", "Delete all keys of this keyspace?"],
-  ["flushall", "Delete all keys of the databases 0 to 15?"],
+const FLUSHES: ReadonlyMap<string, string> = new Map([
+  ["flushdb", "delete all keys of this keyspace"],
+  ["flushall", "delete all keys of the databases 0 to 15"],
 ]);
 
 export const REDIS_COMMAND: Command = {
@@ -48,14 +48,17 @@ function planRedisCommand(args: readonly Uint8Array[], { yes }: Options): Action
   if (name === "help" && args.length === 2) return ({ client }) => redisHelp(client, fromUtf8(args[1]!));
   const replacement = REPLACEMENTS.get(name);
   if (replacement !== undefined) throw new UsageError(`${name} is a Redis command. Use ${replacement}.`);
-  return async ({ client, ask }) =>
-    yes === undefined && (await isDeclined(args, ask))
+  return async (context) =>
+    yes === undefined && (await isDeclined(args, context))
       ? DECLINED
-      : redisReply(await client.commandBytes(args), name);
+      : redisReply(await context.client.commandBytes(args), name);
 }
 
-/** On a terminal, asks before a command that deletes all keys. */
-export async function isDeclined(args: readonly Uint8Array[], ask: CommandContext["ask"]): Promise<boolean> {
-  const question = FLUSH_QUESTIONS.get(nameOf(args));
-  return question !== undefined && ask !== undefined && !(await isConfirmed(ask, question));
+/** Asks or warns before a command that deletes all keys. */
+export async function isDeclined(
+  args: readonly Uint8Array[],
+  context: Pick<CommandContext, "warn" | "ask">,
+): Promise<boolean> {
+  const deletion = FLUSHES.get(nameOf(args));
+  return deletion !== undefined && !(await acceptsDeletion(context, deletion));
 }
