@@ -32,3 +32,10 @@ test.each([
     timingsOf(DEFAULT_TIMING_OPTIONS).stopMsMax,
   );
 });
+
+test.each([
+  ["systemd/flotilla-backup.service", /^TimeoutStartSec=(\d+)h$/m, 24],
+  ["kubernetes/backup.yaml", /activeDeadlineSeconds: (\d+)/, 24 * 3600],
+])("%s ends a backup that hangs before the next one is due", (path, limit, day) => {
+  expect(Number(limit.exec(deployFile(path))?.[1])).toBeLessThan(day);
+});
