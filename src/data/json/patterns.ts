@@ -32,6 +32,9 @@ const RANGE_END = /-(?:\\x\{([\da-f]+)\}|\\?(\P{ASCII}))/giu;
  * The start of a part that RE2 rejects and Redis accepts: a Unicode property or escape, a flag, or a name.
  */
 const RUST_ONLY = /^(?:\\[pPuU]|\(\?(?:[imsU-]*[xuR]|P?<\w))/;
+/** An escape or a named class such as `[:alpha:]`, within a class. */
+const CLASS_ITEM = /\\.|\[:\^?\w+:\]/gs;
+const RUST_BOUNDARY = /^\\(?:[<>]|b\{(?:start|end)(?:-half)?\})/;
 
 /** Compiles each expression once for the evaluation of one path. */
 export class Patterns {
@@ -83,6 +86,7 @@ export function isUsablePattern(source: string): boolean {
 
 /** Returns `undefined` if the expression is invalid. Throws `JsonError` if only Flotilla cannot use it. */
 function compile(source: string): RE2JS | undefined {
+  refuseAmbiguous(source);
   if (foldedCharacters(source) > FOLDED_CHARACTERS_MAX)
     throw new JsonError("ERR the ranges of a regular expression that ignores case are too wide");
   // Compiling 500 bytes of repetitions can take 150 MiB, so an estimate refuses the worst ones first.
@@ -137,8 +141,30 @@ function compileWithLibrary(source: string): RE2JS | undefined {
     }
     if (error.getDescription() !== "invalid nested repetition operator" && !RUST_ONLY.test(part))
       return undefined;
-    throw new JsonError(
-      `ERR a regular expression may only use the syntax of RE2, found ${JSON.stringify(part)}`,
-    );
+    throw foreignSyntax(part);
   }
+}
+
+/**
+ * Refuses the syntax of Redis that RE2 would take for ordinary characters: set operations, nested classes,
+ * and the start and end of a word.
+ */
+function refuseAmbiguous(source: string): void {
+  /** The start of a class with a `[` in it. That is a nested class only if a further `]` follows. */
+  let outerStart: number | undefined;
+  for (const { 0: token, index } of source.matchAll(TOKEN)) {
+    const boundary = RUST_BOUNDARY.exec(source.slice(index));
+    if (boundary !== null) throw foreignSyntax(boundary[0]);
+    if (token === "]" && outerStart !== undefined) throw foreignSyntax(source.slice(outerStart, index + 1));
+    if (!token.startsWith("[")) continue;
+    const members = token.replace(/^\[\^?-*/, "").replace(CLASS_ITEM, "x");
+    if (/&&|--|~~/.test(members)) throw foreignSyntax(token);
+    if (members.includes("[")) outerStart ??= index;
+  }
+}
+
+function foreignSyntax(part: string): JsonError {
+  return new JsonError(
+    `ERR a regular expression may only use the syntax of RE2, found ${JSON.stringify(part)}`,
+  );
 }

@@ -171,10 +171,32 @@ test.each([
   String.raw`\p{Letter}`,
   String.raw`\p{sc=Latin}`,
   String.raw`\u0061`,
+  "^[a-z--b]+$",
+  "[a-z--0]",
+  "[a-z&&[^b]]",
+  "[a-z~~b]",
+  "[[a-c][d]]",
+  String.raw`[\w--\d]`,
+  String.raw`\<ada`,
+  String.raw`ada\>`,
+  String.raw`\b{start}ada`,
+  String.raw`ada\b{end-half}`,
 ])("%s is refused, because it matches in Redis and RE2 lacks its syntax", (pattern) => {
   expect(() => matchesOf(`$[?@ =~ ${JSON.stringify(pattern)}]`, documentOf('["ada"]'))).toThrow(
     "ERR a regular expression may",
   );
+});
+
+test.each([
+  "a|--&&~~",
+  "[[:alpha:]]",
+  String.raw`[\[a]`,
+  String.raw`[a\-\-&]`,
+  "[--a]",
+  "[[a]",
+  String.raw`a|\\<`,
+])("%s only resembles the syntax of Rust, and matches", (pattern) => {
+  expect(matchesOf(`$[?@ =~ ${JSON.stringify(pattern)}]`, documentOf('["ada"]'))).toHaveLength(1);
 });
 
 test.each(["(a", "a{2,1}", "[z-a]", "(?=a)", String.raw`(a)d\1`])(

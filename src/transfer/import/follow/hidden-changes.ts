@@ -7,8 +7,8 @@ import { isUsablePattern } from "../../../data/json/patterns.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import { upper, type Words, type Write } from "./units.ts";
 
-/** What RE2 accepts with another meaning than Redis: set operations and nested classes. */
-const RUST_SYNTAX = /&&|--|~~|\[\^?\]?[^[\]]*\[/;
+/** A `[` within a class, which only RE2 takes for an ordinary character. */
+const RUST_SYNTAX = /\[\^?\]?[^[\]]*\[/;
 
 /**
  * How the copy of the write's key may differ from the source, as the rest of a sentence about the write.
