@@ -164,6 +164,11 @@ test("a value at the limit is read, and a larger one is left out without being r
   }
 });
 
+test("a record of an unknown type need not begin with a key, and the refusal names the hashes of HIMPORT", () => {
+  for (const type of [30, 32, 242])
+    expect(failureOf(madeFile("REDIS0015", type, countPart(5000)))).toMatch(/running server.*HIMPORT/);
+});
+
 test("an unknown type is damage, unless the version is newer", () => {
   expect(failureOf(madeFile("REDIS0011", 40, "k", "v"))).toBe(
     "the file is damaged in the record at offset 9: the type 40 is unknown",

@@ -11,8 +11,8 @@ import { FileSource, type ReadableFile } from "./file-source.ts";
 import { type FoundValue, findValue, MODULE_METADATA } from "./found-value.ts";
 import { readModuleId } from "./module-codec.ts";
 import { RdbInput } from "./primitives.ts";
-import { malformed, RdbError } from "./value.ts";
-import { skipModuleData } from "./value-skipper.ts";
+import { isNewerType, malformed, RdbError } from "./value.ts";
+import { skipModuleData, unknownType } from "./value-skipper.ts";
 
 export type RdbRecord =
   | RdbKey
@@ -92,7 +92,8 @@ export class RdbFileReader {
       return new RdbError(
         "unsupported",
         `cannot read ${record}: ${error.message}, because RDB version ${version} is newer than this program; ` +
-          "import from the running server instead, which leaves out only the keys of that type",
+          "import from the running server instead, without --follow, which reads newer hashes such as those of HIMPORT, " +
+          "and leaves out only the keys of other new types",
       );
     }
     return new RdbError("malformed", `the file is damaged in ${record}: ${error.message}`);
@@ -155,6 +156,8 @@ export class RdbFileReader {
   }
 
   #readKey(type: number): RdbRecord {
+    // The byte may also be a newer opcode, which no key follows.
+    if (isNewerType(type, this.header.isValkey)) throw unknownType(type);
     const database = this.#database;
     const deadlineMs = this.#deadlineMs;
     this.#deadlineMs = undefined;

@@ -6,7 +6,7 @@ import { ID_BYTES } from "../../data/stream/id.ts";
 import { TIME_BYTES } from "./hash-reader.ts";
 import type { RdbInput } from "./primitives.ts";
 import { skipProducers } from "./stream-reader.ts";
-import { MODULE_TAG, malformed, RDB_TYPE, RdbError } from "./value.ts";
+import { isNewerType, MODULE_TAG, malformed, RDB_TYPE, RdbError } from "./value.ts";
 
 /** The length bytes of a text score from here on stand for NaN and the infinities. */
 const SPECIAL_SCORES = 253;
@@ -17,8 +17,7 @@ const SPECIAL_SCORES = 253;
  */
 export function skipValue(input: RdbInput, type: number, isValkey: boolean): number {
   if (type === RDB_TYPE.string) return input.skipString();
-  // Valkey and Redis number their newer types independently.
-  if (isValkey && type > RDB_TYPE.earlyHashWithDeadlines) throw unknownType(type);
+  if (isNewerType(type, isValkey)) throw unknownType(type);
   const { source } = input;
   let longest = 0;
   const string = (): void => {
@@ -103,7 +102,7 @@ export function skipModuleData(input: RdbInput): boolean {
   return hasContent;
 }
 
-function unknownType(type: number): RdbError {
+export function unknownType(type: number): RdbError {
   return new RdbError("unsupported", `the type ${type} is unknown`);
 }
 

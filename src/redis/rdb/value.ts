@@ -131,6 +131,13 @@ export const RDB_TYPE = {
 /** The byte before each item that a module writes. */
 export const MODULE_TAG = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4, string: 5 } as const;
 
+/**
+ * Whether a type is newer than all of `RDB_TYPE`. Valkey and Redis number their newer types independently.
+ */
+export function isNewerType(type: number, isValkey: boolean): boolean {
+  return type > (isValkey ? RDB_TYPE.earlyHashWithDeadlines : RDB_TYPE.array);
+}
+
 export function isHashWithDeadlines(type: number): boolean {
   return type >= RDB_TYPE.earlyHashWithDeadlines && type <= RDB_TYPE.hashListpackWithDeadlines;
 }

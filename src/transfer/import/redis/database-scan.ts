@@ -5,7 +5,7 @@ import { FOOTER_BYTES, isOfValkey } from "../../../redis/rdb/dump-payload.ts";
 import { FileSource } from "../../../redis/rdb/file-source.ts";
 import { findValue, MODULE_METADATA } from "../../../redis/rdb/found-value.ts";
 import { RdbInput } from "../../../redis/rdb/primitives.ts";
-import { RDB_TYPE, RdbError } from "../../../redis/rdb/value.ts";
+import { isNewerType, RDB_TYPE, RdbError } from "../../../redis/rdb/value.ts";
 import type { Item, Value } from "../../items.ts";
 import type { Job } from "../../job.ts";
 import type { ItemPage } from "../source.ts";
@@ -19,6 +19,7 @@ import {
 } from "./redis-link.ts";
 import { accepted, listOf, textOf } from "./redis-server.ts";
 import type { ResumingLink } from "./resuming-link.ts";
+import { type NewerKey, scanHashes } from "./scanned-hashes.ts";
 
 /** Redis buffers the payloads of a whole page, so the number of keys follows their size. */
 const PAGE_BYTES = 2 * 1024 * 1024;
@@ -37,8 +38,9 @@ export async function* scanDatabase(
   // Only for its name in errors.
   const { link } = reads;
   reads.send([["SCAN", "0", "COUNT", "1"]]);
+  let [scanned] = await reads.receive(1);
   for (let cursor = ""; cursor !== "0"; ) {
-    const page = listOf(link, accepted(link, "SCAN", (await reads.receive(1))[0]!));
+    const page = listOf(link, accepted(link, "SCAN", scanned!));
     cursor = textOf(link, page[0]);
     const keys = listOf(link, page[1]).filter((key) => key instanceof Uint8Array);
     if (keys.length < listOf(link, page[1]).length)
@@ -50,6 +52,7 @@ export async function* scanDatabase(
     reads.send(cursor === "0" ? commands : [...commands, ["SCAN", cursor, "COUNT", `${pageKeys}`]]);
 
     let itemPage: Item[] = [];
+    const newer: NewerKey[] = [];
     let itemBytes = 0;
     let pageBytes = 1;
     for (const key of keys) {
@@ -68,11 +71,10 @@ export async function* scanDatabase(
       itemBytes += source.remaining;
       pageBytes += source.remaining;
       const value = valueOfPayload(source);
-      itemPage.push(
-        typeof value === "string"
-          ? { kind: "refused", keyspace, key, reason: value }
-          : { kind: "key", keyspace, key, value, expiresAtMs: time < 0 ? undefined : baseMs + time },
-      );
+      const expiresAtMs = time < 0 ? undefined : baseMs + time;
+      if (typeof value === "number") newer.push({ keyspace, key, expiresAtMs, type: value });
+      else if (typeof value === "string") itemPage.push({ kind: "refused", keyspace, key, reason: value });
+      else itemPage.push({ kind: "key", keyspace, key, value, expiresAtMs });
       // A spooled payload is larger than this, so the importer reads it before the next one arrives.
       if (itemBytes < PAGE_BYTES) continue;
       yield itemPage;
@@ -80,6 +82,8 @@ export async function* scanDatabase(
       itemBytes = 0;
     }
     yield itemPage;
+    if (cursor !== "0") [scanned] = await reads.receive(1);
+    if (newer.length > 0) yield await scanHashes(reads, newer);
     const fitting = Math.ceil((PAGE_BYTES * Math.max(1, keys.length)) / pageBytes);
     pageKeys = Math.min(fitting, 2 * pageKeys, PAGE_KEYS_MAX);
   }
@@ -91,17 +95,15 @@ function sourceOf(link: RedisLink, payload: RedisReply): ByteSource {
   throw link.unexpected();
 }
 
-/**
- * The value, or the reason why it is left out. A payload has a known end, so even an unknown type affects
- * only its key.
- */
-function valueOfPayload(payload: ByteSource): Value | string {
+/** The value, the reason why it is left out, or its RDB type if that is newer than this program. */
+function valueOfPayload(payload: ByteSource): Value | string | number {
   const end = payload.remaining - FOOTER_BYTES;
   const isValkey = isOfValkey(payload.range(end, end + FOOTER_BYTES).bytes(FOOTER_BYTES));
   const source = payload.range(0, end);
   try {
     const type = source.byte();
     if (type === RDB_TYPE.moduleMetadata) return MODULE_METADATA;
+    if (isNewerType(type, isValkey)) return type;
     const found = findValue(new RdbInput(source, Number.POSITIVE_INFINITY), type, isValkey);
     return typeof found === "string" ? found : valueOfFound(found);
   } catch (error) {
