@@ -3,10 +3,11 @@
  *
  *     {"header":{"cluster_id":1,"member_id":2},"kvs":[{"key":"YQ==","value":"Yg=="}],"count":1}
  */
+import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Item, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { expectedNames, JsonFields } from "./json-fields.ts";
-import { type JsonRecord, membersOfFile } from "./json-pages.ts";
+import { type JsonRecord, membersOfFile, type Pages } from "./json-pages.ts";
 import { JsonRules } from "./json-rules.ts";
 import { bytesOf } from "./json-values.ts";
 import type { ItemPage } from "./source.ts";
@@ -32,13 +33,41 @@ export async function* keysOfEtcd(
       1,
       'the file is a reply of etcd without keys; etcdctl get "" --prefix -w json lists all keys',
     );
-  const rules = new JsonRules(job, {});
   const noteField = (member: string): void => {
     if (/^"more"\s*:\s*true/.test(member))
       job.warn("etcd has more keys than the file; to get them all, run etcdctl without --limit");
   };
-  for await (const page of membersOfFile(pieces, { from: label.length, noteField }))
-    yield page.values().map((record) => keyOf(record, rules));
+  yield* keysOfPairs(membersOfFile(pieces, { from: label.length, noteField }), job);
+}
+
+/**
+ * Whether the records are the elements of a reply's `kvs`, and still in base64. The user may have decoded
+ * them, and a key such as `/app/key` is valid base64 too. So most keys must also decode to text.
+ */
+export function areEncodedPairs(records: readonly JsonRecord[]): boolean {
+  let textKeys = 0;
+  try {
+    for (const { json } of records) {
+      if (!json.includes('"mod_revision"')) return false;
+      const fields = new JsonFields(json, PAIR_FIELDS);
+      const [key, value] = [fields.get("key"), fields.get("value") ?? ""];
+      if (!fields.has("mod_revision") || !isBase64(key) || !isBase64(value)) return false;
+      if (!/[\p{Cc}\ufffd]/u.test(fromUtf8(bytesOf({ base64: key })))) textKeys++;
+    }
+  } catch (error) {
+    if (error instanceof Refusal) return false;
+    throw error;
+  }
+  return 2 * textKeys > records.length;
+}
+
+export async function* keysOfPairs(pages: Pages, job: Job): AsyncGenerator<ItemPage, void> {
+  const rules = new JsonRules(job, {});
+  for await (const page of pages) yield page.values().map((record) => keyOf(record, rules));
+}
+
+function isBase64(text: unknown): boolean {
+  return typeof text === "string" && text.length % 4 === 0 && /^[A-Za-z\d+/]*={0,2}$/.test(text);
 }
 
 function keyOf({ json, line }: JsonRecord, rules: JsonRules): Item {

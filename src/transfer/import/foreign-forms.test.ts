@@ -34,7 +34,13 @@ async function textOf(item: Item): Promise<string> {
   const { keyspace, key, value, expiresAtMs } = item;
   const chunks = value.type === "string" ? [] : await Array.fromAsync(chunksOf(value));
   const content = value.type === "string" ? value.bytes : chunks.flatMap(({ elements }): unknown => elements);
-  const json = JSON.stringify(content, (_, part) => (part instanceof Uint8Array ? fromUtf8(part) : part));
+  const json = JSON.stringify(content, (_, part) =>
+    part instanceof Uint8Array
+      ? fromUtf8(part)
+      : typeof part === "number" && !Number.isFinite(part)
+        ? `${part}`
+        : part,
+  );
   const life = expiresAtMs === undefined ? "" : ` for ${expiresAtMs - NOW_MS}`;
   return `${keyspace ? `${keyspace}/` : ""}${fromUtf8(key)} ${chunks[0]?.type ?? "string"} ${json}${life}`;
 }
@@ -102,6 +108,13 @@ describe("the records of the gem redis-dump", () => {
     expect((await read("jsonl", lines(string), { keyColumn: "key" })).found).toEqual(['3/s string "x"']);
   });
 
+  test("cause a warning if they have replaced bytes, unlike other records", async () => {
+    const value = "\ufffd";
+    expect((await read("jsonl", lines({ ...string, value }, { key: "own", value }))).warnings).toEqual([
+      expect.stringContaining('"s" contains U+FFFD'),
+    ]);
+  });
+
   test("are not confused with an object of keys that begins like them", async () => {
     expect((await read("json", lines({ db: 0, key: "a", ttl: 5 }))).found).toHaveLength(3);
   });
@@ -138,6 +151,29 @@ describe("an object that describes keys", () => {
       found: ['s string "x" for 2500', 'z zset [{"member":"12","score":7.5}] for 1250'],
       warnings: [notice],
     });
+  });
+
+  test("may have the infinite scores that Python writes", async () => {
+    const dump = '{"z":{"type":"zset","value":[["m",Infinity],["\\", Infinity]", -Infinity]]}}';
+    expect((await read("json", dump)).found).toEqual([
+      'z zset [{"member":"m","score":"Infinity"},{"member":"\\", Infinity]","score":"-Infinity"}]',
+    ]);
+  });
+
+  test("names the first keys in which the tool has replaced bytes", async () => {
+    const dump = lines({
+      text: { type: "string", value: "\\ufffd" },
+      bin: { type: "string", value: "\ufffd\x04" },
+      escaped: { type: "hash", value: { "?": "v" } },
+      ...Object.fromEntries(
+        Array.from({ length: 30 }, (_, at) => [`\ufffd${at}`, { type: "set", value: ["a"] }]),
+      ),
+    });
+    const { found, warnings } = await read("json", dump.replace("?", "\\uFFFD"));
+    expect([found.length, warnings.length]).toEqual([33, 22]);
+    expect([...warnings.slice(1, 4), warnings.at(-1)]).toEqual(
+      [/"bin" contains U\+FFFD.*RDB/, /"escaped"/, /"\ufffd0"/, /more keys/].map(expect.stringMatching),
+    );
   });
 
   test("may have a type in capitals and a ttl as text, as a record may", async () => {
@@ -186,8 +222,26 @@ describe("a reply of etcd", () => {
     await expect(read("json", lines({ header }))).rejects.toThrow("a reply of etcd without keys");
   });
 
-  test("is not decoded after it was taken apart, because the user may have decoded it", async () => {
-    expect((await read("jsonl", lines(pair))).warnings).toContainEqual(expect.stringContaining("base64"));
+  test.each([
+    ["json", indented([pair, pair])],
+    ["json", indented(pair, pair)],
+    ["jsonl", lines(pair, pair)],
+  ])("is decoded after it was taken apart (%#)", async (format, content) => {
+    expect(await read(format, content)).toEqual({
+      found: Array(2).fill('/a string "one"'),
+      warnings: [expect.stringContaining("decodes")],
+    });
+  });
+
+  test.each<[string, string, SourceOptions]>([
+    ["/a", "one", {}],
+    ["/app/key", "true", {}],
+    [pair.key, "one", {}],
+    [pair.key, pair.value, { valueColumn: "value" }],
+  ])("keeps %s and %s, which the user has decoded or selected", async (key, value, options) => {
+    const { found, warnings } = await read("jsonl", lines({ ...pair, key, value }), options);
+    expect(found).toEqual([`${key} string "${value}"`]);
+    expect(warnings).toContainEqual(expect.stringContaining("base64"));
   });
 });
 

@@ -106,6 +106,7 @@ export class RecordReader {
     const key = this.#rules.keyOf(fields, this.#keyField, this.#line);
     const isDumped = GEM_FIELDS.every(fields.has, fields);
     this.#noteUnused(fields, isDumped);
+    if (isDumped) this.#rules.noteDamage(key, this.#page[this.#at - 1]!);
     const own = (name: string): unknown => (this.#isForeign ? undefined : fields.get(name));
     const type = own("type") === undefined ? "string" : typeOf(fields);
     const deadline = own("expiresatms");
@@ -214,7 +215,7 @@ export class RecordReader {
       this.#job.warn(`line ${this.#line}: the field "${shorten(name)}" is not imported`);
       if (name === "mod_revision")
         this.#job.warn(
-          "the records come from etcd; the import decodes their base64 only in the unchanged output of etcdctl",
+          "the records come from etcd, and are stored as they are; if they are still in base64, import the unchanged output of etcdctl",
         );
     }
   }

@@ -3,13 +3,14 @@ import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { plainName } from "./csv.ts";
+import { areEncodedPairs, keysOfPairs } from "./etcd-reply.ts";
 import { checkedFieldOf, checkedValue, expectedNames, JsonFields } from "./json-fields.ts";
 import { type JsonRecord, type Pages, peekRecords } from "./json-pages.ts";
 import { RecordReader } from "./json-records.ts";
 import { JsonRules } from "./json-rules.ts";
 import { fieldOf, spansOf } from "./json-text.ts";
 import { bytesOf, exactValue } from "./json-values.ts";
-import { type ItemPage, mayHaveRows, type SourceOptions } from "./source.ts";
+import { hasNamedColumns, type ItemPage, mayHaveRows, type SourceOptions } from "./source.ts";
 import { badInput } from "./text-file.ts";
 
 /** The names of a row are all in memory, to find the repeated ones. */
@@ -26,7 +27,12 @@ export async function* recordsOrRows(
 ): AsyncGenerator<ItemPage, void> {
   const [first, all] = await peekRecords(pages);
   if (options.hasWholeRows || (mayHaveRows(options) && !first.some(hasValue))) yield* rows(job, all, options);
-  else yield* new RecordReader(job, all, options).itemPages();
+  else if (!hasNamedColumns(options) && options.ttlColumn === undefined && areEncodedPairs(first)) {
+    job.warn(
+      "the records come from etcd, so the import decodes their base64; --value-column value prevents that",
+    );
+    yield* keysOfPairs(all, job);
+  } else yield* new RecordReader(job, all, options).itemPages();
 }
 
 function hasValue({ json }: JsonRecord): boolean {

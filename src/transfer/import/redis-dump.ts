@@ -27,6 +27,7 @@ const TYPES = ["string", "list", "set", "hash", "zset"] as const;
 const SAMPLE_FIELDS = 100;
 /** A member is always a string, so a pair that begins otherwise begins with its score. */
 const SCORE_FIRST = /^\[\s*\[\s*[^\s"{]/;
+const STRING_OR_INFINITY = /"[^"\\]*(?:\\.[^"\\]*)*"|-?Infinity/g;
 
 type DumpType = (typeof TYPES)[number];
 
@@ -65,6 +66,7 @@ export function* describedKeys(members: readonly JsonRecord[], rules: JsonRules,
         expiresAtMs: dumpedExpiryOf(fields, job),
         line,
       };
+      rules.noteDamage(item.key, { json, line });
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       item = { kind: "refused", line, reason: error.message };
@@ -98,7 +100,7 @@ function isDescription({ json }: JsonRecord): boolean {
 
 function descriptionOf(member: string): { name: string; type: DumpType; fields: JsonFields } {
   const [name, json] = checkedFieldOf(member);
-  const fields = new JsonFields(json, DESCRIPTION_FIELDS);
+  const fields = new JsonFields(withQuotedInfinities(json), DESCRIPTION_FIELDS);
   if (!fields.has("value") || !fields.names.every((field) => DESCRIPTION_FIELDS.has(field)))
     unexpected('the fields "type" and "value", as redis-dump writes them', fields.names);
   const written = fields.get("type");
@@ -108,6 +110,12 @@ function descriptionOf(member: string): { name: string; type: DumpType; fields: 
     fields,
     type: type ?? unexpected(`one of the types ${TYPES.join(", ")}`, written),
   };
+}
+
+/** Python writes an infinite score as `Infinity`, which is not JSON. */
+function withQuotedInfinities(json: string): string {
+  if (!/Infinity\s*\]/.test(json)) return json;
+  return json.replace(STRING_OR_INFINITY, (token) => (token.startsWith('"') ? token : `"${token}"`));
 }
 
 async function* partsOf(
