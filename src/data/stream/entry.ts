@@ -19,10 +19,15 @@ export function encodeFields(strings: readonly Uint8Array[], from = 0): Uint8Arr
   return encoded;
 }
 
+/** The number of fields plus the number of values. */
+export function stringCountOf(encoded: Uint8Array): number {
+  return readVarint(encoded, 0);
+}
+
 /** Returns fields and values in turn. */
 export function decodeFields(encoded: Uint8Array): Uint8Array[] {
   const strings: Uint8Array[] = [];
-  const count = readVarint(encoded, 0);
+  const count = stringCountOf(encoded);
   for (let at = varintBytes(count); strings.length < count; ) {
     const length = readVarint(encoded, at);
     at += varintBytes(length) + length;

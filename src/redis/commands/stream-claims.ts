@@ -11,7 +11,6 @@ import { collectionCommands, integerFrom } from "./collection-parts.ts";
 import { CHANGES_STREAM, DELIVERY_LIMIT } from "./shared-differences.ts";
 import {
   actAsConsumer,
-  DELIVERED_BYTES_MAX,
   exactId,
   existingGroup,
   NONDETERMINISTIC,
@@ -19,6 +18,7 @@ import {
   writeEntry,
   writeId,
 } from "./stream-parts.ts";
+import { BASE_BYTES, Room } from "./stream-room.ts";
 
 interface Claim {
   readonly wallMs: number;
@@ -136,15 +136,19 @@ function claimScanned(transaction: Transaction, args: Arguments, reply: Reply): 
   actAsConsumer(group, args[3]!, wallMs, (consumer) => {
     // Claims change only what follows the examined entries in the tree, so the rank stays valid.
     let { from: rank, to: end } = pending.between(start, MAX_ID);
+    const room = new Room(transaction, consumer.name);
     let bytes = 0;
     for (let left = count * ATTEMPTS_PER_CLAIM; left > 0 && rank < end && changes() < count; left--) {
       const id = pending.keyAt(rank);
+      if (bytes >= BASE_BYTES && !room.fits(group.stream.entries.get(id))) break;
       const outcome = claimOne(group, consumer, id, claim);
       found[outcome].push(id);
       if (outcome === "deleted") end--;
       else rank++;
-      if (outcome === "claimed" && !claim.isJustId) bytes += group.stream.entries.get(id)!.length;
-      if (bytes >= DELIVERED_BYTES_MAX) break;
+      if (outcome !== "claimed" || claim.isJustId) continue;
+      const fields = group.stream.entries.get(id)!;
+      bytes += fields.length;
+      room.take(fields);
     }
     if (rank < end) next = pending.keyAt(rank);
     return changes() > 0;

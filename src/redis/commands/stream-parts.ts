@@ -12,11 +12,6 @@ import { type Reply, writeItems } from "../reply.ts";
 
 export const CONSUMER_CREATED = "xgroup-createconsumer";
 export const NONDETERMINISTIC = ["nondeterministic_output"];
-/**
- * XREADGROUP and XAUTOCLAIM stop after about this many bytes, so that their writes and their reply fit into
- * one transaction.
- */
-export const DELIVERED_BYTES_MAX = 2 * 1024 * 1024;
 /** A consumer that finds nothing is marked as seen at most this often, so that polling rarely writes. */
 const SEEN_INTERVAL_MS = 1000;
 

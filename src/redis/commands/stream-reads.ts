@@ -22,7 +22,6 @@ import { collectionCommands } from "./collection-parts.ts";
 import { CHANGES_STREAM, DELIVERY_LIMIT } from "./shared-differences.ts";
 import {
   actAsConsumer,
-  DELIVERED_BYTES_MAX,
   exactId,
   existingGroup,
   isSymbol,
@@ -31,6 +30,7 @@ import {
   writeEntry,
 } from "./stream-parts.ts";
 import { GROUP_KEYS_FROM, parseReadOptions, type ReadOptions } from "./stream-read-options.ts";
+import { BASE_BYTES, Room } from "./stream-room.ts";
 
 export const GROUP_QUEUE = "stream ";
 
@@ -40,16 +40,27 @@ interface Delivery {
   readonly fields: Uint8Array | undefined;
 }
 
+/** What XREADGROUP returns for one stream. */
+interface Found {
+  readonly key: Uint8Array;
+  readonly group: Group;
+  readonly deliveries: Delivery[];
+  /** Whether the entries were pending already. */
+  readonly isHistory: boolean;
+  /** Whether the entries have used up the stream's share of `BASE_BYTES`. */
+  readonly isCut: boolean;
+}
+
 /**
  * Each stream delivers at least one entry, however long. Beyond this total, its new entries wait for the next
  * call.
  */
-const REPLY_BYTES_MAX = DELIVERED_BYTES_MAX + VALUE_BYTES_MAX;
+const REPLY_BYTES_MAX = BASE_BYTES + VALUE_BYTES_MAX;
 /**
- * When earlier streams have used up `DELIVERED_BYTES_MAX`, the later ones share this much, so that a busy
+ * When earlier streams have used up `BASE_BYTES`, the later ones share this much, so that a busy
  * stream does not starve them.
  */
-const RESERVED_BYTES = DELIVERED_BYTES_MAX / 2;
+const RESERVED_BYTES = BASE_BYTES / 2;
 /** What an entry costs besides its fields and the name of its consumer. */
 const DELIVERY_BYTES = 128;
 
@@ -147,15 +158,20 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
         `a proper ID, or use the > ID to get new messages. The ${symbol} ID would just return an empty result set.`,
     );
   });
-  const found: { key: Uint8Array; deliveries: Delivery[] }[] = [];
+  const found: Found[] = [];
   let replyBytes = 0;
-  let budgetBytes = DELIVERED_BYTES_MAX;
+  let budgetBytes = BASE_BYTES;
   for (const [i, key] of keys.entries()) {
     const group = groups[i]!;
     const start = compareIds(starts[i]!, MAX_ID) === 0 ? undefined : starts[i];
     actAsConsumer(group, options.consumer!, transaction.wallMs, (consumer) => {
-      const bytesMax = Math.max(budgetBytes, RESERVED_BYTES / keys.length);
-      const deliveries = select(group, consumer, start, options.count, bytesMax);
+      const deliveries: Delivery[] = [];
+      let leftBytes = Math.max(budgetBytes, RESERVED_BYTES / keys.length);
+      for (const delivery of candidates(group, consumer, start, options.count)) {
+        deliveries.push(delivery);
+        leftBytes -= DELIVERY_BYTES + consumer.name.length + (delivery.fields?.length ?? 0);
+        if (leftBytes <= 0) break;
+      }
       const bytes = deliveries.reduce((sum, { fields }) => sum + (fields?.length ?? 0), 0);
       if (start === undefined && replyBytes + bytes > REPLY_BYTES_MAX) return false;
       replyBytes += bytes;
@@ -164,10 +180,12 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
       budgetBytes -= bytes + deliveries.length * (DELIVERY_BYTES + consumer.name.length);
       if (start !== undefined) redeliver(group, consumer, deliveries, transaction.wallMs);
       else if (deliveries.length > 0) deliver(group, consumer, deliveries, transaction.wallMs, options);
-      if (start !== undefined || deliveries.length > 0) found.push({ key, deliveries });
+      if (start !== undefined || deliveries.length > 0)
+        found.push({ key, group, deliveries, isHistory: start !== undefined, isCut: leftBytes <= 0 });
       return deliveries.length > 0;
     });
   }
+  if (found.some(({ isCut }) => isCut)) fillRoom(transaction, found, options);
   if (found.length === 0 && timeoutMs !== undefined)
     environment.block({ keys, timeoutMs, consumer: groupConsumer(GROUP_QUEUE + nameOfBytes(name)) });
   writeHeader(reply, found.length);
@@ -178,25 +196,40 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
   }
 }
 
+/** Adds further entries to `found`, once every stream has had its share. */
+function fillRoom(transaction: Transaction, found: readonly Found[], options: ReadOptions): void {
+  const { wallMs } = transaction;
+  const room = new Room(transaction, options.consumer!);
+  for (const { deliveries } of found) for (const { fields } of deliveries) if (!room.take(fields)) return;
+  for (const { group, deliveries, isHistory } of found.filter(({ isCut }) => isCut)) {
+    actAsConsumer(group, options.consumer!, wallMs, (consumer) => {
+      const { length } = deliveries;
+      const start = isHistory ? deliveries.at(-1)!.id : undefined;
+      for (const delivery of candidates(group, consumer, start, options.count - length)) {
+        if (!room.take(delivery.fields)) break;
+        deliveries.push(delivery);
+      }
+      if (isHistory) redeliver(group, consumer, deliveries.slice(length), wallMs);
+      else deliver(group, consumer, deliveries.slice(length), wallMs, options);
+      return true;
+    });
+  }
+}
+
 /** The new entries of the group, or the consumer's pending entries after `start`. */
-function select(
+function* candidates(
   group: Group,
   consumer: Consumer,
   start: StreamId | undefined,
   countMax: number,
-  bytesMax: number,
-): Delivery[] {
+): Generator<Delivery, void> {
   const { entries } = group.stream;
   const source = start === undefined ? entries : group.pendingOf(consumer);
   const cursor = source.range(source.after(start ?? group.lastId, countMax));
-  const deliveries: Delivery[] = [];
-  for (let left = bytesMax; left > 0 && cursor.next(); ) {
+  while (cursor.next()) {
     const id = source.keyOf(cursor);
-    const fields = start === undefined ? cursor.value() : entries.get(id);
-    deliveries.push({ id, fields });
-    left -= DELIVERY_BYTES + consumer.name.length + (fields?.length ?? 0);
+    yield { id, fields: start === undefined ? cursor.value() : entries.get(id) };
   }
-  return deliveries;
 }
 
 function deliver(

@@ -73,8 +73,36 @@ test.each([0, 1])(
 test("a stream that fills the reply of XREADGROUP does not starve the next one", async () => {
   using client = await RespClient.connect((await start()).port);
   for (const key of ["s", "{s}next"]) await client.call("XGROUP", "CREATE", key, "g", "0", "MKSTREAM");
-  await lengthsAfterAdding(client, 30, "*", 100_000);
+  await lengthsAfterAdding(client, 130, "*", 100_000);
   await client.pipeline(Array(100).fill(["XADD", "{s}next", "*", "f", "v"]));
   const reply = await client.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", "{s}next", ">", ">");
-  expect(reply.split("{s}next").map(entriesIn)).toEqual([21, 100]);
+  expect(reply.split("{s}next").map(entriesIn)).toEqual([114, 100]);
+});
+
+test.each([
+  [1000, 5000],
+  [1000, 10_000],
+  [3, 3_000_000],
+])("a consumer reads, rereads and claims %d entries of %d bytes in one call each", async (count, bytes) => {
+  using client = await RespClient.connect((await start()).port);
+  await lengthsAfterAdding(client, count + 1, "1-*", bytes);
+  await client.call("XGROUP", "CREATE", "s", "g", "0");
+  for (const line of [
+    `XREADGROUP GROUP g c COUNT ${count} STREAMS s >`,
+    "XREADGROUP GROUP g c STREAMS s 0",
+    `XAUTOCLAIM s g d 0 - COUNT ${count}`,
+  ])
+    expect([...(await client.call(...line.split(" "))).match(/^1-\d+/gm)!]).toEqual(
+      Array.from({ length: count }, (_, at) => `1-${at}`),
+    );
+});
+
+test("several reads of a long backlog fit into one transaction", async () => {
+  using client = await RespClient.connect((await start()).port);
+  await lengthsAfterAdding(client, 100, "*", 100_000);
+  const reads = ["g", "h"].flatMap((group) => [
+    ["XGROUP", "CREATE", "s", group, "0"],
+    ["XREADGROUP", "GROUP", group, "c", "STREAMS", "s", ">"],
+  ]);
+  expect(entriesIn((await client.pipeline([["MULTI"], ...reads, ["EXEC"]])).at(-1)!)).toBe(42);
 });
