@@ -9,10 +9,13 @@ import type { Transaction } from "../../data/transaction.ts";
 
 export const BASE_BYTES = 2 * 1024 * 1024;
 const ROOM_BYTES = CALL_BYTES_MAX - 1024 * 1024;
-/** These costs exceed the bytes in the log and in the reply, so that they also limit the CPU time. */
+/** Upper bounds on what an entry adds to the log and the reply, besides its fields. */
 const ENTRY_BYTES = 512;
 const STRING_BYTES = 16;
 const COPIES_OF_NAME = 4;
+/** The least costs of an entry and of each of its strings. They keep a command within its CPU limit. */
+const ENTRY_COST_MIN = 4096;
+const STRING_COST_MIN = 128;
 
 export class Room {
   readonly #entryBytes: number;
@@ -37,8 +40,8 @@ export class Room {
   }
 
   #costOf(fields: Uint8Array | undefined): number {
-    return (
-      this.#entryBytes + (fields === undefined ? 0 : fields.length + STRING_BYTES * stringCountOf(fields))
-    );
+    const strings = fields === undefined ? 0 : stringCountOf(fields);
+    const bytes = this.#entryBytes + (fields?.length ?? 0) + STRING_BYTES * strings;
+    return Math.max(bytes, ENTRY_COST_MIN, STRING_COST_MIN * strings);
   }
 }

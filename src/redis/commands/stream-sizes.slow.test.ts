@@ -76,7 +76,7 @@ test("a stream that fills the reply of XREADGROUP does not starve the next one",
   await lengthsAfterAdding(client, 130, "*", 100_000);
   await client.pipeline(Array(100).fill(["XADD", "{s}next", "*", "f", "v"]));
   const reply = await client.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", "{s}next", ">", ">");
-  expect(reply.split("{s}next").map(entriesIn)).toEqual([114, 100]);
+  expect(reply.split("{s}next").map(entriesIn)).toEqual([110, 100]);
 });
 
 test.each([
@@ -105,4 +105,11 @@ test("several reads of a long backlog fit into one transaction", async () => {
     ["XREADGROUP", "GROUP", group, "c", "STREAMS", "s", ">"],
   ]);
   expect(entriesIn((await client.pipeline([["MULTI"], ...reads, ["EXEC"]])).at(-1)!)).toBe(42);
+});
+
+test("beyond 2 MiB, the number of entries limits the work of XREADGROUP", async () => {
+  using client = await RespClient.connect((await start()).port);
+  await lengthsAfterAdding(client, 3000, "*", 1000);
+  await client.call("XGROUP", "CREATE", "s", "g", "0");
+  expect(entriesIn(await client.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"))).toBe(2816);
 });
