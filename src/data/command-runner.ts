@@ -1,4 +1,5 @@
 import type { KeyWait } from "../../protocol/client/participant-requests.ts";
+import type { KeyspaceId } from "../../protocol/ids.ts";
 import type { Mutation } from "../../protocol/log/mutations.ts";
 import type { Call, ErrorResponse, Query } from "../../protocol/messages.ts";
 import type { Random } from "../lib/prng.ts";
@@ -84,4 +85,14 @@ export interface WriteListener {
   executed(transaction: Transaction, mutations: readonly Mutation[]): void;
   /** Called on each replica that applies a write. */
   committed(mutations: readonly Mutation[]): void;
+  /** Whether `holdOf` may return anything. */
+  readonly hasReservedKeys: boolean;
+  /** What a write of these keys must wait for, so that it takes nothing from the clients that were woken. */
+  holdOf(keyspace: KeyspaceId | undefined, keys: readonly Uint8Array[]): Hold | undefined;
+}
+
+/** A write's wait for blocked clients. It begins with `whenOver`, and has a time limit. */
+export interface Hold {
+  whenOver(listener: () => void): void;
+  cancel(): void;
 }

@@ -1,4 +1,5 @@
 /** How a command waits for a key. `docs/internals/decisions/blocking-commands.md` describes the protocol. */
+import { Collection } from "../data/collection.ts";
 import { type CollectionType, typeOf } from "../data/collection-header.ts";
 import { wrongType } from "../data/errors.ts";
 import type { Transaction } from "../data/transaction.ts";
@@ -19,7 +20,15 @@ export interface Wait {
    * For a command that takes what it finds. Without it, every committed change of a key repeats the command.
    */
   readonly consumer?: Consumer;
+  /** For a command without a `consumer`. */
+  readonly supply?: Supply;
 }
+
+/**
+ * Returns a number that grows with the elements that a key has for a blocked command, or 0 if there are none.
+ * Must not write.
+ */
+export type Supply = (transaction: Transaction, key: Uint8Array) => number;
 
 export interface Consumer {
   /**
@@ -29,6 +38,7 @@ export interface Consumer {
   readonly queue: string;
   /** Whether the command would no longer block on this key. Must not write or throw. */
   isReady(transaction: Transaction, key: Uint8Array): boolean;
+  readonly supply: Supply;
 }
 
 export interface Blocking {
@@ -83,5 +93,7 @@ export function popConsumer(type: CollectionType): Consumer {
     const entry = transaction.get(key);
     return entry !== undefined && typeOf(entry) === type;
   };
-  return { queue: type, isReady };
+  const supply: Supply = (transaction, key) =>
+    isReady(transaction, key) ? Collection.open(transaction, key, type)!.tree.size : 0;
+  return { queue: type, isReady, supply };
 }

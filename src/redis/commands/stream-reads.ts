@@ -12,7 +12,7 @@ import { Stream } from "../../data/stream/stream.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { bytesOfName, nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
-import type { Consumer as WaitingConsumer } from "../blocking.ts";
+import type { Supply, Consumer as WaitingConsumer } from "../blocking.ts";
 import type { Resumable } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError } from "../errors.ts";
@@ -126,12 +126,33 @@ function* read(transaction: Transaction, args: Arguments, reply: Reply, environm
     return id;
   });
   if (found.length === 0 && timeoutMs !== undefined)
-    environment.block({ keys, timeoutMs, args: [...args.slice(0, -keys.length), ...resolved] });
+    environment.block({
+      keys,
+      timeoutMs,
+      args: [...args.slice(0, -keys.length), ...resolved],
+      supply: unreadAfter(keys, resolved),
+    });
   writeHeader(reply, found.length);
   for (const { key, stream, span } of found) {
     writeKey(reply, key);
     yield* writeEntries(reply, stream, span);
   }
+}
+
+/** Counts the entries that a blocked XREAD would return. The arguments are borrowed. */
+function unreadAfter(keys: Arguments, ids: Arguments): Supply {
+  const starts = new Map<string, StreamId>();
+  for (const [i, id] of ids.entries())
+    starts.set(nameOfBytes(keys[i]!), isSymbol(id, "+") ? MIN_ID : exactId(id));
+  return (transaction, key) =>
+    isStream(transaction, key)
+      ? countAfter(Stream.open(transaction, key)!, starts.get(nameOfBytes(key))!)
+      : 0;
+}
+
+function countAfter({ entries }: Stream, id: StreamId): number {
+  const { from, to } = entries.after(id, Number.POSITIVE_INFINITY);
+  return to - from;
 }
 
 function lastEntryOf(stream: Stream): Span {
@@ -255,15 +276,18 @@ function redeliver(group: Group, consumer: Consumer, deliveries: readonly Delive
 /** The consumer whose queue is `GROUP_QUEUE` followed by the name of a consumer group. */
 export function groupConsumer(queue: string): WaitingConsumer {
   const name = bytesOfName(queue.slice(GROUP_QUEUE.length));
-  return { queue, isReady: (transaction, key) => endsWait(transaction, key, name) };
+  return {
+    queue,
+    // A missing key or group also ends the wait, with an error.
+    isReady: (transaction, key) => undelivered(transaction, key, name) !== 0,
+    supply: (transaction, key) => undelivered(transaction, key, name) ?? 0,
+  };
 }
 
-/** A missing key or group also ends the wait, with an error. */
-function endsWait(transaction: Transaction, key: Uint8Array, name: Uint8Array): boolean {
+/** The number of a group's new entries, or `undefined` if the group does not exist. */
+function undelivered(transaction: Transaction, key: Uint8Array, name: Uint8Array): number | undefined {
   const group = isStream(transaction, key) ? openGroup(transaction, key, name) : undefined;
-  if (group === undefined) return true;
-  const { from, to } = group.stream.entries.after(group.lastId, 1);
-  return to > from;
+  return group && countAfter(group.stream, group.lastId);
 }
 
 function isStream(transaction: Transaction, key: Uint8Array): boolean {

@@ -7,6 +7,9 @@ import { type CommandFinder, commandOf } from "./dependencies.ts";
 
 type Keys = readonly Uint8Array[];
 
+/** The frequent writes that never leave fewer elements for a blocked client, and so need no check. */
+const KEEP_ELEMENTS: ReadonlySet<string> = new Set(["lpush", "rpush", "zadd", "xadd", "xack"]);
+
 /**
  * Checks, before a step writes anything, that this group can execute it. `keys` is the result of
  * `keysOfStep`.
@@ -36,6 +39,21 @@ export function keysOfStep(step: Step, command: Command | undefined, commands: C
   if (!isMultiBlock(step)) return declaredKeys(command, step);
   const keys = step.commands.flatMap((args) => declaredKeys(commandOf(commands, args), args));
   for (const { key } of step.watched) keys.push(key);
+  return keys;
+}
+
+/**
+ * The keys from which a step may remove elements. A step with FCALL has none, because the caller rolls such a
+ * step back, which cannot always restore the variables of a function's library.
+ */
+export function keysAtRisk(step: Step, commands: CommandFinder): Keys {
+  const keys: Uint8Array[] = [];
+  for (const args of isMultiBlock(step) ? step.commands : [step]) {
+    const command = commandOf(commands, args);
+    if (command?.name.startsWith("fcall")) return [];
+    if (command?.isWrite && !KEEP_ELEMENTS.has(command.name))
+      for (const key of keysIn(command, args)) keys.push(key);
+  }
   return keys;
 }
 

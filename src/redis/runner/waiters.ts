@@ -10,17 +10,22 @@
  *
  * A command whose keys belong to several groups runs at the coordinator. That command has one waiter for each
  * key, at the key's leader (`follow`).
+ *
+ * A pipeline such as `RPUSH q x`, `DEL q` must leave `x` to a waiter. The runner ends it before the `DEL`
+ * (`watchSupplies`), and reserves the key. Writes of a reserved key wait for its woken clients (`holdOf`).
  */
 import type { Ticket } from "../../../protocol/client/call-codec.ts";
 import type { KeyWait } from "../../../protocol/client/participant-requests.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { CollectionType } from "../../data/collection-header.ts";
+import type { Hold } from "../../data/command-runner.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Clock, Timer } from "../../env/env.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
-import { type Consumer, popConsumer, WAIT_RENEWAL_MS, type Wait } from "../blocking.ts";
+import { type Consumer, popConsumer, type Supply, WAIT_RENEWAL_MS, type Wait } from "../blocking.ts";
 import { GROUP_QUEUE, groupConsumer } from "../commands/stream-reads.ts";
+import { HeldWrites } from "./held-writes.ts";
 
 export interface WaitersDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
@@ -36,6 +41,7 @@ interface Waiter {
   readonly ticket: Ticket;
   readonly keyspace: KeyspaceId | undefined;
   readonly consumer: Consumer | undefined;
+  readonly supply: Supply | undefined;
   readonly keys: readonly WaitedKey[];
   readonly expiresMs: number;
   /**
@@ -43,7 +49,7 @@ interface Waiter {
    * go first.
    */
   state: "waiting" | "woken" | "late";
-  /** Makes a woken consumer late. */
+  /** Makes a woken waiter late. */
   lateTimer: Timer | undefined;
 }
 
@@ -53,6 +59,7 @@ interface WaitedKey {
   readonly readers: Set<Waiter>;
   /** The consumers of the key, by `Consumer.queue`. Each queue is in the order of arrival. */
   readonly queues: Map<string, Waiter[]>;
+  reservedUntilMs: number;
 }
 
 /** If a woken client has not repeated its command after this long, the next client in line is woken. */
@@ -63,6 +70,8 @@ const LATE_AFTER_MS = 100;
  */
 const PARKED_LATE_AFTER_MS = 1_000;
 const WAKE_AGAIN_MS = 200;
+/** The rest of a pipeline is expected within this time, which includes the commit of its first part. */
+const RESERVED_MS = 1_000;
 /**
  * While a client is blocked, its node sends the command again periodically, and once more at the timeout. If
  * the command is overdue by this long, the client is assumed to be gone, and its waiter is removed.
@@ -78,11 +87,60 @@ export class Waiters {
    * elements in these keys, `executed` wakes the next clients in line.
    */
   #released: WaitedKey[] = [];
+  readonly #held: HeldWrites;
+  /** The latest `reservedUntilMs` of all keys. */
+  #reservedUntilMs = 0;
   #lastOrder = 0;
   #isSweepScheduled = false;
 
   constructor(deps: WaitersDependencies) {
     this.#deps = deps;
+    this.#held = new HeldWrites(deps.clock);
+  }
+
+  get isEmpty(): boolean {
+    return this.#byKey.size === 0;
+  }
+
+  get hasReservedKeys(): boolean {
+    return !this.isEmpty && this.#deps.clock.nowMs() < this.#reservedUntilMs;
+  }
+
+  /** Returns a function that tells whether any key has since lost elements for which a client waits. */
+  watchSupplies(transaction: Transaction, keys: readonly Uint8Array[]): () => boolean {
+    const checks: (() => boolean)[] = [];
+    for (const waited of this.#waitedAmong(transaction.keyspace, keys)) {
+      for (const { supply } of firstWaitersOf(waited)) {
+        const before = supply?.(transaction, waited.key) ?? 0;
+        if (before > 0) checks.push(() => supply!(transaction, waited.key) < before);
+      }
+    }
+    return () => checks.some((hasShrunk) => hasShrunk());
+  }
+
+  reserve(keyspace: KeyspaceId | undefined, keys: readonly Uint8Array[]): void {
+    for (const waited of this.#waitedAmong(keyspace, keys)) {
+      this.#reservedUntilMs = this.#deps.clock.nowMs() + RESERVED_MS;
+      waited.reservedUntilMs = this.#reservedUntilMs;
+    }
+  }
+
+  holdOf(keyspace: KeyspaceId | undefined, keys: readonly Uint8Array[]): Hold | undefined {
+    const nowMs = this.#deps.clock.nowMs();
+    const reserved = [...this.#waitedAmong(keyspace, keys)].filter(
+      (waited) => nowMs < waited.reservedUntilMs,
+    );
+    const hasWoken = (): boolean => reserved.flatMap(firstWaitersOf).some(({ state }) => state === "woken");
+    return hasWoken() ? this.#held.holdWhile(hasWoken) : undefined;
+  }
+
+  #waitedAmong(keyspace: KeyspaceId | undefined, keys: readonly Uint8Array[]): ReadonlySet<WaitedKey> {
+    const found = new Set<WaitedKey>();
+    for (const key of keys) {
+      const waited = this.#byKey.get(nameOf(keyspace, key));
+      if (waited !== undefined) found.add(waited);
+    }
+    return found;
   }
 
   /**
@@ -126,6 +184,7 @@ export class Waiters {
       ticket,
       keyspace,
       consumer,
+      supply: (consumer ?? wait).supply,
       keys: [...new Set(wait.keys.map((key) => this.#waitedKey(keyspace, key)))],
       expiresMs:
         this.#deps.clock.nowMs() + Math.min(timeoutMs || WAIT_RENEWAL_MS, WAIT_RENEWAL_MS) + GRACE_MS,
@@ -162,6 +221,7 @@ export class Waiters {
     else {
       this.#remove(waiter);
       if (waiter.consumer !== undefined) this.#released = [...waiter.keys];
+      else this.#held.review();
     }
   }
 
@@ -170,9 +230,14 @@ export class Waiters {
    * write is committed is safe, because their repeated commands come after the write in the log.
    */
   executed(transaction: Transaction, mutations: readonly Mutation[]): void {
+    this.#wakeReady(transaction, mutations);
+    this.#held.review();
+  }
+
+  #wakeReady(transaction: Transaction, mutations: readonly Mutation[]): void {
     const released = this.#released;
     if (released.length > 0) this.#released = [];
-    if (this.#byKey.size === 0) return;
+    if (this.isEmpty) return;
     const { scope } = transaction;
     scope.confine(undefined);
     for (const { key, queues } of new Set([...released, ...this.#changedBy(mutations)])) {
@@ -187,7 +252,7 @@ export class Waiters {
 
   /** Wakes the readers of the keys that a committed transaction has changed. */
   committed(mutations: readonly Mutation[]): void {
-    if (this.#byKey.size === 0) return;
+    if (this.isEmpty) return;
     for (const { readers } of this.#changedBy(mutations)) for (const reader of readers) this.#wake(reader);
   }
 
@@ -213,7 +278,6 @@ export class Waiters {
   }
 
   #expectWithin(waiter: Waiter, delayMs: number): void {
-    if (waiter.consumer === undefined) return;
     waiter.lateTimer?.cancel();
     waiter.lateTimer = this.#deps.clock.timer(delayMs, () => this.#markLate(waiter));
   }
@@ -237,12 +301,13 @@ export class Waiters {
    * of the waiter's keys.
    */
   #markLate(waiter: Waiter): void {
-    if (waiter.state !== "woken" || waiter.consumer === undefined || !this.#isListed(waiter)) return;
+    if (waiter.state !== "woken" || !this.#isListed(waiter)) return;
     waiter.state = "late";
     for (const { queues } of waiter.keys) {
-      const next = nextOf(queues.get(waiter.consumer.queue)!);
+      const next = waiter.consumer && nextOf(queues.get(waiter.consumer.queue)!);
       if (next !== undefined) this.#wake(next);
     }
+    this.#held.review();
   }
 
   #abandon(waiter: Waiter): void {
@@ -271,7 +336,13 @@ export class Waiters {
   #waitedKey(keyspace: KeyspaceId | undefined, key: Uint8Array): WaitedKey {
     const name = nameOf(keyspace, key);
     if (!this.#byKey.has(name))
-      this.#byKey.set(name, { name, key: new Uint8Array(key), readers: new Set(), queues: new Map() });
+      this.#byKey.set(name, {
+        name,
+        key: new Uint8Array(key),
+        readers: new Set(),
+        queues: new Map(),
+        reservedUntilMs: 0,
+      });
     return this.#byKey.get(name)!;
   }
 
@@ -295,6 +366,13 @@ export class Waiters {
 function nextOf(queue: readonly Waiter[]): Waiter | undefined {
   const next = queue.find(({ state }) => state !== "late");
   return next?.state === "waiting" ? next : undefined;
+}
+
+/** The first reader of a key, and the first consumer of each queue, apart from the late ones. */
+function firstWaitersOf({ readers, queues }: WaitedKey): readonly Waiter[] {
+  return [readers, ...queues.values()].flatMap(
+    (line) => line.values().find(({ state }) => state !== "late") ?? [],
+  );
 }
 
 function consumerOf(queue: string): Consumer {

@@ -5,8 +5,9 @@ import type { Term } from "../../../protocol/ids.ts";
 import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
 import type { Completion } from "../../../protocol/log/effects.ts";
 import type { Call, WriteRequest } from "../../../protocol/messages.ts";
-import type { CommandRunner } from "../../data/command-runner.ts";
+import type { CommandRunner, Hold } from "../../data/command-runner.ts";
 import { type DataWrite, mayAddData } from "../../data/requests.ts";
+import { UNMETERED } from "../../data/work-meter.ts";
 
 export type GroupWrite = WriteRequest | CrossGroupWrite;
 
@@ -67,6 +68,23 @@ export function needsRoom(write: DataWrite | Call, runner: Pick<CommandRunner, "
   } catch {
     // The call is malformed. Let it through, so that the executor answers it with an error.
     return false;
+  }
+}
+
+/** What a write must wait for, so that it leaves the new elements of its keys to blocked clients. */
+export function holdOf(write: GroupWrite, runner: CommandRunner): Hold | undefined {
+  const { waiters } = runner;
+  if (!waiters.hasReservedKeys || isCrossGroupWrite(write) || write.kind === "openSession") return undefined;
+  if (write.kind !== "call") return waiters.holdOf(write.keyspace, nativeKeysOf(write));
+  try {
+    if (isUrgent(write)) return undefined;
+    return waiters.holdOf(
+      write.keyspace,
+      runner.declaredKeys(write, UNMETERED).map(({ key }) => key),
+    );
+  } catch {
+    // The call is malformed. Let it through, so that the executor answers it with an error.
+    return undefined;
   }
 }
 

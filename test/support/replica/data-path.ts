@@ -12,7 +12,13 @@ import { MemoryLog } from "../server/memory-log.ts";
 import { endlessBudget } from "../work-meters.ts";
 import { NO_SNAPSHOTS } from "./no-snapshots.ts";
 
-export const NO_WAITERS: CommandRunner["waiters"] = { follow() {}, executed() {}, committed() {} };
+export const NO_WAITERS: CommandRunner["waiters"] = {
+  follow() {},
+  executed() {},
+  committed() {},
+  hasReservedKeys: false,
+  holdOf: () => undefined,
+};
 
 /** Appends the request's `commands` to its key, and replies with the new value. */
 const APPENDING: CommandRunner = {
