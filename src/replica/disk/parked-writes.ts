@@ -22,7 +22,7 @@ type Waits = Map<number, Wait>;
 const [ANY_KEY, ALL_KEYS] = [" any", " all"];
 
 /**
- * The writes that wait for the disk, or for room in their keyspace.
+ * The writes that wait for the disk, for room in their keyspace, or for woken clients.
  *
  * While a write of a key is parked, later writes of that key are parked too, so that they cannot overtake it.
  * Only clients of the binary protocol need this, because a Redis connection orders its own commands.

@@ -43,7 +43,7 @@ export function missedRunsAfter(wait: DiskWait, missedRuns: number): number {
   return wait.hasFailed ? MISSED_RUNS_MAX : missedRuns + 1;
 }
 
-/** What a parked request waits for: either a read from the disk, or free space in a keyspace that is full. */
+/** What a parked request waits for: a read from the disk, room in a full keyspace, or woken clients. */
 export interface Wait {
   whenOver(listener: () => void): void;
   cancel(): void;

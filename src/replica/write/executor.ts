@@ -27,7 +27,7 @@ import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import type { Completion, WriteResponse } from "../../../protocol/log/effects.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { type Call, NO_SESSION, type RestoreData, type SessionStamp } from "../../../protocol/messages.ts";
-import type { CommandRunner } from "../../data/command-runner.ts";
+import type { CommandRunner, Hold } from "../../data/command-runner.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { firstDeadlineOf } from "../../data/field-expiry.ts";
 import { removalBudget } from "../../data/hash.ts";
@@ -58,6 +58,7 @@ import {
   type CoordinatorWrite,
   type CrossGroupWrite,
   type GroupWrite,
+  holdOf,
   isCrossGroupWrite,
   nativeKeysOf,
   needsRoom,
@@ -245,6 +246,10 @@ export class Executor implements EntryBuilder {
       return undefined;
     const limited = limits?.of(request.keyspace);
     return limited?.holdsBack(request) && needsRoom(request, runner) ? limited : undefined;
+  }
+
+  holdOf(request: GroupWrite): Hold | undefined {
+    return holdOf(request, this.#deps.runner);
   }
 
   /**

@@ -24,6 +24,7 @@ function leaderQueue(execute: EntryBuilder["execute"], disk?: Pick<DiskReads, "t
       beginEntry: () => true,
       endEntry: () => {},
       lackingRoomFor: () => undefined,
+      holdOf: () => undefined,
       execute,
     },
     budget: { work: { measuredCpuMs: 0 } },

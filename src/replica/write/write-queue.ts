@@ -64,6 +64,7 @@ interface QueuedWrite extends WaitingWrite {
   /** The write's number in the order of arrival. A parked write returns to the queue at this place. */
   arrival: number;
   hasLackedRoom: boolean;
+  wasHeld: boolean;
   missedRuns: number;
   /**
    * Whether the write may run even while writes are throttled, or `undefined` if that is not computed yet.
@@ -250,6 +251,7 @@ export class WriteQueue {
       isExempt: isCrossGroup,
       arrival: request.kind === "openSession" ? 0 : ++this.#arrivals,
       hasLackedRoom: false,
+      wasHeld: false,
       missedRuns: 0,
       isUrgent: undefined,
     };
@@ -519,7 +521,7 @@ export class WriteQueue {
     const { home, request, stamp, missedRuns } = write;
     const { work } = this.#deps.budget;
     const startCpuMs = work.measuredCpuMs;
-    let wait = this.#parked.waitBefore(write) ?? this.#waitForRoom(write);
+    let wait = this.#parked.waitBefore(write) ?? this.#waitForRoom(write) ?? this.#waitForClients(write);
     if (request.kind === "coordinatorWrite" && request.term !== this.#term) write.response = notLeader();
     else if (wait !== undefined) write.response = ON_DISK;
     else if (this.#locked?.holdsBack(write)) write.response = LOCKED;
@@ -552,6 +554,13 @@ export class WriteQueue {
       write.arrival = this.#vacated.take(limited.part.keyspace) ?? write.arrival;
     write.hasLackedRoom = true;
     return limited.waitForRoom();
+  }
+
+  /** A write waits for woken clients only once, so that a busy queue cannot starve it. */
+  #waitForClients(write: QueuedWrite): Wait | undefined {
+    const hold = write.wasHeld ? undefined : this.#deps.executor!.holdOf(write.request);
+    write.wasHeld ||= hold !== undefined;
+    return hold;
   }
 
   #unpark(writes: readonly QueuedWrite[]): void {

@@ -4,7 +4,9 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { sendCommands } from "../../../../test/support/server/random/compare.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import type { Clock } from "../../../env/env.ts";
 import { systemClock } from "../../../env/system-clock.ts";
+import { BlockedCommand } from "./blocked-command.ts";
 
 let nodes: MemoryNode[] = [];
 afterEach(() => Promise.all(nodes.map(({ node }) => node.stop())));
@@ -47,20 +49,62 @@ async function block(index: number, ...lines: string[]) {
   return { client, id, reply };
 }
 
+/**
+ * Keeps the timers of these durations from firing. A woken waiter loses its turn after 100 ms, and a write
+ * waits 250 ms for it. A busy machine can exceed both.
+ */
+function stretchTimers(clock: Clock, ...durationsMs: number[]): void {
+  const timer = clock.timer.bind(clock);
+  spyOn(clock, "timer").mockImplementation((ms, callback) =>
+    timer(durationsMs.includes(ms) ? 60_000 : ms, callback),
+  );
+}
+
 describe.each([1, 3])("on %i nodes", (count) => {
   const start = async (clock = systemClock()) => {
     nodes = await startMemoryNodes(count, { shards: 64, groups: 1, clock, server: { stopMsMax: 200 } });
     return connect(0);
   };
 
+  test.each([
+    ["BLPOP q 0", "RPUSH q a b c; DEL q", "3, 0", "q a; q b; q c"],
+    ["BLPOP q 0", "RPUSH q a b c d; LPOP q; LPOP q", "4, d, nil", "q a; q b; q c"],
+    ["BRPOP q 0", "RPUSH q a b c; SET other 1; SET q v", "3, OK, OK", "q c; q b; q a"],
+    [
+      "BLPOP q 0",
+      "RPUSH q a b c; MULTI; INCR n; DEL q; EXEC",
+      "3, OK, QUEUED, QUEUED, :1 :0",
+      "q a; q b; q c",
+    ],
+    ["BLPOP q 0", "RPUSH q a b c; EVAL return(redis.call('del',KEYS[1])) 1 q", "3, 0", "q a; q b; q c"],
+    ["BLMOVE q to LEFT RIGHT 0", "RPUSH q a b c; LTRIM q 1 0; LLEN to", "3, OK, 3", "a; b; c"],
+    ["BZPOPMIN q 0", "ZADD q 1 a 2 b 3 c; ZREM q a b c", "3, 0", "q a 1; q b 2; q c 3"],
+    ["XREAD BLOCK 0 STREAMS s $", "XADD s 1 f v; DEL s", "1-0, 1", "s 1-0 f v; s 1-0 f v; s 1-0 f v"],
+    [
+      "XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS s >",
+      "XADD s 1 f v; XADD s 2 f v; XADD s 3 f v; XTRIM s MAXLEN 0",
+      "1-0, 2-0, 3-0, 3",
+      "s 1-0 f v; s 2-0 f v; s 3-0 f v",
+    ],
+  ])("the clients in %s are served within the pipeline %s", async (wait, pipeline, replies, served) => {
+    const clock = systemClock();
+    const redis = await start(clock);
+    await redis("XGROUP CREATE s g 0 MKSTREAM");
+    (await block(1, wait)).client.raw.close();
+    await eventually("the first client has left", async () => (await blockedCount()) === 0);
+    const waiters = [];
+    for (let i = 0; i < 3; i++) waiters.push(await block(i, wait));
+    stretchTimers(clock, 100, 250);
+    expect(await redis(...pipeline.split("; "))).toBe(replies);
+    expect(await Promise.all(waiters.map(({ reply }) => reply))).toEqual(served.split("; "));
+  });
+
   test("waiters are served in the order of their arrival", async () => {
     const clock = systemClock();
     const redis = await start(clock);
     const waiters = [];
     for (let i = 0; i < 6; i++) waiters.push(await block(i, "BLPOP other q 0"));
-    // A woken waiter loses its turn after 100 ms, which a busy machine can exceed.
-    const timer = clock.timer.bind(clock);
-    spyOn(clock, "timer").mockImplementation((ms, callback) => timer(ms === 100 ? 5000 : ms, callback));
+    stretchTimers(clock, 100, 250);
     await redis("RPUSH q a b c", "RPUSH q d e f g");
     expect(await Promise.all(waiters.map(({ reply }) => reply))).toEqual(
       [..."abcdef"].map((item) => `q ${item}`),
@@ -133,6 +177,32 @@ test("on the leader's node, a waiter is served before the push is acknowledged",
   expect(await redis("INFO clients")).toContain("blocked_clients:2");
   expect(await redis("RPUSH a x", "EXISTS a b c")).toMatch(/^1, /);
   expect(await redis("LRANGE c 0 -1")).toBe("x");
+});
+
+test.each([
+  ["one client has lost its turn", 1, 250],
+  ["its own time limit", 3, 100],
+])("a pipeline waits for clients that never return only until %s", async (_, count, stoppedMs) => {
+  const clock = systemClock();
+  nodes = await startMemoryNodes(1, { clock, server: { stopMsMax: 200 } });
+  const redis = await connect(0);
+  for (let i = 0; i < count; i++) await block(0, "BLPOP q 0");
+  using wake = spyOn(BlockedCommand.prototype, "wake").mockImplementation(() => {});
+  stretchTimers(clock, stoppedMs);
+  expect(await redis("RPUSH q a", "LPOP q")).toBe("1, a");
+  expect(wake).toHaveBeenCalled();
+});
+
+test("steps that leave the new elements in place share a request, although a client waits", async () => {
+  const clock = systemClock();
+  nodes = await startMemoryNodes(1, { clock, server: { stopMsMax: 200 } });
+  const redis = await connect(0);
+  const { reply } = await block(0, "BLPOP q 0");
+  // With a clock that stands still, no time limit ends the pipeline.
+  using _ = spyOn(clock, "nowMs").mockReturnValue(clock.nowMs());
+  const script = "EVAL return(redis.call('rpush',KEYS[1],'b')) 1 q";
+  expect(await redis("RPUSH q a", "LTRIM q 0 9", "EXPIRE q 99", script, "RPUSH q c")).toBe("1, OK, 1, 2, 3");
+  expect(await reply).toBe("q a");
 });
 
 test("waiters are served by the next leader", async () => {
