@@ -42,29 +42,33 @@ export class DeferredReads<Request extends ClientRequest = ClientRequest> {
   }
 
   /**
-   * Releases the bytes that were reserved for the read of `slot`, and returns whether there were any. Call it
+   * Releases the bytes that were reserved for the read of `slot`, and returns their number. Call it
    * when the read has its response.
    */
-  answered(slot: number): boolean {
+  answered(slot: number): number {
     const bytes = this.#expected.get(slot);
-    if (bytes === undefined) return false;
+    if (bytes === undefined) return 0;
     this.#expected.delete(slot);
     this.#expect(-bytes);
-    return true;
+    return bytes;
   }
 
   /**
-   * Returns `true`, and keeps the read for later, if its response must be dropped. `isRepeated` is the result
-   * of `answered`, and `hasRoom` tells whether the connection's output has room.
+   * Returns `true`, and keeps the read for later, if its response must be dropped. `reservedBytes` is the
+   * result of `answered`, and `hasRoom` tells whether the connection's output has room.
    */
   defers(
     slot: number,
     request: Request,
     response: ClientResponse,
-    isRepeated: boolean,
+    reservedBytes: number,
     hasRoom: boolean,
   ): boolean {
-    const bytes = droppedBytes(response, this.#memory, isRepeated, hasRoom);
+    // A reservation holds even if the room has shrunk since. Otherwise reads could displace each other for
+    // ever.
+    const isRepeated = reservedBytes > 0;
+    const isReserved = isRepeated && bytesOfResponse(response) <= reservedBytes;
+    const bytes = droppedBytes(response, this.#memory, isRepeated, hasRoom || isReserved);
     if (bytes > 0) this.#deferred.set(slot, { request, bytes });
     return bytes > 0;
   }

@@ -14,6 +14,9 @@ interface WaitingTimer {
  * do.
  */
 export class VirtualClock implements Clock {
+  /** A busy loop stops the virtual time, and with it every timeout. This limit turns it into an exception. */
+  endsPerTimerMax = Number.POSITIVE_INFINITY;
+  #endsSinceTimer = 0;
   #nowMs = 0;
   readonly #timers = new Heap<WaitingTimer>((a, b) => a.atMs - b.atMs || a.number - b.number);
   #timersSet = 0;
@@ -45,6 +48,8 @@ export class VirtualClock implements Clock {
   }
 
   endOfTurn(callback: () => void): void {
+    if (++this.#endsSinceTimer > this.endsPerTimerMax)
+      throw new Error("the event loop spins without progress");
     this.#ends.push(callback);
     if (this.#scheduled) return;
     this.#scheduled = true;
@@ -79,6 +84,7 @@ export class VirtualClock implements Clock {
     this.#timers.takeTop();
     this.#nowMs = Math.max(this.#nowMs, next.atMs);
     this.#timersRun++;
+    this.#endsSinceTimer = 0;
     next.callback!();
     return true;
   }

@@ -212,10 +212,10 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     if ((this.#ids[slot] ?? ANSWERED) === ANSWERED) return;
     const read = this.#reads[slot];
     if (read !== undefined) {
-      const isRepeated = this.#deferred.answered(slot);
+      const reservedBytes = this.#deferred.answered(slot);
       if (
         !this.connection.isClosed &&
-        this.#deferred.defers(slot, read, response, isRepeated, this.#hasRoom())
+        this.#deferred.defers(slot, read, response, reservedBytes, this.#hasRoom())
       ) {
         this.#leaveWindow(slot, false);
         this.#moveCharge(slot, useOf(read), USE.readAhead);

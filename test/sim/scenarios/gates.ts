@@ -35,6 +35,7 @@ export async function fillGates(
 ): Promise<RunResult> {
   const random = seededRandom(Bun.hash.xxHash32(`${seed} gates`));
   const clock = new VirtualClock();
+  clock.endsPerTimerMax = 100_000;
   const trace = new Trace(() => clock.nowMs(), show);
   const network = new MemoryNetwork(clock, random, (_from, _to, bytes) => trace.mix(bytes.length));
   const names = Array.from({ length: nodes || [1, 3][random.below(2)]! }, (_, i) => `n${i + 1}`);

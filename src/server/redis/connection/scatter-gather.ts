@@ -67,8 +67,8 @@ export class ScatterGather implements ReplySink {
     const response = withoutSiblings(received);
     this.#inFlight--;
     const read = this.#reads.get(index);
-    const isRepeated = this.#deferred.answered(index);
-    if (read === undefined || !this.#deferred.defers(index, read, response, isRepeated, true))
+    const reservedBytes = this.#deferred.answered(index);
+    if (read === undefined || !this.#deferred.defers(index, read, response, reservedBytes, true))
       this.#accept(index, response);
     if (!this.#isSending) this.#continue();
   }
