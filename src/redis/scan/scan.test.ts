@@ -179,3 +179,70 @@ test("a script can pass each cursor through tonumber and tostring", async () => 
     return keys`;
   expect(await client.call("EVAL", script, "0")).toBe(":2000");
 });
+
+test.each([
+  ["DEL", 0, "'del', key"],
+  ["DEL", 1, "'del', key"],
+  ["EXPIRE", 1, "'expire', key, 1000"],
+  ["RENAME", 1, "'rename', key, 'old:' .. key"],
+])(
+  "%s between the steps of a script's scan in database %d does not slow them",
+  async (_name, database, write) => {
+    const server = await start({}, { shards: 1 });
+    using client = await RespClient.connect(server.port);
+    await client.call("SELECT", String(database));
+    const writeAll = (keys: string): string => `for _, key in ipairs(${keys}) do redis.call(${write}) end`;
+    const cpuOf = async (between: string, after: string): Promise<number> => {
+      await client.call("EVAL", "for i = 1, 10000 do redis.call('set', 'k:' .. i, 1) end", "0");
+      const script = `local cursor, all = '0', {}
+      repeat
+        local page = redis.call('scan', cursor, 'match', 'k:*', 'count', 5)
+        cursor = page[1]
+        for _, key in ipairs(page[2]) do all[#all + 1] = key end
+        ${between}
+      until cursor == '0'
+      ${after}
+      return #all`;
+      const before = process.cpuUsage();
+      expect(await client.call("EVAL", script, "0")).toBe(":10000");
+      return process.cpuUsage(before).user;
+    };
+    const apart = await cpuOf("", writeAll("all"));
+    expect((await cpuOf(writeAll("page[2]"), "")) / apart).toBeLessThan(3);
+  },
+);
+
+test("SCAN, KEYS, DBSIZE and RANDOMKEY see the earlier writes of their transaction", async () => {
+  const server = await start({}, { shards: 1 });
+  using client = await RespClient.connect(server.port);
+  const random = seededRandom(testSeed("scans beside pending writes"));
+  const keys = new Set<string>();
+  const listOf = (names: string[]): string =>
+    [`*${names.length}`, ...names.map((name) => `$4\r\n${name}`)].join("\r\n");
+  for (let block = 0; block < 2; block++) {
+    const steps: (readonly [command: string[], reply: string])[] = [];
+    for (let round = 0; round < 20; round++) {
+      const first = 1000 + random.below(2000);
+      const run = Array.from({ length: 1 + random.below(900) }, (_, i) => String(first + i));
+      if (random.below(3) === 0)
+        steps.push([["DEL", ...run], `:${run.filter((key) => keys.delete(key)).length}`]);
+      else {
+        steps.push([["MSET", ...run.flatMap((key) => [key, "v"])], "+OK"]);
+        for (const key of run) keys.add(key);
+      }
+      const prefix = String(first).slice(0, 2);
+      const matches = listOf([...keys].filter((key) => key.startsWith(prefix)).sort());
+      steps.push(
+        [["DBSIZE"], `:${keys.size}`],
+        [["KEYS", `${prefix}*`], matches],
+        [["SCAN", "0", "MATCH", `${prefix}*`, "COUNT", "200"], `*2\r\n$1\r\n0\r\n${matches}`],
+        [
+          ["EVAL", "return redis.call('exists', redis.call('randomkey') or '')", "0"],
+          `:${Math.min(1, keys.size)}`,
+        ],
+      );
+    }
+    const replies = await client.pipeline([["MULTI"], ...steps.map(([command]) => command), ["EXEC"]]);
+    expect(replies.at(-1)).toBe([`*${steps.length}`, ...steps.map(([, reply]) => reply)].join("\r\n"));
+  }
+});

@@ -13,6 +13,7 @@ import { receiptsOf } from "../state/hidden-keyspaces.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import { PendingPages } from "./pending-pages.ts";
 import { PendingValue } from "./pending-value.ts";
+import { SortedNames } from "./sorted-names.ts";
 import type { StoredKeys } from "./stored-keys.ts";
 
 /** The result of a key's pending mutations. A number is the revision of a deletion. */
@@ -23,11 +24,8 @@ interface PendingKeyspace {
   readonly entries: Map<string, PendingEntry>;
   /** The revision of a pending `clear` (as by FLUSHDB), if any. Reads must then ignore the applied keys. */
   clearedAt: number | undefined;
-  /**
-   * The sorted keys of `entries`, computed when a scan first needs them. May include keys that were discarded
-   * since.
-   */
-  sortedNames?: readonly string[] | undefined;
+  /** The keys of `entries` that are not deleted, from the time that a scan first needs them. */
+  liveNames?: SortedNames;
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -127,8 +125,10 @@ export class Overlay {
     for (const pending of this.#index.values()) {
       if (pending.clearedAt !== undefined && pending.clearedAt <= applied) pending.clearedAt = undefined;
       for (const [name, entry] of pending.entries)
-        if (typeof entry === "number" ? entry <= applied : entry.discard(applied))
+        if (typeof entry === "number" ? entry <= applied : entry.discard(applied)) {
           pending.entries.delete(name);
+          pending.liveNames?.delete(name);
+        }
     }
   }
 
@@ -279,7 +279,6 @@ export class Overlay {
     }
     const { entries } = pending;
     const name = this.nameOf(key);
-    if (pending.sortedNames !== undefined && !entries.has(name)) pending.sortedNames = undefined;
     if (mutation.kind === "put") {
       const { value, deadline, isCollection } = mutation;
       entries.set(name, new PendingValue({ value, expiresAt: deadline, revision, isCollection }));
@@ -289,6 +288,9 @@ export class Overlay {
       entry.add(mutation, revision);
       entries.set(name, entry);
     } else entries.set(name, revision);
+    if (pending.liveNames === undefined) return;
+    if (typeof entries.get(name) === "number") pending.liveNames.delete(name);
+    else pending.liveNames.add(name);
   }
 
   /**
@@ -302,13 +304,16 @@ export class Overlay {
     { start, end, limit, keysOnly, withTypes }: KeyRange,
     now: number,
   ): KeyValue[] {
-    pending.sortedNames ??= [...pending.entries.keys()].sort();
-    const names = pending.sortedNames;
-    const stop = end === undefined ? names.length : lowerBound(names, nameOfBytes(end));
+    if (pending.liveNames === undefined) {
+      pending.liveNames = new SortedNames();
+      for (const [name, entry] of pending.entries) if (typeof entry !== "number") pending.liveNames.add(name);
+    }
+    const stop = end && nameOfBytes(end);
     const found: KeyValue[] = [];
-    for (let at = lowerBound(names, nameOfBytes(start)); at < stop && found.length < limit; at++) {
-      const key = new Uint8Array(bytesOfName(names[at]!));
-      const entry = this.#read(pending.entries.get(names[at]!) ?? 0, shard, keyspace, key);
+    for (const name of pending.liveNames.from(nameOfBytes(start))) {
+      if (found.length === limit || (stop !== undefined && name >= stop)) break;
+      const key = new Uint8Array(bytesOfName(name));
+      const entry = this.#read(pending.entries.get(name)!, shard, keyspace, key);
       if (entry === undefined || hasExpired(endOf(entry), now)) continue;
       if (!entry.isCollection) found.push({ key, value: keysOnly ? NO_BYTES : new Uint8Array(entry.value) });
       else if (withTypes) found.push(collectionEntry(key, entry.value));
@@ -319,15 +324,4 @@ export class Overlay {
 
 function missingKey(shard: ShardId): never {
   return broken(`shard ${shard}: a pending write edits a missing key`);
-}
-
-/** The position of the first name that is not less than `name`. */
-function lowerBound(names: readonly string[], name: string): number {
-  let low = 0;
-  for (let high = names.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (names[middle]! < name) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
