@@ -15,8 +15,17 @@ import { writeItems } from "../reply.ts";
 import { countSeries } from "../scan/count.ts";
 import { MergedKeys } from "../scan/merged-keys.ts";
 import { randomKey } from "../scan/random-key.ts";
-import { ALL_KEYS, scanFrom, scanListed, scanRange, scanSeries } from "../scan/scan.ts";
-import type { Scope, Translation } from "../translation.ts";
+import {
+  ALL_KEYS,
+  type Keep,
+  type Scanning,
+  scanFrom,
+  scanListed,
+  scanRange,
+  scanSeries,
+} from "../scan/scan.ts";
+import type { PossiblePositions, ScanPosition } from "../scan/scan-cursors.ts";
+import type { Scope, Translation, WriteReply } from "../translation.ts";
 import { NOVALUES_NEEDS_HSCAN, SCAN_COUNT } from "./collection-parts.ts";
 
 export const SCAN_COMMANDS: readonly CommandRow[] = [
@@ -27,7 +36,7 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
     tips: ["nondeterministic_output", "request_policy:special", "response_policy:special"],
     summary: "Returns all keys in steps. Any node can continue the scan of another.",
     differences: [
-      "A cursor works on every node, but send a whole scan to one node if you can. Another node must " +
+      "A cursor works on every node. If the node that returned it has stopped, another node must " +
         "first search for the key at which the scan continues. If that key was deleted, the scan " +
         "repeats many keys.",
     ],
@@ -104,8 +113,7 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
 ];
 
 function scan(args: Arguments, scope: Scope): Translation {
-  const { cursors } = scope.node;
-  const position = cursors.positionOf(parseInt64(args[1]!) ?? -1n);
+  const position = scope.node.cursors.positionOf(parseInt64(args[1]!) ?? -1n);
   if (position === undefined) throw new CommandError("ERR invalid cursor");
   let limit = SCAN_COUNT;
   let pattern: Uint8Array | undefined;
@@ -120,20 +128,34 @@ function scan(args: Arguments, scope: Scope): Translation {
     else if (option === "COUNT" && integer(value) >= 1) limit = Math.min(integer(value), SCAN_ENTRIES_MAX);
     else throw new CommandError(SYNTAX_ERROR);
   }
-  return scanSeries(function* (keep) {
-    const found: Uint8Array[] = [];
-    const visit = ({ key, type }: KeyValue): void => {
-      if (wanted !== undefined && wanted !== (type ?? "string")) return;
-      if (pattern === undefined || globMatches(pattern, key, scope.work)) found.push(keep(key));
-    };
-    const range = pattern === undefined ? ALL_KEYS : rangeOfPattern(pattern);
-    const next = yield* scanFrom(position, scope, range, limit, visit);
-    return (reply: Reply) => {
-      reply.arrayHeader(2);
-      reply.text(next === undefined ? "0" : String(cursors.cursorOf(next)));
-      writeItems(reply, found);
-    };
-  });
+  return scanSeries((keep) => scanStep({ position, limit, pattern, wanted }, scope, keep));
+}
+
+interface ScanOptions {
+  readonly position: ScanPosition | PossiblePositions;
+  readonly limit: number;
+  readonly pattern: Uint8Array | undefined;
+  readonly wanted: KeyType | "none" | undefined;
+}
+
+/** A script may call SCAN thousands of times, and creating a generator function for each call is slow. */
+function* scanStep(
+  { position, limit, pattern, wanted }: ScanOptions,
+  scope: Scope,
+  keep: Keep,
+): Scanning<WriteReply> {
+  const found: Uint8Array[] = [];
+  const visit = ({ key, type }: KeyValue): void => {
+    if (wanted !== undefined && wanted !== (type ?? "string")) return;
+    if (pattern === undefined || globMatches(pattern, key, scope.work)) found.push(keep(key));
+  };
+  const range = pattern === undefined ? ALL_KEYS : rangeOfPattern(pattern);
+  const next = yield* scanFrom(position, scope, range, limit, visit);
+  return (reply: Reply) => {
+    reply.arrayHeader(2);
+    reply.text(next === undefined ? "0" : String(scope.node.cursors.cursorOf(next)));
+    writeItems(reply, found);
+  };
 }
 
 function listKeys(args: Arguments, scope: Scope): Translation {

@@ -13,7 +13,7 @@
  * cursor, and a scan that began before an upgrade may bring either. Read as a long cursor, it names the same
  * or an earlier shard, so a node that cannot tell which it is can safely continue at that shard.
  *
- * The node that returned a cursor remembers its position. For any other node, and for this one after a
+ * The node that returned a cursor remembers its position, and other nodes ask it. After that node's
  * restart or much later, the hash is enough: the scan searches the shard for the key with that hash. If the
  * key was deleted, the scan repeats at least that shard. Keys may then be returned twice, but none that
  * existed throughout is missed, which is what SCAN promises. Programs often delete the keys that a scan has
@@ -51,6 +51,8 @@ const LONG_HASH_BITS = 43n;
 const FIRST_HASH_BITS = 53n;
 /** The bits of the shard that stand where a long cursor has its shard. */
 const LOW_SHARD_BITS = SHARD_BITS + SHORT_HASH_BITS - LONG_HASH_BITS;
+/** The share of its cursors that a full table keeps. */
+const KEPT_SHARE = 0.99;
 
 export class ScanCursors {
   readonly #features: Features;
@@ -83,16 +85,23 @@ export class ScanCursors {
     const cursor = base + hashOf(isShort ? next : last, isShort);
     // Another scan may get the same cursor later, with another neighbor of that key. So the position must
     // depend only on the key that the cursor names.
-    const start = isShort ? new Uint8Array(next) : keyAfter(last)!;
+    this.remember(cursor, shard, isShort ? new Uint8Array(next) : keyAfter(last)!);
+    return cursor;
+  }
+
+  /** Takes ownership of `start`. */
+  remember(cursor: bigint, shard: number, start: Uint8Array): void {
     // Replaces another key with the same hash, and makes this one the newest.
     this.#forget(cursor);
     this.#positions.set(cursor, { shard, start });
     this.#bytes += start.length;
+    if (this.#positions.size <= this.#keysMax && this.#bytes <= this.#bytesMax) return;
+    // An iteration passes the map's deleted entries, so forgetting one cursor at a time would be slow.
+    const keysKept = Math.ceil(KEPT_SHARE * this.#keysMax);
     for (const oldest of this.#positions.keys()) {
-      if (this.#positions.size <= this.#keysMax && this.#bytes <= this.#bytesMax) break;
+      if (this.#positions.size <= keysKept && this.#bytes <= this.#bytesMax) break;
       this.#forget(oldest);
     }
-    return cursor;
   }
 
   /**

@@ -14,7 +14,7 @@ import { isKeyOf, type PossiblePositions, type ScanPosition, type ScanStop } fro
 
 export type Scanning<Result> = Generator<Scan, Result, ScanPage>;
 /** Copies borrowed bytes for the reply, and counts them against its size limit. */
-type Keep = (bytes: Uint8Array) => Uint8Array;
+export type Keep = (bytes: Uint8Array) => Uint8Array;
 
 export const ALL_KEYS: KeyRange = { start: new Uint8Array(0), end: undefined };
 /**
