@@ -102,6 +102,9 @@ const CLIENTS_SUBJECTS = [
   "slowCommands",
   "sharedState",
   "scripts",
+  "loadedScripts",
+  "cursor",
+  "metadataVersion",
 ] as const;
 
 /**
@@ -117,7 +120,9 @@ const CLIENTS_SUBJECTS = [
  * blocking command of the client whose decimal id is `name`, and returns whether there is one. `unblock` ends
  * that command; `content` is TIMEOUT or ERROR. `slowCommands` returns the newest entries of the slow log, as
  * JSON. `sharedState` exchanges the state in `name`, and `scripts` returns the scripts whose hashes are in
- * `content`; both need the feature `spreadClients`.
+ * `content`; both need the feature `spreadClients`. `loadedScripts` offers and copies scripts, `cursor`
+ * returns the position of the SCAN cursor `name`, and `metadataVersion` the version of the node's metadata;
+ * these need feature level 8.
  */
 export interface RedisClients extends RequestOf<typeof redisClients> {}
 const redisClients = adminRequest({
