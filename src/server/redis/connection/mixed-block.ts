@@ -3,10 +3,11 @@
  * SETNAME. The leader executes the block without them. If it succeeds, the client's node runs them in order,
  * and inserts their replies.
  */
-import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { utf8 } from "../../../lib/bytes.ts";
 import { authorize, permissionError } from "../../../redis/admission.ts";
 import type { Client } from "./client.ts";
 import { isLocalInMulti, type QueuedCommand } from "./queued-commands.ts";
+import { itemsOfReply } from "./reply-items.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 
 /**
@@ -22,8 +23,8 @@ export class MixedBlock {
   /** One for each command so far. */
   readonly #results: Uint8Array[] = [];
   #reservedBytes = 0;
-  /** The leader's replies that are not among the results yet. */
-  #rest: Uint8Array = new Uint8Array(0);
+  /** The leader's replies that are not among the results yet, the next one last. */
+  #rest: Uint8Array[] = [];
 
   /** Takes over the reply that EXEC writes at `position`. `run` starts a command, which replies there too. */
   constructor(
@@ -42,8 +43,9 @@ export class MixedBlock {
   }
 
   #executed(reply: Uint8Array): void {
-    if (reply[0] === ARRAY && reply[1] !== MINUS) {
-      this.#rest = reply.subarray(reply.indexOf(LF) + 1);
+    const items = itemsOfReply(reply);
+    if (items !== undefined) {
+      this.#rest = items.reverse();
       this.#client.server.later(this.#continue);
       return;
     }
@@ -58,9 +60,7 @@ export class MixedBlock {
         this.#start(next);
         return;
       }
-      const length = lengthOfReply(this.#rest);
-      this.#results.push(this.#rest.subarray(0, length));
-      this.#rest = this.#rest.subarray(length);
+      this.#results.push(this.#rest.pop()!);
     }
     this.#replies.reserve(-this.#reservedBytes);
     const writer = this.#replies.begin(this.#position);
@@ -98,21 +98,4 @@ export class MixedBlock {
   }
 }
 
-const LF = 0x0a;
-const ARRAY = 0x2a;
 const MINUS = 0x2d;
-
-/** The length of the RESP2 or RESP3 reply with which `bytes` begin. It must be complete. */
-function lengthOfReply(bytes: Uint8Array): number {
-  let at = 0;
-  for (let missing = 1; missing > 0; missing--) {
-    const type = String.fromCharCode(bytes[at]!);
-    const next = bytes.indexOf(LF, at) + 1;
-    const count = "$=!*~%".includes(type) ? Number(fromUtf8(bytes.subarray(at + 1, next - 2))) : -1;
-    at = next;
-    if (count < 0) continue;
-    if ("$=!".includes(type)) at += count + 2;
-    else missing += type === "%" ? 2 * count : count;
-  }
-  return at;
-}
