@@ -7,10 +7,7 @@ const BYTES_MAX = 32 * 1024 * 1024;
 /** The share of the node's account that a cache may take, if that is less. */
 const ACCOUNT_SHARE = 1 / 8;
 
-/**
- * The scripts that the clients of this node have sent. The oldest are forgotten first; clients send them
- * again then.
- */
+/** The scripts that clients have sent. The oldest are forgotten first; clients send them again then. */
 export class ScriptCache {
   /** How often `clear` was called. */
   clearings = 0;
@@ -28,6 +25,11 @@ export class ScriptCache {
 
   get size(): number {
     return this.#scripts.size;
+  }
+
+  /** The oldest script comes first. */
+  all(): Iterable<Script> {
+    return this.#scripts.values();
   }
 
   /** Returns the error reply for a script that does not compile, and does not keep it. */

@@ -10,7 +10,7 @@ import type {
   RedisClients,
 } from "../../../../protocol/messages.ts";
 import type { ServerContext } from "../context.ts";
-import type { Subscriptions, Topic } from "../pubsub/subscriptions.ts";
+import { PUBLISH_SUBJECTS, type Subscriptions, type Topic } from "../pubsub/subscriptions.ts";
 
 /**
  * Sends a request to all other nodes that are up. `collect` gets each answer, borrowed during the call, and
@@ -62,8 +62,7 @@ export function publishToAll(
     if (response.kind === "integer") count += Number(response.value);
     else if (response.kind === "error" && response.error === "OVERLOADED") refusal = response;
   };
-  const subject = topic === "channels" ? "publish" : "publishToShard";
-  askOtherNodes(server, subject, channel, content, collect, () => done(refusal ?? count));
+  askOtherNodes(server, PUBLISH_SUBJECTS[topic], channel, content, collect, () => done(refusal ?? count));
 }
 
 type SubscriptionSubject = "publish" | "publishToShard" | Topic;

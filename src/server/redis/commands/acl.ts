@@ -219,8 +219,14 @@ function change(
   rules: readonly string[] | undefined,
   done: (response: ClientResponse) => void,
 ): void {
-  const sink: ReplySink = { reply: (_requestId, response) => done(response) };
-  context.execute({ kind: "changeUser", user, rules, forwarded: false }, sink, 0);
+  // A node closes the connections of a deleted user, so a user that deletes itself would lose a late reply.
+  const mayWait = rules !== undefined || user !== context.identity.user;
+  const reply: ReplySink["reply"] = (_requestId, response) => {
+    if (mayWait && response.kind === "boolean" && response.value)
+      context.server.metadataWait.untilApplied(() => done(response));
+    else done(response);
+  };
+  context.execute({ kind: "changeUser", user, rules, forwarded: false }, { reply }, 0);
 }
 
 /** One after the other, since each is a change of its own. */

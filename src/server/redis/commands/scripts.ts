@@ -15,11 +15,8 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
     name: "script",
     arity: -2,
     flags: [],
-    summary: "Commands about the scripts that this node knows.",
-    differences: [
-      "Each node has its own [cache of scripts](../scripts.md#cached-scripts), which has a size limit and " +
-        "is empty after a restart.",
-    ],
+    summary: "Commands about the scripts that the nodes have cached.",
+    differences: ["The [cache of scripts](../scripts.md#cached-scripts) has a size limit."],
     subcommands: [
       {
         name: "load",
@@ -42,7 +39,7 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
         arity: -3,
         flags: ["noscript"],
         tips: ["request_policy:all_shards", "response_policy:agg_logical_and"],
-        summary: "Tells for each hash whether the node knows the script.",
+        summary: "Tells for each hash whether the script is cached.",
         syntax: "sha1 ...",
         run: (context, args, position) => {
           const writer = context.begin(position);
@@ -86,7 +83,7 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
  * name by hash to `named`.
  */
 export function prepareCall(
-  { scripts, functions }: Pick<ServerContext, "scripts" | "functions">,
+  { scripts, scriptCopies, functions }: Pick<ServerContext, "scripts" | "scriptCopies" | "functions">,
   command: Command,
   args: Arguments,
   named: Script[],
@@ -97,6 +94,7 @@ export function prepareCall(
     ? (functions.error ?? functions.find(args[1]!))
     : resolveScript(scripts, command, args);
   if (typeof script === "string") return script;
+  if (command.name === "script|load") scriptCopies.load(script!, () => {});
   const isNamed = isFunction || command.name.startsWith("evalsha");
   if (isNamed && script !== undefined && !named.includes(script)) named.push(script);
   return isFunction ? [...args, utf8(script?.sha ?? "")] : args;
@@ -115,9 +113,11 @@ function resolveScript(scripts: ScriptCache, command: Command, args: Arguments):
 }
 
 function load(context: CommandContext, args: Arguments, position: number): void {
-  const script = context.server.scripts.add(args[2]!);
-  const writer = context.begin(position);
-  if (typeof script === "string") writer.error(script);
-  else writer.text(script.sha);
-  context.end(position);
+  const { scripts, scriptCopies } = context.server;
+  const script = scripts.add(args[2]!);
+  if (typeof script === "string") throw new CommandError(script);
+  scriptCopies.load(script, () => {
+    context.begin(position).text(script.sha);
+    context.end(position);
+  });
 }

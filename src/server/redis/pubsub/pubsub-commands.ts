@@ -125,7 +125,7 @@ function subscribeCommand(name: string, topic: Topic, syntax: string, summary: s
     summary,
     syntax: `${syntax} ...`,
     run: (context, args, position) => {
-      const { subscriptions, keyNotifications } = context.server;
+      const { subscriptions, keyNotifications, sharing } = context.server;
       const names = args.slice(1);
       if (names.length > NAMES_MAX) return context.error(position, tooManyNames(name));
       const bytes = names.reduce(
@@ -143,9 +143,12 @@ function subscribeCommand(name: string, topic: Topic, syntax: string, summary: s
         context.isSubscribed = true;
         context.end(position);
       };
-      // Once the events of keys are confirmed, the client may count on them.
-      if (names.some((one) => keyNotifications.isAboutKeys(topic, one))) keyNotifications.follow(confirm);
-      else confirm();
+      // Once the events of keys are confirmed, the client may count on them, and on the cluster's classes.
+      const follow = (): void => sharing.whenConnected(() => keyNotifications.follow(confirm));
+      if (!names.some((one) => keyNotifications.isAboutKeys(topic, one))) confirm();
+      // A loading node does not know its peers yet. It does once the feed of events is ready.
+      else if (context.server.isLoading) keyNotifications.follow(follow);
+      else follow();
     },
   };
 }
@@ -204,7 +207,7 @@ function publishCommand(name: string, topic: Channels, syntax: string, summary: 
     publishes: true,
     summary,
     differences: [
-      "In a transaction or script, the reply counts only the subscribers on the leader's node, although " +
+      "In a script, the reply counts only the subscribers on the leader's node, although " +
         "all subscribers get the message.",
     ],
     syntax: `${syntax} message`,

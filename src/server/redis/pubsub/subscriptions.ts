@@ -9,6 +9,9 @@ import { escapeGlob, globMatches, globPrefix } from "../../../lib/glob.ts";
 export const TOPICS = ["channels", "patterns", "shardChannels"] as const;
 export type Topic = (typeof TOPICS)[number];
 
+/** The subjects of the requests that pass a message to another node. */
+export const PUBLISH_SUBJECTS = { channels: "publish", shardChannels: "publishToShard" } as const;
+
 /** A connection that may have subscriptions. */
 export interface Subscriber {
   readonly identity: { readonly user: string | undefined; readonly client: string };
