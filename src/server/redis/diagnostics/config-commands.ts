@@ -41,8 +41,8 @@ export const CONFIG_COMMAND: CommandRow = {
       differences: [
         "Only five settings have an effect: `slowlog-log-slower-than`, `slowlog-max-len`, " +
           "`latency-monitor-threshold`, `notify-keyspace-events` and `tracking-table-max-keys`.",
-        "A change applies to the node that you are connected to, until that node stops. While Sentinel " +
-          "spreads its clients over the nodes, `notify-keyspace-events` applies to all nodes.",
+        "A change applies to the node that you are connected to, until that node stops. Only " +
+          "`notify-keyspace-events` applies to all nodes, unless they run with `--redirect moved`.",
         "A change of `cluster-enabled`, `databases`, `maxclients`, `port`, `proto-max-bulk-len` or " +
           "`requirepass` is refused.",
         "Other settings of Redis are accepted and have no effect, and the node logs a warning. That " +
