@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [components, e2e, generated, compatibility, timing, seeded, simulator, planted-bugs]
+        stage: [components, e2e, generated, compatibility, timing, seeded, balanced, simulator, planted-bugs]
     uses: ./.github/workflows/script.yml
     with:
       script: nightly

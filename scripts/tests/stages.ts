@@ -84,6 +84,7 @@ export const STAGES: Readonly<Record<string, Stage>> = {
   ...COVERING_STAGES,
   // Many quick tests get the seed only through their nodes in memory.
   seeded: { has: (file) => !isSlow(file) || SEEDED.test(readFileSync(join(ROOT, file), "utf8")) },
+  balanced: { has: (file) => readFileSync(join(ROOT, file), "utf8").includes("/entry-ports.ts") },
   all: { has: () => true },
 };
 

@@ -10,6 +10,7 @@ import { Queue, Worker } from "bullmq";
 import type { Client } from "../../src/client/client.ts";
 import { cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";
+import { entryTo } from "../support/entry-ports.ts";
 import { eventually } from "../support/eventually.ts";
 import { codeOf } from "../support/outcome.ts";
 import { pythonWithDjango } from "../support/prerequisites.ts";
@@ -53,10 +54,11 @@ test.skipIf(pythonWithDjango() === undefined)(
   async () => {
     await withCluster({ nodes: 3, shards: "default" }, async (cluster) => {
       const leader = cluster.node((await cluster.untilServing()).shards[0]!.leader!);
-      const { address, port } = cluster.others(leader)[0]!;
+      await using entry = await entryTo(cluster.others(leader));
+      const port = entry.ports[0]!;
       const client = await cluster.connect();
       await client.limitKeyspace("1", { bytes: LIMIT, whenFull: "evict" });
-      const django = Bun.spawn([pythonWithDjango()!, "-c", DJANGO, `redis://${address}/1`], {
+      const django = Bun.spawn([pythonWithDjango()!, "-c", DJANGO, `redis://127.0.0.1:${port}/1`], {
         stdin: "pipe",
       });
       const connection = { host: "127.0.0.1", port, db: 2 };

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { createClient } from "redis";
 import { withCluster } from "../support/cluster.ts";
+import { entryTo } from "../support/entry-ports.ts";
 import { eventually, within } from "../support/eventually.ts";
 import { pace } from "../support/pace.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -11,7 +12,8 @@ const ALL = ">2\r\n$10\r\ninvalidate\r\n_";
 test("the death and return of the leader lose no invalidation and no notification, and repeat none", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
     const leader = await cluster.busiestLeader();
-    const [near, far] = cluster.others(leader).map(({ port }) => `redis://127.0.0.1:${port}`);
+    await using entry = await entryTo(cluster.others(leader));
+    const [near, far] = entry.ports.map((port) => `redis://127.0.0.1:${port}`);
     const cached = await createClient({ url: near!, RESP: 3, clientSideCache: { ttl: 0 } }).connect();
     const subscriber = await createClient({ url: near! }).connect();
     const writer = await createClient({ url: far! }).connect();

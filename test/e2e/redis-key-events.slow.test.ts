@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { createClient } from "redis";
 import { withCluster } from "../support/cluster.ts";
+import { entryTo } from "../support/entry-ports.ts";
 import { eventually } from "../support/eventually.ts";
 
 /** Commands, and the events that redis-server has for them, each as `key event`. */
@@ -28,7 +29,8 @@ const CASES: readonly (readonly [command: string, ...events: string[]])[] = [
 
 test("clients that subscribe to keys hear of their changes on all nodes, and of keys that expire", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
-    const [first, second] = cluster.nodes.map(({ port }) => `redis://127.0.0.1:${port}/1`);
+    await using entry = await entryTo(cluster.nodes);
+    const [first, second] = entry.ports.map((port) => `redis://127.0.0.1:${port}/1`);
     const writer = await createClient({ url: second! }).connect();
     const subscriber = await createClient({ url: first! }).connect();
     try {

@@ -11,6 +11,7 @@ import { createClient } from "redis";
 // @ts-expect-error: it has no types.
 import Redlock from "redlock";
 import { withCluster } from "../support/cluster.ts";
+import { entryTo } from "../support/entry-ports.ts";
 import { eventually } from "../support/eventually.ts";
 
 const HOUR_MS = 3_600_000;
@@ -45,16 +46,21 @@ class Repeated {
 test("sessions, rate limits, locks and caches work on while a leader is killed", async () => {
   await withCluster({ shards: 4, groups: 1 }, async (cluster) => {
     const leader = await cluster.busiestLeader();
-    const [first, second] = cluster.others(leader);
-    const url = `redis://127.0.0.1:${first!.port}`;
+    await using entry = await entryTo(cluster.others(leader));
+    const [first, second] = entry.ports;
+    const url = `redis://127.0.0.1:${first}`;
     const redis = await createClient({ url }).connect();
-    const ioredis = new Redis(second!.port, "127.0.0.1");
+    const other = await createClient({ url: `redis://127.0.0.1:${second}` }).connect();
+    const ioredis = new Redis(second!, "127.0.0.1");
     const keyvRedis = new KeyvRedis(url);
     const cacheRedis = new KeyvRedis(url, { namespace: "cache" });
 
     const sessions = new SessionStore({ client: redis });
     const limiter = new RateLimiterRedis({ storeClient: ioredis, points: 1_000_000, duration: 3_600 });
-    const hits = new HitStore({ sendCommand: (...args) => redis.sendCommand(args) });
+    // As with a pool, the limiter loads its scripts on one connection, and runs them on another.
+    const hits = new HitStore({
+      sendCommand: (...args) => (args[0] === "SCRIPT" ? other : redis).sendCommand(args),
+    });
     await hits.init({ windowMs: HOUR_MS } as never);
     const locks = new Redlock([ioredis], { retryCount: 0 });
     const keyv = new Keyv({ store: keyvRedis, namespace: "keyv" });
@@ -104,6 +110,7 @@ test("sessions, rate limits, locks and caches work on while a leader is killed",
     } finally {
       ioredis.disconnect();
       redis.destroy();
+      other.destroy();
       await Promise.all([keyvRedis.disconnect(true), cacheRedis.disconnect(true)]);
     }
   });

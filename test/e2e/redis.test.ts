@@ -4,6 +4,7 @@ import { RedisClient } from "bun";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
+import { entryTo } from "../support/entry-ports.ts";
 import { eventually } from "../support/eventually.ts";
 import { HANGING_WAIT_MS } from "../support/hang-limit.ts";
 import { keyOfEachShard } from "../support/keys.ts";
@@ -27,9 +28,10 @@ function command(...args: string[]): string {
 }
 
 test("Bun's RedisClient", async () => {
-  for (const node of cluster().nodes) {
-    const client = new RedisClient(`redis://${node.address}`);
-    const own = (key: string): string => `${node.id}:${key}`;
+  await using entry = await entryTo(cluster().nodes);
+  for (const [i, port] of entry.ports.entries()) {
+    const client = new RedisClient(`redis://127.0.0.1:${port}`);
+    const own = (key: string): string => `${i}:${key}`;
     await client.set(own("a"), "1");
     expect(await client.get(own("a"))).toBe("1");
     expect(await client.get(own("none"))).toBeNull();
@@ -109,8 +111,9 @@ test("replies of a pipeline keep the order of its commands, also when other node
 
 test("a message published on any node reaches the subscribers on all nodes, in order", async () => {
   const { nodes } = cluster();
-  const subscribers = nodes.map(({ port }) => new Redis({ port }));
-  const publishers = nodes.map(({ port }) => createClient({ url: `redis://127.0.0.1:${port}` }));
+  await using entry = await entryTo(nodes);
+  const subscribers = entry.ports.map((port) => new Redis({ port }));
+  const publishers = entry.ports.map((port) => createClient({ url: `redis://127.0.0.1:${port}` }));
   try {
     const received = subscribers.map(() => [] as string[]);
     for (const [i, subscriber] of subscribers.entries()) {
@@ -137,7 +140,8 @@ test("a message published on any node reaches the subscribers on all nodes, in o
 
 test("MONITOR shows the commands of clients on all nodes", async () => {
   const { nodes } = cluster();
-  const clients = nodes.map(({ port }) => new Redis({ port }));
+  await using entry = await entryTo(nodes);
+  const clients = entry.ports.map((port) => new Redis({ port }));
   const monitor = await clients[0]!.monitor();
   try {
     const seen = new Set<string>();
@@ -181,8 +185,8 @@ async function run(...args: string[]): Promise<string> {
 const redisCli = Bun.which("redis-cli");
 console.log(`redis: redis-cli ${redisCli === null ? "is missing, its test does not run" : `is ${redisCli}`}`);
 test.skipIf(redisCli === null)("redis-cli", async () => {
-  const cli = (...args: string[]): Promise<string> =>
-    run(redisCli!, "-p", String(cluster().nodes[0]!.port), ...args);
+  await using entry = await entryTo(cluster().nodes);
+  const cli = (...args: string[]): Promise<string> => run(redisCli!, "-p", String(entry.ports[0]), ...args);
   expect(await cli("SET", "cli", "value")).toBe("OK\n");
   expect(await cli("GET", "cli")).toBe("value\n");
   expect(await cli("-3", "GET", "cli")).toBe("value\n");
@@ -199,7 +203,8 @@ console.log(
   `redis: redis-benchmark ${redisBenchmark === null ? "is missing, its test does not run" : `is ${redisBenchmark}`}`,
 );
 test.skipIf(redisBenchmark === null)("redis-benchmark -t set,get", async () => {
-  const port = String(cluster().nodes[0]!.port);
+  await using entry = await entryTo(cluster().nodes);
+  const port = String(entry.ports[0]);
   const output = await run(
     redisBenchmark!,
     "-p",

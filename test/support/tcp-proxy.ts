@@ -15,7 +15,7 @@ export type ReplyFilter = (bytes: Uint8Array, greeting: Uint8Array) => "pass" | 
 
 export class TcpProxy {
   readonly #server: Server;
-  readonly #targetPort: number;
+  readonly #targetPorts: readonly number[];
   readonly #links = new Map<number, Link>();
   #condition: "open" | "cut" | "stalled" = "open";
   #connections = 0;
@@ -25,20 +25,24 @@ export class TcpProxy {
   /** Whether a connection that began with these bytes works on, whatever the condition. */
   spares: ((greeting: Uint8Array) => boolean) | undefined;
 
-  private constructor(server: Server, targetPort: number) {
+  private constructor(server: Server, targetPorts: readonly number[]) {
     this.#server = server;
-    this.#targetPort = targetPort;
+    this.#targetPorts = targetPorts;
     server.on("connection", (socket) => this.#accept(socket));
   }
 
-  /** Listens on `host` and `port`, and forwards everything to `targetPort` of 127.0.0.1. */
-  static async listen(targetPort: number, host = "127.0.0.1", port = freePorts(1)[0]!): Promise<TcpProxy> {
+  /** Listens on `host` and `port`, and forwards to the port `target` of 127.0.0.1, or to several in turn. */
+  static async listen(
+    target: number | readonly number[],
+    host = "127.0.0.1",
+    port = freePorts(1)[0]!,
+  ): Promise<TcpProxy> {
     const server = createServer({ allowHalfOpen: true });
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     server.once("error", reject);
     server.listen(port, host, resolve);
     await promise;
-    return new TcpProxy(server, targetPort);
+    return new TcpProxy(server, [target].flat());
   }
 
   get port(): number {
@@ -93,7 +97,8 @@ export class TcpProxy {
       return;
     }
     const number = this.#connections++;
-    const target = openSocket({ host: "127.0.0.1", port: this.#targetPort, allowHalfOpen: true });
+    const port = this.#targetPorts[number % this.#targetPorts.length]!;
+    const target = openSocket({ host: "127.0.0.1", port, allowHalfOpen: true });
     const link = new Link(
       caller,
       target,
