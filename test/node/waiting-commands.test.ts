@@ -53,6 +53,13 @@ test("the oldest read is sent although later reads of other groups fill the wind
   expect(replies.slice(17).map((reply) => reply.split("\r")[0])).toEqual(["$1", "$2000000", "*1024"]);
 });
 
+test("a transaction whose messages wait for an unread reply leaves the writes in flight", async () => {
+  const { admin, server, stall } = await start(3, 4);
+  await stall("MULTI\r\nSET a 1\r\nPUBLISH c m\r\nEXEC\r\n");
+  await eventually("it is committed", async () => (await admin.call("EXISTS", "a")) === ":1");
+  await eventually("the gate is empty", async () => server.gates.writeBytes === 0);
+});
+
 describe.each([
   ["a single node", 1, 1],
   ["three nodes with four groups", 3, 4],

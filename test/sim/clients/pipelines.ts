@@ -79,7 +79,8 @@ export function randomRedisPipeline(random: Random, name: string): Pipeline {
       [["MULTI"], OK],
       [["INCR", counter], "+QUEUED\r\n"],
       [["GET", sharedKey(tag, value)], "+QUEUED\r\n"],
-      [["EXEC"], `*2\r\n${increment(counter)}${bulk(value)}`],
+      [["PUBLISH", "news", value], "+QUEUED\r\n"],
+      [["EXEC"], `*3\r\n${increment(counter)}${bulk(value)}:0\r\n`],
     ],
     (tag, value) => [
       [["RPUSH", `${tag}${name}:jobs`, value], ":1\r\n"],
