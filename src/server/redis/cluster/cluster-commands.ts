@@ -360,7 +360,9 @@ function writeReplicas(
   for (const node of followers) writer.text(nodeLine(view, node));
 }
 
-function viewFor({ server }: CommandContext, topology: Topology): Topology {
+function viewFor(context: CommandContext, topology: Topology): Topology {
+  const { server } = context;
+  server.loopbackNotice.told(context);
   return clientView(topology, server.redirect, server.cluster.self, server.sentinel.health);
 }
 
