@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { memoryAccount } from "../../test/support/memory-account.ts";
 import { nextRandom } from "../../test/support/seed.ts";
-import type { Need } from "./holding.ts";
+import type { Need } from "./memory-account.ts";
 import { STALL_MS_MAX } from "./memory-account.ts";
 import { USE, type Use } from "./uses.ts";
 

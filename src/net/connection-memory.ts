@@ -1,5 +1,4 @@
-import type { Holder, Holding } from "../memory/holding.ts";
-import type { MemoryAccount } from "../memory/memory-account.ts";
+import type { Holder, Holding, MemoryAccount } from "../memory/memory-account.ts";
 import { USE } from "../memory/uses.ts";
 import { SharedMessages } from "./shared-messages.ts";
 

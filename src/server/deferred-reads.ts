@@ -3,7 +3,7 @@ import { isNoRoom } from "../../protocol/errors.ts";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import { countGarbage } from "../lib/garbage.ts";
-import type { Holding } from "../memory/holding.ts";
+import type { Holding } from "../memory/memory-account.ts";
 import { USE } from "../memory/uses.ts";
 
 /**

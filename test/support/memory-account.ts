@@ -1,6 +1,6 @@
 import type { Clock } from "../../src/env/env.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
-import type { Holder } from "../../src/memory/holding.ts";
+import type { Holder } from "../../src/memory/memory-account.ts";
 import { MemoryAccount } from "../../src/memory/memory-account.ts";
 
 export function memoryAccount(

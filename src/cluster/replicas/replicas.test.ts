@@ -17,6 +17,7 @@ import { NO_WAITERS } from "../../../test/support/replica/data-path.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { endlessBudget } from "../../../test/support/work-meters.ts";
 import { seededRandom } from "../../lib/prng.ts";
+import { DEFAULT_BACKLOG } from "../../memory/memory-shares.ts";
 import { type CommittedMembers, initialConfiguration } from "../../raft/configuration.ts";
 import { NO_FLOOR } from "../../raft/types.ts";
 import { LogStore } from "../../replica/log/log-store.ts";
@@ -185,6 +186,7 @@ async function votesFor(dropped: boolean): Promise<boolean> {
       turns: { wake: silent },
       budget: endlessBudget(),
     },
+    backlog: DEFAULT_BACKLOG,
     calls: { waiters: NO_WAITERS },
     send: (_group: number, message: GroupMessage) => void sent.push(message),
   };

@@ -1,7 +1,7 @@
 import { bytesOfResponse } from "../../../protocol/client/request-memory.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import { countGarbage } from "../../lib/garbage.ts";
-import type { Holding } from "../../memory/holding.ts";
+import type { Holding } from "../../memory/memory-account.ts";
 import { USE, type Use } from "../../memory/uses.ts";
 import { droppedBytes } from "../deferred-reads.ts";
 import type { HttpRequest, RequestHeaders } from "./connection/request.ts";

@@ -7,7 +7,7 @@ import { errorForClients } from "../../../protocol/errors.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
 import type { Connection } from "../../env/env.ts";
-import type { Holding } from "../../memory/holding.ts";
+import type { Holding } from "../../memory/memory-account.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { type RequestRefusal, refusalOfKeyspace } from "../../security/request-rules.ts";
 import { isDataRequest, isRedirected, recordRequest } from "../activity/sampled-requests.ts";

@@ -5,7 +5,7 @@
  */
 import type { Caller } from "../../../protocol/client/caller.ts";
 import type { Connection } from "../../env/env.ts";
-import type { Holding } from "../../memory/holding.ts";
+import type { Holding } from "../../memory/memory-account.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import type { ClientProtocol } from "../../net/server-connection.ts";
 import { HttpConnection, type HttpSession } from "./connection/connection.ts";

@@ -6,8 +6,7 @@
 import type { Clock, Connection, Log } from "../../../env/env.ts";
 import { concatBytes, utf8 } from "../../../lib/bytes.ts";
 import { countGarbage } from "../../../lib/garbage.ts";
-import type { Holder, Holding } from "../../../memory/holding.ts";
-import type { MemoryAccount } from "../../../memory/memory-account.ts";
+import type { Holder, Holding, MemoryAccount } from "../../../memory/memory-account.ts";
 import { USE } from "../../../memory/uses.ts";
 import type { ConnectionDependencies } from "../../../net/buffered-connection.ts";
 import { CONNECTION_BYTES } from "../../../net/connection-memory.ts";

@@ -362,7 +362,7 @@ function writeReplicas(
 
 function viewFor(context: CommandContext, topology: Topology): Topology {
   const { server } = context;
-  server.loopbackNotice.told(context);
+  server.loopbackNotice.told(context.identity.client, context.externalAddresses);
   return clientView(topology, server.redirect, server.cluster.self, server.sentinel.health);
 }
 

@@ -1,6 +1,5 @@
 import type { Log } from "../../../env/env.ts";
-import { isLoopback, parseAddress } from "../../../lib/address.ts";
-import type { CommandContext } from "../context.ts";
+import { type ExternalAddresses, isLoopback, parseAddress } from "../../../lib/address.ts";
 import type { ClusterMap } from "./cluster-map.ts";
 
 /**
@@ -18,8 +17,8 @@ export class LoopbackNotice {
   }
 
   /** Call it when a client is told the addresses of the nodes. */
-  told({ identity: { client: remote }, externalAddresses }: CommandContext): void {
-    if (this.#hasWarned || externalAddresses !== undefined || isLocal(remote) !== false) return;
+  told(remote: string, external: ExternalAddresses | undefined): void {
+    if (this.#hasWarned || external !== undefined || isLocal(remote) !== false) return;
     const address = this.#cluster.topology()?.nodes.find(({ id }) => id === this.#cluster.self)?.address;
     if (address === undefined || !isLocal(address)) return;
     this.#hasWarned = true;

@@ -1,5 +1,4 @@
 import type { Clock, Timer } from "../../../env/env.ts";
-import type { PendingCommand } from "./pending-command.ts";
 
 /** Commands that have no keys to write, and may change something nevertheless. */
 const MAY_WRITE = /^(s?publish|eval|evalsha)$/;
@@ -42,10 +41,16 @@ export class ClientPause {
   }
 
   /** Whether a command has to wait. CLIENT never has to, so that a pause can be ended. */
-  holds({ command: { name, row }, homeKey, isReadOnly }: PendingCommand): boolean {
+  holds({ command: { name, row }, homeKey, isReadOnly }: PausedCommand): boolean {
     if (!this.isActive || name.startsWith("client|")) return false;
     // A script or transaction writes without a flag that says so.
     const isWrite = homeKey !== undefined && !isReadOnly;
     return !this.#onlyWrites || isWrite || row.flags.includes("write") || MAY_WRITE.test(name);
   }
+}
+
+interface PausedCommand {
+  readonly command: { readonly name: string; readonly row: { readonly flags: readonly string[] } };
+  readonly homeKey: Uint8Array | undefined;
+  readonly isReadOnly: boolean;
 }

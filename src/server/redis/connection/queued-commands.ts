@@ -1,7 +1,7 @@
 import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { PARSED_ARGUMENT_BYTES } from "../../../../protocol/client/request-memory.ts";
 import { ownedPart } from "../../../../protocol/uint8-array.ts";
-import type { Holding } from "../../../memory/holding.ts";
+import type { Holding } from "../../../memory/memory-account.ts";
 import { USE } from "../../../memory/uses.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn, mayPublish } from "../../../redis/command.ts";

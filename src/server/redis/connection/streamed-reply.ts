@@ -3,7 +3,7 @@ import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
-import type { Holding } from "../../../memory/holding.ts";
+import type { Holding } from "../../../memory/memory-account.ts";
 import { USE } from "../../../memory/uses.ts";
 import { errorText } from "../../../redis/errors.ts";
 import type { LongReply } from "./list-reply.ts";

@@ -99,7 +99,7 @@ function question(name: string, arity: 2 | 3, summary: string, answer: Answer): 
 }
 
 function viewOfClient(view: SentinelView, context: CommandContext, listsReplicas: boolean): SentinelView {
-  context.server.loopbackNotice.told(context);
+  context.server.loopbackNotice.told(context.identity.client, context.externalAddresses);
   const seen = (node: TopologyNode): TopologyNode => seenBy(node, context.externalAddresses);
   return {
     ...view,
