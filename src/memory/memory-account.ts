@@ -39,6 +39,8 @@ const LITTLE_SHARE = 1 / 8;
 const READ_AHEAD_SHARE = 1 / 2;
 /** Clients that only wait for data are not closed while together they hold less than this share. */
 const BLOCKED_SHARE = 1 / 2;
+/** Nothing slows down a client that sends and leaves, so the pipelines of such clients have a bound. */
+const ABANDONED_SHARE = 1 / 4;
 /**
  * Replies have a reserve of their own, so that no slow upload delays them. The largest value fits into it.
  */
@@ -89,6 +91,8 @@ export class MemoryAccount {
   readonly #clock: Pick<Clock, "endOfTurn">;
   readonly #bytes = new Float64Array(USE_NAMES.length);
   readonly #holdings = new Set<Holding>();
+  /** The open holdings whose clients are gone. */
+  readonly #abandoned = new Set<Holding>();
   /** The waiting requests in the order of their arrival, by the function that resumes each. */
   readonly #line = new Map<() => void, Waiter>();
   #borrower: Holding | undefined;
@@ -268,10 +272,22 @@ export class MemoryAccount {
   /** See `Holding.close`. */
   remove(holding: Holding): void {
     this.#holdings.delete(holding);
+    this.#abandoned.delete(holding);
+    this.#leaveLine(holding);
   }
 
-  /** See `Holding.abandon`. */
-  leaveLine(holding: Holding): void {
+  /** Keeps the holding of a client that is gone, or disconnects it if such clients hold too much already. */
+  abandon(holding: Holding): void {
+    let othersBytes = 0;
+    if (holding.heldBytes > this.smallBytes) for (const { bytes } of this.#abandoned) othersBytes += bytes;
+    holding.isAbandoned = true;
+    this.#abandoned.add(holding);
+    this.#leaveLine(holding);
+    if (othersBytes > ABANDONED_SHARE * this.maxBytes)
+      this.#disconnect(holding, "has left before the end of its pipeline, whose rest will not run");
+  }
+
+  #leaveLine(holding: Holding): void {
     for (const [resume, waiter] of holding.waiting > 0 ? this.#line : []) {
       if (waiter.holding !== holding) continue;
       this.#line.delete(resume);
@@ -411,7 +427,7 @@ export class Holding {
 
   /**
    * Like `fits`, but joins the line if the answer is no. When its turn has come, `resume` must request again
-   * and charge the bytes before it returns. After `abandon`, it is called at the end of the turn, and
+   * and charge the bytes before it returns. Once the client is gone, it is called at the end of the turn, and
    * everything fits.
    */
   request(bytes: number, resume: () => void, need: Need = "reply"): boolean {
@@ -457,17 +473,11 @@ export class Holding {
     return runningMs - this.#progressMs;
   }
 
-  /** Leaves the line for good, but keeps the charges. */
-  abandon(): void {
-    this.isAbandoned = true;
-    this.account.leaveLine(this);
-  }
-
   /** Releases everything, and leaves the line. */
   close(): void {
     for (const name of USE_NAMES) this.set(USE[name], 0);
     this.isClosed = true;
-    this.abandon();
+    this.isAbandoned = true;
     this.account.remove(this);
   }
 

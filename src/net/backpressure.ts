@@ -46,7 +46,7 @@ export class Backpressure {
     const nowMs = this.#clock.nowMs();
     const taken = this.sentBytes - queued;
     this.isStalled = queued > 0 && taken === this.#takenBytes;
-    if (!this.isStalled) {
+    if (!this.isStalled || queued <= (this.#connection.slackBytes ?? 0)) {
       this.#takenBytes = taken;
       this.#progressMs = nowMs;
       return undefined;

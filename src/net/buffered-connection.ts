@@ -208,9 +208,14 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     return beyond >= 0 && beyond >= (this.#connection.heldBytes ?? 0);
   }
 
-  /** Bytes of replies that the client has not read, those in `output` included. */
+  /**
+   * Bytes of replies that the client has not read, those in `output` included. While there is memory, the
+   * connection's `slackBytes` do not count.
+   */
   get unreadBytes(): number {
-    return this.output.length + this.queuedBytes;
+    const { queuedBytes } = this;
+    if (queuedBytes === 0 || this.memory.account.isShort) return this.output.length + queuedBytes;
+    return this.output.length + Math.max(0, queuedBytes - (this.#connection.slackBytes ?? 0));
   }
 
   /** With more bytes of replies waiting, the connection produces no further ones. */
@@ -302,7 +307,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.#onDone = onDone;
     this.hasLeft = true;
     if (!protocol.outlivesClient?.()) return false;
-    this.memory.abandon();
+    this.memory.account.abandon(this.memory);
     this.stop();
     return true;
   }

@@ -277,6 +277,43 @@ test.skipIf(process.platform !== "linux")(
   },
 );
 
+test.skipIf(process.platform !== "linux")(
+  "with free memory, a client may leave a few megabytes unread",
+  async () => {
+    const transport = bunTransport(undefined, undefined, socketCalls);
+    const { admin, clients, clock, server, info } = await start(1, { transport, server: { stopMsMax: 200 } });
+    const [late, closing] = await clients(2);
+    await admin.call("SET", "k", VALUE.repeat(2));
+    for (const { raw } of [late!, closing!]) raw.pause();
+    closing!.raw.write("GET k\r\nINCR n\r\n");
+    closing!.raw.shutdown();
+    await eventually("its write has run", async () => (await admin.call("GET", "n")).endsWith("\n1"));
+    await eventually("the kernel has its reply", async () => (await info()).account_output === 0);
+    late!.raw.write("GET k\r\nINCR n\r\n");
+    await eventually("its write has run", async () => (await admin.call("GET", "n")).endsWith("\n2"));
+    for (let i = 0; i < 3; i++) {
+      clock.push(60_000);
+      server.sweep();
+    }
+    for (const client of [late!, closing!]) {
+      client.raw.resume();
+      expect((await client.next()).length).toBeGreaterThan(2 * MIB);
+    }
+  },
+);
+
+test("the pipelines of clients that are gone take only a share of the account", async () => {
+  const { clients, log, expectEmpty } = await start();
+  for (const { raw } of await clients(20)) {
+    raw.write("INCR n\r\n".repeat(5000));
+    raw.close();
+  }
+  await eventually("a pipeline is dropped", async () =>
+    log.lines.some((line) => line.includes("will not run")),
+  );
+  await expectEmpty();
+});
+
 test("a write behind a reply that waits for memory leaves the write gate to the borrower", async () => {
   const server = { accountBytes: ACCOUNT_BYTES, writeBytesMax: MIB, sweepMs: 5, stopMsMax: 200 };
   const { admin, clients, expectEmpty } = await start(1, { server });

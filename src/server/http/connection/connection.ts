@@ -124,7 +124,11 @@ export class HttpConnection implements ServerConnection, Holder {
   sweep(nowMs: number): void {
     if (nowMs < this.#deadlineMs) return;
     if (this.#phase === "idle" || this.#phase === "lingering") this.#finish();
-    else if (this.awaitsClient) this.#connection.destroy();
+    else if (this.#onDrained !== undefined && this.#connection.slackBytes) {
+      // The kernel may have room for the rest of the response, which the client can then read at any time.
+      this.#connection.limitUnsent?.(0);
+      this.#allow(LINGER_MS);
+    } else if (this.awaitsClient) this.#connection.destroy();
   }
 
   stop(): void {
