@@ -19,6 +19,9 @@ import { badInput } from "./text-file.ts";
 export const ETCD_START =
   /^\s*\{\s*(?:"count"[^,]*,\s*)?"header"\s*:\s*\{\s*"cluster_id"[^,]*,\s*"member_id"[^{}]*\}(\s*,\s*"kvs"\s*:\s*\[)?/;
 
+/** The start of a single element of `kvs`. */
+export const PAIR_START = /^\s*\{\s*"key"\s*:\s*"[^"]*",\s*"create_revision"[^,]*,\s*"mod_revision"/;
+
 const PAIR_FIELDS = expectedNames(["key", "value", "lease"]);
 
 /** `start` is the first of the pieces, and matches `ETCD_START`. */

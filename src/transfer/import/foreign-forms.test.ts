@@ -218,6 +218,10 @@ describe("a reply of etcd", () => {
     });
   });
 
+  test("is decoded if it was reduced to a single record", async () => {
+    expect((await read("json", indented(pair))).found).toEqual(['/a string "one"']);
+  });
+
   test("is refused if it has no keys", async () => {
     await expect(read("json", lines({ header }))).rejects.toThrow("a reply of etcd without keys");
   });

@@ -6,7 +6,7 @@ import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { plainName } from "./csv.ts";
-import { ETCD_START, keysOfEtcd } from "./etcd-reply.ts";
+import { ETCD_START, keysOfEtcd, PAIR_START } from "./etcd-reply.ts";
 import { type JsonRecord, linesOf, membersOfFile, objectsOf, peekRecords } from "./json-pages.ts";
 import { recordsOrRows, rows } from "./json-rows.ts";
 import { JsonRules } from "./json-rules.ts";
@@ -44,7 +44,10 @@ export function jsonSource(format: "json" | "jsonl"): Source {
       else if (ETCD_START.test(start) && !options.hasWholeRows && !hasNamedColumns(options))
         yield* keysOfEtcd(start, pieces, job);
       else if (!mayBeOneObject) yield* recordsOrRows(job, linesOf(pieces), options);
-      else if (isSequence(start, format) || (format === "json" && GEM_START.test(start)))
+      else if (
+        isSequence(start, format) ||
+        (format === "json" && (GEM_START.test(start) || PAIR_START.test(start)))
+      )
         yield* recordsOrRows(job, objectsOf(pieces), options);
       else if (format === "jsonl") yield* recordsOrRows(job, linesOf(pieces), options);
       else if (options.hasWholeRows) yield* rowsOfObject(start, pieces, job, options);
