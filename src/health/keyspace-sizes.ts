@@ -31,7 +31,7 @@ export function* checkKeyspaces(status: ClusterStatus): Iterable<Finding> {
       "warning",
       node.id,
       "a client has set maxmemory, which has no effect",
-      "To limit a cache, run: flotilla keyspace change <database> --max-size <size> --when-full evict. CONFIG SET maxmemory 0 ends this warning.",
+      "To limit a cache, run: flotilla keyspace change <database> --max-size <size> --when-full evict. CONFIG SET maxmemory 0, sent to that node's own address, ends this warning.",
     );
   }
 }

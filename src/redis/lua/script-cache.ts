@@ -7,10 +7,15 @@ const BYTES_MAX = 32 * 1024 * 1024;
 /** The share of the node's account that a cache may take, if that is less. */
 const ACCOUNT_SHARE = 1 / 8;
 
-/** The scripts that clients have sent. The oldest are forgotten first; clients send them again then. */
+/**
+ * The scripts that clients have sent. A full cache drops the oldest, but spares loaded ones in half of its
+ * room.
+ */
 export class ScriptCache {
   /** How often `clear` was called. */
   clearings = 0;
+  /** The cached scripts that a client has loaded, on any node. That client may never send them again. */
+  readonly loaded = new WeakSet<Script>();
   readonly #scripts = new Map<string, Script>();
   readonly #validate: (script: Script) => string | undefined;
   readonly #bytesMax: number;
@@ -47,10 +52,21 @@ export class ScriptCache {
     const script = { sha, text: new Uint8Array(text) };
     this.#scripts.set(sha, script);
     this.#bytes += text.length;
-    for (const [oldest, { text: old }] of this.#scripts) {
-      if (oldest === sha || (this.#scripts.size <= SCRIPTS_MAX && this.#bytes <= this.#bytesMax)) break;
-      this.#scripts.delete(oldest);
-      this.#bytes -= old.length;
+    let [sparedScripts, sparedBytes] = [0, 0];
+    for (const old of this.#scripts.values()) {
+      if (old === script || (this.#scripts.size <= SCRIPTS_MAX && this.#bytes <= this.#bytesMax)) break;
+      const { length } = old.text;
+      if (
+        this.loaded.has(old) &&
+        sparedScripts < SCRIPTS_MAX / 2 &&
+        sparedBytes + length <= this.#bytesMax / 2
+      ) {
+        sparedScripts++;
+        sparedBytes += length;
+      } else {
+        this.#scripts.delete(old.sha);
+        this.#bytes -= length;
+      }
     }
     return script;
   }

@@ -42,11 +42,13 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
         summary: "Tells for each hash whether the script is cached.",
         syntax: "sha1 ...",
         run: (context, args, position) => {
+          const { scripts, scriptCopies } = context.server;
+          const found = args.slice(2).map((sha) => scripts.find(fromUtf8(sha)));
+          // Some libraries skip SCRIPT LOAD for a script that exists, and then rely on it all the same.
+          for (const script of found) if (script !== undefined) scriptCopies.load(script, () => {});
           const writer = context.begin(position);
-          writer.arrayHeader(args.length - 2);
-          for (const sha of args.slice(2)) {
-            writer.integer(context.server.scripts.find(fromUtf8(sha)) === undefined ? 0 : 1);
-          }
+          writer.arrayHeader(found.length);
+          for (const script of found) writer.integer(script === undefined ? 0 : 1);
           context.end(position);
         },
       },

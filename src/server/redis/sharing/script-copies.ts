@@ -20,8 +20,6 @@ export class ScriptCopies {
   readonly #deps: SharingDependencies;
   readonly #sharing: Sharing;
   readonly #rounds: Rounds;
-  /** The cached scripts that a client has loaded, on any node. */
-  readonly #loaded = new WeakSet<Script>();
   /** The nodes that need no offer, because every loaded script was sent to them without an error. */
   readonly #supplied = new Set<NodeId>();
   /** The nodes with an offer in flight. */
@@ -35,8 +33,8 @@ export class ScriptCopies {
 
   /** Sends a cached script to all nodes. `done` waits only for the first, so no slow node delays it. */
   load(script: Script, done: () => void): void {
-    const isNew = !this.#loaded.has(script);
-    this.#loaded.add(script);
+    const isNew = !this.#deps.scripts.loaded.has(script);
+    this.#deps.scripts.loaded.add(script);
     if (isNew && this.#isActive) {
       const collect = (response: ClientResponse, node: NodeId): boolean => {
         if (response.kind === "error") this.#supplied.delete(node);
@@ -57,7 +55,9 @@ export class ScriptCopies {
     for (const node of this.#rounds.liveNodes()) {
       if (this.#supplied.has(node) || this.#busy.has(node)) continue;
       this.#supplied.add(node);
-      const hashes = [...this.#deps.scripts.all()].flatMap((one) => (this.#loaded.has(one) ? one.sha : []));
+      const hashes = [...this.#deps.scripts.all()].flatMap((one) =>
+        this.#deps.scripts.loaded.has(one) ? one.sha : [],
+      );
       if (hashes.length > 0) this.#offer(node, hashes, []);
     }
   }
@@ -69,12 +69,12 @@ export class ScriptCopies {
       return errorResponse("UNAVAILABLE", "the sender of the scripts has missed a SCRIPT FLUSH");
     const reader = new CborReader(content);
     const offered = readHashes(reader.bytes());
-    for (const script of readScripts(reader)) this.#loaded.add(scripts.keep(script));
+    for (const script of readScripts(reader)) scripts.loaded.add(scripts.keep(script));
     let missing = "";
     for (const sha of offered) {
       const script = scripts.find(sha);
       if (script === undefined) missing += sha;
-      else this.#loaded.add(script);
+      else scripts.loaded.add(script);
     }
     return { kind: "value", value: utf8(missing), ageMs: 0 };
   }
