@@ -140,7 +140,7 @@ test("keyspace drop asks on a terminal only", async () => {
   expect((await shell("flotilla keyspace drop t3")).output).toStartWith("dropped t3");
 });
 
-test.each(["flushdb", "flushall", "delete a b"])("%s warns a script that lacks --yes", async (line) => {
+test.each(["flushdb", "flushall"])("%s warns a script that lacks --yes", async (line) => {
   for (const [flag, errors] of [
     ["", /^warning: this command will delete .* keys/],
     ["--yes", /^$/],

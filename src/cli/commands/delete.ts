@@ -5,7 +5,7 @@ import { type Command, type CommandContext, type Options, UsageError } from "../
 import { quote } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { bytesOf, WRITE_OPTIONS, writeOptionsOf } from "./arguments.ts";
-import { acceptsDeletion, DECLINED, isConfirmed } from "./consent.ts";
+import { DECLINED, isConfirmed } from "./consent.ts";
 
 /** Keys that are deleted at the same time. */
 const BATCH_KEYS = 1000;
@@ -47,13 +47,15 @@ export const DELETE_COMMAND: Command = {
 };
 
 async function deleteSeveral(
-  context: CommandContext,
+  { client, ask }: CommandContext,
   keys: readonly Uint8Array[],
   { yes }: Options,
   write: WriteOptions,
 ): Promise<Reply> {
-  if (yes === undefined && !(await acceptsDeletion(context, `delete ${keys.length} keys`))) return DECLINED;
-  const deleted = await deleteAll(context.client, keys, write);
+  if (yes === undefined && ask !== undefined && !(await isConfirmed(ask, `Delete ${keys.length} keys?`))) {
+    return DECLINED;
+  }
+  const deleted = await deleteAll(client, keys, write);
   return textReply(deleted > 0, `deleted ${deleted} of ${counted(keys.length, "key")}`, { deleted });
 }
 
