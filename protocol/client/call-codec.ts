@@ -44,6 +44,11 @@ export interface Pipeline {
    * number, and so repeats its choices. Needs feature level 6.
    */
   readonly seed?: number | undefined;
+  /**
+   * How long ago the first step reached the client's node. If this is set, the steps leave new elements to
+   * the clients that were blocked by then. Needs `seed`, and feature level 8.
+   */
+  readonly ageMs?: number | undefined;
 }
 
 /** Identifies a client that may block, so that the leader can wake it. */
@@ -162,7 +167,7 @@ function headerBytes(length: number): number {
 /** Encodes a pipeline, with `scratch` as the work buffer. `scratch` must be empty, and is left empty. */
 export function encodePipeline(
   scratch: ByteWriter,
-  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false, isRepeat, seed }: Pipeline,
+  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false, isRepeat, seed, ageMs }: Pipeline,
 ): EncodedPipeline {
   scratch.text(database ?? "");
   if (ticket === undefined) scratch.nil();
@@ -177,6 +182,7 @@ export function encodePipeline(
   else scratch.uint(cursor);
   if (isRepeat) scratch.nil();
   if (seed !== undefined) scratch.uint(seed);
+  if (ageMs !== undefined) scratch.uint(ageMs);
   scratch.bool(wantsScriptKeys);
   scratch.arrayHeader(scripts.length);
   for (const { sha, text } of scripts) {
@@ -206,6 +212,7 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
   const cursor = reader.takeNil() ? undefined : reader.uint();
   const isRepeat = reader.takeNil() || undefined;
   const seed = reader.isUint() ? reader.uint() : undefined;
+  const ageMs = reader.isUint() ? reader.uint() : undefined;
   const wantsScriptKeys = reader.bool() || undefined;
   const scripts = readArray(reader, readScript);
   const steps: Step[] = [];
@@ -213,7 +220,7 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
     if (!reader.takeNil()) steps.push(readCommand(reader));
     else steps.push({ watched: watchedIn(readList(reader)), commands: readArray(reader, readCommand) });
   } while (reader.remaining > 0);
-  return { database, scripts, steps, ticket, cursor, wantsScriptKeys, isRepeat, seed };
+  return { database, scripts, steps, ticket, cursor, wantsScriptKeys, isRepeat, seed, ageMs };
 }
 
 export function encodeResult(

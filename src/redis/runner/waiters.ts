@@ -13,6 +13,8 @@
  *
  * A pipeline such as `RPUSH q x`, `DEL q` must leave `x` to a waiter. The runner ends it before the `DEL`
  * (`watchSupplies`), and reserves the key. Writes of a reserved key wait for its woken clients (`holdOf`).
+ * Only the clients that blocked before the pipeline arrived count. Otherwise, workers that block again
+ * between its parts would make it pay a commit for each element.
  */
 import type { Ticket } from "../../../protocol/client/call-codec.ts";
 import type { KeyWait } from "../../../protocol/client/participant-requests.ts";
@@ -43,6 +45,8 @@ interface Waiter {
   readonly consumer: Consumer | undefined;
   readonly supply: Supply | undefined;
   readonly keys: readonly WaitedKey[];
+  /** When the command last found nothing. So a client that loses each race ends a pipeline only once. */
+  readonly blockedMs: number;
   readonly expiresMs: number;
   /**
    * A waiter is `late` if it was woken but has not repeated its command in time. The waiters behind it then
@@ -60,6 +64,8 @@ interface WaitedKey {
   /** The consumers of the key, by `Consumer.queue`. Each queue is in the order of arrival. */
   readonly queues: Map<string, Waiter[]>;
   reservedUntilMs: number;
+  /** The key is reserved for the clients that had blocked by this time. */
+  blockedByMs: number;
 }
 
 /** If a woken client has not repeated its command after this long, the next client in line is woken. */
@@ -107,10 +113,10 @@ export class Waiters {
   }
 
   /** Returns a function that tells whether any key has since lost elements for which a client waits. */
-  watchSupplies(transaction: Transaction, keys: readonly Uint8Array[]): () => boolean {
+  watchSupplies(transaction: Transaction, keys: readonly Uint8Array[], blockedByMs: number): () => boolean {
     const checks: (() => boolean)[] = [];
     for (const waited of this.#waitedAmong(transaction.keyspace, keys)) {
-      for (const { supply } of firstWaitersOf(waited)) {
+      for (const { supply } of firstWaitersOf(waited, blockedByMs)) {
         const before = supply?.(transaction, waited.key) ?? 0;
         if (before > 0) checks.push(() => supply!(transaction, waited.key) < before);
       }
@@ -118,10 +124,11 @@ export class Waiters {
     return () => checks.some((hasShrunk) => hasShrunk());
   }
 
-  reserve(keyspace: KeyspaceId | undefined, keys: readonly Uint8Array[]): void {
+  reserve(keyspace: KeyspaceId | undefined, keys: readonly Uint8Array[], blockedByMs: number): void {
     for (const waited of this.#waitedAmong(keyspace, keys)) {
       this.#reservedUntilMs = this.#deps.clock.nowMs() + RESERVED_MS;
       waited.reservedUntilMs = this.#reservedUntilMs;
+      waited.blockedByMs = Math.max(waited.blockedByMs, blockedByMs);
     }
   }
 
@@ -130,7 +137,10 @@ export class Waiters {
     const reserved = [...this.#waitedAmong(keyspace, keys)].filter(
       (waited) => nowMs < waited.reservedUntilMs,
     );
-    const hasWoken = (): boolean => reserved.flatMap(firstWaitersOf).some(({ state }) => state === "woken");
+    const hasWoken = (): boolean =>
+      reserved
+        .flatMap((waited) => firstWaitersOf(waited, waited.blockedByMs))
+        .some(({ state }) => state === "woken");
     return hasWoken() ? this.#held.holdWhile(hasWoken) : undefined;
   }
 
@@ -179,6 +189,7 @@ export class Waiters {
   #add(id: string, ticket: Ticket, keyspace: KeyspaceId | undefined, wait: Wait): void {
     const { consumer, timeoutMs } = wait;
     const { order } = ticket;
+    const blockedMs = this.#deps.clock.nowMs();
     const waiter: Waiter = {
       id,
       ticket,
@@ -186,8 +197,8 @@ export class Waiters {
       consumer,
       supply: (consumer ?? wait).supply,
       keys: [...new Set(wait.keys.map((key) => this.#waitedKey(keyspace, key)))],
-      expiresMs:
-        this.#deps.clock.nowMs() + Math.min(timeoutMs || WAIT_RENEWAL_MS, WAIT_RENEWAL_MS) + GRACE_MS,
+      blockedMs,
+      expiresMs: blockedMs + Math.min(timeoutMs || WAIT_RENEWAL_MS, WAIT_RENEWAL_MS) + GRACE_MS,
       state: "waiting",
       lateTimer: undefined,
     };
@@ -342,6 +353,7 @@ export class Waiters {
         readers: new Set(),
         queues: new Map(),
         reservedUntilMs: 0,
+        blockedByMs: 0,
       });
     return this.#byKey.get(name)!;
   }
@@ -368,11 +380,14 @@ function nextOf(queue: readonly Waiter[]): Waiter | undefined {
   return next?.state === "waiting" ? next : undefined;
 }
 
-/** The first reader of a key, and the first consumer of each queue, apart from the late ones. */
-function firstWaitersOf({ readers, queues }: WaitedKey): readonly Waiter[] {
-  return [readers, ...queues.values()].flatMap(
-    (line) => line.values().find(({ state }) => state !== "late") ?? [],
-  );
+/**
+ * The first reader of a key, and the first consumer of each queue, apart from the late ones. Omits those that
+ * blocked after `blockedByMs`.
+ */
+function firstWaitersOf({ readers, queues }: WaitedKey, blockedByMs: number): readonly Waiter[] {
+  return [readers, ...queues.values()]
+    .flatMap((line) => line.values().find(({ state }) => state !== "late") ?? [])
+    .filter(({ blockedMs }) => blockedMs <= blockedByMs);
 }
 
 function consumerOf(queue: string): Consumer {

@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, spyOn, test } from "bun:test";
+import { pipelineOf } from "../../../../protocol/client/local-pipeline.ts";
 import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
@@ -97,6 +98,31 @@ describe.each([1, 3])("on %i nodes", (count) => {
     stretchTimers(clock, 100, 250);
     expect(await redis(...pipeline.split("; "))).toBe(replies);
     expect(await Promise.all(waiters.map(({ reply }) => reply))).toEqual(served.split("; "));
+  });
+
+  test.each([
+    ["BLPOP q 0", "RPUSH q x; DEL q"],
+    ["XREAD BLOCK 0 STREAMS q $", "XADD q * f v; XTRIM q MAXLEN 0"],
+  ])("clients that repeat %s do not cost a commit for each round of %s", async (wait, round) => {
+    const redis = await start();
+    for (let i = 0; i < 6; i++) await block(i, ...Array(300).fill(wait));
+    using execute = spyOn(nodes[0]!.handler, "execute");
+    await redis(...Array(300).fill(round.split("; ")).flat());
+    const parts = execute.mock.calls.filter(([sent]) => sent.kind === "call" && !pipelineOf(sent).ticket);
+    expect(parts.length).toBeLessThan(50);
+  });
+
+  test("a pipeline serves the client of each of its queues, also when it is repeated", async () => {
+    const clock = systemClock();
+    const redis = await start(clock);
+    stretchTimers(clock, 100, 250);
+    const keys = [..."abcde"];
+    for (let round = 0; round < 3; round++) {
+      const replies = [];
+      for (const [i, key] of keys.entries()) replies.push((await block(i, `BLPOP ${key} 0`)).reply);
+      await redis(...keys.flatMap((key) => [`RPUSH ${key} x`, `DEL ${key}`]));
+      expect(await Promise.all(replies)).toEqual(keys.map((key) => `${key} x`));
+    }
   });
 
   test("waiters are served in the order of their arrival", async () => {
