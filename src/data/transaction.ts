@@ -191,6 +191,8 @@ export interface Transaction extends PageStore {
   readonly isFull: boolean;
   /** Whether the writes so far have used up the space that was left under the keyspace's size limit. */
   readonly lacksRoom: boolean;
+  /** For a write in one group: the size of the unapplied writes of all groups that this node leads. */
+  readonly pendingBytesOfNode?: (() => number) | undefined;
   /** The log record that the writes so far will form, or `undefined` if nothing was written. */
   readonly record: WrittenRecord | undefined;
 }

@@ -3,6 +3,7 @@ import type { Features } from "../../protocol/features.ts";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import type { RespWriter } from "../../protocol/resp/resp.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
+import type { MemoryAccount } from "../memory/memory-account.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Blocking } from "./blocking.ts";
 import type { ScriptRun } from "./lua/interpreter.ts";
@@ -13,6 +14,7 @@ import type { Scope } from "./translation.ts";
 export interface Environment extends Scope, Blocking {
   readonly node: Scope["node"] & {
     readonly features: Features;
+    readonly memory: MemoryAccount;
     info(sections: Arguments, database: string | undefined): string;
   };
   /**

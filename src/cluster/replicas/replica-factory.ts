@@ -220,6 +220,8 @@ export class ReplicaFactory {
       features,
       limits: sizeLimits,
       pendingBytesMax: this.#deps.backlog.pendingBytesMax,
+      pendingBytesOfNode: (): number =>
+        host.replicas.reduce((sum, { pendingBytes }) => sum + pendingBytes, 0),
       returnStats: this.#deps.stats.returns,
       log: env.log,
       restore: () => membership.metadata.restore,

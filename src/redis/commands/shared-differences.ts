@@ -18,8 +18,8 @@ export const SMALL_SCAN =
   "If the key has at most 512 elements and none exceeds 64 bytes, one call returns them all, and " +
   "ignores `COUNT`.";
 export const DELIVERY_LIMIT =
-  "One call returns at most about 11 MiB, whatever `COUNT` says. Beyond 2 MiB, it also stops at about " +
-  "2,800 entries or 45,000 fields. In a transaction, in a " +
-  "script or across groups, it returns 2 to 3 MiB. Repeat the command until no entry is left.";
+  "One call returns at most 2 to 3 MiB. With `COUNT`, a leader with little load continues up to about " +
+  "6 MiB, 2,800 entries or 45,000 fields, except in a transaction, in a script or across groups. Repeat " +
+  "the command until no entry is left.";
 export const CHANGES_STREAM = "For `WATCH`, this command counts as a change of the stream.";
 export const ONE_NODE = "These commands concern only the node that you are connected to.";

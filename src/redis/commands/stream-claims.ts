@@ -4,6 +4,7 @@ import type { Consumer, Group } from "../../data/stream/group.ts";
 import { compareIds, MAX_ID, MIN_ID, parseId, type StreamId } from "../../data/stream/id.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, optionName, parseCount, shownText } from "../arguments.ts";
+import type { Environment } from "../environment.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
@@ -115,19 +116,19 @@ function parseClaimOptions(args: Arguments, from: number, claim: Claim): StreamI
   return lastId;
 }
 
-function claimScanned(transaction: Transaction, args: Arguments, reply: Reply): void {
+function claimScanned(transaction: Transaction, args: Arguments, reply: Reply, { node }: Environment): void {
   const { wallMs } = transaction;
   const claim = newClaim(wallMs, number(args[4]!, "min-idle-time", "XAUTOCLAIM"));
   const start = parseBound(args[5]!, "start");
-  let count = AUTOCLAIM_COUNT;
+  let asked: number | undefined;
   for (let i = 6; i < args.length; i++) {
     const option = optionName(args[i]!);
     if (option === "JUSTID") claim.isJustId = true;
-    else if (option === "COUNT" && i + 1 < args.length) count = integerFrom(1, args[++i]!, BAD_COUNT);
+    else if (option === "COUNT" && i + 1 < args.length) asked = integerFrom(1, args[++i]!, BAD_COUNT);
     else throw new CommandError(SYNTAX_ERROR);
-    if (count >= AUTOCLAIM_COUNT_MAX) throw new CommandError(BAD_COUNT);
+    if ((asked ?? 0) >= AUTOCLAIM_COUNT_MAX) throw new CommandError(BAD_COUNT);
   }
-  count = Math.min(count, CLAIMS_MAX);
+  const count = Math.min(asked ?? AUTOCLAIM_COUNT, CLAIMS_MAX);
   const group = existingGroup(transaction, args[1]!, args[2]!);
   const { pending } = group;
   const found = { claimed: [] as StreamId[], deleted: [] as StreamId[], skipped: [] as StreamId[] };
@@ -136,11 +137,11 @@ function claimScanned(transaction: Transaction, args: Arguments, reply: Reply): 
   actAsConsumer(group, args[3]!, wallMs, (consumer) => {
     // Claims change only what follows the examined entries in the tree, so the rank stays valid.
     let { from: rank, to: end } = pending.between(start, MAX_ID);
-    const room = new Room(transaction, consumer.name);
+    const room = asked === undefined ? undefined : new Room(transaction, node.memory, consumer.name);
     let bytes = 0;
     for (let left = count * ATTEMPTS_PER_CLAIM; left > 0 && rank < end && changes() < count; left--) {
       const id = pending.keyAt(rank);
-      if (bytes >= BASE_BYTES && !room.fits(group.stream.entries.get(id))) break;
+      if (bytes >= BASE_BYTES && !room?.fits(group.stream.entries.get(id))) break;
       const outcome = claimOne(group, consumer, id, claim);
       found[outcome].push(id);
       if (outcome === "deleted") end--;
@@ -148,7 +149,7 @@ function claimScanned(transaction: Transaction, args: Arguments, reply: Reply): 
       if (outcome !== "claimed" || claim.isJustId) continue;
       const fields = group.stream.entries.get(id)!;
       bytes += fields.length;
-      room.take(fields);
+      room?.take(fields);
     }
     if (rank < end) next = pending.keyAt(rank);
     return changes() > 0;

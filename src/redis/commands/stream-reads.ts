@@ -206,7 +206,13 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
       return deliveries.length > 0;
     });
   }
-  if (found.some(({ isCut }) => isCut)) fillRoom(transaction, found, options);
+  if (Number.isFinite(options.count) && found.some(({ isCut }) => isCut))
+    fillRoom(
+      new Room(transaction, environment.node.memory, options.consumer!),
+      found,
+      options,
+      transaction.wallMs,
+    );
   if (found.length === 0 && timeoutMs !== undefined)
     environment.block({ keys, timeoutMs, consumer: groupConsumer(GROUP_QUEUE + nameOfBytes(name)) });
   writeHeader(reply, found.length);
@@ -218,9 +224,7 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
 }
 
 /** Adds further entries to `found`, once every stream has had its share. */
-function fillRoom(transaction: Transaction, found: readonly Found[], options: ReadOptions): void {
-  const { wallMs } = transaction;
-  const room = new Room(transaction, options.consumer!);
+function fillRoom(room: Room, found: readonly Found[], options: ReadOptions, wallMs: number): void {
   for (const { deliveries } of found) for (const { fields } of deliveries) if (!room.take(fields)) return;
   for (const { group, deliveries, isHistory } of found.filter(({ isCut }) => isCut)) {
     actAsConsumer(group, options.consumer!, wallMs, (consumer) => {

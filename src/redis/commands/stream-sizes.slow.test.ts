@@ -1,7 +1,11 @@
 /** What depends on the size of a stream's entries: approximate trimming, and the length of a reply. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { eventually } from "../../../test/support/eventually.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
+import { systemClock } from "../../env/system-clock.ts";
+import { MemoryAccount } from "../../memory/memory-account.ts";
+import { USE } from "../../memory/uses.ts";
 
 const start = serverPerTest();
 const entriesIn = (reply: string): number => reply.match(/\r\n\d+-\d+\r\n/g)?.length ?? 0;
@@ -76,20 +80,20 @@ test("a stream that fills the reply of XREADGROUP does not starve the next one",
   await lengthsAfterAdding(client, 130, "*", 100_000);
   await client.pipeline(Array(100).fill(["XADD", "{s}next", "*", "f", "v"]));
   const reply = await client.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", "{s}next", ">", ">");
-  expect(reply.split("{s}next").map(entriesIn)).toEqual([110, 100]);
+  expect(reply.split("{s}next").map(entriesIn)).toEqual([21, 100]);
 });
 
 test.each([
   [1000, 5000],
-  [1000, 10_000],
-  [3, 3_000_000],
+  [500, 10_000],
+  [2, 3_000_000],
 ])("a consumer reads, rereads and claims %d entries of %d bytes in one call each", async (count, bytes) => {
   using client = await RespClient.connect((await start()).port);
   await lengthsAfterAdding(client, count + 1, "1-*", bytes);
   await client.call("XGROUP", "CREATE", "s", "g", "0");
   for (const line of [
     `XREADGROUP GROUP g c COUNT ${count} STREAMS s >`,
-    "XREADGROUP GROUP g c STREAMS s 0",
+    `XREADGROUP GROUP g c COUNT ${count} STREAMS s 0`,
     `XAUTOCLAIM s g d 0 - COUNT ${count}`,
   ])
     expect([...(await client.call(...line.split(" "))).match(/^1-\d+/gm)!]).toEqual(
@@ -102,7 +106,7 @@ test("several reads of a long backlog fit into one transaction", async () => {
   await lengthsAfterAdding(client, 100, "*", 100_000);
   const reads = ["g", "h"].flatMap((group) => [
     ["XGROUP", "CREATE", "s", group, "0"],
-    ["XREADGROUP", "GROUP", group, "c", "STREAMS", "s", ">"],
+    ["XREADGROUP", "GROUP", group, "c", "COUNT", "100", "STREAMS", "s", ">"],
   ]);
   expect(entriesIn((await client.pipeline([["MULTI"], ...reads, ["EXEC"]])).at(-1)!)).toBe(42);
 });
@@ -111,5 +115,43 @@ test("beyond 2 MiB, the number of entries limits the work of XREADGROUP", async 
   using client = await RespClient.connect((await start()).port);
   await lengthsAfterAdding(client, 3000, "*", 1000);
   await client.call("XGROUP", "CREATE", "s", "g", "0");
-  expect(entriesIn(await client.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"))).toBe(2816);
+  expect(entriesIn(await client.call(..."XREADGROUP GROUP g c COUNT 3000 STREAMS s >".split(" ")))).toBe(
+    2801,
+  );
+});
+
+test.each([
+  ["XREADGROUP GROUP g c COUNT 40 STREAMS key 0", 1],
+  ["XREADGROUP GROUP g c COUNT 40 STREAMS key 0", 2],
+  ["XAUTOCLAIM key g c 0 - COUNT 40", 1],
+])("of two concurrent calls of %s in %d groups, one exceeds 2 MiB", async (line, groups) => {
+  const clock = systemClock();
+  const { port, handler } = await start({}, { shards: 2, groups, clock });
+  using a = await RespClient.connect(port);
+  using b = await RespClient.connect(port);
+  for (const key of ["a", "b"]) {
+    await a.pipeline(Array(40).fill(["XADD", key, "*", "f", "v".repeat(100_000)]));
+    await a.call("XGROUP", "CREATE", key, "g", "0");
+    await a.call("XREADGROUP", "GROUP", "g", "c", "COUNT", "40", "STREAMS", key, ">");
+  }
+  // Without a time limit on the turn, the second call runs before the first is applied.
+  using _ = spyOn(clock, "nowMs").mockReturnValue(clock.nowMs());
+  handler.held = [];
+  const replies = Object.entries({ a, b }).map(([key, client]) =>
+    client.call(...line.replace("key", key).split(" ")),
+  );
+  await eventually("both calls have arrived", () => handler.held!.length === 2);
+  for (const request of handler.held) handler.release(request);
+  handler.held = undefined;
+  expect((await Promise.all(replies)).map((reply) => reply.match(/v+/g)!.length).sort()).toEqual([21, 40]);
+});
+
+test("a node whose clients use much memory delivers 2 MiB", async () => {
+  using open = spyOn(MemoryAccount.prototype, "open");
+  using client = await RespClient.connect((await start()).port);
+  await lengthsAfterAdding(client, 40, "*", 100_000);
+  await client.call("XGROUP", "CREATE", "s", "g", "0");
+  const memory = open.mock.contexts[0] as MemoryAccount;
+  memory.add(USE.output, memory.maxBytes / 2);
+  expect(entriesIn(await client.call(..."XREADGROUP GROUP g c COUNT 40 STREAMS s >".split(" ")))).toBe(21);
 });

@@ -265,7 +265,7 @@ test("long entries of many streams, or of many claims, are delivered in several 
   for (const id of [2, 3, 4])
     await redis(`XADD a ${id}-0 f ${value}`, "XREADGROUP GROUP g first STREAMS a >");
   const claimed = await redis("XAUTOCLAIM a g second 0 -");
-  expect([claimed.slice(0, 3), entriesIn(claimed)]).toEqual(["4-0", 3]);
+  expect([claimed.slice(0, 3), entriesIn(claimed)]).toEqual(["2-0", 1]);
 });
 
 test("XREAD with + waits while its streams are empty, and then returns the last entry", async () => {

@@ -83,6 +83,7 @@ export interface ExecutorDependencies {
   readonly limits?: GroupLimits | undefined;
   /** New writes wait while the executed but unapplied writes take this much memory. */
   readonly pendingBytesMax: number;
+  readonly pendingBytesOfNode: () => number;
   readonly returnStats: ReturnStats;
   readonly log: Pick<Log, "error" | "warn">;
 }
@@ -148,9 +149,14 @@ export class Executor implements EntryBuilder {
     this.#deps = deps;
     this.#overlay = new Overlay(deps.machine.data, deps.budget.work.keepAlive);
     this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.budget.work);
+    this.#transaction.pendingBytesOfNode = deps.pendingBytesOfNode;
     this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore, deps.features);
     const returns = { stats: deps.returnStats, log: deps.log };
     this.#returns = new ReceiptReturns(returns, deps.machine.data.receipts, this.#overlay);
+  }
+
+  get pendingBytes(): number {
+    return this.#pendingBytes;
   }
 
   get isFull(): boolean {

@@ -100,6 +100,7 @@ export class WriteTransaction implements Transaction {
    * throws, unless its step has first called `setImportMark`, as the import does.
    */
   isReadOnlyCopy = false;
+  pendingBytesOfNode: (() => number) | undefined;
   #hasChangedMark = false;
   readonly #data: StoredKeys;
   readonly #overlay: Overlay;

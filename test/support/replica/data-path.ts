@@ -48,6 +48,7 @@ export function dataPathOf(
     log: new MemoryLog(),
     restore: () => undefined,
     pendingBytesMax: DEFAULT_BACKLOG.pendingBytesMax,
+    pendingBytesOfNode: () => 0,
     returnStats: new ReturnStats(),
   };
   return {
