@@ -146,6 +146,16 @@ test("clients that wait for data are closed only while they hold more than half 
   expect(closed).toEqual(["large"]);
 });
 
+test("of the clients that have left, the largest lose their pipelines, and a single one keeps it", () => {
+  const { account, connect, closed } = setUp(40);
+  for (const [name, mib] of Object.entries({ huge: 30, small: 1, large: 8, medium: 2 })) {
+    account.abandon(connect(name, USE.input, mib).holding);
+    expect(closed).toEqual(name === "medium" ? ["huge"] : []);
+  }
+  for (const name of ["a", "b"]) account.abandon(connect(name, USE.input, 6).holding);
+  expect(closed).toEqual(["huge", "large"]);
+});
+
 test("a client that is alone may subscribe in steps until it fills the account", () => {
   const { holding } = setUp(8).connect("subscriber");
   const sizes = [1, 2, 4, 6, 8, 9];

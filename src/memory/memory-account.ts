@@ -276,15 +276,22 @@ export class MemoryAccount {
     this.#leaveLine(holding);
   }
 
-  /** Keeps the holding of a client that is gone, or disconnects it if such clients hold too much already. */
+  /**
+   * Keeps the holding of a client that is gone. If such clients hold too much, the largest is disconnected.
+   */
   abandon(holding: Holding): void {
-    let othersBytes = 0;
-    if (holding.heldBytes > this.smallBytes) for (const { bytes } of this.#abandoned) othersBytes += bytes;
     holding.isAbandoned = true;
     this.#abandoned.add(holding);
     this.#leaveLine(holding);
-    if (othersBytes > ABANDONED_SHARE * this.maxBytes)
-      this.#disconnect(holding, "has left before the end of its pipeline, whose rest will not run");
+    if (holding.heldBytes <= this.smallBytes) return;
+    let [largest, bytes] = [holding, 0];
+    for (const each of this.#abandoned) {
+      bytes += each.bytes;
+      if (each.bytes > largest.bytes) largest = each;
+    }
+    // The largest does not count, so that one pipeline of any size runs.
+    if (bytes - largest.bytes > ABANDONED_SHARE * this.maxBytes)
+      this.#disconnect(largest, "has left, so its unsent commands will not run");
   }
 
   #leaveLine(holding: Holding): void {
