@@ -6,7 +6,7 @@ test("a full cache drops no loaded script, unless those take more than half of i
   const cache = new ScriptCache(memoryAccount(8 * 400), () => undefined);
   for (const sha of "aBCDefg") {
     const script = cache.keep({ sha, text: new Uint8Array(100) });
-    if (sha < "a") cache.loaded.add(script);
+    if (sha < "a") cache.markLoaded(script);
   }
-  expect([...cache.all()].map(({ sha }) => sha).join("")).toBe("BCfg");
+  expect([..."aBCDefg"].filter((sha) => cache.find(sha)).join("")).toBe("CDfg");
 });

@@ -8,18 +8,20 @@ const BYTES_MAX = 32 * 1024 * 1024;
 const ACCOUNT_SHARE = 1 / 8;
 
 /**
- * The scripts that clients have sent. A full cache drops the oldest, but spares loaded ones in half of its
- * room.
+ * The scripts that clients have sent. A full cache drops the oldest. A client that has loaded a script may
+ * never send it again, so the loaded ones stay while they take at most half of the cache.
  */
 export class ScriptCache {
   /** How often `clear` was called. */
   clearings = 0;
-  /** The cached scripts that a client has loaded, on any node. That client may never send them again. */
-  readonly loaded = new WeakSet<Script>();
   readonly #scripts = new Map<string, Script>();
+  /** Each script is in one of these two, the oldest first. See `markLoaded` for the times. */
+  readonly #loaded = new Map<Script, number>();
+  readonly #others = new Set<Script>();
   readonly #validate: (script: Script) => string | undefined;
   readonly #bytesMax: number;
   #bytes = 0;
+  #loadedBytes = 0;
 
   /** `validate` returns the error reply for a script that does not compile. */
   constructor(memory: MemoryAccount, validate: (script: Script) => string | undefined) {
@@ -32,9 +34,8 @@ export class ScriptCache {
     return this.#scripts.size;
   }
 
-  /** The oldest script comes first. */
-  all(): Iterable<Script> {
-    return this.#scripts.values();
+  get loaded(): Iterable<Script> {
+    return this.#loaded.keys();
   }
 
   /** Returns the error reply for a script that does not compile, and does not keep it. */
@@ -52,23 +53,25 @@ export class ScriptCache {
     const script = { sha, text: new Uint8Array(text) };
     this.#scripts.set(sha, script);
     this.#bytes += text.length;
-    let [sparedScripts, sparedBytes] = [0, 0];
-    for (const old of this.#scripts.values()) {
-      if (old === script || (this.#scripts.size <= SCRIPTS_MAX && this.#bytes <= this.#bytesMax)) break;
-      const { length } = old.text;
-      if (
-        this.loaded.has(old) &&
-        sparedScripts < SCRIPTS_MAX / 2 &&
-        sparedBytes + length <= this.#bytesMax / 2
-      ) {
-        sparedScripts++;
-        sparedBytes += length;
-      } else {
-        this.#scripts.delete(old.sha);
-        this.#bytes -= length;
-      }
+    while (this.size > 1 && (this.size > SCRIPTS_MAX || this.#bytes > this.#bytesMax)) {
+      const areLoadedMany = this.#loaded.size > SCRIPTS_MAX / 2 || this.#loadedBytes > this.#bytesMax / 2;
+      const [oldest] = areLoadedMany || this.#others.size === 0 ? this.#loaded.keys() : this.#others;
+      this.#drop(oldest!);
     }
+    this.#others.add(script);
     return script;
+  }
+
+  /**
+   * Records that a client has loaded a cached script, and returns whether that is new. `wallMs` is given if
+   * the client uses this node.
+   */
+  markLoaded(script: Script, wallMs = this.#loaded.get(script) ?? 0): boolean {
+    const isNew = this.#others.delete(script);
+    if (isNew) this.#loadedBytes += script.text.length;
+    this.#loaded.delete(script);
+    this.#loaded.set(script, wallMs);
+    return isNew;
   }
 
   /** `sha`: in any case. */
@@ -76,9 +79,17 @@ export class ScriptCache {
     return this.#scripts.get(sha) ?? this.#scripts.get(sha.toLowerCase());
   }
 
-  clear(): void {
+  /** Drops all scripts, except those that this node's clients have loaded after `wallMs`. */
+  clear(wallMs = Number.POSITIVE_INFINITY): void {
     this.clearings++;
-    this.#scripts.clear();
-    this.#bytes = 0;
+    for (const script of this.#scripts.values())
+      if ((this.#loaded.get(script) ?? 0) <= wallMs) this.#drop(script);
+  }
+
+  #drop(script: Script): void {
+    this.#scripts.delete(script.sha);
+    this.#others.delete(script);
+    this.#bytes -= script.text.length;
+    if (this.#loaded.delete(script)) this.#loadedBytes -= script.text.length;
   }
 }

@@ -45,7 +45,7 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
           const { scripts, scriptCopies } = context.server;
           const found = args.slice(2).map((sha) => scripts.find(fromUtf8(sha)));
           // Some libraries skip SCRIPT LOAD for a script that exists, and then rely on it all the same.
-          for (const script of found) if (script !== undefined) scriptCopies.load(script, () => {});
+          for (const script of found) if (script !== undefined) scriptCopies.adopt(script);
           const writer = context.begin(position);
           writer.arrayHeader(found.length);
           for (const script of found) writer.integer(script === undefined ? 0 : 1);

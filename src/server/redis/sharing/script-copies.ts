@@ -24,6 +24,7 @@ export class ScriptCopies {
   readonly #supplied = new Set<NodeId>();
   /** The nodes with an offer in flight. */
   readonly #busy = new Set<NodeId>();
+  #clearings = 0;
 
   constructor(deps: SharingDependencies, sharing: Sharing) {
     this.#deps = deps;
@@ -33,8 +34,7 @@ export class ScriptCopies {
 
   /** Sends a cached script to all nodes. `done` waits only for the first, so no slow node delays it. */
   load(script: Script, done: () => void): void {
-    const isNew = !this.#deps.scripts.loaded.has(script);
-    this.#deps.scripts.loaded.add(script);
+    const isNew = this.#deps.scripts.markLoaded(script, this.#deps.clock.wallMs());
     if (isNew && this.#isActive) {
       const collect = (response: ClientResponse, node: NodeId): boolean => {
         if (response.kind === "error") this.#supplied.delete(node);
@@ -44,6 +44,11 @@ export class ScriptCopies {
     } else done();
   }
 
+  /** Treats a cached script as loaded. The next sweep offers it to the other nodes. */
+  adopt(script: Script): void {
+    if (this.#deps.scripts.markLoaded(script)) this.#supplied.clear();
+  }
+
   /** A node that connects may have restarted. Its id is not known yet. */
   peerConnected(): void {
     this.#supplied.clear();
@@ -51,13 +56,15 @@ export class ScriptCopies {
 
   /** Starts the offers that are due. The server calls it several times a second. */
   sweep(): void {
-    if (this.#deps.scripts.size === 0 || !this.#isActive) return;
+    const { scripts } = this.#deps;
+    if (scripts.size === 0 || !this.#isActive) return;
+    // A flush may have spared scripts that the other nodes have dropped.
+    if (this.#clearings !== scripts.clearings) this.#supplied.clear();
+    this.#clearings = scripts.clearings;
     for (const node of this.#rounds.liveNodes()) {
       if (this.#supplied.has(node) || this.#busy.has(node)) continue;
       this.#supplied.add(node);
-      const hashes = [...this.#deps.scripts.all()].flatMap((one) =>
-        this.#deps.scripts.loaded.has(one) ? one.sha : [],
-      );
+      const hashes = Array.from(scripts.loaded, ({ sha }) => sha);
       if (hashes.length > 0) this.#offer(node, hashes, []);
     }
   }
@@ -69,12 +76,12 @@ export class ScriptCopies {
       return errorResponse("UNAVAILABLE", "the sender of the scripts has missed a SCRIPT FLUSH");
     const reader = new CborReader(content);
     const offered = readHashes(reader.bytes());
-    for (const script of readScripts(reader)) scripts.loaded.add(scripts.keep(script));
+    for (const script of readScripts(reader)) scripts.markLoaded(scripts.keep(script));
     let missing = "";
     for (const sha of offered) {
       const script = scripts.find(sha);
       if (script === undefined) missing += sha;
-      else scripts.loaded.add(script);
+      else scripts.markLoaded(script);
     }
     return { kind: "value", value: utf8(missing), ageMs: 0 };
   }
