@@ -1,10 +1,10 @@
 import type { Clock } from "../../../env/env.ts";
-import { concatBytes, utf8 } from "../../../lib/bytes.ts";
 import { TurnClock } from "../../../lib/turn-clock.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import { withoutSecrets } from "../../../redis/without-secrets.ts";
 import type { Settings } from "./settings.ts";
+import { SlowLog, type TimedClient } from "./slow-log.ts";
 
 export interface CommandCount {
   calls: number;
@@ -27,23 +27,11 @@ export function percentile({ calls, histogram }: CommandCount, percent: number):
   return 2 ** Math.max(0, exponent);
 }
 
-export interface SlowCommand {
-  readonly id: number;
-  readonly startedSeconds: number;
-  readonly microseconds: number;
-  readonly args: readonly Uint8Array[];
-  readonly client: string;
-  readonly clientName: string;
-}
-
 export interface LatencyEvent {
   readonly seconds: number;
   readonly ms: number;
 }
 
-/** Redis' limits for what SLOWLOG shows. */
-const SHOWN_ARGUMENTS = 32;
-const SHOWN_BYTES = 128;
 /** The maximum number of samples kept for a latency event. At most one is taken per second. */
 const SAMPLES_MAX = 160;
 /**
@@ -70,13 +58,11 @@ export class CommandTimes {
   /** The highest memory use that INFO or MEMORY STATS has reported. */
   memoryPeakBytes = 0;
   readonly errors = new Map<string, number>();
+  readonly slow: SlowLog;
   readonly #clock: Pick<Clock, "nowMs" | "wallMs" | "endOfTurn">;
   readonly #settings: Settings;
   /** The statistics by command name, such as `get` or `client|id`. */
   readonly #counts = new Map<string, CommandCount>();
-  /** The slow log, newest first. */
-  readonly #slow: SlowCommand[] = [];
-  #lastSlowId = -1;
   readonly #turn: TurnClock;
   readonly #events = new Map<string, { readonly samples: LatencyEvent[]; maxMs: number }>();
 
@@ -84,6 +70,7 @@ export class CommandTimes {
     this.#clock = clock;
     this.#turn = new TurnClock(clock);
     this.#settings = settings;
+    this.slow = new SlowLog(settings);
   }
 
   countOf(name: string): CommandCount {
@@ -127,7 +114,7 @@ export class CommandTimes {
     this.count(command.name, microseconds, hasFailed);
     const { slowerThanUs, latencyThresholdMs } = this.#settings;
     if (slowerThanUs >= 0 && microseconds >= slowerThanUs)
-      this.#keep(withoutSecrets(command, args), client, microseconds);
+      this.slow.add(withoutSecrets(command, args), client, microseconds, this.#clock.wallMs());
     if (latencyThresholdMs > 0 && ms >= latencyThresholdMs) {
       this.#sample(command.row.flags.includes("fast") ? "fast-command" : "command", Math.round(ms));
     }
@@ -158,10 +145,6 @@ export class CommandTimes {
     return [...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
-  get slow(): readonly SlowCommand[] {
-    return this.#slow;
-  }
-
   /** For each latency event, its samples (oldest first) and its longest duration since the last reset. */
   get events(): ReadonlyMap<string, { readonly samples: readonly LatencyEvent[]; readonly maxMs: number }> {
     return this.#events;
@@ -176,26 +159,9 @@ export class CommandTimes {
     this.#counts.clear();
   }
 
-  resetSlow(): void {
-    this.#slow.length = 0;
-  }
-
   /** Returns whether the event had samples. */
   resetEvent(name: string): boolean {
     return this.#events.delete(name);
-  }
-
-  #keep(args: Arguments, { remote, name }: TimedClient, microseconds: number): void {
-    this.#slow.unshift({
-      id: ++this.#lastSlowId,
-      startedSeconds: Math.floor((this.#clock.wallMs() - microseconds / 1000) / 1000),
-      microseconds,
-      args: shorten(args),
-      client: remote,
-      clientName: name,
-    });
-    if (this.#slow.length > this.#settings.slowCommandsMax)
-      this.#slow.length = this.#settings.slowCommandsMax;
   }
 
   #sample(name: string, ms: number): void {
@@ -208,22 +174,4 @@ export class CommandTimes {
     else if (ms > last.ms) event.samples[event.samples.length - 1] = { seconds, ms };
     if (event.samples.length > SAMPLES_MAX) event.samples.shift();
   }
-}
-
-interface TimedClient {
-  readonly remote: string;
-  readonly name: string;
-}
-
-function shorten(args: Arguments): readonly Uint8Array[] {
-  const shown = args
-    .slice(0, args.length > SHOWN_ARGUMENTS ? SHOWN_ARGUMENTS - 1 : SHOWN_ARGUMENTS)
-    .map((arg) => {
-      const rest = arg.length - SHOWN_BYTES;
-      if (rest <= 0) return new Uint8Array(arg);
-      return concatBytes([arg.subarray(0, SHOWN_BYTES), utf8(`... (${rest} more bytes)`)]);
-    });
-  if (args.length > SHOWN_ARGUMENTS)
-    shown.push(utf8(`... (${args.length - SHOWN_ARGUMENTS + 1} more arguments)`));
-  return shown;
 }

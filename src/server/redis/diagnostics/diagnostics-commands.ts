@@ -76,7 +76,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         tips: [ALL_NODES, ALL_SUCCEEDED],
         summary: "Forgets all slow commands.",
         run: (context, _args, position) => {
-          context.server.times.resetSlow();
+          context.server.times.slow.reset();
           context.simple(position, "OK");
         },
       },
@@ -176,7 +176,7 @@ function getSlow({ times: { slow } }: ServerContext, args: Arguments, writer: Re
   const count = args.length === 2 ? 10 : args.length === 3 ? parseCount(args[2]!) : undefined;
   if (count === undefined || count < -1)
     throw new CommandError("ERR count should be greater than or equal to -1");
-  const shown = count < 0 ? slow : slow.slice(0, count);
+  const shown = slow.newest(count < 0 ? slow.length : count);
   writer.arrayHeader(shown.length);
   for (const command of shown) {
     writer.arrayHeader(6);
