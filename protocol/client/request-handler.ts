@@ -35,7 +35,7 @@ export interface ReplySink {
 export interface RequestHandler {
   execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void;
   /**
-   * The answer to a linearizable read of the default keyspace, if it is at hand. Borrowed until the next
+   * The answer to a linearizable read, if it is at hand. Borrowed until the next
    * call. `undefined`, or no such method: use `execute`.
    */
   answerAtOnce?(request: Get): ClientResponse | undefined;

@@ -53,7 +53,7 @@ export interface KeyspacesDependencies {
 export class Keyspaces {
   readonly #deps: KeyspacesDependencies;
   #metadata: KeyspaceMetadata = NO_KEYSPACES;
-  #ids: ReadonlySet<KeyspaceId> = new Set();
+  #names: ReadonlyMap<KeyspaceId, string> = new Map();
   #leaderless: ReadonlyMap<KeyspaceId, QuorumSettings> = new Map();
   #slots: ReadonlyMap<KeyspaceId, number> = new Map();
   #limits: SizeLimits = new Map();
@@ -72,18 +72,18 @@ export class Keyspaces {
   }
 
   has(id: KeyspaceId): boolean {
-    return this.#ids.has(id);
+    return this.#names.has(id);
   }
 
   nameOf(id: KeyspaceId): string {
-    return this.#metadata.live.find((keyspace) => keyspace.id === id)?.name ?? "";
+    return this.#names.get(id) ?? "";
   }
 
   /** Adopts a new list of keyspaces. Ignores older versions, which a replay of the log produces. */
   learn(metadata: KeyspaceMetadata): void {
     if (metadata.version <= this.#metadata.version) return;
     this.#metadata = metadata;
-    this.#ids = new Set(metadata.live.map(({ id }) => id));
+    this.#names = new Map(metadata.live.map(({ id, name }) => [id, name]));
     const before = this.#leaderless;
     this.#leaderless = new Map(
       metadata.live.flatMap(({ id, quorum }) => (quorum === undefined ? [] : [[id, quorum] as const])),

@@ -63,6 +63,7 @@ export function authorize(
   if (!permissions.mayRun(name, args[1])) return { reason: "command", object: name };
   if (row.revealsAllKeyspaces && !permissions.hasAllKeyspaces) return { reason: "keyspace", object: "*" };
   for (const used of usedKeys) {
+    if (permissions.hasAllKeys) break;
     const use = row.keyUse?.(args) ?? used.use;
     for (const key of findKeys(used.spec, args)) {
       if (!permissions.mayUseKey(key, use)) return { reason: "key", object: fromUtf8(key) };

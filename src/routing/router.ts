@@ -184,8 +184,10 @@ export class Router implements RequestHandler {
   }
 
   answerAtOnce(request: Get): ClientResponse | undefined {
+    const { key, keyspace } = request;
     if (this.#isBootstrapping(request)) return undefined;
-    return this.#deps.forwarder.answerAtOnce(this.#shardOf(request.key, request.keyspace), request);
+    if (keyspace !== undefined && this.#deps.keyspaces.refusal(keyspace) !== undefined) return undefined;
+    return this.#deps.forwarder.answerAtOnce(this.#shardOf(key, keyspace), request);
   }
 
   /**

@@ -38,24 +38,26 @@ export class Permissions {
   /** Everything is allowed. */
   readonly isUnlimited: boolean;
   readonly hasAllKeyspaces: boolean;
+  readonly hasAllKeys: boolean;
   readonly #commands: AllowedCommands;
   readonly #keys: readonly Pattern[];
-  readonly #hasAllKeys: boolean;
   readonly #channels: readonly Uint8Array[];
   readonly #hasAllChannels: boolean;
   readonly #keyspaces: readonly Uint8Array[];
+  /** The name that `mayUseKeyspace` allowed last. A change of the user replaces this whole object. */
+  #lastKeyspace: string | undefined;
 
   /** `known`: all commands. Rules about others, which a newer version has, have no effect. */
   constructor(user: User, known: readonly NamedCommand[]) {
     this.#commands = commandsOf(user.commands, known);
     this.#keys = user.keys.map(patternOf);
-    this.#hasAllKeys = user.keys.includes("~*");
+    this.hasAllKeys = user.keys.includes("~*");
     this.#channels = user.channels.map(utf8);
     this.#hasAllChannels = user.channels.includes("*");
     this.#keyspaces = user.keyspaces.map(utf8);
     this.hasAllKeyspaces = user.keyspaces.includes("*");
     this.isUnlimited =
-      this.#hasAllKeys &&
+      this.hasAllKeys &&
       this.#hasAllChannels &&
       this.hasAllKeyspaces &&
       known.every(({ name }) => this.mayRun(name));
@@ -68,7 +70,7 @@ export class Permissions {
   }
 
   mayUseKey(key: Uint8Array, use: KeyUse): boolean {
-    if (this.#hasAllKeys) return true;
+    if (this.hasAllKeys) return true;
     let canRead = false;
     let canWrite = false;
     for (const pattern of this.#keys) {
@@ -84,7 +86,7 @@ export class Permissions {
 
   /** Whether the user may use every key from `start` on and before `end` (`undefined`: to the last one). */
   mayUseRange(start: Uint8Array, end: Uint8Array | undefined, use: KeyUse): boolean {
-    if (this.#hasAllKeys) return true;
+    if (this.hasAllKeys) return true;
     return this.#keys.some(
       ({ prefix, canRead, canWrite }) =>
         prefix !== undefined && isEnough(canRead, canWrite, use) && isWithin(prefix, start, end),
@@ -100,7 +102,10 @@ export class Permissions {
   }
 
   mayUseKeyspace(name: string): boolean {
-    return this.hasAllKeyspaces || this.#keyspaces.some((allowed) => globMatches(allowed, utf8(name)));
+    if (this.hasAllKeyspaces || name === this.#lastKeyspace) return true;
+    const isAllowed = this.#keyspaces.some((allowed) => globMatches(allowed, utf8(name)));
+    if (isAllowed) this.#lastKeyspace = name;
+    return isAllowed;
   }
 }
 

@@ -165,7 +165,7 @@ export function refusalOf(
   const keyspace = usesKeys
     ? ((request as InKeyspace).keyspace ?? DEFAULT_KEYSPACE)
     : rule.manages?.(request);
-  if (keyspace !== undefined) {
+  if (keyspace !== undefined && !permissions.hasAllKeyspaces) {
     const name = typeof keyspace === "string" ? keyspace : nameOf(keyspace);
     if (!permissions.mayUseKeyspace(name)) return refusalOfKeyspace(name || `#${keyspace}`);
   }

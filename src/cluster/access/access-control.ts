@@ -254,9 +254,18 @@ export class AccessControl implements Access {
         } else sink.reply(requestId, errorResponse("UNAUTHENTICATED", "authenticate first"));
       },
       answerAtOnce: (request) =>
-        this.areUsersKnown && this.isOpen ? handler.answerAtOnce?.(request) : undefined,
+        this.areUsersKnown && (this.isOpen || this.#allows(request))
+          ? handler.answerAtOnce?.(request)
+          : undefined,
       countError: (error) => handler.countError?.(error),
     };
+  }
+
+  /** Whether a request has a caller with all permissions for it, that for its command included. */
+  #allows(request: ClientRequest): boolean {
+    const caller = callerOf(request);
+    if (caller === undefined) return false;
+    return refusalOf(this.permissionsOf(caller.user), request, false, this.#deps.nameOf) === undefined;
   }
 
   note(full: Denial): void {

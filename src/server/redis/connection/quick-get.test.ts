@@ -1,6 +1,8 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { utf8 } from "../../../lib/bytes.ts";
@@ -121,4 +123,65 @@ test("what a client does not read takes little memory", async () => {
   });
   const { used } = server.queues.find(({ name }) => name === "unreadAnswers")!;
   expect(used).toBeLessThan(256 * 1024);
+});
+
+/** A user with few permissions, whose GETs in database 1 take the fast path. */
+async function limitedReader() {
+  const { port, handler } = await start();
+  const [admin, client] = [await RespClient.connect(port), await RespClient.connect(port)];
+  for (const command of [
+    "SET a 0",
+    "SELECT 1",
+    "SET a 1",
+    "ACL SETUSER app on nopass ~a* +get +select keyspace=1",
+  ])
+    expect(await admin.call(...command.split(" "))).toBe("+OK");
+  await client.call("AUTH", "app", "any");
+  await client.call("SELECT", "1");
+  const execute = spyOn(handler, "execute");
+  await eventually("a GET takes the fast path", async () => {
+    execute.mockClear();
+    expect(await client.call("GET", "a")).toBe("$1\r\n1");
+    return execute.mock.calls.every(([{ kind }]) => kind !== "get");
+  });
+  return { admin, client, port };
+}
+
+test.each(["-get", "-@read", "resetkeys ~b*", "resetkeys %W~a*", "resetkeyspaces keyspace=2"])(
+  "the rule %s applies to the next GET, whose denial is logged once",
+  async (rule) => {
+    const { admin, client } = await limitedReader();
+    expect(await admin.call("ACL", "SETUSER", "app", ...rule.split(" "))).toBe("+OK");
+    expect(await client.call("GET", "a")).toStartWith("-NOPERM");
+    expect(await admin.call("ACL", "LOG")).toMatch(/^\*1\r\n\*\d+\r\n\$5\r\ncount\r\n:1\r\n/);
+  },
+);
+
+test("a GET uses neither the user nor the database of another client's GET", async () => {
+  const { admin, client, port } = await limitedReader();
+  using other = await RespClient.connect(port);
+  expect(await other.call("GET", "a")).toBe("$1\r\n0");
+  expect(await client.call("GET", "b")).toStartWith("-NOPERM");
+  await other.call("AUTH", "app", "any");
+  expect(await other.call("GET", "a")).toStartWith("-NOPERM");
+  await admin.pipeline(
+    ["root on nopass ~* &* +@all", "default off"].map((it) => `ACL SETUSER ${it}`.split(" ")),
+  );
+  using stranger = await RespClient.connect(port);
+  expect(await admin.call("GET", "a")).toBe("$1\r\n1");
+  expect(await stranger.call("GET", "a")).toStartWith("-NOAUTH");
+});
+
+test("a GET in a dropped keyspace fails", async () => {
+  const { port, handler } = await start();
+  await handler.createKeyspace("other");
+  using client = await RespClient.connect(port);
+  await client.call("SELECT", "other");
+  await client.call("SET", "a", "1");
+  expect(await client.call("GET", "a")).toBe("$1\r\n1");
+  const { id } = (
+    await handler.send({ kind: "listKeyspaces", consistency: "stale", forwarded: false }, "keyspaces")
+  ).keyspaces.at(-1)!;
+  await handler.send({ kind: "dropKeyspace", id, forwarded: false }, "integer");
+  expect(await client.call("GET", "a")).toMatch(/^-.*dropped/);
 });
