@@ -3,6 +3,7 @@
 # but nothing there needs the build.
 #
 # The libraries are devDependencies, because npm and Bun read the dependencies of a git URL before they run this script.
+# The tarball has the same package.json as a clone, but lacks this script, so package.json checks that the script exists.
 set -eu
 target=$PWD/dist
 case ${npm_config_user_agent-}:$npm_lifecycle_event:$PWD in
@@ -13,19 +14,11 @@ case ${npm_config_user_agent-}:$npm_lifecycle_event:$PWD in
     cp -R . "$copy"
     cd "$copy"
     ;;
-  bun/*:prepare:*) exit 0 ;;
-  # npm runs `prepare` after `prepack` too.
-  *:prepare:*) [ ! -f .package.json ] || exit 0 ;;
+  # npm runs `prepare` after `prepack`, and one build is enough.
+  bun/*:prepare:* | npm/*:prepack:*) exit 0 ;;
 esac
 . bin/find-bun.sh
 find_bun .bun "$BUN_VERSION"
 # npm has installed what the build needs, but only for a git URL, and Bun never.
 [ -d node_modules/typescript ] || "$bun" install --frozen-lockfile --ignore-scripts --silent
 "$bun" scripts/package.ts "$target"
-[ "$npm_lifecycle_event" = prepack ] || exit 0
-# The package needs no scripts, and all libraries are in dist/. `postpack` brings the whole file back.
-cp -p package.json .package.json
-"$bun" -e '
-  const { scripts, devDependencies, trustedDependencies, allowScripts, ...packed } = await Bun.file("package.json").json();
-  await Bun.write("package.json", `${JSON.stringify(packed, null, 2)}\n`);
-'

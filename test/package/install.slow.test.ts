@@ -146,8 +146,23 @@ test("the package has neither data nor dependencies", () => {
     "package.json",
     "protocol",
   ]);
-  // Packing has changed it for a moment.
+});
+
+test("a pack that fails after the build leaves package.json unchanged", () => {
+  const pack = RUNTIMES.includes("node")
+    ? ["npm", "pack", "--pack-destination"]
+    : [process.execPath, "pm", "pack", "--destination"];
+  rmSync(join(source, "dist"), { recursive: true });
+  // npm would otherwise adopt the user agent that the test runner sets.
+  expect(() => run(source, "env", "-u", "npm_config_user_agent", ...pack, "LICENSE/missing")).toThrow(
+    "ENOTDIR",
+  );
+  expect(filesIn(join(source, "dist"))).toContain("client.js");
   expect(run(source, "cat", "package.json")).toBe(run(ROOT, "cat", "package.json"));
+});
+
+test.each(["prepare", "prepack"])("%s succeeds in the unpacked package, which has no sources", (script) => {
+  expect(run(join(project, "node_modules/flotilla"), process.execPath, "run", script)).toBe("");
 });
 
 test("the package has no tests, source maps or duplicated bundles, and stays small", () => {
