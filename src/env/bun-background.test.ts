@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FLUSH_JOB } from "../storage/background-jobs.ts";
+import { REMOVE_JOB } from "../storage/files/file-removals.ts";
 import { Memtable } from "../storage/memtable/memtable.ts";
 import { BATCH_HEADER_BYTES, EncodedBatch } from "../storage/write-batch.ts";
 import { bunBackground } from "./bun-background.ts";
@@ -48,9 +49,9 @@ test("an unknown job fails, and so does a job after close", async () => {
 test("closing waits for running jobs; without any worker it returns at once", async () => {
   await bunBackground().close();
   const background = bunBackground();
-  const job = background.run("nonsense", 1).catch(() => "done");
+  const job = background.run(REMOVE_JOB, []).then(() => "done", String);
   await background.close();
-  expect(await job).toBe("done");
+  expect(Bun.peek(job)).toBe("done");
 });
 
 test("an idle worker does not keep the process alive, a running job does", async () => {
