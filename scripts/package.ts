@@ -8,11 +8,13 @@
  * | `*.cjs` | the files for Node as CommonJS, for versions that cannot `require` an ES module |
  * | `engine.js`, `engine-on-node.js` | the embedded engine for Bun, and an explanation for Node |
  * | `commands/` | all commands, for Bun; each loads only the parts that it needs |
- * | `licenses.txt` | the licenses of the libraries that are in the bundles |
+ * | `licenses.txt` | the versions and licenses of the libraries that are in the bundles |
+ * | `sbom.cdx.json` | the same libraries in the CycloneDX format, for vulnerability scanners |
  * | `types/`, `types-cjs/` | the declarations of all of them, for ES modules and for CommonJS |
  */
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { bundleConsole } from "../src/server/http/console-bundle.ts";
 import { bundled, consoleDefinition, workerDefinition } from "./bundle.ts";
 
 const ROOT = join(import.meta.dir, "..");
@@ -21,10 +23,8 @@ const TARGET = resolve(OPTIONS.find((option) => !option.startsWith("-")) ?? join
 const TYPES = join(TARGET, "types");
 /** The relative imports of a declaration file. */
 const IMPORT = /(from |import\()"(\.[^"]+)\.ts"/g;
-/** The comments with which a bundle names the files that are in it. */
-const LIBRARY = /^\s*\/\/ (?:.*\/)?node_modules\/((?:@[^/\n]+\/)?[^/\n]+)\//gm;
-/** The console's bundle is minified, so it has no such comments. */
-const CONSOLE_LIBRARIES = ["preact", "uplot"];
+/** A bundle names each of its source files in a comment. This captures the directory of a library. */
+const LIBRARY = /^\s*\/\/ ((?:.*\/)?node_modules\/(?:@[^/\n]+\/)?[^/\n]+)\//gm;
 /** The entry points with declarations. */
 const TYPED = ["src/client/client.ts", "protocol/protocol.ts", "src/storage/open.ts"];
 /** The bundles that Node loads, with their entry points. */
@@ -45,7 +45,9 @@ for (const [name, entry] of Object.entries(FOR_NODE)) {
 }
 writeFileSync(join(TARGET, "engine.js"), await bundled("src/storage/open.ts", "bun", withWorker));
 await buildCommands();
-writeLicenses();
+const libraries = await bundledLibraries();
+writeLicenses(libraries);
+writeBillOfMaterials(libraries);
 if (!OPTIONS.includes("--no-types")) writeDeclarations();
 
 async function buildCommands(): Promise<void> {
@@ -59,16 +61,49 @@ async function buildCommands(): Promise<void> {
   });
 }
 
-/** Writes the licenses of all libraries in the package. */
-function writeLicenses(): void {
-  const names = new Set(CONSOLE_LIBRARIES);
-  for (const path of readdirSync(TARGET, { recursive: true, encoding: "utf8" })) {
-    if (!path.endsWith(".js")) continue;
-    const text = readFileSync(join(TARGET, path), "utf8");
-    for (const [, name] of text.matchAll(LIBRARY)) names.add(name!);
-  }
+interface Package {
+  readonly name: string;
+  readonly version: string;
+  readonly directory: string;
+}
+
+function packageIn(directory: string): Package {
+  const { name, version } = JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
+  return { name, version, directory };
+}
+
+async function bundledLibraries(): Promise<Package[]> {
+  const bundles = [...new Bun.Glob("**/*.js").scanSync(TARGET)].map((path) =>
+    readFileSync(join(TARGET, path), "utf8"),
+  );
+  // Those files hold the worker and the console as strings, and the minified console has no comments.
+  bundles.push(JSON.parse(withWorker.WORKER_SOURCE!), (await bundleConsole({ minify: false })).script);
+  const directories = Array.from(bundles.join("\n").matchAll(LIBRARY), ([, path]) => resolve(path!));
+  return [...new Set(directories)].sort().map(packageIn);
+}
+
+function writeBillOfMaterials(libraries: readonly Package[]): void {
+  const { name, version } = packageIn(ROOT);
+  const bill = {
+    bomFormat: "CycloneDX",
+    specVersion: "1.5",
+    metadata: { component: { type: "application", name, version } },
+    components: libraries.map(({ name, version }) => ({
+      type: "library",
+      name,
+      version,
+      purl: `pkg:npm/${name.replace("@", "%40")}@${version}`,
+    })),
+  };
+  writeFileSync(join(TARGET, "sbom.cdx.json"), `${JSON.stringify(bill, null, 2)}\n`);
+}
+
+function writeLicenses(libraries: readonly Package[]): void {
   const files = [
-    ...[...names].sort().map((name) => ({ name, path: licenseIn(join(ROOT, "node_modules", name)) })),
+    ...libraries.map(({ name, version, directory }) => ({
+      name: `${name} ${version}`,
+      path: licenseIn(directory),
+    })),
     ...readdirSync(COMPILED_LICENSES)
       .sort()
       .map((name) => ({ name, path: join(COMPILED_LICENSES, name) })),

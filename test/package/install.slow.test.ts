@@ -17,6 +17,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { devDependencies } from "../../package.json";
 import { ROOT } from "../house/source-files.ts";
 import { expectConsoleAt } from "../support/browser.ts";
 import { CommandProcess } from "../support/command-process.ts";
@@ -184,10 +185,17 @@ test("the package has every page of the reference", () => {
   expect(pages).toEqual(filesIn(join(ROOT, "docs/reference")).sort());
 });
 
-test("the package has the licenses of the compiled Lua interpreter and of the libraries", () => {
-  const licenses = readFileSync(join(project, "node_modules/flotilla/dist/licenses.txt"), "utf8");
-  for (const text of ["Lua.org, PUC-Rio", "\npreact\n", "\nuplot\n", "aws4fetch\n"])
-    expect(licenses).toContain(text);
+test("the package lists the versions and licenses of its bundled libraries", () => {
+  const dist = join(project, "node_modules/flotilla/dist");
+  const licenses = readFileSync(join(dist, "licenses.txt"), "utf8");
+  const { components } = JSON.parse(readFileSync(join(dist, "sbom.cdx.json"), "utf8"));
+  expect(licenses).toContain("Lua.org, PUC-Rio");
+  for (const { name, version } of components) expect(licenses).toContain(`${name} ${version}\n`);
+  const urls = components.map(({ purl }: { purl: string }) => purl).join(" ");
+  for (const name of ["aws4fetch", "preact", "uplot", "wasmoon-lua5.1"] as const)
+    expect(urls).toContain(`pkg:npm/${name}@${devDependencies[name]}`);
+  // Only tests and benchmarks use this library.
+  expect(urls).not.toContain("ioredis");
 });
 
 test("its command runs a cluster, and its client works on it", async () => {

@@ -7,11 +7,15 @@ export interface ConsoleBundle {
 }
 
 /** Builds `src/console` with its libraries. Works only in a checkout. */
-export async function bundleConsole(): Promise<ConsoleBundle> {
+export async function bundleConsole({
+  minify = true,
+}: {
+  readonly minify?: boolean;
+} = {}): Promise<ConsoleBundle> {
   const { outputs } = await Bun.build({
     entrypoints: [join(import.meta.dir, "../../console/console.tsx")],
     target: "browser",
-    minify: true,
+    minify,
     jsx: { runtime: "automatic", importSource: "preact", development: false },
   });
   const textOf = (extension: string): Promise<string> =>
