@@ -176,11 +176,18 @@ export function writability(descriptor: number): "ready" | "full" | "broken" {
   return (asked.getInt16(POLLFD_REVENTS, true) & ~POLLOUT) === 0 ? "ready" : "broken";
 }
 
-/** Sets a thread's nice value and the length of its time slices. A failure is ignored. */
+/**
+ * Sets a thread's nice value and the length of its time slices, unless the operator has chosen a scheduling
+ * policy such as `SCHED_BATCH`, which the call would replace. A failure is ignored.
+ */
 export type ScheduleThread = (thread: number, nice: number, sliceMs: number) => void;
 
 /** Older C libraries have no function for `sched_setattr`. */
 const SYS_SCHED_SETATTR = process.arch === "arm64" ? 274 : 314;
+const SYS_SCHED_GETSCHEDULER = process.arch === "arm64" ? 120 : 145;
+/** The default policy, and a flag that `sched_getscheduler` may add to a policy. */
+const SCHED_OTHER = 0;
+const SCHED_RESET_ON_FORK = 0x4000_0000;
 /** The length of `struct sched_attr`, and the offsets of its fields. */
 const SCHED_ATTR_BYTES = 48;
 const SCHED_FLAGS = 8;
@@ -194,6 +201,7 @@ export const scheduleThread: () => ScheduleThread | undefined = binding(LINUX_LI
     syscall: { args: ["i64", "i64", "ptr", "i64"], returns: "i32" },
   }).symbols;
   return (thread, nice, sliceMs) => {
+    if ((syscall(SYS_SCHED_GETSCHEDULER, thread, null, 0) & ~SCHED_RESET_ON_FORK) !== SCHED_OTHER) return;
     const attributes = new DataView(new ArrayBuffer(SCHED_ATTR_BYTES));
     attributes.setUint32(0, SCHED_ATTR_BYTES, true);
     // Threads that this one starts get the default slices.

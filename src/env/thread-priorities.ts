@@ -10,7 +10,11 @@ import { readdirSync, readFileSync } from "node:fs";
 import { getPriority } from "node:os";
 import { type ScheduleThread, scheduleThread } from "./system-calls.ts";
 
-/** Bun's names for the background thread and the compiler's threads. */
+/**
+ * Bun's names for the background thread and the compiler's threads. From Bun 1.5 on, the compiler runs in
+ * threads named `HelperThread`. Those keep the default slices, because they may also collect garbage, for
+ * which the event loop does wait.
+ */
 const THREAD_NAMES: readonly string[] = ["Worker", "JITWorker"];
 /** The default is at most 3 ms. */
 const SLICE_MS = 4;
