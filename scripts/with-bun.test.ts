@@ -11,6 +11,9 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { devDependencies } from "../package.json";
+
+const PINNED = devDependencies.bun;
 
 let project: string;
 let tools: string;
@@ -22,7 +25,6 @@ beforeEach(() => {
   copyFileSync(join(import.meta.dir, "with-bun.sh"), join(project, "scripts/with-bun.sh"));
   mkdirSync(join(project, "bin"));
   copyFileSync(join(import.meta.dir, "../bin/find-bun.sh"), join(project, "bin/find-bun.sh"));
-  writeFileSync(join(project, "package.json"), '{ "devDependencies": { "bun": "1.4.4" } }');
   for (const name of ["sh", "sed", "head", "dirname", "mkdir", "cat", "chmod", "rm", "mv"]) {
     symlinkSync(Bun.which(name)!, join(tools, name));
   }
@@ -48,7 +50,7 @@ const NPM_WITHOUT_SCRIPTS = `
 /** The install script. */
 const NODE = `cat > ../.bin/bun <<'EOF'
 #!/bin/sh
-${bunOf("1.4.4")}
+${bunOf(PINNED)}
 EOF`;
 
 async function run() {
@@ -61,8 +63,8 @@ async function run() {
 }
 
 test("uses a Bun of the pinned version on the PATH", async () => {
-  tool("bun", bunOf("1.4.4"));
-  expect(await run()).toMatchObject({ exitCode: 0, out: "bun 1.4.4 run x\n", err: "" });
+  tool("bun", bunOf(PINNED));
+  expect(await run()).toMatchObject({ exitCode: 0, out: `bun ${PINNED} run x\n`, err: "" });
 });
 
 test("runs the install script if npm does not", async () => {
@@ -71,8 +73,8 @@ test("runs the install script if npm does not", async () => {
   const { exitCode, out, err } = await run();
   expect({ exitCode, out, err }).toMatchObject({
     exitCode: 0,
-    out: "bun 1.4.4 run x\n",
-    err: "installing Bun 1.4.4 into .bun/1.4.4/ (once)\n",
+    out: `bun ${PINNED} run x\n`,
+    err: `installing Bun ${PINNED} into .bun/${PINNED}/ (once)\n`,
   });
 });
 
@@ -80,21 +82,23 @@ test("several commands can install it at the same time", async () => {
   tool("npm", NPM_WITHOUT_SCRIPTS);
   tool("node", NODE);
   const done = await Promise.all(Array.from({ length: 5 }, run));
-  expect(done.map(({ out }) => out)).toEqual(done.map(() => "bun 1.4.4 run x\n"));
-  expect(readdirSync(join(project, ".bun"))).toEqual(["1.4.4"]);
-  expect(readdirSync(join(project, ".bun/1.4.4"))).toEqual(["node_modules"]);
+  expect(done.map(({ out }) => out)).toEqual(done.map(() => `bun ${PINNED} run x\n`));
+  expect(readdirSync(join(project, ".bun"))).toEqual([PINNED]);
+  expect(readdirSync(join(project, `.bun/${PINNED}`))).toEqual(["node_modules"]);
 });
 
 test("explains a failed installation", async () => {
   tool("npm", "echo 'npm error network' >&2; exit 1");
   const { exitCode, err } = await run();
   expect(exitCode).toBe(1);
-  expect(err).toContain("npm error network\nBun 1.4.4 could not be installed into .bun/1.4.4/: see above.");
+  expect(err).toContain(
+    `npm error network\nBun ${PINNED} could not be installed into .bun/${PINNED}/: see above.`,
+  );
 });
 
 test("explains what is needed if there is neither Bun nor npm", async () => {
   expect(await run()).toMatchObject({
     exitCode: 1,
-    err: "Flotilla needs Bun 1.4.4, and neither bun nor npm is on the PATH: install one of them first.\n",
+    err: `Flotilla needs Bun ${PINNED}, and neither bun nor npm is on the PATH: install one of them first.\n`,
   });
 });

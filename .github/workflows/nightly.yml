@@ -13,7 +13,19 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [components, e2e, generated, compatibility, timing, seeded, balanced, simulator, planted-bugs]
+        stage:
+          [
+            components,
+            e2e,
+            generated,
+            compatibility,
+            timing,
+            seeded,
+            balanced,
+            simulator,
+            planted-bugs,
+            newest-bun,
+          ]
     uses: ./.github/workflows/script.yml
     with:
       script: nightly
