@@ -62,6 +62,7 @@ test("text shows a group once, and JSON has a row per shard", async () => {
   await shows("status", /all 3 replicas work/);
   const text = await run("status");
   expect(text).toContain("groups: 1, so every atomic step takes one commit");
+  expect(text).not.toContain("--pipeline-order");
   expect(text).toMatch(/ 1 \(100%\)/);
   expect(text).toMatch(/\nshards +leader.*\n +0-63 +n\d.*$/);
   expect(await run("info")).toMatch(/\nsystem .*\n +0-63 .*$/);

@@ -22,6 +22,7 @@ import {
   NONE,
   percent,
 } from "../../health/figures.ts";
+import { WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { checkImport } from "../../health/imports.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "../../health/restoring.ts";
 import { snapshotSpaceWarning } from "../../health/snapshot-space.ts";
@@ -55,7 +56,7 @@ export function statusReply(status: ClusterStatus): Reply {
           ...(isRestoring(status) ? [`${RESTORING_CAUSE}. ${RESTORING_REMEDY}`] : []),
           ...Array.from(checkImport(status), ({ cause, remedy }) => `${cause}. ${remedy}`),
           ...redundancyText(status, look),
-          ...(status.splitting?.explanation ?? []),
+          ...splittingText(status),
           ...coordinatorText(status),
           ...leaderlessText(status),
           ...requirementsText(status, look),
@@ -92,6 +93,21 @@ function summary(status: ClusterStatus, look: Look): string {
   return name.length + 1 + Bun.stringWidth(state) > (look.columns ?? Number.POSITIVE_INFINITY)
     ? `${name}\n${state}`
     : `${name} ${state}`;
+}
+
+/**
+ * Includes the warning about pipelines only if a split is near: it is due, or a node is down or draining, so
+ * that the operator may soon add one.
+ */
+function splittingText({ nodes, splitting }: ClusterStatus): readonly string[] {
+  if (splitting === undefined) return [];
+  const isDue = !["enoughGroups", "fixed", "groupPerShard"].includes(splitting.reason);
+  const mayAddNode = nodes.some(
+    ({ state, standing }) => standing === "draining" || (standing === "member" && state !== "alive"),
+  );
+  return splitting.explanation.filter(
+    (line) => isDue || mayAddNode || !WEAKER_ORDER_LINES.includes(line.trim()),
+  );
 }
 
 /** How many replicas are missing, and what may still fail. */
