@@ -93,7 +93,8 @@ Examples:
 Each setting has an environment variable: FLOTILLA_NODE_LOG_LEVEL is --log-level.
 Flags override variables, and variables override the file.
 
-Exit codes: 0 stopped as asked, 1 could not start, 2 bad usage, 3 removed from its cluster, 70 a bug, 74 a disk that can no longer be trusted.
+Exit codes: 0 stopped as asked, 1 could not start, 2 bad usage, 3 removed from its cluster,
+4 the cluster refuses its data directory, 70 a bug, 74 a disk that can no longer be trusted.
 `;
 
 function configOf(settings: Settings, knownIn: (directory: string) => KnownNode | undefined): NodeConfig {
