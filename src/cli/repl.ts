@@ -173,8 +173,9 @@ export class Repl {
   }
 
   /**
-   * Call this after the last line. `listens`: a subscription or MONITOR continues until `cancel`, or until
-   * its connection is lost. Fails if a transaction is open, or if messages were missed.
+   * Call this after the last line. If `listens` is true and the session has subscribed or run MONITOR,
+   * this waits until `cancel` is called or the connection is lost. The session fails if it has left a
+   * transaction open, or has missed messages.
    */
   async finish(listens: boolean): Promise<LineResult> {
     this.#lineNumber = undefined;

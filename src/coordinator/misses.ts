@@ -28,7 +28,7 @@ export class Misses {
     this.#guessesLeft = guessesMax;
   }
 
-  /** How often the run has continued on data that no guess can confirm. */
+  /** The number of calls of `fail` and `reject`. After either, the coordinator must repeat the run. */
   get errors(): number {
     return this.#errors;
   }

@@ -87,7 +87,9 @@ export const intersectScored: ScoredOperation = function* (operands, aggregate) 
 };
 
 /**
- * Merges the first operand with those that are no larger, and looks its remaining members up in the others.
+ * Yields the members that only the first operand has. Operands up to its size are read along with it in one
+ * merge, which marks their members with NaN. Reading a larger operand in full would cost too much, so each
+ * unmarked member is looked up there instead.
  */
 export const subtractScored: ScoredOperation = function* (operands, _aggregate, work) {
   const size = sizeOf(operands[0]!);

@@ -88,8 +88,9 @@ export const LSM_DEFAULTS: LsmOptions = {
 const LARGE_STORE_CACHES = 32;
 const LARGE_BLOCK_BYTES = 16 * 1024;
 
-/** The memory of an open table. All of them take a hundredth of the memory. */
+/** The memory that one open table needs. */
 export const OPEN_TABLE_BYTES = 2560;
+/** One table may be open for this much of the machine's memory, so open tables take at most 1% of it. */
 const MEMORY_PER_OPEN_TABLE = 256 * 1024;
 
 /** The sizes that depend on the machine. The caches have their default sizes, or less on a small one. */

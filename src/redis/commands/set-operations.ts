@@ -21,7 +21,9 @@ import { type CollectionRow, collectionCommands, integerFrom, STORE_IN_PARTS } f
 
 /** A reply begins with its length. A longer result is computed twice instead of being kept in memory. */
 const KEPT_BYTES_MAX = 1024 * 1024;
-/** A kept member counts with some bytes more than it has. */
+/**
+ * The overhead of keeping a member in memory. It counts toward `KEPT_BYTES_MAX`, besides the member's bytes.
+ */
 const BYTES_PER_MEMBER = 96;
 /**
  * Larger inputs are merged instead of being collected in memory. Only the latter keeps the order of small
