@@ -111,7 +111,7 @@ test.each<readonly [string, () => TlsTexts, RegExp]>([
   ["that of a user", () => own.texts("app"), /purpose/i],
 ])("a server whose certificate is %s is refused", async (_what, texts, reason) => {
   const { echo, port } = await listen(texts());
-  expect(roundTrip(port, own.texts())).rejects.toThrow(reason);
+  await expect(roundTrip(port, own.texts())).rejects.toThrow(reason);
   await roundTrip(port, undefined);
   expect(echo.seen).toEqual([undefined]);
 });
@@ -188,7 +188,7 @@ test("a connection that the server finishes at once gets no handshake", async ()
   };
   const listener = await bunTransport(200, source(own.texts("n1"))).listen(HOST, 0, finishing);
   listeners.push(listener);
-  for (let i = 0; i < 20; i++) expect(roundTrip(listener.port, own.texts())).rejects.toThrow();
+  for (let i = 0; i < 20; i++) await expect(roundTrip(listener.port, own.texts())).rejects.toThrow();
   await expect(roundTrip(listener.port, own.texts())).rejects.toThrow();
 });
 

@@ -96,12 +96,12 @@ test("the command line, the prompt and Redis clients use leaderless keyspaces li
       ["RENAME", "ada", "a"],
       ["SUNION", "ada", "a"],
     ]) {
-      expect(redis.send(refused[0]!, refused.slice(1))).rejects.toThrow(/mode raft|no leader/);
+      await expect(redis.send(refused[0]!, refused.slice(1))).rejects.toThrow(/mode raft|no leader/);
     }
     await redis.send("SELECT", ["likes"]);
     expect(await redis.incr("post")).toBe(1);
     expect(await redis.send("DECRBY", ["post", "3"])).toBe(-2);
-    expect(redis.set("post", "1")).rejects.toThrow("counters");
+    await expect(redis.set("post", "1")).rejects.toThrow("counters");
     redis.close();
 
     expect((await run("--keyspace", "sessions", "get", "ada", "--consistency", "all")).text).toBe('"1"');

@@ -42,9 +42,9 @@ test("Bun's RedisClient", async () => {
     expect(await client.mget(own("a"), own("none"), own("b"))).toEqual(["2", null, "ä\r\n\0"]);
     expect(await client.del(own("a"), own("b"), own("none"))).toBe(2);
     expect(await client.exists(own("a"))).toBe(false);
-    expect(client.send("NOSUCH", [])).rejects.toThrow("unknown command");
+    await expect(client.send("NOSUCH", [])).rejects.toThrow("unknown command");
     await client.set(own("text"), "abc");
-    expect(client.incr(own("text"))).rejects.toThrow("not an integer");
+    await expect(client.incr(own("text"))).rejects.toThrow("not an integer");
     client.close();
   }
 });
@@ -60,7 +60,7 @@ test("the name of a database selects the keyspace with that name", async () => {
   expect(await admin.get("db")).toBeUndefined();
   client.close();
   const lost = new RedisClient(`redis://${nodes[0]!.address}/16`, { autoReconnect: false });
-  expect(lost.get("db")).rejects.toThrow();
+  await expect(lost.get("db")).rejects.toThrow();
   lost.close();
   await admin.dropKeyspace("7");
 });
