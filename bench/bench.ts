@@ -1,17 +1,26 @@
-/**
- * `bun run bench [filter]`: the micro-benchmarks of all parts; `filter` is a regular expression over their
- * names.
- */
-import { run } from "mitata";
-import * as codec from "./codec.bench.ts";
-import * as raft from "./raft.bench.ts";
-import * as storage from "./storage.bench.ts";
+/** `bun run bench`: runs a workload of `workloads.ts`, or the microbenchmarks. */
 
-for (const part of [storage, codec, raft]) await part.register();
-const filter = process.argv[2];
-// Colors are only for terminals.
-const colors = process.stdout.isTTY === true;
-const { benchmarks } = await run(filter === undefined ? { colors } : { colors, filter: new RegExp(filter) });
-if (benchmarks.length === 0) console.error(`no benchmark's name matches /${filter}/`);
+import { tableOf } from "./harness/output.ts";
+import { WORKLOADS } from "./workloads.ts";
+
+const name = process.argv[2];
+const workload = WORKLOADS.find((each) => each.name === name);
+if (workload !== undefined) {
+  // Each workload is a program that parses its own arguments.
+  process.argv.splice(2, 1);
+  await import(`./${workload.file ?? `${name}.ts`}`);
+} else if (name === "--help" || name === "-h") {
+  console.log(`Usage: bun run bench <workload> [options]   run a workload; its --help lists the options
+       bun run bench [regex]                run the microbenchmarks whose names match
+`);
+  console.log(
+    tableOf(
+      ["workload", "what it measures"],
+      WORKLOADS.map((each) => [each.name, each.summary]),
+    ),
+  );
+} else {
+  await import("./micro.ts");
+}
 // Benchmarks leave files and threads open, so the process must be ended.
-process.exit(benchmarks.length === 0 ? 2 : 0);
+process.exit();

@@ -1,4 +1,6 @@
 /** Draws the latencies of `GET` and `SET` by percentile, as SVG with a logarithmic axis. */
+
+import { formatNumber } from "../harness/output.ts";
 import { COLORS, svgOf, text } from "../svg.ts";
 import { FIELDS, PERCENTILES, type Result } from "./report.ts";
 
@@ -7,10 +9,12 @@ const PANELS = [
   { kind: "get", left: 70 },
   { kind: "set", left: 410 },
 ] as const;
-const LEGEND_Y = 372;
-const LEGEND_STEP = 120;
+const LEGEND = { top: 362, columns: 4, width: 160, height: 17 };
 
-export function chartOf(title: string, results: readonly Result[]): string {
+export function chartOf(results: readonly Result[]): string {
+  if (results.length === 0) throw new Error("cannot draw the chart, because no latency was measured");
+  const { rate, valueBytes } = results[0]!.load;
+  const title = `Latency at ${formatNumber(rate)} requests a second, with values of ${formatNumber(valueBytes)} bytes`;
   const all = results.flatMap(({ get, set }) => [get.p50, get.max, set.p50, set.max]);
   const lowest = Math.floor(Math.log10(Math.min(...all)));
   const decades = Math.floor(Math.log10(Math.max(...all))) + 1 - lowest;
@@ -32,8 +36,10 @@ export function chartOf(title: string, results: readonly Result[]): string {
       }),
     ];
   });
-  const legend = results.map(({ label }, row) =>
-    text(PANELS[0].left + row * LEGEND_STEP, LEGEND_Y, `— ${label}`, `fill="${COLORS[row]}"`),
-  );
+  const legend = results.map(({ label }, i) => {
+    const left = PANELS[0].left + (i % LEGEND.columns) * LEGEND.width;
+    const top = LEGEND.top + Math.floor(i / LEGEND.columns) * LEGEND.height;
+    return text(left, top, `— ${label}`, `fill="${COLORS[i]}"`);
+  });
   return svgOf(title, [...panels, ...legend]);
 }

@@ -1,104 +1,98 @@
-/** One run: starts a server, fills it, sends the load, and measures what the server and the machine use. */
-import { existsSync, readFileSync, statSync } from "node:fs";
-import type { Percentiles, Summary } from "../../src/load/recorder.ts";
-import { freePorts } from "../../test/support/free-port.ts";
-import { MIB } from "../collections/bench-node.ts";
-import { startKvrocks } from "../compare/kvrocks.ts";
-import { type Servers, startFlotilla, startPrograms, startRedis } from "../compare/servers.ts";
-import { peakMibOf } from "../large/store.ts";
-import { type Dataset, fill, sendSteadily } from "./steady-load.ts";
+/** A run starts a store, fills it, sends the load, and measures what the store and the machine use. */
+import type { Percentiles } from "../../src/load/recorder.ts";
+import type { Effort } from "../harness/harness.ts";
+import { startFlotilla } from "../harness/nodes.ts";
+import { tell } from "../harness/output.ts";
+import { type RedisOptions, startKvrocks, startRedis, WAIT_AND_WAITAOF } from "../harness/peers.ts";
+import { isInstalled } from "../harness/programs.ts";
+import type { Servers } from "../harness/servers.ts";
+import { takeTurns } from "../harness/turns.ts";
+import { corePercentDuring, deviceWrittenBytes, MIB, peakMibOf, startStealMeter } from "../harness/usage.ts";
+import { prepareClients, type SteadyLoad } from "./steady-load.ts";
 
 interface Subject {
   readonly label: string;
   /** The program that must be on the PATH. */
   readonly program?: string;
-  readonly start: (baseline: string | undefined) => Promise<Servers>;
+  readonly start: (checkout: string | undefined) => Promise<Servers>;
 }
 
-export const SUBJECTS = {
+export const SINGLE_SUBJECTS = ["ours", "baseline", "kvrocks", "redis", "diskless"] as const;
+/** Three servers each, with a user and TLS. */
+export const SECURED_SUBJECTS = ["secured", "secured-baseline", "secured-redis"] as const;
+export type SubjectName = (typeof SINGLE_SUBJECTS | typeof SECURED_SUBJECTS)[number];
+
+const startSecured = (checkout?: string): Promise<Servers> =>
+  startFlotilla(3, { tls: true, users: true, checkout });
+const redis = (label: string, options: RedisOptions): Subject => ({
+  label,
+  program: "redis-server",
+  start: () => startRedis(options),
+});
+
+export const SUBJECTS: Readonly<Record<SubjectName, Subject>> = {
+  secured: { label: "Flotilla, three nodes", start: () => startSecured() },
+  "secured-baseline": { label: "baseline, three nodes", start: startSecured },
+  "secured-redis": redis("Redis with two replicas", {
+    replicas: 2,
+    isSecured: true,
+    afterWrites: WAIT_AND_WAITAOF,
+  }),
   ours: { label: "Flotilla", start: () => startFlotilla(1) },
   baseline: { label: "baseline", start: (checkout) => startFlotilla(1, { checkout }) },
   // The load repeats a few random values. Compression would exploit that, unlike with real random data.
-  kvrocks: { label: "Kvrocks", program: "kvrocks", start: () => startKvrocks("--rocksdb.compression", "no") },
-  redis: { label: "Redis", program: "redis-server", start: () => startRedis() },
-  diskless: { label: "Redis without a disk", program: "redis-server", start: startDisklessRedis },
-} as const satisfies Record<string, Subject>;
-export type SubjectName = keyof typeof SUBJECTS;
-
-export interface Load extends Dataset {
-  /** Requests per second. */
-  readonly rate: number;
-  readonly seconds: number;
-  /** Seconds of the same load before the measurement. */
-  readonly warmup: number;
-}
+  kvrocks: {
+    label: "Kvrocks",
+    program: "kvrocks",
+    start: () => startKvrocks({ "rocksdb.compression": "no" }),
+  },
+  redis: redis("Redis", {}),
+  // This one shows the pauses of the machine and of the load generator.
+  diskless: redis("Redis without a disk", { isDiskless: true }),
+};
 
 export interface Run {
   readonly subject: SubjectName;
-  readonly load: Load;
+  readonly load: SteadyLoad;
   readonly get: Percentiles;
   readonly set: Percentiles;
-  /** The server's CPU time, in percent of one core. */
+  /** The CPU time of all servers, in percent of one core. */
   readonly cpuPercent: number;
   /** The time that the hypervisor withheld from the machine, in percent of one core. */
   readonly stolenPercent: number;
-  /** The peak of resident memory, including the time of filling. */
+  /** The peak of resident memory of the largest server, including the time of filling. */
   readonly peakMib: number;
-  /** What all processes wrote to the server's disk. */
+  /** What all processes wrote to the servers' disk. */
   readonly writtenMib: number;
 }
 
-const WRITE_SHARE = 0.3;
-const SECTOR_BYTES = 512;
-
-export async function measureRun(subject: SubjectName, load: Load, baseline?: string): Promise<Run> {
-  await using servers = await SUBJECTS[subject].start(baseline);
-  const { ports, directory, processes } = servers;
-  const { rate, seconds, warmup } = load;
-  const send = (duration: number, seed: number): Promise<[Summary, Summary]> =>
-    Promise.all([
-      sendSteadily(ports, load, "get", rate * (1 - WRITE_SHARE), duration, seed),
-      sendSteadily(ports, load, "put", rate * WRITE_SHARE, duration, seed + 1),
-    ]);
-  await fill(ports, load);
-  // With the seed of the measurement, the warm-up would cache exactly the keys that are read next.
-  if (warmup > 0) await send(warmup, 3);
-  const before = { cpu: servers.cpuSeconds(), stolen: stolenSeconds(), written: writtenBytes(directory) };
-  const [get, set] = await send(seconds, 1);
-  if (get.misses > 0) throw new Error(`${get.misses} reads found no value`);
-  return {
-    subject,
-    load,
-    get: percentilesOf(get),
-    set: percentilesOf(set),
-    cpuPercent: (100 * (servers.cpuSeconds() - before.cpu)) / seconds,
-    stolenPercent: (100 * (stolenSeconds() - before.stolen)) / seconds,
-    peakMib: peakMibOf(processes[0]!.pid),
-    writtenMib: (writtenBytes(directory) - before.written) / MIB,
-  };
+/** What the subject needs and does not have, if anything. */
+export function lackOf(name: SubjectName, checkout: string | undefined): string | undefined {
+  const { program } = SUBJECTS[name];
+  if (program !== undefined && !isInstalled(program)) return `${program} on the PATH`;
+  return name.endsWith("baseline") && checkout === undefined ? "--baseline" : undefined;
 }
 
-function startDisklessRedis(): Promise<Servers> {
-  const ports = freePorts(1);
-  return startPrograms(ports, (directory) => [
-    ["redis-server", "--port", String(ports[0]), "--bind", "127.0.0.1", "--dir", directory, "--save", ""],
-  ]);
-}
-
-function percentilesOf({ p50, p99, p999, max }: Percentiles): Percentiles {
-  return { p50, p99, p999, max };
-}
-
-function stolenSeconds(): number {
-  return Number(readFileSync("/proc/stat", "utf8").split(/\s+/)[8]) / 100;
-}
-
-/**
- * The bytes written so far to the block device of `directory`, or 0 if it has none. A process's own counter
- * is useless here: it counts a whole folio of the page cache, up to megabytes, for each small synced write.
- */
-function writtenBytes(directory: string): number {
-  const { dev } = statSync(directory);
-  const path = `/sys/dev/block/${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}/stat`;
-  return existsSync(path) ? Number(readFileSync(path, "utf8").trim().split(/\s+/)[6]) * SECTOR_BYTES : 0;
+/** The subjects take turns, and each run has new servers. */
+export async function measureLatency(
+  subjects: readonly SubjectName[],
+  load: SteadyLoad,
+  { rounds, checkout }: Pick<Effort, "rounds" | "checkout">,
+  onRun: (run: Run) => void,
+): Promise<void> {
+  const sides = Object.fromEntries(subjects.map((name) => [name, name]));
+  await takeTurns("latency", sides, { rounds }, async (subject) => {
+    tell(`latency: ${subject}`);
+    await using servers = await SUBJECTS[subject].start(checkout);
+    using clients = await prepareClients(servers, load);
+    // With the seed of the measurement, the warm-up would cache exactly the keys that are read next.
+    if (load.warmup > 0) await clients.send(load.warmup, 3);
+    const [stolen, writtenBefore] = [startStealMeter(), deviceWrittenBytes(servers.directory)];
+    const sending = clients.send(load.seconds, 1);
+    const cpuPercent = await corePercentDuring(servers.processes, sending);
+    const [get, set] = await sending;
+    const writtenMib = (deviceWrittenBytes(servers.directory) - writtenBefore) / MIB;
+    const peakMib = peakMibOf(...servers.processes);
+    onRun({ subject, load, get, set, cpuPercent, stolenPercent: stolen(), peakMib, writtenMib });
+  });
 }

@@ -1,74 +1,90 @@
 /**
- * Sends `GET` and `SET` at fixed rates with the load generator of `src/load/`. A latency counts from the time
- * at which the request was due, so a pause of the server counts for every request that it delays.
+ * Sends `GET` and `SET` at fixed rates, on the schedule of `src/load/`. A latency counts from the time at
+ * which the request was due, so a pause of the server counts for every request that it delays.
  */
-import { bunTransport } from "../../src/env/bun-transport.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
+import type { Driver } from "../../src/load/driver.ts";
 import { makeValues } from "../../src/load/keys.ts";
-import { Recorder, type Summary } from "../../src/load/recorder.ts";
+import { type Percentiles, Recorder } from "../../src/load/recorder.ts";
 import { errorLines } from "../../src/load/report.ts";
-import { RespDriver } from "../../src/load/resp-driver.ts";
 import { Runner } from "../../src/load/runner.ts";
-import { KeySpace, LoadSource, Workload, type WorkSource } from "../../src/load/workload.ts";
+import { KeySpace, Workload } from "../../src/load/workload.ts";
+import { KEY_PREFIX } from "../harness/credentials.ts";
+import type { Servers } from "../harness/servers.ts";
+import {
+  connectClients,
+  fillRedis,
+  numbered,
+  pipelineOf,
+  type RawCommand,
+  sendPipeline,
+} from "../load/redis-load.ts";
 
-export interface Dataset {
+export interface SteadyLoad {
   readonly keys: number;
   readonly valueBytes: number;
+  /** Requests per second. */
+  readonly rate: number;
+  readonly seconds: number;
+  /** Seconds of the same load before the measurement. */
+  readonly warmup: number;
 }
 
-/** Each connection has at most one request in flight. */
-const CONNECTIONS = 32;
+interface SteadyClients extends Disposable {
+  /** Rejects if a request failed. */
+  send(seconds: number, seed: number): Promise<[get: Percentiles, set: Percentiles]>;
+}
 
-/**
- * Sends one kind of request for random keys, `rate` times a second, on connections of its own. So a read
- * never waits behind a write of its connection. Rejects if a request failed.
- */
-export function sendSteadily(
-  ports: readonly number[],
-  dataset: Dataset,
-  kind: "get" | "put",
+/** Reads and writes each have this many connections, so a read never waits behind a write of its own. */
+const CONNECTIONS = 32;
+const SHARES = { get: 0.7, put: 0.3 } as const;
+
+/** Writes every key once, and connects to the leader. */
+export async function prepareClients(servers: Servers, load: SteadyLoad): Promise<SteadyClients> {
+  const values = makeValues(load.valueBytes, seededRandom(0).below);
+  let writes = 0;
+  const set = (key: number): RawCommand => [
+    "SET",
+    numbered(KEY_PREFIX, key),
+    values[writes++ % values.length]!,
+  ];
+  await fillRedis(servers, load.keys, set);
+  const sockets = await connectClients(servers, 2 * CONNECTIONS);
+  const request = (kind: string, client: number, key: number): Promise<void> =>
+    kind === "get"
+      ? sendPipeline(sockets[client]!, pipelineOf([["GET", numbered(KEY_PREFIX, key)]]))
+      : sendPipeline(sockets[CONNECTIONS + client]!, pipelineOf([set(key)], servers.access.afterWrites));
+  const send = (kind: keyof typeof SHARES, seconds: number, seed: number): Promise<Percentiles> => {
+    const source = new Workload(kind, new KeySpace(load.keys), seededRandom(seed));
+    return sendSteadily(source, load.rate * SHARES[kind], seconds, request);
+  };
+  return {
+    send: (seconds, seed) => Promise.all([send("get", seconds, seed), send("put", seconds, seed + 1)]),
+    [Symbol.dispose]: sockets[Symbol.dispose],
+  };
+}
+
+async function sendSteadily(
+  source: Workload,
   rate: number,
   seconds: number,
-  seed: number,
-): Promise<Summary> {
-  const source = new Workload(kind, new KeySpace(dataset.keys), seededRandom(seed));
-  return send(ports, dataset, source, { rate, seconds });
-}
-
-/** Writes every key once, as fast as possible. Rejects if a write failed. */
-export async function fill(ports: readonly number[], dataset: Dataset): Promise<void> {
-  await send(ports, dataset, new LoadSource(dataset.keys));
-}
-
-async function send(
-  ports: readonly number[],
-  { valueBytes }: Dataset,
-  source: WorkSource,
-  pace?: { readonly rate: number; readonly seconds: number },
-): Promise<Summary> {
+  request: (kind: string, client: number, key: number) => Promise<void>,
+): Promise<Percentiles> {
   const clock = systemClock();
-  const random = seededRandom(0);
-  const driver = new RespDriver({
-    transport: bunTransport(),
-    clock,
-    addresses: ports.map((port) => ({ host: "127.0.0.1", port })),
-    clients: CONNECTIONS,
-    connections: CONNECTIONS,
-    values: makeValues(valueBytes, (bound) => random.below(bound)),
-  });
-  const runner = new Runner({ driver, clock, clients: CONNECTIONS });
+  const submit: Driver["submit"] = (client, kind, key) =>
+    request(kind, client, key).then(
+      () => runner.succeeded(client, true, clock.nowMs()),
+      (error: Error) => runner.failed(client, kind, error.message, clock.nowMs()),
+    );
+  const runner: Runner = new Runner({ driver: { submit }, clock, clients: CONNECTIONS });
   const recorder = new Recorder();
-  try {
-    await driver.open(runner);
-    recorder.begin(clock.nowMs());
-    if (pace !== undefined) clock.timer(pace.seconds * 1000, () => runner.stop());
-    await runner.start({ source, recorder, rate: pace?.rate }).done;
-    recorder.end(clock.nowMs());
-  } finally {
-    driver.close();
-  }
+  recorder.begin(clock.nowMs());
+  clock.timer(seconds * 1000, () => runner.stop());
+  await runner.start({ source, recorder, rate }).done;
+  recorder.end(clock.nowMs());
   const summary = recorder.summary();
   if (summary.errors > 0) throw new Error(errorLines(summary).join("\n"));
-  return summary;
+  const { p50, p99, p999, max } = summary;
+  return { p50, p99, p999, max };
 }

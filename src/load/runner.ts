@@ -25,7 +25,7 @@ const TICK_LATENESS_MS_MAX = 2;
 const DRAIN_MS_MAX = 6000;
 
 export interface RunnerDependencies {
-  readonly driver: Driver;
+  readonly driver: Pick<Driver, "submit">;
   readonly clock: Clock;
   readonly clients: number;
 }
@@ -42,7 +42,7 @@ export interface RunOptions {
  * numbers.
  */
 export class Runner implements DriverListener {
-  readonly #driver: Driver;
+  readonly #driver: Pick<Driver, "submit">;
   readonly #clock: Clock;
   readonly #startMs: Float64Array;
   readonly #key: Float64Array;

@@ -1,0 +1,153 @@
+/** Flotilla's nodes as real processes, with default flags except for the given options. */
+
+import { join } from "node:path";
+import { type Client, type ClientOptions, connect } from "../../src/client/client.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { freePorts } from "../../test/support/free-port.ts";
+import { NodeProcess } from "../../test/support/node-process.ts";
+import { withMemory } from "../../test/support/programs.ts";
+import { nodeFileIn } from "./baseline.ts";
+import { temporaryDirectory } from "./cleanup.ts";
+import {
+  ADMIN,
+  ADMIN_RULES,
+  APPLICATION,
+  APPLICATION_RULES,
+  createTrust,
+  issueCertificate,
+  type Login,
+} from "./credentials.ts";
+import { flagsOf } from "./programs.ts";
+import { type Access, callRedis, type Servers } from "./servers.ts";
+import { MIB } from "./usage.ts";
+
+export interface NodeOptions {
+  /** Without `groups`, each of these shards has its own Raft group. */
+  readonly shards?: number | undefined;
+  readonly groups?: number;
+  /** Another source tree to run. */
+  readonly checkout?: string | undefined;
+  /** Another entry file to run. */
+  readonly main?: string;
+  readonly http?: boolean;
+  /** Whether clients and nodes must use TLS. */
+  readonly tls?: boolean;
+  /** Whether clients must log in. Redis clients do so as an application's user. */
+  readonly users?: boolean;
+  /** The database of the Redis clients. */
+  readonly database?: number;
+  /** The nodes and their heaps size themselves as in a control group of this size. No limit is enforced. */
+  readonly machineMib?: number;
+  /** A directory for the data, which the caller owns. Default: a temporary one. */
+  readonly directory?: string;
+  /** Further flags of each node. */
+  readonly flags?: readonly string[];
+  /** A command that replaces itself with that of the node. */
+  readonly wrapper?: readonly string[];
+}
+
+/** Starts one node or a cluster, and waits until all shards have leaders. */
+export async function startFlotilla(count: number, options: NodeOptions = {}): Promise<Nodes> {
+  await using onFailure = new AsyncDisposableStack();
+  const nodes = onFailure.use(new Nodes(options));
+  await nodes.bootstrap(count);
+  onFailure.move();
+  return nodes;
+}
+
+export class Nodes implements Servers {
+  readonly processes: NodeProcess[] = [];
+  readonly directory: string;
+  readonly access: Access;
+  readonly options: NodeOptions;
+  readonly #resources = new DisposableStack();
+
+  constructor(options: NodeOptions) {
+    this.options = options;
+    this.directory = options.directory ?? this.#resources.use(temporaryDirectory()).path;
+    this.access = {
+      tls: options.tls ? createTrust(this.directory) : undefined,
+      login: options.users ? APPLICATION : undefined,
+      database: options.database,
+    };
+  }
+
+  get ports(): number[] {
+    return this.processes.map(({ port }) => port);
+  }
+
+  get addresses(): string[] {
+    return this.processes.map(({ address }) => address);
+  }
+
+  async bootstrap(count: number): Promise<void> {
+    const { shards, groups, users } = this.options;
+    const ports = freePorts(count);
+    const peers = count === 1 ? undefined : ports.map((port, i) => `n${i + 1}=127.0.0.1:${port}`).join();
+    await Promise.all(ports.map((port) => this.#add(port, flagsOf({ peers, shards, groups }))));
+    if (users) await this.#createUsers();
+    await this.leader();
+  }
+
+  /** Starts one more node, which joins the cluster. */
+  join(): Promise<NodeProcess> {
+    return this.#add(freePorts(1)[0]!, ["--join", this.addresses[0]!]);
+  }
+
+  /** Starts a node with the code that the options select. */
+  start(node: NodeProcess): Promise<void> {
+    const { main, checkout } = this.options;
+    return node.start(main ?? (checkout && nodeFileIn(checkout)));
+  }
+
+  /** Connects the client library, as the administrator if the cluster has users. */
+  connect(options: Partial<ClientOptions> = {}): Promise<Client> {
+    const { tls = false, login } = this.access;
+    return connect({ addresses: this.addresses, tls, ...(login && ADMIN), ...options });
+  }
+
+  /** Waits until all shards have leaders. */
+  leader(): Promise<NodeProcess> {
+    return eventually("all shards have leaders", async () => {
+      using client = await this.connect();
+      const leaders = (await client.status()).shards.map(({ leader }) => leader);
+      const led = ({ id }: NodeProcess): number => leaders.filter((leader) => leader === id).length;
+      if (leaders.length === 0 || leaders.includes(null)) return undefined;
+      return this.processes.toSorted((a, b) => led(b) - led(a))[0];
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.processes.map((node) => node.kill()));
+    this.#resources.dispose();
+  }
+
+  async #add(port: number, membership: readonly string[]): Promise<NodeProcess> {
+    const { http, tls, users, machineMib, flags = [], wrapper } = this.options;
+    const id = `n${this.processes.length + 1}`;
+    const args = ["--host", "127.0.0.1", "--data", join(this.directory, id), ...membership, ...flags];
+    if (http) args.push("--http-port", String(freePorts(1)[0]));
+    if (tls) args.push("--require-tls", ...flagsOf(issueCertificate(this.directory, id), "--tls-"));
+    if (users) args.push("--require-auth");
+    const node = new NodeProcess(id, port, args, machineMib ? withMemory(machineMib * MIB) : wrapper);
+    this.processes.push(node);
+    await this.start(node);
+    if (machineMib && !node.lines.join().includes(`memoryMiB=${machineMib} `))
+      throw new Error(`${id} did not size itself for ${machineMib} MiB:\n${node.lines.join("\n")}`);
+    return node;
+  }
+
+  async #createUsers(): Promise<void> {
+    const create = ({ user }: Login, rules: string, login?: Login): Promise<unknown> =>
+      eventually(`the user ${user} exists`, async () => {
+        using client = await connect({ addresses: this.addresses, tls: this.access.tls ?? false, ...login });
+        await client.setUser(user, rules.split(" "));
+        return true;
+      });
+    // A local client may create the first user without a login.
+    await create(ADMIN, ADMIN_RULES);
+    await create(APPLICATION, APPLICATION_RULES, ADMIN);
+    for (const port of this.ports)
+      await eventually("each node knows the users", () => callRedis(port, ["PING"], this.access));
+  }
+}

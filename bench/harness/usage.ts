@@ -1,0 +1,95 @@
+/** What processes and the machine use, as Linux reports it. */
+
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { sum } from "./statistics.ts";
+import { timeMs } from "./timing.ts";
+
+export const MIB = 1024 * 1024;
+const TICKS_PER_SECOND = 100;
+const SECTOR_BYTES = 512;
+
+interface Process {
+  readonly pid: number;
+}
+
+/** The CPU time of all threads so far, in steps of 10 ms. */
+export function cpuMicrosOf({ pid }: Process): number {
+  const fields = statOf(pid);
+  return ((Number(fields[11]) + Number(fields[12])) * 1e6) / TICKS_PER_SECOND;
+}
+
+/** The CPU time of the main thread so far. It is exact enough to time a single pipeline. */
+export function mainThreadMicrosOf({ pid }: Process): number {
+  return Number.parseInt(readProc(`${pid}/schedstat`), 10) / 1000;
+}
+
+/** The CPU time that the processes use until `work` is done, in percent of one core. */
+export async function corePercentDuring(
+  processes: readonly Process[],
+  work: Promise<unknown>,
+): Promise<number> {
+  const before = sum(processes.map(cpuMicrosOf));
+  const elapsedMs = await timeMs(() => work);
+  return (sum(processes.map(cpuMicrosOf)) - before) / elapsedMs / 10;
+}
+
+export function residentMibOf({ pid }: Process): number {
+  return fieldOf(`${pid}/status`, "VmRSS") / 1024;
+}
+
+/** The highest peak of resident memory among the processes. `NaN` if one has ended. */
+export function peakMibOf(...processes: readonly Process[]): number {
+  return Math.max(...processes.map(({ pid }) => fieldOf(`${pid}/status`, "VmHWM"))) / 1024;
+}
+
+export function openFilesOf({ pid }: Process): number {
+  return readdirSync(`/proc/${pid}/fd`).length;
+}
+
+/**
+ * Returns a function that tells how much CPU time the hypervisor has withheld since, in percent of a core.
+ */
+export function startStealMeter(): () => number {
+  const stolenMs = (): number => (Number(readProc("stat").split(/\s+/)[8]) * 1000) / TICKS_PER_SECOND;
+  const [before, startMs] = [stolenMs(), performance.now()];
+  return () => (100 * (stolenMs() - before)) / (performance.now() - startMs);
+}
+
+/**
+ * The bytes written so far to the block device of `directory`, or 0 if it has none. A process's own counter
+ * is useless here: it counts a whole folio of the page cache, up to megabytes, for each small synced write.
+ */
+export function deviceWrittenBytes(directory: string): number {
+  const { dev } = statSync(directory);
+  const path = `/sys/dev/block/${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}/stat`;
+  return existsSync(path) ? Number(readFileSync(path, "utf8").trim().split(/\s+/)[6]) * SECTOR_BYTES : 0;
+}
+
+/** The ids of the running processes that `ancestor` has started, directly or through others. */
+export function descendantsOf(ancestor: number): number[] {
+  const pids = existsSync("/proc") ? readdirSync("/proc").map(Number).filter(Number.isInteger) : [];
+  const children = Map.groupBy(pids, (pid) => {
+    const [state, parent] = statOf(pid);
+    return state === "Z" ? undefined : Number(parent);
+  });
+  const below = (pid: number): number[] => children.get(pid)?.flatMap((id) => [...below(id), id]) ?? [];
+  return below(ancestor);
+}
+
+/** The fields that follow the name of the process, which may contain blanks. */
+function statOf(pid: number): string[] {
+  return readProc(`${pid}/stat`).split(") ").at(-1)!.split(" ");
+}
+
+function fieldOf(path: string, name: string): number {
+  return Number(new RegExp(`^${name}:\\s*(\\d+)`, "m").exec(readProc(path))?.[1]);
+}
+
+/** Returns an empty text if the process has ended, or the system has no such file. */
+function readProc(path: string): string {
+  try {
+    return readFileSync(`/proc/${path}`, "utf8");
+  } catch {
+    return "";
+  }
+}

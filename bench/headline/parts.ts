@@ -1,0 +1,63 @@
+/** The parts of the headline workload. */
+
+import { measureFailovers } from "../compare/failovers.ts";
+import { besideRedisAndKvrocks } from "../compare/one-node.ts";
+import { besideEtcd, besideEtcdGateway, besideSecuredRedis } from "../compare/three-nodes.ts";
+import { type Effort, isSelected } from "../harness/harness.ts";
+import type { Measured } from "../harness/turns.ts";
+import { lackOf, measureLatency, type Run, SECURED_SUBJECTS, SINGLE_SUBJECTS } from "../latency/run.ts";
+
+export interface HeadlineEffort extends Effort {
+  readonly kills: number;
+  readonly latencyRounds: number;
+  readonly latencySeconds: number;
+  readonly latencyKeys: number;
+  readonly latencyRate: number;
+}
+
+/** The samples of one row. A part sets one of the optional fields. */
+export interface RowSamples {
+  readonly what: string;
+  readonly rates?: Measured;
+  readonly failoversMs?: Measured<number>;
+  readonly runs?: readonly Run[];
+}
+
+interface Part {
+  readonly programs: readonly string[];
+  measure(effort: HeadlineEffort): Promise<RowSamples[]>;
+}
+
+export const PARTS = {
+  secured: { programs: ["redis-server"], measure: ratesOf(besideSecuredRedis) },
+  single: { programs: ["redis-server", "kvrocks"], measure: ratesOf(besideRedisAndKvrocks) },
+  etcd: { programs: ["etcd"], measure: ratesOf(besideEtcd, besideEtcdGateway) },
+  failover: { programs: ["etcd"], measure: failovers },
+  latency: { programs: ["redis-server", "kvrocks"], measure: latencies },
+} satisfies Record<string, Part>;
+export type PartName = keyof typeof PARTS;
+
+function ratesOf(...suites: readonly ((effort: Effort) => Promise<Measured[]>)[]): Part["measure"] {
+  return async (effort) => {
+    const results: Measured[] = [];
+    for (const suite of suites) results.push(...(await suite(effort)));
+    return results.map((rates) => ({ what: rates.what, rates }));
+  };
+}
+
+async function failovers(effort: HeadlineEffort): Promise<RowSamples[]> {
+  const results = await measureFailovers(effort.kills, effort);
+  return results.map((failoversMs) => ({ what: failoversMs.what, failoversMs }));
+}
+
+async function latencies(effort: HeadlineEffort): Promise<RowSamples[]> {
+  const { latencyKeys: keys, latencyRate: rate, latencySeconds: seconds, warmup, checkout } = effort;
+  const subjects = [...SECURED_SUBJECTS, ...SINGLE_SUBJECTS].filter(
+    (name) => !lackOf(name, checkout) && isSelected(`latency: ${name}`, effort),
+  );
+  // At a fixed rate, the code paths get hot later than under full load.
+  const load = { keys, valueBytes: 1000, rate, seconds, warmup: 1.5 * warmup };
+  const runs: Run[] = [];
+  await measureLatency(subjects, load, { rounds: effort.latencyRounds, checkout }, (run) => runs.push(run));
+  return subjects.map((what) => ({ what, runs: runs.filter(({ subject }) => subject === what) }));
+}
