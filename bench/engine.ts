@@ -1,5 +1,5 @@
 /**
- * `bun run bench:engine` runs the benchmarks of db_bench, the tool of LevelDB and RocksDB, on Flotilla's
+ * `bun run bench engine` runs the benchmarks of db_bench, the tool of LevelDB and RocksDB, on Flotilla's
  * storage engine, on `classic-level`, which is LevelDB for Bun and Node, and on LMDB. With `--rocksdb` it
  * also runs RocksDB's own program.
  *
@@ -16,154 +16,84 @@
  *
  * The exit code is 1 if an engine failed or gave a wrong answer, and 2 for invalid arguments.
  */
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { CommanderError } from "commander";
-import {
-  type BunEngine,
-  type EngineName,
-  type Figure,
-  type Group,
-  groupsFor,
-  LOAD_GROUP,
-  OPS,
-  type Op,
-} from "./engine/benchmarks.ts";
+import { InvalidArgumentError } from "commander";
+import { type BunEngine, type Figure, groupsFor, LOAD_GROUP, OPS } from "./engine/benchmarks.ts";
 import type { GroupTask } from "./engine/group-main.ts";
-import { type BenchOptions, parseOptions } from "./engine/options.ts";
+import { enginesOf, parseOptions } from "./engine/options.ts";
 import { medianFigure, textReport } from "./engine/report.ts";
-import { rocksdbIsThere, runRocksdb } from "./engine/rocksdb.ts";
+import { runRocksdb } from "./engine/rocksdb.ts";
+import { temporaryDirectory } from "./harness/cleanup.ts";
+import { report, tell } from "./harness/output.ts";
+import { flagsOf, isInstalled, runProgram } from "./harness/programs.ts";
+import { orderOfTurns } from "./harness/turns.ts";
 
 const BLOCK_CACHE_BYTES = 512 * 1024 * 1024;
 
-process.exit(await main(process.argv.slice(2)));
+const { num, seed, rounds, json, rocksdb, dir, memtable, profile, ...options } = parseOptions();
+const engines = enginesOf(options.engine);
+const ops = new Set(options.ops);
+if (rocksdb && !isInstalled("db_bench"))
+  throw new InvalidArgumentError("--rocksdb needs db_bench on the PATH (Debian: rocksdb-tools)");
+if (dir !== undefined) mkdirSync(dir, { recursive: true });
 
-async function main(args: readonly string[]): Promise<number> {
-  let options: BenchOptions;
-  try {
-    options = parseOptions(args);
-  } catch (error) {
-    if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
-    throw error;
-  }
-  if (options.rocksdb && !rocksdbIsThere()) {
-    console.error("bench:engine: --rocksdb needs db_bench on the PATH (Debian: rocksdb-tools)");
-    return 2;
-  }
-  if (options.directory !== undefined) mkdirSync(options.directory, { recursive: true });
-  const root = mkdtempSync(join(options.directory ?? tmpdir(), "flotilla-bench-engine-"));
-  const run = new Run(options);
-  try {
-    for (let round = 0; round < options.rounds; round++) await oneRound(options, round, root, run);
-  } catch (error) {
-    console.error(`bench:engine: ${(error as Error).message}`);
-    return 1;
-  } finally {
-    rmSync(root, { recursive: true, force: true });
-  }
-  run.finish();
-  return 0;
-}
+const figures: Figure[] = [];
+for (let round = 0; round < rounds; round++) await oneRound(round);
+figures.sort((a, b) => OPS.indexOf(a.op) - OPS.indexOf(b.op));
+const byOp = [...Map.groupBy(figures, ({ op }) => op)];
+const lines = new Map(byOp.map(([op, all]) => [op, Map.groupBy(all, ({ engine }) => engine)]));
+if (!json) report(textReport(lines));
+else if (rounds > 1)
+  for (const all of lines.values().flatMap((line) => line.values()))
+    report(JSON.stringify({ ...medianFigure(all), rounds }));
 
-/** The figures so far. With JSON output and one round, each figure is printed at once. */
-class Run {
-  readonly #options: BenchOptions;
-  readonly #figures = new Map<Op, Map<EngineName, Figure[]>>();
-
-  constructor(options: BenchOptions) {
-    this.#options = options;
-  }
-
-  add(figure: Figure): void {
-    const { json, rounds } = this.#options;
-    const line = this.#figures.get(figure.op) ?? new Map<EngineName, Figure[]>();
-    this.#figures.set(figure.op, line);
-    line.set(figure.engine, [...(line.get(figure.engine) ?? []), figure]);
-    if (json && rounds === 1) console.log(JSON.stringify(figure));
-    else console.error(`${figure.op.padEnd(16)} ${figure.engine.padEnd(13)} ${figure.us_op} us/op`);
-  }
-
-  finish(): void {
-    const { json, rounds } = this.#options;
-    const ordered = new Map(
-      OPS.flatMap((op) => (this.#figures.has(op) ? [[op, this.#figures.get(op)!]] : [])),
-    );
-    if (!json) {
-      console.log(textReport(ordered));
-    } else if (rounds > 1) {
-      for (const line of ordered.values()) {
-        for (const figures of line.values())
-          console.log(JSON.stringify({ ...medianFigure(figures), rounds }));
-      }
-    }
+/** With JSON output and one round, each figure is printed at once. */
+function add(results: readonly Figure[]): void {
+  for (const figure of results) {
+    figures.push(figure);
+    if (json && rounds === 1) report(JSON.stringify(figure));
+    else tell(`${figure.op}, ${figure.engine}: ${figure.us_op} us/op`);
   }
 }
 
-async function oneRound(options: BenchOptions, round: number, root: string, run: Run): Promise<void> {
-  const { engines, ops } = options;
+async function oneRound(round: number): Promise<void> {
+  using root = temporaryDirectory(dir);
+  const rocksdbTask = { directory: root.path, num, seed, blockCacheBytes: BLOCK_CACHE_BYTES, ops };
   // RocksDB's benchmarks run in one go: before the others in every second round, so that a slower time of day
   // affects all engines.
-  if (options.rocksdb && round % 2 === 1) await rocksdbRound(options, root, run);
+  if (rocksdb && round % 2 === 1) add(await runRocksdb(rocksdbTask));
   for (const [index, group] of groupsFor(ops).entries()) {
-    for (const engine of (index + round) % 2 === 0 ? engines : engines.toReversed()) {
+    for (const engine of orderOfTurns(engines, index + round)) {
       const loaded = group.store === "loaded" || group.name === LOAD_GROUP;
-      const directory = join(root, engine, loaded ? LOAD_GROUP : group.name);
-      await runGroup(options, round, engine, group, directory, run);
-      if (!loaded) rmSync(directory, { recursive: true, force: true });
+      const directory = join(root.path, engine, loaded ? LOAD_GROUP : group.name);
+      mkdirSync(directory, { recursive: true });
+      add(await runGroup(round, engine, group.name, directory));
+      if (!loaded) rmSync(directory, { recursive: true });
     }
   }
-  for (const engine of engines) rmSync(join(root, engine), { recursive: true, force: true });
-  if (options.rocksdb && round % 2 === 0) await rocksdbRound(options, root, run);
-}
-
-async function rocksdbRound({ num, seed, ops }: BenchOptions, root: string, run: Run): Promise<void> {
-  const directory = join(root, "rocksdb");
-  const figures = await runRocksdb({ directory, num, seed, blockCacheBytes: BLOCK_CACHE_BYTES, ops });
-  for (const figure of figures) run.add(figure);
+  if (rocksdb && round % 2 === 0) add(await runRocksdb(rocksdbTask));
 }
 
 async function runGroup(
-  { num, seed, ops, memtableBytes, profileDirectory }: BenchOptions,
   round: number,
   engine: BunEngine,
-  group: Group,
+  group: string,
   directory: string,
-  run: Run,
-): Promise<void> {
-  const task: GroupTask = {
-    engine,
-    group: group.name,
-    directory,
-    num,
-    seed,
-    memtableBytes,
-    ops: [...ops],
-    blockCacheBytes: BLOCK_CACHE_BYTES,
-  };
-  const profile =
-    profileDirectory === undefined || engine !== "flotilla"
-      ? []
-      : [
-          "--cpu-prof",
-          "--cpu-prof-md",
-          "--cpu-prof-dir",
-          resolve(profileDirectory),
-          "--cpu-prof-name",
-          `${group.name}-${round}`,
-        ];
-  mkdirSync(directory, { recursive: true });
-  const child = Bun.spawn(
-    [process.execPath, ...profile, join(import.meta.dir, "engine/group-main.ts"), JSON.stringify(task)],
-    { stdin: "ignore", stdout: "pipe", stderr: "inherit" },
-  );
-  let rest = "";
-  const decoder = new TextDecoder();
-  for await (const chunk of child.stdout) {
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
-    rest = lines.pop()!;
-    for (const line of lines) run.add(JSON.parse(line) as Figure);
-  }
-  const code = await child.exited;
-  if (code !== 0) throw new Error(`${engine} failed in the group ${group.name}: exit code ${code}`);
+): Promise<Figure[]> {
+  const sizes = { memtableBytes: memtable, blockCacheBytes: BLOCK_CACHE_BYTES };
+  const task: GroupTask = { engine, group, directory, num, seed, ops: options.ops, ...sizes };
+  const bun = [process.execPath];
+  if (profile !== undefined && engine === "flotilla")
+    bun.push(
+      "--cpu-prof",
+      "--cpu-prof-md",
+      ...flagsOf({ dir: resolve(profile), name: `${group}-${round}` }, "--cpu-prof-"),
+    );
+  const { output } = await runProgram([
+    ...bun,
+    join(import.meta.dir, "engine/group-main.ts"),
+    JSON.stringify(task),
+  ]);
+  return Bun.JSONL.parse(output) as Figure[];
 }

@@ -1,17 +1,16 @@
-/**
- * `bun bench/follow.ts` measures `import --follow` with a real redis-server on loopback: the load of the
- * snapshot, the lag under writes, the cut-over, and the peak memory. Linux only.
- */
-import { readFileSync } from "node:fs";
-import { Command } from "commander";
 import { CLI } from "../test/support/cli.ts";
 import { CommandProcess } from "../test/support/command-process.ts";
 import { eventually } from "../test/support/eventually.ts";
-import { run, startPeer, usualPeer } from "../test/support/server/redis-peers.ts";
+import { run } from "../test/support/server/redis-peers.ts";
 import { RespClient } from "../test/support/server/resp-client.ts";
-import { MIB, tableOf } from "./collections/bench-node.ts";
-import { startFlotilla } from "./compare/servers.ts";
-import { median } from "./engine/report.ts";
+import { workloadCommand } from "./harness/command-line.ts";
+import { startFlotilla } from "./harness/nodes.ts";
+import { positive, whole } from "./harness/options.ts";
+import { report, tableOf } from "./harness/output.ts";
+import { startRedis } from "./harness/peers.ts";
+import { patiently } from "./harness/settling.ts";
+import { median } from "./harness/statistics.ts";
+import { MIB, peakMibOf } from "./harness/usage.ts";
 
 const KEY_BYTES = 16;
 const FILL_KEYS = 20_000;
@@ -27,13 +26,13 @@ for i = ARGV[1] + 0, ARGV[2] - 1 do
   redis.call('SET', string.format('key:%012d', i), noise:sub(from, from + ARGV[3] - 1), 'EX', 86400)
 end`;
 
-const { mib, valueBytes, rate, seconds, nodes, groups, transactions } = new Command("bench/follow.ts")
-  .option("--mib <n>", "size of the source's keys and values", Number, 200)
-  .option("--value-bytes <n>", "length of a value", Number, 200)
-  .option("--rate <n>", "writes per second to the source", Number, 10_000)
-  .option("--seconds <n>", "duration of the writes", Number, 20)
-  .option("--nodes <n>", "nodes of the cluster", Number, 1)
-  .option("--groups <n>", "Raft groups of the cluster", Number, 1)
+const { mib, valueBytes, rate, seconds, nodes, groups, transactions } = workloadCommand("import-follow")
+  .option("--mib <n>", "size of the source's keys and values", positive, 200)
+  .option("--value-bytes <n>", "length of a value", positive, 200)
+  .option("--rate <n>", "writes per second to the source", whole(0), 10_000)
+  .option("--seconds <n>", "duration of the writes", positive, 20)
+  .option("--nodes <n>", "nodes of the cluster", positive, 1)
+  .option("--groups <n>", "Raft groups of the cluster", positive, 1)
   .option("--transactions", "put each two writes into a transaction")
   .parse()
   .opts<
@@ -41,57 +40,48 @@ const { mib, valueBytes, rate, seconds, nodes, groups, transactions } = new Comm
   >();
 const keys = Math.ceil((mib * MIB) / (KEY_BYTES + valueBytes));
 
-await using redis = await startPeer(usualPeer!, "--repl-diskless-sync-delay", "0");
+await using redis = await startRedis({ isDiskless: true });
+using source = await RespClient.connect(redis.ports[0]!);
 await using servers = await startFlotilla(nodes, { shards: 64, groups });
 for (let from = 0; from < keys; from += FILL_KEYS)
-  await run(redis.client, [
-    ["EVAL", FILL, "0", `${from}`, `${Math.min(keys, from + FILL_KEYS)}`, `${valueBytes}`],
-  ]);
+  await run(source, [["EVAL", FILL, "0", `${from}`, `${Math.min(keys, from + FILL_KEYS)}`, `${valueBytes}`]]);
 
 const startMs = performance.now();
-const follow = new CommandProcess(
-  [process.execPath, CLI, "--addr", servers.processes[0]!.address, "import", redis.url, "--follow"],
-  ".",
+const args = ["--addr", servers.addresses[0]!, "import", `redis://127.0.0.1:${redis.ports[0]}`, "--follow"];
+const follow = new CommandProcess([process.execPath, CLI, ...args], ".");
+await patiently(
+  "the end of the load",
+  async () => follow.out.includes("caught up") || follow.process.exitCode !== null,
 );
-try {
-  await eventually(
-    "the end of the load",
-    () => follow.out.includes("caught up") || follow.process.exitCode !== null,
-    { deadlineMs: HOUR_MS },
-  );
-  if (follow.process.exitCode !== null) throw new Error(follow.err);
-  const loadSeconds = (performance.now() - startMs) / 1000;
-  const writing = write();
-  const lagsMs = await probeUntil(writing);
-  const writes = await writing;
-  const peakMib =
-    Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${follow.process.pid}/status`, "utf8"))![1]) / 1024;
-  const stopMs = performance.now();
-  follow.process.kill("SIGINT");
-  if ((await follow.exitCode()) !== 0) throw new Error(follow.err);
-  const half = lagsMs.length >> 1;
-  console.log(
-    tableOf(
-      ["figure", "value"],
-      [
-        ["keys", keys],
-        ["load, seconds", loadSeconds],
-        ["writes per second", writes / seconds],
-        ["median lag in the first half, ms", median(lagsMs.slice(0, half))],
-        ["median lag in the second half, ms", median(lagsMs.slice(half))],
-        ["longest lag, ms", Math.max(...lagsMs)],
-        ["cut-over, ms", performance.now() - stopMs],
-        ["peak memory, MiB", peakMib],
-      ],
-    ),
-  );
-} finally {
-  await follow.kill();
-}
+if (follow.process.exitCode !== null) throw new Error(follow.err);
+const loadSeconds = (performance.now() - startMs) / 1000;
+const writing = write();
+const lagsMs = await probeUntil(writing);
+const writes = await writing;
+const peakMib = peakMibOf(follow.process);
+const stopMs = performance.now();
+follow.process.kill("SIGINT");
+if ((await follow.exitCode()) !== 0) throw new Error(follow.err);
+const half = lagsMs.length >> 1;
+report(
+  tableOf(
+    ["figure", "value"],
+    [
+      ["keys", keys],
+      ["load, seconds", loadSeconds],
+      ["writes per second", writes / seconds],
+      ["median lag in the first half, ms", median(lagsMs.slice(0, half))],
+      ["median lag in the second half, ms", median(lagsMs.slice(half))],
+      ["longest lag, ms", Math.max(...lagsMs)],
+      ["cut-over, ms", performance.now() - stopMs],
+      ["peak memory, MiB", peakMib],
+    ],
+  ),
+);
 
 /** Returns the number of writes. */
 async function write(): Promise<number> {
-  using client = await RespClient.connect(redis.port);
+  using client = await RespClient.connect(redis.ports[0]!);
   const value = "v".repeat(valueBytes);
   const any = (count: number): string => `${Math.floor(Math.random() * count)}`;
   const pair = (): string[][] => [
@@ -125,7 +115,7 @@ async function probeUntil(end: Promise<unknown>): Promise<number[]> {
   while (Bun.peek.status(end) === "pending") {
     await Bun.sleep(PROBE_EVERY_MS * Math.random());
     const writtenMs = performance.now();
-    await run(redis.client, [["SET", "probe", `${writtenMs}`]]);
+    await run(source, [["SET", "probe", `${writtenMs}`]]);
     await eventually("the probe", async () => (await copy.call("GET", "probe")).endsWith(`${writtenMs}`), {
       deadlineMs: HOUR_MS,
       intervalMs: 5,

@@ -1,5 +1,5 @@
 /**
- * `bun run bench:large --dir <directory>` measures data larger than memory, and prints a table for each part:
+ * `bun run bench large --dir <directory>` measures data larger than memory, and prints a table for each part:
  *
  * - reads: random reads, and writes that read first, while the tables are dropped from the page cache.
  * - count: INFO, and the first and a repeated DBSIZE.
@@ -14,101 +14,81 @@
  * at a time. Nodes size themselves for 512 MiB. The kernel does not enforce that limit, so each part reports
  * the peak resident memory of the largest node.
  *
- * The exit code is 1 if a measurement failed, and 2 for invalid arguments. It needs redis-benchmark, and
- * Linux with glibc.
+ * It needs Linux with glibc.
  */
-import { statSync } from "node:fs";
-import { resolve } from "node:path";
-import { Command, CommanderError, InvalidArgumentError } from "commander";
-import { plainTable } from "../src/cli/table.ts";
-import { createProgress } from "../src/load/progress.ts";
-import { formatNumber } from "./collections/bench-node.ts";
-import { checkoutOf } from "./compare/baseline.ts";
+import { mkdirSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { InvalidArgumentError } from "commander";
+import { baselineOption, checkoutOf } from "./harness/baseline.ts";
+import { temporaryDirectory } from "./harness/cleanup.ts";
+import { workloadCommand } from "./harness/command-line.ts";
+import { positive, someOf, whole } from "./harness/options.ts";
+import { report, tableOf } from "./harness/output.ts";
+import { isInstalled } from "./harness/programs.ts";
 import { compareInMemory } from "./large/memory.ts";
 import { measureCounts, measureReads } from "./large/reads.ts";
 import { type Figures, type Run, SUBJECTS, type Subject } from "./large/store.ts";
 import { fill, measureJoin, measureLoad } from "./large/writes.ts";
-import { someOf } from "./some-of.ts";
-import { whole } from "./whole-number.ts";
 
-interface Options extends Pick<Run, "dir" | "keys" | "seconds" | "keep" | "baseline"> {
+interface Options extends Pick<Run, "keys" | "seconds"> {
+  readonly dir: string;
+  readonly keep?: true;
+  readonly baseline?: string;
   readonly parts: readonly string[];
-  readonly subjects: readonly Subject[];
+  readonly subjects?: readonly Subject[];
 }
 
-/** Returns its report. */
-type Part = (options: Options, tell: Run["tell"]) => Promise<string>;
-
-const PARTS: Readonly<Record<string, Part>> = {
-  fill: forEachSubject(fill),
-  reads: forEachSubject(measureReads),
+const PARTS: Readonly<Record<string, () => Promise<string>>> = {
+  fill: () => forEachSubject(fill, { isKept: keep }),
+  reads: () => forEachSubject(measureReads, { isKept: keep }),
   // The DBSIZE of Kvrocks returns the result of an earlier scan, and its replicas are asynchronous.
-  count: forEachSubject(measureCounts, "kvrocks"),
-  load: forEachSubject(measureLoad),
-  join: forEachSubject(measureJoin, "kvrocks"),
-  memory: async ({ baseline, seconds }, tell) =>
-    baseline === undefined ? "skipped: it needs --baseline" : await compareInMemory(baseline, seconds, tell),
+  count: () => forEachSubject(measureCounts, { isKept: keep, except: "kvrocks" }),
+  load: () => forEachSubject(measureLoad, {}),
+  join: () => forEachSubject(measureJoin, { except: "kvrocks" }),
+  memory: async () => (checkout ? await compareInMemory(checkout, seconds) : "skipped: it needs --baseline"),
 };
+const NAMES = Object.keys(PARTS);
 
-process.exit(await main(process.argv.slice(2)));
+const {
+  dir,
+  keys,
+  seconds,
+  keep = false,
+  ...given
+} = workloadCommand("large")
+  .requiredOption("--dir <directory>", "store the data in this directory", directoryOf)
+  .option("--keys <n>", "number of strings of 1,000 bytes", whole(1000, 100_000_000), 3_000_000)
+  .option("--seconds <n>", "duration of each measured load", positive, 10)
+  .option("--parts <list>", `some of ${NAMES.join()}`, someOf(NAMES), NAMES.slice(1))
+  .option("--subjects <list>", `some of ${SUBJECTS.join()} (default: all available)`, someOf(SUBJECTS))
+  .addOption(baselineOption())
+  .option("--keep", "keep the data of the parts reads and count, and reuse it in later runs")
+  .parse()
+  .opts<Options>();
+const checkout = await checkoutOf(given.baseline);
+const has = { ours: true, baseline: checkout !== undefined, kvrocks: isInstalled("kvrocks") };
+const chosen = given.subjects ?? SUBJECTS.filter((subject) => has[subject]);
+if (chosen.some((subject) => !has[subject]))
+  throw new InvalidArgumentError("the subject baseline needs --baseline, and kvrocks must be on the PATH");
+for (const name of given.parts) report(name, await PARTS[name]!(), "");
 
-async function main(args: readonly string[]): Promise<number> {
-  let options: Options;
-  try {
-    options = parseOptions(args);
-  } catch (error) {
-    if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
-    throw error;
-  }
-  for (const name of options.parts) {
-    const progress = createProgress(process.stderr);
-    try {
-      const report = await PARTS[name]!(options, (text) => progress.show(`${name}: ${text}`));
-      progress.finish();
-      console.log(`${name}\n${report}\n`);
-    } catch (error) {
-      progress.finish();
-      console.error(`bench:large: ${name}: ${(error as Error).message}`);
-      return 1;
-    }
-  }
-  return 0;
-}
-
-/** A part whose table has a column for each subject. */
-function forEachSubject(measure: (run: Run) => Promise<Figures>, except?: Subject): Part {
-  return async (options, tell) => {
-    const subjects = options.subjects.filter((subject) => subject !== except);
-    const columns: Figures[] = [];
-    for (const subject of subjects)
-      columns.push(await measure({ ...options, subject, tell: (text) => tell(`${subject}: ${text}`) }));
-    const table = plainTable(["what", ...subjects], {}, { right: subjects.map((_, i) => i + 1) });
-    for (const row of new Set(columns.flatMap(Object.keys)))
-      table.push([row, ...columns.map((figures) => (row in figures ? formatNumber(figures[row]!) : "-"))]);
-    return table.toString();
-  };
-}
-
-function parseOptions(args: readonly string[]): Options {
-  const names = Object.keys(PARTS);
-  const command = new Command("bench:large")
-    .description("Measure data larger than memory, beside another checkout and Kvrocks.")
-    .exitOverride()
-    .allowExcessArguments(false)
-    .requiredOption("--dir <directory>", "store the data in this directory", directoryOf)
-    .option("--keys <n>", "number of strings of 1,000 bytes", whole(1000, 100_000_000), 3_000_000)
-    .option("--seconds <n>", "duration of each measured load", whole(1, 600), 10)
-    .option("--parts <list>", `some of ${names.join()}`, someOf(names), names.slice(1))
-    .option("--subjects <list>", `some of ${SUBJECTS.join()} (default: all available)`, someOf(SUBJECTS))
-    .option("--baseline <directory>", "another checkout of Flotilla", checkoutOf)
-    .option("--keep", "keep the data of the parts reads and count, and reuse it in later runs", false)
-    .parse([...args], { from: "user" });
-  const given = command.opts<Omit<Options, "subjects"> & Partial<Options>>();
-  const has = { ours: true, baseline: given.baseline !== undefined, kvrocks: Bun.which("kvrocks") !== null };
-  const subjects = given.subjects ?? SUBJECTS.filter((subject) => has[subject]);
-  if (subjects.some((subject) => !has[subject]))
-    command.error("error: the subject baseline needs --baseline, and kvrocks must be on the PATH");
-  return { ...given, subjects };
+/** Returns a table with a column for each subject. */
+async function forEachSubject(
+  measure: (run: Run) => Promise<Figures>,
+  { isKept, except }: { isKept?: boolean; except?: Subject },
+): Promise<string> {
+  const subjects = chosen.filter((subject) => subject !== except);
+  const columns = await Array.fromAsync(subjects, async (subject) => {
+    using temporary = isKept ? undefined : temporaryDirectory(dir);
+    const directory = temporary?.path ?? join(dir, `large-${subject}-${keys}`);
+    mkdirSync(directory, { recursive: true });
+    return await measure({ subject, directory, keys, seconds, checkout });
+  });
+  const rows = [...new Set(columns.flatMap(Object.keys))].map((row) => [
+    row,
+    ...columns.map((all) => all[row]),
+  ]);
+  return tableOf(["what", ...subjects], rows);
 }
 
 function directoryOf(text: string): string {

@@ -1,11 +1,3 @@
-/**
- * `bun run bench:placement` computes how replicas are placed in clusters that exist only as a list of nodes.
- * It reports how many replicas move for a join, a drain and a crash compared with the ideal, how evenly
- * replicas and leaders are distributed, how long planning takes, and how large the cluster metadata is.
- *
- * With `--spread`, it reports instead how evenly the groups of `--groups auto` spread data and leaders.
- */
-import { Command, InvalidArgumentError } from "commander";
 import { ByteWriter } from "../protocol/cbor.ts";
 import { encodeObject } from "../protocol/cbor-object.ts";
 import { encodeResponse } from "../protocol/client/response-codec.ts";
@@ -22,32 +14,24 @@ import {
   spreadOf,
   viewOf,
 } from "../test/support/placement/spread.ts";
+import { workloadCommand } from "./harness/command-line.ts";
+import { listOf, whole } from "./harness/options.ts";
+import { report } from "./harness/output.ts";
+import { sum } from "./harness/statistics.ts";
 
-const count = (text: string): number => {
-  const value = Number(text);
-  if (!Number.isSafeInteger(value) || value < 1)
-    throw new InvalidArgumentError("expected a whole number above zero");
-  return value;
-};
-const list = (text: string): number[] => text.split(",").map(count);
-
-const options = new Command("bench:placement")
-  .description("Compute the placement of replicas in clusters of several sizes.")
-  .option("--nodes <list>", "cluster sizes (default: 3,5,10,30,100,300; with --spread, 4 to 30)", list)
+const options = workloadCommand("placement")
+  .option(
+    "--nodes <list>",
+    "cluster sizes (default: 3,5,10,30,100,300; with --spread, 4 to 30)",
+    listOf(whole(1)),
+  )
   .option("--spread", "report the balance of data and leaders with automatic groups")
-  .option("--shards <n>", "shards", count, SHARDS_MAX)
-  .option("--replicas <n>", "replicas of each shard", count, 3)
-  .option("--zones <n>", "number of zones", count, 1)
-  .option("--rounds <n>", "how often each duration is measured; the shortest counts", count, 5)
+  .option("--shards <n>", "shards", whole(1), SHARDS_MAX)
+  .option("--replicas <n>", "replicas of each shard", whole(1), 3)
+  .option("--zones <n>", "number of zones", whole(1), 1)
+  .option("--rounds <n>", "how often each duration is measured; the shortest counts", whole(1), 5)
   .parse()
-  .opts<{
-    nodes?: number[];
-    spread?: true;
-    shards: number;
-    replicas: number;
-    zones: number;
-    rounds: number;
-  }>();
+  .opts<Record<"shards" | "replicas" | "zones" | "rounds", number> & { nodes?: number[]; spread?: true }>();
 const { shards, replicas, zones, rounds } = options;
 const ring = { virtualNodes: DEFAULT_VIRTUAL_NODES, replicas };
 
@@ -69,27 +53,22 @@ function range(numbers: Iterable<number>): string {
 
 /** The size in bytes of a topology, and of the equivalent metadata of the system group. */
 function weigh(sets: Sets, nodes: readonly PlanNode[]) {
+  const members = nodes.map(({ id, host, zone }) => ({
+    id,
+    address: `${id}.example.org:7001`,
+    labels: { host, zone },
+  }));
   const topology = {
     version: 1,
     view: 2 ** 51,
     clusterId: "0123456789abcdef0123456789abcdef",
-    nodes: nodes.map(({ id, host, zone }) => ({
-      id,
-      address: `${id}.example.org:7001`,
-      labels: { host, zone },
-      standing: "member" as const,
-      isUp: true,
-    })),
+    nodes: members.map((node) => ({ ...node, standing: "member" as const, isUp: true })),
     shards: sets.map((voters) => ({ leader: voters[0]!, term: 3, replicas: voters, copies: [] })),
   };
   const writer = new ByteWriter();
   encodeResponse(writer, { kind: "topology", topology }, 1);
   const metadata = {
-    nodes: nodes.map(({ id, host, zone }) => ({
-      id,
-      address: `${id}.example.org:7001`,
-      labels: { host, zone },
-    })),
+    nodes: members,
     shards: sets.map((voters) => ({
       desiredVoters: voters,
       current: { voters, outgoing: [], learners: [] },
@@ -111,7 +90,7 @@ function printCosts(sizes: readonly number[]): void {
     const { stored, led } = spreadOf(sets, nodes);
     const members = Math.min(replicas, size + 1);
     const bytes = weigh(sets, nodes);
-    console.log(
+    report(
       [
         `${String(size).padStart(4)} nodes`,
         `replicas ${range(stored)}, leaders ${range(led)}`,
@@ -122,15 +101,15 @@ function printCosts(sizes: readonly number[]): void {
       ].join("; "),
     );
   }
-  console.log(`resident ${(process.memoryUsage().rss / 2 ** 20).toFixed(0)} MiB`);
+  report(`resident ${(process.memoryUsage().rss / 2 ** 20).toFixed(0)} MiB`);
 }
 
 function printSpreads(sizes: readonly number[]): void {
   const grown = grownSpreads(Math.max(...sizes), options);
-  console.log("data on the emptiest..fullest node, and leaders on the busiest, as multiples of the mean");
+  report("data on the emptiest..fullest node, and leaders on the busiest, as multiples of the mean");
   for (const size of sizes) {
     const created = createdSpread(size, options);
-    console.log(
+    report(
       [
         `${String(size).padStart(4)} nodes, ${String(created.groups).padStart(2)} groups`,
         `created: ${describe(created)}`,
@@ -142,10 +121,10 @@ function printSpreads(sizes: readonly number[]): void {
 
 function describe({ stored, led }: Spread): string {
   const relative = (pick: typeof Math.max, counts: readonly number[]) =>
-    ((pick(...counts) * counts.length) / counts.reduce((sum, each) => sum + each)).toFixed(2);
+    ((pick(...counts) * counts.length) / sum(counts)).toFixed(2);
   return `data ${relative(Math.min, stored)}..${relative(Math.max, stored)}, leaders ${relative(Math.max, led)}`;
 }
 
-console.log(`${shards} shards, ${replicas} replicas, ${zones} zones, ${DEFAULT_VIRTUAL_NODES} virtual nodes`);
+report(`${shards} shards, ${replicas} replicas, ${zones} zones, ${DEFAULT_VIRTUAL_NODES} virtual nodes`);
 if (options.spread) printSpreads(options.nodes ?? Array.from({ length: 27 }, (_, at) => 4 + at));
 else printCosts(options.nodes ?? [3, 5, 10, 30, 100, 300]);

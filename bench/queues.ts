@@ -1,16 +1,21 @@
 /**
- * `bun run bench:queues [parts] [options]` measures job queues. The parts are:
+ * `bun run bench queues [parts] [options]` measures job queues. The parts are:
  *
  * - flotilla, redis: Sidekiq, Celery and RQ under faults, with the settings of docs/job-queues.md.
  * - pops: the rate of BRPOP with and without redelivery. `--baseline <checkout>` adds another version.
  *
- * It needs sidekiq, celery, rq, redis-server and redis-benchmark, which `.ci/install.sh` installs.
+ * It needs sidekiq, celery, rq and redis-server, which `.ci/install.sh` installs.
  */
-import { mkdtempSync } from "node:fs";
+import { cpSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
-import { plainTable } from "../src/cli/table.ts";
+import { Argument } from "commander";
+import { baselineOption, checkoutOf } from "./harness/baseline.ts";
+import { temporaryDirectory } from "./harness/cleanup.ts";
+import { workloadCommand } from "./harness/command-line.ts";
+import { positive, whole } from "./harness/options.ts";
+import { report, tableOf } from "./harness/output.ts";
+import { requirePrograms } from "./harness/programs.ts";
 import { comparePops } from "./queues/pops.ts";
 import { type Result, runQueues } from "./queues/run.ts";
 import { type Store, startFlotillaStore, startRedisStore } from "./queues/stores.ts";
@@ -18,65 +23,53 @@ import { type Store, startFlotillaStore, startRedisStore } from "./queues/stores
 /** A job whose node has died returns within this time. */
 const REDELIVERY_MS = 45_000;
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    jobs: { type: "string", default: "5000" },
-    faults: { type: "string", default: "30" },
-    seed: { type: "string", default: String(Date.now() % 2 ** 31) },
-    rounds: { type: "string", default: "7" },
-    baseline: { type: "string" },
-  },
-});
-const tell = (progress: string): void => console.error(progress);
-
 const PARTS: Readonly<Record<string, () => Promise<string>>> = {
   flotilla: () => underFaults(startFlotillaStore),
   redis: () => underFaults(startRedisStore),
-  pops: () => comparePops({ baseline: values.baseline, rounds: Number(values.rounds), tell }),
+  pops: () => comparePops({ rounds, scale, warmup: 6 * scale, checkout }),
 };
-const chosen = positionals.length > 0 ? positionals : Object.keys(PARTS);
-if (!chosen.every((name) => Object.hasOwn(PARTS, name))) {
-  console.error(
-    "usage: bun run bench:queues [flotilla] [redis] [pops] [--jobs n] [--faults n] [--seed n] [--rounds n] [--baseline checkout]",
-  );
-  process.exit(2);
-}
-console.log(`seed ${values.seed}`);
-for (const name of chosen) console.log(`${name}\n${await PARTS[name]!()}\n`);
+const NAMES = Object.keys(PARTS);
+/** The run's own temporary directory is removed at the exit, so logs that must remain are copied here. */
+const LOGS_PREFIX = join(tmpdir(), "flotilla-queues-");
+
+const command = workloadCommand("queues")
+  .addArgument(new Argument("[parts...]", "what to measure").choices(NAMES).default(NAMES))
+  .option("--jobs <n>", "jobs of each library", whole(0), 5000)
+  .option("--faults <n>", "number of faults", whole(0), 30)
+  .option("--seed <n>", "seed of the faults", whole(0, 2 ** 32), Date.now() % 2 ** 31)
+  .option("--rounds <n>", "pops: number of turns of each side", whole(1), 7)
+  .option("--scale <n>", "multiply the length of a turn, and the wait for late redeliveries", positive, 1)
+  .addOption(baselineOption("in the part pops, also measure"))
+  .parse();
+const { jobs, faults, seed, rounds, scale, baseline } = command.opts<
+  Record<"jobs" | "faults" | "seed" | "rounds" | "scale", number> & { baseline?: string }
+>();
+const checkout = await checkoutOf(baseline);
+report(`seed ${seed}`);
+for (const name of command.processedArgs[0]) report(name, await PARTS[name]!(), "");
 
 async function underFaults(start: () => Promise<Store>): Promise<string> {
+  requirePrograms("sidekiq", "celery", "rq", "setpriv");
   await using store = await start();
-  const directory = mkdtempSync(join(tmpdir(), "flotilla-queues-"));
-  tell(`the events and logs of the workers are in ${directory}`);
-  const results = await runQueues(store, {
-    seed: Number(values.seed),
-    jobs: Number(values.jobs),
-    faults: Number(values.faults),
-    lingerMs: REDELIVERY_MS,
-    directory,
-    tell,
-  });
-  return [tableOf(results), ...results.flatMap(missingOf)].join("\n");
+  using logs = temporaryDirectory();
+  const plan = { seed, jobs, faults, lingerMs: REDELIVERY_MS * scale, directory: logs.path };
+  const results = await runQueues(store, plan);
+  const missing = results.flatMap(missingOf);
+  if (missing.length === 0) return outcomeTable(results);
+  const kept = mkdtempSync(LOGS_PREFIX);
+  cpSync(logs.path, kept, { recursive: true });
+  return [outcomeTable(results), ...missing, `The events and logs of the workers are in ${kept}.`].join("\n");
 }
 
-function tableOf(results: readonly Result[]): string {
-  const head = [
-    "library",
-    "acknowledged",
-    "lost before the reply",
-    "dropped by the worker",
-    "still stored",
-    "repeated",
-    "exits, busy",
-    "exits, idle",
-  ];
-  const table = plainTable(head, {}, { right: [1, 2, 3, 4, 5, 6, 7] });
-  for (const { library, acknowledged, lost, dropped, stored, repeated, busyExits, idleExits } of results) {
-    const jobs = [lost, dropped, Object.values(stored).flat(), repeated].map(({ length }) => length);
-    table.push([library, ...[acknowledged, ...jobs, busyExits, idleExits].map(String)]);
-  }
-  return table.toString();
+function outcomeTable(results: readonly Result[]): string {
+  const fates = ["lost before the reply", "dropped by the worker", "still stored", "repeated"];
+  const rows = results.map(
+    ({ library, acknowledged, lost, dropped, stored, repeated, busyExits, idleExits }) => {
+      const counts = [lost, dropped, Object.values(stored).flat(), repeated].map(({ length }) => length);
+      return [library, acknowledged, ...counts, busyExits, idleExits];
+    },
+  );
+  return tableOf(["library", "acknowledged", ...fates, "exits, busy", "exits, idle"], rows);
 }
 
 /** Names the first jobs of each kind that have not run, so that they can be found in the logs. */

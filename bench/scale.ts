@@ -1,10 +1,12 @@
 /**
- * `bun run bench:scale` predicts the throughput of clusters on separate machines. Its figures are the results
+ * `bun run bench scale` predicts the throughput of clusters on separate machines. Its figures are the results
  * of a model, which `scale/model.ts` describes. `prices` and `check` run real nodes, and need a quiet
  * machine.
  */
-import { Command, InvalidArgumentError } from "commander";
-import { plainTable } from "../src/cli/table.ts";
+import { InvalidArgumentError } from "commander";
+import { workloadCommand } from "./harness/command-line.ts";
+import { listOf, someOf, whole } from "./harness/options.ts";
+import { type Cell, report, tableOf } from "./harness/output.ts";
 import { chartOf, type Series } from "./scale/chart.ts";
 import { checkModel } from "./scale/check.ts";
 import { EVENT_NAMES, EVENTS } from "./scale/events.ts";
@@ -13,7 +15,6 @@ import { type ModelOptions, measureModel, type Prices } from "./scale/model.ts";
 import PRICES from "./scale/prices.json";
 import { measurePrices } from "./scale/pricing.ts";
 import { type Measurement, rateOf, workPerRequest } from "./scale/testbed.ts";
-import { whole } from "./whole-number.ts";
 
 const DEFAULT_LOADS: readonly LoadName[] = [
   "sentinel-SET",
@@ -39,15 +40,9 @@ interface Options {
   readonly chart?: string;
 }
 
-const program = new Command("bench:scale")
-  .description("Predict the throughput of clusters on separate machines, with a model.")
-  .option("--nodes <list>", "sizes of the cluster", (text) => text.split(",").map(whole(1, 250)), [3, 9])
-  .option(
-    "--loads <list>",
-    `of ${LOAD_NAMES.join(", ")}`,
-    (text) => text.split(",").map(loadName),
-    DEFAULT_LOADS,
-  )
+const program = workloadCommand("scale")
+  .option("--nodes <list>", "sizes of the cluster", listOf(whole(1, 250)), [3, 9])
+  .option("--loads <list>", `of ${LOAD_NAMES.join(", ")}`, someOf(LOAD_NAMES), DEFAULT_LOADS)
   .option("--clients <n>", "clients per node, each with one request in flight", whole(1, 1000), 48)
   .option("--prices <file>", "use the output of the command prices (default: bench/scale/prices.json)")
   .option("--sync-ms <ms>", "how long a sync takes (default: as in the prices)", milliseconds)
@@ -67,13 +62,13 @@ program
   .description("Measure the prices on real nodes, and print them as JSON.")
   .action(price);
 program.command("check").description("Compare the model with three and nine real nodes.").action(check);
-await program.parseAsync().catch((error: Error) => program.error(error.message));
+await program.parseAsync();
 
 async function predict({ nodes: sizes, loads, clients, events, chart }: Options): Promise<void> {
   const options = await modelOptions();
   console.log(`Results of a model, with ${clients} clients per node and seed ${options.seed}.`);
-  const head = ["load", "nodes", "requests/s", "gain", "CPU µs/request", "idlest node", "busiest node"];
-  const table = plainTable(head, {}, { right: [1, 2, 3, 4, 5, 6] });
+  const head = ["load", "nodes", "requests/s", "gain", "CPU µs/request", "idlest node, %", "busiest"];
+  const rows: Cell[][] = [];
   const series: Series[] = [];
   for (const load of loads) {
     const rates: number[] = [];
@@ -83,24 +78,18 @@ async function predict({ nodes: sizes, loads, clients, events, chart }: Options)
       const rate = rateOf(result);
       rates.push(rate);
       const busy = result.nodes.map(({ cpuMicros }) => cpuMicros / 1000 / result.durationMs);
-      table.push([
-        load,
-        String(nodes),
-        rate.toFixed(0),
-        (rate / rates[0]!).toFixed(2),
-        workPerRequest(result).cpuMicros.toFixed(0),
-        ...[Math.min(...busy), Math.max(...busy)].map((share) => `${(100 * share).toFixed(0)}%`),
-      ]);
+      const busyPercents = [Math.min(...busy), Math.max(...busy)].map((share) => Math.round(100 * share));
+      rows.push([load, nodes, rate, rate / rates[0]!, workPerRequest(result).cpuMicros, ...busyPercents]);
       console.error(`${load} on ${nodes} nodes${events ? `: ${eventsOf(result)}` : ""}`);
     }
   }
-  console.log(table.toString());
+  report(tableOf(head, rows));
   const title = `Requests a second with ${clients} clients per node (results of a model)`;
   if (chart !== undefined) await Bun.write(chart, chartOf(title, sizes, series));
 }
 
 async function price(): Promise<void> {
-  const { prices, ratios } = await measurePrices(console.error);
+  const { prices, ratios } = await measurePrices();
   for (const event of EVENT_NAMES)
     console.error(`${prices.cpuMicros[event].toFixed(1).padStart(7)} µs  ${EVENTS[event]}`);
   const [low, high] = [0.05, 0.95].map((share) => ratios[Math.floor(share * ratios.length)]!.toFixed(2));
@@ -113,14 +102,14 @@ async function price(): Promise<void> {
 async function check(): Promise<void> {
   const { report, isPassed } = await checkModel(await modelOptions());
   console.log(report);
-  if (!isPassed) program.error("the model and the real nodes disagree");
+  if (!isPassed) throw new Error("the model and the real nodes disagree");
 }
 
 async function modelOptions(): Promise<Omit<ModelOptions, "nodes">> {
   const { prices: path, syncMs, networkMs, flags, seed } = program.opts<Options>();
   const prices: Prices = path === undefined ? PRICES : await Bun.file(path).json();
   const unpriced = EVENT_NAMES.find((event) => !(prices.cpuMicros?.[event] >= 0));
-  if (unpriced !== undefined) program.error(`${path} has no price for the event ${unpriced}`);
+  if (unpriced !== undefined) throw new Error(`${path} has no price for the event ${unpriced}`);
   return {
     prices: { ...prices, syncMs: syncMs ?? prices.syncMs },
     networkMs,
@@ -134,12 +123,6 @@ function eventsOf(result: Measurement): string {
   return EVENT_NAMES.filter((event) => events[event] > 0)
     .map((event) => `${event} ${events[event].toPrecision(2)}`)
     .join(", ");
-}
-
-function loadName(text: string): LoadName {
-  const name = LOAD_NAMES.find((each) => each === text);
-  if (name === undefined) throw new InvalidArgumentError(`Expected some of ${LOAD_NAMES.join(", ")}.`);
-  return name;
 }
 
 function milliseconds(text: string): number {

@@ -1,5 +1,5 @@
 /**
- * `bun bench/scrape.ts [--shards 1024] [--seconds 30]` measures what one scrape per second costs a node of an
+ * `bun run bench scrape` measures what one scrape per second costs a node of an
  * idle cluster of three.
  *
  * The CPU time is that of all threads, minus that of periods without scrapes before and after. A second
@@ -7,79 +7,48 @@
  * of the event loop. Needs Linux and a quiet machine.
  */
 
-import { Command } from "commander";
-import { TestCluster } from "../test/support/cluster.ts";
-import { eventually } from "../test/support/eventually.ts";
 import { Monitor } from "../test/support/monitored-cluster.ts";
-import { median } from "./engine/report.ts";
+import { workloadCommand } from "./harness/command-line.ts";
+import { startFlotilla } from "./harness/nodes.ts";
+import { positive, whole } from "./harness/options.ts";
+import { reportJson } from "./harness/output.ts";
+import { settleOption, untilBalanced } from "./harness/settling.ts";
+import { spreadOf } from "./harness/statistics.ts";
+import { latenciesUntil, timeMs } from "./harness/timing.ts";
+import { corePercentDuring } from "./harness/usage.ts";
 
-const given = new Command("bench/scrape.ts")
-  .option("--shards <n>", "number of shards", "1024")
-  .option("--seconds <n>", "length of the period with scrapes", "30")
+const { shards, seconds, settleSeconds } = workloadCommand("scrape")
+  .option("--shards <n>", "number of shards", whole(1), 1024)
+  .option("--seconds <n>", "length of the period with scrapes", positive, 30)
+  .addOption(settleOption())
   .parse()
-  .opts();
-const shards = Number(given.shards);
-const seconds = Number(given.seconds);
-/** By then the groups are quiescent, and the garbage of the start is collected. */
-const SETTLE_MS = 15_000;
+  .opts<Record<"shards" | "seconds" | "settleSeconds", number>>();
 
-const SETTLE_ROUNDS_MAX = 16;
-const PINGED_SCRAPES = 20;
-
-const spread = (values: readonly number[]) => ({
-  median: median(values),
-  max: Math.max(...values),
-});
-const rounded = (value: number): number => Number(value.toFixed(2));
-
-const cluster = await TestCluster.prepare({ shards, http: true });
-try {
-  await Promise.all(cluster.nodes.map((each) => each.start()));
-  const node = cluster.node("n1");
-  const monitor = new Monitor(node.httpPort);
-  await eventually("the node is ready", async () => (await monitor.probe("/readyz")).startsWith("200"));
-  const corePercent = async (length: number, eachSecond?: () => Promise<void>): Promise<number> => {
-    const [cpuSeconds, startedMs] = [node.cpuSeconds(), performance.now()];
-    for (let second = 0; second < length; second++) await Promise.all([eachSecond?.(), Bun.sleep(1000)]);
-    return (100_000 * (node.cpuSeconds() - cpuSeconds)) / (performance.now() - startedMs);
-  };
-  // A new cluster balances its leaders for a while, which would cost more than the scrapes.
-  for (let round = 0, last = -1; round < SETTLE_ROUNDS_MAX; round++) {
-    const elections = (await monitor.samples()).raft_elections_total!;
-    if (elections === last) break;
-    last = elections;
-    await Bun.sleep(SETTLE_MS);
-  }
-  const roundTripsMs: number[] = [];
-  const before = await corePercent(seconds / 2);
-  const scraped = await corePercent(seconds, async () => {
-    const startedMs = performance.now();
-    await monitor.scrape();
-    roundTripsMs.push(rounded(performance.now() - startedMs));
-  });
-  const idle = (before + (await corePercent(seconds / 2))) / 2;
-  const client = await cluster.connect();
-  const pingsMs: number[] = [];
-  for (let round = 0; round < PINGED_SCRAPES; round++) {
-    await client.ping(node.address);
-    await Bun.sleep(300);
-    const scrape = monitor.scrape();
-    let longestMs = 0;
-    while (Bun.peek.status(scrape) === "pending")
-      longestMs = Math.max(longestMs, await client.ping(node.address));
-    await scrape;
-    pingsMs.push(rounded(longestMs));
-  }
-  console.log(
-    JSON.stringify({
-      shards,
-      series: Object.keys(await monitor.samples()).length,
-      idleCorePercent: rounded(idle),
-      scrapeCorePercent: rounded(scraped - idle),
-      scrapeMs: spread(roundTripsMs),
-      longestPingMs: spread(pingsMs),
-    }),
+await using nodes = await startFlotilla(3, { shards, http: true });
+const node = nodes.processes[0]!;
+const monitor = new Monitor(node.httpPort);
+await untilBalanced(nodes, settleSeconds);
+/** Calls `action` once a second. */
+const repeat = (action: () => Promise<number>): Promise<number[]> =>
+  Array.fromAsync(
+    { length: Math.ceil(seconds) },
+    async () => (await Promise.all([action(), Bun.sleep(1000)]))[0],
   );
-} finally {
-  await cluster.close();
-}
+const idlePercent = (): Promise<number> => corePercentDuring([node], Bun.sleep(500 * seconds));
+
+const before = await idlePercent();
+const scrapesMs = repeat(() => timeMs(() => monitor.scrape()));
+const scraped = await corePercentDuring([node], scrapesMs);
+const idle = (before + (await idlePercent())) / 2;
+using client = await nodes.connect();
+const ping = (): Promise<number> => client.ping(node.address);
+await ping();
+const pingsMs = await repeat(async () => Math.max(...(await latenciesUntil(monitor.scrape(), ping))));
+reportJson({
+  shards,
+  series: Object.keys(await monitor.samples()).length,
+  idleCorePercent: idle,
+  scrapeCorePercent: scraped - idle,
+  scrapeMs: spreadOf(await scrapesMs),
+  longestPingMs: spreadOf(pingsMs),
+});

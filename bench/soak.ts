@@ -1,37 +1,25 @@
-/**
- * `bun run bench:soak` runs three nodes for a long time under the steady load of `soak/mixed-load.ts`, and
- * checks that their memory, disk space, open files and p99 level off. The live data and the log's history
- * both grow for five minutes, so the verdict needs a run of at least twenty.
- *
- * The exit code is 1 if a figure keeps growing, a node ends or a request fails. Linux only.
- */
-import { readdirSync } from "node:fs";
-import { Command } from "commander";
 import { Recorder } from "../src/load/recorder.ts";
 import type { NodeProcess } from "../test/support/node-process.ts";
-import { startFlotilla } from "./compare/servers.ts";
-import { directoryBytes } from "./engine/probes.ts";
+import { workloadCommand } from "./harness/command-line.ts";
+import { startFlotilla } from "./harness/nodes.ts";
+import { positive, whole } from "./harness/options.ts";
+import { formatNumber, report, reportJson } from "./harness/output.ts";
+import { directoryBytes, MIB, openFilesOf, residentMibOf } from "./harness/usage.ts";
 import { MixedLoad } from "./soak/mixed-load.ts";
 import { SAMPLES_MIN, type Sample, trendsOf } from "./soak/trends.ts";
-import { whole } from "./whole-number.ts";
 
 const NODES = 3;
-const MIB = 1024 * 1024;
 /** How many lines of a node's output are shown if the node ends. */
 const LAST_LINES = 20;
 
-const program = new Command("bench:soak")
-  .option("--minutes <n>", "length of the run", whole(1, 10_080), 120)
+const program = workloadCommand("soak")
+  .option("--minutes <n>", "length of the run", positive, 120)
   .option("--interval-seconds <n>", "time between two samples", whole(1, 3600), 60)
   .option("--rate <n>", "requests a second to all nodes together", whole(1, 100_000), 1000)
   .option("--memory-mib <n>", "memory of each node; 0 lets the nodes detect it", whole(0, 1_048_576), 512)
   .parse();
-const { minutes, intervalSeconds, rate, memoryMib } = program.opts<{
-  minutes: number;
-  intervalSeconds: number;
-  rate: number;
-  memoryMib: number;
-}>();
+const { minutes, intervalSeconds, rate, memoryMib } =
+  program.opts<Record<"minutes" | "intervalSeconds" | "rate" | "memoryMib", number>>();
 const intervals = Math.floor((60 * minutes) / intervalSeconds);
 if (intervals < SAMPLES_MIN) program.error(`error: a run must last at least ${SAMPLES_MIN} intervals`);
 
@@ -56,26 +44,24 @@ async function soak(): Promise<boolean> {
     await load.sendUntil(interval * intervalSeconds * 1000);
     if (interval === intervals) await load.drain();
     const ended = servers.processes.filter((node) => !node.isRunning);
-    for (const { id, lines } of ended)
-      console.log(`${id} has ended:\n${lines.slice(-LAST_LINES).join("\n")}`);
+    for (const { id, lines } of ended) report(`${id} has ended:\n${lines.slice(-LAST_LINES).join("\n")}`);
     if (ended.length > 0) return false;
     for (const subject of subjects) takeSample(subject, (interval * intervalSeconds) / 60);
   }
-  console.log("\nmedians of the second quarter and of the last quarter:");
+  report("\nmedians of the second quarter and of the last quarter:");
   return subjects.map(judge).every(Boolean);
 }
 
 function takeSample({ node, recorder, samples }: Subject, minute: number): void {
   const { p99, errors } = recorder.look(performance.now());
   const sample: Sample = {
-    residentMib: node.residentBytes() / MIB,
+    residentMib: residentMibOf(node),
     diskMib: directoryBytes(node.dataDirectory) / MIB,
-    openFiles: readdirSync(`/proc/${node.pid}/fd`).length,
+    openFiles: openFilesOf(node),
     p99Ms: p99,
   };
   samples.push(sample);
-  const line = { minute, node: node.id, ...sample, errors };
-  console.log(JSON.stringify(line, (_name, value) => (typeof value === "number" ? round(value) : value)));
+  reportJson({ minute, node: node.id, ...sample, errors });
 }
 
 /** Prints the verdict on a node. Returns whether all its figures levelled off and no request failed. */
@@ -83,17 +69,13 @@ function judge({ node, recorder, samples }: Subject): boolean {
   const trends = trendsOf(samples);
   for (const { figure, before, after, limit, isLevel } of trends) {
     const verdict = isLevel ? "levelled off" : "DID NOT LEVEL OFF";
-    console.log(
-      `${node.id} ${figure}: ${round(before)} to ${round(after)}, limit ${round(limit)}: ${verdict}`,
+    report(
+      `${node.id} ${figure}: ${formatNumber(before)} to ${formatNumber(after)}, limit ${formatNumber(limit)}: ${verdict}`,
     );
   }
   recorder.end(performance.now());
   const { succeeded, errors, errorKinds } = recorder.summary();
-  console.log(`${node.id} requests: ${succeeded} succeeded, ${errors} failed`);
-  for (const [kind, { count, example }] of errorKinds) console.log(`  ${kind}: ${count}, first: ${example}`);
+  report(`${node.id} requests: ${succeeded} succeeded, ${errors} failed`);
+  for (const [kind, { count, example }] of errorKinds) report(`  ${kind}: ${count}, first: ${example}`);
   return errors === 0 && trends.every(({ isLevel }) => isLevel);
-}
-
-function round(value: number): number {
-  return Math.round(value * 100) / 100;
 }

@@ -1,6 +1,3 @@
-/** Benchmarks of the LSM engine's parts, with 16-byte keys and 100-byte values. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bench, do_not_optimize, group } from "mitata";
 import { bunBackground } from "../src/env/bun-background.ts";
@@ -22,13 +19,13 @@ import {
   writeBloom,
 } from "../src/storage/table/bloom.ts";
 import { BATCH_HEADER_BYTES, EncodedBatch } from "../src/storage/write-batch.ts";
+import { temporaryDirectory } from "./harness/cleanup.ts";
 
 const KEYS = 100_000;
 const VALUE = new Uint8Array(100).fill(0x76);
 
 export async function register(): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), "flotilla-bench-"));
-  process.on("exit", () => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory().path;
   const random = seededRandom(1);
   const keys = Array.from({ length: KEYS }, (_, n) => keyOf(n));
   const absent = Array.from({ length: KEYS }, (_, n) => keyOf(n + KEYS));

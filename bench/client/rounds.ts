@@ -1,5 +1,5 @@
 /**
- * The program that `bun run bench:client` runs on Node or Bun: clients take turns with the same requests to
+ * The program that `bun run bench client` runs on Node or Bun: clients take turns with the same requests to
  * one node. Prints the processor time of this process per request, in microseconds, as JSON: an array for
  * each client and command, with a number for each round.
  */

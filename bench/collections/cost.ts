@@ -1,17 +1,17 @@
 /** The cost of commands on a large collection, beside their cost on a small one. */
 import { seededRandom } from "../../src/lib/prng.ts";
-import { median } from "../engine/report.ts";
+import { formatNumber, tableOf, tell } from "../harness/output.ts";
+import type { Words } from "../harness/servers.ts";
+import { median } from "../harness/statistics.ts";
+import { mainThreadMicrosOf } from "../harness/usage.ts";
 import {
   type BenchNode,
   type CollectionType,
   fill,
-  formatNumber,
   memberAt,
   type Part,
   startNode,
   TYPES,
-  tableOf,
-  type Words,
 } from "./bench-node.ts";
 
 const SMALL = 1000;
@@ -83,7 +83,7 @@ const OPERATIONS: readonly Operation[] = [
   insert("zset", "ZADD", "ZREM", (index) => [`${index}.5`, newMember(index)]),
 ];
 
-export const measureCosts: Part = async (share, tell) => {
+export const measureCosts: Part = async (share) => {
   await using node = await startNode();
   const sizes = [SMALL, Math.round(LARGE * share)] as const;
   for (const type of TYPES) {
@@ -98,9 +98,9 @@ export const measureCosts: Part = async (share, tell) => {
   const deletions: [number[], number[]] = [[], []];
   for (const type of TYPES) {
     for (const [i, size] of sizes.entries()) {
-      const before = node.mainThreadMicros();
+      const before = mainThreadMicrosOf(node.process);
       await node.send(["DEL", `${type}:${size}`]);
-      deletions[i]!.push(node.mainThreadMicros() - before);
+      deletions[i]!.push(mainThreadMicrosOf(node.process) - before);
     }
   }
   costs.push(["DEL, median of the five types", median(deletions[0]), median(deletions[1])]);
@@ -124,9 +124,9 @@ export async function costsOf(
       const key = `${type}:${size}`;
       const indexes = new Set<number>();
       while (indexes.size < PIPELINE) indexes.add(random.below(size));
-      const before = node.mainThreadMicros();
+      const before = mainThreadMicrosOf(node.process);
       const replies = await node.send(...[...indexes].map((index) => command(key, index)));
-      if (round >= 0) micros[i]! += (node.mainThreadMicros() - before) / (ROUNDS * PIPELINE);
+      if (round >= 0) micros[i]! += (mainThreadMicrosOf(node.process) - before) / (ROUNDS * PIPELINE);
       if (replies.includes(null)) throw new Error(`${command(key, 0)[0]} missed an element of ${key}`);
       if (undo !== undefined) await node.send(undo(key, [...indexes], replies));
     }

@@ -1,23 +1,17 @@
 /** How long other clients wait while one client reads a whole large collection. */
 import { connect } from "node:net";
-import {
-  type BenchNode,
-  fill,
-  formatNumber,
-  MIB,
-  type Part,
-  readAll,
-  startNode,
-  TYPES,
-  tableOf,
-  type Words,
-} from "./bench-node.ts";
+import { formatNumber, tableOf, tell } from "../harness/output.ts";
+import type { Words } from "../harness/servers.ts";
+import { percentile } from "../harness/statistics.ts";
+import { latenciesUntil } from "../harness/timing.ts";
+import { MIB } from "../harness/usage.ts";
+import { type BenchNode, fill, type Part, readAll, startNode, TYPES } from "./bench-node.ts";
 
 const ELEMENTS = 1_000_000;
 const READS = 3;
 const IDLE_MS = 2000;
 
-export const measureDelays: Part = async (share, tell) => {
+export const measureDelays: Part = async (share) => {
   await using node = await startNode();
   const size = Math.round(ELEMENTS * share);
   for (const type of TYPES) {
@@ -44,16 +38,7 @@ export const measureDelays: Part = async (share, tell) => {
 };
 
 export async function longestDelayMs(node: BenchNode, until: Promise<unknown>): Promise<number> {
-  let longestMs = 0;
-  const probe = async (): Promise<void> => {
-    while (Bun.peek.status(until) === "pending") {
-      const startMs = performance.now();
-      await node.send(["GET", "probe"]);
-      longestMs = Math.max(longestMs, performance.now() - startMs);
-    }
-  };
-  await Promise.all([probe(), until]);
-  return longestMs;
+  return percentile(await latenciesUntil(until, () => node.send(["GET", "probe"])), 100);
 }
 
 /**

@@ -4,7 +4,8 @@
  */
 import { hashOf } from "../../src/data/hashed-keys.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
-import { type BenchNode, formatNumber, memberAt, type Part, startNode, tableOf } from "./bench-node.ts";
+import { formatNumber, tableOf, tell } from "../harness/output.ts";
+import { type BenchNode, memberAt, type Part, startNode } from "./bench-node.ts";
 import { costsOf, type Operation } from "./cost.ts";
 import { longestDelayMs } from "./delay.ts";
 
@@ -26,7 +27,7 @@ const OPERATIONS: readonly Operation[] = [
   },
 ];
 
-export const measureFields: Part = async (share, tell) => {
+export const measureFields: Part = async (share) => {
   await using node = await startNode();
   const sizes = [SMALL, Math.round(LARGE * share)] as const;
   tell("filling");

@@ -1,25 +1,19 @@
-/**
- * A node with much more data than memory. The node and its JavaScript heap size themselves as they do in a
- * control group of 512 MiB. The kernel does not enforce that limit, because a control group needs privileges,
- * so the peak shows whether the node would fit.
- */
-import { readFileSync } from "node:fs";
 import { seededRandom } from "../../src/lib/prng.ts";
+import { formatNumber, tableOf, tell } from "../harness/output.ts";
+import type { Words } from "../harness/servers.ts";
+import { concurrently, timeMs } from "../harness/timing.ts";
+import { MIB, peakMibOf } from "../harness/usage.ts";
+import { payloadsOf } from "../load/payloads.ts";
 import {
   type CollectionType,
   fill,
-  formatNumber,
-  MIB,
   memberAt,
   type Part,
   readAll,
   SMALL_MACHINE_MIB,
-  startSmallNode,
+  startNode,
   TYPES,
-  tableOf,
-  type Words,
 } from "./bench-node.ts";
-import { payloadsOf } from "./payloads.ts";
 
 const COLLECTIONS = 512;
 const ELEMENTS = 1024;
@@ -42,19 +36,16 @@ const LOOKUPS: Record<CollectionType, (key: string, index: number, element: stri
   ],
 };
 
-export const measureMemory: Part = async (share, tell) => {
-  await using node = await startSmallNode();
+export const measureMemory: Part = async (share) => {
+  await using node = await startNode({ machineMib: SMALL_MACHINE_MIB });
   const count = Math.round(COLLECTIONS * share);
   const payloadAt = payloadsOf(ELEMENT_BYTES);
   const typeOf = (n: number): CollectionType => TYPES[n % TYPES.length]!;
   const rows: [string, ...number[]][] = [];
   const phase = async (name: string, elements: number, work: () => Promise<unknown>): Promise<void> => {
     tell(name);
-    const startMs = performance.now();
-    await work();
-    const seconds = (performance.now() - startMs) / 1000;
-    const peakKiB = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${node.process.pid}/status`, "utf8"))![1];
-    rows.push([name, seconds, elements / seconds, Number(peakKiB) / 1024]);
+    const seconds = (await timeMs(work)) / 1000;
+    rows.push([name, seconds, elements / seconds, peakMibOf(node.process)]);
   };
 
   const numbers = Array(count).keys();
@@ -73,7 +64,7 @@ export const measureMemory: Part = async (share, tell) => {
   const write = async (): Promise<void> => {
     for (const n of numbers) await writeCollection(n);
   };
-  await phase("write", count * ELEMENTS, () => Promise.all(Array.from({ length: WRITERS }, write)));
+  await phase("write", count * ELEMENTS, () => concurrently(WRITERS, write));
 
   const random = seededRandom(1);
   await phase("read at random", RANDOM_READS * share, async () => {

@@ -1,18 +1,27 @@
 /** Measures how much the Raft log of a fresh node grows for typical Redis pipelines. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { connect } from "../../src/client/client.ts";
 import { RespClient } from "../../test/support/server/resp-client.ts";
-import { startFlotilla } from "./servers.ts";
+import { type Effort, isSelected } from "../harness/harness.ts";
+import { startFlotilla } from "../harness/nodes.ts";
 
 const SCRIPT = "local rcall = redis.call return rcall('incr', KEYS[1])";
 const WARM_UP_ROUNDS = 10;
 
-/** The figures by name. `checkout`: see `startFlotilla`. */
-export async function measureLogGrowth(checkout?: string): Promise<Record<string, number>> {
+export async function compareLogGrowth(
+  checkout: string,
+  effort: Effort,
+): Promise<{ what: string; ours: number; baseline: number }[]> {
+  const before = await measureLogGrowth(checkout);
+  return Object.entries(await measureLogGrowth())
+    .filter(([what]) => isSelected(what, effort))
+    .map(([what, ours]) => ({ what, ours, baseline: before[what]! }));
+}
+
+async function measureLogGrowth(checkout?: string): Promise<Record<string, number>> {
   await using servers = await startFlotilla(1, { shards: 1, checkout });
   using client = await RespClient.connect(servers.ports[0]!);
-  const operator = await connect({ addresses: [`127.0.0.1:${servers.ports[0]}`] });
+  using operator = await servers.connect();
   const entries = async (): Promise<number> => (await operator.status()).shards[0]!.commitIndex;
   const bytes = async (): Promise<number> => writtenBytes(join(servers.directory, "n1", "raft-log"));
   const growth = async (size: () => Promise<number>, commands: string[][]): Promise<number> => {
@@ -26,16 +35,13 @@ export async function measureLogGrowth(checkout?: string): Promise<Record<string
     for (let round = 0; round < WARM_UP_ROUNDS; round++) await client.pipeline(pipeline);
     return growth(entries, pipeline);
   };
-  try {
-    await client.call("SET", "bitmap", "x".repeat(1024 * 1024));
-    return {
-      "log bytes of one SETBIT on 1 MiB": await growth(bytes, [["SETBIT", "bitmap", "4000000", "1"]]),
-      "log entries of 100 pairs of INCR and GET": await entriesOfHundred(["INCR", "n"], ["GET", "n"]),
-      "log entries of 100 scripts": await entriesOfHundred(["EVAL", SCRIPT, "1", "n"]),
-    };
-  } finally {
-    operator.close();
-  }
+
+  await client.call("SET", "bitmap", "x".repeat(1024 * 1024));
+  return {
+    "log bytes of one SETBIT on 1 MiB": await growth(bytes, [["SETBIT", "bitmap", "4000000", "1"]]),
+    "log entries of 100 pairs of INCR and GET": await entriesOfHundred(["INCR", "n"], ["GET", "n"]),
+    "log entries of 100 scripts": await entriesOfHundred(["EVAL", SCRIPT, "1", "n"]),
+  };
 }
 
 /** New segments are preallocated with zeros, which do not count. */

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
+import { startFlotilla } from "../harness/nodes.ts";
+import type { Words } from "../harness/servers.ts";
 import { MIXED_LOADS, type MixedLoad, measureMixed } from "./mixed-pipelines.ts";
-import type { Words } from "./redis-load.ts";
-import { startFlotilla } from "./servers.ts";
 
 const servers = await startFlotilla(1);
 afterAll(() => servers[Symbol.asyncDispose]());

@@ -3,11 +3,14 @@
  * single command hide what it costs to keep different commands in order.
  */
 import { Redis } from "ioredis";
-import type { Words } from "./redis-load.ts";
-import type { Comparison, Sample } from "./report.ts";
-import { type Servers, startFlotilla, startRedis } from "./servers.ts";
-import { type Effort, startBaseline } from "./subjects.ts";
-import { compareInTurns } from "./turns.ts";
+import type { Effort, Row } from "../harness/harness.ts";
+import { type Sample, startMeter } from "../harness/meter.ts";
+import type { Servers, Words } from "../harness/servers.ts";
+import { sum } from "../harness/statistics.ts";
+import { concurrently, timeMs } from "../harness/timing.ts";
+import type { Measured } from "../harness/turns.ts";
+import { VALUE } from "../load/redis-rows.ts";
+import { onOneNode } from "./one-node.ts";
 
 export interface MixedLoad {
   /** The commands of one item. */
@@ -20,9 +23,6 @@ export interface MixedLoad {
 
 const ITEMS = 300;
 const CALLERS = 100;
-const TURN_SECONDS = 0.5;
-const WARM_UP_ROUNDS = 4;
-const VALUE = "x".repeat(100);
 const VALUE_1_KB = "x".repeat(1000);
 const VALUE_20_KB = "x".repeat(20_000);
 const CHANNEL = "events";
@@ -120,21 +120,11 @@ export const MIXED_LOADS: Readonly<Record<string, MixedLoad>> = {
 };
 
 /** One node, beside a redis-server that syncs every write. */
-export async function compareMixedPipelines(effort: Effort): Promise<Comparison[]> {
-  const rows = Object.entries(MIXED_LOADS).filter(([what]) => effort.rows.test(what));
-  if (rows.length === 0) return [];
-  await using ours = await startFlotilla(1);
-  await using baseline = await startBaseline(1, undefined, effort);
-  await using redis = await startRedis();
-  const comparisons: Comparison[] = [];
-  for (const [what, load] of rows) {
-    const measure = (servers: Servers): Promise<Sample> =>
-      measureMixed(servers, load, TURN_SECONDS * effort.scale);
-    comparisons.push(
-      ...(await compareInTurns<Servers>(what, { ours, baseline, redis }, measure, effort, WARM_UP_ROUNDS)),
-    );
-  }
-  return comparisons;
+export function compareMixedPipelines(effort: Effort): Promise<Measured[]> {
+  const rows = Object.entries(MIXED_LOADS).map(
+    ([what, load]): Row => ({ what, measure: (servers, seconds) => measureMixed(servers, load, seconds) }),
+  );
+  return onOneNode(rows, {}, effort);
 }
 
 /**
@@ -142,7 +132,7 @@ export async function compareMixedPipelines(effort: Effort): Promise<Comparison[
  * fails.
  */
 export async function measureMixed(
-  servers: Pick<Servers, "ports" | "cpuSeconds">,
+  servers: Servers,
   { item, prepare = () => [], hasCallers }: MixedLoad,
   seconds: number,
 ): Promise<Sample> {
@@ -153,21 +143,19 @@ export async function measureMixed(
   try {
     await subscriber.subscribe(CHANNEL);
     for (const script of Object.values(SCRIPTS)) await client.script("LOAD", script);
-    let [runs, totalMs, cpuSeconds] = [0, 0, 0];
+    const runs: Sample[] = [];
     const endMs = performance.now() + seconds * 1000;
     do {
       await sendPipeline(client, preparation);
-      const [cpuBefore, startMs] = [servers.cpuSeconds(), performance.now()];
-      await (hasCallers ? sendFromCallers : sendPipeline)(client, items);
-      totalMs += performance.now() - startMs;
-      cpuSeconds += servers.cpuSeconds() - cpuBefore;
-      runs++;
+      const sampleOf = startMeter(servers);
+      const runMs = await timeMs(() => (hasCallers ? sendFromCallers : sendPipeline)(client, items));
+      runs.push({ ...sampleOf(ITEMS), runMs });
     } while (performance.now() < endMs);
-    const operations = runs * ITEMS;
+    const mean = (field: keyof Sample): number => sum(runs.map((run) => run[field]!)) / runs.length;
     return {
-      opsPerSecond: (operations * 1000) / totalMs,
-      cpuMicros: (cpuSeconds * 1e6) / operations,
-      runMs: totalMs / runs,
+      opsPerSecond: (ITEMS * 1000) / mean("runMs"),
+      cpuMicros: mean("cpuMicros"),
+      runMs: mean("runMs"),
     };
   } finally {
     client.disconnect();
@@ -187,5 +175,5 @@ async function sendFromCallers(client: Redis, items: readonly (readonly Words[])
   const call = async (): Promise<void> => {
     while (next < items.length) for (const [name, ...args] of items[next++]!) await client.call(name, args);
   };
-  await Promise.all(Array.from({ length: CALLERS }, call));
+  await concurrently(CALLERS, call);
 }

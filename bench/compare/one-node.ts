@@ -12,7 +12,9 @@ const TURN_SECONDS = 0.6;
 const KVROCKS: Sides = {
   kvrocks: startKvrocks,
   // A worker thread waits for its write's sync, so the default of 8 lets at most 8 writes share one sync.
-  [`kvrocks, ${REDIS_CLIENTS} workers`]: () => startKvrocks({ workers: REDIS_CLIENTS }),
+  // Without the second setting, scripts run one at a time.
+  [`kvrocks, ${REDIS_CLIENTS} workers`]: () =>
+    startKvrocks({ workers: REDIS_CLIENTS, "lua-strict-key-accessing": "yes" }),
 };
 
 const named = (...names: readonly RedisCase["name"][]): RedisCase[] => names.map((name) => ({ name }));
@@ -38,7 +40,7 @@ const MODULES = named("JSON.SET", "JSON.NUMINCRBY", "JSON.GET", "BF.ADD").map((e
 }));
 
 export function besideRedis(effort: Effort): Promise<Measured[]> {
-  return measure(
+  return onOneNode(
     [...[...COMMON, ...MORE_STRINGS, ...MORE_COLLECTIONS].map(redisRow), BULLMQ_ROW],
     {},
     effort,
@@ -46,7 +48,7 @@ export function besideRedis(effort: Effort): Promise<Measured[]> {
 }
 
 export function besideKvrocks(effort: Effort): Promise<Measured[]> {
-  return measure(onKeys([1, MANY_KEYS], [...COMMON, { name: "HGETALL" }, ...MODULES]), KVROCKS, effort);
+  return onOneNode(onKeys([1, MANY_KEYS], [...COMMON, { name: "HGETALL" }, ...MODULES]), KVROCKS, effort);
 }
 
 /** The loads of both comparisons, each only once. */
@@ -57,10 +59,10 @@ export function besideRedisAndKvrocks(effort: Effort): Promise<Measured[]> {
     ...onKeys([MANY_KEYS], [...MORE_STRINGS, ...MODULES]),
     { ...BULLMQ_ROW, except: Object.keys(KVROCKS) },
   ];
-  return measure(rows, KVROCKS, effort);
+  return onOneNode(rows, KVROCKS, effort);
 }
 
-function measure(rows: readonly Row[], peers: Sides, effort: Effort): Promise<Measured[]> {
+export function onOneNode(rows: readonly Row[], peers: Sides, effort: Effort): Promise<Measured[]> {
   const sides = { ...flotillaSides(1, effort), redis: startRedis, ...peers };
   // The nodes of a cluster compete for the cores while they compile, so a single node is warm sooner.
   return runSuite({ sides, rows, turnSeconds: TURN_SECONDS }, { ...effort, warmup: effort.warmup / 2 });

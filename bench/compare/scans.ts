@@ -1,44 +1,48 @@
-/** Short ordered scans from random keys. The cluster must have the keys of `preloadKeys`. */
+/** Short ordered scans from random keys. No peer has them, so they are compared with the baseline. */
 import { join } from "node:path";
 import { seededRandom } from "../../src/lib/prng.ts";
-import { KEY_NAMES, loadCluster } from "./cluster-load.ts";
-import { startCpuMeter } from "./cpu-meter.ts";
-import type { Sample } from "./report.ts";
-import type { Servers } from "./servers.ts";
+import { ROOT } from "../../test/house/source-files.ts";
+import type { Row } from "../harness/harness.ts";
+import { closedLoop, type Sample } from "../harness/meter.ts";
+import type { Nodes } from "../harness/nodes.ts";
+import type { Servers } from "../harness/servers.ts";
+import type { Measured } from "../harness/turns.ts";
+import { KEY_NAMES, loadCluster, preloadKeys } from "../load/cluster-load.ts";
+import { redisRow } from "../load/redis-rows.ts";
+import { type ClusterEffort, onThreeNodes } from "./three-nodes.ts";
 
-export const SCAN_KEYS = 50;
+const SCAN_KEYS = 50;
 const CLIENTS = 4;
 const START_KEYS = KEY_NAMES.length - SCAN_KEYS;
 
-/** Scans with the client library of `checkout`. */
-export async function scanByLibrary(
-  servers: Servers,
-  seconds: number,
-  checkout = join(import.meta.dir, "../.."),
-): Promise<Sample> {
+export function compareScans(effort: ClusterEffort): Promise<Measured[]> {
+  // The scans come first: after the writes, the faster side would have more old versions to skip.
+  const rows: Row[] = [
+    { what: `scan of ${SCAN_KEYS} keys, library`, prepare: preloadKeys, measure: scanByLibrary },
+    { what: `scan of ${SCAN_KEYS} keys, merged by a node`, prepare: preloadKeys, measure: scanByNode },
+    redisRow({ name: "SET", pipeline: 16 }),
+  ];
+  return onThreeNodes(rows, {}, effort);
+}
+
+/** Scans with the client library of the nodes' version. */
+async function scanByLibrary(nodes: Nodes, seconds: number): Promise<Sample> {
   const library: typeof import("../../src/client/client.ts") = await import(
-    join(checkout, "src/client/client.ts")
+    join(nodes.options.checkout ?? ROOT, "src/client/client.ts")
   );
-  const client = await library.connect({ addresses: servers.ports.map((port) => `127.0.0.1:${port}`) });
+  const client = await library.connect({ addresses: nodes.addresses });
   const random = seededRandom(1);
-  const cpuPer = startCpuMeter(servers);
-  const startMs = performance.now();
-  const elapsedSeconds = (): number => (performance.now() - startMs) / 1000;
-  let scans = 0;
-  const loop = async (): Promise<void> => {
-    for (; elapsedSeconds() < seconds; scans++) {
-      const start = KEY_NAMES[random.below(START_KEYS)]!;
-      const { length } = await Array.fromAsync(client.scan({ start, limit: SCAN_KEYS }));
-      if (length !== SCAN_KEYS)
-        throw new Error(`a scan from ${start} returned ${length} keys, expected ${SCAN_KEYS}`);
-    }
-  };
-  await Promise.all(Array.from({ length: CLIENTS }, loop)).finally(() => client.close());
-  return { opsPerSecond: scans / elapsedSeconds(), ...cpuPer(scans) };
+  return await closedLoop(nodes, { clients: CLIENTS, seconds }, async () => {
+    const start = KEY_NAMES[random.below(START_KEYS)]!;
+    const { length } = await Array.fromAsync(client.scan({ start, limit: SCAN_KEYS }));
+    if (length !== SCAN_KEYS)
+      throw new Error(`a scan from ${start} returned ${length} keys, expected ${SCAN_KEYS}`);
+    return 1;
+  }).finally(() => client.close());
 }
 
 /** Sends each scan as one request, to the nodes in turn. */
-export function scanByNode(servers: Servers, seconds: number): Promise<Sample> {
+function scanByNode(servers: Servers, seconds: number): Promise<Sample> {
   const random = seededRandom(1);
   const workload = {
     kind: "scan" as const,
@@ -50,5 +54,5 @@ export function scanByNode(servers: Servers, seconds: number): Promise<Sample> {
     },
     settled(): void {},
   };
-  return loadCluster(servers, { protocol: "binary", workload, clients: CLIENTS, seconds });
+  return loadCluster(servers, { workload, clients: CLIENTS, seconds });
 }

@@ -28,7 +28,7 @@ async function bench(...args: string[]): Promise<Ended> {
   return { code, output, complaints };
 }
 
-describe("bun run bench:engine --json", () => {
+describe("bun run bench engine --json", () => {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-bench-test-"));
   let ended: Ended;
   let figures: Figure[];
@@ -90,13 +90,6 @@ test("a benchmark that reads can run alone, and several rounds give one result",
   );
   expect(code).toBe(0);
   expect(JSON.parse(output)).toMatchObject({ engine: "flotilla", op: "readrandom", num: 500, rounds: 2 });
-});
-
-test("without --json the output is a table with the ratio", async () => {
-  const { code, output } = await bench("--num", "500", "--ops", "fillbatch");
-  expect(code).toBe(0);
-  expect(output).toContain("ratio to classic-level");
-  expect(output).toMatch(/fillbatch +[\d.]+ +[\d.]+ +[\d.]+/);
 });
 
 test("invalid arguments are rejected", async () => {

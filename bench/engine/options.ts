@@ -1,50 +1,12 @@
-import { Command, InvalidArgumentError, Option } from "commander";
-import { whole } from "../whole-number.ts";
+import { InvalidArgumentError, Option } from "commander";
+import { workloadCommand } from "../harness/command-line.ts";
+import { whole } from "../harness/options.ts";
 import { BUN_ENGINES, type BunEngine, OPS, type Op } from "./benchmarks.ts";
-
-/** The checked arguments. */
-export interface BenchOptions {
-  readonly num: number;
-  readonly engines: readonly BunEngine[];
-  readonly rocksdb: boolean;
-  readonly ops: ReadonlySet<Op>;
-  readonly rounds: number;
-  readonly seed: number;
-  /** `undefined` selects a temporary directory. */
-  readonly directory: string | undefined;
-  /** `undefined` selects each engine's default. */
-  readonly memtableBytes: number | undefined;
-  /** The directory for CPU profiles of Flotilla's groups. */
-  readonly profileDirectory: string | undefined;
-  readonly json: boolean;
-}
 
 /** Keys store their number in 32 bits. */
 const NUM_MAX = 1_000_000_000;
 
-/**
- * Parses the arguments. Throws `CommanderError` after it has printed the problem or the help. The help has
- * exit code 0.
- */
-export function parseOptions(args: readonly string[]): BenchOptions {
-  const command = createCommand();
-  command.parse([...args], { from: "user" });
-  const raw = command.opts<RawOptions>();
-  return {
-    num: raw.num,
-    engines: enginesOf(raw.engine),
-    rocksdb: raw.rocksdb ?? false,
-    ops: new Set(raw.ops),
-    rounds: raw.rounds,
-    seed: raw.seed,
-    directory: raw.dir,
-    memtableBytes: raw.memtable,
-    profileDirectory: raw.profile,
-    json: raw.json ?? false,
-  };
-}
-
-interface RawOptions {
+interface Options {
   readonly num: number;
   readonly engine: BunEngine | "both" | "all";
   readonly ops: readonly Op[];
@@ -57,16 +19,13 @@ interface RawOptions {
   readonly json?: boolean;
 }
 
-function enginesOf(name: RawOptions["engine"]): readonly BunEngine[] {
+export function enginesOf(name: Options["engine"]): readonly BunEngine[] {
   if (name === "all") return BUN_ENGINES;
   return name === "both" ? ["flotilla", "classic-level"] : [name];
 }
 
-function createCommand(): Command {
-  return new Command("bench:engine")
-    .description("Run db_bench's benchmarks on the storage engine, LevelDB (classic-level) and LMDB.")
-    .exitOverride()
-    .allowExcessArguments(false)
+export function parseOptions(): Options {
+  return workloadCommand("engine")
     .option("--num <n>", "number of keys, of 16 bytes with values of 100 bytes", whole(1, NUM_MAX), 1_000_000)
     .addOption(
       new Option("--engine <name>", "which engines; both: without lmdb")
@@ -89,7 +48,9 @@ function createCommand(): Command {
       whole(65_536, 2 ** 30),
     )
     .option("--profile <path>", "directory for CPU profiles of Flotilla's processes")
-    .option("--json", "print a JSON object per benchmark instead of tables");
+    .option("--json", "print a JSON object per benchmark instead of tables")
+    .parse()
+    .opts<Options>();
 }
 
 function lines(text: string): Op[] {

@@ -1,10 +1,5 @@
-/**
- * Measurements besides elapsed time. Without /proc, the memory is what Bun reports, and the written bytes are
- * unknown.
- */
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
+import { directoryBytes, ownWrittenBytes } from "../harness/usage.ts";
 
 const PROBE_MS = 1;
 
@@ -70,48 +65,6 @@ export function processCpuMs(): number {
   return (user + system) / 1000;
 }
 
-/** Resets the peak that `peakMemoryBytes` reports. */
-export function resetPeakMemory(): void {
-  try {
-    writeFileSync("/proc/self/clear_refs", "5");
-  } catch {
-    // Without a reset, the peak is that of the whole process, which runs one group.
-  }
-}
-
-/** The highest memory of the process, in bytes. */
-export function peakMemoryBytes(): number {
-  return procNumber("/proc/self/status", /^VmHWM:\s+(\d+) kB/m, 1024) ?? process.memoryUsage.rss();
-}
-
-/** Bytes that the process has written to disk, or `undefined` if the system does not report it. */
-export function writtenBytes(): number | undefined {
-  return procNumber("/proc/self/io", /^wchar: (\d+)/m, 1);
-}
-
-function procNumber(path: string, pattern: RegExp, unit: number): number | undefined {
-  try {
-    const match = pattern.exec(readFileSync(path, "utf8"));
-    return match === null ? undefined : Number(match[1]) * unit;
-  } catch {
-    return undefined;
-  }
-}
-
-/** The size of all files in a directory and below. */
-export function directoryBytes(directory: string): number {
-  let bytes = 0;
-  for (const entry of readdirSync(directory, { withFileTypes: true, recursive: true })) {
-    if (!entry.isFile()) continue;
-    try {
-      bytes += statSync(join(entry.parentPath, entry.name)).size;
-    } catch {
-      // The running engine removed the file in the meantime.
-    }
-  }
-  return bytes;
-}
-
 /**
  * An engine counts as idle after this long without a write. A merge may compute for a while before it writes.
  */
@@ -129,7 +82,7 @@ export async function settle(directory: string): Promise<number> {
   for (;;) {
     const now = performance.now();
     const bytes = directoryBytes(directory);
-    const state = `${bytes} ${writtenBytes()}`;
+    const state = `${bytes} ${ownWrittenBytes()}`;
     if (state !== seen) {
       seen = state;
       changed = now;

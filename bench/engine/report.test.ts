@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
+import { median } from "../harness/statistics.ts";
 import type { Figure } from "./benchmarks.ts";
-import { median, medianFigure, ratio } from "./report.ts";
+import { medianFigure, ratio } from "./report.ts";
 import { figureOf } from "./rocksdb.ts";
 
 const figure = (engine: Figure["engine"], us_op: number): Figure => ({

@@ -1,4 +1,6 @@
-import { plainTable } from "../../src/cli/table.ts";
+import { tableOf } from "../harness/output.ts";
+import { median, medians } from "../harness/statistics.ts";
+import { MIB } from "../harness/usage.ts";
 import type { EngineName, Figure, Op } from "./benchmarks.ts";
 
 /**
@@ -6,21 +8,8 @@ import type { EngineName, Figure, Op } from "./benchmarks.ts";
  * time, so that the two agree.
  */
 export function medianFigure(rounds: readonly Figure[]): Figure {
-  const merged: Record<string, unknown> = { ...rounds[0]! };
-  for (const [name, value] of Object.entries(merged)) {
-    if (typeof value !== "number") continue;
-    const all = rounds.map((round) => (round as unknown as Record<string, number>)[name]!);
-    merged[name] = Math.round(median(all) * 1000) / 1000;
-  }
-  merged.ops_s = Math.round(1e6 / (merged.us_op as number));
-  return merged as unknown as Figure;
-}
-
-/** The middle value, or the mean of the two in the middle. */
-export function median(values: readonly number[]): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  const middle = sorted.length >> 1;
-  return sorted.length % 2 === 1 ? sorted[middle]! : (sorted[middle - 1]! + sorted[middle]!) / 2;
+  const merged = medians(rounds);
+  return { ...merged, ops_s: Math.round(1e6 / merged.us_op) };
 }
 
 /** The figures of a run, by benchmark and engine, one for each round. */
@@ -41,49 +30,24 @@ export function ratio(rounds: Rounds, op: Op, other: EngineName): number | undef
 export function textReport(rounds: Rounds): string {
   const engines = [...new Set([...rounds.values()].flatMap((line) => [...line.keys()]))];
   const others = engines.includes("flotilla") ? engines.filter((engine) => engine !== "flotilla") : [];
-  const speeds = table(
+  const speeds = tableOf(
     ["line", ...engines.map((engine) => `${engine}, us/op`), ...others.map((other) => `ratio to ${other}`)],
     [...rounds].map(([op, line]) => [
       op,
-      ...engines.map((engine) => told(line.get(engine), ({ us_op }) => us_op.toFixed(us_op < 10 ? 2 : 1))),
-      ...others.map((other) => ratio(rounds, op, other)?.toFixed(2) ?? "-"),
+      ...engines.map((engine) => (line.has(engine) ? medianFigure(line.get(engine)!).us_op : undefined)),
+      ...others.map((other) => ratio(rounds, op, other)),
     ]),
   );
-  const rest = table(
-    [
-      "line",
-      "engine",
-      "call",
-      "CPU us/op",
-      "of all threads",
-      "loop late, p99 ms",
-      "computing",
-      "max ms",
-      "write amp.",
-      "space amp.",
-      "went on, ms",
-      "memory peak, MiB",
-    ],
-    [...rounds].flatMap(([op, line]) =>
-      [...line]
-        .filter(hasMore)
-        .map(([engine, figures]) => [
-          op,
-          engine,
-          told(figures, ({ api }) => api),
-          told(figures, ({ thread_cpu_us_op }) => thread_cpu_us_op?.toFixed(2)),
-          told(figures, ({ process_cpu_us_op }) => process_cpu_us_op?.toFixed(2)),
-          told(figures, ({ loop_p99_ms }) => loop_p99_ms?.toFixed(2)),
-          told(figures, ({ loop_cpu_p99_ms }) => loop_cpu_p99_ms?.toFixed(2)),
-          told(figures, ({ loop_max_ms }) => loop_max_ms?.toFixed(1)),
-          told(figures, ({ write_amp }) => write_amp?.toFixed(2)),
-          told(figures, ({ space_amp }) => space_amp?.toFixed(2)),
-          told(figures, ({ settle_ms }) => settle_ms?.toFixed(0)),
-          told(figures, ({ rss_peak_bytes }) =>
-            rss_peak_bytes === undefined ? undefined : (rss_peak_bytes / 1024 / 1024).toFixed(0),
-          ),
-        ]),
-    ),
+  // RocksDB's program reports only its speed.
+  const figures = [...rounds.values()]
+    .flatMap((line) => [...line.values()].map(medianFigure))
+    .filter(({ engine }) => engine !== "rocksdb");
+  const rest = tableOf(
+    [...Object.keys(COLUMNS), "memory peak, MiB"],
+    figures.map((figure) => [
+      ...Object.values(COLUMNS).map((field) => figure[field]),
+      figure.rss_peak_bytes && figure.rss_peak_bytes / MIB,
+    ]),
   );
   return `${speeds}\nA ratio above 1 means that Flotilla is faster.\n\n${rest}\n${LEGEND}`;
 }
@@ -91,18 +55,16 @@ export function textReport(rounds: Rounds): string {
 const LEGEND = `CPU: of the calling thread, and of the whole process. Loop late: the delay of a timer of 1 ms, and the part that the thread was
 computing. Amp.: bytes written until idle, and bytes on disk then, per byte of user data. Went on: work after the benchmark.`;
 
-/** RocksDB's program reports only its speed. */
-function hasMore([engine]: readonly [EngineName, readonly Figure[]]): boolean {
-  return engine !== "rocksdb";
-}
-
-function told(figures: readonly Figure[] | undefined, pick: (figure: Figure) => string | undefined): string {
-  return (figures === undefined ? undefined : pick(medianFigure(figures))) ?? "-";
-}
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const numbers = head.flatMap((name, column) => (/^(line|engine|call)$/.test(name) ? [] : [column]));
-  const texts = plainTable(head, {}, { right: numbers });
-  for (const row of rows) texts.push([...row]);
-  return texts.toString();
-}
+const COLUMNS: Readonly<Record<string, keyof Figure>> = {
+  line: "op",
+  engine: "engine",
+  call: "api",
+  "CPU us/op": "thread_cpu_us_op",
+  "of all threads": "process_cpu_us_op",
+  "loop late, p99 ms": "loop_p99_ms",
+  computing: "loop_cpu_p99_ms",
+  "max ms": "loop_max_ms",
+  "write amp.": "write_amp",
+  "space amp.": "space_amp",
+  "went on, ms": "settle_ms",
+};

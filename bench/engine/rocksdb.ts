@@ -1,9 +1,6 @@
-/**
- * RocksDB's own db_bench, from Debian's rocksdb-tools: C++ without the cost of calls from JavaScript. Its
- * benchmarks run in one process, and read the store that `overwrite` has just left, not an idle one.
- */
-import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "../harness/cleanup.ts";
+import { runProgram } from "../harness/programs.ts";
 import type { Figure, Op } from "./benchmarks.ts";
 import { KEY_BYTES, VALUE_BYTES } from "./data.ts";
 import { SYNCED_BY_EACH_OF_64, SYNCED_BY_ONE } from "./run-benchmark.ts";
@@ -28,10 +25,6 @@ export interface RocksdbTask {
   readonly seed: number;
   readonly blockCacheBytes: number;
   readonly ops: ReadonlySet<Op>;
-}
-
-export function rocksdbIsThere(): boolean {
-  return Bun.which(PROGRAM) !== null;
 }
 
 /** Runs those of the benchmarks that db_bench has. Rejects if it fails. */
@@ -74,20 +67,9 @@ export async function runRocksdb(task: RocksdbTask): Promise<Figure[]> {
 }
 
 async function dbBench({ directory }: RocksdbTask, flags: readonly string[]): Promise<string> {
-  mkdirSync(directory, { recursive: true });
+  using store = temporaryDirectory(directory);
   const sizes = [`--key_size=${KEY_BYTES}`, `--value_size=${VALUE_BYTES}`, "--compression_type=none"];
-  const child = Bun.spawn([PROGRAM, ...flags, ...sizes, `--db=${join(directory, "db")}`], {
-    stdout: "pipe",
-    stderr: "pipe",
-  });
-  const [output, complaints, code] = await Promise.all([
-    new Response(child.stdout).text(),
-    new Response(child.stderr).text(),
-    child.exited,
-  ]);
-  rmSync(directory, { recursive: true, force: true });
-  if (code !== 0) throw new Error(`${PROGRAM} ended with ${code}: ${complaints.slice(-500)}`);
-  return output;
+  return (await runProgram([PROGRAM, ...flags, ...sizes, `--db=${join(store.path, "db")}`])).output;
 }
 
 /**

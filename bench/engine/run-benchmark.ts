@@ -1,20 +1,10 @@
 /** Runs one benchmark on an open engine: warm-up, measurement, and a check of the result. */
 
+import { directoryBytes, MIB, ownWrittenBytes, peakMibOf, resetOwnPeakMemory } from "../harness/usage.ts";
 import type { EngineName, Figure, Op } from "./benchmarks.ts";
 import { type Contender, type ContenderLoop, turn } from "./contender.ts";
 import { KEY_BYTES, KeySequence, type KeySet, newKey, seedOf, VALUE_BYTES, Values } from "./data.ts";
-import {
-  directoryBytes,
-  LoopProbe,
-  maxMs,
-  peakMemoryBytes,
-  percentileMs,
-  processCpuMs,
-  resetPeakMemory,
-  settle,
-  threadCpuMs,
-  writtenBytes,
-} from "./probes.ts";
+import { LoopProbe, maxMs, percentileMs, processCpuMs, settle, threadCpuMs } from "./probes.ts";
 
 /** What a benchmark runs on. */
 export interface Stage {
@@ -94,7 +84,7 @@ async function fill(
   const seed = seedOf(stage.seed, op);
   const values = new Values(seed);
   const probe = new LoopProbe();
-  const before = writtenBytes();
+  const before = ownWrittenBytes();
   const timed = await time(stage, op, loop, count, async () => {
     probe.start();
     await contender[loop](order(num, seed), values, count);
@@ -102,7 +92,7 @@ async function fill(
     return count;
   });
   const settleMs = await settle(directory);
-  const after = writtenBytes();
+  const after = ownWrittenBytes();
   keys.addAll(order(num, seed), count);
   const entryBytes = KEY_BYTES + VALUE_BYTES;
   return {
@@ -184,7 +174,7 @@ async function time(
   run: () => Promise<number>,
 ): Promise<Figure> {
   Bun.gc(true);
-  resetPeakMemory();
+  resetOwnPeakMemory();
   const threadBefore = threadCpuMs();
   const processBefore = processCpuMs();
   const began = performance.now();
@@ -203,7 +193,7 @@ async function time(
     api: stage.contender.api[loop],
     thread_cpu_us_op: thousandths((threadMs * 1000) / count),
     process_cpu_us_op: thousandths((processMs * 1000) / count),
-    rss_peak_bytes: peakMemoryBytes(),
+    rss_peak_bytes: peakMibOf(process) * MIB || process.memoryUsage.rss(),
     rss_bytes: process.memoryUsage.rss(),
   };
 }

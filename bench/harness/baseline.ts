@@ -28,6 +28,11 @@ export async function checkoutOf(baseline: string | undefined): Promise<string |
   );
 }
 
+/** The commit of this checkout, with a suffix if it has changes. Empty outside a clone. */
+export async function describeCommit(): Promise<string> {
+  return (await Bun.$`git describe --always --dirty`.cwd(ROOT).nothrow().text()).trim();
+}
+
 export function nodeFileIn(checkout: string): string | undefined {
   return RELEASES.map(({ nodeFile }) => join(checkout, nodeFile)).findLast(existsSync);
 }

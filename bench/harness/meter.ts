@@ -1,9 +1,10 @@
 /** The rate of a load, and the CPU time that it costs. */
 
+import { within } from "../../test/support/eventually.ts";
 import type { Servers } from "./servers.ts";
 import { sum } from "./statistics.ts";
 import { concurrently } from "./timing.ts";
-import { cpuMicrosOf, mainThreadMicrosOf } from "./usage.ts";
+import { cpuMicrosOf, mainThreadMicrosOf, peakMibOf } from "./usage.ts";
 
 /** One turn of one store. CPU times are in microseconds per operation. */
 export interface Sample {
@@ -16,6 +17,8 @@ export interface Sample {
   readonly mainThreadMicros?: number;
   /** This process, which runs the clients. */
   readonly clientCpuMicros?: number;
+  /** The peak of resident memory of the largest server so far. */
+  readonly peakMib?: number;
   /** The mean duration of one run, for a load that repeats a fixed amount of work. */
   readonly runMs?: number;
 }
@@ -28,6 +31,9 @@ export interface Loop {
   /** Whether the first client to stop ends the measurement, instead of the last one. */
   readonly ignoresStragglers?: boolean;
 }
+
+/** A server that has not replied this long after the end of a loop hangs. */
+const LATE_MS = 120_000;
 
 /** Returns a function that makes a sample of the operations since this call. */
 export function startMeter({ processes }: Servers): (operations: number) => Sample {
@@ -43,6 +49,7 @@ export function startMeter({ processes }: Servers): (operations: number) => Samp
       busiestCpuMicros: Math.max(...micros) / operations,
       mainThreadMicros: Math.max(...mainMicros) / operations,
       clientCpuMicros: (user + system) / operations,
+      peakMib: peakMibOf(...processes),
     };
   };
 }
@@ -57,12 +64,13 @@ export async function closedLoop(
   const endMs = performance.now() + seconds * 1000;
   let operations = 0;
   let sample: Sample | undefined;
-  await concurrently(clients, async (client) => {
+  const loops = concurrently(clients, async (client) => {
     do {
       const made = await request(client);
       operations += made;
     } while (performance.now() < endMs && operations < operationsMax);
     if (ignoresStragglers) sample ??= sampleOf(operations);
   });
+  await within("the replies to a load", loops, { deadlineMs: seconds * 1000 + LATE_MS });
   return sample ?? sampleOf(operations);
 }

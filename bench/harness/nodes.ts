@@ -1,11 +1,13 @@
 /** Flotilla's nodes as real processes, with default flags except for the given options. */
 
 import { join } from "node:path";
+import { THIS_PROGRAM } from "../../protocol/features.ts";
 import { type Client, type ClientOptions, connect } from "../../src/client/client.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { freePorts } from "../../test/support/free-port.ts";
 import { NodeProcess } from "../../test/support/node-process.ts";
 import { withMemory } from "../../test/support/programs.ts";
+import { TcpProxy } from "../../test/support/tcp-proxy.ts";
 import { nodeFileIn } from "./baseline.ts";
 import { temporaryDirectory } from "./cleanup.ts";
 import {
@@ -19,6 +21,8 @@ import {
 } from "./credentials.ts";
 import { flagsOf } from "./programs.ts";
 import { type Access, callRedis, type Servers } from "./servers.ts";
+import { sum } from "./statistics.ts";
+import { concurrently } from "./timing.ts";
 import { MIB } from "./usage.ts";
 
 export interface NodeOptions {
@@ -40,6 +44,8 @@ export interface NodeOptions {
   readonly machineMib?: number;
   /** A directory for the data, which the caller owns. Default: a temporary one. */
   readonly directory?: string;
+  /** Whether the nodes reach each other through proxies, for `trafficBytes`. */
+  readonly countsTraffic?: boolean;
   /** Further flags of each node. */
   readonly flags?: readonly string[];
   /** A command that replaces itself with that of the node. */
@@ -60,6 +66,7 @@ export class Nodes implements Servers {
   readonly directory: string;
   readonly access: Access;
   readonly options: NodeOptions;
+  readonly #proxies: TcpProxy[] = [];
   readonly #resources = new DisposableStack();
 
   constructor(options: NodeOptions) {
@@ -80,13 +87,23 @@ export class Nodes implements Servers {
     return this.processes.map(({ address }) => address);
   }
 
+  get trafficBytes(): number {
+    return sum(this.#proxies.map(({ bytes }) => bytes));
+  }
+
   async bootstrap(count: number): Promise<void> {
-    const { shards, groups, users } = this.options;
+    const { shards, groups, users, countsTraffic } = this.options;
     const ports = freePorts(count);
-    const peers = count === 1 ? undefined : ports.map((port, i) => `n${i + 1}=127.0.0.1:${port}`).join();
-    await Promise.all(ports.map((port) => this.#add(port, flagsOf({ peers, shards, groups }))));
+    if (countsTraffic) for (const port of ports) this.#proxies.push(await TcpProxy.listen(port));
+    await concurrently(count, (own) => {
+      const targets = ports.map((port, i) => (i === own ? port : (this.#proxies[i]?.port ?? port)));
+      const peers = count === 1 ? undefined : targets.map((port, i) => `n${i + 1}=127.0.0.1:${port}`).join();
+      return this.#add(ports[own]!, flagsOf({ peers, shards, groups }));
+    });
     if (users) await this.#createUsers();
     await this.leader();
+    // A new cluster starts at a low feature level, which lacks some commands and formats.
+    if (this.options.checkout === undefined) await this.#untilNewestLevel();
   }
 
   /** Starts one more node, which joins the cluster. */
@@ -119,6 +136,7 @@ export class Nodes implements Servers {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.processes.map((node) => node.kill()));
+    await Promise.all(this.#proxies.map((proxy) => proxy.close()));
     this.#resources.dispose();
   }
 
@@ -135,6 +153,13 @@ export class Nodes implements Servers {
     if (machineMib && !node.lines.join().includes(`memoryMiB=${machineMib} `))
       throw new Error(`${id} did not size itself for ${machineMib} MiB:\n${node.lines.join("\n")}`);
     return node;
+  }
+
+  async #untilNewestLevel(): Promise<void> {
+    using client = await this.connect();
+    await eventually("all nodes use the newest feature level", async () =>
+      (await client.status()).nodes.every(({ status }) => status?.featureLevel === THIS_PROGRAM.featureLevel),
+    );
   }
 
   async #createUsers(): Promise<void> {

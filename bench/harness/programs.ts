@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { eventually } from "../../test/support/eventually.ts";
 import { temporaryDirectory } from "./cleanup.ts";
 import type { ServerProcess, Servers } from "./servers.ts";
+import { secondsSince } from "./timing.ts";
 import { peakMibOf } from "./usage.ts";
 
 export type Settings = Readonly<Record<string, string | number | undefined>>;
@@ -46,7 +47,7 @@ export async function runProgram(command: readonly string[], input?: string): Pr
   const [code, output, errors] = await Promise.all([child.exited, child.stdout.text(), child.stderr.text()]);
   clearInterval(timer);
   if (code !== 0) throw new Error(`${command.join(" ")} ended with exit code ${code}: ${errors}`);
-  return { output, seconds: (performance.now() - startMs) / 1000, peakMib };
+  return { output, seconds: secondsSince(startMs), peakMib };
 }
 
 /** Starts a server for each port, in a temporary directory unless the caller supplies one. */

@@ -1,3 +1,7 @@
+export function secondsSince(startMs: number): number {
+  return (performance.now() - startMs) / 1000;
+}
+
 export async function timeMs(work: () => Promise<unknown>): Promise<number> {
   const startMs = performance.now();
   await work();

@@ -25,10 +25,14 @@ export async function takeTurns<Side, Figures>(
   const samples = Object.fromEntries(names.map((name): [string, Figures[]] => [name, []]));
   for (let round = -warmUpRounds; round < rounds; round++) {
     tell(`${what}: ${round < 0 ? "warming up" : `round ${round + 1} of ${rounds}`}`);
-    for (const name of round % 2 === 0 ? names : names.toReversed()) {
+    for (const name of orderOfTurns(names, round)) {
       const sample = await measure(sides[name]!, round);
       if (round >= 0) samples[name]!.push(sample);
     }
   }
   return { what, samples };
+}
+
+export function orderOfTurns<Side>(sides: readonly Side[], round: number): readonly Side[] {
+  return round % 2 === 0 ? sides : sides.toReversed();
 }

@@ -1,6 +1,7 @@
 /** What processes and the machine use, as Linux reports it. */
 
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { sum } from "./statistics.ts";
 import { timeMs } from "./timing.ts";
 
@@ -40,6 +41,31 @@ export function residentMibOf({ pid }: Process): number {
 /** The highest peak of resident memory among the processes. `NaN` if one has ended. */
 export function peakMibOf(...processes: readonly Process[]): number {
   return Math.max(...processes.map(({ pid }) => fieldOf(`${pid}/status`, "VmHWM"))) / 1024;
+}
+
+export function resetOwnPeakMemory(): void {
+  try {
+    writeFileSync("/proc/self/clear_refs", "5");
+  } catch {
+    // Without a reset, the peak is that of the whole process.
+  }
+}
+
+/**
+ * The bytes that this process has passed to write calls, or `undefined` if the system does not report them.
+ */
+export function ownWrittenBytes(): number | undefined {
+  const bytes = fieldOf("self/io", "wchar");
+  return Number.isNaN(bytes) ? undefined : bytes;
+}
+
+/** The length of all files below a directory, or the disk space that they occupy. */
+export function directoryBytes(directory: string, measure: "length" | "space" = "length"): number {
+  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  // A running store may remove a file in the meantime.
+  const entries = names.flatMap((name) => statSync(join(directory, name), { throwIfNoEntry: false }) ?? []);
+  const files = entries.filter((entry) => entry.isFile());
+  return sum(files.map(({ size, blocks }) => (measure === "length" ? size : blocks * SECTOR_BYTES)));
 }
 
 export function openFilesOf({ pid }: Process): number {

@@ -4,7 +4,7 @@
 import { cpus, release, totalmem, type } from "node:os";
 import manifest from "../../package.json";
 import { counted } from "../../src/lib/counted.ts";
-import { ROOT } from "../../test/house/source-files.ts";
+import { describeCommit } from "../harness/baseline.ts";
 import { runProgram } from "../harness/programs.ts";
 import { MIB } from "../harness/usage.ts";
 import { PARTS, type PartName, type RowSamples } from "./parts.ts";
@@ -32,7 +32,7 @@ export function mergeResults(earlier: readonly RowResult[], later: readonly RowR
 }
 
 export async function describeSetting(programs: readonly string[], baseline?: string): Promise<Setting> {
-  const commit = (await Bun.$`git describe --always --dirty`.cwd(ROOT).nothrow().text()).trim();
+  const commit = await describeCommit();
   const versions = [`Flotilla ${manifest.version} (${commit})`, `Bun ${Bun.version}`];
   for (const program of programs)
     versions.push(`${program} ${/\d+\.\d+\.\d+/.exec((await runProgram([program, "--version"])).output)}`);

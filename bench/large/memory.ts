@@ -1,33 +1,19 @@
 /** The CPU time of commands whose data is in memory, beside the baseline. */
-import { type BenchNode, formatNumber, startSmallNode } from "../collections/bench-node.ts";
-import { type Comparison, resultOf, type Sample, textTable } from "../compare/report.ts";
-import { measureRedis } from "../compare/subjects.ts";
-import { compareInTurns } from "../compare/turns.ts";
-import { peakMibOf, type Run } from "./store.ts";
+import { SMALL_MACHINE_MIB } from "../collections/bench-node.ts";
+import { comparisonTable } from "../harness/comparison.ts";
+import { type Effort, flotillaSides, runSuite } from "../harness/harness.ts";
+import { formatNumber } from "../harness/output.ts";
+import { redisRow } from "../load/redis-rows.ts";
 
-/**
- * The requests of a round for each second of `--seconds`. The SETs create the keys of the GETs, and `rate
- * limit` is a script.
- */
-const LOADS = [
-  ["SET", 20_000],
-  ["GET", 50_000],
-  ["HSET", 5000],
-  ["rate limit", 3000],
-] as const;
-const ROUNDS = 9;
-const WARM_UP_ROUNDS = 2;
-
-export async function compareInMemory(checkout: string, seconds: number, tell: Run["tell"]): Promise<string> {
-  await using ours = await startSmallNode();
-  await using baseline = await startSmallNode(checkout);
-  const comparisons: Comparison[] = [];
-  for (const [command, requests] of LOADS) {
-    const measure = ({ servers }: BenchNode): Promise<Sample> =>
-      measureRedis(servers, { command, clients: 50, pipeline: 16, requests: requests * seconds });
-    const turns = { rounds: ROUNDS, tell };
-    comparisons.push(...(await compareInTurns(command, { ours, baseline }, measure, turns, WARM_UP_ROUNDS)));
-  }
-  const [own, theirs] = [ours, baseline].map((node) => formatNumber(peakMibOf(node.process.pid)));
-  return `${textTable(comparisons.map(resultOf))}\nPeak resident memory: ${own} MiB, and ${theirs} MiB in the baseline.`;
+export async function compareInMemory(checkout: string, seconds: number): Promise<string> {
+  const effort: Effort = { rounds: 9, scale: seconds, warmup: seconds / 2, checkout };
+  const sides = flotillaSides(1, effort, { machineMib: SMALL_MACHINE_MIB });
+  const rows = (["SET", "GET", "HSET", "rate limit"] as const).map((name) =>
+    redisRow({ name, pipeline: 16 }),
+  );
+  const results = await runSuite({ sides, rows, turnSeconds: 0.2 }, effort);
+  const [own, theirs] = Object.values(results.at(-1)!.samples).map((all) =>
+    formatNumber(all.at(-1)!.peakMib!),
+  );
+  return `${comparisonTable(results)}\nPeak resident memory: ${own} MiB, and ${theirs} MiB in the baseline.`;
 }

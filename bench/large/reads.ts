@@ -2,126 +2,89 @@
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import { rateIn } from "../compare/redis-benchmark.ts";
-import { REDIS_CLIENTS } from "../compare/redis-load.ts";
-import { median } from "../engine/report.ts";
-import { type Figures, type Run, Store } from "./store.ts";
-import { hashesFor, keyAt, startFilled, valueAt } from "./writes.ts";
+import { tell } from "../harness/output.ts";
+import { redisClient, type Servers } from "../harness/servers.ts";
+import { untilCompacted } from "../harness/settling.ts";
+import { median, percentile } from "../harness/statistics.ts";
+import { latenciesUntil, timeMs } from "../harness/timing.ts";
+import { corePercentDuring } from "../harness/usage.ts";
+import { valueAt } from "../load/payloads.ts";
+import { ANY_KEY, loadRedis, numbered, type RawCommand, type RedisLoad } from "../load/redis-load.ts";
+import { type Figures, peakMemory, type Run } from "./store.ts";
+import { hashesFor, startFilled } from "./writes.ts";
 
-const FIRST_REQUESTS = 1000;
 const PROBE_PAUSE_MS = 5;
 const MGET_KEYS = 1000;
 const MGET_ROUNDS = 7;
 const AFTER_INFO_SECONDS = 3;
 
 export async function measureReads(run: Run): Promise<Figures> {
-  await using store = new Store(run, run.keep);
-  await startFilled(store, run);
+  await using store = await startFilled(run);
   await using dropper = new Worker(new URL("drop-tables.ts", import.meta.url), {
     workerData: store.directory,
   });
   await once(dropper, "message");
-  using client = store.connect();
+  using client = redisClient(store.ports[0]!);
+  const send = async (command: RedisLoad["command"], seconds: number): Promise<number> =>
+    (await loadRedis(store, { command, seconds, keys: run.keys })).opsPerSecond;
+  const warmUp = (command: RedisLoad["command"]): Promise<unknown> => send(command, run.seconds / 2);
 
-  /**
-   * Warms the store up, and returns a load that lasts about `run.seconds`. redis-benchmark has no limit of
-   * time.
-   */
-  const prepare = async (keys: number, ...words: string[]): Promise<() => Promise<number>> => {
-    run.tell(words[0]!);
-    const send = (requests: number): Promise<number> => sendRandom(store.ports[0]!, keys, words, requests);
-    const rate = await send((await send(FIRST_REQUESTS)) * (run.seconds / 2));
-    return () => send(rate * run.seconds);
-  };
-
-  const gets = await prepare(run.keys, "GET", "key:__rand_int__");
-  const cachedMs: number[] = [];
-  let isLoaded = true;
-  const probe = async (): Promise<void> => {
-    for (; isLoaded; await Bun.sleep(PROBE_PAUSE_MS))
-      cachedMs.push(await timeMs(() => client.getBuffer(keyAt("key", 0))));
-  };
-  const [getRate] = await Promise.all([gets().finally(() => (isLoaded = false)), probe()]);
-  cachedMs.sort((a, b) => a - b);
-
-  run.tell("MGET");
+  tell(`${run.subject}: reads`);
+  const get = ["GET", `key:${ANY_KEY}`];
+  await warmUp(get);
+  const gets = send(get, run.seconds);
+  const cachedMs = await latenciesUntil(gets, () => client.getBuffer(numbered("key:", 0)), PROBE_PAUSE_MS);
   const mgetMs: number[] = [];
   for (let round = 0; round < MGET_ROUNDS; round++) {
-    const keys = Array.from({ length: MGET_KEYS }, () => keyAt("key", randomInt(run.keys)));
+    const keys = Array.from({ length: MGET_KEYS }, () => numbered("key:", randomInt(run.keys)));
     mgetMs.push(await timeMs(() => client.send("MGET", keys)));
   }
 
   // The writes come last, because they start flushes and compactions.
-  const appendRate = await (await prepare(run.keys, "APPEND", "key:__rand_int__", "x"))();
+  tell(`${run.subject}: writes`);
+  const append = ["APPEND", `key:${ANY_KEY}`, "x"];
+  await warmUp(append);
+  const appendRate = await send(append, run.seconds);
   // Otherwise the HSETs would share the machine with the compactions of the APPENDs, of which a faster store
   // leaves more.
-  await store.settle();
-  run.tell("HSET");
-  await overwriteHashes(store, hashesFor(run.keys), run.seconds / 2);
-  const hsetRate = await overwriteHashes(store, hashesFor(run.keys), run.seconds);
+  await untilCompacted(store);
+  // A filter could rule out a new field without a read, so the existing field is replaced.
+  const anyHash = (): number => randomInt(hashesFor(run.keys));
+  const hset = (): RawCommand => ["HSET", numbered("hash:", anyHash()), "field", valueAt(anyHash())];
+  await warmUp(hset);
+  const hsetRate = await send(hset, run.seconds);
   return {
-    "random GETs a second": getRate,
+    "random GETs a second": await gets,
     "APPENDs a second": appendRate,
     "HSETs a second": hsetRate,
     "a cached key beside the GETs, median, ms": median(cachedMs),
-    "a cached key beside the GETs, p99, ms": cachedMs[Math.floor(cachedMs.length * 0.99)]!,
+    "a cached key beside the GETs, p99, ms": percentile(cachedMs, 99),
     [`MGET of ${MGET_KEYS} keys, median, ms`]: median(mgetMs),
-    ...store.peakMemory(),
+    ...peakMemory(store),
   };
 }
 
 export async function measureCounts(run: Run): Promise<Figures> {
-  await using store = new Store(run, run.keep);
-  await startFilled(store, run);
-  run.tell("counting");
-  const time = async (command: string): Promise<number> => {
-    using client = store.connect();
-    await client.connect();
-    return await timeMs(() => client.send(command, []));
-  };
-  const info = {
-    "first INFO, ms": await time("INFO"),
-    [`CPU in the ${AFTER_INFO_SECONDS} s after it, %`]: 100 * (await store.cpuShare(AFTER_INFO_SECONDS)),
-  };
-  // A scan that INFO has started must neither help nor delay DBSIZE.
-  await store.stop();
-  await startFilled(store, run);
+  const info = await measureInfo(run);
+  // The store starts again, so that a scan that INFO has started neither helps nor delays DBSIZE.
+  await using store = await startFilled(run);
   return {
     ...info,
-    "first DBSIZE, ms": await time("DBSIZE"),
-    "repeated DBSIZE, ms": await time("DBSIZE"),
-    ...store.peakMemory(),
+    "first DBSIZE, ms": await timeCommand(store, "DBSIZE"),
+    "repeated DBSIZE, ms": await timeCommand(store, "DBSIZE"),
+    ...peakMemory(store),
   };
 }
 
-/** Resolves to requests per second. Each `__rand_int__` in `words` becomes a number below `keys`. */
-async function sendRandom(port: number, keys: number, words: string[], requests: number): Promise<number> {
-  const flags = ["-p", port, "-c", REDIS_CLIENTS, "-r", keys, "-n", Math.ceil(requests), "--csv"];
-  const { stdout, stderr } = await Bun.$`redis-benchmark ${flags} ${words}`.quiet().nothrow();
-  const rate = rateIn(stdout.toString(), words.join(" "));
-  if (rate === undefined) throw new Error(`redis-benchmark failed: ${stderr}`);
-  return rate;
+async function measureInfo(run: Run): Promise<Figures> {
+  await using store = await startFilled(run);
+  const infoMs = await timeCommand(store, "INFO");
+  const percent = await corePercentDuring(store.processes, Bun.sleep(AFTER_INFO_SECONDS * 1000));
+  return { "first INFO, ms": infoMs, [`CPU in the ${AFTER_INFO_SECONDS} s after it, %`]: percent };
 }
 
-/**
- * Resolves to requests per second. A filter could rule out a new field without a read, so the existing field
- * is replaced. The one value of redis-benchmark would make kept data compressible, so the clients run in this
- * process.
- */
-async function overwriteHashes(store: Store, hashes: number, seconds: number): Promise<number> {
-  const startMs = performance.now();
-  let requests = 0;
-  const loop = async (): Promise<void> => {
-    using client = store.connect();
-    for (; performance.now() < startMs + seconds * 1000; requests++)
-      await client.hset(keyAt("hash", randomInt(hashes)), "field", valueAt(randomInt(hashes)));
-  };
-  await Promise.all(Array.from({ length: REDIS_CLIENTS }, loop));
-  return (requests * 1000) / (performance.now() - startMs);
-}
-
-async function timeMs(request: () => Promise<unknown>): Promise<number> {
-  const startMs = performance.now();
-  await request();
-  return performance.now() - startMs;
+async function timeCommand({ ports }: Servers, command: string): Promise<number> {
+  using client = redisClient(ports[0]!);
+  await client.connect();
+  return await timeMs(() => client.send(command, []));
 }

@@ -1,7 +1,7 @@
 /** Draws the latencies of `GET` and `SET` by percentile, as SVG with a logarithmic axis. */
 
 import { formatNumber } from "../harness/output.ts";
-import { COLORS, svgOf, text } from "../svg.ts";
+import { COLORS, svgOf, text } from "../harness/svg.ts";
 import { FIELDS, PERCENTILES, type Result } from "./report.ts";
 
 const PLOT = { top: 60, bottom: 320, width: 280 };

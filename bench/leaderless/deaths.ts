@@ -1,7 +1,12 @@
 /** How long clients wait when a node is killed: in a leaderless keyspace, and in one of the mode `raft`. */
+
 import type { Client } from "../../src/client/client.ts";
-import { withCluster } from "../../test/support/cluster.ts";
-import { median } from "../engine/report.ts";
+import { startFlotilla } from "../harness/nodes.ts";
+import { untilCaughtUp } from "../harness/settling.ts";
+import { spreadOf } from "../harness/statistics.ts";
+import { concurrently, latenciesUntil } from "../harness/timing.ts";
+import { takeTurns } from "../harness/turns.ts";
+import { createLeaderless } from "../load/leaderless-keyspace.ts";
 
 const WRITERS = 8;
 const KEYS = 1000;
@@ -10,82 +15,37 @@ const WINDOW_MS = 1_000;
 /** A node that has just started is slow. With another one dead, each write would wait for it. */
 const WARM_UP_MS = 2_000;
 
-export interface Gap {
-  readonly mode: "quorum" | "raft";
-  /**
-   * The longest time without an acknowledged write, in an undisturbed window and in the one after the kill.
-   */
-  readonly undisturbedMs: Spread;
-  readonly afterKillMs: Spread;
-}
-
-interface Spread {
-  readonly median: number;
-  readonly max: number;
-}
-
-/** Kills one node after the other, `kills` times for each mode, while clients write all the time. */
-export async function measureDeaths(kills: number): Promise<Gap[]> {
-  const gaps: Gap[] = [];
-  await withCluster({}, async (cluster) => {
-    const client = await cluster.connect();
-    await client.createKeyspace("leaderless", { mode: "quorum" });
-    for (const mode of ["raft", "quorum"] as const) {
-      const keys = mode === "raft" ? client : await client.keyspace("leaderless");
-      const undisturbed: number[] = [];
-      const afterKill: number[] = [];
-      const writers = new Writers(keys);
-      for (let kill = 0; kill < kills; kill++) {
-        await Bun.sleep(WARM_UP_MS);
-        undisturbed.push(await writers.longestGapMs());
-        // The worst case for Raft; in a leaderless keyspace all nodes are alike.
-        const victim = await cluster.busiestLeader();
-        void victim.kill("SIGKILL");
-        afterKill.push(await writers.longestGapMs());
-        await victim.start();
-        await cluster.untilCaughtUp(victim);
-      }
-      await writers.stop();
-      gaps.push({ mode, undisturbedMs: spreadOf(undisturbed), afterKillMs: spreadOf(afterKill) });
-    }
+/** Kills a node `kills` times for each mode, while clients write. */
+export async function measureDeaths(kills: number): Promise<object[]> {
+  await using nodes = await startFlotilla(3, { shards: 8 });
+  using client = await nodes.connect();
+  const modes = { raft: client, quorum: await createLeaderless(client) };
+  const { samples } = await takeTurns("deaths", modes, { rounds: kills }, async (keyspace) => {
+    await untilCaughtUp(client);
+    await longestGapMs(keyspace, Bun.sleep(WARM_UP_MS));
+    const undisturbed = await longestGapMs(keyspace, Bun.sleep(WINDOW_MS));
+    // The leader is the worst case for Raft. In a leaderless keyspace, all nodes are alike.
+    const victim = await nodes.leader();
+    const killed = Bun.sleep(WINDOW_MS / 10).then(() => victim.kill());
+    const afterKill = await longestGapMs(keyspace, Promise.all([killed, Bun.sleep(WINDOW_MS)]));
+    await victim.start();
+    return { undisturbed, afterKill };
   });
-  return gaps;
+  return Object.entries(samples).map(([mode, gaps]) => ({
+    mode,
+    undisturbedMs: spreadOf(gaps.map(({ undisturbed }) => undisturbed)),
+    afterKillMs: spreadOf(gaps.map(({ afterKill }) => afterKill)),
+  }));
 }
 
-class Writers {
-  readonly #loops: readonly Promise<void>[];
-  #isOver = false;
-  #acknowledgedMs = performance.now();
-  #longestMs = 0;
-
-  constructor(client: Client) {
-    this.#loops = Array.from({ length: WRITERS }, (_, number) => this.#loop(client, number));
-  }
-
-  /** The longest time without an acknowledged write in the next window. */
-  async longestGapMs(): Promise<number> {
-    this.#longestMs = 0;
-    this.#acknowledgedMs = performance.now();
-    await Bun.sleep(WINDOW_MS);
-    return Math.max(this.#longestMs, performance.now() - this.#acknowledgedMs);
-  }
-
-  async stop(): Promise<void> {
-    this.#isOver = true;
-    await Promise.all(this.#loops);
-  }
-
-  async #loop(client: Client, first: number): Promise<void> {
-    for (let number = first; !this.#isOver; number += WRITERS) {
-      await client.put(`key${number % KEYS}`, String(number));
-      const nowMs = performance.now();
-      this.#longestMs = Math.max(this.#longestMs, nowMs - this.#acknowledgedMs);
-      this.#acknowledgedMs = nowMs;
-    }
-  }
-}
-
-function spreadOf(values: readonly number[]): Spread {
-  const round = (ms: number) => Math.round(ms * 10) / 10;
-  return { median: round(median(values)), max: round(Math.max(...values)) };
+/** Writes until `end`, and returns the longest time without an acknowledged write. */
+async function longestGapMs(client: Client, end: Promise<unknown>): Promise<number> {
+  let [writes, longestMs, acknowledgedMs] = [0, 0, performance.now()];
+  const write = async (): Promise<void> => {
+    await client.put(`key${writes++ % KEYS}`, String(writes));
+    longestMs = Math.max(longestMs, performance.now() - acknowledgedMs);
+    acknowledgedMs = performance.now();
+  };
+  await concurrently(WRITERS, () => latenciesUntil(end, write));
+  return longestMs;
 }

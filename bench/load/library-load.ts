@@ -1,83 +1,54 @@
 /** Large data sets and a steady load on them, through the client library. */
+
+import { randomInt } from "node:crypto";
 import type { Client } from "../../src/client/client.ts";
-import { seededRandom } from "../../src/lib/prng.ts";
+import { percentile } from "../harness/statistics.ts";
+import { concurrently, latenciesUntil, secondsSince } from "../harness/timing.ts";
+import { MIB } from "../harness/usage.ts";
+import { PAYLOAD_BYTES, valueAt } from "./payloads.ts";
+import { numbered } from "./redis-load.ts";
 
-const VALUE_BYTES = 1000;
 const LOADERS = 128;
-const random = seededRandom(1);
-/** The source of incompressible values. */
-const NOISE = Uint8Array.from({ length: 64 * VALUE_BYTES }, () => random.below(256));
 
-interface LoadShape {
+export interface LibraryLoad {
   readonly keys: number;
   readonly clients: number;
   /** The fraction of requests that are gets. The others are puts. */
   readonly readShare: number;
 }
 
-/** A closed loop of clients on random keys. */
-export class LibraryLoad {
-  #latencies: number[] = [];
-  #errors = 0;
-  #isOver = false;
-  readonly #loops: readonly Promise<void>[];
+export type Latencies = Readonly<
+  Record<"seconds" | "p50Ms" | "p99Ms" | "maxMs" | "requests" | "errors", number>
+>;
 
-  constructor(client: Client, shape: LoadShape) {
-    this.#loops = Array.from({ length: shape.clients }, () => this.#loop(client, shape));
-  }
-
-  /** The figures of the requests that ended since the last call. */
-  take(): { p50Ms: number; p99Ms: number; maxMs: number; requests: number; errors: number } {
-    const sorted = Float64Array.from(this.#latencies).sort();
-    const at = (share: number) => round(sorted[Math.floor(share * (sorted.length - 1))] ?? Number.NaN);
-    const figures = { p50Ms: at(0.5), p99Ms: at(0.99), maxMs: at(1) };
-    const taken = { ...figures, requests: sorted.length, errors: this.#errors };
-    this.#latencies = [];
-    this.#errors = 0;
-    return taken;
-  }
-
-  async stop(): Promise<void> {
-    this.#isOver = true;
-    await Promise.all(this.#loops);
-  }
-
-  async #loop(client: Client, { keys, readShare }: LoadShape): Promise<void> {
-    while (!this.#isOver) {
-      const number = random.below(keys);
-      const sinceMs = performance.now();
-      try {
-        if (random.float() < readShare) await client.get(keyOf(number));
-        else await client.put(keyOf(number), someValue(number));
-        this.#latencies.push(performance.now() - sinceMs);
-      } catch {
-        this.#errors++;
-      }
-    }
-  }
-}
-
-/** Writes `mib` MiB of values, and returns the number of keys. */
-export async function fill(client: Client, mib: number): Promise<number> {
-  const keys = Math.ceil((mib * 1024 * 1024) / VALUE_BYTES);
-  let next = 0;
-  const loader = async (): Promise<void> => {
-    for (let number = next++; number < keys; number = next++)
-      await client.put(keyOf(number), someValue(number));
+/** Runs a closed loop of clients on random keys until `event` ends, and waits for the requests in flight. */
+export async function loadDuring(
+  client: Client,
+  { keys, clients, readShare }: LibraryLoad,
+  event: Promise<unknown>,
+): Promise<Latencies> {
+  const startMs = performance.now();
+  let errors = 0;
+  const request = (): Promise<unknown> => {
+    const index = randomInt(keys);
+    const key = numbered("key:", index);
+    return (Math.random() < readShare ? client.get(key) : client.put(key, valueAt(index))).catch(
+      () => errors++,
+    );
   };
-  await Promise.all(Array.from({ length: LOADERS }, loader));
-  return keys;
+  const all = (await concurrently(clients, () => latenciesUntil(event, request))).flat();
+  const latencies = { p50Ms: percentile(all, 50), p99Ms: percentile(all, 99), maxMs: percentile(all, 100) };
+  return { seconds: secondsSince(startMs), ...latencies, requests: all.length - errors, errors };
 }
 
-export function round(value: number): number {
-  return Math.round(value * 100) / 100;
-}
-
-function keyOf(number: number): string {
-  return `key:${String(number).padStart(9, "0")}`;
-}
-
-function someValue(number: number): Uint8Array {
-  const at = (number * 7919) % (NOISE.length - VALUE_BYTES);
-  return NOISE.subarray(at, at + VALUE_BYTES);
+/** Writes `mib` MiB of values. */
+export async function fillMib(client: Client, mib: number): Promise<{ keys: number; seconds: number }> {
+  const keys = Math.ceil((mib * MIB) / PAYLOAD_BYTES);
+  const startMs = performance.now();
+  let next = 0;
+  await concurrently(LOADERS, async () => {
+    for (let index = next++; index < keys; index = next++)
+      await client.put(numbered("key:", index), valueAt(index));
+  });
+  return { keys, seconds: secondsSince(startMs) };
 }

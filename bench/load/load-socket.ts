@@ -4,7 +4,6 @@ import type { Access } from "../harness/servers.ts";
 /** Gets each chunk of a reply, and returns whether the reply is complete. */
 export type ReplyReader = (chunk: Buffer) => boolean;
 
-const SILENCE_SECONDS_MAX = 120;
 const NOTHING = new Uint8Array(0);
 
 export class LoadSocket implements Disposable {
@@ -27,7 +26,6 @@ export class LoadSocket implements Disposable {
           if (self.#read(chunk)) self.#pending.resolve();
         },
         drain: () => self.#write(),
-        timeout: () => self.#fail(new Error(`port ${port} has not replied for ${SILENCE_SECONDS_MAX} s`)),
         error: (_, error) => self.#fail(error),
         close: () => self.#fail(new Error(`the connection to port ${port} has closed`)),
       },
@@ -42,7 +40,6 @@ export class LoadSocket implements Disposable {
     this.#pending = Promise.withResolvers();
     this.#read = read;
     this.#unsent = request;
-    this.socket.timeout(SILENCE_SECONDS_MAX);
     this.#write();
     return this.#pending.promise;
   }

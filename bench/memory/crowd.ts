@@ -5,6 +5,8 @@ import { RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { ASK_TOPOLOGY, type ClientRequest, NO_SESSION } from "../../protocol/messages.ts";
 import { encodePreamble } from "../../protocol/preamble.ts";
 import { concatBytes, fromUtf8, utf8 } from "../../src/lib/bytes.ts";
+import { LoadSocket, type ReplyReader } from "../load/load-socket.ts";
+import { pipelineOf } from "../load/redis-load.ts";
 
 export type Outcome = "answered" | "refused" | "closed";
 
@@ -54,9 +56,7 @@ export function command(...words: readonly (string | Uint8Array)[]): Uint8Array 
 }
 
 export function commandOf(words: readonly (string | Uint8Array)[]): Uint8Array {
-  const parts = words.map((word) => (typeof word === "string" ? utf8(word) : word));
-  const bulks = parts.flatMap((part) => [utf8(`$${part.length}\r\n`), part, utf8("\r\n")]);
-  return concatBytes([utf8(`*${parts.length}\r\n`), ...bulks]);
+  return pipelineOf([words]).bytes;
 }
 
 function frame(request: ClientRequest): Uint8Array {
@@ -65,73 +65,29 @@ function frame(request: ClientRequest): Uint8Array {
   return writer.copy();
 }
 
-export class CountingClient {
-  readonly #protocol: Protocol;
-  #socket!: Bun.Socket<undefined>;
-  #unsent: Uint8Array = new Uint8Array(0);
-  #receivedBytes = 0;
-  #wantedBytes = 0;
-  #isClosed = false;
-  #resolve: (outcome: Outcome) => void = () => {};
-
-  private constructor(protocol: Protocol) {
-    this.#protocol = protocol;
-  }
-
-  static async connect(port: number, protocol: Protocol): Promise<CountingClient> {
-    const client = new CountingClient(protocol);
-    client.#socket = await Bun.connect({
-      hostname: "127.0.0.1",
-      port,
-      socket: {
-        data: (_, bytes) => client.#received(bytes),
-        drain: () => client.#write(),
-        close: () => client.#closed(),
-      },
-    });
-    const { greeting } = protocol;
-    if (greeting !== undefined) await client.ask(greeting.bytes, greeting.replyBytes);
-    return client;
-  }
-
+export interface CountingClient extends Disposable {
+  readonly socket: Pick<Bun.Socket, "pause" | "resume">;
   /** Sends `bytes`, and resolves when `replyBytes` have arrived or an error begins the reply. */
-  ask(bytes: Uint8Array, replyBytes = 1): Promise<Outcome> {
-    if (this.#isClosed) return Promise.resolve("closed");
-    this.#receivedBytes = 0;
-    this.#wantedBytes = replyBytes;
-    this.#unsent = bytes;
-    return new Promise((resolve) => {
-      this.#resolve = resolve;
-      this.#write();
-    });
-  }
+  ask(bytes: Uint8Array, replyBytes?: number): Promise<Outcome>;
+}
 
-  pause(): void {
-    this.#socket.pause();
-  }
-
-  resume(): void {
-    this.#socket.resume();
-  }
-
-  close(): void {
-    this.#socket.terminate();
-    this.#closed();
-  }
-
-  #write(): void {
-    if (this.#unsent.length > 0)
-      this.#unsent = this.#unsent.subarray(Math.max(0, this.#socket.write(this.#unsent)));
-  }
-
-  #received(bytes: Uint8Array): void {
-    if (this.#receivedBytes === 0 && this.#protocol.isError(bytes)) this.#resolve("refused");
-    this.#receivedBytes += bytes.length;
-    if (this.#receivedBytes >= this.#wantedBytes) this.#resolve("answered");
-  }
-
-  #closed(): void {
-    this.#isClosed = true;
-    this.#resolve("closed");
-  }
+export async function connectCounting(
+  port: number,
+  { greeting, isError }: Protocol,
+): Promise<CountingClient> {
+  const connection = await LoadSocket.connect(port);
+  const ask = (bytes: Uint8Array, replyBytes = 1): Promise<Outcome> => {
+    let [receivedBytes, isRefused] = [0, false];
+    const read: ReplyReader = (chunk) => {
+      isRefused ||= receivedBytes === 0 && isError(chunk);
+      receivedBytes += chunk.length;
+      return isRefused || receivedBytes >= replyBytes;
+    };
+    return connection.ask(bytes, read).then(
+      () => (isRefused ? "refused" : "answered"),
+      () => "closed",
+    );
+  };
+  if (greeting !== undefined) await ask(greeting.bytes, greeting.replyBytes);
+  return { socket: connection.socket, ask, [Symbol.dispose]: () => connection[Symbol.dispose]() };
 }

@@ -1,6 +1,7 @@
 /** The ways in which clients can make a node use memory. */
 import type { Client } from "../../src/client/client.ts";
 import { concatBytes } from "../../src/lib/bytes.ts";
+import { createLeaderless, LEADERLESS } from "../load/leaderless-keyspace.ts";
 import {
   type CountingClient,
   command,
@@ -56,8 +57,8 @@ export const LOADS: Readonly<Record<string, Load>> = {
     protocols: REDIS,
     isNormal: true,
     run: async (crowd) => {
-      await crowd.admin.createKeyspace("leaderless", { mode: "quorum" });
-      for (const client of crowd.clients) await client.ask(command("SELECT", "leaderless"));
+      await createLeaderless(crowd.admin);
+      for (const client of crowd.clients) await client.ask(command("SELECT", LEADERLESS));
       return writeLarge(crowd);
     },
   },
@@ -148,10 +149,10 @@ async function late(
   bytes: Uint8Array,
   replyBytes: number,
 ): Promise<Outcome[]> {
-  for (const client of clients) client.pause();
+  for (const client of clients) client.socket.pause();
   const outcomes = clients.map((client) => client.ask(bytes, replyBytes));
   await Bun.sleep(STALL_MS);
-  for (const client of clients) client.resume();
+  for (const client of clients) client.socket.resume();
   return Promise.all(outcomes);
 }
 
@@ -169,7 +170,7 @@ function writeLarge({ clients, protocol }: Crowd): Promise<Outcome[]> {
 async function publish({ clients, other }: Crowd, count: number, bytes: number): Promise<Outcome[]> {
   for (const client of clients) {
     await client.ask(command("SUBSCRIBE", "news"));
-    client.pause();
+    client.socket.pause();
   }
   const message = command("PUBLISH", "news", LARGE_VALUE.subarray(0, bytes));
   const outcomes: Outcome[] = [];

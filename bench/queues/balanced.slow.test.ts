@@ -1,12 +1,12 @@
 /** The real Sidekiq, Celery and RQ behind a load balancer, with their default settings. */
 import { expect, test } from "bun:test";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../../test/support/eventually.ts";
 import { hasJobQueues } from "../../test/support/prerequisites.ts";
 import { sharedCluster } from "../../test/support/shared-cluster.ts";
 import { TcpProxy } from "../../test/support/tcp-proxy.ts";
+import { temporaryDirectory } from "../harness/cleanup.ts";
 import { Application } from "./application.ts";
 import { installPrograms, LIBRARIES } from "./libraries.ts";
 
@@ -21,9 +21,8 @@ const settingsFor = (url: string): Record<string, string> => ({
 });
 
 test.skipIf(!hasJobQueues).each([...LIBRARIES])("$name runs each job once", async (library) => {
-  const directory = mkdtempSync(join(tmpdir(), "flotilla-queues-"));
   await using stack = new AsyncDisposableStack();
-  stack.defer(() => rmSync(directory, { recursive: true }));
+  const directory = stack.use(temporaryDirectory()).path;
   const ports = cluster().nodes.map(({ port }) => port);
   const proxy = stack.adopt(await TcpProxy.listen(ports), (opened) => opened.close());
   installPrograms(directory, ports);

@@ -1,5 +1,5 @@
 import type { Random } from "../../src/lib/prng.ts";
-import type { ServerProcess } from "../compare/servers.ts";
+import type { ServerProcess } from "../harness/servers.ts";
 import type { Roles } from "./stores.ts";
 
 const OUTAGE_MS = 8000;

@@ -19,7 +19,7 @@ test.skipIf(!hasJobQueues)(
     await using store = await startFlotillaStore();
     const directory = mkdtempSync(join(tmpdir(), "flotilla-queues-"));
     const plan = { seed: testSeed("job queues"), jobs: JOBS, faults: FAULT_COUNT, lingerMs: 0 };
-    const results = await runQueues(store, { ...plan, directory, tell: () => {} });
+    const results = await runQueues(store, { ...plan, directory });
     expect(results, `the logs are in ${directory}`).toMatchObject(
       ["sidekiq", "celery", "rq"].map((library) => ({
         library,

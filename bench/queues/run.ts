@@ -1,11 +1,13 @@
 /** Runs all libraries at the same time on one store, and injects faults. */
 import { seededRandom } from "../../src/lib/prng.ts";
 import { eventually } from "../../test/support/eventually.ts";
+import { tell } from "../harness/output.ts";
+import { callRedis } from "../harness/servers.ts";
 import { Application } from "./application.ts";
 import { FAULTS } from "./faults.ts";
 import { installPrograms, LIBRARIES, type Library } from "./libraries.ts";
 import { missingJobs, type Outcome, outcomeOf } from "./outcome.ts";
-import { call, type Store } from "./stores.ts";
+import type { Store } from "./stores.ts";
 
 /** The jobs of one fault are requested at this interval, and the fault begins during their middle third. */
 const JOB_INTERVAL_MS = 18;
@@ -27,7 +29,6 @@ export interface Plan {
   readonly lingerMs: number;
   /** An empty directory for the programs, their events and their logs. */
   readonly directory: string;
-  readonly tell: (progress: string) => void;
 }
 
 export interface Result extends Outcome {
@@ -48,16 +49,16 @@ export async function runQueues(store: Store, plan: Plan): Promise<Result[]> {
   });
 
   await injectFaults(store, applications, plan);
-  plan.tell("waiting for the remaining jobs");
+  tell("waiting for the remaining jobs");
   // A worker that has not exited may still have stopped fetching.
   for (const application of applications) application.enqueue("idle");
   await Promise.all([drain(applications, 0), Bun.sleep(plan.lingerMs)]);
 
-  const { leaderPort } = await store.healthy();
+  const { leader } = await store.healthy();
   return await Promise.all(
     applications.map(async (application) => {
       const { library, exits } = application;
-      const contents = await contentsOf(library, leaderPort);
+      const contents = await contentsOf(library, leader.port);
       const outcome = outcomeOf(application.events(), contents);
       return { library: library.name, ...outcome, busyExits: exits.jobs, idleExits: exits.idle };
     }),
@@ -67,7 +68,7 @@ export async function runQueues(store: Store, plan: Plan): Promise<Result[]> {
 async function injectFaults(
   store: Store,
   applications: readonly Application[],
-  { seed, jobs, faults, tell }: Plan,
+  { seed, jobs, faults }: Plan,
 ): Promise<void> {
   const random = seededRandom(seed);
   for (let i = 0; i < faults; i++) {
@@ -111,8 +112,8 @@ async function contentsOf({ database, keys }: Library, port: number): Promise<Ma
   const contents = new Map<string, string>();
   for (const key of keys) {
     await eventually(`${key} is read`, async () => {
-      const read = READS[await call<string>(port, database, "TYPE", key)];
-      return contents.set(key, read ? String(await call(port, database, ...read(key))) : "");
+      const read = READS[await callRedis<string>(port, ["TYPE", key], { database })];
+      return contents.set(key, read ? String(await callRedis(port, read(key), { database })) : "");
     });
   }
   return contents;

@@ -1,11 +1,7 @@
-/** The two stores on which the job queues run. Each has three servers, and clients find one by Sentinel. */
-import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { RedisClient } from "bun";
-import { connect } from "../../src/client/client.ts";
 import { eventually } from "../../test/support/eventually.ts";
-import { freePorts } from "../../test/support/free-port.ts";
-import { type ServerProcess, type Servers, startFlotilla, startPrograms } from "../compare/servers.ts";
+import { type NodeOptions, type Nodes, startFlotilla } from "../harness/nodes.ts";
+import { startRedis } from "../harness/peers.ts";
+import { callRedis, type ServerProcess, type Servers } from "../harness/servers.ts";
 import { LIBRARIES } from "./libraries.ts";
 
 const SERVERS = 3;
@@ -21,57 +17,34 @@ export interface Store extends AsyncDisposable {
 }
 
 export interface Roles {
-  readonly leaderPort: number;
   readonly leader: ServerProcess;
   readonly followers: readonly ServerProcess[];
 }
 
 /** Three nodes with the settings of the manual. */
 export async function startFlotillaStore(): Promise<Store> {
-  const servers = await startFlotilla(SERVERS, { flags: ["--redis-outage", "reconnect"] });
-  try {
-    for (const { database } of LIBRARIES) await redeliver(servers, database);
-  } catch (error) {
-    await servers[Symbol.asyncDispose]();
-    throw error;
-  }
+  const databases = LIBRARIES.map(({ database }) => database);
+  const servers = await startRedelivering(SERVERS, databases, { flags: ["--redis-outage", "reconnect"] });
   return storeOf(servers, servers.ports, async () => true);
 }
 
-/** The same as `flotilla keyspace change <database> --redeliver`. */
-export async function redeliver({ ports }: Servers, database: number): Promise<void> {
-  const client = await connect({ addresses: ports.map((port) => `127.0.0.1:${port}`) });
-  // A new cluster needs a moment to reach the feature level of redelivery.
-  await eventually("redelivery is on", () =>
-    client.setRedelivery(String(database), true).then(() => true),
-  ).finally(() => client.close());
+/** Starts nodes, and does the same as `flotilla keyspace change <database> --redeliver`. */
+export async function startRedelivering(
+  count: number,
+  databases: readonly number[],
+  options?: NodeOptions,
+): Promise<Nodes> {
+  const nodes = await startFlotilla(count, options);
+  using client = await nodes.connect();
+  for (const database of databases) await client.setRedelivery(String(database), true);
+  return nodes;
 }
 
-/**
- * A master and two replicas that sync every write, and three sentinels that no fault affects. All have
- * configuration files, in which they keep their roles across restarts.
- */
+/** A master and two replicas that sync every write, and three sentinels that no fault affects. */
 export async function startRedisStore(): Promise<Store> {
-  const ports = freePorts(2 * SERVERS);
-  const master = `127.0.0.1 ${ports[0]}`;
-  const server = ['save ""', "appendonly yes", "appendfsync always", "repl-diskless-sync-delay 0"];
-  const sentinel = [
-    `sentinel monitor mymaster ${master} 2`,
-    "sentinel down-after-milliseconds mymaster 1000",
-    "sentinel failover-timeout mymaster 5000",
-  ];
-  const servers = await startPrograms(ports, (directory) =>
-    ports.map((port, i) => {
-      const home = join(directory, String(port));
-      const file = join(home, "redis.conf");
-      const role = i >= SERVERS ? sentinel : i === 0 ? server : [...server, `replicaof ${master}`];
-      mkdirSync(home);
-      writeFileSync(file, [`port ${port}`, "bind 127.0.0.1", `dir "${home}"`, ...role, ""].join("\n"));
-      return ["redis-server", file, ...(i >= SERVERS ? ["--sentinel"] : [])];
-    }),
-  );
-  return storeOf(servers, ports.slice(SERVERS), async (port, views) => {
-    const replication = await call<string>(port, 0, "INFO", "replication");
+  const servers = await startRedis({ replicas: SERVERS - 1, sentinels: SERVERS });
+  return storeOf(servers, servers.ports.slice(SERVERS), async (port, views) => {
+    const replication = await callRedis<string>(port, ["INFO", "replication"]);
     const counts = views.flatMap((view) => [view["num-slaves"], view["num-other-sentinels"]].map(Number));
     return [replication.match(/state=online/g)?.length, ...counts].every((count) => count === SERVERS - 1);
   });
@@ -84,33 +57,18 @@ function storeOf(
 ): Store {
   const roles = async (): Promise<Roles | undefined> => {
     const views = await Promise.all(
-      sentinelPorts.map((port) => call<SentinelView>(port, 0, "SENTINEL", "MASTER", "mymaster")),
+      sentinelPorts.map((port) => callRedis<SentinelView>(port, ["SENTINEL", "MASTER", "mymaster"])),
     );
     const leaderPort = Number(views[0]!.port);
     const agree = views.every((view) => Number(view.port) === leaderPort && view.flags === "master");
     if (!agree || !(await isComplete(leaderPort, views))) return undefined;
     const leader = servers.processes[servers.ports.indexOf(leaderPort)]!;
     const followers = servers.processes.slice(0, SERVERS).filter((server) => server !== leader);
-    return { leaderPort, leader, followers };
+    return { leader, followers };
   };
   return {
     sentinelPorts,
     healthy: () => eventually("the store is healthy", roles, { intervalMs: LOOK_EVERY_MS }),
     [Symbol.asyncDispose]: () => servers[Symbol.asyncDispose](),
   };
-}
-
-/** Sends one command on a new connection. */
-export async function call<Reply>(
-  port: number,
-  database: number,
-  command: string,
-  ...args: string[]
-): Promise<Reply> {
-  const client = new RedisClient(`redis://127.0.0.1:${port}/${database}`, { autoReconnect: false });
-  try {
-    return await client.send(command, args);
-  } finally {
-    client.close();
-  }
 }

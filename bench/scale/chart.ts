@@ -1,5 +1,5 @@
 /** Draws the throughput of each load over the number of nodes, as SVG. */
-import { COLORS, svgOf, text } from "../svg.ts";
+import { COLORS, svgOf, text } from "../harness/svg.ts";
 
 export interface Series {
   readonly name: string;

@@ -1,9 +1,8 @@
-/** Compares the model with real nodes, and with a case whose result is known. */
-import { plainTable } from "../../src/cli/table.ts";
+import { type Cell, tableOf } from "../harness/output.ts";
 import { type EventName, perEvent } from "./events.ts";
 import type { LoadName } from "./loads.ts";
 import { type ModelOptions, measureModel } from "./model.ts";
-import { RealNodes } from "./real-nodes.ts";
+import { startRealNodes } from "./real-nodes.ts";
 import { costOf, measure, rateOf, type Work, workPerRequest } from "./testbed.ts";
 
 const SIZES = [3, 9];
@@ -21,21 +20,15 @@ export interface Check {
 }
 
 export async function checkModel(options: Omit<ModelOptions, "nodes">): Promise<Check> {
-  const table = plainTable(["nodes", "per SET", "real", "model", "ratio"], {}, { right: [0, 2, 3, 4] });
+  const rows: Cell[][] = [];
   let isPassed = true;
   for (const nodes of SIZES) {
     const real = await measureReal(nodes, options.flags);
     const model = workPerRequest(
       await measureModel({ ...asSlowAs(real, options), nodes }, LOAD, CLIENTS_PER_NODE),
     );
-    const addRow = (name: string, measured: number, modeled: number): void =>
-      table.push([
-        String(nodes),
-        name,
-        measured.toPrecision(3),
-        modeled.toPrecision(3),
-        (modeled / measured).toFixed(2),
-      ]);
+    const addRow = (name: string, measured: number, modeled: number): number =>
+      rows.push([nodes, name, measured.toPrecision(3), modeled.toPrecision(3), modeled / measured]);
     for (const event of COMPARED) {
       addRow(event, real.events[event], model.events[event]);
       isPassed &&= Math.abs(model.events[event] / real.events[event] - 1) <= TOLERANCE;
@@ -45,15 +38,16 @@ export async function checkModel(options: Omit<ModelOptions, "nodes">): Promise<
   const one = await measureModel({ ...options, nodes: 3 }, LOAD, CLIENTS_PER_NODE);
   const three = await measureModel({ ...options, nodes: 3, clusters: 3 }, LOAD, CLIENTS_PER_NODE);
   const gain = rateOf(three) / rateOf(one);
+  const table = tableOf(["nodes", "per SET", "real", "model", "ratio"], rows);
   return {
     report: `${table}\n\nthree separate clusters serve ${gain.toFixed(2)} times the requests of one`,
     isPassed: isPassed && Math.abs(gain - 3) < 0.1,
   };
 }
 
-async function measureReal(nodes: number, flags: readonly string[] | undefined): Promise<Work> {
+async function measureReal(nodes: number, flags: readonly string[] = []): Promise<Work> {
   // One process runs all clients. It gets about the weight of all nodes together, or it would be the limit.
-  await using cluster = await RealNodes.start(nodes, flags, ["nice", "-n", String(nodes)]);
+  await using cluster = await startRealNodes(nodes, { flags, wrapper: ["nice", "-n", String(nodes)] });
   const run = {
     load: LOAD,
     clientsPerNode: CLIENTS_PER_NODE,

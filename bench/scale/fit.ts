@@ -1,5 +1,6 @@
+import { sum } from "../harness/statistics.ts";
 import { EVENT_NAMES, type PerEvent, perEvent } from "./events.ts";
-import { sum, type Work } from "./testbed.ts";
+import type { Work } from "./testbed.ts";
 
 const ROUNDS = 3_000;
 /**

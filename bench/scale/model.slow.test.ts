@@ -5,7 +5,7 @@ import { EVENT_NAMES, perEvent } from "./events.ts";
 import type { LoadName } from "./loads.ts";
 import { Model, type ModelOptions } from "./model.ts";
 import PRICES from "./prices.json";
-import { RealNodes } from "./real-nodes.ts";
+import { startRealNodes } from "./real-nodes.ts";
 import { measure, rateOf, workPerRequest } from "./testbed.ts";
 
 const seed = testSeed("scale");
@@ -37,7 +37,7 @@ test("nine nodes serve twice as many Sentinel clients as three, unless all are s
 });
 
 test("a real node counts its work", async () => {
-  await using node = await RealNodes.start(1);
+  await using node = await startRealNodes(1, {});
   await measure(node, { load: "spread-GET", clientsPerNode: 1, warmUpMs: 0, durationMs: 0 });
   const { events, cpuMicros } = (await node.work())[0]!;
   // The load first writes each of its keys.

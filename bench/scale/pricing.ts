@@ -1,12 +1,13 @@
 /** Measures the prices of the model on real nodes. */
 import { join } from "node:path";
 import { bunFileSystem } from "../../src/env/bun-fs.ts";
-import { median } from "../engine/report.ts";
+import { tell } from "../harness/output.ts";
+import { median } from "../harness/statistics.ts";
 import { perEvent } from "./events.ts";
 import { fitPrices } from "./fit.ts";
 import type { LoadName } from "./loads.ts";
 import type { Prices } from "./model.ts";
-import { RealNodes } from "./real-nodes.ts";
+import { startRealNodes } from "./real-nodes.ts";
 import { costOf, measure, type Work } from "./testbed.ts";
 
 export interface Pricing {
@@ -43,11 +44,11 @@ const COMPILING_MS = 4_000;
 const SYNCS = 1_000;
 const SYNC_BYTES = 4_096;
 
-export async function measurePrices(tell: (progress: string) => void): Promise<Pricing> {
+export async function measurePrices(): Promise<Pricing> {
   const samples: Work[] = [];
   const syncsMs: number[] = [];
   for (const { size, groups } of CLUSTERS) {
-    await using nodes = await RealNodes.start(size, ["--groups", String(groups)]);
+    await using nodes = await startRealNodes(size, { groups });
     syncsMs.push(...(await timeSyncs(join(nodes.directory, "syncs"))));
     for (const load of LOADS)
       await measure(nodes, { load, clientsPerNode: 16, warmUpMs: COMPILING_MS, durationMs: 0 });

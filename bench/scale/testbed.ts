@@ -1,5 +1,6 @@
 /** What real nodes and the model have in common, and one measurement on either. */
 import type { Address } from "../../src/lib/address.ts";
+import { sum } from "../harness/statistics.ts";
 import { EVENT_NAMES, type PerEvent, perEvent } from "./events.ts";
 import { type ClientEnv, Load, type LoadName } from "./loads.ts";
 
@@ -80,8 +81,4 @@ export function workPerRequest({ requests, nodes }: Measurement): Work {
 
 export function costOf(events: PerEvent, prices: PerEvent): number {
   return sum(EVENT_NAMES.map((event) => events[event] * prices[event]));
-}
-
-export function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0);
 }

@@ -5,9 +5,10 @@
  * The live data is bounded: cached values expire, jobs are popped at once, and scripts reuse their keys.
  */
 import { randomBytes, randomInt } from "node:crypto";
-import { RedisClient } from "bun";
+import type { RedisClient } from "bun";
 import type { Recorder } from "../../src/load/recorder.ts";
 import { eventually, within } from "../../test/support/eventually.ts";
+import { callRedis, redisClient } from "../harness/servers.ts";
 
 /** How many of 50 requests are of each kind. */
 const SHARES = { get: 26, set: 12, job: 4, script: 4, message: 3, connection: 1 } as const;
@@ -85,7 +86,7 @@ export class MixedLoad implements Disposable {
   }
 
   async #open(port: number): Promise<RedisClient> {
-    const client = this.#connections.adopt(clientOf(port), (each) => each.close());
+    const client = this.#connections.use(redisClient(port));
     await client.connect();
     return client;
   }
@@ -105,7 +106,7 @@ export class MixedLoad implements Disposable {
   }
 
   #send(kind: Kind, { port, clients }: ConnectedTarget, number: number): Promise<unknown> {
-    if (kind === "connection") return getOnNewConnection(port);
+    if (kind === "connection") return callRedis(port, ["GET", cacheKey()]);
     const client = clients.get(kind)!;
     switch (kind) {
       case "get":
@@ -145,20 +146,6 @@ export class MixedLoad implements Disposable {
         recorder.failed("pop", String(error), performance.now());
       }
     }
-  }
-}
-
-/** The client does not reconnect, so that a closed connection shows as failed requests. */
-function clientOf(port: number): RedisClient {
-  return new RedisClient(`redis://127.0.0.1:${port}`, { autoReconnect: false });
-}
-
-async function getOnNewConnection(port: number): Promise<void> {
-  const client = clientOf(port);
-  try {
-    await client.get(cacheKey());
-  } finally {
-    client.close();
   }
 }
 

@@ -1,4 +1,4 @@
-import { median } from "../engine/report.ts";
+import { median } from "../harness/statistics.ts";
 
 /** The figures of one node in one interval. */
 export interface Sample {

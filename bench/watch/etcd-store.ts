@@ -1,18 +1,13 @@
-/**
- * etcd's gRPC API. Requests go to the leader, as those of Flotilla's client do. The numbers are the fields of
- * etcd's `rpc.proto`.
- */
-import { eventually } from "../../test/support/eventually.ts";
-import type { Servers } from "../compare/servers.ts";
-import { GrpcConnection } from "./grpc-connection.ts";
-import { decodeFields, field } from "./protobuf.ts";
+import type { Servers } from "../harness/servers.ts";
+import { GrpcConnection } from "../load/grpc-connection.ts";
+import { decodeFields, field } from "../load/protobuf.ts";
 import { type Store, VALUE } from "./store.ts";
 
 const COMPARE_MOD_REVISION = 2;
 
 export async function connectEtcd(servers: Servers): Promise<Store> {
-  const port = await eventually("etcd has a leader", () => leaderOf(servers.ports));
-  const writer = new GrpcConnection(port);
+  const address = { host: "127.0.0.1", port: (await servers.leader()).port };
+  const writer = new GrpcConnection(address);
   const put = (key: Uint8Array): Uint8Array[] => [field(1, key), field(2, VALUE)];
   const hasRevision = (key: Uint8Array, revision: number): Uint8Array =>
     field(1, field(2, COMPARE_MOD_REVISION), field(3, key), field(6, revision));
@@ -36,7 +31,7 @@ export async function connectEtcd(servers: Servers): Promise<Store> {
       return decodeFields(await writer.call("KV/Txn", ...compare, ...success)).get(2) === 1n;
     },
     watch(key, onEvent) {
-      const reader = new GrpcConnection(port);
+      const reader = new GrpcConnection(address);
       return new Promise((resolve, reject) => {
         // The first response confirms the watch. Field 11 has the events.
         const onMessage = (message: Uint8Array): void =>
@@ -46,13 +41,4 @@ export async function connectEtcd(servers: Servers): Promise<Store> {
     },
     [Symbol.dispose]: () => writer[Symbol.dispose](),
   };
-}
-
-async function leaderOf(ports: readonly number[]): Promise<number | undefined> {
-  for (const port of ports) {
-    using connection = new GrpcConnection(port);
-    const status = decodeFields(await connection.call("Maintenance/Status"));
-    if (status.get(4) === decodeFields(status.get(1) as Uint8Array).get(2)) return port;
-  }
-  return undefined;
 }

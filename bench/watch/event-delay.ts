@@ -1,6 +1,7 @@
-import { plainTable } from "../../src/cli/table.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { within } from "../../test/support/eventually.ts";
+import { tableOf } from "../harness/output.ts";
+import { percentile } from "../harness/statistics.ts";
 import type { Store } from "./store.ts";
 
 const KEY = utf8("watched");
@@ -28,18 +29,10 @@ export async function eventDelays(store: Store, seconds: number): Promise<number
 }
 
 export function latencyTable(ours: readonly number[], etcds: readonly number[]): string {
-  const table = plainTable(
-    ["from a write to its event", "ours, ms", "etcd", "ours / etcd"],
-    {},
-    { right: [1, 2, 3] },
-  );
-  for (const percent of [50, 99]) {
+  const rows = [50, 99].map((percent) => {
     const [own, theirs] = [percentile(ours, percent), percentile(etcds, percent)];
-    table.push([`p${percent}`, ...[own, theirs, own / theirs].map((figure) => figure.toFixed(2))]);
-  }
-  return `${table.toString()}\n${ours.length} and ${etcds.length} writes.`;
-}
-
-function percentile(values: readonly number[], percent: number): number {
-  return values.toSorted((a, b) => a - b)[Math.ceil((values.length * percent) / 100) - 1]!;
+    return [`p${percent}`, own, theirs, own / theirs];
+  });
+  const head = ["from a write to its event", "ours, ms", "etcd", "ours / etcd"];
+  return `${tableOf(head, rows)}\n${ours.length} and ${etcds.length} writes.`;
 }

@@ -1,8 +1,6 @@
-import { connect } from "../../src/client/client.ts";
-import { loadCluster } from "../compare/cluster-load.ts";
-import type { Sample } from "../compare/report.ts";
-import type { Servers } from "../compare/servers.ts";
-import { addressesOf } from "./store.ts";
+import type { Sample } from "../harness/meter.ts";
+import type { Nodes } from "../harness/nodes.ts";
+import { loadCluster } from "../load/cluster-load.ts";
 
 const CONNECTIONS = 100;
 const WATCHERS_PER_CONNECTION = 100;
@@ -10,18 +8,18 @@ const WATCHERS_PER_CONNECTION = 100;
 const SETTLE_MS = 3000;
 
 /** Measures puts of 64 clients, optionally while watchers wait for prefixes that no put has. */
-export async function measurePuts(servers: Servers, withWatchers: boolean, seconds: number): Promise<Sample> {
+export async function measurePuts(servers: Nodes, withWatchers: boolean, seconds: number): Promise<Sample> {
   using clients = new DisposableStack();
   for (let connection = 0; withWatchers && connection < CONNECTIONS; connection++) {
-    const client = clients.use(await connect(addressesOf(servers)));
+    const client = clients.use(await servers.connect());
     const watchers = Array.from({ length: WATCHERS_PER_CONNECTION }, (_, n) =>
       client.watch({ prefix: `idle/${connection}/${n}/` }),
     );
     await Promise.all(watchers.map(({ ready }) => ready));
     for (const watcher of watchers) void expectNoEvent(watcher);
   }
-  await Bun.sleep(SETTLE_MS);
-  return await loadCluster(servers, { protocol: "binary", workload: "put", clients: 64, seconds });
+  await Bun.sleep(Math.min(SETTLE_MS, seconds * 1000));
+  return await loadCluster(servers, { workload: "put", clients: 64, seconds });
 }
 
 async function expectNoEvent(watcher: AsyncIterable<unknown>): Promise<void> {

@@ -1,5 +1,5 @@
-import { connect } from "../../src/client/client.ts";
-import type { Servers } from "../compare/servers.ts";
+import type { Nodes } from "../harness/nodes.ts";
+import type { Servers } from "../harness/servers.ts";
 
 /** The requests that are measured on Flotilla and on etcd. */
 export interface Store extends Disposable {
@@ -18,13 +18,8 @@ export interface Store extends Disposable {
 
 export const VALUE = crypto.getRandomValues(new Uint8Array(100));
 
-export function addressesOf({ ports }: Servers): string[] {
-  return ports.map((port) => `127.0.0.1:${port}`);
-}
-
-export async function connectFlotilla(servers: Servers): Promise<Store> {
-  const writer = await connect(addressesOf(servers));
-  const reader = await connect(addressesOf(servers));
+export async function connectFlotilla(servers: Nodes): Promise<Store> {
+  const [writer, reader] = [await servers.connect(), await servers.connect()];
   return {
     servers,
     put: (key) => writer.put(key, VALUE),

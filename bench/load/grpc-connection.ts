@@ -2,16 +2,18 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import { bunTransport } from "../../src/env/bun-transport.ts";
 import type { Connection, ConnectionHandler } from "../../src/env/env.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
+import type { Address } from "../../src/lib/address.ts";
 import {
   callHeaders,
   DATA,
   END_STREAM,
   type FrameListener,
   FrameParser,
+  GOAWAY,
   RST_STREAM,
   writeCall,
   writePreface,
-} from "../load/http2.ts";
+} from "./http2.ts";
 
 interface StreamListener {
   onMessage(message: Uint8Array): void;
@@ -22,8 +24,11 @@ const MESSAGE_PREFIX_BYTES = 5;
 /** A reply settles its promise before the stream ends. */
 const NO_REPLY = new Error("etcd ended a call without a reply");
 
-/** Calls the services of etcd on loopback. Each reply must be one DATA frame, which holds for short ones. */
+/** Calls the services of etcd. Each reply must be one DATA frame, which holds for short ones. */
 export class GrpcConnection implements ConnectionHandler, FrameListener, Disposable {
+  readonly ready = Promise.withResolvers<void>();
+  isClosed = false;
+  readonly #host: string;
   readonly #connection: Connection;
   readonly #clock = systemClock();
   readonly #writer = new ByteWriter();
@@ -34,9 +39,12 @@ export class GrpcConnection implements ConnectionHandler, FrameListener, Disposa
   #isOpen = false;
   #isFlushing = false;
 
-  constructor(port: number) {
+  constructor({ host, port }: Address, transport = bunTransport()) {
+    this.#host = host;
+    // A caller that does not wait for the connection learns of its failure from the calls.
+    this.ready.promise.catch(() => {});
     writePreface(this.#writer);
-    this.#connection = bunTransport().connect("127.0.0.1", port, this);
+    this.#connection = transport.connect(host, port, this);
   }
 
   call(method: string, ...fields: readonly Uint8Array[]): Promise<Uint8Array> {
@@ -47,7 +55,7 @@ export class GrpcConnection implements ConnectionHandler, FrameListener, Disposa
 
   stream(method: string, message: Uint8Array, listener: StreamListener): void {
     if (!this.#headers.has(method))
-      this.#headers.set(method, callHeaders(`/etcdserverpb.${method}`, "127.0.0.1"));
+      this.#headers.set(method, callHeaders(`/etcdserverpb.${method}`, this.#host));
     this.#streams.set(this.#nextStream, listener);
     writeCall(this.#writer, this.#nextStream, this.#headers.get(method)!, message);
     this.#nextStream += 2;
@@ -56,6 +64,7 @@ export class GrpcConnection implements ConnectionHandler, FrameListener, Disposa
 
   opened(): void {
     this.#isOpen = true;
+    this.ready.resolve();
     this.#flushSoon();
   }
 
@@ -65,6 +74,7 @@ export class GrpcConnection implements ConnectionHandler, FrameListener, Disposa
   }
 
   frame(type: number, flags: number, stream: number, payload: Uint8Array): void {
+    if (type === GOAWAY) this.#connection.destroy();
     const listener = this.#streams.get(stream);
     if (type === DATA) listener?.onMessage(payload.subarray(MESSAGE_PREFIX_BYTES));
     if (type !== RST_STREAM && (flags & END_STREAM) === 0) return;
@@ -72,9 +82,11 @@ export class GrpcConnection implements ConnectionHandler, FrameListener, Disposa
     listener?.onEnd(NO_REPLY);
   }
 
-  closed(): void {
+  closed(_connection: Connection, error = new Error("the connection to etcd has closed")): void {
     this.#isOpen = false;
-    for (const listener of this.#streams.values()) listener.onEnd(NO_REPLY);
+    this.isClosed = true;
+    this.ready.reject(error);
+    for (const listener of this.#streams.values()) listener.onEnd(error);
   }
 
   [Symbol.dispose](): void {
