@@ -15,6 +15,9 @@ retry() {
 
 # test/support/prerequisites.ts says which tests need each program.
 packages=(chromium curl iproute2 libfaketime prometheus python3-django-redis python3-redis redis-server ruby-sidekiq)
+# Only the nightly stage "components" runs the benchmarks. nightly sets the variable stages.
+runs_benchmarks() { [[ " ${stages[*]-} " == *" components "* ]]; }
+if runs_benchmarks; then packages+=(etcd-server zstd); fi
 install_debian() {
   # An attempt that timed out may have left packages unconfigured.
   dpkg --configure -a || true
@@ -54,6 +57,10 @@ retry install_conda "$cache/seaweedfs" weed seaweedfs=4.18
 # Celery and RQ have their own Python, so that the other tests keep the redis-py of Debian.
 retry install_conda "$cache/job-queues" celery python=3.13 celery=5.6 kombu=5.6 rq=2.4 redis-py=7.4
 export PATH=$redis/programs:$PATH:$cache/seaweedfs/bin:$cache/job-queues/bin
+if runs_benchmarks; then
+  retry install_conda "$cache/kvrocks" kvrocks kvrocks=2.14
+  PATH=$PATH:$cache/kvrocks/bin
+fi
 # Installs Bun and the dependencies.
 retry sh scripts/with-bun.sh --version
 

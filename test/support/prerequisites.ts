@@ -31,6 +31,10 @@ export function pythonWithDjango(): string | undefined {
 
 export const hasJobQueues = onPath("sidekiq", "celery", "rq", "setpriv");
 
+/** `missingPrerequisites` omits etcd, Kvrocks and zstd, because CI installs them for one stage only. */
+export const hasBenchPrograms =
+  hasRedis72 && hasJobQueues && CHROMIUM !== null && onPath("etcd", "kvrocks", "zstd", "redis-cli", "node");
+
 /** Whether the kernel reports the CPU time of each thread, as Linux does with `CONFIG_SCHED_INFO`. */
 export const hasSchedstat = probe(() => !readFileSync("/proc/self/schedstat", "utf8").startsWith("0 "));
 

@@ -1,0 +1,143 @@
+/** Runs every workload at a tiny size, through the real program. */
+import { describe, expect, test } from "bun:test";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { eventually } from "../test/support/eventually.ts";
+import { hasBenchPrograms } from "../test/support/prerequisites.ts";
+import { type TemporaryDirectory, temporaryDirectory } from "./harness/cleanup.ts";
+import { startEtcd } from "./harness/peers.ts";
+import { descendantsOf, residentMibOf } from "./harness/usage.ts";
+import { WORKLOADS } from "./workloads.ts";
+
+const SHORT = "--rounds 1 --scale 0.02 --warmup 0.05";
+
+/** The arguments of each workload, and patterns for its output, in which `#` is a number above zero. */
+const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]>> = {
+  headline: [
+    `${SHORT} --rows three.*(SET|put|kill)|on.1.key|JSON.SET|BF|limit|Bull|secured|kvrocks --kills 1 --latency-seconds 0.5 --latency-keys 100 --latency-rate 100`,
+    "TLS . `SET` . #/s . Redis . #/s . #",
+    "`LPOP` on one key( . #){5}",
+    "HTTP put, 64 connections( . #){3}",
+    "`kill -9` of the leader( . #){3}",
+    "Redis with two replicas( . #){8}",
+  ],
+  cpu: [
+    `${SHORT} --baseline 0.7.0 --cases both`,
+    "GET.*\n0.7.0, both # 1 .*\nours, both # #",
+    "SET.*\n0.7.0, both #",
+  ],
+  compare: [
+    `${SHORT} --kills 1 --rows transfers|MSET|absent|GET,.DEL|HTTP.*get`,
+    "transfers, 64 clients etcd #",
+    "absent key lmdb #",
+    "GET, DEL redis # #",
+    "get, 64 connections etcd #",
+    "coordinator SET # #",
+  ],
+  latency: ["--rounds 1 --seconds 1 --warmup 0 --keys 10 --rate 100 --subjects diskless", "disk 1( #){8}"],
+  backup: ["--mib 1", "restore( #){4}", "during a backup # ms"],
+  cache: ["--percent 0.2", "Flotilla # #\nRedis # #", "full and evicting #", "20 # #"],
+  client: ["--requests 100 --rounds 1", "flotilla # #\nioredis # #"],
+  collections: [
+    "--percent 1 --parts delay,queue,memory,uncached",
+    "XRANGE # # #",
+    "100,000 # #",
+    "everything # # #",
+    "ms: ours #",
+  ],
+  compaction: ["--flushes 100", "write #; space #"],
+  console: ["--keys 10 --shards 2 --visits 1 --settle-seconds 0.1", '"groups":2,.*"nodeViewMs":#'],
+  elastic: ["--mib 0.1 --shards 4 --seconds 0.1 --clients 1", '"movedReplicas":#', '"death".*"requests":#'],
+  engine: ["--num 500 --ops fillbatch", "ratio to classic-level\nfillbatch # # #"],
+  gossip: ["--seconds 2 --deaths 1 --sizes 3", "3( #){8}"],
+  groups: ["--mib 1 --rounds 1 --clients 1", '"joinerPeakMib":#', '"split","medianPauseMs":#'],
+  "idle-groups": ["--shards 2 --seconds 0.1 --settle-seconds 0.1", '"residentMib":#'],
+  "import-follow": ["--mib 0.1 --seconds 1 --rate 100", "longest lag, ms #", "peak memory, MiB #"],
+  large: ["--dir . --keys 1000 --seconds 0.1 --parts reads,join", "HSETs a second # #", "voters, s #"],
+  leaderless: [
+    "--rounds 1 --seconds 0.1 --kills 1 --mib 1",
+    "all raft: get #",
+    'KillMs":."median":#',
+    '"sentMib":#',
+  ],
+  load: ["--protocol etcd --seconds 0.5 --warmup 0 --clients 2", "# ops/s", " 0 errors"],
+  memory: ["--clients 2 --places single --rows large.reads", "large reads, HTTP single # 0 0 #"],
+  pipelines: ["--keys 1000", '"MSET","keysPerCommand":10,"oneGroupMs":#,"eightGroupsMs":#'],
+  placement: ["--nodes 4 --shards 16", "join # copies"],
+  queues: ["redis pops --faults 0 --rounds 1 --scale 0.02", "celery 3 0 0", "3 nodes: BRPOP.* without # #"],
+  scale: ["--nodes 3 --loads spread-SET --clients 1", "spread-SET 3 # 1 #"],
+  scrape: ["--shards 2 --seconds 1 --settle-seconds 0.1", '"series":#.*"scrapeMs":."median":#'],
+  security: ["--seconds 0.2 --rounds 1", '"handshakesPerSecond":#', '"get".*"ratio":#'],
+  soak: ["--minutes 0.07 --interval-seconds 1 --rate 50", "n3 requests: # succeeded, 0 failed"],
+  watch: ["--rounds 1 --scale 0.05", "256 clients etcd # #", "no watchers # #", "p99 # # #"],
+};
+
+describe.if(hasBenchPrograms)("with etcd, Kvrocks and the other programs of the benchmarks", () => {
+  test.each([...WORKLOADS])("$name prints its figures, and leaves no files", async ({ name }) => {
+    const [args, ...prints] = TINY[name]!;
+    using home = temporaryDirectory();
+    await using target = name === "load" ? await startEtcd() : undefined;
+    const address = target ? ` --addr 127.0.0.1:${target.ports[0]}` : "";
+    const { code, output, errors } = await run(`${name} ${args}${address}`, home);
+    // The figures of a soak of seconds need not level off.
+    expect(code, errors).toBe(output.includes("DID NOT LEVEL OFF") ? 1 : 0);
+    for (const text of prints) expect(output).toMatch(new RegExp(text.replaceAll("#", "[0.]*[1-9][\\d,.]*")));
+    expect(readdirSync(home.path)).toEqual([]);
+  });
+
+  test("SIGINT ends the servers, and removes their data", async () => {
+    using home = temporaryDirectory();
+    const child = start("watch", home);
+    const servers = await eventually("six servers run", () => {
+      const pids = descendantsOf(child.pid);
+      return pids.length === 6 && pids;
+    });
+    child.kill("SIGINT");
+    expect(await child.exited).toBe(130);
+    expect(servers.filter((pid) => residentMibOf({ pid }) > 0)).toEqual([]);
+    expect(readdirSync(home.path)).toEqual([]);
+  });
+});
+
+test.each([
+  ["--help", 0, "headline the published tables"],
+  ["cpu --help", 0, "--baseline <version>"],
+  ["block:.search", 0, "/iter"],
+  // As a filter, this also shows that no workload hides a microbenchmark.
+  [WORKLOADS.map(({ name }) => name).join("|"), 2, "is not a workload"],
+  ["cpu --rounds 0", 2, "Expected a whole number"],
+  ["cpu --baseline 0.0.0", 2, "the baseline 0.0.0 is neither"],
+  ["headline --parts single", 1, "needs redis-server and kvrocks on the PATH"],
+])("without other programs, bench %s exits with %d", async (args, expectedCode, text) => {
+  using home = temporaryDirectory();
+  const { code, output, errors } = await run(args, home, { PATH: home.path });
+  expect(output + errors).toContain(text);
+  expect(code).toBe(expectedCode);
+});
+
+test("latency reports its run with earlier ones of that load", async () => {
+  using home = temporaryDirectory();
+  const args =
+    "latency --subjects ours --rounds 1 --seconds 1 --warmup 0 --rate 100 --results runs --chart svg";
+  for (const [keys, runs] of [
+    [10, 1],
+    [20, 1],
+    [10, 2],
+  ])
+    expect((await run(`${args} --keys ${keys}`, home)).output).toContain(`Flotilla ${runs} `);
+  expect(readFileSync(join(home.path, "svg"), "utf8").match(/<polyline points="[\d, ]+"/g)).toHaveLength(2);
+});
+
+function start(args: string, { path }: TemporaryDirectory, env = {}): Bun.ReadableSubprocess {
+  const command = [process.execPath, join(import.meta.dir, "bench.ts"), ...args.split(" ")];
+  return Bun.spawn(command, { cwd: path, env: { ...process.env, TMPDIR: path, ...env }, stderr: "pipe" });
+}
+
+/** The output has single blanks between its columns. */
+async function run(
+  ...args: Parameters<typeof start>
+): Promise<{ code: number; output: string; errors: string }> {
+  const child = start(...args);
+  const [code, output, errors] = await Promise.all([child.exited, child.stdout.text(), child.stderr.text()]);
+  return { code, output: output.replaceAll(/ +/g, " "), errors };
+}
