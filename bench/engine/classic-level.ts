@@ -25,27 +25,18 @@
  * Used: 64 at a time, although a single caller would wait longer.
  */
 import { ClassicLevel } from "classic-level";
-import {
-  BATCH_ENTRIES,
-  type Contender,
-  type ContenderOptions,
-  READS_PER_TURN,
-  READS_PER_WRITE,
-  turn,
-  WRITES_BESIDE_READS,
-} from "./contender.ts";
-import { type KeySequence, newKey, type Values } from "./data.ts";
+import { BATCH_ENTRIES, type Contender, type ContenderOptions } from "./contender.ts";
+import { newKey } from "./data.ts";
+import { loopsOf } from "./single-calls.ts";
 
 const WRITES_IN_FLIGHT = 1000;
 const ITERATORS = 64;
 const ENTRIES_PER_CALL = 1000;
 const BYTES_PER_CALL = 1024 * 1024;
 
-type Level = ClassicLevel<Uint8Array, Uint8Array>;
-
 export async function openClassicLevel(directory: string, options: ContenderOptions): Promise<Contender> {
   const { blockCacheBytes, memtableBytes } = options;
-  const level: Level = new ClassicLevel<Uint8Array, Uint8Array>(directory, {
+  const level = new ClassicLevel<Uint8Array, Uint8Array>(directory, {
     keyEncoding: "view",
     valueEncoding: "view",
     compression: false,
@@ -53,140 +44,65 @@ export async function openClassicLevel(directory: string, options: ContenderOpti
     ...(memtableBytes === undefined ? {} : { writeBufferSize: memtableBytes }),
   });
   await level.open();
-  return new Classic(level);
-}
-
-class Classic implements Contender {
-  readonly api = {
-    put: `put, ${WRITES_IN_FLIGHT} in flight`,
-    putAwaited: "await put",
-    putBatches: `chained batch of ${BATCH_ENTRIES}`,
-    putSynced: "put",
-    get: "getSync",
-    scan: `nextv(${ENTRIES_PER_CALL})`,
-    seek: `seek, nextv(1), ${ITERATORS} iterators at a time`,
-    getWhileWriting: "getSync, put",
-  };
-  readonly #level: Level;
-
-  constructor(level: Level) {
-    this.#level = level;
-  }
-
-  async put(keys: KeySequence, values: Values, count: number): Promise<void> {
-    // The binding copies key and value before `put` returns.
-    const key = newKey();
-    let pending: Promise<void>[] = [];
-    for (let i = 0; i < count; i++) {
-      keys.nextInto(key);
-      pending.push(this.#level.put(key, values.next()));
-      if (pending.length < WRITES_IN_FLIGHT) continue;
-      await Promise.all(pending);
-      pending = [];
-    }
-    await Promise.all(pending);
-  }
-
-  async putAwaited(keys: KeySequence, values: Values, count: number): Promise<void> {
-    const key = newKey();
-    for (let i = 0; i < count; i++) {
-      keys.nextInto(key);
-      await this.#level.put(key, values.next());
-    }
-  }
-
-  async putBatches(keys: KeySequence, values: Values, count: number): Promise<void> {
-    const key = newKey();
-    let batch = this.#level.batch();
-    for (let i = 0; i < count; i++) {
-      keys.nextInto(key);
-      batch.put(key, values.next());
-      if (batch.length < BATCH_ENTRIES) continue;
-      await batch.write();
-      batch = this.#level.batch();
-    }
-    await batch.write();
-  }
-
-  async putSynced(keys: KeySequence, values: Values, count: number, writers: number): Promise<void> {
-    let left = count;
-    const writer = async (): Promise<void> => {
+  return {
+    api: {
+      put: `put, ${WRITES_IN_FLIGHT} in flight`,
+      putAwaited: "await put",
+      putBatches: `chained batch of ${BATCH_ENTRIES}`,
+      putSynced: "put",
+      get: "getSync",
+      scan: `nextv(${ENTRIES_PER_CALL})`,
+      seek: `seek, nextv(1), ${ITERATORS} iterators at a time`,
+      getWhileWriting: "getSync, put",
+    },
+    ...loopsOf({
+      writesInFlight: WRITES_IN_FLIGHT,
+      isOrdered: false,
+      put: (key, value) => level.put(key, value),
+      putSynced: (key, value) => level.put(key, value, SYNCED),
+      get: (key) => level.getSync(key),
+    }),
+    async putBatches(keys, values, count) {
       const key = newKey();
-      while (left-- > 0) {
+      let batch = level.batch();
+      for (let i = 0; i < count; i++) {
         keys.nextInto(key);
-        await this.#level.put(key, values.next(), SYNCED);
+        batch.put(key, values.next());
+        if (batch.length < BATCH_ENTRIES) continue;
+        await batch.write();
+        batch = level.batch();
       }
-    };
-    await Promise.all(Array.from({ length: writers }, writer));
-  }
-
-  async get(keys: KeySequence, key: Uint8Array, count: number): Promise<number> {
-    let found = 0;
-    for (let i = 0; i < count; i++) {
-      keys.nextInto(key);
-      if (this.#level.getSync(key) !== undefined) found++;
-    }
-    return found;
-  }
-
-  async scan(limit: number, reverse: boolean): Promise<number> {
-    const iterator = this.#level.iterator({ limit, reverse, highWaterMarkBytes: BYTES_PER_CALL });
-    let found = 0;
-    for (;;) {
-      const entries = await iterator.nextv(ENTRIES_PER_CALL);
-      if (entries.length === 0) break;
-      for (const [key, value] of entries) if (key.length > 0 && value.length > 0) found++;
-    }
-    await iterator.close();
-    return found;
-  }
-
-  async seek(keys: KeySequence, count: number): Promise<number> {
-    let left = count;
-    let found = 0;
-    const seeker = async (): Promise<void> => {
-      const target = newKey();
-      const iterator = this.#level.iterator();
-      while (left-- > 0) {
-        keys.nextInto(target);
-        iterator.seek(target);
-        for (const [key, value] of await iterator.nextv(1)) if (key.length > 0 && value.length > 0) found++;
+      await batch.write();
+    },
+    async scan(limit, reverse) {
+      const iterator = level.iterator({ limit, reverse, highWaterMarkBytes: BYTES_PER_CALL });
+      let found = 0;
+      for (;;) {
+        const entries = await iterator.nextv(ENTRIES_PER_CALL);
+        if (entries.length === 0) break;
+        for (const [key, value] of entries) if (key.length > 0 && value.length > 0) found++;
       }
       await iterator.close();
-    };
-    await Promise.all(Array.from({ length: ITERATORS }, seeker));
-    return found;
-  }
-
-  async getWhileWriting(
-    keys: KeySequence,
-    written: KeySequence,
-    values: Values,
-    count: number,
-  ): Promise<number> {
-    const key = newKey();
-    let found = 0;
-    let pending: Promise<void>[] = [];
-    for (let i = 0; i < count; i++) {
-      keys.nextInto(key);
-      if (this.#level.getSync(key) !== undefined) found++;
-      if (i % READS_PER_WRITE === 0) {
-        written.nextInto(key);
-        pending.push(this.#level.put(key, values.next()));
-        if (pending.length === WRITES_BESIDE_READS) {
-          await Promise.all(pending);
-          pending = [];
+      return found;
+    },
+    async seek(keys, count) {
+      let left = count;
+      let found = 0;
+      const seeker = async (): Promise<void> => {
+        const target = newKey();
+        const iterator = level.iterator();
+        while (left-- > 0) {
+          keys.nextInto(target);
+          iterator.seek(target);
+          for (const [key, value] of await iterator.nextv(1)) if (key.length > 0 && value.length > 0) found++;
         }
-      }
-      if (i % READS_PER_TURN === READS_PER_TURN - 1) await turn();
-    }
-    await Promise.all(pending);
-    return found;
-  }
-
-  close(): Promise<void> {
-    return this.#level.close();
-  }
+        await iterator.close();
+      };
+      await Promise.all(Array.from({ length: ITERATORS }, seeker));
+      return found;
+    },
+    close: () => level.close(),
+  };
 }
 
 const SYNCED = { sync: true };

@@ -28,29 +28,14 @@ export interface Contender {
   scan(limit: number, reverse: boolean): Promise<number>;
   /** Finds the first entry at or after each key, and reads it. */
   seek(keys: KeySequence, count: number): Promise<number>;
-  /**
-   * Like `get`, with an unsynced write for every `READS_PER_WRITE` reads. The reader awaits writes only after
-   * `WRITES_BESIDE_READS` of them.
-   */
+  /** Like `get`, with unsynced writes between the reads. */
   getWhileWriting(keys: KeySequence, written: KeySequence, values: Values, count: number): Promise<number>;
   close(): Promise<void>;
 }
 
-export type ContenderLoop =
-  | "put"
-  | "putAwaited"
-  | "putBatches"
-  | "putSynced"
-  | "get"
-  | "scan"
-  | "seek"
-  | "getWhileWriting";
+export type ContenderLoop = Exclude<keyof Contender, "api" | "close">;
 
 export const BATCH_ENTRIES = 1000;
-export const READS_PER_WRITE = 10;
-export const WRITES_BESIDE_READS = 1000;
-/** Reads in `getWhileWriting` between two turns of the event loop. Writes can finish only between turns. */
-export const READS_PER_TURN = 200;
 
 /** One turn of the event loop. */
 export function turn(): Promise<void> {

@@ -1,3 +1,4 @@
+/** Watches the event loop of this process, and the files of its engine. */
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import { directoryBytes, ownWrittenBytes } from "../harness/usage.ts";
 

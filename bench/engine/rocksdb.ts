@@ -1,3 +1,7 @@
+/**
+ * RocksDB's own db_bench, from Debian's rocksdb-tools: C++ without the cost of calls from JavaScript. Its
+ * benchmarks run in one process, and read the store that `overwrite` has just left, not an idle one.
+ */
 import { join } from "node:path";
 import { temporaryDirectory } from "../harness/cleanup.ts";
 import { runProgram } from "../harness/programs.ts";

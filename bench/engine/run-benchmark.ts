@@ -89,7 +89,6 @@ async function fill(
     probe.start();
     await contender[loop](order(num, seed), values, count);
     probe.stop();
-    return count;
   });
   const settleMs = await settle(directory);
   const after = ownWrittenBytes();
@@ -113,7 +112,6 @@ async function fillSync(stage: Stage, op: Op, count: number, writers: number): P
   const values = new Values(stage.seed);
   return await time(stage, op, "putSynced", count, async () => {
     await stage.contender.putSynced(keys, values, count, writers);
-    return count;
   });
 }
 
@@ -124,7 +122,6 @@ async function readRandom(stage: Stage, op: Op, key: Uint8Array, expected: numbe
   const keys = sequence(stage, op);
   return await time(stage, op, "get", num, async () => {
     check(op, await inSteps(num, (count) => contender.get(keys, key, count)), expected);
-    return num;
   });
 }
 
@@ -132,9 +129,7 @@ async function readInOrder(stage: Stage, op: Op, reverse: boolean): Promise<Figu
   const { contender, keys, num } = stage;
   await warmUp(num, () => contender.scan(num, reverse));
   return await time(stage, op, "scan", keys.size, async () => {
-    const found = await contender.scan(num, reverse);
-    check(op, found, keys.size);
-    return found;
+    check(op, await contender.scan(num, reverse), keys.size);
   });
 }
 
@@ -146,7 +141,6 @@ async function seekRandom(stage: Stage, op: Op): Promise<Figure> {
   const targets = sequence(stage, op);
   return await time(stage, op, "seek", num, async () => {
     check(op, await inSteps(num, (count) => contender.seek(targets, count)), expected);
-    return num;
   });
 }
 
@@ -162,7 +156,6 @@ async function readWhileWriting(stage: Stage, op: Op): Promise<Figure> {
     // The reads may also find entries of the concurrent writes.
     if (found < expected)
       throw new Error(`${op}: ${found} entries were found, expected at least ${expected}`);
-    return num;
   });
 }
 
@@ -170,19 +163,18 @@ async function time(
   stage: Stage,
   op: Op,
   loop: ContenderLoop,
-  planned: number,
-  run: () => Promise<number>,
+  count: number,
+  run: () => Promise<void>,
 ): Promise<Figure> {
   Bun.gc(true);
   resetOwnPeakMemory();
   const threadBefore = threadCpuMs();
   const processBefore = processCpuMs();
   const began = performance.now();
-  const count = await run();
+  await run();
   const ms = performance.now() - began;
   const threadMs = threadCpuMs() - threadBefore;
   const processMs = processCpuMs() - processBefore;
-  check(op, count, planned);
   return {
     engine: stage.engine,
     op,

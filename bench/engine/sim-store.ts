@@ -181,25 +181,17 @@ export class SimStore {
     let kind = TOMBSTONE;
     for (let level = 0; level < LEVELS && found < 0; level++) {
       const tables = this.#levels[level]!;
-      if (level === 0) {
-        for (const table of tables) {
-          if (table.keys[0]! > key || table.keys[table.keys.length - 1]! < key) continue;
-          probes++;
-          const at = indexOf(table.keys, key);
-          if (at < 0) continue;
-          found = table.sequences[at]!;
-          kind = table.kinds[at]!;
-          break;
-        }
-        continue;
+      const place = level === 0 ? 0 : this.#place(tables, key);
+      // Only the tables of level 0 overlap.
+      for (const table of level === 0 ? tables : tables.slice(place, place + 1)) {
+        if (table.keys[0]! > key || table.keys[table.keys.length - 1]! < key) continue;
+        probes++;
+        const at = indexOf(table.keys, key);
+        if (at < 0) continue;
+        found = table.sequences[at]!;
+        kind = table.kinds[at]!;
+        break;
       }
-      const table = tables[this.#place(tables, key)];
-      if (table === undefined || table.keys[0]! > key) continue;
-      probes++;
-      const at = indexOf(table.keys, key);
-      if (at < 0) continue;
-      found = table.sequences[at]!;
-      kind = table.kinds[at]!;
     }
     const expected = this.#lastKind[key]!;
     const right = this.#isGone(expected)
