@@ -1,3 +1,10 @@
+/**
+ * `bun run bench cache [parts]` measures a keyspace with a size limit on one node:
+ *
+ * - hits: the hit ratio of a Zipf workload, beside Redis with `allkeys-lru` that holds as many keys.
+ * - writes: SETs of new keys in a full evicting keyspace, in turns with one that has no limit.
+ * - disk: the disk space while twenty times a limit of 500 MiB is written.
+ */
 import type { RedisClient } from "bun";
 import { Argument } from "commander";
 import { seededRandom } from "../src/lib/prng.ts";

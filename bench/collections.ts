@@ -1,3 +1,15 @@
+/**
+ * `bun run bench collections` measures large collections on one node, and prints a table for each part:
+ *
+ * - cost: commands on a million elements beside the same commands on a thousand.
+ * - delay: the longest wait of one client while another reads a million elements.
+ * - fields: commands on a million hash fields with deadlines, and the longest wait of a client while they
+ *   expire.
+ * - queue: the rate and the disk space of a list through which ten million jobs pass.
+ * - memory: the peak resident memory of a node that is sized for 512 MiB and serves 2 GiB.
+ * - uncached: HSET and ZADD on collections ten times as large as such a node's cache, and its restart after
+ *   `kill -9`.
+ */
 import type { Part } from "./collections/bench-node.ts";
 import { measureCosts } from "./collections/cost.ts";
 import { measureDelays } from "./collections/delay.ts";

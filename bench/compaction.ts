@@ -1,3 +1,8 @@
+/**
+ * `bun run bench compaction` simulates the compaction policy without a disk (`engine/sim-store.ts`). It
+ * reports the write, space and read amplification of several workloads, by default over a million flushes in
+ * all.
+ */
 import { seededRandom } from "../src/lib/prng.ts";
 import { SIM_DEFAULTS, type SimResult, simulate, WORKLOADS, type Workload } from "./engine/sim-workloads.ts";
 import { workloadCommand } from "./harness/command-line.ts";

@@ -1,3 +1,7 @@
+/**
+ * `bun run bench console` measures the web console in Chromium, on a small cluster and on large ones. Each
+ * time is the median of several visits, from the navigation or click until the content is on the page.
+ */
 import { chromium, type Locator } from "playwright-core";
 import { CHROMIUM } from "../test/support/browser.ts";
 import { workloadCommand } from "./harness/command-line.ts";

@@ -1,3 +1,18 @@
+/**
+ * `bun run bench elastic` measures what it costs a cluster to grow and to lose a node under load. It starts
+ * real processes on this machine and prints a line of JSON for each phase:
+ *
+ * - `load`: two nodes get the data.
+ * - `before`: only clients are active.
+ * - `third`: an empty third node joins and gets a replica of every shard.
+ * - `fourth`: a fourth node joins and gets its share.
+ * - `after`: only clients are active again.
+ * - `death`: a node is killed, and its shards are replicated again.
+ *
+ * Latencies come from a closed loop of clients, with half puts and half gets of existing keys. All nodes and
+ * clients share the machine, so the latencies show how much each phase slows requests down, not how fast the
+ * cluster can be.
+ */
 import { workloadCommand } from "./harness/command-line.ts";
 import { startFlotilla } from "./harness/nodes.ts";
 import { positive, whole } from "./harness/options.ts";

@@ -1,3 +1,7 @@
+/**
+ * `bun run bench import-follow` measures `import --follow` with a real redis-server on loopback: the load of
+ * the snapshot, the lag under writes, the cut-over, and the peak memory. Linux only.
+ */
 import { CLI } from "../test/support/cli.ts";
 import { CommandProcess } from "../test/support/command-process.ts";
 import { eventually } from "../test/support/eventually.ts";

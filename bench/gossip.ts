@@ -1,3 +1,8 @@
+/**
+ * `bun run bench gossip` simulates gossip in clusters of several sizes with the default timings, and reports
+ * its traffic and speed. All figures are of virtual time and come from a seed, so they are the same on every
+ * machine.
+ */
 import { shardId, term } from "../protocol/ids.ts";
 import { DEFAULT_GOSSIP } from "../src/gossip/options.ts";
 import { detectsCrash, spreadsFact } from "../test/support/gossip/scenarios.ts";

@@ -1,3 +1,16 @@
+/**
+ * `bun run bench groups` measures one large Raft group under a closed loop of puts, with default flags. For
+ * each amount of data it prints one line of JSON per phase:
+ *
+ * - `fill`: two nodes get the data.
+ * - `join`: a third node joins. The phase ends when it is a voter.
+ * - `failover`: the leader is killed with SIGKILL.
+ * - `steady`: only the clients are active.
+ * - `split`: the group of shard 0 is halved, so the first round splits all of the data.
+ *
+ * A pause is the longest latency of a put in one round. The keys are random, so a pause of any shard soon
+ * blocks a client.
+ */
 import type { Client } from "../src/client/client.ts";
 import { DEFAULT_SHARDS } from "../src/settings/cluster-settings.ts";
 import { workloadCommand } from "./harness/command-line.ts";

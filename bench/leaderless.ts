@@ -1,3 +1,13 @@
+/**
+ * `bun run bench leaderless` measures leaderless keyspaces on real nodes on this machine:
+ *
+ * - requests: puts and gets, beside those of a keyspace of the mode `raft` on the same nodes.
+ * - deaths: the longest time without an acknowledged write when a node is killed.
+ * - repair: what the replicas send each other to repair 0.1 % of the data.
+ * - versions: how many bytes each value has beside it.
+ *
+ * `bun run bench idle-groups --leaderless` measures idle ones.
+ */
 import { workloadCommand } from "./harness/command-line.ts";
 import { comparisonTable } from "./harness/comparison.ts";
 import { positive, someOf, whole } from "./harness/options.ts";

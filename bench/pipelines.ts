@@ -1,3 +1,11 @@
+/**
+ * `bun run bench pipelines` compares the CPU time of pipelines of MSET, MGET and DEL on one Raft group and on
+ * eight.
+ *
+ * One node with default flags gets each pipeline on one connection. The CPU time is that of its event loop,
+ * and the median of the rounds after a warm-up. Each line of JSON is one command with one number of keys.
+ * Needs Linux.
+ */
 import type { NodeProcess } from "../test/support/node-process.ts";
 import { RespClient } from "../test/support/server/resp-client.ts";
 import { workloadCommand } from "./harness/command-line.ts";

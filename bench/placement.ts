@@ -1,3 +1,10 @@
+/**
+ * `bun run bench placement` computes how replicas are placed in clusters that exist only as a list of nodes.
+ * It reports how many replicas move for a join, a drain and a crash compared with the ideal, how evenly
+ * replicas and leaders are distributed, how long planning takes, and how large the cluster metadata is.
+ *
+ * With `--spread`, it reports instead how evenly the groups of `--groups auto` spread data and leaders.
+ */
 import { ByteWriter } from "../protocol/cbor.ts";
 import { encodeObject } from "../protocol/cbor-object.ts";
 import { encodeResponse } from "../protocol/client/response-codec.ts";

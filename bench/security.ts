@@ -1,3 +1,9 @@
+/**
+ * `bun run bench security` measures what security costs, with single nodes and their clients on this machine:
+ * puts and gets with TLS beside plain ones, in turns; TLS handshakes; and the check of a user's permissions
+ * for a command. It prints a line of JSON for
+ * each result.
+ */
 import { utf8 } from "../src/lib/bytes.ts";
 import { authorize } from "../src/redis/admission.ts";
 import { Permissions } from "../src/security/permissions.ts";

@@ -1,3 +1,10 @@
+/**
+ * `bun run bench soak` runs three nodes for a long time under the steady load of `soak/mixed-load.ts`, and
+ * checks that their memory, disk space, open files and p99 level off. The live data and the log's history
+ * both grow for five minutes, so the verdict needs a run of at least twenty.
+ *
+ * The exit code is 1 if a figure keeps growing, a node ends or a request fails. Linux only.
+ */
 import { Recorder } from "../src/load/recorder.ts";
 import type { NodeProcess } from "../test/support/node-process.ts";
 import { workloadCommand } from "./harness/command-line.ts";

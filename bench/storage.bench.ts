@@ -1,3 +1,4 @@
+/** Benchmarks of the LSM engine's parts, with 16-byte keys and 100-byte values. */
 import { join } from "node:path";
 import { bench, do_not_optimize, group } from "mitata";
 import { bunBackground } from "../src/env/bun-background.ts";

@@ -1,3 +1,10 @@
+/**
+ * `bun run bench watch` measures three nodes beside three members of etcd, which must be on the PATH:
+ *
+ * - conditional transactions a second: each compares the revision of a key, and writes it;
+ * - the time from the start of a write until a watcher on another connection has its event;
+ * - the rate of puts while 10,000 watchers wait for other keys, beside the rate without them.
+ */
 import { utf8 } from "../src/lib/bytes.ts";
 import { workloadCommand } from "./harness/command-line.ts";
 import { comparisonTable } from "./harness/comparison.ts";

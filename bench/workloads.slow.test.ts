@@ -11,6 +11,9 @@ import { WORKLOADS } from "./workloads.ts";
 
 const SHORT = "--rounds 1 --scale 0.02 --warmup 0.05";
 
+/** The rates at the end of a comparison. The CPU time of a tiny turn may be below one tick of the kernel. */
+const RATES = ".* # # \\S+ \\S+ to \\S+\n";
+
 /** The arguments of each workload, and patterns for its output, in which `#` is a number above zero. */
 const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]>> = {
   headline: [
@@ -28,10 +31,10 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
   ],
   compare: [
     `${SHORT} --kills 1 --rows transfers|MSET|absent|GET,.DEL|HTTP.*get`,
-    "transfers, 64 clients etcd #",
+    `transfers, 64 clients etcd ${RATES}`,
     "absent key lmdb #",
-    "GET, DEL redis # #",
-    "get, 64 connections etcd #",
+    `GET, DEL redis ${RATES}`,
+    `get, 64 connections etcd ${RATES}`,
     "coordinator SET # #",
   ],
   latency: ["--rounds 1 --seconds 1 --warmup 0 --keys 10 --rate 100 --subjects diskless", "disk 1( #){8}"],
@@ -56,7 +59,7 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
   large: ["--dir . --keys 1000 --seconds 0.1 --parts reads,join", "HSETs a second # #", "voters, s #"],
   leaderless: [
     "--rounds 1 --seconds 0.1 --kills 1 --mib 1",
-    "all raft: get #",
+    `all raft: get ${RATES}`,
     'KillMs":."median":#',
     '"sentMib":#',
   ],
@@ -64,12 +67,16 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
   memory: ["--clients 2 --places single --rows large.reads", "large reads, HTTP single # 0 0 #"],
   pipelines: ["--keys 1000", '"MSET","keysPerCommand":10,"oneGroupMs":#,"eightGroupsMs":#'],
   placement: ["--nodes 4 --shards 16", "join # copies"],
-  queues: ["redis pops --faults 0 --rounds 1 --scale 0.02", "celery 3 0 0", "3 nodes: BRPOP.* without # #"],
+  queues: [
+    "redis pops --faults 0 --rounds 1 --scale 0.02",
+    "celery 3 0 0",
+    `3 nodes: BRPOP.* without ${RATES}`,
+  ],
   scale: ["--nodes 3 --loads spread-SET --clients 1", "spread-SET 3 # 1 #"],
   scrape: ["--shards 2 --seconds 1 --settle-seconds 0.1", '"series":#.*"scrapeMs":."median":#'],
   security: ["--seconds 0.2 --rounds 1", '"handshakesPerSecond":#', '"get".*"ratio":#'],
   soak: ["--minutes 0.07 --interval-seconds 1 --rate 50", "n3 requests: # succeeded, 0 failed"],
-  watch: ["--rounds 1 --scale 0.05", "256 clients etcd # #", "no watchers # #", "p99 # # #"],
+  watch: ["--rounds 1 --scale 0.05", `256 clients etcd ${RATES}`, `no watchers ${RATES}`, "p99 # # #"],
 };
 
 describe.if(hasBenchPrograms)("with etcd, Kvrocks and the other programs of the benchmarks", () => {

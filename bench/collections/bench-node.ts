@@ -1,3 +1,4 @@
+/** The node that a part of the benchmark measures, and the collections on it. */
 import type { NodeProcess } from "../../test/support/node-process.ts";
 import { type NodeOptions, type Nodes, startFlotilla } from "../harness/nodes.ts";
 import { redisClient, type Words } from "../harness/servers.ts";

@@ -1,3 +1,8 @@
+/**
+ * A node with much more data than memory. The node and its JavaScript heap size themselves as they do in a
+ * control group of 512 MiB. The kernel does not enforce that limit, because a control group needs privileges,
+ * so the peak shows whether the node would fit.
+ */
 import { seededRandom } from "../../src/lib/prng.ts";
 import { formatNumber, tableOf, tell } from "../harness/output.ts";
 import type { Words } from "../harness/servers.ts";

@@ -1,3 +1,7 @@
+/**
+ * Random writes to collections that are ten times as large as the node's cache, and the restart after `kill
+ * -9` under that load.
+ */
 import { seededRandom } from "../../src/lib/prng.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import type { Sample } from "../harness/meter.ts";

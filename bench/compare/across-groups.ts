@@ -1,3 +1,7 @@
+/**
+ * Three nodes with eight Raft groups, beside the same nodes with one group, beside etcd, and beside the
+ * baseline with eight groups.
+ */
 import { randomInt } from "node:crypto";
 import { equalBytes, utf8 } from "../../src/lib/bytes.ts";
 import { eventually } from "../../test/support/eventually.ts";

@@ -7,7 +7,7 @@ import { REDIS_CLIENTS } from "../load/redis-load.ts";
 import { type RedisCase, redisRow } from "../load/redis-rows.ts";
 
 const MANY_KEYS = 10_000;
-const TURN_SECONDS = 0.6;
+const TURN_SECONDS = 0.5;
 
 const KVROCKS: Sides = {
   kvrocks: startKvrocks,
@@ -57,6 +57,7 @@ export function besideRedisAndKvrocks(effort: Effort): Promise<Measured[]> {
     ...onKeys([MANY_KEYS, 1], [...COMMON, { name: "HGETALL" }]),
     ...onKeys([1], MORE_COLLECTIONS),
     ...onKeys([MANY_KEYS], [...MORE_STRINGS, ...MODULES]),
+    // BullMQ refuses Kvrocks, which reports Redis 4 as its version.
     { ...BULLMQ_ROW, except: Object.keys(KVROCKS) },
   ];
   return onOneNode(rows, KVROCKS, effort);

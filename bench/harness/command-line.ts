@@ -11,7 +11,7 @@ import { tell } from "./output.ts";
 export function workloadCommand(name: string): Command {
   superviseRun(`bench ${name}`);
   return new Command(`bun run bench ${name}`)
-    .description(`Measures ${WORKLOADS.find((each) => each.name === name)!.summary}.`)
+    .description(`What it measures: ${WORKLOADS.find((each) => each.name === name)!.summary}.`)
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2));
 }
 

@@ -1,3 +1,4 @@
+/** Pipelines of writes: the data that other parts read, a bulk load, and the load while nodes join. */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RedisClient } from "bun";

@@ -7,7 +7,7 @@ import type { ByteWriter } from "../../protocol/cbor.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 
 export const DATA = 0;
-export const HEADERS = 1;
+const HEADERS = 1;
 export const RST_STREAM = 3;
 const SETTINGS = 4;
 const PING = 6;

@@ -1,3 +1,4 @@
+/** The two stores on which the job queues run. Each has three servers, and clients find one by Sentinel. */
 import { eventually } from "../../test/support/eventually.ts";
 import { type NodeOptions, type Nodes, startFlotilla } from "../harness/nodes.ts";
 import { startRedis } from "../harness/peers.ts";

@@ -1,3 +1,4 @@
+/** Compares the model with real nodes, and with a case whose result is known. */
 import { type Cell, tableOf } from "../harness/output.ts";
 import { type EventName, perEvent } from "./events.ts";
 import type { LoadName } from "./loads.ts";

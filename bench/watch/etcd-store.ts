@@ -1,3 +1,7 @@
+/**
+ * etcd's gRPC API. Requests go to the leader, as those of Flotilla's client do. The numbers are the fields of
+ * etcd's `rpc.proto`.
+ */
 import type { Servers } from "../harness/servers.ts";
 import { GrpcConnection } from "../load/grpc-connection.ts";
 import { decodeFields, field } from "../load/protobuf.ts";
