@@ -35,13 +35,20 @@ export function loopsOf(
     return key;
   };
   const pending: Promise<unknown>[] = [];
-  const drain = (): Promise<unknown> | undefined =>
-    isOrdered ? pending.splice(0).at(-1) : Promise.all(pending.splice(0));
+  let inFlight = 0;
+  const track = (write: Promise<unknown>): void => {
+    pending[isOrdered ? 0 : inFlight] = write;
+    inFlight++;
+  };
+  const drain = (): Promise<unknown> | undefined => {
+    inFlight = 0;
+    return isOrdered ? pending[0] : Promise.all(pending.splice(0));
+  };
   return {
     async put(keys, values, count) {
       for (let i = 0; i < count; i++) {
-        pending.push(put(next(keys), values.next()));
-        if (pending.length === writesInFlight) await drain();
+        track(put(next(keys), values.next()));
+        if (inFlight === writesInFlight) await drain();
       }
       await drain();
     },
@@ -66,8 +73,8 @@ export function loopsOf(
       let found = 0;
       for (let i = 0; i < count; i++) {
         if (get(next(keys)) !== undefined) found++;
-        if (i % READS_PER_WRITE === 0) pending.push(put(next(written), values.next()));
-        if (pending.length === WRITES_BESIDE_READS) await drain();
+        if (i % READS_PER_WRITE === 0) track(put(next(written), values.next()));
+        if (inFlight === WRITES_BESIDE_READS) await drain();
         if (i % READS_PER_TURN === READS_PER_TURN - 1) await turn();
       }
       await drain();
