@@ -14,7 +14,7 @@ import { workloadCommand } from "./harness/command-line.ts";
 import { type Nodes, startFlotilla } from "./harness/nodes.ts";
 import { whole } from "./harness/options.ts";
 import { formatNumber, report, tableOf, tell } from "./harness/output.ts";
-import { type Finished, requirePrograms, runProgram } from "./harness/programs.ts";
+import { type Finished, measureProgram, requirePrograms } from "./harness/programs.ts";
 import { percentile } from "./harness/statistics.ts";
 import { concurrently, latenciesUntil } from "./harness/timing.ts";
 import { directoryBytes, MIB } from "./harness/usage.ts";
@@ -88,7 +88,7 @@ async function measurePrefix(): Promise<string> {
 }
 
 function pipeCommands({ ports }: Nodes): Promise<Finished> {
-  return runProgram(["redis-cli", "-p", String(ports[0]), "--pipe"], commands);
+  return measureProgram(["redis-cli", "-p", String(ports[0]), "--pipe"], commands);
 }
 
 /** Fills a new cluster, checks its number of keys, and passes it on. */
@@ -112,7 +112,7 @@ async function measureSaving(servers: Nodes) {
   const backup = await flotilla(servers, "backup", backups, "--keep", "1");
   const exported = await flotilla(servers, "export", rdb);
   await Promise.all(servers.processes.map((node) => node.kill("SIGTERM")));
-  const tar = await runProgram([
+  const tar = await measureProgram([
     "tar",
     "--zstd",
     "-cf",
@@ -135,7 +135,7 @@ async function p99Ms(servers: Nodes, end: Promise<unknown>): Promise<number> {
 
 function flotilla({ processes }: Nodes, ...args: string[]): Promise<Finished> {
   tell(args[0]!);
-  return runProgram([process.execPath, CLI, "--addr", processes[0]!.address, ...args]);
+  return measureProgram([process.execPath, CLI, "--addr", processes[0]!.address, ...args]);
 }
 
 async function writeCommands(): Promise<void> {

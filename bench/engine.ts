@@ -90,7 +90,7 @@ async function runGroup(
       "--cpu-prof-md",
       ...flagsOf({ dir: resolve(profile), name: `${group}-${round}` }, "--cpu-prof-"),
     );
-  const { output } = await runProgram([
+  const output = await runProgram([
     ...bun,
     join(import.meta.dir, "engine/group-main.ts"),
     JSON.stringify(task),

@@ -54,7 +54,7 @@ export async function besideBaselineEngine(checkout: string, effort: Effort): Pr
 }
 
 async function runEngines(root: string, flags: readonly string[]): Promise<Figure[]> {
-  const { output } = await runProgram([process.execPath, join(root, PROGRAM), "--json", ...flags]);
+  const output = await runProgram([process.execPath, join(root, PROGRAM), "--json", ...flags]);
   return Bun.JSONL.parse(output) as Figure[];
 }
 

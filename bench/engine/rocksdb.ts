@@ -73,7 +73,7 @@ export async function runRocksdb(task: RocksdbTask): Promise<Figure[]> {
 async function dbBench({ directory }: RocksdbTask, flags: readonly string[]): Promise<string> {
   using store = temporaryDirectory(directory);
   const sizes = [`--key_size=${KEY_BYTES}`, `--value_size=${VALUE_BYTES}`, "--compression_type=none"];
-  return (await runProgram([PROGRAM, ...flags, ...sizes, `--db=${join(store.path, "db")}`])).output;
+  return await runProgram([PROGRAM, ...flags, ...sizes, `--db=${join(store.path, "db")}`]);
 }
 
 /**

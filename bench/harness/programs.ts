@@ -10,7 +10,6 @@ import { peakMibOf } from "./usage.ts";
 export type Settings = Readonly<Record<string, string | number | undefined>>;
 
 export interface Finished {
-  readonly output: string;
   readonly seconds: number;
   readonly peakMib: number;
 }
@@ -33,21 +32,34 @@ export function flagsOf(settings: Settings, prefix = "--"): string[] {
   );
 }
 
-/** Runs a program to its end, with the file `input` as standard input. Rejects if the program fails. */
-export async function runProgram(command: readonly string[], input?: string): Promise<Finished> {
-  requirePrograms(command[0]!);
+/** Runs a program to its end, and returns its output. Rejects if the program fails. */
+export function runProgram(command: readonly string[]): Promise<string> {
+  return spawn(command).output;
+}
+
+/** Like `runProgram`, with the file `input` as standard input. Polling its memory takes some CPU time. */
+export async function measureProgram(command: readonly string[], input?: string): Promise<Finished> {
   const startMs = performance.now();
-  const stdin = input === undefined ? "ignore" : Bun.file(input);
-  const child = Bun.spawn([...command], { stdin, stdout: "pipe", stderr: "pipe", env: process.env });
+  const child = spawn(command, input);
   // The peak that the system reports after the exit includes the memory of this process.
   let peakMib = 0;
-  const timer = setInterval(() => {
+  using _timer = setInterval(() => {
     peakMib = peakMibOf(child) || peakMib;
   }, PEAK_EVERY_MS);
-  const [code, output, errors] = await Promise.all([child.exited, child.stdout.text(), child.stderr.text()]);
-  clearInterval(timer);
-  if (code !== 0) throw new Error(`${command.join(" ")} ended with exit code ${code}: ${errors}`);
-  return { output, seconds: secondsSince(startMs), peakMib };
+  await child.output;
+  return { seconds: secondsSince(startMs), peakMib };
+}
+
+function spawn(command: readonly string[], input?: string): { pid: number; output: Promise<string> } {
+  requirePrograms(command[0]!);
+  const stdin = input === undefined ? "ignore" : Bun.file(input);
+  const child = Bun.spawn([...command], { stdin, stdout: "pipe", stderr: "pipe", env: process.env });
+  const ended = Promise.all([child.exited, child.stdout.text(), child.stderr.text()]);
+  const output = ended.then(([code, text, errors]) => {
+    if (code !== 0) throw new Error(`${command.join(" ")} ended with exit code ${code}: ${errors}`);
+    return text;
+  });
+  return { pid: child.pid, output };
 }
 
 /** Starts a server for each port, in a temporary directory unless the caller supplies one. */

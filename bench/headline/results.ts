@@ -35,7 +35,7 @@ export async function describeSetting(programs: readonly string[], baseline?: st
   const commit = await describeCommit();
   const versions = [`Flotilla ${manifest.version} (${commit})`, `Bun ${Bun.version}`];
   for (const program of programs)
-    versions.push(`${program} ${/\d+\.\d+\.\d+/.exec((await runProgram([program, "--version"])).output)}`);
+    versions.push(`${program} ${/\d+\.\d+\.\d+/.exec(await runProgram([program, "--version"]))}`);
   if (baseline !== undefined) versions.push(`baseline ${baseline}`);
   const memory = `${Math.round(totalmem() / MIB / 1024)} GiB of memory`;
   const machine = `${counted(cpus().length, "core")} of ${cpus()[0]?.model}, ${memory}, ${type()} ${release()}`;
