@@ -18,11 +18,11 @@ const RATES = ".* # # \\S+ \\S+ to \\S+\n";
 const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]>> = {
   headline: [
     `${SHORT} --rows three.*(SET|put|kill)|on.1.key|JSON.SET|BF|limit|Bull|secured|kvrocks --kills 1 --latency-seconds 0.5 --latency-keys 100 --latency-rate 100`,
-    "TLS . `SET` . #/s . Redis . #/s . #",
-    "`LPOP` on one key( . #){5}",
-    "HTTP put, 64 connections( . #){3}",
-    "`kill -9` of the leader( . #){3}",
-    "Redis with two replicas( . #){8}",
+    "TLS.*\n. `SET` . #/s . #/s .#",
+    "`LPOP` on one key . #/s( . #/s .#.){2}",
+    "HTTP put, 64 connections . #/s . #/s .#",
+    "`kill -9` of the leader . # ms[ |]+# ms .#",
+    "Latency of three nodes[\\s|:\\w-]+`GET` latency, p50 . # ms . # ms",
   ],
   cpu: [
     `${SHORT} --baseline 0.7.0 --cases both`,

@@ -31,9 +31,9 @@ export function tableOf(head: readonly string[], rows: Rows): string {
   return table.toString();
 }
 
-/** The first `textColumns` columns are aligned to the left, and the others to the right. */
-export function markdownTable(head: readonly string[], rows: Rows, textColumns = 1): string {
-  const rule = head.map((_, column) => (column < textColumns ? "---" : "---:"));
+/** The first column is aligned to the left, and the others to the right. */
+export function markdownTable(head: readonly string[], rows: Rows): string {
+  const rule = head.map((_, column) => (column === 0 ? "---" : "---:"));
   return [head, rule, ...rows].map((row) => `| ${row.map(textOf).join(" | ")} |`).join("\n");
 }
 

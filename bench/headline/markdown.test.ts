@@ -22,13 +22,19 @@ test("a ratio divides the printed figures, and a peer gets its better configurat
     kvrocks: 900,
     "kvrocks, tuned": 2004,
   });
-  expect(markdownOf([row])).toContain("| `INCR` on one key | 10,000 | 2,000 | 5.00 |");
+  expect(markdownOf([row])).toContain("| `INCR` on one key | 10,000/s | 2,000/s (5.00) |");
 });
 
 test("the figures of the README stand in no other table", () => {
-  const [part, what] = README_ROWS.find(([, , peer]) => peer === "Redis")!;
-  const markdown = markdownOf([rowOf(part, what, { ours: 111, redis: 222, baseline: 333 })]);
+  const what = Object.values(README_ROWS)[0]![0]!;
+  const markdown = markdownOf([rowOf("secured", what, { ours: 111, redis: 222, baseline: 333 })]);
   expect(markdown.match(/111|222|333|0\.50/g)).toEqual(["111", "222", "0.50", "333"]);
+});
+
+test("a shorter time gives a ratio above 1", () => {
+  const { rates: _, ...row } = rowOf("failover", "loss", {});
+  const failoversMs = { what: "loss", samples: { ours: [50], etcd: [200] } };
+  expect(markdownOf([{ ...row, failoversMs }])).toContain("| loss | 50 ms | 200 ms (4.00) |");
 });
 
 test("a repeated row replaces only its own earlier result", () => {

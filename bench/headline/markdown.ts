@@ -7,35 +7,44 @@ import { counted } from "../../src/lib/counted.ts";
 import { formatNumber, markdownTable } from "../harness/output.ts";
 import { median, medians } from "../harness/statistics.ts";
 import type { Measured } from "../harness/turns.ts";
-import {
-  FIELDS,
-  LATENCY_HEAD,
-  latencyCells,
-  PERCENTILES,
-  type Result,
-  resultsOf,
-} from "../latency/report.ts";
-import type { PartName } from "./parts.ts";
-import { type Peer, README_ROWS } from "./readme-rows.ts";
+import { FIELDS, latencyCells, PERCENTILES, type Result, resultsOf } from "../latency/report.ts";
+import { README_ROWS } from "./readme-rows.ts";
 import type { RowResult } from "./results.ts";
 
-const SETUPS: Readonly<Record<PartName, string>> = {
-  secured: "three nodes, user and TLS",
-  single: "one node",
-  etcd: "three nodes, binary protocol",
-  failover: "three nodes, failover",
-  latency: "one node",
+/** The headings of the columns, by the beginning of a side's name. */
+const PEERS: Readonly<Record<string, string>> = {
+  redis: "Redis",
+  kvrocks: "Kvrocks",
+  etcd: "etcd",
+  diskless: "Redis without a disk",
+  baseline: "baseline",
 };
-const PEERS: readonly Peer[] = ["Redis", "Kvrocks", "etcd", "baseline"];
-const IN_README = "see README";
-/** The names of the first cells of `latencyCells`. */
-const LATENCIES = ["GET", "SET"].flatMap((name) => FIELDS.map((field) => `${name} ${PERCENTILES[field]}`));
+const TITLES = {
+  secured: "Three nodes with a user and TLS",
+  single: "One node",
+  etcd: "Three nodes beside etcd",
+  failover: "Failover",
+  securedLatency: "Latency of three nodes",
+  latency: "Latency of one node",
+} as const;
+/** The names and units of `latencyCells`. */
+const LATENCY_FIGURES: readonly (readonly [name: string, unit: string])[] = [
+  ...["GET", "SET"].flatMap((name) =>
+    FIELDS.map((field) => [`${name} latency, ${PERCENTILES[field]}`, " ms"] as const),
+  ),
+  ["CPU time of all servers, of one core", "%"],
+  ["peak memory of a server", " MiB"],
+  ["written to disk", " MiB"],
+];
+/** With every other unit, less is better. */
+const RATE = "/s";
 
 /** Turns the name of a row into the words of the manual. */
 const WORDING: readonly (readonly [RegExp, string])[] = [
   [/(, )?three nodes:|, 50 (clients|at a time)/g, ""],
   [/\b1 (?=key|client)/g, "one "],
   [/10000/, "10,000"],
+  [/kill -9|silent/, "failover: $&"],
   [/pipeline/, "pipelines of"],
   [/rate limit/, "a rate limiter's Lua script"],
   [/SET EX/, "SET with EX"],
@@ -46,29 +55,27 @@ const WORDING: readonly (readonly [RegExp, string])[] = [
 
 /** One measured quantity, with the rounded median of each side. */
 interface Line {
-  readonly part: PartName;
+  readonly table: keyof typeof TITLES;
   readonly what: string;
-  /** Whether the figures are milliseconds. Otherwise they are rates. */
-  readonly isTime: boolean;
+  readonly unit: string;
   readonly figures: Readonly<Record<string, number>>;
 }
 
 export function markdownOf(results: readonly RowResult[]): string {
   const latencies = resultsOf(results.flatMap(({ runs }) => runs ?? []));
   const lines = [...results.flatMap(linesOf), ...latencyLines(latencies)];
-  const table = (part: PartName): string => pageTable(lines.filter((line) => line.part === part));
-  const sections = {
-    README: readmeTable(lines),
-    "Three nodes with a user and TLS": table("secured"),
-    "One node": table("single"),
-    "Three nodes beside etcd": table("etcd"),
-    Failover: table("failover"),
-    Latency: latencyTable(latencies, lines),
-    Conditions: conditionsOf(results),
-  };
-  return Object.entries(sections)
-    .flatMap(([title, text]) => (text === "" ? [] : [`## ${title}`, text]))
-    .join("\n\n");
+  const readme = Object.entries(README_ROWS).flatMap(([heading, names]) => {
+    const found = names.flatMap((name) => lines.filter(({ what }) => what === name));
+    return found.length === 0 ? [] : [heading, ...found];
+  });
+  const others = Map.groupBy(
+    lines.filter((line) => !readme.includes(line)),
+    ({ table }) => TITLES[table],
+  );
+  const tables = [["README", readme] as const, ...others].flatMap(([title, rows]) =>
+    rows.length === 0 ? [] : [`## ${title}`, publishedTable(rows)],
+  );
+  return [...tables, "## Conditions", conditionsOf(results)].join("\n\n");
 }
 
 function linesOf({ part, what, rates, failoversMs }: RowResult): Line[] {
@@ -78,7 +85,7 @@ function linesOf({ part, what, rates, failoversMs }: RowResult): Line[] {
     pick: (all: readonly Each[]) => number,
   ): Line => {
     const figures = Object.entries(samples).map(([side, rounds]) => [side, rounded(pick(rounds))]);
-    return { part, what: name, isTime: rates === undefined, figures: Object.fromEntries(figures) };
+    return { table: part, what: name, unit: rates ? RATE : " ms", figures: Object.fromEntries(figures) };
   };
   if (rates) return [line(what, rates, (all) => medians(all).opsPerSecond)];
   if (!failoversMs) return [];
@@ -87,9 +94,10 @@ function linesOf({ part, what, rates, failoversMs }: RowResult): Line[] {
 
 function latencyLines(results: readonly Result[]): Line[] {
   return [...Map.groupBy(results, (result) => placeOf(result).title)].flatMap(([title, group]) =>
-    LATENCIES.map((name, i): Line => {
+    LATENCY_FIGURES.map(([name, unit], i): Line => {
       const figures = group.map((result) => [placeOf(result).side, rounded(Number(latencyCells(result)[i]))]);
-      return { part: "latency", what: title + name, isTime: true, figures: Object.fromEntries(figures) };
+      const table = title === "" ? "latency" : "securedLatency";
+      return { table, what: title + name, unit, figures: Object.fromEntries(figures) };
     }),
   );
 }
@@ -99,47 +107,29 @@ function placeOf({ subject }: Result): { readonly title: string; readonly side: 
   return setup === "secured" ? { title: "three nodes: ", side } : { title: "", side: subject };
 }
 
-function readmeTable(lines: readonly Line[]): string {
-  const rows = README_ROWS.flatMap(([part, what, peer]) => {
-    const line = lines.find((each) => each.part === part && each.what === what);
-    if (line === undefined || !isInReadme(line, peer)) return [];
-    const setup = SETUPS[part === "latency" && what.startsWith("three") ? "secured" : part];
-    const cell = (side: string): string => formatNumber(figureOf(line, side)!) + (line.isTime ? " ms" : "/s");
-    return [[setup, labelOf(what), cell("ours"), peer, cell(peer), ratioOf(line, peer)]];
-  });
-  const head = ["setup", "load", "Flotilla", "peer", "peer's figure", "ratio"];
-  return rows.length === 0 ? "" : markdownTable(head, rows, 2);
+/** A string among `rows` is a heading. A peer's cell has its figure, and the ratio in parentheses. */
+function publishedTable(rows: readonly (Line | string)[]): string {
+  const peers = Object.keys(PEERS).filter((peer) =>
+    rows.some((row) => typeof row !== "string" && figureOf(row, peer) !== undefined),
+  );
+  const sides = ["ours", ...peers];
+  return markdownTable(
+    ["", "Flotilla", ...peers.map((peer) => PEERS[peer]!)],
+    rows.map((row) =>
+      typeof row === "string"
+        ? [`**${row}**`, ...sides.map(() => "")]
+        : [labelOf(row.what), ...sides.map((side) => cellOf(row, side))],
+    ),
+  );
 }
 
-function pageTable(lines: readonly Line[]): string {
-  const has = (line: Line, peer: Peer): boolean => figureOf(line, peer) !== undefined;
-  const peers = PEERS.filter((peer) => lines.some((line) => has(line, peer)));
-  const rows = lines
-    .filter(
-      (line) => !isInReadme(line, "ours") || peers.some((peer) => has(line, peer) && !isInReadme(line, peer)),
-    )
-    .map((line) => [
-      labelOf(line.what),
-      isInReadme(line, "ours") ? IN_README : line.figures.ours,
-      ...peers.flatMap((peer) =>
-        isInReadme(line, peer) ? [IN_README, ""] : [figureOf(line, peer), ratioOf(line, peer)],
-      ),
-    ]);
-  if (rows.length === 0) return "";
-  const head = lines[0]!.isTime ? ["loss", "Flotilla, ms"] : ["load", "Flotilla, requests/s"];
-  return markdownTable([...head, ...peers.flatMap((peer) => [peer, "ratio"])], rows);
-}
-
-function latencyTable(results: readonly Result[], lines: readonly Line[]): string {
-  const rows = results.map((result) => {
-    const { title, side } = placeOf(result);
-    const cells = latencyCells(result).map((cell, i) => {
-      const line = lines.find(({ what }) => what === title + LATENCIES[i]);
-      return line !== undefined && isInReadme(line, side) ? IN_README : cell;
-    });
-    return [result.label, ...cells];
-  });
-  return rows.length === 0 ? "" : markdownTable(["server", ...LATENCY_HEAD.map(labelOf)], rows);
+function cellOf(line: Line, side: string): string {
+  const [ours, figure] = [line.figures.ours, figureOf(line, side)];
+  if (figure === undefined) return "";
+  const text = formatNumber(figure) + line.unit;
+  if (side === "ours" || !ours || !figure) return text;
+  const ratio = line.unit === RATE ? ours / figure : figure / ours;
+  return `${text} (${ratio.toFixed(ratio < 10 ? 2 : 1)})`;
 }
 
 function conditionsOf(results: readonly RowResult[]): string {
@@ -152,32 +142,16 @@ function conditionsOf(results: readonly RowResult[]): string {
       `- ${part}: ${rounds}${size}; ${versions}; steal time ${stolenPercent.toFixed(1)}% of a core.`,
     ];
   });
-  return [...new Set(items), "- Figures are medians. A ratio above 1 means that Flotilla is faster."].join(
-    "\n",
-  );
-}
-
-/** Whether the README shows the figure of `side`. It has a row only if both of its figures were measured. */
-function isInReadme(line: Line, side: string): boolean {
-  const peers = README_ROWS.filter(([part, what]) => part === line.part && what === line.what).map(
-    (row) => row[2],
-  );
-  return peers.some(
-    (peer) => ratioOf(line, peer) && ["ours", peer.toLowerCase()].includes(side.toLowerCase()),
-  );
+  return [
+    ...new Set(items),
+    "- Figures are medians. A ratio in parentheses above 1 means that Flotilla is better.",
+  ].join("\n");
 }
 
 /** A peer that ran in several configurations gets its highest rate. */
 function figureOf({ figures }: Line, peer: string): number | undefined {
-  const sides = Object.keys(figures).filter((side) => side.startsWith(peer.toLowerCase()));
+  const sides = Object.keys(figures).filter((side) => side.startsWith(peer));
   return sides.length === 0 ? undefined : Math.max(...sides.map((side) => figures[side]!));
-}
-
-function ratioOf(line: Line, peer: Peer): string | undefined {
-  const [ours, theirs] = [line.figures.ours, figureOf(line, peer)];
-  if (ours === undefined || theirs === undefined) return undefined;
-  const ratio = line.isTime ? theirs / ours : ours / theirs;
-  return ratio.toFixed(ratio < 10 ? 2 : 1);
 }
 
 /** Keeps three significant digits, and at most two decimals. */

@@ -271,11 +271,6 @@ export class TestCluster {
     for (const proxy of this.#linksOf(node)) proxy.heal();
   }
 
-  /** What the nodes have sent each other. Only for clusters with proxies. */
-  get linkBytes(): number {
-    return [...this.#proxies.values()].reduce((sum, { bytes }) => sum + bytes, 0);
-  }
-
   /** Passes all replies to callers through `filter`. */
   filterReplies(filter: ReplyFilter): void {
     assert(this.#proxies.size > 0, "the cluster has proxies");

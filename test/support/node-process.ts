@@ -180,7 +180,7 @@ export class NodeProcess {
 }
 
 /** The processor time that process `pid` has used, in seconds. Linux only. */
-export function cpuSecondsOf(pid: number): number {
+function cpuSecondsOf(pid: number): number {
   // After the name, which may contain blanks, follow the state and ten numbers, then the user and system
   // time.
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ");
