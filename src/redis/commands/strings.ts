@@ -206,6 +206,7 @@ const INT64_MIN = -(1n << 63n);
  * which reveals something about that value.
  */
 function useBySet(args: Arguments): KeyUse {
+  if (args.length === 3) return "write";
   return hasValueCondition(args) || args.some((arg, i) => i > 2 && optionName(arg) === "GET")
     ? "both"
     : "write";
