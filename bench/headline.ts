@@ -29,14 +29,19 @@ const options = workloadCommand("headline")
   .option("--parts <list>", `some of ${NAMES.join()}`, someOf(NAMES), NAMES)
   .option("--rows <regex>", "measure only the rows whose names match, as the progress shows them", pattern)
   .addOption(baselineOption("except for failovers, also measure"))
-  .option("--rounds <n>", "number of turns of each store for a rate", whole(1), 3)
+  .option("--rounds <n>", "number of turns of each store for a rate", whole(1), 5)
   .option("--scale <n>", "multiply the length of each turn", positive, 1)
   .option("--warmup <seconds>", "warm-up of each load on three nodes; one node gets half", positive, 6)
   .option("--kills <n>", "how often each leader is killed or frozen", whole(1), 5)
-  .option("--latency-rounds <n>", "number of latency runs of each store", whole(1), 1)
+  .option("--latency-rounds <n>", "number of latency runs of each store", whole(1), 3)
   .option("--latency-seconds <n>", "duration of a latency run", positive, 25)
   .option("--latency-keys <n>", "number of keys in a latency run", whole(1), 100_000)
-  .option("--latency-rate <n>", "requests per second in a latency run", whole(10), 4000)
+  .option(
+    "--latency-rate <n>",
+    "requests per second in a latency run; three nodes get a quarter",
+    whole(10),
+    4000,
+  )
   .option("--results <file>", "save the samples in this file; its rows that are not measured again remain")
   .option("--print <file>", "measure nothing, and print the tables of these saved results")
   .option("--details", "also print CPU times and the range of the rounds")

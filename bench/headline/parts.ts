@@ -52,12 +52,22 @@ async function failovers(effort: HeadlineEffort): Promise<RowSamples[]> {
 
 async function latencies(effort: HeadlineEffort): Promise<RowSamples[]> {
   const { latencyKeys: keys, latencyRate: rate, latencySeconds: seconds, warmup, checkout } = effort;
-  const subjects = [...SECURED_SUBJECTS, ...SINGLE_SUBJECTS].filter(
-    (name) => !lackOf(name, checkout) && isSelected(`latency: ${name}`, effort),
-  );
   // At a fixed rate, the code paths get hot later than under full load.
-  const load = { keys, valueBytes: 1000, rate, seconds, warmup: 1.5 * warmup };
+  const single = { keys, valueBytes: 1000, rate, seconds, warmup: 1.5 * warmup };
+  // At that rate, three nodes and their clients saturate two cores, and requests mainly wait for a core.
+  const secured = { ...single, rate: rate / 4, warmup: 4 * warmup, warmupRate: rate };
   const runs: Run[] = [];
-  await measureLatency(subjects, load, { rounds: effort.latencyRounds, checkout }, (run) => runs.push(run));
-  return subjects.map((what) => ({ what, runs: runs.filter(({ subject }) => subject === what) }));
+  for (const [names, load] of [
+    [SECURED_SUBJECTS, secured],
+    [SINGLE_SUBJECTS, single],
+  ] as const) {
+    const subjects = names.filter(
+      (name) => !lackOf(name, checkout) && isSelected(`latency: ${name}`, effort),
+    );
+    await measureLatency(subjects, load, { rounds: effort.latencyRounds, checkout }, (run) => runs.push(run));
+  }
+  return Array.from(
+    Map.groupBy(runs, ({ subject }) => subject),
+    ([what, runs]) => ({ what, runs }),
+  );
 }

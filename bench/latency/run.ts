@@ -86,7 +86,7 @@ export async function measureLatency(
     await using servers = await SUBJECTS[subject].start(checkout);
     using clients = await prepareClients(servers, load);
     // With the seed of the measurement, the warm-up would cache exactly the keys that are read next.
-    if (load.warmup > 0) await clients.send(load.warmup, 3);
+    if (load.warmup > 0) await clients.send(load.warmup, 3, load.warmupRate);
     const [stolen, writtenBefore] = [startStealMeter(), deviceWrittenBytes(servers.directory)];
     const sending = clients.send(load.seconds, 1);
     const cpuPercent = await corePercentDuring(servers.processes, sending);

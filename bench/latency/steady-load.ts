@@ -29,11 +29,13 @@ export interface SteadyLoad {
   readonly seconds: number;
   /** Seconds of the same load before the measurement. */
   readonly warmup: number;
+  /** A higher rate for the warm-up, at which Bun compiles the code paths sooner. */
+  readonly warmupRate?: number;
 }
 
 interface SteadyClients extends Disposable {
   /** Rejects if a request failed. */
-  send(seconds: number, seed: number): Promise<[get: Percentiles, set: Percentiles]>;
+  send(seconds: number, seed: number, rate?: number): Promise<[get: Percentiles, set: Percentiles]>;
 }
 
 /** Reads and writes each have this many connections, so a read never waits behind a write of its own. */
@@ -55,12 +57,18 @@ export async function prepareClients(servers: Servers, load: SteadyLoad): Promis
     kind === "get"
       ? sendPipeline(sockets[client]!, pipelineOf([["GET", numbered(KEY_PREFIX, key)]]))
       : sendPipeline(sockets[CONNECTIONS + client]!, pipelineOf([set(key)], servers.access.afterWrites));
-  const send = (kind: keyof typeof SHARES, seconds: number, seed: number): Promise<Percentiles> => {
+  const send = (
+    kind: keyof typeof SHARES,
+    seconds: number,
+    seed: number,
+    rate: number,
+  ): Promise<Percentiles> => {
     const source = new Workload(kind, new KeySpace(load.keys), seededRandom(seed));
-    return sendSteadily(source, load.rate * SHARES[kind], seconds, request);
+    return sendSteadily(source, rate * SHARES[kind], seconds, request);
   };
   return {
-    send: (seconds, seed) => Promise.all([send("get", seconds, seed), send("put", seconds, seed + 1)]),
+    send: (seconds, seed, rate = load.rate) =>
+      Promise.all([send("get", seconds, seed, rate), send("put", seconds, seed + 1, rate)]),
     [Symbol.dispose]: sockets[Symbol.dispose],
   };
 }
