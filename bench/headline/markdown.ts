@@ -16,7 +16,6 @@ const PEERS: Readonly<Record<string, string>> = {
   redis: "Redis",
   kvrocks: "Kvrocks",
   etcd: "etcd",
-  diskless: "Redis without a disk",
   baseline: "baseline",
 };
 const TITLES = {
@@ -32,7 +31,7 @@ const LATENCY_FIGURES: readonly (readonly [name: string, unit: string])[] = [
   ...["GET", "SET"].flatMap((name) =>
     FIELDS.map((field) => [`${name} latency, ${PERCENTILES[field]}`, " ms"] as const),
   ),
-  ["CPU time of all servers, of one core", "%"],
+  ["CPU time of all servers", "% of a core"],
   ["peak memory of a server", " MiB"],
   ["written to disk", " MiB"],
 ];
@@ -45,6 +44,7 @@ const WORDING: readonly (readonly [RegExp, string])[] = [
   [/\b1 (?=key|client)/g, "one "],
   [/10000/, "10,000"],
   [/kill -9|silent/, "failover: $&"],
+  [/silent leader, idle/, "silent leader, idle cluster"],
   [/pipeline/, "pipelines of"],
   [/rate limit/, "a rate limiter's Lua script"],
   [/SET EX/, "SET with EX"],
@@ -57,6 +57,8 @@ const WORDING: readonly (readonly [RegExp, string])[] = [
 interface Line {
   readonly table: keyof typeof TITLES;
   readonly what: string;
+  /** Follows the name in the table. */
+  readonly suffix?: string;
   readonly unit: string;
   readonly figures: Readonly<Record<string, number>>;
 }
@@ -97,7 +99,8 @@ function latencyLines(results: readonly Result[]): Line[] {
     LATENCY_FIGURES.map(([name, unit], i): Line => {
       const figures = group.map((result) => [placeOf(result).side, rounded(Number(latencyCells(result)[i]))]);
       const table = title === "" ? "latency" : "securedLatency";
-      return { table, what: title + name, unit, figures: Object.fromEntries(figures) };
+      const suffix = name.endsWith("p99") ? `, at ${formatNumber(group[0]!.load.rate)}/s` : "";
+      return { table, what: title + name, suffix, unit, figures: Object.fromEntries(figures) };
     }),
   );
 }
@@ -118,7 +121,7 @@ function publishedTable(rows: readonly (Line | string)[]): string {
     rows.map((row) =>
       typeof row === "string"
         ? [`**${row}**`, ...sides.map(() => "")]
-        : [labelOf(row.what), ...sides.map((side) => cellOf(row, side))],
+        : [labelOf(row.what) + (row.suffix ?? ""), ...sides.map((side) => cellOf(row, side))],
     ),
   );
 }

@@ -59,7 +59,7 @@ async function latencies(effort: HeadlineEffort): Promise<RowSamples[]> {
   const runs: Run[] = [];
   for (const [names, load] of [
     [SECURED_SUBJECTS, secured],
-    [SINGLE_SUBJECTS, single],
+    [SINGLE_SUBJECTS.filter((name) => name !== "diskless"), single],
   ] as const) {
     const subjects = names.filter(
       (name) => !lackOf(name, checkout) && isSelected(`latency: ${name}`, effort),

@@ -8,9 +8,10 @@ export const README_ROWS: Readonly<Record<string, readonly string[]>> = {
     "three nodes: GET, 50 clients",
     "three nodes: GET, 50 clients, pipeline 16",
     "three nodes: HSET on 1 key, 50 clients",
+    "three nodes: GET latency, p99",
     "three nodes: SET latency, p99",
   ],
-  "Three nodes, in each store's own protocol": [
+  "Three nodes, binary protocols without TLS": [
     "three nodes: put, 64 clients",
     "three nodes: kill -9 of the leader",
     "three nodes: silent leader, idle",
@@ -18,7 +19,10 @@ export const README_ROWS: Readonly<Record<string, readonly string[]>> = {
   "One node": [
     "SET on 10000 keys, 50 clients",
     "SET on 10000 keys, 1 client",
+    "SET on 10000 keys, 50 clients, pipeline 16",
+    "HGETALL on 1 key, 50 clients",
     "BullMQ jobs, 50 at a time",
     "GET latency, p99",
+    "peak memory of a server",
   ],
 };

@@ -9,12 +9,12 @@ const PANELS = [
   { kind: "get", left: 70 },
   { kind: "set", left: 410 },
 ] as const;
-const LEGEND = { top: 362, columns: 4, width: 160, height: 17 };
+const LEGEND = { top: 362, columns: 3, width: 220, height: 17 };
 
 export function chartOf(results: readonly Result[]): string {
   if (results.length === 0) throw new Error("cannot draw the chart, because no latency was measured");
-  const { rate, valueBytes } = results[0]!.load;
-  const title = `Latency at ${formatNumber(rate)} requests a second, with values of ${formatNumber(valueBytes)} bytes`;
+  const { valueBytes } = results[0]!.load;
+  const title = `Latency with values of ${formatNumber(valueBytes)} bytes`;
   const all = results.flatMap(({ get, set }) => [get.p50, get.max, set.p50, set.max]);
   const lowest = Math.floor(Math.log10(Math.min(...all)));
   const decades = Math.floor(Math.log10(Math.max(...all))) + 1 - lowest;
@@ -36,10 +36,10 @@ export function chartOf(results: readonly Result[]): string {
       }),
     ];
   });
-  const legend = results.map(({ label }, i) => {
+  const legend = results.map(({ label, load }, i) => {
     const left = PANELS[0].left + (i % LEGEND.columns) * LEGEND.width;
     const top = LEGEND.top + Math.floor(i / LEGEND.columns) * LEGEND.height;
-    return text(left, top, `— ${label}`, `fill="${COLORS[i]}"`);
+    return text(left, top, `— ${label}, ${formatNumber(load.rate)}/s`, `fill="${COLORS[i]}"`);
   });
   return svgOf(title, [...panels, ...legend]);
 }
