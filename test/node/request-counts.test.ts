@@ -1,7 +1,7 @@
 /**
  * Counts the work of common requests, so that no change makes them slower unnoticed. The node is real, but
  * its time stands still and one client sends one request at a time, so the counts are exact. If a change
- * lowers a count, update the table. If it raises one, measure with `bun run bench:compare --baseline` first.
+ * lowers a count, update the table. If it raises one, measure with `bun run bench compare --baseline` first.
  */
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { Queue, Worker } from "bullmq";
