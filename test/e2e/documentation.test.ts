@@ -55,7 +55,7 @@ describe("programs", () => {
 
   test("the pages that need programs have some", () => {
     const pages = new Set(programs.map(({ page }) => page));
-    expect([...pages]).toEqual(["README.md", "docs/client.md", "docs/engine.md", "docs/redis.md"]);
+    expect([...pages]).toEqual(["docs/client.md", "docs/engine.md", "docs/redis.md"]);
   });
 
   test.each(programs.map(({ page, code }, i) => [page, i, code] as const))(
