@@ -169,7 +169,8 @@ describe("status", () => {
   test.each([
     ["enoughGroups", "alive", "member", false],
     ["fixed", "alive", "member", false],
-    ["groupPerShard", "alive", "member", false],
+    ["fixed", "dead", "member", false],
+    ["groupPerShard", "dead", "member", false],
     ["enoughGroups", "left", "removed", false],
     ["enoughGroups", "dead", "member", true],
     ["enoughGroups", "alive", "draining", true],

@@ -102,9 +102,11 @@ function summary(status: ClusterStatus, look: Look): string {
 function splittingText({ nodes, splitting }: ClusterStatus): readonly string[] {
   if (splitting === undefined) return [];
   const isDue = !["enoughGroups", "fixed", "groupPerShard"].includes(splitting.reason);
-  const mayAddNode = nodes.some(
-    ({ state, standing }) => standing === "draining" || (standing === "member" && state !== "alive"),
-  );
+  const mayAddNode =
+    splitting.reason === "enoughGroups" &&
+    nodes.some(
+      ({ state, standing }) => standing === "draining" || (standing === "member" && state !== "alive"),
+    );
   return splitting.explanation.filter(
     (line) => isDue || mayAddNode || !WEAKER_ORDER_LINES.includes(line.trim()),
   );
