@@ -6,7 +6,7 @@ import { pattern } from "./harness/options.ts";
 import * as raft from "./raft.bench.ts";
 import * as storage from "./storage.bench.ts";
 
-superviseRun("bench");
+superviseRun("bench", true);
 const [text = ""] = process.argv.slice(2);
 const filter = pattern(text);
 for (const part of [storage, codec, raft]) await part.register();

@@ -53,12 +53,18 @@ async function underFaults(start: () => Promise<Store>): Promise<string> {
   await using store = await start();
   using logs = temporaryDirectory();
   const plan = { seed, jobs, faults, lingerMs: REDELIVERY_MS * scale, directory: logs.path };
-  const results = await runQueues(store, plan);
+  const keepLogs = (): string => {
+    const kept = mkdtempSync(LOGS_PREFIX);
+    cpSync(logs.path, kept, { recursive: true });
+    return `The events and logs of the workers are in ${kept}.`;
+  };
+  const results = await runQueues(store, plan).catch((error: unknown) => {
+    report(keepLogs());
+    throw error;
+  });
   const missing = results.flatMap(missingOf);
   if (missing.length === 0) return outcomeTable(results);
-  const kept = mkdtempSync(LOGS_PREFIX);
-  cpSync(logs.path, kept, { recursive: true });
-  return [outcomeTable(results), ...missing, `The events and logs of the workers are in ${kept}.`].join("\n");
+  return [outcomeTable(results), ...missing, keepLogs()].join("\n");
 }
 
 function outcomeTable(results: readonly Result[]): string {

@@ -106,6 +106,21 @@ describe.if(hasBenchPrograms)("with etcd, Kvrocks and the other programs of the 
   });
 });
 
+test("SIGINT ends a run that never returns to the event loop", async () => {
+  using home = temporaryDirectory();
+  const child = start(".", home);
+  await child.stdout.getReader().read();
+  child.kill("SIGINT");
+  await child.exited;
+  expect(child.signalCode).toBe("SIGINT");
+});
+
+test("the cleanup spares the children of the shell that the run has replaced", async () => {
+  const script = 'exec "$0" bench.ts cpu --help > >(sort)';
+  const child = Bun.spawn(["bash", "-c", script, process.execPath], { cwd: import.meta.dir });
+  expect(await child.stdout.text()).toContain("--baseline");
+});
+
 test.each([
   ["--help", 0, "headline the published tables"],
   ["cpu --help", 0, "--baseline <version>"],

@@ -3,6 +3,8 @@ export interface Workload {
   /** The program in this directory. Default: `<name>.ts`. */
   readonly file?: string;
   readonly summary: string;
+  /** Whether the workload only computes, without servers, files or turns of the event loop. */
+  readonly isSynchronous?: true;
 }
 
 /** No name may match that of a microbenchmark, because the same argument selects those. */
@@ -15,11 +17,11 @@ export const WORKLOADS: readonly Workload[] = [
   { name: "cache", summary: "hit ratio, writes and disk space of a keyspace with a size limit" },
   { name: "client", summary: "CPU time of the client library, beside ioredis" },
   { name: "collections", summary: "large hashes, lists, sets, sorted sets and streams" },
-  { name: "compaction", summary: "write, space and read amplification, simulated" },
+  { name: "compaction", isSynchronous: true, summary: "write, space and read amplification, simulated" },
   { name: "console", summary: "loading times of the web console" },
   { name: "elastic", summary: "joins and the loss of a node under load, with many Raft groups" },
   { name: "engine", summary: "db_bench's benchmarks on the storage engine, LevelDB, LMDB and RocksDB" },
-  { name: "gossip", summary: "traffic and speed of gossip, simulated" },
+  { name: "gossip", isSynchronous: true, summary: "traffic and speed of gossip, simulated" },
   { name: "groups", summary: "a join, failovers and splits of one large Raft group" },
   { name: "idle-groups", file: "idle.ts", summary: "CPU time and memory of idle Raft groups" },
   { name: "import-follow", file: "follow.ts", summary: "lag and memory of import --follow" },
@@ -28,7 +30,11 @@ export const WORKLOADS: readonly Workload[] = [
   { name: "load", summary: "the load of flotilla bench on a running Flotilla, Redis or etcd" },
   { name: "memory", summary: "peak memory of nodes while many clients use as much as they can" },
   { name: "pipelines", summary: "pipelines of MSET, MGET and DEL on one Raft group and on eight" },
-  { name: "placement", summary: "the balance of replicas, and how many of them move, computed" },
+  {
+    name: "placement",
+    isSynchronous: true,
+    summary: "the balance of replicas, and how many of them move, computed",
+  },
   { name: "queues", summary: "Sidekiq, Celery and RQ under faults, and the cost of redelivery" },
   { name: "scale", summary: "throughput on separate machines, predicted by a model" },
   { name: "scrape", summary: "the cost of scraping the metrics" },

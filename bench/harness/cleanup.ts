@@ -15,7 +15,9 @@ export interface TemporaryDirectory extends Disposable {
  */
 export function cleanUpAtExit(): void {
   process.setMaxListeners(0);
-  process.on("exit", killDescendants);
+  // If a shell has replaced itself with this process, the shell's children do not belong to the run.
+  const inherited = descendantsOf(process.pid);
+  process.on("exit", () => killDescendants(inherited));
   process.env.TMPDIR = temporaryDirectory().path;
 }
 
@@ -30,9 +32,10 @@ export function temporaryDirectory(parent = tmpdir()): TemporaryDirectory {
   return { path, [Symbol.dispose]: remove };
 }
 
-function killDescendants(): void {
+function killDescendants(spared: readonly number[]): void {
+  const running = (): number[] => descendantsOf(process.pid, spared);
   // A dying process can still create files, so wait until none is left.
-  for (let pids = descendantsOf(process.pid); pids.length > 0; pids = descendantsOf(process.pid)) {
+  for (let pids = running(); pids.length > 0; pids = running()) {
     for (const pid of pids) {
       try {
         process.kill(pid, "SIGKILL");

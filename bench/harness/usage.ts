@@ -91,12 +91,12 @@ export function deviceWrittenBytes(directory: string): number {
   return existsSync(path) ? Number(readFileSync(path, "utf8").trim().split(/\s+/)[6]) * SECTOR_BYTES : 0;
 }
 
-/** The ids of the running processes that `ancestor` has started, directly or through others. */
-export function descendantsOf(ancestor: number): number[] {
+/** The ids of the running descendants of `ancestor`, without those in `spared` and their descendants. */
+export function descendantsOf(ancestor: number, spared: readonly number[] = []): number[] {
   const pids = existsSync("/proc") ? readdirSync("/proc").map(Number).filter(Number.isInteger) : [];
   const children = Map.groupBy(pids, (pid) => {
     const [state, parent] = statOf(pid);
-    return state === "Z" ? undefined : Number(parent);
+    return state === "Z" || spared.includes(pid) ? undefined : Number(parent);
   });
   const below = (pid: number): number[] => children.get(pid)?.flatMap((id) => [...below(id), id]) ?? [];
   return below(ancestor);
