@@ -10,6 +10,8 @@ export const README_ROWS: Readonly<Record<string, readonly string[]>> = {
     "three nodes: HSET on 1 key, 50 clients",
     "three nodes: GET latency, p99",
     "three nodes: SET latency, p99",
+    "three nodes: CPU time of all servers",
+    "three nodes: peak memory of a server",
   ],
   "Three nodes, binary protocols without TLS": [
     "three nodes: put, 64 clients",
@@ -17,9 +19,9 @@ export const README_ROWS: Readonly<Record<string, readonly string[]>> = {
     "three nodes: silent leader, idle",
   ],
   "One node": [
-    "SET on 10000 keys, 50 clients",
     "SET on 10000 keys, 1 client",
     "SET on 10000 keys, 50 clients, pipeline 16",
+    "HSET on 10000 keys, 50 clients",
     "HGETALL on 1 key, 50 clients",
     "BullMQ jobs, 50 at a time",
     "GET latency, p99",
