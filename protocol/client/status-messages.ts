@@ -144,6 +144,13 @@ const peerStatus = {
   connected: boolean,
   /** Milliseconds since this node last heard from it; `null`: not since this node started. */
   lastHeardMs: nullable(number),
+  /** The shortest round trip of the recent pings. Missing while the peer is not connected. */
+  roundTripMs: optional(number),
+  /**
+   * The bytes on both connections, without TLS and IP headers, since this node learned the peer's address.
+   */
+  sentBytes: optional(number),
+  receivedBytes: optional(number),
 };
 
 export interface LatencyStatus extends RecordOf<typeof latencyStatus> {}

@@ -4,6 +4,22 @@ import type { ClientRequest } from "../messages.ts";
 import type { GossipMessage } from "./gossip-messages.ts";
 import type { ConfigurationReport, GroupMessage } from "./peer-messages.ts";
 
+/**
+ * A sequence of messages to one peer that stay in order. Messages of different streams may pass each other.
+ * The stream of a group has its appends and snapshots.
+ */
+export type MessageStream =
+  | GroupId
+  | ReplicaStream
+  | "requests"
+  | "reads"
+  | "writeResponses"
+  | "shortResponses"
+  | "mediumResponses"
+  | "longResponses";
+/** The streams of leaderless keyspaces. */
+export type ReplicaStream = "replicaMessages" | "largeRecords";
+
 /** The other nodes, as shards use them. `src/peers/peers.ts` implements it. */
 export interface PeerNetwork {
   /** Queues a message for `message.to`. It is dropped if there is no connection, or if too much is queued. */
@@ -31,9 +47,11 @@ export interface PeerNetwork {
    * Sends messages of leaderless keyspaces to `node` at the end of the turn. They are lost if there is no
    * connection, or too much is queued.
    */
-  sendToReplica(node: NodeId, body: Uint8Array): void;
-  /** Bytes that wait to be sent to `node`. */
-  queuedBytes(node: NodeId): number;
+  sendToReplica(node: NodeId, body: Uint8Array, stream: ReplicaStream): void;
+  /** The bytes that wait to be sent to `node`: all of them, or those that `stream` has had to queue. */
+  queuedBytes(node: NodeId, stream?: MessageStream): number;
+  /** The shortest recent round trip to `node`, or `undefined` if it is not known. */
+  roundTripMs(node: NodeId): number | undefined;
   /** Reports the members of shards to `node`. The report is lost if there is no connection. */
   report(node: NodeId, reports: readonly ConfigurationReport[]): void;
   /**

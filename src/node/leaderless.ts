@@ -70,7 +70,7 @@ export function createLeaderlessService(deps: LeaderlessDependencies): Leaderles
         ledShards: () => host.ledShards(),
         heldShards: () => host.heldShards(),
         isReachable,
-        send: (node, body) => network.sendToReplica(node, body),
+        send: (node, body) => network.sendToReplica(node, body, "replicaMessages"),
         queuedBytes: (node) => network.queuedBytes(node),
         requestTimeoutMs: deps.requestTimeoutMs,
         stats: deps.stats,

@@ -98,10 +98,7 @@ export class ForwardedReads {
     return part?.isFirst ?? true;
   }
 
-  /**
-   * Whether the connection has room for another long value. A short response has to wait behind the values
-   * that were sent before it, so long values may fill only as much as the writes in flight.
-   */
+  /** Long values may take as much memory as the writes in flight. */
   get #hasRoom(): boolean {
     return this.#output.unreadBytes + this.#expectedBytes < this.#limits.writeBytesMax;
   }

@@ -1,6 +1,6 @@
-import { ByteWriter } from "../../protocol/cbor.ts";
 import { decodeForwarded } from "../../protocol/client/request-codec.ts";
 import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
+import { isWrite } from "../../protocol/client/request-kinds.ts";
 import { isDeferrable } from "../../protocol/client/request-memory.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, errorResponse, ProtocolError } from "../../protocol/errors.ts";
@@ -8,7 +8,8 @@ import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../proto
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import { HELLO_BYTES_MAX, PEER_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
-import { decodeGossip, encodeGossip } from "../../protocol/peer/gossip-codec.ts";
+import { FrameParts, lanesOf } from "../../protocol/peer/frame-parts.ts";
+import { decodeGossip } from "../../protocol/peer/gossip-codec.ts";
 import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import {
   decodeBundle,
@@ -21,14 +22,15 @@ import {
   PEER_TYPES,
 } from "../../protocol/peer/peer-codec.ts";
 import type { GroupMessage, PeerHello } from "../../protocol/peer/peer-messages.ts";
+import type { MessageStream } from "../../protocol/peer/peer-network.ts";
 import type { Connection } from "../env/env.ts";
 import { RunningTime } from "../lib/running-time.ts";
-import { Backpressure } from "../net/backpressure.ts";
 import type { Flushable, FlushQueue } from "../net/flush-queue.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import type { ServerConnection } from "../net/server-connection.ts";
 import { ForwardedReads } from "./forwarded-reads.ts";
 import { checkHello, expectHello } from "./peer-hello.ts";
+import { PeerOutput } from "./peer-output.ts";
 import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeersDependencies } from "./peers-dependencies.ts";
 
@@ -36,10 +38,13 @@ import type { PeersDependencies } from "./peers-dependencies.ts";
 const NO_PING = 0;
 /** Smaller requests in flight count as having this size, which saves remembering theirs. */
 const LARGE_REQUEST_BYTES = 1024;
+const SHORT_RESPONSE_BYTES = 16 * 1024;
+const MEDIUM_RESPONSE_BYTES = 512 * 1024;
 
 export interface IncomingPeerEvents {
   admitted(incoming: IncomingPeer, node: NodeId): void;
-  heard(node: NodeId): void;
+  heard(node: NodeId, bytes: number): void;
+  sent(node: NodeId, bytes: number): void;
   /**
    * Returns the earliest time, on this node's clock, at which `node` can have sent the frame with `header`.
    */
@@ -62,15 +67,16 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   readonly #deps: PeersDependencies;
   readonly #flushQueue: FlushQueue;
   readonly #events: IncomingPeerEvents;
-  readonly #backpressure: Backpressure;
   readonly #reads: ForwardedReads;
-  readonly #writer = new ByteWriter();
-  /** A separate buffer, because gossip is sent at once, while `#writer` waits for the end of the turn. */
-  readonly #gossipWriter = new ByteWriter();
+  readonly #output = new PeerOutput((bytes) => {
+    if (this.#node !== undefined) this.#events.sent(this.#node, bytes);
+  });
+  readonly #writer = this.#output.writer;
+  /** The responses to writes keep their order, because the peer infers from it which writes it may retry. */
+  readonly #ordered: ReplySink = { reply: (id, response) => this.reply(id, response, "writeResponses") };
   readonly #deliver: (group: GroupId, message: GroupMessage) => void;
   #reader = new FrameReader(HELLO_BYTES_MAX);
-  /** Reassembles the long frames that arrive in parts. */
-  readonly #parts = new FrameReader(PEER_FRAME_BYTES_MAX);
+  readonly #parts = new FrameParts();
   /** The peer's handshake message. It is `undefined` until this node has accepted the peer. */
   #hello: PeerHello | undefined;
   /**
@@ -102,7 +108,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#deps = deps;
     this.#flushQueue = flushQueue;
     this.#events = events;
-    this.#backpressure = new Backpressure(connection, deps.env.clock, deps.limits);
+    this.#output.reset(connection);
     this.#reads = new ForwardedReads(this, deps.env.clock, deps.limits);
     this.#deliver = (group, message) => deps.listener.received(group, message, this.#dateMs);
     this.#acceptedMs = deps.env.clock.nowMs();
@@ -118,7 +124,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   }
 
   get unreadBytes(): number {
-    return this.#writer.length + this.#connection.queuedBytes;
+    return this.#output.queuedBytes;
   }
 
   /** The memory of the peer's requests and their responses. */
@@ -132,7 +138,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     if (this.#closed) return;
     if (this.#node !== undefined) {
       this.#heardMs = this.#running.at(this.#deps.env.clock.nowMs());
-      this.#events.heard(this.#node);
+      this.#events.heard(this.#node, bytes.length);
     }
     try {
       this.#reader.push(bytes);
@@ -148,7 +154,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     }
   }
 
-  reply(requestId: number, response: ClientResponse): void {
+  reply(requestId: number, response: ClientResponse, stream?: MessageStream): void {
     this.#inFlight--;
     this.#largeRequests.delete(requestId);
     if (this.#closed) return;
@@ -159,16 +165,14 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
       const message = `a response between nodes may have at most ${PEER_FRAME_BYTES_MAX} bytes`;
       encodeResponse(this.#writer, errorResponse("TOO_LARGE", message), requestId);
     }
+    this.#output.assign(stream ?? streamOfResponse(this.#writer.length - start), start);
     this.#mark();
     this.#leaveIfDone();
   }
 
   /** Sends a gossip message at once, or drops it if too many bytes are already queued on the connection. */
   gossip(message: GossipMessage): void {
-    if (this.#closed || this.#connection.queuedBytes > this.#deps.limits.gossipQueuedBytesMax) return;
-    this.#gossipWriter.reset();
-    encodeGossip(this.#gossipWriter, message);
-    this.#backpressure.send(this.#gossipWriter.view());
+    if (!this.#closed) this.#output.gossip(message, this.#deps.limits.gossipQueuedBytesMax);
   }
 
   /**
@@ -179,15 +183,17 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     if (this.#closed) return;
     encodePeerPong(this.#writer, NO_PING, this.#deps.env.clock.wallMs());
     this.#send();
+    this.#connection.writeQueued?.();
+    this.#mark();
   }
 
   onFlush(): void {
     this.#isQueued = false;
-    this.#send();
     this.drained();
   }
 
   drained(): void {
+    this.#send();
     if (!this.#closed) this.#reads.resume();
   }
 
@@ -198,7 +204,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
 
   closed(): void {
     this.#closed = true;
-    this.#writer.reset();
+    this.#output.reset();
     if (this.#node !== undefined) this.#events.left(this, this.#node);
   }
 
@@ -215,7 +221,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     const reason =
       silentMs > silentMsMax
         ? `nothing was heard for ${Math.round(silentMs)} ms`
-        : (this.#backpressure.verdict() ?? this.#faultOfProof());
+        : (this.#faultOfBacklog() ?? this.#faultOfProof());
     if (reason === undefined) return;
     this.#deps.env.log.warn("closed the connection of a silent or slow peer", {
       node: this.#node,
@@ -224,6 +230,12 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     });
     this.#closed = true;
     this.#connection.destroy();
+  }
+
+  #faultOfBacklog(): string | undefined {
+    const { replyBytesMax } = this.#deps.limits;
+    if (this.unreadBytes <= replyBytesMax) return undefined;
+    return `${this.unreadBytes} bytes of responses wait to be read, at most ${replyBytesMax} may`;
   }
 
   /**
@@ -250,7 +262,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
 
   /** Sends the buffered responses, and closes the connection. */
   leave(): void {
-    this.#send();
+    this.#output.flushAll();
     this.#finish();
   }
 
@@ -274,10 +286,11 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     }
     this.#reader = new FrameReader(PEER_FRAME_BYTES_MAX);
     this.#hello = hello;
+    this.#output.admitted(lanesOf("incoming", hello.program));
     encodeHello(this.#writer, this.#deps.hello());
     this.#send();
     this.#events.admitted(this, hello.node);
-    this.#events.heard(hello.node);
+    this.#events.heard(hello.node, 0);
   }
 
   /**
@@ -323,8 +336,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
         this.#deps.heardReplica(node, frame.body);
         return;
       case PEER_TYPES.part: {
-        this.#parts.push(frame.body);
-        const whole = this.#parts.next();
+        const whole = this.#parts.add(frame);
         if (whole !== undefined) this.#read(whole, node);
         return;
       }
@@ -373,7 +385,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     if (frame.body.length > LARGE_REQUEST_BYTES) this.#largeRequests.set(requestId, frame.body.length);
     if (isDeferrable(request))
       this.#reads.run(request, (read, sink) => this.#dispatch(read, sink, requestId, routing));
-    else this.#dispatch(request, this, requestId, routing);
+    else this.#dispatch(request, isWrite(request) ? this.#ordered : this, requestId, routing);
   }
 
   #dispatch(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
@@ -385,7 +397,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   }
 
   #answerError(requestId: number, error: ErrorName, message: string): void {
-    this.reply(requestId, { kind: "error", error, message, leader: undefined });
+    this.#ordered.reply(requestId, { kind: "error", error, message, leader: undefined });
   }
 
   /** Handles the error with which the peer refuses this node's hello. */
@@ -410,7 +422,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     if (!this.#stopping || this.#closed || this.#inFlight > 0) return;
     if (this.#node !== undefined) {
       // Tell the peer that this node is stopping. Every executed request has been answered by now, so the
-      // peer can safely retry the rest elsewhere.
+      // peer can safely retry the rest elsewhere. This message must not pass those responses.
+      this.#output.flushAll();
       const message = `${this.#deps.self} is stopping`;
       encodeResponse(this.#writer, { kind: "error", error: "SHUTTING_DOWN", message, leader: undefined }, 0);
     }
@@ -418,9 +431,9 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   }
 
   #send(): void {
-    if (this.#closed || this.#writer.length === 0) return;
-    this.#backpressure.send(this.#writer.view());
-    this.#writer.reset();
+    if (this.#closed) return;
+    this.#output.flush();
+    if (this.#output.canContinue) this.#mark();
   }
 
   #finish(): void {
@@ -434,4 +447,10 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#isQueued = true;
     this.#flushQueue.add(this);
   }
+}
+
+/** A response waits only behind others of a similar length. */
+function streamOfResponse(bytes: number): MessageStream {
+  if (bytes <= SHORT_RESPONSE_BYTES) return "shortResponses";
+  return bytes <= MEDIUM_RESPONSE_BYTES ? "mediumResponses" : "longResponses";
 }

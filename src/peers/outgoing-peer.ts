@@ -1,7 +1,7 @@
-import { ByteWriter } from "../../protocol/cbor.ts";
 import { encodeRequest } from "../../protocol/client/request-codec.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
+import { isDeferrable } from "../../protocol/client/request-memory.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, ProtocolError } from "../../protocol/errors.ts";
 import { type FeatureName, FIRST_RELEASE, levelOf, nameOf, type Program } from "../../protocol/features.ts";
@@ -9,7 +9,8 @@ import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../proto
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import { PEER_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, PeerStatus } from "../../protocol/messages.ts";
-import { decodeGossip, encodeGossip } from "../../protocol/peer/gossip-codec.ts";
+import { FrameParts, lanesOf } from "../../protocol/peer/frame-parts.ts";
+import { decodeGossip } from "../../protocol/peer/gossip-codec.ts";
 import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import {
   appendMessage,
@@ -30,7 +31,9 @@ import type {
   ConfigurationReport,
   GroupMessage,
   PeerHello,
+  SnapshotPart,
 } from "../../protocol/peer/peer-messages.ts";
+import type { MessageStream, ReplicaStream } from "../../protocol/peer/peer-network.ts";
 import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
 import type { Connection, ConnectionHandler, Timer } from "../env/env.ts";
 import { formatAddress } from "../lib/address.ts";
@@ -38,11 +41,12 @@ import { concatBytes } from "../lib/bytes.ts";
 import { RunningTime } from "../lib/running-time.ts";
 import type { Flushable, FlushQueue } from "../net/flush-queue.ts";
 import { ForwardTable } from "./forward-table.ts";
-import { LONG_BYTES, LongMessages, type MessageStream } from "./long-messages.ts";
 import { MessageDates } from "./message-dates.ts";
 import { checkHello, expectHello } from "./peer-hello.ts";
+import { PeerOutput } from "./peer-output.ts";
 import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeerAddress, PeersDependencies } from "./peers-dependencies.ts";
+import { RoundTrips } from "./round-trips.ts";
 
 /** How long this node pings the peer more often after a caller has read `OutgoingPeer.silentMs`. */
 const WATCHED_MS = 1_000;
@@ -63,11 +67,14 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #addressIndex = 0;
   readonly #deps: PeersDependencies;
   readonly #flushQueue: FlushQueue;
-  readonly #writer = new ByteWriter();
-  /** A separate buffer, because gossip is sent at once, while `#writer` waits for the end of the turn. */
-  readonly #gossipWriter = new ByteWriter();
+  readonly #output = new PeerOutput((bytes) => {
+    this.traffic.sentBytes += bytes;
+  });
+  readonly #writer = this.#output.writer;
   readonly #forwards: ForwardTable;
   readonly dates: MessageDates;
+  /** The bytes on this connection, and on those that the peer has opened. */
+  readonly traffic = { sentBytes: 0, receivedBytes: 0 };
   /** When this node sent the last ping that got a response. */
   confirmedAliveMs = Number.NEGATIVE_INFINITY;
   #phase: "idle" | "waiting" | "connecting" | "preamble" | "hello" | "ready" | "stopped" = "idle";
@@ -75,10 +82,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #reader = new FrameReader(PEER_FRAME_BYTES_MAX);
   /** The bytes received so far of the peer's reply to the preamble, which opens every connection. */
   #preambleReply: Uint8Array = new Uint8Array(0);
-  readonly #long = new LongMessages();
+  #parts = new FrameParts();
+  #roundTrips = new RoundTrips();
   #hello: PeerHello | undefined;
   #isServing = false;
-  #takesParts = false;
   #takesAges = false;
   /** The random challenge in this node's hello. Empty if none was sent, or the peer has answered it. */
   #challenge = "";
@@ -106,11 +113,9 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #nodeSilentSinceMs = Number.NEGATIVE_INFINITY;
   /** The running time at which the peer last sent bytes on this connection, or read a part of a backlog. */
   #connectionSilentSinceMs = 0;
-  /** All bytes written to this connection. */
-  #sentBytes = 0;
-  /** At the last periodic check: how many of `#sentBytes` were still in the send queue. */
+  /** At the last periodic check: how many of the sent bytes were still in the send queue. */
   #queuedBytes = 0;
-  /** At the last periodic check: how many of `#sentBytes` the operating system had taken. */
+  /** At the last periodic check: how many of the sent bytes the operating system had taken. */
   #takenBytes = 0;
   #pingedMs = 0;
   /** The request id of the last ping. */
@@ -169,8 +174,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
 
   stop(): void {
     const wasReady = this.#phase === "ready";
-    this.flush();
-    while (!this.#long.isEmpty) this.#sendPart();
+    this.#endBundle();
+    this.#output.flushAll();
     this.#phase = "stopped";
     this.#reconnectTimer?.cancel();
     this.#dropConnection("finish");
@@ -178,12 +183,19 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   status(nowMs: number): OutgoingStatus {
+    const { roundTripMs } = this;
     return {
       id: this.#node,
       address: formatAddress(this.#address),
       connected: this.#phase === "ready",
       lastHeardMs: this.#nodeHeardMs === undefined ? null : Math.round(nowMs - this.#nodeHeardMs),
+      ...(roundTripMs !== undefined && { roundTripMs: Math.round(roundTripMs * 100) / 100 }),
+      ...this.traffic,
     };
+  }
+
+  get roundTripMs(): number | undefined {
+    return this.#roundTrips.shortestMs;
   }
 
   /**
@@ -215,7 +227,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   /** Records that bytes have arrived from the admitted peer, on either connection. */
-  heard(nowMs = this.#deps.env.clock.nowMs()): void {
+  heard(bytes: number, nowMs = this.#deps.env.clock.nowMs()): void {
+    this.traffic.receivedBytes += bytes;
     this.#nodeHeardMs = nowMs;
     this.#nodeSilentSinceMs = this.#running.at(nowMs);
   }
@@ -244,9 +257,9 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     return this.#phase === "ready" && (this.#knowsSecret || this.#connection?.encryption !== undefined);
   }
 
-  /** Bytes that wait to be sent. */
-  get queuedBytes(): number {
-    return this.#writer.length + this.#long.byteLength + (this.#connection?.queuedBytes ?? 0);
+  /** The bytes that wait to be sent: all of them, or those in the queue of `stream`. */
+  queuedBytes(stream?: MessageStream): number {
+    return stream === undefined ? this.#output.queuedBytes : this.#output.bytesOf(stream);
   }
 
   /** Forwarded requests without an answer. */
@@ -259,19 +272,19 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
    * is full.
    */
   send(group: GroupId, message: GroupMessage): void {
-    if (this.#phase !== "ready" || this.#full()) {
+    // An empty append must stay behind the earlier ones too, or the follower would reject it.
+    const isStreamed = message.kind === "append" || message.kind === "snapshotPart";
+    if (this.#phase !== "ready" || this.#full(!isStreamed)) {
       this.#dropped++;
       return;
     }
-    if (this.#takesParts && message.kind === "append" && message.entries.length > 0) {
-      if (this.#long.holds(group) || dataBytesOf(message) > LONG_BYTES) {
-        this.#endBundle();
-        const start = beginBundle(this.#writer, this.#flags(), this.dates.header());
-        appendMessage(this.#writer, group, message, this.#takesAges);
-        endBundle(this.#writer, start);
-        this.#sendInParts(group, start);
-        return;
-      }
+    if (isStreamed && !this.#output.isDirect(dataBytesOf(message))) {
+      this.#endBundle();
+      const start = beginBundle(this.#writer, this.#flags(), this.dates.header());
+      appendMessage(this.#writer, group, message, this.#takesAges);
+      endBundle(this.#writer, start);
+      this.#assign(group, start);
+      return;
     }
     if (this.#bundleStart < 0) {
       this.#bundleStart = beginBundle(this.#writer, this.#flags(), this.dates.header());
@@ -283,12 +296,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
 
   /** Returns `false`, and sends nothing, if there is no connection or its queue is too full for gossip. */
   gossip(message: GossipMessage): boolean {
-    const { gossipQueuedBytesMax } = this.#deps.limits;
-    if (this.#phase !== "ready" || this.#connection!.queuedBytes > gossipQueuedBytesMax) return false;
-    this.#gossipWriter.reset();
-    encodeGossip(this.#gossipWriter, message);
-    this.#transmit(this.#gossipWriter.view());
-    return true;
+    return this.isConnected && this.#output.gossip(message, this.#deps.limits.gossipQueuedBytesMax);
   }
 
   /** Forwards a request to the peer. `sink` gets the peer's response, or an error. */
@@ -317,17 +325,16 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       return;
     }
     this.#forwards.add(wireId, request, sink, requestId, this.#deps.env.clock.nowMs());
-    const isLong = this.#takesParts && this.#writer.length - start > LONG_BYTES;
-    if (isLong || this.#long.holds("forwards")) this.#sendInParts("forwards", start);
-    else this.#mark();
+    this.#assign(isDeferrable(request) ? "reads" : "requests", start);
   }
 
   /** Sends a message of a leaderless keyspace. Drops it if there is no connection, or the queue is full. */
-  sendToReplica(body: Uint8Array): void {
+  sendToReplica(body: Uint8Array, stream: ReplicaStream): void {
     if (this.#phase !== "ready" || this.#full()) return;
     this.#endBundle();
+    const start = this.#writer.length;
     encodeReplicaFrame(this.#writer, body);
-    this.#mark();
+    this.#assign(stream, start);
   }
 
   ping(): void {
@@ -339,35 +346,31 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
    * full.
    */
   report(reports: readonly ConfigurationReport[]): void {
-    if (this.#phase !== "ready" || this.#full()) return;
+    if (this.#phase !== "ready" || this.#full(true)) return;
     this.#endBundle();
     encodeReports(this.#writer, reports);
     this.#mark();
   }
 
   flush(): void {
-    if (this.#writer.length === 0) return;
     this.#endBundle();
-    this.#transmit(this.#writer.view());
-    this.#writer.reset();
+    this.#output.flush();
+    if (this.#output.canContinue) this.#mark();
   }
 
   keepAlive(): void {
-    if (this.isConnected) this.#ping(this.#deps.env.clock.nowMs());
+    this.ping();
+    this.#connection?.writeQueued?.();
+    this.#mark();
   }
 
   drained(connection: Connection): void {
-    if (connection === this.#connection && !this.#long.isEmpty) this.#mark();
+    if (connection === this.#connection) this.flush();
   }
 
   onFlush(): void {
     this.#isQueued = false;
     this.flush();
-    // Send at most one part of a long message per turn, and only if the socket's queue is empty. Otherwise a
-    // later heartbeat would wait behind many parts.
-    if (this.#long.isEmpty || this.#connection!.queuedBytes > 0) return;
-    this.#sendPart();
-    if (!this.#long.isEmpty) this.#mark();
   }
 
   sweep(): void {
@@ -406,7 +409,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       if (rest === undefined || this.#connection === undefined) return;
       this.#connectionHeardMs = this.#deps.env.clock.nowMs();
       // Until the peer's hello, the bytes may come from another node that has taken over the address.
-      if (this.#phase === "ready") this.heard(this.#connectionHeardMs);
+      if (this.#phase === "ready") this.heard(bytes.length, this.#connectionHeardMs);
       this.#connectionSilentSinceMs = this.#running.at(this.#connectionHeardMs);
       this.#reader.push(rest);
       // Handling a frame may end the connection.
@@ -433,14 +436,13 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #connect(): void {
     this.#phase = "connecting";
     this.#startedMs = this.#deps.env.clock.nowMs();
-    this.#sentBytes = 0;
     this.#queuedBytes = 0;
-    this.#takenBytes = 0;
     this.#reader = new FrameReader(PEER_FRAME_BYTES_MAX);
     this.#preambleReply = new Uint8Array(0);
     const { host, port } = this.#address;
     const isEncrypted = this.#deps.requiresTls?.() === true || this.#takesTls;
     this.#connection = this.#deps.env.transport.connect(host, port, this, isEncrypted);
+    this.#output.reset(this.#connection);
   }
 
   /** Whether the connection is not encrypted, though this node has a certificate. */
@@ -540,9 +542,9 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       return;
     }
     this.#phase = "ready";
-    this.heard(this.#connectionHeardMs);
+    this.heard(0, this.#connectionHeardMs);
     this.#hello = hello;
-    this.#takesParts = this.#supports("messageParts");
+    this.#output.admitted(lanesOf("outgoing", hello.program));
     this.#takesAges = this.#supports("commitAges");
     this.#retryMs = this.#deps.limits.reconnectMsMin;
     this.#loggedReason = "";
@@ -557,7 +559,13 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   #read(frame: Frame): void {
+    if (frame.type === PEER_TYPES.part) {
+      const whole = this.#parts.add(frame);
+      if (whole !== undefined) this.#read(whole);
+      return;
+    }
     if (frame.type === PEER_TYPES.pong) {
+      this.#roundTrips.answered(frame.requestId, this.#connectionHeardMs);
       if (frame.requestId === this.#pingNumber) {
         this.confirmedAliveMs = this.#pingedMs;
         this.#deps.heardClock?.(this.#node, decodePeerPong(frame), this.#pingedMs);
@@ -626,43 +634,32 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #dropConnection(how: "finish" | "destroy"): void {
     const connection = this.#connection;
     this.#connection = undefined;
-    this.#writer.reset();
+    this.#output.reset();
     this.#bundleStart = -1;
-    this.#long.clear();
+    this.#parts = new FrameParts();
+    this.#roundTrips = new RoundTrips();
     if (how === "finish") connection?.finish();
     else connection?.destroy();
     this.#forwards.failAll("the connection was lost");
   }
 
-  /** Moves the long frame at `start` from the output to the queue of messages that are sent in parts. */
-  #sendInParts(stream: MessageStream, start: number): void {
-    this.#long.add(stream, this.#writer.view(start));
-    this.#writer.truncate(start);
+  #assign(stream: MessageStream, start: number): void {
+    this.#output.assign(stream, start);
     this.#mark();
   }
 
-  #sendPart(): void {
-    this.#long.writePart(this.#writer);
-    this.flush();
-  }
-
   /**
-   * Counts the peer as alive if a backlog in the send queue is moving. Pings are useless during a backlog,
-   * because they wait behind it.
+   * Counts the peer as alive if a backlog in the send queue is moving. On a very slow link, even a ping
+   * waits for long.
    *
    * Sent bytes prove nothing if there was no backlog: the operating system accepts bytes even for a dead peer
    * until the socket's buffer is full.
    */
   #noticeProgress(queuedBytes: number, runningMs: number): void {
-    const takenBytes = this.#sentBytes - queuedBytes;
+    const takenBytes = this.#output.sentBytes - queuedBytes;
     if (this.#queuedBytes > 0 && takenBytes > this.#takenBytes) this.#connectionSilentSinceMs = runningMs;
     this.#queuedBytes = queuedBytes;
     this.#takenBytes = takenBytes;
-  }
-
-  #transmit(bytes: Uint8Array): void {
-    this.#sentBytes += bytes.length;
-    this.#connection?.send(bytes);
   }
 
   #supports(feature: FeatureName): boolean {
@@ -676,6 +673,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #ping(nowMs: number): void {
     this.#pingedMs = nowMs;
     this.#pingNumber = (this.#pingNumber + 1) % 2 ** 32;
+    this.#roundTrips.sent(this.#pingNumber, nowMs);
     this.#endBundle();
     encodePeerPing(this.#writer, this.#pingNumber, this.#flags() | (this.#isServing ? FLAG_SERVING : 0));
     this.flush();
@@ -691,8 +689,11 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#bundleStart = -1;
   }
 
-  #full(): boolean {
-    return this.queuedBytes > this.#deps.limits.peerQueuedBytesMax;
+  /** Full streams do not stop urgent messages, because lost heartbeats would cause elections. */
+  #full(isUrgent = false): boolean {
+    return (
+      (isUrgent ? this.#output.urgentBytes : this.#output.queuedBytes) > this.#deps.limits.peerQueuedBytesMax
+    );
   }
 
   #mark(): void {
@@ -702,9 +703,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 }
 
-function dataBytesOf({ entries }: AppendRequest): number {
+function dataBytesOf(message: AppendRequest | SnapshotPart): number {
+  if (message.kind === "snapshotPart") return message.data.length;
   let bytes = 0;
-  for (const { data } of entries) bytes += data.length;
+  for (const { data } of message.entries) bytes += data.length;
   return bytes;
 }
 

@@ -12,7 +12,12 @@ import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import type { ClientRequest, QueueStatus } from "../../protocol/messages.ts";
 import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import type { ConfigurationReport, GroupMessage, PeerHello } from "../../protocol/peer/peer-messages.ts";
-import type { GossipNetwork, PeerNetwork } from "../../protocol/peer/peer-network.ts";
+import type {
+  GossipNetwork,
+  MessageStream,
+  PeerNetwork,
+  ReplicaStream,
+} from "../../protocol/peer/peer-network.ts";
 import type { Connection, Timer } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
 import { FlushQueue } from "../net/flush-queue.ts";
@@ -133,7 +138,7 @@ class PeerSet implements Peers {
 
   get heldBytes(): number {
     let bytes = 0;
-    for (const peer of this.#outgoing.values()) bytes += peer.queuedBytes;
+    for (const peer of this.#outgoing.values()) bytes += peer.queuedBytes();
     for (const peer of this.#incoming.values()) bytes += peer.heldBytes;
     return bytes;
   }
@@ -142,7 +147,7 @@ class PeerSet implements Peers {
     const { limits } = this.#deps;
     let [bytes, requests] = [0, 0];
     for (const peer of this.#outgoing.values()) {
-      bytes = Math.max(bytes, peer.queuedBytes);
+      bytes = Math.max(bytes, peer.queuedBytes());
       requests = Math.max(requests, peer.forwards);
     }
     return [
@@ -186,12 +191,16 @@ class PeerSet implements Peers {
     if (!isSent) this.#incoming.get(message.to)?.gossip(message);
   }
 
-  sendToReplica(node: NodeId, body: Uint8Array): void {
-    this.#outgoing.get(node)?.sendToReplica(body);
+  sendToReplica(node: NodeId, body: Uint8Array, stream: ReplicaStream): void {
+    this.#outgoing.get(node)?.sendToReplica(body, stream);
   }
 
-  queuedBytes(node: NodeId): number {
-    return this.#outgoing.get(node)?.queuedBytes ?? 0;
+  queuedBytes(node: NodeId, stream?: MessageStream): number {
+    return this.#outgoing.get(node)?.queuedBytes(stream) ?? 0;
+  }
+
+  roundTripMs(node: NodeId): number | undefined {
+    return this.#outgoing.get(node)?.roundTripMs;
   }
 
   report(node: NodeId, reports: readonly ConfigurationReport[]): void {
@@ -242,7 +251,11 @@ class PeerSet implements Peers {
         this.#outgoing.get(node)?.dates.reset();
         this.#outgoing.get(node)?.connectNow();
       },
-      heard: (node) => this.#outgoing.get(node)?.heard(),
+      heard: (node, bytes) => this.#outgoing.get(node)?.heard(bytes),
+      sent: (node, bytes) => {
+        const outgoing = this.#outgoing.get(node);
+        if (outgoing !== undefined) outgoing.traffic.sentBytes += bytes;
+      },
       dateOf: (node, header) => {
         const outgoing = this.#outgoing.get(node);
         hasLateMessages = outgoing?.isConnected === false;

@@ -196,6 +196,7 @@ export class Member {
         forward: silent,
         sendToReplica: silent,
         queuedBytes: () => 0,
+        roundTripMs: () => undefined,
         report: silent,
         silentMs: (node) => {
           hosts.watched.add(node);
