@@ -449,8 +449,8 @@ export class Leadership {
         return;
       }
       const end = indexPlus(log.lastIndex, 1);
-      const entries =
-        follower.next < end ? log.entries(follower.next, end, follower.appendBytesMax) : NOTHING;
+      let entries = follower.next < end ? log.entries(follower.next, end, follower.appendBytesMax) : NOTHING;
+      if (follower.isTooLongForProbe(entries[0]?.data.length ?? 0)) entries = NOTHING;
       let bytes = 0;
       for (const entry of entries) bytes += entry.data.length;
       if (!follower.send(indexPlus(prevIndex, entries.length), bytes, this.#now)) break;

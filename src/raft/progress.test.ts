@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { logIndex, nodeId } from "../../protocol/ids.ts";
+import { appendsTo, n2, Solo } from "../../test/support/raft/solo.ts";
 import { Progress } from "./progress.ts";
 
 const at = logIndex;
@@ -36,6 +37,25 @@ describe("a probe", () => {
     expect(progress.wantsAppend(at(11))).toBe(false);
     progress.answeredHeartbeat(8, 3);
     expect(progress.wantsAppend(at(11))).toBe(true);
+  });
+
+  test.each([
+    [5_000, 3],
+    [100_000, 0],
+  ])("carries few bytes: of entries of %d bytes, %d", (bytes, count) => {
+    const solo = new Solo({ appendBytesMax: 1 << 20, inflightBytesMax: 4 << 20 });
+    solo.lead();
+    solo.ack(n2, 1);
+    solo.core.unreachable(n2);
+    for (let i = 0; i < 10; i++) solo.core.propose(new Uint8Array(bytes));
+    const sentEntries = () => appendsTo(n2, solo.takeDurable()).map(({ entries }) => entries.length);
+    for (let repetition = 0; repetition < 2; repetition++) {
+      solo.tick(3);
+      solo.heard(n2);
+      expect(sentEntries()).toEqual([count]);
+    }
+    solo.ack(n2, 1 + count);
+    expect(sentEntries()).toEqual([10 - count]);
   });
 
   test("goes back when it is rejected, and ignores rejections of other appends", () => {

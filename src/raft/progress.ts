@@ -6,11 +6,15 @@ export type ProgressState = "probe" | "replicate" | "snapshot";
 /** Limits on what may be in flight to one follower. */
 export type FlowLimits = Pick<RaftConfig, "appendBytesMax" | "inflightAppendsMax" | "inflightBytesMax">;
 
+/** A probe may be rejected, and is repeated until it is answered. So it must be cheap to send. */
+const PROBE_BYTES_MAX = 16 * 1024;
+
 /**
  * What a leader knows about one follower (Raft figure 2: nextIndex, matchIndex), and what is in flight to it.
  * The states are those of etcd/raft:
  *
- * - `probe`: the last matching entry is unknown. The leader sends one append at a time until one is accepted.
+ * - `probe`: the last matching entry is unknown. The leader sends one short append at a time until one is
+ *   accepted.
  * - `replicate`: the logs match. The leader pipelines appends up to the limits (thesis §10.2.1), and `next`
  *   moves on with what was sent. If an append is lost, the follower rejects the next one, which may be an
  *   empty append (a "nudge"). The state then returns to `probe`.
@@ -138,7 +142,14 @@ export class Progress {
   }
 
   get appendBytesMax(): number {
-    return Math.min(this.#limits.appendBytesMax, this.#limits.inflightBytesMax - this.#inflightBytes);
+    const { appendBytesMax, inflightBytesMax } = this.#limits;
+    const bytesMax = Math.min(appendBytesMax, inflightBytesMax - this.#inflightBytes);
+    return this.#state === "probe" ? Math.min(bytesMax, PROBE_BYTES_MAX) : bytesMax;
+  }
+
+  /** Whether an entry of this size must wait until the follower has accepted an empty probe. */
+  isTooLongForProbe(bytes: number): boolean {
+    return this.#state === "probe" && bytes > PROBE_BYTES_MAX;
   }
 
   /**
