@@ -6,16 +6,19 @@
  *
  * Hints end when they are too old, or too many: then the next repair finds what is missing.
  */
-import type { NodeId } from "../../protocol/ids.ts";
+import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import type { Timer } from "../env/env.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
 import type { Engine } from "../storage/engine.ts";
 import { ALL_HINTS, hintKey, hintPrefix, readHint } from "./keys.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
+import type { ReplicaFrames } from "./replica-frames.ts";
 import type { Place } from "./replica-messages.ts";
 
 /** How many records a node may have on the way by hints. */
 const IN_FLIGHT_MAX = 256;
+/** While more bytes wait for the link, hints go one at a time. Clients' writes would wait behind them. */
+const QUEUED_BYTES_MAX = 1024 * 1024;
 /** Hints that are older are dropped. */
 export const HINT_AGE_MS_MAX = 3 * 3_600_000;
 
@@ -27,12 +30,14 @@ interface Delivery {
   readonly hint: Uint8Array;
   /** The hint as text. */
   readonly name: string;
+  readonly version: LogIndex;
   readonly startedMs: number;
 }
 
 export class Hints {
   readonly #context: LeaderlessContext;
   readonly #engine: Engine;
+  readonly #frames: ReplicaFrames;
   readonly #takeId: () => number;
   /** The nodes that have hints, or may have some. */
   readonly #nodes = new Set<NodeId>();
@@ -41,9 +46,10 @@ export class Hints {
   readonly #ids = new Map<string, number>();
   #timer: Timer | undefined;
 
-  constructor(context: LeaderlessContext, engine: Engine, takeId: () => number) {
+  constructor(context: LeaderlessContext, engine: Engine, frames: ReplicaFrames, takeId: () => number) {
     this.#context = context;
     this.#engine = engine;
+    this.#frames = frames;
     this.#takeId = takeId;
     using hints = engine.iterate({ prefix: ALL_HINTS, keysOnly: true });
     while (hints.next()) {
@@ -93,11 +99,12 @@ export class Hints {
     return true;
   }
 
-  /** What was not acknowledged since `startedMs` is sent again. */
+  /** What was not acknowledged since `startedMs` is sent again, unless it still waits for the link. */
   expire(startedMs: number): void {
     for (const [id, delivery] of this.#underWay) {
       if (delivery.startedMs > startedMs) return;
-      this.#end(id);
+      const { node, version } = delivery;
+      if (!this.#frames.isOnItsWay(node, { kind: "write", id, version })) this.#end(id);
     }
   }
 
@@ -121,6 +128,7 @@ export class Hints {
     using hints = this.#engine.iterate({ prefix: hintPrefix(node) });
     while (underWay < IN_FLIGHT_MAX && hints.next()) {
       isEmpty = false;
+      if (underWay > 0 && this.#frames.queuedBytes(node) > QUEUED_BYTES_MAX) break;
       const hint = hints.key.slice();
       const name = nameOfBytes(hint);
       if (this.#ids.has(name)) continue;
@@ -138,7 +146,7 @@ export class Hints {
       } else {
         underWay++;
         const id = this.#takeId();
-        this.#underWay.set(id, { node, hint, name, startedMs: clock.nowMs() });
+        this.#underWay.set(id, { node, hint, name, version: sets.version, startedMs: clock.nowMs() });
         this.#ids.set(name, id);
         const { key, keyspace, shard } = place;
         send(node, { kind: "write", id, shard, version: sets.version, keyspace, key, record });

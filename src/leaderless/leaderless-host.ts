@@ -24,6 +24,7 @@ import { isRead } from "../../protocol/client/request-kinds.ts";
 import type { Features } from "../../protocol/features.ts";
 import { type KeyspaceId, type LogIndex, logIndex, type NodeId, type ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, LeaderlessStatus, QuorumSettings } from "../../protocol/messages.ts";
+import type { ReplicaStream } from "../../protocol/peer/peer-network.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
 import { respondToAntiEntropy } from "./anti-entropy-responses.ts";
@@ -65,9 +66,9 @@ export interface LeaderlessDependencies {
   readonly heldShards: () => Iterable<ShardId>;
   readonly isReachable: (node: NodeId) => boolean;
   /** Sends a frame of messages. It may get lost. */
-  readonly send: (node: NodeId, body: Uint8Array) => void;
-  /** Bytes that wait to be sent to the node. */
-  readonly queuedBytes: (node: NodeId) => number;
+  readonly send: (node: NodeId, body: Uint8Array, stream: ReplicaStream) => void;
+  /** See `PeerNetwork.queuedBytes`. */
+  readonly queuedBytes: (node: NodeId, stream?: ReplicaStream) => number;
   /** Counts the requests that this node coordinates. */
   readonly stats: { read(latencyMs: number): void; write(latencyMs: number): void };
   readonly requestTimeoutMs: number;
@@ -129,6 +130,7 @@ export class LeaderlessHost {
     this.#frames = new ReplicaFrames({
       features: deps.features,
       send: deps.send,
+      queuedBytes: deps.queuedBytes,
       receive: (from, message) => this.#receive(from, message),
       takeId,
     });
@@ -163,7 +165,7 @@ export class LeaderlessHost {
       waitMsMax: Math.max(deps.requestTimeoutMs, deps.repair.timeoutMs),
     });
     this.#survey = new ShardSurvey(clock, engine, this.#store);
-    this.hints = new Hints(this.#context, engine, takeId);
+    this.hints = new Hints(this.#context, engine, this.#frames, takeId);
     this.#questions = new Questions(this.#context, deps.repair.timeoutMs, takeId);
     this.#coordinator = new LeaderlessCoordinator({
       context: this.#context,
@@ -398,6 +400,7 @@ export class LeaderlessHost {
       const startedMs = this.#deps.clock.nowMs() - this.#deps.requestTimeoutMs;
       const nowMs = this.#deps.clock.nowMs();
       this.#schedule();
+      this.#frames.tick(nowMs);
       this.#coordinator.tick(startedMs, nowMs);
       this.hints.expire(startedMs);
       this.hints.deliver();
