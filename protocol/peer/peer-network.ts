@@ -62,6 +62,9 @@ export interface PeerNetwork {
   silentMs(node: NodeId): number;
 }
 
+/** What a sender of bulk data needs to know about its links. */
+export type PeerLinks = Pick<PeerNetwork, "queuedBytes" | "roundTripMs">;
+
 /** The other nodes, as gossip uses them. */
 export interface GossipNetwork {
   /**

@@ -221,6 +221,7 @@ export async function buildComponents(
     isMetadataSaved: () => identityFile.metadata === membership.savedMetadata,
     program: services.program,
     send: (group, message) => services.peers.send(group, message),
+    links: services.peers,
     fail: onFatal,
   });
   const keyspaces: Keyspaces = new Keyspaces({

@@ -2,6 +2,7 @@
 
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
+import type { PeerLinks } from "../../protocol/peer/peer-network.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { BacklogLimits } from "../memory/memory-shares.ts";
 import type { DiskReads } from "../storage/table/disk-reads.ts";
@@ -64,6 +65,7 @@ export interface ReplicaDependencies {
   readonly limits: ReplicaLimits;
   /** Queues a message to another member. */
   readonly send: (group: GroupId, message: GroupMessage) => void;
+  readonly links: PeerLinks;
 }
 
 export interface ReplicaLimits {

@@ -15,7 +15,7 @@ import { shardRange } from "../../protocol/shard-range.ts";
 import { inlineBackground } from "../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
 import { dataPathOf } from "../../test/support/replica/data-path.ts";
-import { plentiful } from "../../test/support/replica/plentiful.ts";
+import { FAST_LINKS, plentiful } from "../../test/support/replica/plentiful.ts";
 import { entriesFrom, ScriptedCore } from "../../test/support/replica/scripted-core.ts";
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
@@ -92,6 +92,7 @@ function setUp(
     ...dataPathOf(machine, { level: () => cluster.level }),
     space: new GroupSpace({ shards: shardRange(SHARD), writeBack() {} }, engine, keys),
     streams: plentiful(1),
+    links: FAST_LINKS,
     snapshots: DEFAULT_SNAPSHOT_SIZES,
     flushEngine: () => flushed ?? engine.flush(),
     log: { info: () => {}, warn: () => {}, debug: () => {}, error: () => {} },
@@ -935,6 +936,7 @@ test("until an installed snapshot is durable, the log stays and only heartbeats 
   batch.put(from.keys.of(SHARD, undefined, utf8("k")), utf8("v"));
   from.engine.writeUnlogged(batch);
   const sender = new SnapshotSender({
+    ...FAST_LINKS,
     self: nodeId("n2"),
     to: nodeId("n1"),
     term: term(5),
@@ -1015,6 +1017,7 @@ test("a log write that a full disk delayed does not end up behind the restarted 
   };
   core.script({ install: { index: head.index, term: head.term, membership } });
   const sender = new SnapshotSender({
+    ...FAST_LINKS,
     self: nodeId("n2"),
     to: nodeId("n1"),
     term: term(5),

@@ -3,6 +3,7 @@ import type { Program } from "../../../protocol/features.ts";
 import { featuresAt } from "../../../protocol/features.ts";
 import type { GroupId, KeyspaceId, NodeId, ShardId } from "../../../protocol/ids.ts";
 import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
+import type { PeerLinks } from "../../../protocol/peer/peer-network.ts";
 import { type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import type { KeyObserver } from "../../data/key-events.ts";
@@ -85,6 +86,7 @@ export interface ReplicasDependencies {
   readonly isMetadataSaved: () => boolean;
   readonly program: Program;
   readonly send: (group: GroupId, message: GroupMessage) => void;
+  readonly links: PeerLinks;
   readonly fail: (error: Error) => void;
 }
 
@@ -180,6 +182,7 @@ export class ReplicaFactory {
           quiesceTicks: timings.quiesceTicks,
         },
         send: this.#deps.send,
+        links: this.#deps.links,
         wake: (replica) => host.turns.wake(replica),
       },
       meta,

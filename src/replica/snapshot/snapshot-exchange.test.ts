@@ -4,7 +4,7 @@ import { ProtocolError } from "../../../protocol/errors.ts";
 import { logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
 import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
-import { plentiful } from "../../../test/support/replica/plentiful.ts";
+import { FAST_LINKS, plentiful } from "../../../test/support/replica/plentiful.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { xxh32 } from "../../lib/hash.ts";
@@ -56,10 +56,12 @@ function send(
   from: Side,
   head = HEAD,
   budget = plentiful(),
+  link = FAST_LINKS,
 ): { sender: SnapshotSender; sent: SnapshotPart[]; time: { nowMs: number } } {
   const sent: SnapshotPart[] = [];
   const time = { nowMs: 0 };
   const sender = new SnapshotSender({
+    ...link,
     self: n1,
     to: n2,
     term: term(5),
@@ -143,6 +145,26 @@ describe("a sender", () => {
     expect(bytes).toBeGreaterThan(300_000);
     expect(time.nowMs).toBeGreaterThan(bytes - 150_000);
     expect(time.nowMs).toBeLessThan(bytes);
+    sender.close();
+  });
+
+  test("neither repeats parts nor gives up while they wait for the link", () => {
+    const leftMs = 2 * sizes.giveUpMs;
+    const link = { ...FAST_LINKS, isQueued: (): boolean => time.nowMs <= leftMs };
+    const { sender, sent, time } = send(full(30), HEAD, plentiful(), link);
+    const first = sent.length;
+    while (sent.length === first && sender.tick()) time.nowMs += 50;
+    expect(time.nowMs).toBe(leftMs + 1050);
+    sender.close();
+  });
+
+  test.each([
+    [2, 1],
+    [40, 2],
+    [500, 4],
+  ])("at a round trip of %d ms, sends %d windows ahead", (ms, windows) => {
+    const { sender, sent } = send(full(600), HEAD, plentiful(), { ...FAST_LINKS, roundTripMs: () => ms });
+    expect(Math.floor(sent.reduce((sum, { data }) => sum + data.length, 0) / WINDOW_BYTES)).toBe(windows);
     sender.close();
   });
 
@@ -248,6 +270,7 @@ describe("a receiver", () => {
     const dump = "x".repeat(300_000);
     const sent: SnapshotPart[] = [];
     const sender = new SnapshotSender({
+      ...FAST_LINKS,
       self: n1,
       to: n2,
       term: term(5),

@@ -1,5 +1,6 @@
 import { type GroupId, type LogIndex, logIndex, type NodeId, type Term } from "../../../protocol/ids.ts";
 import type { GroupMessage, SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
+import type { PeerLinks } from "../../../protocol/peer/peer-network.ts";
 import type { Clock, Log } from "../../env/env.ts";
 import type { RaftStatus } from "../../raft/types.ts";
 import type { StateMachine } from "../state/state-machine.ts";
@@ -24,6 +25,7 @@ export interface ExchangeDependencies {
   /** Builds a snapshot's head: the state besides the keys, such as members and sessions. Can be costly. */
   readonly head: () => SnapshotHead;
   readonly send: (group: GroupId, message: GroupMessage) => void;
+  readonly links: PeerLinks;
 }
 
 /** The status of another member of the group, as reported by the Raft core. */
@@ -57,7 +59,7 @@ export class SnapshotExchange {
    * An earlier stream to `to` is ended, because a receiver handles only one stream at a time.
    */
   begin(to: NodeId, term: Term): void {
-    const { self, group, clock, space, sizes, budget, log, send } = this.#deps;
+    const { self, group, clock, space, sizes, budget, links, log, send } = this.#deps;
     for (const sender of this.#senders) if (sender.to === to) this.#end(sender);
     this.#waiting = this.#waiting.filter((node) => node !== to);
     if (!budget.begin()) {
@@ -75,6 +77,8 @@ export class SnapshotExchange {
       budget,
       stream: ++this.#begun,
       send: (part) => send(group, part),
+      isQueued: () => links.queuedBytes(to, group) > 0,
+      roundTripMs: () => links.roundTripMs(to) ?? 0,
       nowMs: () => clock.nowMs(),
     });
     log.info("sends a snapshot", { group, to, index: head.index });

@@ -16,7 +16,7 @@ export interface SnapshotSizes {
   readonly partBytes: number;
   /**
    * The maximum number of bytes of unacknowledged parts. They stay in memory, to be sent again. A single part
-   * may exceed this.
+   * may exceed this, and a distant receiver gets up to four times as much.
    */
   readonly windowBytes: number;
   /**

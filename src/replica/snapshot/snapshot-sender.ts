@@ -9,13 +9,16 @@ import { EntriesPart, encodeHeadSlice, type SnapshotSizes } from "./snapshot-for
 import { encodeHead, type SnapshotHead } from "./snapshot-head.ts";
 import type { StreamBudget } from "./stream-budget.ts";
 
-/** Unacknowledged parts are sent again after this time, which doubles with each try. */
+/** Unacknowledged parts are sent again this long after they have left the queue. It doubles with each try. */
 const RESEND_MS = 1000;
 /**
  * A receiver drops the first parts during a write stall, and all while its disk is full. It must get them
  * again before the whole transfer fails.
  */
 const RESEND_MS_MAX = 4000;
+/** Beyond this round trip, the window grows in proportion, so that distance does not lower the rate. */
+const WINDOW_ROUND_TRIP_MS = 20;
+const WINDOW_TIMES_MAX = 4;
 
 export interface SenderDependencies {
   readonly self: NodeId;
@@ -29,6 +32,9 @@ export interface SenderDependencies {
   readonly space: GroupSpace | undefined;
   readonly budget: StreamBudget;
   readonly send: (part: SnapshotPart) => void;
+  /** Whether sent parts still wait for the link. */
+  readonly isQueued: () => boolean;
+  readonly roundTripMs: () => number;
   readonly nowMs: () => number;
 }
 
@@ -61,6 +67,7 @@ export class SnapshotSender {
   #windowBytes = 0;
   #sentMs: number;
   #progressMs: number;
+  #tickedMs: number;
   /** Grows while the receiver takes nothing, so that it does not use up the budget of the others. */
   #resendMs = RESEND_MS;
 
@@ -75,6 +82,7 @@ export class SnapshotSender {
     this.#iterators = deps.space?.iterate(this.#snapshot!, deps.head.logTimeMs) ?? [];
     this.#sentMs = deps.nowMs();
     this.#progressMs = this.#sentMs;
+    this.#tickedMs = this.#sentMs;
   }
 
   /** Whether the receiver has the whole snapshot. */
@@ -90,8 +98,9 @@ export class SnapshotSender {
 
   /** Sends parts until the window is full or the budget used up, or the disk has blocked the turn. */
   fill(): void {
-    const { sizes, budget } = this.#deps;
-    while (!this.#ended && this.#windowBytes < sizes.windowBytes && budget.maySend) {
+    const { sizes, budget, roundTripMs } = this.#deps;
+    const times = Math.min(Math.max(1, roundTripMs() / WINDOW_ROUND_TRIP_MS), WINDOW_TIMES_MAX);
+    while (!this.#ended && this.#windowBytes < times * sizes.windowBytes && budget.maySend) {
       const data = this.#read();
       this.#digest = xxh32(data, this.#digest);
       const { self, to, term, stream } = this.#deps;
@@ -132,6 +141,12 @@ export class SnapshotSender {
    */
   tick(): boolean {
     const nowMs = this.#deps.nowMs();
+    // The time that parts wait for a slow link counts neither toward a resend nor toward giving up.
+    if (this.#deps.isQueued()) {
+      this.#sentMs = nowMs;
+      this.#progressMs = Math.min(nowMs, this.#progressMs + nowMs - this.#tickedMs);
+    }
+    this.#tickedMs = nowMs;
     // Everything sent so far is acknowledged: the receiver is not to blame for a pause.
     if (this.#window.length === 0) this.#progressMs = nowMs;
     this.fill();

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { groupId, type LogIndex, logIndex, type NodeId, nodeId, term } from "../../../protocol/ids.ts";
 import type { GroupMessage, SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
-import { plentiful } from "../../../test/support/replica/plentiful.ts";
+import { FAST_LINKS, plentiful } from "../../../test/support/replica/plentiful.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { initialConfiguration } from "../../raft/configuration.ts";
@@ -46,6 +46,7 @@ function end(self: typeof n1, parts: number, streams = 4) {
     group: groupId(1),
     space,
     budget,
+    links: FAST_LINKS,
     sizes: DEFAULT_SNAPSHOT_SIZES,
     machine: { checkDump: () => {} },
     log: { info: () => {}, warn: (message, fields) => void told.push(`${message}: ${fields?.reason}`) },

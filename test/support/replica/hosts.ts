@@ -31,7 +31,7 @@ import { MemoryEngine } from "../storage/memory-engine.ts";
 import { VirtualClock } from "../virtual-clock.ts";
 import { WORK_LIMITS } from "../work-meters.ts";
 import { dataPathOf, NO_WAITERS } from "./data-path.ts";
-import { plentiful } from "./plentiful.ts";
+import { FAST_LINKS, plentiful } from "./plentiful.ts";
 
 export const TIMINGS = {
   tickMs: 50,
@@ -195,8 +195,7 @@ export class Member {
         keepAlive: silent,
         forward: silent,
         sendToReplica: silent,
-        queuedBytes: () => 0,
-        roundTripMs: () => undefined,
+        ...FAST_LINKS,
         report: silent,
         silentMs: (node) => {
           hosts.watched.add(node);
@@ -225,6 +224,7 @@ export class Member {
           stats,
           limits: LIMITS,
           streams,
+          links: FAST_LINKS,
           pacer: isSystem ? undefined : host.pacer,
           snapshots: DEFAULT_SNAPSHOT_SIZES,
           space: isSystem
