@@ -1,6 +1,7 @@
 import { afterAll, afterEach, expect, test } from "bun:test";
 import { TestCertificates } from "../../test/support/certificates.ts";
 import { eventually, within } from "../../test/support/eventually.ts";
+import { HANG_MS } from "../../test/support/hang-limit.ts";
 import { hasSecondLoopback } from "../../test/support/prerequisites.ts";
 import { bunTransport } from "./bun-transport.ts";
 import { createNodeCertificate, createUserCertificate } from "./certificate-authority.ts";
@@ -166,6 +167,29 @@ test("a connection reports that TLS may hold sent bytes until the other side has
   await eventually("the client has read enough", () => server.queuedBytes + server.heldBytes! === 0);
   client.destroy();
 });
+
+test.each([false, true])(
+  "queued bytes can be written while the event loop is blocked (TLS: %p)",
+  async (isTls) => {
+    const options = JSON.stringify({ hostname: HOST, port: 0, ...(isTls && { tls: own.texts("n1") }) });
+    const script = `console.write(String(Bun.listen({ ...${options}, socket: { data() {} } }).port))`;
+    await using reader = Bun.spawn([process.execPath, "-e", script]);
+    const port = Number(Buffer.from((await reader.stdout.getReader().read()).value!));
+    const opened = Promise.withResolvers<Connection>();
+    const handler = { opened: opened.resolve, received: () => {}, closed: () => {} };
+    bunTransport(200, source(own.texts()), socketCalls).connect(HOST, port, handler, isTls);
+    const connection = await within("the connection is open", opened.promise);
+    connection.limitUnsent!(128 * 1024);
+    reader.kill("SIGSTOP");
+    connection.send(new Uint8Array(16 << 20));
+    reader.kill("SIGCONT");
+    expect(connection.queuedBytes).toBeGreaterThan(0);
+    const endMs = performance.now() + HANG_MS;
+    while (connection.queuedBytes > 0 && performance.now() < endMs) connection.writeQueued!();
+    expect(connection.queuedBytes).toBe(0);
+    connection.destroy();
+  },
+);
 
 test("a caller that leaves during the handshake harms nothing", async () => {
   const { port } = await listen();
