@@ -95,6 +95,11 @@ export class RecordStore {
     return this.#pending.has(nameOfBytes(recordKey(place)));
   }
 
+  /** The newest record, if it is not durable yet. */
+  pendingRecord(place: Place): Uint8Array | undefined {
+    return this.#pending.size === 0 ? undefined : this.#pending.get(nameOfBytes(recordKey(place)))?.record;
+  }
+
   /** The durable record. Borrowed until the next call. */
   durable(place: Place): Uint8Array | undefined {
     return this.#deps.engine.getSync(recordKey(place));

@@ -71,9 +71,7 @@ export class ReplicaFrames {
     const bytes = recordBytesOf(message);
     const isLarge = bytes >= LARGE_RECORD_BYTES;
     if (bytes > 0 && this.isOnItsWay(node, message)) return;
-    // A read that passed a large write of its key would find the replica outdated, and repair it with a copy.
-    const followsLarge = !large.queued.isEmpty && "key" in message && large.queued.has(nameOfKey(message));
-    const stream = isLarge || followsLarge ? large : short;
+    const stream = isLarge || mustFollow(large, message) ? large : short;
     encodeReplicaMessage(stream.writer, message);
     if (bytes > 0) stream.records.push(message);
     if (isLarge) this.#flush(short);
@@ -168,6 +166,16 @@ export class ReplicaFrames {
 
 function newStream(node: NodeId, name: ReplicaStream): Stream {
   return { node, name, writer: new ByteWriter(), records: [], queued: new QueuedMessages() };
+}
+
+/**
+ * A read or a comparison that passed a large write would find the replica outdated, and cause a second copy.
+ */
+function mustFollow({ queued }: Stream, message: ReplicaMessage): boolean {
+  if (queued.isEmpty) return false;
+  return "key" in message
+    ? queued.has(nameOfKey(message))
+    : message.kind === "roots" || message.kind === "differing";
 }
 
 function holds({ queued }: Stream, message: MessageId): boolean {

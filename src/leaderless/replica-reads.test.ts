@@ -16,7 +16,7 @@ test("many waiting reads of one large record do not hold up the read of another"
   let queuedBytes = Number.POSITIVE_INFINITY;
   const context = {
     clock: cluster.clock,
-    store: { durable: () => record },
+    store: { durable: () => record, pendingRecord: () => undefined },
     send: (_to: unknown, { id }: { id: number }) => answered.push(id),
   } as unknown as LeaderlessContext;
   const reads = new ReplicaReads({

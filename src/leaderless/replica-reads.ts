@@ -24,8 +24,18 @@ export interface ReplicaReadsDependencies {
   readonly waitMsMax: number;
 }
 
+interface WaitingRead {
+  readonly read: Read;
+  readonly arrivedMs: number;
+  /**
+   * A large record of the key that was being written when the read arrived. The read waits for it, because an
+   * answer with the older record would make the coordinator send the large one again.
+   */
+  readonly awaited: Uint8Array | undefined;
+}
+
 /** By id, in the order of arrival. */
-type Queue = Map<number, { readonly read: Read; readonly arrivedMs: number }>;
+type Queue = Map<number, WaitingRead>;
 
 /** The waiting reads of one node. */
 interface Backlog {
@@ -70,7 +80,11 @@ export class ReplicaReads {
       if (waiting.read.known === read.known) return;
       backlog!.unread.delete(read.id);
       if (large?.delete(read.id)) backlog!.largeCount--;
-    } else if (this.#turnBytes >= TURN_BYTES_MAX) this.#defer(from, "unread", read);
+      return;
+    }
+    const pending = this.#deps.context.store.pendingRecord(read);
+    if ((pending?.length ?? 0) >= LARGE_RECORD_BYTES) this.#defer(from, "unread", read, pending);
+    else if (this.#turnBytes >= TURN_BYTES_MAX) this.#defer(from, "unread", read);
     else if (!this.#answer(from, read, backlog === undefined)) this.#defer(from, "large", read);
   }
 
@@ -101,7 +115,7 @@ export class ReplicaReads {
     return this.#deps.queuedBytes(node) < QUEUED_BYTES_MAX;
   }
 
-  #defer(from: NodeId, reason: "unread" | "large", read: Read): void {
+  #defer(from: NodeId, reason: "unread" | "large", read: Read, awaited?: Uint8Array): void {
     const backlog: Backlog = this.#backlogs.get(from) ?? {
       unread: new Map(),
       large: new Map(),
@@ -118,7 +132,7 @@ export class ReplicaReads {
     }
     // The key points into the received frame, so store a copy.
     const copy = { ...read, key: read.key.slice() };
-    queue.set(read.id, { read: copy, arrivedMs: this.#deps.context.clock.nowMs() });
+    queue.set(read.id, { read: copy, arrivedMs: this.#deps.context.clock.nowMs(), awaited });
     this.#scheduleResume();
   }
 
@@ -149,8 +163,10 @@ export class ReplicaReads {
       large.delete(name);
       if (queue.size > 0) large.set(name, queue);
     }
-    for (const [id, { arrivedMs, read }] of unread) {
+    for (const [id, { arrivedMs, awaited, read }] of unread) {
       if (this.#turnBytes >= TURN_BYTES_MAX) break;
+      if (arrivedMs > expiredMs && awaited && this.#deps.context.store.pendingRecord(read) === awaited)
+        continue;
       unread.delete(id);
       if (arrivedMs > expiredMs && !this.#answer(node, read, large.size === 0))
         this.#defer(node, "large", read);

@@ -57,7 +57,17 @@ test.each(COUNTS)("%d hints that need longer than the request timeout are delive
   expect(cluster.sentBytes / TOTAL_BYTES).toBeWithin(1, 1.1);
 });
 
-test("only the messages about its own key wait behind a large record", () => {
+test("reads that arrive together with a large record cause no read repair", async () => {
+  const { cluster, write } = await clusterFor(1);
+  Object.assign(cluster, { bytesPerMs: 1_000, latencyMsMax: 1 });
+  void cluster.execute(n1, write);
+  await cluster.pass(100);
+  expect(await cluster.answer(n1, GET)).toMatchObject({ kind: "value" });
+  await cluster.pass(3_000);
+  expect(cluster.sentBytes / (2 * TOTAL_BYTES)).toBeWithin(1, 1.1);
+});
+
+test("only comparisons and the messages about its own key wait behind a large record", () => {
   const queued = { replicaMessages: 0, largeRecords: 0 };
   const streams: string[] = [];
   const frames = new ReplicaFrames({
@@ -74,6 +84,7 @@ test("only the messages about its own key wait behind a large record", () => {
   frames.add(n2, { kind: "write", id: 1, ...about("large"), record: new Uint8Array(100_000) });
   frames.add(n2, { kind: "read", id: 2, ...about("large"), known: 0 });
   frames.add(n2, { kind: "read", id: 3, ...about("other"), known: 0 });
+  frames.add(n2, { kind: "differing", id: 4, isAhead: true, shards: [] });
   frames.endTurn();
-  expect(streams.sort()).toEqual(["1 largeRecords", "2 largeRecords", "3 replicaMessages"]);
+  expect(streams.sort()).toEqual(["1 largeRecords", "2 largeRecords", "3 replicaMessages", "4 largeRecords"]);
 });
