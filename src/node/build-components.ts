@@ -1,3 +1,4 @@
+import { leaderPriorityOf } from "../cluster/system/leader-priority.ts";
 import { encodeObject } from "../../protocol/cbor-object.ts";
 import { historyOf } from "../../protocol/client/feed-history.ts";
 import { featuresAt } from "../../protocol/features.ts";
@@ -119,6 +120,7 @@ export async function buildComponents(
     self: id,
     desiredMembers: (group) => membership.desiredMembers(group),
     leaderPreference: (group) => membership.leaderPreference(group),
+    leaderPriority: (node) => leaderPriorityOf(membership.metadata, node),
     mayTakePart: () => membership.mayTakePart,
     isTimeSettled: () => services.clock.isSettled,
     // The only group of a cluster has large entries anyway.

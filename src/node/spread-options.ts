@@ -1,3 +1,4 @@
+import { leaderPriorityOf } from "../cluster/system/leader-priority.ts";
 import { featuresAt } from "../../protocol/features.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
 import { type ClusterMetadata, currentSettings, groupsOf } from "../cluster/system/cluster-metadata.ts";
@@ -30,6 +31,7 @@ export function spreadOptions(node: SpreadingNode): SpreadOptions {
       return applies;
     },
     isServing: (id) => peers.isServing(id),
+    priorityOf: (id) => leaderPriorityOf(node.components!.membership.metadata, id),
     announce: (isCutOff) => peers.setServing(!isCutOff && node.components!.readiness.isServing),
     unheardMs: (id) => (id === config.id ? 0 : peers.unheardMs(id)),
     timeoutMs: timings.electionTicks * timings.tickMs,

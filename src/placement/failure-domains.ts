@@ -17,6 +17,8 @@ export interface RingNode {
   readonly zone: string;
   /** Its relative capacity, above 0: a node with 2 holds twice as much as one with 1. */
   readonly weight: number;
+  /** Its leader priority, by default 0. */
+  readonly priority?: number;
   /** It keeps its replicas and gets no more, because it is not up. */
   readonly isClosed?: boolean;
 }

@@ -3,9 +3,12 @@
  * that can lead. A group's first choice is its current or assigned leader, or else its first voter that can
  * lead. Balancing overrides as few choices as possible. So a group that changes its replicas, or a node that
  * comes back, moves few other leaders, and the same facts give the same result on every node.
+ *
+ * Of a group's voters that may lead, only those with the highest leader priority are considered.
  */
 
 import type { NodeId } from "../../protocol/ids.ts";
+import { highest } from "../lib/highest.ts";
 import { type Assignment, balanceLoads } from "./balance.ts";
 import { areUnequal, balanceWidths } from "./balance-widths.ts";
 import { cappedShares, shareOf } from "./shares.ts";
@@ -22,6 +25,8 @@ export interface LeaderCandidate {
   readonly id: NodeId;
   /** Its relative capacity, above 0. */
   readonly weight: number;
+  /** Its leader priority, by default 0. */
+  readonly priority?: number;
   /** False for a node that is leaving or lost. Such a node is never chosen. */
   readonly mayLead: boolean;
 }
@@ -37,9 +42,9 @@ export function preferredLeaders(
 ): readonly (NodeId | undefined)[] {
   const able = candidates.filter(({ mayLead }) => mayLead).sort((a, b) => (a.id < b.id ? -1 : 1));
   const placeOf = new Map(able.map(({ id }, at) => [id, at]));
-  const electable = groups.map(({ voters }) => voters.flatMap((id) => placeOf.get(id) ?? []));
-  const choices = groups.map(({ preferred, voters }, group) => {
-    const choice = preferred !== undefined && voters.includes(preferred) ? placeOf.get(preferred) : undefined;
+  const electable = groups.map(({ voters }) => highest(voters.flatMap((id) => placeOf.get(id) ?? []), (node) => able[node]!.priority ?? 0));
+  const choices = groups.map(({ preferred }, group) => {
+    const choice = electable[group]!.find((node) => able[node]!.id === preferred);
     return choice ?? electable[group]![0];
   });
   const leaders = new Leaders(electable, choices, able.length);

@@ -1,15 +1,16 @@
 /**
  * Chooses the nodes of every group. Each group prefers the nodes that follow it on the hash ring
- * (`hash-ring.ts`). Three rules come before that, in this order:
+ * (`hash-ring.ts`). Four rules come before that, in this order:
  *
  * 1. A set's members are on as many hosts, and then in as many zones, as possible (`failure-domains.ts`).
- * 2. Every node holds its share (`shares.ts`), rounded up or down.
- * 3. Replicas stay where they are.
+ * 2. A set has a member among the nodes with the highest leader priority.
+ * 3. Every node holds its share (`shares.ts`), rounded up or down.
+ * 4. Replicas stay where they are.
  *
- * The second rule is consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2016), with
+ * The third rule is consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2016), with
  * the lowest possible bound. In the paper's form, the result depends on the order of placement, and one more
  * node moves replicas between others: about 1/e² for each one that has to move, if nodes may hold 1 + e times
- * their share. Here the current sets are an input, and only what breaks the first two rules moves. So a new
+ * their share. Here the current sets are an input, and only what breaks rules 1 to 3 moves. So a new
  * node gets its share, and no other replica moves.
  *
  * The price: two clusters with the same nodes may have different sets, depending on their history. All nodes
@@ -64,6 +65,7 @@ export function placeGroups(
   const placement = new ReplicaSets(sets, sorted, size, virtualNodes, without);
   placement.fill();
   placement.spread();
+  placement.includePreferred();
   placement.balance(widths);
   const named = placement.sets.map((set) => set.map((node) => sorted[node]!.id));
   return named.some((_, group) => isNew[group]) ? withLeaders(named, sorted, isNew, widths) : named;

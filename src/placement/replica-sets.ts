@@ -1,4 +1,5 @@
 import { assert } from "../lib/assert.ts";
+import { highest } from "../lib/highest.ts";
 import { type Assignment, balanceLoads } from "./balance.ts";
 import { areUnequal, balanceWidths } from "./balance-widths.ts";
 import { FailureDomains, type RingNode } from "./failure-domains.ts";
@@ -20,6 +21,8 @@ export class ReplicaSets implements Assignment {
   readonly #held: readonly Set<number>[];
   readonly #shares: readonly Share[];
   readonly #bestCost: number;
+  /** The nodes with the highest leader priority. Without priorities, these are all nodes. */
+  readonly #preferred: ReadonlySet<number>;
 
   /**
    * Takes over `sets`, in which no node occurs twice. `size` is the number of members that each should have.
@@ -49,6 +52,7 @@ export class ReplicaSets implements Assignment {
     for (const [group, set] of sets.entries()) for (const node of set) this.#gain(node, group);
     this.#shares = [...replicaShares(this.#domains, sets.length, size)].map(shareOf);
     this.#bestCost = this.#domains.costOf(this.#domains.bestSet(size));
+    this.#preferred = new Set(highest([...nodes.keys()], (node) => nodes[node]!.priority ?? 0));
   }
 
   get sets(): readonly (readonly number[])[] {
@@ -80,6 +84,23 @@ export class ReplicaSets implements Assignment {
     }
   }
 
+  /**
+   * Gives each set a preferred node, by an exchange that keeps the set as well spread. It chooses the
+   * exchange that copies the fewest replicas; among equal ones, from the fullest node to the emptiest.
+   */
+  includePreferred(): void {
+    for (const [group, set] of this.#sets.entries()) {
+      if (set.some((node) => this.#preferred.has(node))) continue;
+      const hasData = (node: number): number => Number(this.#before[group]!.includes(node));
+      const possible = set.flatMap((from) =>
+        [...this.#preferred].filter((to) => this.canMove(from, to, group)).map((to) => ({ from, to })),
+      );
+      const cheapest = highest(possible, ({ from, to }) => hasData(to) - hasData(from));
+      const [best] = highest(cheapest, ({ from, to }) => this.#relative(from) - this.#relative(to));
+      if (best !== undefined) this.move(best.from, best.to, group);
+    }
+  }
+
   /** Brings every node's load within its bounds. */
   balance(widths: readonly number[]): void {
     if (areUnequal(widths))
@@ -97,7 +118,12 @@ export class ReplicaSets implements Assignment {
 
   canMove(from: number, to: number, group: number): boolean {
     const set = this.#sets[group]!;
-    return this.#mayGet(set, to) && !this.#isAvoided(group, to) && this.#canExchange(set, from, to);
+    return this.#mayGet(set, to) && !this.#isAvoided(group, to) && this.#canExchange(set, from, to) && this.#keepsPreferred(set, from, to);
+  }
+
+  #keepsPreferred(set: readonly number[], from: number, to: number): boolean {
+    if (this.#preferred.has(to) || !this.#preferred.has(from)) return true;
+    return set.some((node) => node !== from && this.#preferred.has(node));
   }
 
   /** Returns -1 if no node can be added. */

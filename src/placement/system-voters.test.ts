@@ -113,3 +113,12 @@ test("after any events the voters settle on an odd, live and well-spread number 
     { seed, numRuns },
   );
 });
+
+test("the node with the highest leader priority takes a vote of its own zone, once it is up", () => {
+  const zoned = [..."aabbca"].map((zone, i) => node(`n${i + 1}`, { zone, priority: Number(i === 5) }));
+  const before = ids("n1", "n2", "n3", "n4", "n5");
+  expect(systemVoters(before, except(zoned, "n6", { health: "down" }))).toEqual(before);
+  const after = systemVoters(before, zoned);
+  expect(after).toEqual(ids("n1", "n3", "n4", "n5", "n6"));
+  expect(systemVoters(after, zoned)).toEqual(after);
+});

@@ -6,8 +6,11 @@
  * enough nodes for two more voters, or when an exchange spreads them over more hosts or zones. Only nodes
  * that are up become voters. A lost voter is removed only if another node replaces it, because with fewer
  * voters the next loss would weigh more.
+ *
+ * A node also becomes a voter if its leader priority is higher than that of all voters, so that it can lead.
  */
 import type { NodeId } from "../../protocol/ids.ts";
+import { highest } from "../lib/highest.ts";
 import { FailureDomains } from "./failure-domains.ts";
 import { byId, isEligible, type PlacementNode } from "./placement-node.ts";
 
@@ -68,8 +71,8 @@ function nextStep(
     else if (missing === 1) next.splice(next.indexOf(leastUseful(next, nodes, domains)), 1);
   } else if (voters.length > size) {
     while (next.length > size) next.splice(next.indexOf(leastUseful(next, nodes, domains)), 1);
-  } else {
-    exchange(next, spares, domains);
+  } else if (!exchange(next, spares, domains)) {
+    includePreferred(next, spares, nodes, domains);
   }
   return next;
 }
@@ -98,8 +101,8 @@ function leastUseful(
   return voters.reduce((worst, at) => (uselessness(at) >= uselessness(worst) ? at : worst));
 }
 
-/** Makes the one exchange that spreads the voters best, if any improves them. */
-function exchange(voters: number[], spares: readonly number[], domains: FailureDomains): void {
+/** Makes the one exchange that spreads the voters best. Returns `false` if none improves them. */
+function exchange(voters: number[], spares: readonly number[], domains: FailureDomains): boolean {
   let bestGain = 0;
   let bestPlace = -1;
   let bestSpare = -1;
@@ -114,4 +117,21 @@ function exchange(voters: number[], spares: readonly number[], domains: FailureD
     }
   }
   if (bestPlace >= 0) voters[bestPlace] = bestSpare;
+  return bestPlace >= 0;
+}
+
+/** Exchanges a voter for a spare that outranks all voters, if the voters stay as well spread. */
+function includePreferred(
+  voters: number[],
+  spares: readonly number[],
+  nodes: readonly PlacementNode[],
+  domains: FailureDomains,
+): void {
+  const priorityOf = (at: number): number => nodes[at]!.priority ?? 0;
+  const [spare] = highest(spares, priorityOf);
+  if (spare === undefined || voters.some((at) => priorityOf(at) >= priorityOf(spare))) return;
+  const replaceable = voters.filter(
+    (at, place) => domains.costWith(voters, spare, place) <= domains.costWith(voters, at, place),
+  );
+  if (replaceable.length > 0) voters[voters.indexOf(leastUseful(replaceable, nodes, domains))] = spare;
 }

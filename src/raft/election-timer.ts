@@ -38,6 +38,11 @@ export class ElectionTimer {
     this.#timeout = ticks;
   }
 
+  /** Changes the timeout without restarting the count. */
+  adjust(ticks: number): void {
+    this.#timeout = ticks;
+  }
+
   /** Restarts with a new random timeout. */
   randomize(): void {
     const extra = this.#random.below(this.#electionTicks);

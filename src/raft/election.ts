@@ -49,6 +49,7 @@ export class Election {
   readonly #usesLeases: boolean;
   /** If this node has deleted an earlier replica of the group: the index and term of its last log entry. */
   readonly #floor: LogFloor;
+  readonly #priorityOf: (node: NodeId) => number;
 
   #role: Role = "follower";
   #term: Term;
@@ -77,6 +78,7 @@ export class Election {
     this.#electionTicks = config.electionTicks;
     this.#usesLeases = config.lease > 0;
     this.#floor = config.floor ?? NO_FLOOR;
+    this.#priorityOf = config.priorityOf ?? (() => 0);
     // Before a restart, this node may have promised a leader not to vote during its lease. So start as if a
     // leader was heard just now. The exception is term 0, in which the node has never had a leader.
     this.#sinceLeader = hardState.term === 0 ? config.electionTicks : 0;
@@ -110,6 +112,11 @@ export class Election {
     this.#sinceLeader++;
     if (this.#ignoredPreVote !== undefined && ++this.#ignoredPreVote.ticks > SUCCESSION_TICKS)
       this.#ignoredPreVote = undefined;
+    if (this.#sinceLeader === this.#electionTicks && this.#leader !== undefined) {
+      // Priorities may have changed since the leader's election, and two voters must not keep the same rank.
+      const rank = this.#rankWithout(this.#leader);
+      if (rank !== undefined) this.#timer.adjust(this.#timeoutOf(rank));
+    }
     if (!this.#timer.expiredBy(this.#patience.ticks - this.#electionTicks)) return;
     if (this.#log.isVoterOfAny(this.#id)) this.campaign();
     else this.#reportToLeader();
@@ -187,19 +194,27 @@ export class Election {
    */
   #waitByRank(leader: NodeId): void {
     const rank = this.#rankWithout(leader);
-    const rankTicks = Math.max(1, Math.floor(this.#electionTicks / RANKS));
     if (rank === undefined) this.#timer.randomize();
-    else this.#timer.restartWith(this.#electionTicks + (rankTicks >> 1) + rankTicks * rank);
+    else this.#timer.restartWith(this.#timeoutOf(rank));
+  }
+
+  #timeoutOf(rank: number): number {
+    const rankTicks = Math.max(1, Math.floor(this.#electionTicks / RANKS));
+    return this.#electionTicks + (rankTicks >> 1) + rankTicks * rank;
   }
 
   /**
    * Returns this node's place in the order in which the voters campaign, starting at 0. The order leaves out
-   * `leader`, and rotates with each term. Returns `undefined` if this node is `leader` or is no voter.
+   * `leader`. Higher priorities come first, and equal ones rotate with each term. Returns `undefined` if
+   * this node is `leader` or is no voter.
    */
   #rankWithout(leader: NodeId | undefined): number | undefined {
     const voters = votersOf(this.#log.membership.configuration).filter((voter) => voter !== leader);
-    const at = voters.indexOf(this.#id);
-    return at < 0 ? undefined : (at + this.#term) % voters.length;
+    const own = this.#priorityOf(this.#id);
+    const higher = voters.filter((voter) => this.#priorityOf(voter) > own);
+    const equal = voters.filter((voter) => this.#priorityOf(voter) === own);
+    const at = equal.indexOf(this.#id);
+    return at < 0 ? undefined : higher.length + ((at + this.#term) % equal.length);
   }
 
   /**

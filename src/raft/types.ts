@@ -76,6 +76,11 @@ export interface RaftConfig {
    * itself may still need the outgoing voters. Asked at each tick. Default: always.
    */
   readonly mayLeaveJoint?: () => boolean;
+  /**
+   * When the leader is lost, voters with a higher priority campaign first. Priorities affect no vote, so the
+   * members need not agree on them. Default: all are equal.
+   */
+  readonly priorityOf?: (node: NodeId) => number;
   /** A random integer in [0, bound). */
   readonly random: { below(bound: number): number };
 }

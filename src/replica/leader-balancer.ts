@@ -1,4 +1,5 @@
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
+import { highest } from "../lib/highest.ts";
 import type { Replica } from "./replica.ts";
 
 /** A member must have been connected for this long before leadership moves back to it. */
@@ -19,12 +20,16 @@ export type LeaderPreference = (group: GroupId) => readonly NodeId[];
  * lists, or else one chosen by the group's id. In a new group, the preferred voter campaigns first. Any other
  * leader transfers its leadership once the preferred voter is connected and has the whole log.
  *
+ * Leader priorities come before the order of that list. While the preferred voter is unavailable, a leader
+ * transfers only to a voter with a higher priority than its own, so leadership cannot move in a circle.
+ *
  * The balancer gives no leadership to a node that declines to lead, for example because its disk is slow.
  */
 export class LeaderBalancer {
   readonly #self: NodeId;
   readonly #settleMs: number;
   readonly #preference: LeaderPreference;
+  readonly #priorityOf: (node: NodeId) => number;
   readonly #connectedSinceMs = new Map<NodeId, number>();
   readonly #declining = new Set<NodeId>();
   /** The new replicas that `toCampaign` has not decided on yet, with the time at which each was added. */
@@ -39,9 +44,10 @@ export class LeaderBalancer {
    * `settleMs` delays the first election of a new group: the preferred voter campaigns once it has been
    * connected to a majority for that long.
    */
-  constructor(self: NodeId, settleMs: number, preference: LeaderPreference) {
+  constructor(self: NodeId, settleMs: number, preference: LeaderPreference, priorityOf: (node: NodeId) => number) {
     this.#self = self;
     this.#preference = preference;
+    this.#priorityOf = priorityOf;
     this.#settleMs = settleMs;
   }
 
@@ -106,14 +112,29 @@ export class LeaderBalancer {
     const transfers: { replica: Replica; to: NodeId }[] = [];
     for (const replica of replicas) {
       if (!replica.isLeader || transfers.length === TRANSFERS_MAX) continue;
-      const to = this.#preferred(replica);
-      if (to === undefined || to === this.#self || this.#declining.has(to)) continue;
-      const sinceMs = this.#connectedSinceMs.get(to);
-      if (sinceMs === undefined || nowMs < sinceMs + STEADY_MS) continue;
+      const better = this.#betterLeaders(replica).filter(
+        (node) => this.isWilling(node) && nowMs >= this.#connectedSinceMs.get(node)! + STEADY_MS,
+      );
+      if (better.length === 0) continue;
       if (nowMs < (this.#held.get(replica) ?? 0) || replica.hasLaggingReceiver) continue;
-      if (replica.membership.caughtUpVoters().includes(to)) transfers.push({ replica, to });
+      const caughtUp = replica.membership.caughtUpVoters();
+      const [to] = highest(better.filter((node) => caughtUp.includes(node)), this.#priorityOf);
+      if (to !== undefined) transfers.push({ replica, to });
     }
     return transfers;
+  }
+
+  /** Whether another node is connected, and does not decline to lead. */
+  isWilling(node: NodeId): boolean {
+    return this.#connectedSinceMs.has(node) && !this.#declining.has(node);
+  }
+
+  /** The nodes that should lead the group rather than this node, the preferred voter first. */
+  #betterLeaders(replica: Replica): readonly NodeId[] {
+    const preferred = this.#preferred(replica);
+    if (preferred === undefined || preferred === this.#self) return [];
+    const own = this.#priorityOf(this.#self);
+    return [preferred, ...this.#preference(replica.group).filter((node) => this.#priorityOf(node) > own)];
   }
 
   /**
@@ -124,7 +145,8 @@ export class LeaderBalancer {
   successor(replica: Replica): NodeId | undefined {
     if (!replica.isLeader) return undefined;
     const able = replica.membership.caughtUpVoters().filter((node) => !this.#declining.has(node));
-    return able[replica.group % able.length];
+    const best = highest(able, this.#priorityOf);
+    return best[replica.group % best.length];
   }
 
   /** Whether other voters of the group are connected, and all of those decline to lead. */
@@ -160,7 +182,8 @@ export class LeaderBalancer {
   /** The voter that should lead the group; `undefined` while it has no voters. */
   #preferred(replica: Replica): NodeId | undefined {
     const { voters } = replica.members;
-    const first = this.#preference(replica.group).find((node) => voters.includes(node));
+    const listed = this.#preference(replica.group).filter((node) => voters.includes(node));
+    const [first] = highest(listed, this.#priorityOf);
     return first ?? voters[replica.group % voters.length];
   }
 }

@@ -62,6 +62,7 @@ export interface HostDependencies extends TurnDependencies {
   /** Returns the members that a group should have, or `undefined` while the cluster has not decided. */
   readonly desiredMembers: (group: GroupId) => Members | undefined;
   readonly leaderPreference: LeaderPreference;
+  readonly leaderPriority: (node: NodeId) => number;
   /** Whether this node may vote, acknowledge entries and campaign. Once true, it stays true. */
   readonly mayTakePart: () => boolean;
   readonly timings: HostTimings;
@@ -154,7 +155,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
         for (const replica of this.#active) replica.resumeWrites();
       },
     });
-    this.#balancer = new LeaderBalancer(self, timings.settleMs, deps.leaderPreference);
+    this.#balancer = new LeaderBalancer(self, timings.settleMs, deps.leaderPreference, deps.leaderPriority);
     this.#removals = new ReplicaRemovals({ engine, logStore, fail: (error) => this.#fail(error) });
     this.#flusher = new LogFlusher(
       {
@@ -341,6 +342,12 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   /** Keeps the group's leadership here for a while, although the balancer would move it. */
   hold(replica: Replica): void {
     this.#balancer.hold(replica, this.#deps.env.clock.nowMs());
+  }
+
+  /** A node that is disconnected or declines to lead loses its priority, so that no election waits for it. */
+  electionPriority(node: NodeId): number {
+    const isWilling = node === this.#deps.self ? !this.handover.declinesToLead : this.#balancer.isWilling(node);
+    return isWilling ? this.#deps.leaderPriority(node) : 0;
   }
 
   connected(node: NodeId): void {

@@ -28,8 +28,11 @@ const LABEL_VALUE = /^[\x21-\x7e]{1,128}$/;
 const LABEL_NAME_RULE = "start with a letter and have 1 to 32 of a-z, 0-9, _ and -";
 const LABEL_VALUE_RULE = "have 1 to 128 printable ASCII characters and no spaces";
 const WEIGHT_RULE = `be a number from ${WEIGHT_MIN} to ${WEIGHT_MAX}`;
-/** The rules of `faultOfLabels` in words. */
-export const LABELS_RANGE = `up to ${LABELS_MAX} labels. A name must ${LABEL_NAME_RULE}. A value must ${LABEL_VALUE_RULE}. The weight must ${WEIGHT_RULE}`;
+export const PRIORITY_LABEL = "leader-priority";
+const PRIORITY_MAX = 100;
+export const PRIORITY_RULE = `be an integer from 0 to ${PRIORITY_MAX}`;
+/** The rules for labels in words. */
+export const LABELS_RANGE = `up to ${LABELS_MAX} labels. A name must ${LABEL_NAME_RULE}. A value must ${LABEL_VALUE_RULE}. The weight must ${WEIGHT_RULE}. The leader priority must ${PRIORITY_RULE}`;
 
 export function isShardCount(count: number): boolean {
   return Number.isInteger(count) && count >= 1 && count <= SHARDS_MAX && (count & (count - 1)) === 0;
@@ -83,4 +86,13 @@ export function faultOfLabels(labels: Readonly<Record<string, string>>): string 
 export function weightOf({ weight = "1" }: Readonly<Record<string, string>>): number | undefined {
   const number = /^\d{1,3}(\.\d{1,3})?$/.test(weight) ? Number(weight) : Number.NaN;
   return number >= WEIGHT_MIN && number <= WEIGHT_MAX ? number : undefined;
+}
+
+/**
+ * The node's label `leader-priority`, by default 0. `undefined` if the label is invalid. `faultOfLabels` must
+ * accept such a label, because it also decides whether a log entry applies, and earlier versions accept it.
+ */
+export function leaderPriorityIn(labels: Readonly<Record<string, string>>): number | undefined {
+  const text = labels[PRIORITY_LABEL] ?? "0";
+  return /^\d+$/.test(text) && Number(text) <= PRIORITY_MAX ? Number(text) : undefined;
 }

@@ -87,10 +87,11 @@ export const MEMBERSHIP_SETTINGS = {
     placeholder: "name=value",
     range: LABELS_RANGE,
     parse: parseLabels,
-    help: "failure domain or capacity of this node, such as host=a, zone=x or weight=2; repeat the flag, or separate labels with commas",
+    help: "failure domain, capacity or leader priority of this node, such as host=a, zone=x, weight=2 or leader-priority=1; repeat the flag, or separate labels with commas",
     details:
       "The cluster spreads the replicas of a shard over different values of `host` first, and then over different values of `zone`. " +
       "Without the label `host`, the host in the node's address is used. A node with `weight=2` gets twice the usual share of the data. " +
+      "The nodes with the highest `leader-priority` [lead the Raft groups](../deployment.md#choose-where-leaders-run); the default is 0. " +
       '`--label ""` removes the labels that the node remembers.',
     cost: "After a change, the cluster may move replicas between nodes.",
     rollingRestart: MAY_DIFFER,

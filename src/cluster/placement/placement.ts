@@ -26,6 +26,7 @@ import {
   isReplicaNode,
   type SystemCommand,
 } from "../system/cluster-metadata.ts";
+import { leaderPriorityOf } from "../system/leader-priority.ts";
 import { encodeSystemCommand } from "../system/system-encoding.ts";
 import type { Proposal } from "../system/system-requests.ts";
 import { PlacementDriver, type PlacementInput } from "./placement-driver.ts";
@@ -205,6 +206,7 @@ export function placementInput(
   const planned = concerned.map(
     (id): PlanNode => ({
       ...ringNode({ id, ...nodes[id]! }),
+      priority: leaderPriorityOf(metadata, id),
       isLeaving: nodes[id]!.state !== "member",
       replacement: nodes[id]!.successor === "" ? undefined : nodes[id]!.successor,
       health: healthOf(id, sources),

@@ -196,6 +196,7 @@ export class ReplicaFactory {
             heartbeatTicks: timings.heartbeatTicks,
             electionTicks: timings.electionTicks,
             random: env.random,
+            priorityOf: (node) => host.electionPriority(node),
             mayLeaveJoint: () => holdsForAll(machine, (shard) => leaderless.hasMerged(shard)),
             ...this.#deps.replication,
           },

@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 import type { KnownNode, LastStart } from "../../cluster/membership/identity.ts";
 import { type ExternalPort, formatAddress, parseAddress } from "../../lib/address.ts";
+import { leaderPriorityIn, PRIORITY_LABEL, PRIORITY_RULE } from "../../settings/cluster-settings.ts";
 import { DEFAULT_HOST, DEFAULT_PORT, type NodeConfig, reachableHost } from "../../settings/config.ts";
 import type { SettingTexts } from "../../settings/node-settings.ts";
 import { type EXIT_OK, type EXIT_USAGE, newCommand, parseOptions, Stop } from "./command-line.ts";
@@ -47,7 +48,7 @@ export function parseNodeConfig(
     return {
       kind: "run",
       config,
-      warnings: settings.warnings,
+      warnings: [...settings.warnings, ...labelWarnings(config)],
       stopWithStdin: flags.stopWithStdin === true,
       asJson: flags.json === true,
     };
@@ -144,7 +145,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     address,
     external: externalPortOf(settings, port, address),
     http: httpConfigOf(settings, host, port),
-    labels: settings.get("label") ?? known?.labels ?? {},
+    labels: labelsOf(settings, known),
     members,
     ...(seeds === undefined ? {} : { seeds, joinToken: joinTokenOf(settings, known) }),
     replaces: seeds === undefined ? known?.replaces : replaces,
@@ -153,6 +154,25 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     ...securityOf(settings, known?.security),
     timings: settings.timings(),
   };
+}
+
+/** Up to 0.7.0, `leader-priority` could have any value, so a node may keep an invalid one that it has. */
+function labelsOf(settings: Settings, known: KnownNode | undefined): KnownNode["labels"] {
+  const labels = settings.get("label") ?? known?.labels ?? {};
+  const fault = faultOfPriority(labels);
+  if (fault !== undefined && labels[PRIORITY_LABEL] !== known?.labels[PRIORITY_LABEL])
+    throw new Stop(`${settings.nameOf("label")}: ${fault}`);
+  return labels;
+}
+
+function labelWarnings({ labels = {} }: NodeConfig): readonly string[] {
+  const fault = faultOfPriority(labels);
+  return fault === undefined ? [] : [`${fault}; the node uses priority 0`];
+}
+
+function faultOfPriority(labels: KnownNode["labels"]): string | undefined {
+  if (leaderPriorityIn(labels) !== undefined) return undefined;
+  return `the label ${PRIORITY_LABEL} must ${PRIORITY_RULE}, found "${labels[PRIORITY_LABEL]}"`;
 }
 
 function externalPortOf(settings: Settings, mainPort: number, own: string): ExternalPort | undefined {

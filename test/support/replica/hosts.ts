@@ -177,6 +177,7 @@ export class Member {
       entrySpacingMs: () => this.entrySpacingMs,
       desiredMembers: () => hosts.desired,
       leaderPreference: () => hosts.prefers,
+      leaderPriority: () => 0,
       timings: TIMINGS,
       workLimits: WORK_LIMITS,
       engine,

@@ -72,7 +72,7 @@ export function viewFor(view: SentinelView, remote: string): SentinelView {
   const master = masterFor(masters, remote);
   if (master === undefined) return view;
   if (doubted?.has(master.id)) return { ...view, isElecting: true };
-  const others = masters.filter((node) => node !== master);
+  const others = view.available.filter((node) => node !== master);
   return { ...view, master, replicas: others.length > 0 ? others : [master] };
 }
 

@@ -34,6 +34,7 @@ class World {
   groups = ["bcd", "cde", "dea", "eab"];
   down = "";
   starting = "";
+  prioritized = "";
   isCutOff = false;
   /** When each hanging node was last heard. */
   readonly heardMs = new Map<string, number>();
@@ -52,6 +53,7 @@ class World {
       spread: {
         applies: () => this.applies,
         isServing: (node) => !this.starting.includes(node),
+        priorityOf: (node) => Number(this.prioritized.includes(node)),
         announce: (isCutOff) => {
           this.isCutOff = isCutOff;
         },
@@ -117,6 +119,18 @@ describe("answers", () => {
     const world = new World();
     for (const node of "abcde")
       for (const port of ["1", "2", "3"]) expect(world.ask(node, port)).toEqual([node]);
+  });
+
+  test("name the serving nodes with the highest leader priority, and clients return to those", () => {
+    const world = new World({ prioritized: "bc" });
+    expect([world.ask("db"), world.ask("dc")]).toEqual([["b"], ["c"]]);
+    world.run(100, { down: "bc" });
+    expect(world.ask("db")).toEqual(["d"]);
+    const events = world.subscribe("db");
+    world.run(100);
+    world.run(2000, { down: "" });
+    expect(world.ask("db")).toEqual(["b"]);
+    expect(events).toEqual([expect.stringContaining("jobs d 1 b 1")]);
   });
 
   test("do not wait for an election, or for a group without a majority", () => {

@@ -5,6 +5,7 @@
  */
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { Topology } from "../../../../protocol/messages.ts";
+import { highest } from "../../../lib/highest.ts";
 import { type NodeHealth, type SentinelView, sentinelView } from "./sentinel-view.ts";
 
 export interface SpreadOptions {
@@ -12,6 +13,8 @@ export interface SpreadOptions {
   readonly applies: () => boolean;
   /** Whether a node, which may be this one, has announced that it is ready for clients. */
   readonly isServing: (node: NodeId) => boolean;
+  /** A node's leader priority. Clients get the nodes with the highest one, because the leaders are there. */
+  readonly priorityOf: (node: NodeId) => number;
   /** Tells the other nodes whether this one is ready for clients. A node that is cut off is not. */
   readonly announce: (isCutOff: boolean) => void;
   /** The time since a message from the node has arrived; 0 for this node. */
@@ -59,9 +62,10 @@ export class Spread {
     // If no node is ready, as when all disks are full, the leader serves what it still can.
     if (serving.length === 0) return view;
     // While most nodes recover at once, the first few must not get all clients, which would stay there.
-    const masters = 2 * serving.length < view.available.length ? view.available : serving;
+    const available = 2 * serving.length < view.available.length ? view.available : serving;
+    const masters = highest(available, ({ id }) => this.#options.priorityOf(id));
     const doubted = new Set(this.#doubtedSinceMs.keys());
-    return { ...none, masters, doubted, available: masters, isElecting: false };
+    return { ...none, masters, doubted, available, isElecting: false };
   }
 
   #findHanging({ nodes }: Topology, { isSilent }: NodeHealth, nowMs: number): ReadonlySet<NodeId> {

@@ -1,0 +1,22 @@
+import { expect, test } from "bun:test";
+import type { NodeId } from "../../protocol/ids.ts";
+import { n1, n2, n3, Solo } from "../../test/support/raft/solo.ts";
+
+/** How long n1 waits for the silent leader n2, if `preferred` gets a priority after the election of n2. */
+function ticksUntilCampaign(term: number, preferred?: NodeId): number {
+  let current: NodeId | undefined;
+  const solo = new Solo({ priorityOf: (node) => Number(node === current) });
+  solo.hearFrom(n2, term);
+  current = preferred;
+  let ticks = 0;
+  for (; solo.core.role === "follower"; ticks++) solo.tick(1);
+  return ticks;
+}
+
+test("priorities fix the order of the campaigns, and add no time", () => {
+  const waits = (preferred?: NodeId) => [2, 3].map((term) => ticksUntilCampaign(term, preferred));
+  expect(waits()).toEqual([11, 13]);
+  expect(waits(n1)).toEqual([11, 11]);
+  expect(waits(n3)).toEqual([13, 13]);
+  expect(waits(n2)).toEqual([11, 13]);
+});
