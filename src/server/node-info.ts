@@ -6,6 +6,8 @@ export interface NodeInfo {
   /** Flotilla's version. */
   readonly version: string;
   readonly processId: number;
+  /** The node's label `zone`. */
+  readonly zone?: string | undefined;
   /** CLUSTER is refused, and INFO reports `cluster_enabled:0`. */
   readonly isStandalone?: boolean | undefined;
 }

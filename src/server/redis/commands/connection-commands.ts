@@ -59,6 +59,7 @@ export const CONNECTION_COMMANDS: readonly CommandRow[] = [
     flags: ["noscript", "loading", "stale", "fast", "no_auth", "allow_busy"],
     isBarrier: true,
     summary: "Chooses the version of the protocol, 2 or 3, and describes the server.",
+    differences: ["If the node has the label `zone`, the reply ends with `availability_zone`, as in Valkey."],
     syntax: "[protover:integer [AUTH username password] [SETNAME clientname]]",
     run: hello,
   },
@@ -210,7 +211,8 @@ function greetingOf(context: CommandContext, args: Arguments): Greeting | string
 
 function writeHello(writer: RespWriter, context: CommandContext): void {
   const { id, protocolVersion, server } = context;
-  writer.mapHeader(7);
+  const { zone } = server.info;
+  writer.mapHeader(zone === undefined ? 7 : 8);
   writer.text("server");
   writer.text("redis");
   writer.text("version");
@@ -225,4 +227,7 @@ function writeHello(writer: RespWriter, context: CommandContext): void {
   writer.text("master");
   writer.text("modules");
   writeModules(writer, server.features);
+  if (zone === undefined) return;
+  writer.text("availability_zone");
+  writer.text(zone);
 }

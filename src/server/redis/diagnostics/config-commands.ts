@@ -27,6 +27,7 @@ export const CONFIG_COMMAND: CommandRow = {
           "limit.",
         "After `CONFIG SET` has accepted a setting without effect, `CONFIG GET` returns the new value. " +
           "So the reply does not prove that a setting such as `maxmemory` or `appendonly` is in force.",
+        "Valkey's setting `availability-zone` reports the node's label `zone`.",
       ],
       syntax: "pattern:pattern ...",
       run: get,
@@ -43,8 +44,8 @@ export const CONFIG_COMMAND: CommandRow = {
           "`latency-monitor-threshold`, `notify-keyspace-events` and `tracking-table-max-keys`.",
         "A change applies to the node that you are connected to, until that node stops. Only " +
           "`notify-keyspace-events` applies to all nodes, unless they run with `--redirect moved`.",
-        "A change of `cluster-enabled`, `databases`, `maxclients`, `port`, `proto-max-bulk-len` or " +
-          "`requirepass` is refused.",
+        "A change of `availability-zone`, `cluster-enabled`, `databases`, `maxclients`, `port`, " +
+          "`proto-max-bulk-len` or `requirepass` is refused.",
         "Other settings of Redis are accepted and have no effect, and the node logs a warning. That " +
           "includes `maxmemory`. To evict keys, give the database a [size " +
           "limit](../caches.md).",

@@ -74,6 +74,7 @@ function versionFields(asker: InfoAsker): readonly Field[] {
     ["arch_bits", 64],
     ["process_id", server.info.processId],
     ["tcp_port", server.port],
+    ["availability_zone", server.info.zone ?? ""],
     ["flotilla_version", server.info.version],
     ["flotilla_redis_outage", server.outage.mode],
     ["flotilla_pipeline_order", server.pipelineOrder],

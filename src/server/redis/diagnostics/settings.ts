@@ -8,6 +8,7 @@ import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { Log } from "../../../env/env.ts";
 import { SIZE_UNITS } from "../../../lib/size-units.ts";
 import type { ServerLimits } from "../../../net/limits.ts";
+import type { NodeInfo } from "../../node-info.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { DATABASES } from "../databases/databases.ts";
 import { ALIASES, type Form, IGNORED_SETTINGS, YES_NO } from "./ignored-settings.ts";
@@ -21,6 +22,7 @@ interface Setting {
 }
 
 export interface SettingsDependencies {
+  readonly info: Pick<NodeInfo, "zone">;
   readonly limits: ServerLimits;
   readonly log: Pick<Log, "warn">;
   readonly port: number;
@@ -122,7 +124,7 @@ export class Settings {
   }
 
   #settings(): ReadonlyMap<string, Setting> {
-    const { limits, port, redirect } = this.#server;
+    const { info, limits, port, redirect } = this.#server;
     const fixed = (value: string | number): Setting => ({
       form: "text",
       value: String(value),
@@ -131,6 +133,7 @@ export class Settings {
     const integer = (value: number): Setting => ({ form: "integer", value: String(value) });
     return new Map([
       ...this.#free,
+      ["availability-zone", fixed(info.zone ?? "")],
       ["cluster-enabled", fixed(redirect === "moved" ? "yes" : "no")],
       ["databases", fixed(DATABASES)],
       ["latency-monitor-threshold", integer(this.latencyThresholdMs)],
