@@ -303,6 +303,8 @@ const nodeStatus = {
   clusterId: text,
   uptimeMs: number,
   readOnly: boolean,
+  /** The leader priority that is in effect for the node, unless it is 0. */
+  leaderPriority: optional(number),
   /** Present while a restore keeps clients from the data. */
   isRestoring: optional(boolean),
   /** Present while an unfinished `import --follow` keeps the node from deleting expired keys. */

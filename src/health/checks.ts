@@ -8,6 +8,7 @@ import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
 import { counted } from "../lib/counted.ts";
 import { expiryWarning } from "./certificates.ts";
 import { checkDiskLimits } from "./disk-limits.ts";
+import { checkDistantLeaders } from "./distant-leaders.ts";
 import { ago, bytes, clockError, percent } from "./figures.ts";
 import { type Finding, finding } from "./finding.ts";
 import {
@@ -42,7 +43,7 @@ type Check = (status: ClusterStatus, nowMs: number) => Iterable<Finding>;
 export const CHECKS: Readonly<Record<string, Check>> = {
   nodes: (status) => [...checkNodes(status), ...checkReplacements(status), ...checkRemovals(status)],
   redundancy: (status) => [...checkRedundancy(status), ...checkSpares(status)],
-  groups: (status) => [...checkGroups(status), ...checkTransactions(status)],
+  groups: (status) => [...checkGroups(status), ...checkTransactions(status), ...checkDistantLeaders(status)],
   scaling: checkScaling,
   disks: checkDisks,
   keyspaces: (status, nowMs) => [...checkKeyspaces(status), ...onEachNode(checkRedelivery)(status, nowMs)],

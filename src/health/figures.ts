@@ -22,13 +22,17 @@ export const percent = (fraction: number): string => `${Math.floor(fraction * 10
 export const latency = (status: LatencyStatus | null): string =>
   status === null ? NONE : `${status.p50.toFixed(2)}/${status.p99.toFixed(2)} ms`;
 
+export const roundTrip = (ms: number | undefined): string =>
+  ms === undefined ? NONE : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`;
+
 export const fullLatency = (status: LatencyStatus | null): string =>
   status === null
     ? NONE
     : `p50 ${status.p50.toFixed(2)}, p99 ${status.p99.toFixed(2)}, max ${status.max.toFixed(2)} ms`;
 
 /** With the unit that makes the number short: `3.5 MiB`, `120 MiB`. */
-export function bytes(count: number): string {
+export function bytes(count: number | undefined): string {
+  if (count === undefined) return NONE;
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   let value = count;
   let unit = 0;

@@ -1,3 +1,4 @@
+import { leaderPriorityOf } from "../cluster/system/leader-priority.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import type { NodeStatus } from "../../protocol/messages.ts";
 import { upgradeOf } from "../cluster/membership/feature-levels.ts";
@@ -68,6 +69,7 @@ export function readNodeStatus(
     requiresTls: services.enforcement.has("tls"),
     access: () => services.accessStatus,
     readiness: readiness.check(),
+    leaderPriority: leaderPriorityOf(membership.metadata, id),
     isRestoring: restores.isRestoring,
     import: importStatus(replicas.ledData, clock.wallMs()),
     disk: services.env.usage?.diskSpace(services.config.dataDirectory),

@@ -94,6 +94,7 @@ describe.skipIf(CHROMIUM === null)("cluster", () => {
       redis.close();
       await visit(urlOf(cluster.node("n1"), "#node?id=n2"), async (page) => {
         await shows(region(page, "Slow commands"), 'SET <b>slow</b> "two words"');
+        await shows(region(page, "Peers"), /n\d\s*[\d.]+ ms\s*[\d.]+ [KM]iB/);
         await shows(region(page, "LSM tree of the Raft keyspaces"), /Memtable [\d.]+ K?i?B Level/);
         await shows(region(page, "Disk"), /Reads in flight 0 .* Read latency .* Writes held back 0%/);
         await page.getByLabel("Raft group").selectOption("system");

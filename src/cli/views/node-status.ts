@@ -13,6 +13,7 @@ import {
   NONE,
   percent,
   roleName,
+  roundTrip,
 } from "../../health/figures.ts";
 import { counted } from "../../lib/counted.ts";
 import type { Look } from "../look.ts";
@@ -119,7 +120,8 @@ function queuesInWords({ queues }: NodeStatus): string {
 function peersTable(status: NodeStatus, look: Look): string {
   if (status.peers.length === 0) return "no peers";
   const colors = pc.createColors(look.colors);
-  const table = plainTable(["peer", "address", "state", "connected", "last heard"], look);
+  const head = ["peer", "address", "state", "connected", "last heard", "round trip", "sent", "received"];
+  const table = plainTable(head, look, { right: [5, 6, 7], optional: [7, 6, 5] });
   for (const peer of status.peers) {
     table.push([
       peer.id,
@@ -127,6 +129,9 @@ function peersTable(status: NodeStatus, look: Look): string {
       stateWord(peer.state, look),
       peer.connected ? colors.green("yes") : colors.red("no"),
       ago(peer.lastHeardMs),
+      roundTrip(peer.roundTripMs),
+      bytes(peer.sentBytes),
+      bytes(peer.receivedBytes),
     ]);
   }
   return table.toString();

@@ -139,6 +139,21 @@ const clusterStatus: ClusterStatus = {
 };
 
 describe("status", () => {
+  test.each([
+    [[80.4, 0.42, undefined], /n1 +2 +3.0 KiB +30 B +n2 80 ms, n3 0.4 ms\n/],
+    [[3, 80, 1, 2, 4], /50 B +nearest n4 1.0 ms, farthest n3 80 ms\n/],
+  ])("shows the priority, the traffic and the round trips %j", (times, row) => {
+    const peers = times.map((roundTripMs, at) => ({
+      ...nodeStatus.peers[0]!,
+      id: nodeId(`n${at + 2}`),
+      sentBytes: 1024,
+      receivedBytes: 10,
+      ...(roundTripMs && { roundTripMs }),
+    }));
+    const nodes = [{ ...clusterStatus.nodes[0]!, status: { ...nodeStatus, leaderPriority: 2, peers } }];
+    expect(statusReply({ ...clusterStatus, nodes }).text(PLAIN)).toMatch(row);
+  });
+
   test("shows nodes, shards and what is available, rounded down", () => {
     expect(`\n${statusReply(clusterStatus).text(PLAIN)}\n`).toMatchInlineSnapshot(`
       "
@@ -306,9 +321,9 @@ test("info shows one node in full", () => {
     memory    120 MiB resident, 30.0 MiB heap
     queues    unsynced log 3.0 MiB of 64.0 MiB, waiting writes 12 of 65536
 
-    peer  address         state  connected  last heard
-    n2    127.0.0.1:7002  alive  yes        12 ms ago
-    n3    127.0.0.1:7003  dead   no         never
+    peer  address         state  connected  last heard  round trip  sent  received
+    n2    127.0.0.1:7002  alive  yes        12 ms ago            -     -         -
+    n3    127.0.0.1:7003  dead   no         never                -     -         -
 
      shard  role      leader  term  last  commit  applied  replicas
     system  follower  none       3     9       9        9

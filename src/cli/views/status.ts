@@ -39,6 +39,7 @@ import type { Look } from "../look.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { hasMany, shardsSummary } from "./many-shards.ts";
+import { networkText } from "./network.ts";
 import { requirementsText } from "./requirements.ts";
 import { memberWord } from "./state-word.ts";
 
@@ -63,6 +64,7 @@ export function statusReply(status: ClusterStatus): Reply {
         ].join("\n"),
         [nodesTable(status, look), ...upgradeText(status)].join("\n"),
         loadTable(status, look),
+        ...networkText(status, look),
         ...movesText(status, look),
         hasMany(onePerGroup(status.shards)) ? shardsSummary(status, look) : shardsTable(status, look),
       ].join("\n\n"),

@@ -41,6 +41,7 @@ export interface StatusSources {
   readonly requiresTls: boolean;
   readonly access: () => AccessStatus;
   readonly readiness: Readiness;
+  readonly leaderPriority?: number;
   readonly isRestoring: boolean;
   readonly import?: NodeStatus["import"];
   readonly disk: StorageStatus["disk"];
@@ -76,6 +77,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     clusterId: sources.clusterId(),
     uptimeMs: sources.uptimeMs(),
     readOnly: host.disk.readOnlyReason !== undefined,
+    ...(sources.leaderPriority ? { leaderPriority: sources.leaderPriority } : {}),
     ...(sources.isRestoring && { isRestoring: true }),
     ...(isHolding && { holdsExpiredKeys: true }),
     ...(failedReturns > 0 && { failedReturns }),

@@ -11,6 +11,7 @@ import { linkTo, type Place } from "../location.ts";
 import { Disk } from "./disk.tsx";
 import { Engine } from "./engine.tsx";
 import { Memory } from "./memory.tsx";
+import { Peers } from "./peers.tsx";
 import { RaftLog } from "./raft-log.tsx";
 import { SlowCommands } from "./slow-commands.tsx";
 
@@ -67,6 +68,7 @@ export function NodeView(props: {
               groups={shards.filter(({ lag }) => lag.some((it) => it.node === id))}
             />
             <div class="stack cards">
+              {status.peers.length > 0 && <Peers status={status} />}
               <SlowCommands api={api} node={id} />
               <Memory status={status} />
               <Queues status={status} />

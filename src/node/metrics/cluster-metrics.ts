@@ -1,6 +1,6 @@
 import { hasMajority } from "../../cluster/status/redundancy.ts";
 import { currentSettings, groupsOf } from "../../cluster/system/cluster-metadata.ts";
-import { by, gauge, type Metric, seconds } from "./metric.ts";
+import { by, counter, gauge, type Metric, seconds } from "./metric.ts";
 
 export const CLUSTER_METRICS: readonly Metric[] = [
   gauge(
@@ -13,6 +13,21 @@ export const CLUSTER_METRICS: readonly Metric[] = [
     "flotilla_peer_up",
     "1 if another member is connected to this node and not known to be dead.",
     by(["peer"], ({ peers, isUp }) => peers.map((peer) => [{ peer }, isUp(peer)])),
+  ),
+  gauge(
+    "flotilla_peer_round_trip_seconds",
+    "The shortest round trip of the recent pings to a connected node.",
+    by(["peer"], ({ status }) => status.peers.map((it) => [{ peer: it.id }, seconds(it.roundTripMs)])),
+  ),
+  counter(
+    "flotilla_peer_sent_bytes_total",
+    "Bytes sent to another node, without the overhead of TLS, TCP and IP.",
+    by(["peer"], ({ status }) => status.peers.map((it) => [{ peer: it.id }, it.sentBytes])),
+  ),
+  counter(
+    "flotilla_peer_received_bytes_total",
+    "Bytes received from another node, without the overhead of TLS, TCP and IP.",
+    by(["peer"], ({ status }) => status.peers.map((it) => [{ peer: it.id }, it.receivedBytes])),
   ),
   gauge(
     "flotilla_shards",
