@@ -4,17 +4,27 @@ import { checkDistantLeaders } from "./distant-leaders.ts";
 import type { Finding } from "./finding.ts";
 
 /** The nodes lie on a line, at these round trips from its start. `null` is a node that is down. n1 leads. */
-function findings(places: readonly (number | null)[], own: readonly object[] = [], featureLevel = 8): Finding[] {
+function findings(
+  places: readonly (number | null)[],
+  own: readonly object[] = [],
+  featureLevel = 8,
+): Finding[] {
   const voters = places.map((_, at) => `n${at + 1}`);
   const nodes = places.map((place, at) => ({
     standing: "member",
-    status: place === null ? null : {
-      id: voters[at],
-      storage: {},
-      shards: [-1, 0, 1].map((shard) => ({ shard, voters, role: at === 0 ? "leader" : "follower" })),
-      peers: places.map((other, to) => ({ id: voters[to], roundTripMs: other === null ? undefined : Math.abs(other - place) })),
-      ...own[at],
-    },
+    status:
+      place === null
+        ? null
+        : {
+            id: voters[at],
+            storage: {},
+            shards: [-1, 0, 1].map((shard) => ({ shard, voters, role: at === 0 ? "leader" : "follower" })),
+            peers: places.map((other, to) => ({
+              id: voters[to],
+              roundTripMs: other === null ? undefined : Math.abs(other - place),
+            })),
+            ...own[at],
+          },
   }));
   return [...checkDistantLeaders({ featureLevel, nodes } as unknown as ClusterStatus)];
 }
@@ -24,7 +34,8 @@ test("a distant leader is named once, with the nearest voter", () => {
     {
       severity: "note",
       node: "n1",
-      cause: "leads 2 Raft groups far from the other voters: its round trip to a majority takes 80 ms, and that of n2 takes 2.0 ms",
+      cause:
+        "leads 2 Raft groups far from the other voters: its round trip to a majority takes 80 ms, and that of n2 takes 2.0 ms",
       remedy: expect.stringMatching(/restart n2 .* --label leader-priority=1/),
     },
   ]);
@@ -37,7 +48,13 @@ test.each<[string, Parameters<typeof findings>]>([
   ["three zones", [[0, 5, 5.1]]],
   ["a near voter that is down", [[0, null, 80]]],
   ["a leader that reports no round trips", [[0, 80, 82], [{ peers: [] }]]],
-  ["near voters that cannot lead", [[0, 80, 82], [{}, { readOnly: true }, { storage: { slowDisk: true } }]]],
+  [
+    "near voters that cannot lead",
+    [
+      [0, 80, 82],
+      [{}, { readOnly: true }, { storage: { slowDisk: true } }],
+    ],
+  ],
 ])("there is no finding for %s", (_, input) => expect(findings(...input)).toEqual([]));
 
 test("the remedy depends on the priorities and the feature level", () => {

@@ -17,10 +17,15 @@ export function* checkDistantLeaders({ featureLevel = 1, nodes }: ClusterStatus)
   const members = nodes.flatMap(({ standing, status }) => (standing === "member" && status) || []);
   const able = members.filter(({ readOnly, storage }) => !readOnly && !storage.slowDisk);
   for (const leader of members) {
-    const led = onePerGroup(leader.shards).filter(({ role, shard }) => role === "leader" && shard !== SYSTEM_SHARD);
+    const led = onePerGroup(leader.shards).filter(
+      ({ role, shard }) => role === "leader" && shard !== SYSTEM_SHARD,
+    );
     const distant = led.flatMap(({ voters }) => {
       const ownMs = majorityMs(leader, voters);
-      const [nearest] = highest(able.filter(({ id }) => voters.includes(id)), (node) => -majorityMs(node, voters));
+      const [nearest] = highest(
+        able.filter(({ id }) => voters.includes(id)),
+        (node) => -majorityMs(node, voters),
+      );
       if (nearest === undefined || !Number.isFinite(ownMs)) return [];
       const nearestMs = majorityMs(nearest, voters);
       return ownMs - nearestMs >= Math.max(SAVING_MS_MIN, ownMs / 2) ? { ownMs, nearest, nearestMs } : [];
@@ -44,7 +49,11 @@ function majorityMs(node: NodeStatus, voters: readonly NodeId[]): number {
   return times.sort((a, b) => a - b)[voters.length >> 1] ?? Number.POSITIVE_INFINITY;
 }
 
-function remedyFor({ id, leaderPriority = 0 }: NodeStatus, nearest: NodeStatus, featureLevel: number): string {
+function remedyFor(
+  { id, leaderPriority = 0 }: NodeStatus,
+  nearest: NodeStatus,
+  featureLevel: number,
+): string {
   if ((nearest.leaderPriority ?? 0) > leaderPriority)
     return `${nearest.id} has a higher leader-priority, and takes over when it has caught up, or five minutes after a transfer-leader.`;
   const unless = `Unless your application runs near ${id},`;

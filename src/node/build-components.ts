@@ -1,4 +1,3 @@
-import { leaderPriorityOf } from "../cluster/system/leader-priority.ts";
 import { encodeObject } from "../../protocol/cbor-object.ts";
 import { historyOf } from "../../protocol/client/feed-history.ts";
 import { featuresAt } from "../../protocol/features.ts";
@@ -23,6 +22,7 @@ import { DiskLoadMonitor } from "../cluster/status/disk-load-monitor.ts";
 import { KeyspaceMeter } from "../cluster/status/keyspace-meter.ts";
 import { ReadinessCheck } from "../cluster/status/readiness.ts";
 import { groupsOf } from "../cluster/system/cluster-metadata.ts";
+import { leaderPriorityOf } from "../cluster/system/leader-priority.ts";
 import { SystemMachine } from "../cluster/system/system-machine.ts";
 import type { FileLock } from "../env/env.ts";
 import { WEAKER_ORDER } from "../health/growth.ts";

@@ -1,7 +1,7 @@
-import { leaderPriorityOf } from "../cluster/system/leader-priority.ts";
 import { featuresAt } from "../../protocol/features.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
 import { type ClusterMetadata, currentSettings, groupsOf } from "../cluster/system/cluster-metadata.ts";
+import { leaderPriorityOf } from "../cluster/system/leader-priority.ts";
 import { withoutReplaced } from "../health/replacements.ts";
 import { isSmallCluster } from "../health/scaling.ts";
 import type { Peers } from "../peers/peers.ts";

@@ -1,4 +1,3 @@
-import { leaderPriorityOf } from "../cluster/system/leader-priority.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import type { NodeStatus } from "../../protocol/messages.ts";
 import { upgradeOf } from "../cluster/membership/feature-levels.ts";
@@ -9,6 +8,7 @@ import { importStatus } from "../cluster/status/import-status.ts";
 import { nodeStatus } from "../cluster/status/node-status.ts";
 import { splittingStatus } from "../cluster/status/splitting-status.ts";
 import { currentSettings, replacedBy } from "../cluster/system/cluster-metadata.ts";
+import { leaderPriorityOf } from "../cluster/system/leader-priority.ts";
 import { addressOf } from "../settings/config.ts";
 import type { Components } from "./components.ts";
 import type { Services } from "./services.ts";

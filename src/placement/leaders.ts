@@ -42,7 +42,12 @@ export function preferredLeaders(
 ): readonly (NodeId | undefined)[] {
   const able = candidates.filter(({ mayLead }) => mayLead).sort((a, b) => (a.id < b.id ? -1 : 1));
   const placeOf = new Map(able.map(({ id }, at) => [id, at]));
-  const electable = groups.map(({ voters }) => highest(voters.flatMap((id) => placeOf.get(id) ?? []), (node) => able[node]!.priority ?? 0));
+  const electable = groups.map(({ voters }) =>
+    highest(
+      voters.flatMap((id) => placeOf.get(id) ?? []),
+      (node) => able[node]!.priority ?? 0,
+    ),
+  );
   const choices = groups.map(({ preferred }, group) => {
     const choice = electable[group]!.find((node) => able[node]!.id === preferred);
     return choice ?? electable[group]![0];

@@ -4,6 +4,7 @@ import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { FailureDomains, type RingNode } from "./failure-domains.ts";
 import { HashRing } from "./hash-ring.ts";
+import { preferredLeaders } from "./leaders.ts";
 import { placeGroups, ringOwnership } from "./place-groups.ts";
 import { replicaShares, shareOf } from "./shares.ts";
 
@@ -263,30 +264,50 @@ describe("the hash ring", () => {
 
 describe("leader priorities", () => {
   test("give each set a preferred node, cost no failure domain, and lead to a stable placement", () => {
-    const priorities = fc.array(fc.constantFrom(0, 0, 0, 1, 2), { minLength: 14, maxLength: 14 });
-    const widths = fc.oneof(fc.constant([]), fc.constant(Array.from({ length: 24 }, (_, at) => 1 + (at % 2))));
+    const priorities = fc.array(fc.constantFrom<number>(0, 0, 0, 1, 2), { minLength: 14, maxLength: 14 });
+    const widths = fc.oneof(
+      fc.constant([]),
+      fc.constant(Array.from({ length: 24 }, (_, at) => 1 + (at % 2))),
+    );
     fc.assert(
-      fc.property(labelled, priorities, widths, fc.constantFrom(1, 3, 5), fc.boolean(), (plain, priorities, widths, replicas, isNew) => {
-        const options = { ...OPTIONS, replicas, widths };
-        const nodes = plain.map((each, at) => ({ ...each, priority: priorities[at]! }));
-        const sets = placeGroups(24, nodes, options, isNew ? [] : placeGroups(24, plain, options));
-        const domains = new FailureDomains(nodes);
-        for (const set of sets) {
-          const places = set.map((id) => nodes.findIndex((each) => each.id === id));
-          expect(places.map((at) => priorities[at])).toContain(Math.max(...nodes.map(({ priority }) => priority)));
-          expect(domains.costOf(places)).toBe(domains.costOf(domains.bestSet(set.length)));
-        }
-        expect(placeGroups(24, nodes, options, sets)).toEqual(sets);
-      }),
+      fc.property(
+        labelled,
+        priorities,
+        widths,
+        fc.constantFrom(1, 3, 5),
+        fc.boolean(),
+        (plain, priorities, widths, replicas, isNew) => {
+          const options = { ...OPTIONS, replicas, widths };
+          const nodes = plain.map((each, at) => ({ ...each, priority: priorities[at]! }));
+          const sets = placeGroups(24, nodes, options, isNew ? [] : placeGroups(24, plain, options));
+          const domains = new FailureDomains(nodes);
+          for (const set of sets) {
+            const places = set.map((id) => nodes.findIndex((each) => each.id === id));
+            expect(places.map((at) => priorities[at])).toContain(
+              Math.max(...nodes.map(({ priority }) => priority)),
+            );
+            expect(domains.costOf(places)).toBe(domains.costOf(domains.bestSet(set.length)));
+          }
+          expect(placeGroups(24, nodes, options, sets)).toEqual(sets);
+        },
+      ),
       { seed, numRuns },
     );
   });
 
-  test.each([[9, 18], [60, 256]])("two preferred nodes among %d each lead half of %d groups", (count, groups) => {
+  test.each([
+    [9, 18],
+    [60, 256],
+  ])("two preferred nodes among %d each lead half of %d groups", (count, groups) => {
     const nodes = alike(count).map((each, at) => ({ ...each, priority: Number(at < 2) }));
-    const sets = placeGroups(groups, nodes, OPTIONS);
-    const leaders = sets.map((set) => set.slice(0, 1));
+    const sets = placeGroups(groups, nodes, OPTIONS, placeGroups(groups, alike(count), OPTIONS));
+    const leaders = preferredLeaders(
+      sets.map((voters) => ({ voters, preferred: voters[0] })),
+      nodes.map((each) => ({ ...each, mayLead: true })),
+    ).map((leader) => [leader!]);
     expect(loadsOf(leaders, nodes).slice(0, 2)).toEqual([groups / 2, groups / 2]);
+    // Balancing would search for a long time for shares that it cannot reach.
+    expect(replicaShares(new FailureDomains(nodes), groups, 3)[0]).toBeCloseTo(groups / 2);
     const others = loadsOf(sets, nodes).slice(2);
     expect(Math.max(...others) - Math.min(...others)).toBeLessThanOrEqual(1);
   });

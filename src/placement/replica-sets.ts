@@ -118,7 +118,12 @@ export class ReplicaSets implements Assignment {
 
   canMove(from: number, to: number, group: number): boolean {
     const set = this.#sets[group]!;
-    return this.#mayGet(set, to) && !this.#isAvoided(group, to) && this.#canExchange(set, from, to) && this.#keepsPreferred(set, from, to);
+    return (
+      this.#mayGet(set, to) &&
+      !this.#isAvoided(group, to) &&
+      this.#canExchange(set, from, to) &&
+      this.#keepsPreferred(set, from, to)
+    );
   }
 
   #keepsPreferred(set: readonly number[], from: number, to: number): boolean {

@@ -6,7 +6,8 @@
  * The algorithm is water-filling: zones, hosts and nodes are nested vessels, each with a minimum and a
  * maximum number of replicas. The replicas are poured in so that the level is as even as those limits allow.
  */
-import type { Domain, FailureDomains } from "./failure-domains.ts";
+import { highest } from "../lib/highest.ts";
+import type { Domain, FailureDomains, RingNode } from "./failure-domains.ts";
 
 /** The number of replicas that a node should hold: as an exact fraction, rounded down, and rounded up. */
 export interface Share {
@@ -34,10 +35,11 @@ interface Vessel {
 /** Returns how many replicas each node should hold, for `groupCount` groups with `size` replicas each. */
 export function replicaShares(domains: FailureDomains, groupCount: number, size: number): Float64Array {
   const shares = new Float64Array(domains.nodes.length);
+  const minimums = minimumsOf(domains.nodes, groupCount);
   const vesselOf = (domain: Domain): Vessel => {
     const { node } = domain;
     const weight = node === undefined ? 0 : domains.nodes[node]!.weight;
-    if (node !== undefined) return { node, weight, parts: [], low: 0, high: groupCount };
+    if (node !== undefined) return { node, weight, parts: [], low: minimums[node]!, high: groupCount };
     const within = new Set(domain.nodes);
     const most = domains.bestSet(size, (other) => within.has(other)).filter((other) => within.has(other));
     const least = domains.bestSet(size, (other) => !within.has(other)).filter((other) => within.has(other));
@@ -46,6 +48,14 @@ export function replicaShares(domains: FailureDomains, groupCount: number, size:
   };
   pour(vesselOf(domains.root), groupCount * size, shares);
   return shares;
+}
+
+/** If leader priorities differ, the nodes with the highest one need replicas of the groups that they lead. */
+function minimumsOf(nodes: readonly RingNode[], groupCount: number): readonly number[] {
+  const preferred = highest(nodes, ({ priority = 0 }) => priority);
+  if (preferred.length === nodes.length) return nodes.map(() => 0);
+  const total = preferred.reduce((sum, { weight }) => sum + weight, 0);
+  return nodes.map((node) => (preferred.includes(node) ? (groupCount * node.weight) / total : 0));
 }
 
 /** Divides `amount` among nodes in proportion to `weights`, but gives node `i` at most `most[i]`. */

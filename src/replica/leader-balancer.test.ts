@@ -27,7 +27,12 @@ function replica(
 
 /** A balancer on n1, with replicas that were added at time 0. */
 function planOf(...replicas: readonly Replica[]): LeaderBalancer {
-  const plan = new LeaderBalancer(n1, SETTLE_MS, () => [], () => 0);
+  const plan = new LeaderBalancer(
+    n1,
+    SETTLE_MS,
+    () => [],
+    () => 0,
+  );
   for (const each of replicas) plan.added(each, 0);
   return plan;
 }
@@ -79,7 +84,12 @@ test("a removed replica neither campaigns nor is handed over", () => {
 });
 
 test("leadership moves to the preferred member once it is steady and caught up", () => {
-  const plan = new LeaderBalancer(n1, SETTLE_MS, () => [], () => 0);
+  const plan = new LeaderBalancer(
+    n1,
+    SETTLE_MS,
+    () => [],
+    () => 0,
+  );
   const replicas = [
     replica(0, { leads: true }),
     replica(1, { leads: true }),
@@ -96,7 +106,12 @@ test("leadership moves to the preferred member once it is steady and caught up",
 });
 
 test("a member that reconnects must be steady again first", () => {
-  const plan = new LeaderBalancer(n1, SETTLE_MS, () => [], () => 0);
+  const plan = new LeaderBalancer(
+    n1,
+    SETTLE_MS,
+    () => [],
+    () => 0,
+  );
   const replicas = [replica(1, { leads: true })];
   plan.connected(n2, 0);
   plan.disconnected(n2);
@@ -107,14 +122,24 @@ test("a member that reconnects must be steady again first", () => {
 });
 
 test("at most four leaderships move in a round", () => {
-  const plan = new LeaderBalancer(n1, SETTLE_MS, () => [], () => 0);
+  const plan = new LeaderBalancer(
+    n1,
+    SETTLE_MS,
+    () => [],
+    () => 0,
+  );
   plan.connected(n2, 0);
   const replicas = Array.from({ length: 20 }, (_, i) => replica(1 + 3 * i, { leads: true }));
   expect(plan.toTransfer(replicas, LONG_MS)).toHaveLength(4);
 });
 
 test("a leadership moved on demand stays for a while, unless the preferred member disconnects", () => {
-  const plan = new LeaderBalancer(n1, SETTLE_MS, () => [], () => 0);
+  const plan = new LeaderBalancer(
+    n1,
+    SETTLE_MS,
+    () => [],
+    () => 0,
+  );
   plan.connected(n2, 0);
   const given = [replica(1, { leads: true })];
   plan.hold(given[0]!, LONG_MS);
@@ -129,7 +154,12 @@ test("a leadership moved on demand stays for a while, unless the preferred membe
 test("the cluster's preference comes first, among the group's voters", () => {
   const n4 = nodeId("n4");
   const orders: Readonly<Record<number, readonly NodeId[]>> = { 1: [n3, n2], 2: [n4, n2], 4: [n1, n3] };
-  const plan = new LeaderBalancer(n1, SETTLE_MS, (group) => orders[group] ?? [], () => 0);
+  const plan = new LeaderBalancer(
+    n1,
+    SETTLE_MS,
+    (group) => orders[group] ?? [],
+    () => 0,
+  );
   const replicas = [1, 2, 4, 5].map((group) => replica(group, { leads: true }));
   for (const node of [n2, n3, n4]) plan.connected(node, 0);
   const transfers = plan.toTransfer(replicas, LONG_MS);
@@ -154,7 +184,12 @@ test("leadership stays while a member depends on a snapshot of this leader", () 
 
 /** A balancer on n1 that is connected to n2 and n3. The priorities are those of n1, n2 and n3. */
 function prioritized(order: readonly NodeId[], ...priorities: number[]): LeaderBalancer {
-  const plan = new LeaderBalancer(n1, SETTLE_MS, () => order, (node) => priorities[MEMBERS.indexOf(node)]!);
+  const plan = new LeaderBalancer(
+    n1,
+    SETTLE_MS,
+    () => order,
+    (node) => priorities[MEMBERS.indexOf(node)]!,
+  );
   for (const node of [n2, n3]) plan.connected(node, 0);
   return plan;
 }

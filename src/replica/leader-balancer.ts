@@ -44,7 +44,12 @@ export class LeaderBalancer {
    * `settleMs` delays the first election of a new group: the preferred voter campaigns once it has been
    * connected to a majority for that long.
    */
-  constructor(self: NodeId, settleMs: number, preference: LeaderPreference, priorityOf: (node: NodeId) => number) {
+  constructor(
+    self: NodeId,
+    settleMs: number,
+    preference: LeaderPreference,
+    priorityOf: (node: NodeId) => number,
+  ) {
     this.#self = self;
     this.#preference = preference;
     this.#priorityOf = priorityOf;
@@ -118,7 +123,10 @@ export class LeaderBalancer {
       if (better.length === 0) continue;
       if (nowMs < (this.#held.get(replica) ?? 0) || replica.hasLaggingReceiver) continue;
       const caughtUp = replica.membership.caughtUpVoters();
-      const [to] = highest(better.filter((node) => caughtUp.includes(node)), this.#priorityOf);
+      const [to] = highest(
+        better.filter((node) => caughtUp.includes(node)),
+        this.#priorityOf,
+      );
       if (to !== undefined) transfers.push({ replica, to });
     }
     return transfers;

@@ -346,7 +346,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   /** A node that is disconnected or declines to lead loses its priority, so that no election waits for it. */
   electionPriority(node: NodeId): number {
-    const isWilling = node === this.#deps.self ? !this.handover.declinesToLead : this.#balancer.isWilling(node);
+    const isWilling =
+      node === this.#deps.self ? !this.handover.declinesToLead : this.#balancer.isWilling(node);
     return isWilling ? this.#deps.leaderPriority(node) : 0;
   }
 

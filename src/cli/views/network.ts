@@ -18,7 +18,13 @@ export function networkText({ nodes }: ClusterStatus, look: Look): readonly stri
   for (const { id, leaderPriority = 0, peers } of reporting) {
     const total = (field: "sentBytes" | "receivedBytes"): string =>
       bytes(peers.reduce((sum, peer) => sum + (peer[field] ?? 0), 0));
-    table.push([id, String(leaderPriority), total("sentBytes"), total("receivedBytes"), roundTripsText(peers)]);
+    table.push([
+      id,
+      String(leaderPriority),
+      total("sentBytes"),
+      total("receivedBytes"),
+      roundTripsText(peers),
+    ]);
   }
   return [table.toString()];
 }

@@ -27,7 +27,8 @@ async function started(nodes: number, old = 0) {
       await pass(4000);
     },
     /** Includes the system group. */
-    untilAllAreLedBy: (...leaders: SimulatedMachine[]) => until(() => leaders.flatMap(ledBy).length === GROUPS + 1),
+    untilAllAreLedBy: (...leaders: SimulatedMachine[]) =>
+      until(() => leaders.flatMap(ledBy).length === GROUPS + 1),
     expectNoElection: async () => {
       const before = terms();
       await pass(8000);
