@@ -1,3 +1,4 @@
+import type { Ticket } from "../../protocol/client/call-codec.ts";
 import type { KeyWait } from "../../protocol/client/participant-requests.ts";
 import type { KeyspaceId } from "../../protocol/ids.ts";
 import type { Mutation } from "../../protocol/log/mutations.ts";
@@ -89,6 +90,10 @@ export interface WriteListener {
   readonly hasReservedKeys: boolean;
   /** What a write of these keys must wait for, so that it takes nothing from the clients that were woken. */
   holdOf(keyspace: KeyspaceId | undefined, keys: readonly Uint8Array[]): Hold | undefined;
+  /** Whether `turnOf` may return anything. */
+  readonly hasTurns: boolean;
+  /** What a woken client's command must wait for, so that it does not overtake those of earlier clients. */
+  turnOf(user: string | undefined, ticket: Ticket): Hold | undefined;
 }
 
 /** A write's wait for blocked clients. It begins with `whenOver`, and has a time limit. */

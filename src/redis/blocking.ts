@@ -1,7 +1,8 @@
 /** How a command waits for a key. `docs/internals/decisions/blocking-commands.md` describes the protocol. */
-import { Collection } from "../data/collection.ts";
 import { type CollectionType, typeOf } from "../data/collection-header.ts";
 import { wrongType } from "../data/errors.ts";
+import { openList } from "../data/list.ts";
+import { openSortedSet } from "../data/sorted-set.ts";
 import type { Transaction } from "../data/transaction.ts";
 import { type Arguments, parseDouble } from "./arguments.ts";
 import { CommandError } from "./errors.ts";
@@ -20,6 +21,8 @@ export interface Wait {
    * For a command that takes what it finds. Without it, every committed change of a key repeats the command.
    */
   readonly consumer?: Consumer;
+  /** The most elements that the consumer takes from one key. The default is 1. */
+  readonly count?: number;
   /** For a command without a `consumer`. */
   readonly supply?: Supply;
 }
@@ -36,8 +39,11 @@ export interface Consumer {
    * arrival.
    */
   readonly queue: string;
-  /** Whether the command would no longer block on this key. Must not write or throw. */
-  isReady(transaction: Transaction, key: Uint8Array): boolean;
+  /**
+   * The number of elements that the key has for this queue, or infinity if all its commands would now fail.
+   * Must not write or throw.
+   */
+  available(transaction: Transaction, key: Uint8Array): number;
   readonly supply: Supply;
 }
 
@@ -76,6 +82,7 @@ export function firstReadyKey(
   type: CollectionType,
   blocking: Blocking,
   timeoutMs: number | undefined,
+  count = 1,
 ): Uint8Array | undefined {
   for (const key of keys) {
     const entry = transaction.get(key);
@@ -84,16 +91,15 @@ export function firstReadyKey(
     if (!blocking.isRetry) throw wrongType();
   }
   if (timeoutMs === undefined) return undefined;
-  blocking.block({ keys, timeoutMs, consumer: popConsumer(type) });
+  blocking.block({ keys, timeoutMs, count, consumer: popConsumer(type) });
   return undefined;
 }
 
 export function popConsumer(type: CollectionType): Consumer {
-  const isReady: Consumer["isReady"] = (transaction, key) => {
+  const supply: Supply = (transaction, key) => {
     const entry = transaction.get(key);
-    return entry !== undefined && typeOf(entry) === type;
+    if (entry === undefined || typeOf(entry) !== type) return 0;
+    return type === "zset" ? openSortedSet(transaction, key)!.size : openList(transaction, key)!.tree.size;
   };
-  const supply: Supply = (transaction, key) =>
-    isReady(transaction, key) ? Collection.open(transaction, key, type)!.tree.size : 0;
-  return { queue: type, isReady, supply };
+  return { queue: type, available: supply, supply };
 }

@@ -158,6 +158,7 @@ function multiPop(blocks: boolean): Execute {
       "list",
       blocking,
       blocks ? parseTimeout(args[1]!) : undefined,
+      count,
     );
     if (key === undefined) return reply.nullArray();
     reply.arrayHeader(2);

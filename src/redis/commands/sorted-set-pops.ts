@@ -98,7 +98,7 @@ function multiPop(blocks: boolean): Execute {
   return (transaction, args, reply, blocking) => {
     const { keys, end, count } = parseMultiPop(args, blocks ? 2 : 1, ENDS);
     const timeoutMs = blocks ? parseTimeout(args[1]!) : undefined;
-    const key = firstReadyKey(transaction, keys, "zset", blocking, timeoutMs);
+    const key = firstReadyKey(transaction, keys, "zset", blocking, timeoutMs, count);
     if (key === undefined) return reply.nullArray();
     reply.arrayHeader(2);
     reply.bulk(key);

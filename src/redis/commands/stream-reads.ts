@@ -214,7 +214,12 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
       transaction.wallMs,
     );
   if (found.length === 0 && timeoutMs !== undefined)
-    environment.block({ keys, timeoutMs, consumer: groupConsumer(GROUP_QUEUE + nameOfBytes(name)) });
+    environment.block({
+      keys,
+      timeoutMs,
+      count: options.count,
+      consumer: groupConsumer(GROUP_QUEUE + nameOfBytes(name)),
+    });
   writeHeader(reply, found.length);
   for (const { key, deliveries } of found) {
     writeKey(reply, key);
@@ -283,7 +288,7 @@ export function groupConsumer(queue: string): WaitingConsumer {
   return {
     queue,
     // A missing key or group also ends the wait, with an error.
-    isReady: (transaction, key) => undelivered(transaction, key, name) !== 0,
+    available: (transaction, key) => undelivered(transaction, key, name) ?? Number.POSITIVE_INFINITY,
     supply: (transaction, key) => undelivered(transaction, key, name) ?? 0,
   };
 }

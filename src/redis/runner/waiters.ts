@@ -6,7 +6,8 @@
  * (`docs/internals/decisions/blocking-commands.md`).
  *
  * A waiter is either a consumer, which takes what it waits for (BLPOP), or a reader, which does not (XREAD).
- * The consumers of a key are woken one at a time, and its readers all together.
+ * A write wakes all readers of a key, and as many consumers as the key has elements for. Their commands may
+ * return in any order, so each waits for those of the earlier consumers (`turnOf`).
  *
  * A command whose keys belong to several groups runs at the coordinator. That command has one waiter for each
  * key, at the key's leader (`follow`).
@@ -28,6 +29,7 @@ import { nameOfBytes } from "../../lib/bytes.ts";
 import { type Consumer, popConsumer, type Supply, WAIT_RENEWAL_MS, type Wait } from "../blocking.ts";
 import { GROUP_QUEUE, groupConsumer } from "../commands/stream-reads.ts";
 import { HeldWrites } from "./held-writes.ts";
+import { type QueuedWaiter, WaiterQueue } from "./waiter-queue.ts";
 
 export interface WaitersDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
@@ -38,13 +40,14 @@ export interface WaitersDependencies {
   wake(ticket: Ticket, done: (outcome: "waking" | "gone" | "unreachable") => void): void;
 }
 
-interface Waiter {
+interface Waiter extends QueuedWaiter {
   readonly id: string;
-  readonly ticket: Ticket;
   readonly keyspace: KeyspaceId | undefined;
   readonly consumer: Consumer | undefined;
   readonly supply: Supply | undefined;
   readonly keys: readonly WaitedKey[];
+  /** A consumer's queue at each of its keys. A reader has none. */
+  readonly queues: readonly Queue[];
   /** When the command last found nothing. So a client that loses each race ends a pipeline only once. */
   readonly blockedMs: number;
   readonly expiresMs: number;
@@ -52,17 +55,22 @@ interface Waiter {
    * A waiter is `late` if it was woken but has not repeated its command in time. The waiters behind it then
    * go first.
    */
-  state: "waiting" | "woken" | "late";
+  state: "waiting" | "woken" | "late" | "removed";
+  wokenBy: Queue | undefined;
   /** Makes a woken waiter late. */
   lateTimer: Timer | undefined;
+  /** Holds the repeated command, if it has arrived before its turn. */
+  early: HeldWrites | undefined;
 }
+
+type Queue = WaiterQueue<Waiter>;
 
 interface WaitedKey {
   readonly name: string;
   readonly key: Uint8Array;
   readonly readers: Set<Waiter>;
-  /** The consumers of the key, by `Consumer.queue`. Each queue is in the order of arrival. */
-  readonly queues: Map<string, Waiter[]>;
+  /** The consumers of the key, by `Consumer.queue`. */
+  readonly queues: Map<string, Queue>;
   reservedUntilMs: number;
   /** The key is reserved for the clients that had blocked by this time. */
   blockedByMs: number;
@@ -71,8 +79,8 @@ interface WaitedKey {
 /** If a woken client has not repeated its command after this long, the next client in line is woken. */
 const LATE_AFTER_MS = 100;
 /**
- * The same for a client whose repeated command waits for the disk. The limit is needed because the command is
- * dropped without notice if it times out, or if its client leaves.
+ * The same for a client whose repeated command waits for the disk or for its turn. The limit is needed
+ * because the command is dropped without notice if it times out, or if its client leaves.
  */
 const PARKED_LATE_AFTER_MS = 1_000;
 const WAKE_AGAIN_MS = 200;
@@ -97,6 +105,7 @@ export class Waiters {
   /** The latest `reservedUntilMs` of all keys. */
   #reservedUntilMs = 0;
   #lastOrder = 0;
+  #wokenConsumers = 0;
   #isSweepScheduled = false;
 
   constructor(deps: WaitersDependencies) {
@@ -110,6 +119,10 @@ export class Waiters {
 
   get hasReservedKeys(): boolean {
     return !this.isEmpty && this.#deps.clock.nowMs() < this.#reservedUntilMs;
+  }
+
+  get hasTurns(): boolean {
+    return this.#wokenConsumers > 1;
   }
 
   /** Returns a function that tells whether any key has since lost elements for which a client waits. */
@@ -144,6 +157,15 @@ export class Waiters {
     return hasWoken() ? this.#held.holdWhile(hasWoken) : undefined;
   }
 
+  turnOf(user: string | undefined, ticket: Ticket): Hold | undefined {
+    // While the cluster needs no login, waiters are registered without their user.
+    const waiter = this.#byId.get(idOf(user, ticket)) ?? this.#byId.get(idOf(undefined, ticket));
+    if (waiter?.ticket.order !== ticket.order || !isEarly(waiter)) return undefined;
+    this.#expectWithin(waiter, PARKED_LATE_AFTER_MS);
+    waiter.early ??= new HeldWrites(this.#deps.clock);
+    return waiter.early.holdWhile(() => isEarly(waiter));
+  }
+
   #waitedAmong(keyspace: KeyspaceId | undefined, keys: readonly Uint8Array[]): ReadonlySet<WaitedKey> {
     const found = new Set<WaitedKey>();
     for (const key of keys) {
@@ -164,7 +186,7 @@ export class Waiters {
 
   /** Registers a blocked command. `ticket.order` must be the result of `orderOf`. */
   add(user: string | undefined, ticket: Ticket, keyspace: KeyspaceId | undefined, wait: Wait): void {
-    this.#add(idOf(user, ticket), ticket, keyspace, wait);
+    this.#add(idOf(user, ticket), ticket, keyspace, wait, false);
   }
 
   /**
@@ -177,18 +199,21 @@ export class Waiters {
     if (earlier !== undefined) this.#remove(earlier);
     if (wait !== undefined) {
       const consumer = wait.queue && consumerOf(nameOfBytes(wait.queue));
-      this.#add(id, ticket, keyspace, {
-        keys: [key],
-        timeoutMs: wait.timeoutMs,
-        ...(consumer && { consumer }),
-      });
+      const onKey = { keys: [key], timeoutMs: wait.timeoutMs, ...(consumer && { consumer }) };
+      this.#add(id, ticket, keyspace, onKey, true);
     }
     if (earlier?.consumer !== undefined) this.#released.push(...earlier.keys);
   }
 
-  #add(id: string, ticket: Ticket, keyspace: KeyspaceId | undefined, wait: Wait): void {
-    const { consumer, timeoutMs } = wait;
-    const { order } = ticket;
+  #add(
+    id: string,
+    ticket: Ticket,
+    keyspace: KeyspaceId | undefined,
+    wait: Wait,
+    isCoordinated: boolean,
+  ): void {
+    const { consumer, timeoutMs, count = 1 } = wait;
+    const keys = [...new Set(wait.keys.map((key) => this.#waitedKey(keyspace, key)))];
     const blockedMs = this.#deps.clock.nowMs();
     const waiter: Waiter = {
       id,
@@ -196,21 +221,20 @@ export class Waiters {
       keyspace,
       consumer,
       supply: (consumer ?? wait).supply,
-      keys: [...new Set(wait.keys.map((key) => this.#waitedKey(keyspace, key)))],
+      count,
+      isCoordinated,
+      keys,
+      queues: consumer === undefined ? [] : keys.map((waited) => queueOf(waited, consumer)),
       blockedMs,
       expiresMs: blockedMs + Math.min(timeoutMs || WAIT_RENEWAL_MS, WAIT_RENEWAL_MS) + GRACE_MS,
       state: "waiting",
+      wokenBy: undefined,
       lateTimer: undefined,
+      early: undefined,
     };
     this.#byId.set(waiter.id, waiter);
-    for (const { readers, queues } of waiter.keys) {
-      if (consumer === undefined) readers.add(waiter);
-      else {
-        const queue = queues.get(consumer.queue) ?? [];
-        queue.splice(queue.findLastIndex((other) => other.ticket.order <= order) + 1, 0, waiter);
-        queues.set(consumer.queue, queue);
-      }
-    }
+    if (consumer === undefined) for (const { readers } of keys) readers.add(waiter);
+    for (const queue of waiter.queues) queue.add(waiter);
     this.#scheduleSweep();
   }
 
@@ -254,8 +278,8 @@ export class Waiters {
     for (const { key, queues } of new Set([...released, ...this.#changedBy(mutations)])) {
       if (!scope.holds(scope.shardOf(key))) continue;
       for (const queue of queues.values()) {
-        const next = nextOf(queue);
-        if (next?.consumer?.isReady(transaction, key)) this.#wake(next);
+        queue.available = queue.first?.consumer?.available(transaction, key) ?? 0;
+        this.#wakeDue(queue);
       }
     }
     for (const { kind, keyspace } of mutations) if (kind === "clear") this.#wakeConsumersOf(keyspace);
@@ -281,9 +305,18 @@ export class Waiters {
       if (waiter.keyspace === keyspace && waiter.consumer !== undefined) this.#wake(waiter);
   }
 
+  #wakeDue(queue: Queue): void {
+    for (let next = queue.nextDue(); next !== undefined; next = queue.nextDue()) {
+      next.wokenBy = queue;
+      this.#wake(next);
+    }
+  }
+
   #wake(waiter: Waiter): void {
     if (waiter.state !== "waiting") return;
     waiter.state = "woken";
+    if (waiter.consumer !== undefined) this.#wokenConsumers++;
+    for (const queue of waiter.queues) queue.markWoken(waiter);
     this.#expectWithin(waiter, LATE_AFTER_MS);
     this.#send(waiter);
   }
@@ -308,17 +341,23 @@ export class Waiters {
   }
 
   /**
-   * Stops waiting for a woken client that may never repeat its command. Wakes the next client in line on each
-   * of the waiter's keys.
+   * Stops waiting for a woken client that may never repeat its command. Offers its elements to the next
+   * clients in line.
    */
   #markLate(waiter: Waiter): void {
-    if (waiter.state !== "woken" || !this.#isListed(waiter)) return;
-    waiter.state = "late";
-    for (const { queues } of waiter.keys) {
-      const next = waiter.consumer && nextOf(queues.get(waiter.consumer.queue)!);
-      if (next !== undefined) this.#wake(next);
-    }
+    if (waiter.state !== "woken") return;
+    for (const queue of waiter.queues) queue.markLate(waiter);
+    this.#endTurn(waiter, "late");
+    for (const queue of waiter.queues) this.#wakeDue(queue);
     this.#held.review();
+  }
+
+  /** Releases the commands that have waited for this waiter. Its queues must be up to date. */
+  #endTurn(waiter: Waiter, state: "late" | "removed"): void {
+    if (waiter.state === "woken" && waiter.consumer !== undefined) this.#wokenConsumers--;
+    waiter.state = state;
+    waiter.early?.review();
+    for (const { firstWoken } of waiter.queues) firstWoken?.early?.review();
   }
 
   #abandon(waiter: Waiter): void {
@@ -337,11 +376,12 @@ export class Waiters {
       if (consumer === undefined) readers.delete(waiter);
       else {
         const queue = queues.get(consumer.queue)!;
-        queue.splice(queue.indexOf(waiter), 1);
-        if (queue.length === 0) queues.delete(consumer.queue);
+        queue.remove(waiter);
+        if (queue.isEmpty) queues.delete(consumer.queue);
       }
       if (readers.size + queues.size === 0) this.#byKey.delete(name);
     }
+    this.#endTurn(waiter, "removed");
   }
 
   #waitedKey(keyspace: KeyspaceId | undefined, key: Uint8Array): WaitedKey {
@@ -371,13 +411,14 @@ export class Waiters {
   }
 }
 
-/**
- * Returns the next blocked client to wake in a key's queue. Returns `undefined` if a client was already woken
- * and has yet to repeat its command. Waking one client at a time serves them in order of arrival.
- */
-function nextOf(queue: readonly Waiter[]): Waiter | undefined {
-  const next = queue.find(({ state }) => state !== "late");
-  return next?.state === "waiting" ? next : undefined;
+/** Whether an earlier consumer of one of the waiter's keys has yet to repeat its command. */
+function isEarly(waiter: Waiter): boolean {
+  return waiter.state === "woken" && waiter.queues.some(({ firstWoken }) => firstWoken !== waiter);
+}
+
+function queueOf({ queues }: WaitedKey, { queue }: Consumer): Queue {
+  if (!queues.has(queue)) queues.set(queue, new WaiterQueue());
+  return queues.get(queue)!;
 }
 
 /**
@@ -385,8 +426,9 @@ function nextOf(queue: readonly Waiter[]): Waiter | undefined {
  * blocked after `blockedByMs`.
  */
 function firstWaitersOf({ readers, queues }: WaitedKey, blockedByMs: number): readonly Waiter[] {
-  return [readers, ...queues.values()]
-    .flatMap((line) => line.values().find(({ state }) => state !== "late") ?? [])
+  const reader = readers.values().find(({ state }) => state !== "late");
+  return [reader, ...queues.values().map(({ first }) => first)]
+    .filter((waiter) => waiter !== undefined)
     .filter(({ blockedMs }) => blockedMs <= blockedByMs);
 }
 

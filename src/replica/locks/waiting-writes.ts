@@ -7,10 +7,14 @@ import { LockWaits, type WaitingRequest } from "./lock-waits.ts";
 
 interface Write extends WaitingRequest {
   request: GroupWrite;
+  /** Whether the write has waited for woken clients. */
+  readonly wasHeld: boolean;
 }
 
 /** The client of a blocking command that has waited for this long may have left. */
 const STALE_MS = 100;
+/** A silent client loses its turn after 100 ms. That must not make the commands behind it stale. */
+const HELD_STALE_MS = 150;
 
 /**
  * The writes that wait for locks.
@@ -71,7 +75,8 @@ export class WaitingWrites<Queued extends Write> {
 /** Applies `withoutPop` to the writes that have waited for long. */
 export function dropStalePops(writes: readonly Write[], nowMs: number): void {
   for (const write of writes) {
-    if (write.startedMs < nowMs - STALE_MS && write.request.kind === "call")
+    const staleMs = write.wasHeld ? HELD_STALE_MS : STALE_MS;
+    if (write.startedMs < nowMs - staleMs && write.request.kind === "call")
       write.request = withoutPop(write.request);
   }
 }

@@ -1,3 +1,4 @@
+import { callerOf } from "../../../protocol/client/caller.ts";
 import { pipelineOf } from "../../../protocol/client/local-pipeline.ts";
 import type { FinishBatch, LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { itemsOf } from "../../../protocol/client/transaction-messages.ts";
@@ -74,10 +75,14 @@ export function needsRoom(write: DataWrite | Call, runner: Pick<CommandRunner, "
 /** What a write must wait for, so that it leaves the new elements of its keys to blocked clients. */
 export function holdOf(write: GroupWrite, runner: CommandRunner): Hold | undefined {
   const { waiters } = runner;
-  if (!waiters.hasReservedKeys || isCrossGroupWrite(write) || write.kind === "openSession") return undefined;
+  const { hasReservedKeys } = waiters;
+  if (!hasReservedKeys && !(waiters.hasTurns && write.kind === "call")) return undefined;
+  if (isCrossGroupWrite(write) || write.kind === "openSession") return undefined;
   if (write.kind !== "call") return waiters.holdOf(write.keyspace, nativeKeysOf(write));
   try {
-    if (isUrgent(write)) return undefined;
+    const ticket = write.isPipeline ? pipelineOf(write).ticket : undefined;
+    if (ticket !== undefined) return waiters.turnOf(callerOf(write)?.user, ticket);
+    if (!hasReservedKeys) return undefined;
     return waiters.holdOf(
       write.keyspace,
       runner.declaredKeys(write, UNMETERED).map(({ key }) => key),

@@ -280,7 +280,11 @@ export class WriteQueue {
       if (this.#isBlocked) return;
       const writes = withoutWaiting(this.#take(this.#executeQueued(executor)));
       if (writes.length === 0) executor.endEntry(undefined);
-      else this.#proposeEntry(executor, timeMs, writes[0]!.startedMs, writes);
+      else {
+        this.#proposeEntry(executor, timeMs, writes[0]!.startedMs, writes);
+        // A blocking command releases the next one in line, which must not wait for a sync of its own.
+        this.#unpark(this.#parked.takeReady());
+      }
     }
   }
 

@@ -18,6 +18,8 @@ export const NO_WAITERS: CommandRunner["waiters"] = {
   committed() {},
   hasReservedKeys: false,
   holdOf: () => undefined,
+  hasTurns: false,
+  turnOf: () => undefined,
 };
 
 /** Appends the request's `commands` to its key, and replies with the new value. */
