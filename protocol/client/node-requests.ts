@@ -105,6 +105,8 @@ const CLIENTS_SUBJECTS = [
   "loadedScripts",
   "cursor",
   "metadataVersion",
+  "grantVacancy",
+  "revokeVacancy",
 ] as const;
 
 /**
@@ -122,7 +124,7 @@ const CLIENTS_SUBJECTS = [
  * JSON. `sharedState` exchanges the state in `name`, and `scripts` returns the scripts whose hashes are in
  * `content`; both need the feature `spreadClients`. `loadedScripts` offers and copies scripts, `cursor`
  * returns the position of the SCAN cursor `name`, and `metadataVersion` the version of the node's metadata;
- * these need feature level 8.
+ * these need feature level 8. So do `grantVacancy` and `revokeVacancy`, whose `name` is the sender.
  */
 export interface RedisClients extends RequestOf<typeof redisClients> {}
 const redisClients = adminRequest({

@@ -6,6 +6,7 @@ import type { ClusterGossip } from "../cluster/cluster-gossip.ts";
 import type { PeerDirectory } from "../cluster/membership/peer-directory.ts";
 import type { Env } from "../env/env.ts";
 import type { Refusal } from "../peers/peers-dependencies.ts";
+import type { Server } from "../server/server.ts";
 import type { NodeConfig } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
 import type { Components } from "./components.ts";
@@ -24,6 +25,7 @@ interface PeerEventsDependencies {
   readonly options: NodeOptions;
   readonly runId: string;
   readonly directory: PeerDirectory;
+  readonly server: Pick<Server, "connectedTo">;
   readonly gossip: ClusterGossip;
   readonly enforcement: Enforcement;
   readonly components: Components | undefined;
@@ -68,6 +70,7 @@ export class PeerEvents implements PeerListener {
 
   connected(node: NodeId): void {
     this.#connected.add(node);
+    this.#node.server.connectedTo(node);
     this.#node.directory.connected(node);
     this.#node.components?.host.connected(node);
     this.#node.gossip.connectionChanged(node);

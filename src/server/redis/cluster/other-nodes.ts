@@ -3,6 +3,7 @@
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
 import type { Channels } from "../../../../protocol/client/call-codec.ts";
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
+import type { NodeId } from "../../../../protocol/ids.ts";
 import type {
   ClientResponse,
   ClientsSubject,
@@ -15,7 +16,7 @@ import { PUBLISH_SUBJECTS, type Subscriptions, type Topic } from "../pubsub/subs
 /**
  * Sends a request to all other nodes that are up. `collect` gets each answer, borrowed during the call, and
  * `done` is called after the last one. Nodes that are lost meanwhile, or run a version whose clients can't
- * subscribe, answer with an error.
+ * subscribe, answer with an error. `includes` restricts the nodes.
  */
 export function askOtherNodes(
   { cluster, handler }: Pick<ServerContext, "cluster" | "handler">,
@@ -24,6 +25,7 @@ export function askOtherNodes(
   content: Uint8Array,
   collect: (response: ClientResponse) => void,
   done: () => void,
+  includes?: (node: NodeId) => boolean,
 ): void {
   // One more than the requests, until all are sent: an answer may come at once.
   let missing = 1;
@@ -38,7 +40,7 @@ export function askOtherNodes(
     },
   };
   for (const { id, isUp } of cluster.topology()?.nodes ?? []) {
-    if (id === cluster.self || !isUp) continue;
+    if (id === cluster.self || !isUp || includes?.(id) === false) continue;
     missing++;
     handler.execute({ kind: "redisClients", node: id, subject, name, content }, sink, 0, "forward");
   }
@@ -50,7 +52,7 @@ export function askOtherNodes(
  * overloaded.
  */
 export function publishToAll(
-  server: Pick<ServerContext, "cluster" | "handler" | "subscriptions">,
+  server: Pick<ServerContext, "cluster" | "handler" | "subscriptions" | "vacancies">,
   topic: Channels,
   channel: Uint8Array,
   content: Uint8Array,
@@ -62,7 +64,16 @@ export function publishToAll(
     if (response.kind === "integer") count += Number(response.value);
     else if (response.kind === "error" && response.error === "OVERLOADED") refusal = response;
   };
-  askOtherNodes(server, PUBLISH_SUBJECTS[topic], channel, content, collect, () => done(refusal ?? count));
+  const finish = (): void => done(refusal ?? count);
+  askOtherNodes(
+    server,
+    PUBLISH_SUBJECTS[topic],
+    channel,
+    content,
+    collect,
+    finish,
+    server.vacancies.needsMessage,
+  );
 }
 
 type SubscriptionSubject = "publish" | "publishToShard" | Topic;

@@ -14,6 +14,7 @@ import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import { itemsOfReply } from "../connection/reply-items.ts";
 import { type RoundDependencies, Rounds } from "../sharing/rounds.ts";
 import { PUBLISH_SUBJECTS, type Subscriptions } from "./subscriptions.ts";
+import type { VacancyLeases } from "./vacancy-leases.ts";
 
 /**
  * The share of the usual wait for other nodes. The block is committed already, so a client with a short
@@ -29,10 +30,12 @@ const TOPICS = new Map([
 export class BlockPublisher {
   readonly #rounds: Rounds;
   readonly #subscriptions: Subscriptions;
+  readonly #vacancies: VacancyLeases;
 
-  constructor(deps: RoundDependencies, subscriptions: Subscriptions) {
+  constructor(deps: RoundDependencies, subscriptions: Subscriptions, vacancies: VacancyLeases) {
     this.#rounds = new Rounds({ ...deps, waitMs: WAIT_SHARE * deps.waitMs });
     this.#subscriptions = subscriptions;
+    this.#vacancies = vacancies;
   }
 
   /** Whether the leader's reply to a step with messages may have counts that are too low. */
@@ -47,7 +50,7 @@ export class BlockPublisher {
     reply: Uint8Array,
     done: (reply: Uint8Array) => void,
   ): void {
-    const nodes = this.#rounds.liveNodes();
+    const nodes = this.#rounds.liveNodes().filter(this.#vacancies.needsMessage);
     const counts: number[] = [];
     let missing = messages.length;
     for (const [i, { topic, channel, content }] of messages.entries()) {

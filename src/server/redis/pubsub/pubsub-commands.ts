@@ -125,7 +125,7 @@ function subscribeCommand(name: string, topic: Topic, syntax: string, summary: s
     summary,
     syntax: `${syntax} ...`,
     run: (context, args, position) => {
-      const { subscriptions, keyNotifications, sharing } = context.server;
+      const { subscriptions, keyNotifications, sharing, vacancies } = context.server;
       const names = args.slice(1);
       if (names.length > NAMES_MAX) return context.error(position, tooManyNames(name));
       const bytes = names.reduce(
@@ -145,10 +145,14 @@ function subscribeCommand(name: string, topic: Topic, syntax: string, summary: s
       };
       // Once the events of keys are confirmed, the client may count on them, and on the cluster's classes.
       const follow = (): void => sharing.whenConnected(() => keyNotifications.follow(confirm));
-      if (!names.some((one) => keyNotifications.isAboutKeys(topic, one))) confirm();
-      // A loading node does not know its peers yet. It does once the feed of events is ready.
-      else if (context.server.isLoading) keyNotifications.follow(follow);
-      else follow();
+      const proceed = (): void => {
+        if (!names.some((one) => keyNotifications.isAboutKeys(topic, one))) confirm();
+        // A loading node does not know its peers yet. It does once the feed of events is ready.
+        else if (context.server.isLoading) keyNotifications.follow(follow);
+        else follow();
+      };
+      if (vacancies.subscribed(proceed)) proceed();
+      else context.pushAfter(position);
     },
   };
 }

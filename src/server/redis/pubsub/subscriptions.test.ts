@@ -186,7 +186,8 @@ test("messages of transactions and scripts are sent on all nodes once their chan
   };
   const elsewhere: string[] = [];
   handler.askRedisClients = (request, sink, requestId) => {
-    elsewhere.push(`${request.subject} ${fromUtf8(request.name)} ${fromUtf8(request.content)}`);
+    if (request.subject !== "grantVacancy")
+      elsewhere.push(`${request.subject} ${fromUtf8(request.name)} ${fromUtf8(request.content)}`);
     sink.reply(requestId, { kind: "integer", value: 0n });
   };
   const [subscriber, publisher] = await Promise.all([1, 2].map(() => RawClient.connect(port)));

@@ -55,6 +55,10 @@ export class Subscriptions {
     this.#work = work;
   }
 
+  get isEmpty(): boolean {
+    return this.#ofSubscriber.size === 0;
+  }
+
   add(topic: Topic, name: Uint8Array, subscriber: Subscriber): void {
     const text = nameOfBytes(name);
     let subscribed = this.#topics[topic].get(text);
