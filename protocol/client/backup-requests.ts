@@ -1,11 +1,13 @@
 /** The requests of `flotilla backup`. */
 
 import { errorResponse } from "../errors.ts";
-import type { ShardId } from "../ids.ts";
+import type { NodeId, ShardId } from "../ids.ts";
 import { BOOL, KEY, KEYSPACE, NODE, orNil, SHARD, UINT } from "./body-items.ts";
 import { adminRequest, arrayBody, type Body, type RequestOf } from "./declare-request.ts";
 
 export const BACKUP_LEASE_MS = 60_000;
+/** The most parts of a snapshot that a client may have requested and not received. */
+export const BACKUP_WINDOW = 8;
 
 /**
  * The response to a request for a snapshot or for all changes without `knowsBatches`, once the group has had
@@ -20,7 +22,7 @@ export const OLD_BACKUP_PROGRAM = errorResponse(
 /**
  * Makes the leader of the group that begins at `shard` take a snapshot. The response is a CBOR map with the
  * group's state and the `node` that keeps the snapshot. The node releases it when it has not been read for
- * `BACKUP_LEASE_MS`.
+ * `BACKUP_LEASE_MS`. The map has a `window` if the client may use `ReadBackup.firstMissing`.
  */
 export interface OpenBackup {
   readonly kind: "openBackup";
@@ -65,17 +67,47 @@ const openBackup = adminRequest({
  * Reads a part of a snapshot (`backup-rows.ts`). After the last part, the response has no value. Any node
  * passes it on to `node`.
  */
+export interface ReadBackup {
+  readonly kind: "readBackup";
+  readonly node: NodeId;
+  readonly stream: number;
+  /** Counted from 0. `undefined` releases the snapshot. */
+  readonly part: number | undefined;
+  /**
+   * The client has received all earlier parts. The default is `part`. If the node has no room for a later
+   * part than this one, it responds with an empty value, and the client asks again.
+   */
+  readonly firstMissing?: number;
+}
+const PART = orNil(UINT);
+const READ_BACKUP_BODY: Body<ReadBackup> = {
+  byteFields: {},
+  encode(writer, { node, stream, part, firstMissing }) {
+    writer.arrayHeader(firstMissing === undefined ? 3 : 4);
+    NODE.encode(writer, node);
+    writer.uint(stream);
+    PART.encode(writer, part);
+    if (firstMissing !== undefined) writer.uint(firstMissing);
+  },
+  decode(reader) {
+    const items = reader.arrayHeader();
+    if (items !== 3 && items !== 4) reader.refuse(`an array of ${items} items`);
+    const request = {
+      kind: "readBackup",
+      node: NODE.decode(reader),
+      stream: reader.uint(),
+      part: PART.decode(reader),
+    } as const;
+    return items === 4 ? { ...request, firstMissing: reader.uint() } : request;
+  },
+};
 const readBackup = adminRequest({
   type: 81,
   feature: "backups",
+  featureFor: ({ firstMissing }) => (firstMissing === undefined ? undefined : "backupWindows"),
   needsShards: true,
   target: "backup",
-  body: arrayBody("readBackup", {
-    node: NODE,
-    stream: UINT,
-    /** The next part, counted from 0, or the last one again. `undefined` releases the snapshot. */
-    part: orNil(UINT),
-  }),
+  body: READ_BACKUP_BODY,
   describe: ({ node }) => `read of a snapshot on ${node}`,
 });
 

@@ -16,7 +16,7 @@ export const USE = {
   subscriptions: 7,
   watchedKeys: 8,
   trackedKeys: 9,
-  /** The state of long reads, such as SORT, between two parts of their reply. */
+  /** The state of long reads, such as SORT or a backup, between two parts of their reply. */
   pausedReads: 10,
   /** Cached scripts and the positions of SCAN cursors. */
   scriptsAndCursors: 11,

@@ -158,6 +158,8 @@ export function buildRouter(
     leaderless,
     membership,
     network: services.peers,
+    features,
+    memory: services.memory,
     requests: () => services.stats.reads + services.stats.writes,
   });
   const router: Router = new Router({

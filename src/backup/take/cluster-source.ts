@@ -3,7 +3,7 @@ import { OLD_BACKUP_PROGRAM } from "../../../protocol/client/backup-requests.ts"
 import { levelOf } from "../../../protocol/features.ts";
 import { type KeyspaceId, logIndex, type NodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { SLOTS } from "../../../protocol/limits.ts";
-import { node, record, text } from "../../../protocol/schema.ts";
+import { node, optional, record, text } from "../../../protocol/schema.ts";
 import { BOOLEAN, ENTRIES, VALUE } from "../../client/answers.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import type { Route } from "../../client/pending-request.ts";
@@ -15,6 +15,7 @@ import type { FeedSource } from "../../watch/feed-source.ts";
 import type { RecordBlock } from "../format/blocks.ts";
 import { type Catalog, catalogSchema, count } from "../format/catalog.ts";
 import { type ArchivePosition, GROUP_HEAD_FIELDS, type GroupHead } from "../format/manifest.ts";
+import { type ReadPart, readParts } from "./read-parts.ts";
 
 export interface CatalogVersion {
   /** The version of the cluster metadata. */
@@ -41,7 +42,11 @@ const versionSchema = record<CatalogVersion>({
   history: text,
   catalog: catalogSchema,
 });
-const openedSchema = record<GroupHead & { readonly node: NodeId }>({ ...GROUP_HEAD_FIELDS, node });
+const openedSchema = record<GroupHead & { readonly node: NodeId; readonly window?: number }>({
+  ...GROUP_HEAD_FIELDS,
+  node,
+  window: optional(count),
+});
 
 /** The cluster that is being backed up. */
 export class ClusterSource {
@@ -119,32 +124,27 @@ export class ClusterSource {
         runner.run(request, VALUE, route),
       ),
     );
-    const { node, ...head } = openedSchema(decodeObject(opened!), "snapshot");
-    const read = (part: number | undefined): Promise<Uint8Array | undefined> =>
-      runner.run({ kind: "readBackup", node, stream, part }, VALUE, route);
+    const { node, window = 1, ...head } = openedSchema(decodeObject(opened!), "snapshot");
+    const release = { kind: "readBackup", node, stream, part: undefined } as const;
     let isNodeSilent = false;
     const noteFailure = (): void => {
       isNodeSilent = true;
     };
-    const readAhead = (part: number): Promise<Uint8Array | undefined> => {
-      const bytes = read(part);
+    const read: ReadPart = (part, firstMissing) => {
+      const bytes = runner.run(
+        { ...release, part, ...(firstMissing < part && { firstMissing }) },
+        VALUE,
+        route,
+      );
       bytes.catch(noteFailure);
       return bytes;
     };
     return {
       head,
-      async *parts() {
-        // The node builds the next part while this one is compressed and written.
-        for (let part = 0, next = readAhead(part); ; ) {
-          const bytes = await next;
-          if (bytes === undefined) return;
-          next = readAhead(++part);
-          yield bytes;
-        }
-      },
+      parts: () => readParts(read, window, this.#job.env.clock),
       async [Symbol.asyncDispose]() {
         // Otherwise the node releases the snapshot after a while.
-        if (!isNodeSilent) await read(undefined).catch(noteFailure);
+        if (!isNodeSilent) await runner.run(release, VALUE, route).catch(noteFailure);
       },
     };
   }

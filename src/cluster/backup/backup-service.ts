@@ -5,6 +5,7 @@
 
 import { encodeObject } from "../../../protocol/cbor-object.ts";
 import {
+  BACKUP_WINDOW,
   OLD_BACKUP_PROGRAM,
   type OpenBackup,
   type ReadRecords,
@@ -12,6 +13,7 @@ import {
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import type { RequestTo } from "../../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
+import type { Features } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { keyAfter } from "../../../protocol/key-after.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
@@ -31,6 +33,7 @@ import { BackupStreams, type BackupStreamsDependencies } from "./backup-streams.
 
 export interface BackupServiceDependencies extends BackupStreamsDependencies {
   readonly self: NodeId;
+  readonly features: Features;
   readonly host: Pick<ReplicaHost, "replicaOf">;
   readonly leaders: Pick<LeaderHints, "leaderOf" | "refused">;
   readonly membership: Pick<Membership, "metadata">;
@@ -61,7 +64,7 @@ export class BackupService {
     const { host, membership, network, self } = this.#deps;
     const reply: Reply = (response) => sink.reply(requestId, response);
     if (request.kind === "readBackup") {
-      if (request.node === self) this.#streams.read(request.stream, request.part, reply);
+      if (request.node === self) this.#streams.read(request, reply);
       else network.forward(request.node, request, sink, requestId);
       return;
     }
@@ -105,7 +108,7 @@ export class BackupService {
   }
 
   #takeSnapshot(replica: Replica, { shard, stream, knowsBatches }: OpenBackup): ClientResponse {
-    const { host, self } = this.#deps;
+    const { features, host, self } = this.#deps;
     if (host.replicaOf(shard) !== replica || !replica.isLeader) return NO_LEADER;
     if (replica.shards.first !== shard)
       return errorResponse("BAD_REQUEST", `no group begins at shard ${shard}`);
@@ -122,8 +125,13 @@ export class BackupService {
         ...replica.currentTime(),
         ...(machine.locks.changedMs !== undefined && { hasBatches: true }),
       };
+      const fields = {
+        ...head,
+        node: self,
+        ...(features.isActive("backupWindows") && { window: BACKUP_WINDOW }),
+      };
       return {
-        opened: { kind: "value", value: new Uint8Array(encodeObject({ ...head, node: self })), ageMs: 0 },
+        opened: { kind: "value", value: new Uint8Array(encodeObject(fields)), ageMs: 0 },
         cursor: new RowCursor(replica.space!, logTimeMs),
       };
     });

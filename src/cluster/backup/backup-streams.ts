@@ -1,14 +1,17 @@
-import { BACKUP_LEASE_MS } from "../../../protocol/client/backup-requests.ts";
+import { BACKUP_LEASE_MS, BACKUP_WINDOW, type ReadBackup } from "../../../protocol/client/backup-requests.ts";
 import { RowWriter } from "../../../protocol/client/backup-rows.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import type { Clock, Log, Timer } from "../../env/env.ts";
+import type { MemoryAccount } from "../../memory/memory-account.ts";
+import { USE } from "../../memory/uses.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import type { RowCursor } from "../../replica/snapshot/row-cursor.ts";
 
 export interface BackupStreamsDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer" | "endOfTurn">;
   readonly log: Log;
+  readonly memory: Pick<MemoryAccount, "add" | "isShort">;
   /** The number of reads and writes that this node has served. */
   readonly requests: () => number;
 }
@@ -21,17 +24,20 @@ interface Stream {
   readonly cursor: Pick<RowCursor, "read" | "close">;
   readonly writer: RowWriter;
   isAtEnd: boolean;
-  /** The part that was last requested, and its response once it is built. */
-  part: number;
-  response: ClientResponse | undefined;
-  /** A client that gets no response sends its request again. */
-  waiting: Reply[];
+  /** The number of the first part in `kept`. */
+  first: number;
+  /** The built parts that the client may lack. A client that gets no response sends its request again. */
+  readonly kept: Uint8Array[];
+  /** The requests for later parts. A part is being built while there are any. */
+  waiting: { readonly part: number; readonly reply: Reply }[];
   lease: Timer | undefined;
 }
 
 /** Each pins tables and memtables of the engine. */
 const STREAMS_MAX = 8;
 const PART_BYTES = 512 * 1024;
+/** Parts exceed `PART_BYTES` by up to a slice, or by a large value. This leaves room for the former. */
+const KEPT_BYTES_MAX = 5 * 1024 * 1024;
 /** One slice takes a fraction of a millisecond. */
 const SLICE_ROWS = 256;
 const SLICE_BYTES = 128 * 1024;
@@ -40,6 +46,7 @@ const BUSY_MS = 50;
 const PAUSE_MS = 1;
 
 const END = { kind: "value", value: undefined, ageMs: 0 } as const;
+const DECLINED = { ...END, value: new Uint8Array(0) } as const;
 const GONE = errorResponse(
   "SNAPSHOT_GONE",
   "there is no such snapshot here: it was not read in time, or the node has restarted",
@@ -47,8 +54,8 @@ const GONE = errorResponse(
 const TOO_MANY = errorResponse("OVERLOADED", `this node keeps ${STREAMS_MAX} snapshots for backups already`);
 
 /**
- * The snapshots that backups read from this node. A client pulls part by part, so each takes the memory of
- * one part.
+ * The snapshots that backups read from this node. A client pulls a window of parts at a time, and the node
+ * keeps each part until a later request confirms it.
  */
 export class BackupStreams {
   readonly #deps: BackupStreamsDependencies;
@@ -69,8 +76,8 @@ export class BackupStreams {
       ...take(),
       writer: new RowWriter(),
       isAtEnd: false,
-      part: -1,
-      response: END,
+      first: 0,
+      kept: [],
       waiting: [],
       lease: undefined,
     };
@@ -79,29 +86,37 @@ export class BackupStreams {
     return stream.opened;
   }
 
-  /** See `ReadBackup`. */
-  read(id: number, part: number | undefined, reply: Reply): void {
+  read({ stream: id, part, firstMissing }: Omit<ReadBackup, "kind" | "node">, reply: Reply): void {
     const stream = this.#streams.get(id);
     if (part === undefined) {
       this.#close(id, GONE);
       reply(END);
     } else if (stream === undefined) reply(GONE);
-    else if (part === stream.part) {
-      if (stream.response === undefined) stream.waiting.push(reply);
-      else reply(stream.response);
-    } else if (part === stream.part + 1 && stream.response !== undefined) {
-      stream.part = part;
-      stream.response = undefined;
-      stream.waiting.push(reply);
+    else {
+      // Requests can overtake each other, so a later one may have confirmed more.
+      const first = Math.max(stream.first, firstMissing ?? part);
+      const built = stream.first + stream.kept.length;
+      if (first > built || part < first || part >= first + BACKUP_WINDOW) {
+        reply(errorResponse("BAD_REQUEST", `cannot read part ${part} of a snapshot after part ${built - 1}`));
+        return;
+      }
+      this.#release(stream, first - stream.first);
       this.#renew(id, stream);
-      this.#schedule(id, stream);
-    } else
-      reply(errorResponse("BAD_REQUEST", `cannot read part ${part} of a snapshot after part ${stream.part}`));
+      if (part < built) reply({ ...END, value: stream.kept[part - first] });
+      else if (stream.waiting.push({ part, reply }) === 1) this.#beginPart(id, stream);
+    }
   }
 
   /** The node is stopping. */
   closeAll(): void {
     for (const id of [...this.#streams.keys()]) this.#close(id, GONE);
+  }
+
+  #beginPart(id: number, stream: Stream): void {
+    const { isAtEnd, kept, waiting } = stream;
+    const hasRoom = !this.#deps.memory.isShort && bytesOf(kept) < KEPT_BYTES_MAX;
+    if (!isAtEnd && (hasRoom || kept.length === 0)) this.#schedule(id, stream);
+    else for (const { reply } of waiting.splice(0)) reply(isAtEnd ? END : DECLINED);
   }
 
   #schedule(id: number, stream: Stream): void {
@@ -116,7 +131,7 @@ export class BackupStreams {
     if (this.#streams.get(id) !== stream) return;
     const { cursor, writer } = stream;
     try {
-      if (!stream.isAtEnd && !cursor.read(writer, SLICE_ROWS, SLICE_BYTES)) {
+      if (!cursor.read(writer, SLICE_ROWS, SLICE_BYTES)) {
         stream.isAtEnd = true;
         cursor.close();
       }
@@ -128,9 +143,21 @@ export class BackupStreams {
       this.#schedule(id, stream);
       return;
     }
-    const response = writer.byteLength === 0 ? END : { ...END, value: writer.take() };
-    stream.response = response;
-    for (const reply of stream.waiting.splice(0)) reply(response);
+    const built = stream.first + stream.kept.length;
+    const value = writer.byteLength === 0 ? undefined : writer.take();
+    if (value !== undefined) {
+      stream.kept.push(value);
+      this.#deps.memory.add(USE.pausedReads, value.length);
+    }
+    const { waiting } = stream;
+    stream.waiting = waiting.filter(({ part }) => part > built);
+    if (stream.waiting.length > 0) this.#beginPart(id, stream);
+    for (const { part, reply } of waiting) if (part === built) reply({ ...END, value });
+  }
+
+  #release(stream: Stream, count: number): void {
+    stream.first += count;
+    this.#deps.memory.add(USE.pausedReads, -bytesOf(stream.kept.splice(0, count)));
   }
 
   #renew(id: number, stream: Stream): void {
@@ -144,6 +171,11 @@ export class BackupStreams {
     this.#streams.delete(id);
     stream.lease?.cancel();
     if (!stream.isAtEnd) stream.cursor.close();
-    for (const reply of stream.waiting) reply(reason);
+    this.#release(stream, stream.kept.length);
+    for (const { reply } of stream.waiting) reply(reason);
   }
+}
+
+function bytesOf(parts: readonly Uint8Array[]): number {
+  return parts.reduce((sum, { length }) => sum + length, 0);
 }

@@ -422,6 +422,13 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     part: optional(wholeNumber),
   }),
   fc.record({
+    kind: fc.constant("readBackup" as const),
+    node,
+    stream: wholeNumber,
+    part: wholeNumber,
+    firstMissing: wholeNumber,
+  }),
+  fc.record({
     kind: fc.constant("readRecords" as const),
     shard,
     id: fc.integer({ min: 1, max: 1000 }).map(keyspaceId),
