@@ -46,6 +46,8 @@ export const FLAG_CLOCK = 8;
 export const FLAG_LIMIT = 16;
 /** Set on a forwarded request whose reads do not count as uses for eviction (`client/no-touch.ts`). */
 export const FLAG_NO_TOUCH = 32;
+/** Set on a forwarded read that ends with the sender's group and term (`client/read-mark.ts`). */
+export const FLAG_READ_MARK = 64;
 
 const LENGTH_BYTES = 4;
 const HEADER_BYTES = 6;

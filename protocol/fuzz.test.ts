@@ -21,12 +21,14 @@ import { testSeed } from "../test/support/seed.ts";
 import { CborReader } from "./cbor.ts";
 import { decodeObject } from "./cbor-object.ts";
 import { withCaller } from "./client/caller.ts";
+import { FLAG_READ_MARK } from "./frame.ts";
+import { setMark } from "./client/read-mark.ts";
 import { decodeForwarded, decodeRequest, encodeRequest } from "./client/request-codec.ts";
 import { REQUEST_TYPES } from "./client/request-kinds.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "./client/response-codec.ts";
 import { ProtocolError } from "./errors.ts";
 import { FLAG_CALLER, FLAG_FORWARDED, type Frame, FrameReader } from "./frame.ts";
-import { nodeId } from "./ids.ts";
+import { groupId, nodeId, term } from "./ids.ts";
 import { decodeLogCommand, encodeLogCommand } from "./log/log-command.ts";
 import { decodeGossip, encodeGossip } from "./peer/gossip-codec.ts";
 import {
@@ -193,15 +195,16 @@ describe("random and damaged input", () => {
   });
 
   test("as requests", () => bodies(requestFrames, REQUEST_TYPES, decodeRequest));
-  test("as forwarded requests with a caller", () => {
+  test("as forwarded requests with a caller and a mark", () => {
     const frames = sample(anyRequest).map((request) =>
       written((writer) => {
         const called = withCaller(request, { user: "app", isCommand: true });
+        setMark(called, groupId(1), term(300));
         encodeRequest(writer, called, 7, FLAG_FORWARDED);
       }),
     );
-    const flags = FLAG_FORWARDED | FLAG_CALLER;
-    bodies(frames, REQUEST_TYPES, (frame) => decodeForwarded({ ...frame, flags }));
+    const flags = FLAG_FORWARDED | FLAG_CALLER | FLAG_READ_MARK;
+    bodies(frames, REQUEST_TYPES, (frame) => decodeForwarded({ ...frame, flags }, nodeId("n2")));
   });
   test("as responses", () => bodies(responseFrames, RESPONSE_TYPES, decodeResponse));
 

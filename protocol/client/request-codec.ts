@@ -17,14 +17,17 @@ import {
   FLAG_FORWARDED,
   FLAG_LIMIT,
   FLAG_NO_TOUCH,
+  FLAG_READ_MARK,
   type Frame,
 } from "../frame.ts";
+import type { NodeId } from "../ids.ts";
 import { CLIENT_FRAME_BYTES_MAX, PEER_FRAME_BYTES_MAX } from "../limits.ts";
 import type { ClientRequest } from "../messages.ts";
 import { callerOf, setCaller } from "./caller.ts";
 import { clockOf, limitOf, setClock, setLimit } from "./causal-clock.ts";
 import { COORDINATED, coordinated, isAtomicRequest, isCoordinated } from "./coordinated.ts";
 import { isNoTouch, noTouch } from "./no-touch.ts";
+import { decodeMark, encodeMark, hasMark } from "./read-mark.ts";
 import { kindOfType, REQUEST_KINDS } from "./request-kinds.ts";
 
 /**
@@ -41,11 +44,13 @@ export function encodeRequest(
   const caller = (flags & FLAG_FORWARDED) === 0 ? undefined : callerOf(request);
   const clock = clockOf(request);
   const limit = clock === undefined ? undefined : limitOf(request);
+  const isMarked = hasMark(request);
   const more =
     (caller === undefined ? 0 : FLAG_CALLER) |
     (clock === undefined ? 0 : FLAG_CLOCK) |
     (limit === undefined ? 0 : FLAG_LIMIT) |
-    (isNoTouch(request) ? FLAG_NO_TOUCH : 0);
+    (isNoTouch(request) ? FLAG_NO_TOUCH : 0) |
+    (isMarked ? FLAG_READ_MARK : 0);
   const type = isCoordinated(request) ? COORDINATED : kind.type;
   const mark = beginFrame(writer, type, flags | more, requestId);
   try {
@@ -57,6 +62,7 @@ export function encodeRequest(
     }
     if (clock !== undefined) writer.uint(clock);
     if (limit !== undefined) writer.uint(limit);
+    if (isMarked) encodeMark(writer, request);
     // The length of the finished frame, without its 4-byte length field. At this point the length field is
     // written and the 4-byte checksum is not, so the two cancel out.
     const length = writer.length - mark;
@@ -76,29 +82,31 @@ export function encodeRequest(
   endFrame(writer, mark);
 }
 
-/** Decodes a request from a client. Unlike a node, a client may not say on behalf of which user it acts. */
+/** Decodes a request from a client. Unlike a node, a client may send neither a caller nor a mark. */
 export function decodeRequest(frame: Frame): ClientRequest {
-  return decode(frame, false);
+  return decode(frame, undefined);
 }
 
 /**
- * Decodes a request that another node has forwarded, including its caller. Byte strings in the result may be
+ * Decodes a request that `peer` has forwarded, with its caller and mark. Byte strings in the result may be
  * views of the frame's body. Throws `ProtocolError` (BAD_REQUEST, TOO_LARGE), which should be sent back as
  * the response to this frame.
  */
-export function decodeForwarded(frame: Frame): ClientRequest {
-  const request = decode(frame, (frame.flags & FLAG_CALLER) !== 0);
+export function decodeForwarded(frame: Frame, peer: NodeId): ClientRequest {
+  const request = decode(frame, peer);
   return (frame.flags & FLAG_NO_TOUCH) === 0 ? request : noTouch(request);
 }
 
-function decode(frame: Frame, hasCaller: boolean): ClientRequest {
+function decode(frame: Frame, peer: NodeId | undefined): ClientRequest {
   const reader = new CborReader(frame.body);
   const request = frame.type === COORDINATED ? decodeCoordinated(reader) : decodeBody(frame.type, reader);
+  const hasCaller = peer !== undefined && (frame.flags & FLAG_CALLER) !== 0;
   if (hasCaller) setCaller(request, { user: reader.text(), isCommand: reader.bool() });
   if ((frame.flags & FLAG_CLOCK) !== 0) {
     setClock(request, reader.uint());
     if ((frame.flags & FLAG_LIMIT) !== 0) setLimit(request, reader.uint());
   }
+  if (peer !== undefined && (frame.flags & FLAG_READ_MARK) !== 0) decodeMark(reader, request, peer);
   reader.expectEnd();
   return request;
 }

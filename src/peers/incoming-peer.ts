@@ -374,7 +374,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     }
     let request: ClientRequest;
     try {
-      request = decodeForwarded(frame);
+      request = decodeForwarded(frame, this.#node!);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#answerError(frame.requestId, error.error, error.message);

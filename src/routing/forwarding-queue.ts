@@ -1,5 +1,6 @@
 import { clearClock } from "../../protocol/client/causal-clock.ts";
 import { isCoordinated } from "../../protocol/client/coordinated.ts";
+import { clearMark } from "../../protocol/client/read-mark.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
 import { unpinned } from "../../protocol/client/request-memory.ts";
@@ -290,9 +291,10 @@ export class ForwardingQueue {
     if (target === this.#deps.self) this.#mode.execute(pending.shard, request, this.#inFlight, id);
     else {
       this.#deps.scheduleRetry();
-      pending.limit = this.#mode.sending(request);
+      pending.limit = this.#mode.sending(request, pending.shard);
       this.#deps.network.forward(target, request, this.#inFlight, id, target === this.#relay);
       if (pending.limit !== undefined) clearClock(request);
+      clearMark(request);
     }
     if (session === 0) return;
     stamped.stamp = NO_SESSION;

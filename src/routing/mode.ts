@@ -48,7 +48,7 @@ export interface Mode {
    * Called before a request goes to another node. Returns the limit that it has given to this attempt, if any
    * (`protocol/client/causal-clock.ts`).
    */
-  sending(request: ShardRequest): number | undefined;
+  sending(request: ShardRequest, shard: ShardId): number | undefined;
   /** Called with that node's answer, or with an error in place of an answer that will not come. */
   answered(limit: number | undefined, response: ClientResponse): void;
   /** Whether the request must be sent in a session of this node, so that a retry cannot apply it twice. */

@@ -5,6 +5,7 @@
 
 import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordinated.ts";
 import type { FinishBatch, LockKeys } from "../../protocol/client/participant-requests.ts";
+import { setMark } from "../../protocol/client/read-mark.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isRead } from "../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../protocol/errors.ts";
@@ -132,8 +133,12 @@ export class RaftMode implements Mode {
     return !("answersOld" in request && request.answersOld) || features.isActive("effects");
   }
 
-  sending(): undefined {
-    return undefined;
+  /** Marks a read, so that the leader can count this node toward the majority that confirms the read. */
+  sending(request: ShardRequest, shard: ShardId): undefined {
+    if (!isRead(request)) return;
+    const { host, features } = this.#deps;
+    const own = features.isActive("readMarks") ? host.replicaOf(shard) : undefined;
+    if (own !== undefined) setMark(request, own.group, own.term);
   }
 
   answered(): void {}

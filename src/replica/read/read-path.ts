@@ -2,7 +2,8 @@
  * The reads of one replica. A linearizable read must see every write that was acknowledged before it arrived.
  * So it waits until a majority confirms that this node still leads (ReadIndex, Raft thesis §6.4), and until
  * everything committed by then is applied. A lease replaces the round to the majority where the read allows
- * it. A stale read is answered at once, by any replica.
+ * it, and some reads are confirmed already when they arrive (`confirmation.ts`). A stale read is answered at
+ * once, by any replica.
  *
  * A transaction across groups may be acknowledged before this group has applied its part. So a read of a
  * locked key waits for that part too.
@@ -24,6 +25,7 @@ import { LockWaits, type WaitingRequest } from "../locks/lock-waits.ts";
 import type { ReplicaDependencies, ReplicaLimits } from "../replica-dependencies.ts";
 import type { Splitter } from "../split/splitter.ts";
 import { notLeader, overloaded, type WriteQueue } from "../write/write-queue.ts";
+import { isConfirmed } from "./confirmation.ts";
 import { COUNTED_ENTRIES_PER_SLICE } from "./count-keys.ts";
 import type { DataAge } from "./data-age.ts";
 import { ReadQueue, type WaitingRead } from "./read-queue.ts";
@@ -32,7 +34,7 @@ import { continuationOf, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
-  "self" | "space" | "clock" | "reader" | "stats" | "log" | "budget" | "machine" | "disk"
+  "self" | "group" | "space" | "clock" | "reader" | "stats" | "log" | "budget" | "machine" | "disk"
 > & { readonly limits: Pick<ReplicaLimits, "waitingRequestsMax" | "backlog"> };
 
 interface Parts {
@@ -169,7 +171,11 @@ export class ReadPath {
       this.#refuseOverload(sink, requestId);
       return;
     }
-    this.#queue.add({ home, request, sink, requestId, startedMs: nowMs });
+    const read = { home, request, sink, requestId, startedMs: nowMs };
+    if (isConfirmed(request, this.#deps.self, this.#deps.group, this.#parts)) {
+      this.#parts.noteWork();
+      this.#queue.addConfirmed(read, this.#core.commitIndex);
+    } else this.#queue.add(read);
     this.#parts.wake();
   }
 

@@ -4,6 +4,8 @@ import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import type { ErrorResponse, ReadRequest } from "../../../protocol/messages.ts";
 
 const NOT_IN_TIME = errorResponse("UNAVAILABLE", "no majority confirmed this read in time");
+/** Stands for the round of reads that need none. The Raft core numbers its rounds from 1. */
+const NO_ROUND = 0;
 
 export interface WaitingRead {
   readonly home: ShardId;
@@ -65,6 +67,13 @@ export class ReadQueue {
     const { request } = read;
     if ("consistency" in request && request.consistency === "lease") this.#gatheredForLease.push(read);
     else this.#gathered.push(read);
+  }
+
+  /** Adds a read that needs no round. It can be served once `index` is applied. */
+  addConfirmed(read: WaitingRead, index: LogIndex): void {
+    const last = this.#rounds.at(-1);
+    if (last?.round === NO_ROUND && last.index === index) last.reads.push(read);
+    else this.#rounds.push({ round: NO_ROUND, reads: [read], index });
   }
 
   /**

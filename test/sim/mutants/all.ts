@@ -21,6 +21,7 @@ import type { Mutant } from "./mutant.ts";
 import { PAGE_CACHE_MUTANTS } from "./page-caches.ts";
 import { PIPELINE_MUTANTS } from "./pipelines.ts";
 import { PLACEMENT_MUTANTS } from "./placement.ts";
+import { READ_MUTANTS } from "./reads.ts";
 import { RECOVERY_MUTANTS } from "./recovery.ts";
 import { FOUND_MUTANTS } from "./regressions.ts";
 import { REPLICA_MUTANTS } from "./replicas.ts";
@@ -52,6 +53,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SPLIT_MUTANTS,
   ...TRANSACTION_MUTANTS,
   ...PIPELINE_MUTANTS,
+  ...READ_MUTANTS,
   ...PLACEMENT_MUTANTS,
   ...CLIENT_MUTANTS,
   ...DISK_DAMAGE_MUTANTS,

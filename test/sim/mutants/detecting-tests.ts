@@ -408,6 +408,17 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "late-attempt-is-stamped-as-a-new-write": "a paused node does late",
     "given-up-attempt-may-win": "a paused node does late",
   },
+  "test/sim/cluster/read-marks.test.ts": {
+    "deposed-leader-accepts-a-mark": "a deposed leader ignores the mark of a later term",
+    "relay-passes-a-mark-on": "a relay does not pass on the mark of a learner",
+    "learner-confirms-a-read": "the mark of a learner does not count",
+    "two-of-five-voters-confirm-a-read": "a leader and one follower are no majority of five voters",
+    "mark-counts-during-a-change-of-members": "a mark does not count during a change of members",
+    "mark-has-the-term-of-the-parent": "after a split, a mark has the term of the child",
+    "child-accepts-a-mark-of-its-parent": "a child ignores the mark of a follower that has missed the split",
+    "new-leader-accepts-a-mark": "a new leader ignores marks until it has committed an entry",
+    "mark-is-sent-before-its-level": "at feature level 7, a read through a follower",
+  },
   "test/sim/cluster/receipt-settlements.slow.test.ts": {
     "node-confirms-before-sending": "a restarted node",
     "stopping-node-drops-its-settlements": "a node that stops first confirms",

@@ -1,0 +1,123 @@
+/** Reads that a follower forwards with a mark, and the cases in which the leader must ignore the mark. */
+import { expect, test } from "bun:test";
+import { THIS_PROGRAM } from "../../../protocol/features.ts";
+import { nodeId, shardId } from "../../../protocol/ids.ts";
+import type { SimulatedMachine } from "../world/machine.ts";
+import { freeze, ReadCluster, replicaOn } from "./read-cluster.ts";
+
+const SPLIT = { at: shardId(1), isForced: false };
+
+async function expectNoRead(cluster: ReadCluster, machine: SimulatedMachine): Promise<void> {
+  const [reply] = await cluster.send(machine, "GET a");
+  expect(reply).not.toBeString();
+}
+
+/** Returns a voter that knows the next term but has lost its leader, and so asks the deposed one. */
+async function strandFollower(cluster: ReadCluster, ...unaware: SimulatedMachine[]): Promise<SimulatedMachine> {
+  const next = await cluster.depose(...unaware);
+  const follower = cluster.followers.find((machine) => machine !== next)!;
+  freeze(follower);
+  next.end("killed");
+  await cluster.pass(2000);
+  return follower;
+}
+
+async function startWithLearner(): Promise<[ReadCluster, SimulatedMachine]> {
+  const cluster = await ReadCluster.start(4, { groups: 2 });
+  const learner = cluster.machines.find((machine) => replicaOn(machine) === undefined)!;
+  const change = { action: "add", node: nodeId(learner.name), shard: shardId(1), forwarded: false } as const;
+  await cluster.run(cluster.leader.execute({ kind: "changeReplica", ...change }, "forward"));
+  await cluster.until(() => replicaOn(learner)?.membership.hasJoined);
+  return [cluster, learner];
+}
+
+test.each([
+  [7, 2],
+  [8, 1],
+])("at feature level %d, a read through a follower takes %d round trips", async (featureLevel, roundTrips) => {
+  const cluster = await ReadCluster.start(3, { program: { ...THIS_PROGRAM, featureLevel } });
+  for (const pipeline of [["GET a"], ["GETRANGE a 0 2"], ["MULTI", "GET a", "EXEC"]]) {
+    const result = await cluster.measure(cluster.followers[0], ...pipeline);
+    expect(result).toMatchObject({ roundTrips, rounds: roundTrips - 1 });
+    expect(result.replies.flat().at(-1)).toBe("old");
+  }
+});
+
+test("a marked read leaves its group quiescent, and returns no expired key", async () => {
+  const cluster = await ReadCluster.start(3);
+  const [follower] = cluster.followers;
+  await cluster.until(() => replicaOn(follower)!.isQuiescent);
+  expect(await cluster.measure(follower, "GET a")).toEqual({ replies: ["old"], rounds: 0, roundTrips: 1 });
+  expect(replicaOn(cluster.leader)!.isQuiescent).toBe(true);
+  await cluster.send(follower, "PEXPIRE a 10");
+  await cluster.pass(11);
+  expect(await cluster.send(follower, "EXISTS a")).toEqual(["0"]);
+});
+
+test("a deposed leader ignores the mark of a later term", async () => {
+  const cluster = await ReadCluster.start(3);
+  await expectNoRead(cluster, await strandFollower(cluster));
+});
+
+test("the mark of a learner does not count", async () => {
+  const [cluster, learner] = await startWithLearner();
+  await cluster.depose(learner);
+  await expectNoRead(cluster, learner);
+});
+
+test("a relay does not pass on the mark of a learner", async () => {
+  const [cluster, learner] = await startWithLearner();
+  cluster.network.setLinks(learner.name, [cluster.leader], "refused");
+  await strandFollower(cluster, learner);
+  await expectNoRead(cluster, learner);
+});
+
+test("a leader and one follower are no majority of five voters", async () => {
+  const cluster = await ReadCluster.start(5, { groups: 2, replicas: 5 });
+  await cluster.depose(cluster.followers[0]);
+  await expectNoRead(cluster, cluster.followers[0]);
+});
+
+test("a mark does not count during a change of members", async () => {
+  const [cluster, learner] = await startWithLearner();
+  const { leader, followers } = cluster;
+  const replica = replicaOn(leader)!;
+  const voters = [leader, learner, followers[0]].map(({ name }) => nodeId(name)).sort();
+  await cluster.until(() => replica.membership.follow({ voters, learners: [] }) && replica.members.outgoing.length);
+  await cluster.depose(learner);
+  expect(replica.members.voters).toEqual(voters);
+  await expectNoRead(cluster, learner);
+});
+
+test("after a split, a mark has the term of the child", async () => {
+  const cluster = await ReadCluster.start(3);
+  replicaOn(cluster.leader)!.splits.request(SPLIT);
+  await cluster.until(() => cluster.machines.every((machine) => replicaOn(machine)?.shards.first === SPLIT.at));
+  await expectNoRead(cluster, await strandFollower(cluster));
+});
+
+test("a child ignores the mark of a follower that has missed the split", async () => {
+  const cluster = await ReadCluster.start(3);
+  const { leader, followers, network } = cluster;
+  freeze(followers[0]);
+  network.filters.add((_group, _from, to) => to === followers[0].name);
+  replicaOn(leader)!.splits.request(SPLIT);
+  await cluster.until(() => replicaOn(leader)?.shards.first === SPLIT.at);
+  expect(await cluster.measure(followers[0], "GET a")).toMatchObject({ replies: ["old"], rounds: 1 });
+});
+
+test("a new leader ignores marks until it has committed an entry", async () => {
+  const cluster = await ReadCluster.start(3);
+  const { leader, followers, network } = cluster;
+  const { group, appliedIndex } = replicaOn(leader)!;
+  // The followers get the next write, but do not learn that it is committed.
+  const isCommitted = (): boolean => replicaOn(leader)!.status().commitIndex > appliedIndex;
+  network.filters.add((_group, from) => from === leader.name && isCommitted());
+  expect(await cluster.send(leader, "SET a new")).toEqual(["OK"]);
+  leader.end("killed");
+  const next = () => followers.find((machine) => replicaOn(machine)!.isLeader);
+  await cluster.until(next);
+  network.filters.add((each, _from, to) => each === group && to === next()?.name);
+  followers.forEach(freeze);
+  await expectNoRead(cluster, followers.find((machine) => machine !== next())!);
+});
