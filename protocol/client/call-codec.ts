@@ -12,6 +12,10 @@ import type { Call } from "./data-messages.ts";
 type Arguments = readonly Uint8Array[];
 export type EncodedPipeline = Pick<Call, "commands" | "isTransaction" | "isPipeline">;
 
+/** A leader ends a pipeline when its replies reach this size, unless `Pipeline.replyBytes` asks for more. */
+export const PIPELINE_REPLY_BYTES = 256 * 1024;
+export const PIPELINE_REPLY_BYTES_MAX = 4 * 1024 * 1024;
+
 /** Consecutive commands of one connection. */
 export interface Pipeline {
   /**
@@ -49,6 +53,8 @@ export interface Pipeline {
    * the clients that were blocked by then. Needs `seed`, and feature level 8.
    */
   readonly ageMs?: number | undefined;
+  /** The size of the replies at which a leader on another node ends this query. Needs feature level 8. */
+  readonly replyBytes?: number | undefined;
 }
 
 /** Identifies a client that may block, so that the leader can wake it. */
@@ -167,7 +173,7 @@ function headerBytes(length: number): number {
 /** Encodes a pipeline, with `scratch` as the work buffer. `scratch` must be empty, and is left empty. */
 export function encodePipeline(
   scratch: ByteWriter,
-  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false, isRepeat, seed, ageMs }: Pipeline,
+  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false, isRepeat, seed, ageMs, replyBytes }: Pipeline,
 ): EncodedPipeline {
   scratch.text(database ?? "");
   if (ticket === undefined) scratch.nil();
@@ -184,6 +190,7 @@ export function encodePipeline(
   if (seed !== undefined) scratch.uint(seed);
   if (ageMs !== undefined) scratch.uint(ageMs);
   scratch.bool(wantsScriptKeys);
+  if (replyBytes !== undefined) scratch.uint(replyBytes);
   scratch.arrayHeader(scripts.length);
   for (const { sha, text } of scripts) {
     scratch.arrayHeader(2);
@@ -214,13 +221,14 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
   const seed = reader.isUint() ? reader.uint() : undefined;
   const ageMs = reader.isUint() ? reader.uint() : undefined;
   const wantsScriptKeys = reader.bool() || undefined;
+  const replyBytes = reader.isUint() ? Math.min(reader.uint(), PIPELINE_REPLY_BYTES_MAX) : undefined;
   const scripts = readArray(reader, readScript);
   const steps: Step[] = [];
   do {
     if (!reader.takeNil()) steps.push(readCommand(reader));
     else steps.push({ watched: watchedIn(readList(reader)), commands: readArray(reader, readCommand) });
   } while (reader.remaining > 0);
-  return { database, scripts, steps, ticket, cursor, wantsScriptKeys, isRepeat, seed, ageMs };
+  return { database, scripts, steps, ticket, cursor, wantsScriptKeys, isRepeat, seed, ageMs, replyBytes };
 }
 
 export function encodeResult(

@@ -44,6 +44,11 @@ export class ReadWindow {
     return this.#keys >= this.#previous + this.#current;
   }
 
+  /** The connection's share of the node's reads in flight, from 0 to 1. */
+  get share(): number {
+    return this.#keys / Math.max(1, this.#node.keys);
+  }
+
   add(keys: number): void {
     if (this.#isClosed) return;
     this.#keys += keys;

@@ -6,6 +6,7 @@
 import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordinated.ts";
 import type { FinishBatch, LockKeys } from "../../protocol/client/participant-requests.ts";
 import { setMark } from "../../protocol/client/read-mark.ts";
+import { seriesOf } from "../../protocol/client/read-series.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isRead } from "../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../protocol/errors.ts";
@@ -136,6 +137,9 @@ export class RaftMode implements Mode {
   /** Marks a read, so that the leader can count this node toward the majority that confirms the read. */
   sending(request: ShardRequest, shard: ShardId): undefined {
     if (!isRead(request)) return;
+    // The other node may return newer data than this node has, and later reads must not go back in time.
+    const series = seriesOf(request);
+    if (series !== undefined) series.group = undefined;
     const { host, features } = this.#deps;
     const own = features.isActive("readMarks") ? host.replicaOf(shard) : undefined;
     if (own !== undefined) setMark(request, own.group, own.term);

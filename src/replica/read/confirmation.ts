@@ -3,6 +3,7 @@
  * the safety argument.
  */
 import { markedBy } from "../../../protocol/client/read-mark.ts";
+import { seriesOf } from "../../../protocol/client/read-series.ts";
 import type { GroupId, LogIndex, NodeId, Term } from "../../../protocol/ids.ts";
 import type { ReadRequest } from "../../../protocol/messages.ts";
 import { isJoint } from "../../raft/configuration.ts";
@@ -18,6 +19,8 @@ interface Leader {
 export function isConfirmed(request: ReadRequest, self: NodeId, group: GroupId, { core, termOf }: Leader): boolean {
   const { role, term, commitIndex } = core;
   if (role !== "leader") return false;
+  const series = seriesOf(request);
+  if (series !== undefined && series.group === group && series.term === term) return true;
   const sender = markedBy(request, group, term);
   // A new leader does not know what is committed until it has committed an entry of its own term (Raft §8).
   if (sender === undefined || termOf(commitIndex) !== term) return false;
@@ -26,4 +29,12 @@ export function isConfirmed(request: ReadRequest, self: NodeId, group: GroupId, 
   let confirming = 0;
   for (const voter of configuration.voters) if (voter === self || voter === sender) confirming++;
   return confirming >= majority(configuration.voters.length);
+}
+
+/** Records in the series of a read, if it has one, that the read is confirmed and its index is applied. */
+export function confirmSeries(request: ReadRequest, group: GroupId, term: Term): void {
+  const series = seriesOf(request);
+  if (series === undefined) return;
+  series.group = group;
+  series.term = term;
 }

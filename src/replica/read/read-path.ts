@@ -25,7 +25,7 @@ import { LockWaits, type WaitingRequest } from "../locks/lock-waits.ts";
 import type { ReplicaDependencies, ReplicaLimits } from "../replica-dependencies.ts";
 import type { Splitter } from "../split/splitter.ts";
 import { notLeader, overloaded, type WriteQueue } from "../write/write-queue.ts";
-import { isConfirmed } from "./confirmation.ts";
+import { confirmSeries, isConfirmed } from "./confirmation.ts";
 import { COUNTED_ENTRIES_PER_SLICE } from "./count-keys.ts";
 import type { DataAge } from "./data-age.ts";
 import { ReadQueue, type WaitingRead } from "./read-queue.ts";
@@ -317,6 +317,7 @@ export class ReadPath {
     for (;;) {
       const ready = this.#queue.takeReady(this.#state.index);
       if (ready === undefined) return;
+      for (const { request } of ready.reads) confirmSeries(request, this.#deps.group, this.#core.term);
       const late = this.#serve(ready.reads, !ready.hasWaited, nowMs, turn);
       if (late !== undefined) this.#serveLater(late);
     }

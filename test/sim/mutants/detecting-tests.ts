@@ -419,6 +419,10 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "new-leader-accepts-a-mark": "a new leader ignores marks until it has committed an entry",
     "mark-is-sent-before-its-level": "at feature level 7, a read through a follower",
   },
+  "test/sim/cluster/read-series.test.ts": {
+    "later-read-joins-a-series": "a read that arrives after its batch has left needs another round",
+    "series-is-confirmed-for-all-groups": "a scan needs a round in each group",
+  },
   "test/sim/cluster/receipt-settlements.slow.test.ts": {
     "node-confirms-before-sending": "a restarted node",
     "stopping-node-drops-its-settlements": "a node that stops first confirms",

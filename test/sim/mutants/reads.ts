@@ -15,4 +15,6 @@ export const READ_MUTANTS: readonly Mutant[] = [
   mutant("child-accepts-a-mark-of-its-parent", MARK, "senderGroup === group && ", ""),
   mutant("new-leader-accepts-a-mark", CONFIRMATION, " || termOf(commitIndex) !== term", ""),
   mutant("mark-is-sent-before-its-level", MODE, 'features.isActive("readMarks")', "true"),
+  mutant("later-read-joins-a-series", "src/server/redis/connection/batch-series.ts", "if (end >= 0) batch.length = end;", ""),
+  mutant("series-is-confirmed-for-all-groups", CONFIRMATION, "series.group === group && ", ""),
 ];

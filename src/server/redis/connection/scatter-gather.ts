@@ -1,8 +1,10 @@
+import { type ReadSeries, setSeries } from "../../../../protocol/client/read-series.ts";
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import { isWrite } from "../../../../protocol/client/request-kinds.ts";
 import { isDeferrable } from "../../../../protocol/client/request-memory.ts";
 import { withoutSiblings } from "../../../../protocol/client/siblings.ts";
 import { ERRORS } from "../../../../protocol/errors.ts";
+import { TERM_ZERO } from "../../../../protocol/ids.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { TransactionAborted } from "../../../data/errors.ts";
 import { errorText, partialWriteText } from "../../../redis/errors.ts";
@@ -31,6 +33,8 @@ export class ScatterGather implements ReplySink {
   /** The reads in flight by their index, and those that wait for memory. */
   readonly #reads = new Map<number, NativeRequest>();
   readonly #deferred: DeferredReads<NativeRequest>;
+  /** Lets the pages of a scan share a confirmation. */
+  #pages: ReadSeries | undefined;
   /** The request to send next. */
   #next: NativeRequest | undefined;
   #sent = 0;
@@ -125,6 +129,10 @@ export class ScatterGather implements ReplySink {
     ) {
       const request = this.#next;
       if (request.kind === "batch") keys += request.entries.length;
+      if (request.kind === "scan") {
+        this.#pages ??= { group: undefined, term: TERM_ZERO };
+        setSeries(request, this.#pages);
+      }
       // Taken before the response can arrive, so a scan reads one page per turn.
       this.#next = this.#series.next();
       this.#inFlight++;

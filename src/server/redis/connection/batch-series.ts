@@ -1,0 +1,31 @@
+/**
+ * Lets the queries of one batch share a confirmation, if the leader ends the batch early or returns a reply
+ * in parts. The first unanswered command of the batch holds the series.
+ */
+import { TERM_ZERO } from "../../../../protocol/ids.ts";
+import type { BatchSeries, PendingCommand } from "./pending-command.ts";
+
+/** Gives the first command a series before the batch is sent, if the batch can use one. */
+export function beginSeries(commands: readonly PendingCommand[], nowMs: number): void {
+  const first = commands[0]!;
+  if (!first.isReadOnly || first.blocking !== undefined) return;
+  if (first.plan === "coordinated" || first.isGuest) first.series = undefined;
+  else if (first.series !== undefined) first.series.sentMs = nowMs;
+  else if (commands.length > 1 || !first.command.row.flags.includes("fast"))
+    first.series = { group: undefined, term: TERM_ZERO, commands, sentMs: nowMs };
+}
+
+/** Passes a confirmed series on to the next command, after a query has returned `replies` replies. */
+export function continueSeries(series: BatchSeries, replies: number): void {
+  const next = series.commands[replies];
+  if (next?.stage !== "waiting") return;
+  next.series = { ...series, commands: series.commands.slice(replies) };
+}
+
+/** Shortens a batch that continues a series to the commands of that series. Later ones need a new round. */
+export function limitToSeries(batch: PendingCommand[]): void {
+  const covered = batch[0]!.series?.commands;
+  if (covered === undefined) return;
+  const end = batch.findIndex((pending, at) => pending !== covered[at]);
+  if (end >= 0) batch.length = end;
+}
