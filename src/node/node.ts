@@ -14,6 +14,7 @@ import { type Env, FileError, type Listener } from "../env/env.ts";
 import { WEAKER_ORDER } from "../health/growth.ts";
 import { LogDamageError, LogSyncError } from "../replica/log/log-errors.ts";
 import type { NodeConfig } from "../settings/config.ts";
+import { faultOfRedisReads } from "../settings/plain-settings.ts";
 import { StartError } from "../settings/start-error.ts";
 import { completeTimings, faultOfTimings } from "../settings/timings.ts";
 import { makeDurableDirectory } from "../storage/files/durable-directory.ts";
@@ -78,7 +79,9 @@ class Node implements FlotillaNode {
   }
 
   async #start(): Promise<void> {
-    const invalid = faultOfTimings(completeTimings(this.#services.config.timings));
+    const { config } = this.#services;
+    const timings = completeTimings(config.timings);
+    const invalid = faultOfTimings(timings) ?? faultOfRedisReads(config, timings.leaseDriftPercent);
     if (invalid !== undefined) throw new StartError(invalid);
     const listener = await this.#listen();
     try {
