@@ -173,7 +173,18 @@ function headerBytes(length: number): number {
 /** Encodes a pipeline, with `scratch` as the work buffer. `scratch` must be empty, and is left empty. */
 export function encodePipeline(
   scratch: ByteWriter,
-  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false, isRepeat, seed, ageMs, replyBytes }: Pipeline,
+  {
+    database,
+    scripts,
+    steps,
+    ticket,
+    cursor,
+    wantsScriptKeys = false,
+    isRepeat,
+    seed,
+    ageMs,
+    replyBytes,
+  }: Pipeline,
 ): EncodedPipeline {
   scratch.text(database ?? "");
   if (ticket === undefined) scratch.nil();

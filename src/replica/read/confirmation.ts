@@ -16,7 +16,12 @@ interface Leader {
 }
 
 /** Whether `self` knows already that its commit index covers all writes from before the read began. */
-export function isConfirmed(request: ReadRequest, self: NodeId, group: GroupId, { core, termOf }: Leader): boolean {
+export function isConfirmed(
+  request: ReadRequest,
+  self: NodeId,
+  group: GroupId,
+  { core, termOf }: Leader,
+): boolean {
   const { role, term, commitIndex } = core;
   if (role !== "leader") return false;
   const series = seriesOf(request);

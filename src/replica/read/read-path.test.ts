@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type LogIndex, logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
+import { type LogIndex, logIndex, groupId, nodeId, shardId, term } from "../../../protocol/ids.ts";
 import type { ClientResponse, Scan } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
@@ -49,6 +49,7 @@ async function leaderWithScan(clockMs: number, fill: (batch: WriteBatch, keys: E
   core.lead(1);
   const state = { index: logIndex(1), logTimeMs: 1, mayExpire: clockMs > 1 } as AppliedState;
   const deps = {
+    group: groupId(1),
     self: nodeId("n1"),
     clock,
     limits: { backlog: DEFAULT_BACKLOG, waitingRequestsMax: 1 },

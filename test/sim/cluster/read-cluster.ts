@@ -38,7 +38,13 @@ export class ReadCluster {
   private constructor(nodes: number, choices: Choices) {
     const { network } = this;
     const names = Array.from({ length: nodes }, (_, at) => `n${at + 1}`);
-    this.machines = bootFounders(names, { network, random: network.random, shards: 2, groups: 1, ...choices });
+    this.machines = bootFounders(names, {
+      network,
+      random: network.random,
+      shards: 2,
+      groups: 1,
+      ...choices,
+    });
   }
 
   /** Resolves to a cluster in which the key `a` has the value `old`. */
@@ -77,9 +83,23 @@ export class ReadCluster {
   async connect({ name }: SimulatedMachine): Promise<(...commands: string[]) => Promise<readonly unknown[]>> {
     const { network } = this;
     const fail = (problem: string) => expect.unreachable(problem);
-    const connection = new RedisConnection({ network, random: network.random, host: "client", nodes: [name], port: 7001, fail });
+    const connection = new RedisConnection({
+      network,
+      random: network.random,
+      host: "client",
+      nodes: [name],
+      port: 7001,
+      fail,
+    });
     await this.run(connection.open());
-    return (...commands) => connection.send(commands.map((command) => command.split(" ")), TIMEOUT_MS);
+    return (...commands) => {
+// Keep the network from cutting the pipeline at random, which would make two batches of it.
+using _whole = spyOn(network.random, "below").mockReturnValue(1);
+return connection.send(
+        commands.map((command) => command.split(" ")),
+        TIMEOUT_MS,
+      );
+};
   }
 
   async send(machine: SimulatedMachine, ...commands: string[]): Promise<readonly unknown[]> {
@@ -92,7 +112,8 @@ export class ReadCluster {
     const rounds = new Set<string>();
     this.network.onSend = (from, to, bytes) =>
       visitMessages(from, to, bytes, (group, message) => {
-        if (message.kind === "heartbeat" && message.readRound > 0) rounds.add(`${group} ${message.readRound}`);
+        if (message.kind === "heartbeat" && message.readRound > 0)
+          rounds.add(`${group} ${message.readRound}`);
       });
     using _latency = spyOn(this.network, "latencyMs").mockReturnValue(ROUND_TRIP_MS / 2);
     const startMs = this.clock.nowMs();

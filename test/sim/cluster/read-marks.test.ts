@@ -13,7 +13,10 @@ async function expectNoRead(cluster: ReadCluster, machine: SimulatedMachine): Pr
 }
 
 /** Returns a voter that knows the next term but has lost its leader, and so asks the deposed one. */
-async function strandFollower(cluster: ReadCluster, ...unaware: SimulatedMachine[]): Promise<SimulatedMachine> {
+async function strandFollower(
+  cluster: ReadCluster,
+  ...unaware: SimulatedMachine[]
+): Promise<SimulatedMachine> {
   const next = await cluster.depose(...unaware);
   const follower = cluster.followers.find((machine) => machine !== next)!;
   freeze(follower);
@@ -34,14 +37,17 @@ async function startWithLearner(): Promise<[ReadCluster, SimulatedMachine]> {
 test.each([
   [7, 2],
   [8, 1],
-])("at feature level %d, a read through a follower takes %d round trips", async (featureLevel, roundTrips) => {
-  const cluster = await ReadCluster.start(3, { program: { ...THIS_PROGRAM, featureLevel } });
-  for (const pipeline of [["GET a"], ["GETRANGE a 0 2"], ["MULTI", "GET a", "EXEC"]]) {
-    const result = await cluster.measure(cluster.followers[0], ...pipeline);
-    expect(result).toMatchObject({ roundTrips, rounds: roundTrips - 1 });
-    expect(result.replies.flat().at(-1)).toBe("old");
-  }
-});
+])(
+  "at feature level %d, a read through a follower takes %d round trips",
+  async (featureLevel, roundTrips) => {
+    const cluster = await ReadCluster.start(3, { program: { ...THIS_PROGRAM, featureLevel } });
+    for (const pipeline of [["GET a"], ["GETRANGE a 0 2"], ["MULTI", "GET a", "EXEC"]]) {
+      const result = await cluster.measure(cluster.followers[0], ...pipeline);
+      expect(result).toMatchObject({ roundTrips, rounds: roundTrips - 1 });
+      expect(result.replies.flat().at(-1)).toBe("old");
+    }
+  },
+);
 
 test("a marked read leaves its group quiescent, and returns no expired key", async () => {
   const cluster = await ReadCluster.start(3);
@@ -83,7 +89,9 @@ test("a mark does not count during a change of members", async () => {
   const { leader, followers } = cluster;
   const replica = replicaOn(leader)!;
   const voters = [leader, learner, followers[0]].map(({ name }) => nodeId(name)).sort();
-  await cluster.until(() => replica.membership.follow({ voters, learners: [] }) && replica.members.outgoing.length);
+  await cluster.until(
+    () => replica.membership.follow({ voters, learners: [] }) && replica.members.outgoing.length,
+  );
   await cluster.depose(learner);
   expect(replica.members.voters).toEqual(voters);
   await expectNoRead(cluster, learner);
@@ -92,7 +100,9 @@ test("a mark does not count during a change of members", async () => {
 test("after a split, a mark has the term of the child", async () => {
   const cluster = await ReadCluster.start(3);
   replicaOn(cluster.leader)!.splits.request(SPLIT);
-  await cluster.until(() => cluster.machines.every((machine) => replicaOn(machine)?.shards.first === SPLIT.at));
+  await cluster.until(() =>
+    cluster.machines.every((machine) => replicaOn(machine)?.shards.first === SPLIT.at),
+  );
   await expectNoRead(cluster, await strandFollower(cluster));
 });
 

@@ -19,13 +19,16 @@ test.each([4, 100])("a pipeline of %d long reads at the leader takes one round",
 test.each([
   [7, 34],
   [8, 3],
-])("at feature level %d, a follower fetches 50 long values in %d round trips", async (featureLevel, expected) => {
-  const cluster = await ReadCluster.start(3, { program: { ...THIS_PROGRAM, featureLevel } });
-  await cluster.send(cluster.leader, `SET long ${LONG}`);
-  const { replies, roundTrips } = await cluster.measure(cluster.followers[0], ...times(50, "GET long"));
-  expect(replies.filter((reply) => reply === LONG).length).toBe(50);
-  expect(roundTrips).toBe(expected);
-});
+])(
+  "at feature level %d, a follower fetches 50 long values in %d round trips",
+  async (featureLevel, expected) => {
+    const cluster = await ReadCluster.start(3, { program: { ...THIS_PROGRAM, featureLevel } });
+    await cluster.send(cluster.leader, `SET long ${LONG}`);
+    const { replies, roundTrips } = await cluster.measure(cluster.followers[0], ...times(50, "GET long"));
+    expect(replies.filter((reply) => reply === LONG).length).toBe(50);
+    expect(roundTrips).toBe(expected);
+  },
+);
 
 test("the parts of a long reply take one round", async () => {
   const cluster = await ReadCluster.start(3);
