@@ -110,7 +110,7 @@ export const TIMING_SETTINGS = {
     default: 0,
     help: "turn on lease reads, assuming that no clock in the cluster runs fast or slow by more than this percentage; this makes failover slower, and 0 turns leases off",
     details:
-      "A leader that holds a lease answers [lease reads](../consistency.md#raft-keyspaces) without asking a majority of the replicas. Only reads that ask for a lease use one.",
+      "A leader that holds a lease answers [lease reads](../consistency.md#raft-keyspaces) without asking a majority of the replicas. Only reads that ask for a lease use one; `--redis-reads lease` asks for it on behalf of Redis clients.",
     cost:
       "Leases turn off fast failover. Without leases, followers elect a new leader as soon as their connection to the old leader breaks. With leases, they always wait for a full election timeout. " +
       "A lease read can also return a stale value if a clock drifts by more than this percentage.",

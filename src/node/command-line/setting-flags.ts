@@ -6,7 +6,12 @@ import {
   type SettingTexts,
   type SettingValue,
 } from "../../settings/node-settings.ts";
-import { type GivenSettings, PLAIN_KEYS, withDefaults } from "../../settings/plain-settings.ts";
+import {
+  faultOfRedisReads,
+  type GivenSettings,
+  PLAIN_KEYS,
+  withDefaults,
+} from "../../settings/plain-settings.ts";
 import { flagOf, type Setting, SettingError } from "../../settings/setting.ts";
 import {
   completeTimings,
@@ -131,7 +136,7 @@ export class Settings {
     const keys = Object.keys(TIMING_SETTINGS) as (keyof TimingOptions)[];
     const given = keys.filter((key) => this.textOf(key) !== undefined).map((key) => [key, this.get(key)]);
     const timings = completeTimings(Object.fromEntries(given));
-    const fault = faultOfTimings(timings);
+    const fault = faultOfTimings(timings) ?? faultOfRedisReads(this.plain(), timings.leaseDriftPercent);
     if (fault !== undefined) throw new Stop(fault);
     return timings;
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type LogIndex, logIndex, groupId, nodeId, shardId, term } from "../../../protocol/ids.ts";
+import { groupId, type LogIndex, logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
 import type { ClientResponse, Scan } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";

@@ -11,6 +11,7 @@ import { VirtualClock } from "../../support/virtual-clock.ts";
 import { bootFounders } from "../world/boot-founders.ts";
 import { type Answer, SimulatedMachine } from "../world/machine.ts";
 import { MemoryNetwork } from "../world/network.ts";
+import { ReadCluster } from "./read-cluster.ts";
 
 const KEY = utf8("k");
 /** With the default timings and a drift of 10 percent. */
@@ -78,6 +79,23 @@ test("a leader without followers answers lease reads until its lease ends, and n
   await cluster.pass(LEASE_MS);
   expect(await cluster.read("lease")).toBeUndefined();
 });
+
+test.each([
+  [undefined, 1],
+  ["lease", 0],
+] as const)(
+  "with leases and --redis-reads %p, a Redis read takes %d round trips",
+  async (redisReads, roundTrips) => {
+    const cluster = await ReadCluster.start(3, { leaseDriftPercent: 10, redisReads });
+    const { leader } = cluster;
+    await cluster.send(leader, "GET a");
+    for (const command of ["GET a", "GETRANGE a 0 2"])
+      expect(await cluster.measure(leader, command)).toMatchObject({ replies: ["old"], roundTrips });
+    expect(await cluster.measure(leader, "SCAN 0")).toMatchObject({ replies: [["0", ["a"]]], roundTrips });
+    await cluster.depose();
+    expect((await cluster.send(leader, "GET a"))[0]).not.toBeString();
+  },
+);
 
 test("a pause that the monotonic clock does not see ends the lease", async () => {
   const cluster = await Cluster.serving(10);

@@ -93,13 +93,13 @@ export class ReadCluster {
     });
     await this.run(connection.open());
     return (...commands) => {
-// Keep the network from cutting the pipeline at random, which would make two batches of it.
-using _whole = spyOn(network.random, "below").mockReturnValue(1);
-return connection.send(
+      // Keep the network from cutting the pipeline at random, which would make two batches of it.
+      using _whole = spyOn(network.random, "below").mockReturnValue(1);
+      return connection.send(
         commands.map((command) => command.split(" ")),
         TIMEOUT_MS,
       );
-};
+    };
   }
 
   async send(machine: SimulatedMachine, ...commands: string[]): Promise<readonly unknown[]> {

@@ -7,7 +7,7 @@ type Choices = Pick<
   MachineOptions,
   "network" | "random" | "shards" | "groups" | "replicas" | "leaseDriftPercent" | "timings" | "coldDisk"
 > &
-  Partial<Pick<MachineOptions, "sizes">> &
+  Partial<Pick<MachineOptions, "sizes" | "redisReads">> &
   Partial<Pick<SimulatedMachine, "program">>;
 
 /** Boots machines with these names. All of them are founders. */
