@@ -51,7 +51,8 @@ export class ReadCluster {
   static async start(nodes: number, choices: Choices = {}): Promise<ReadCluster> {
     const cluster = new ReadCluster(nodes, choices);
     const { machines } = cluster;
-    await cluster.pass(3000);
+    // Let the balancer move the leader first.
+    await cluster.pass(8000);
     const leader = machines.find((machine) => replicaOn(machine)?.isLeader)!;
     const [first, second, ...others] = machines.filter((machine) => machine !== leader && replicaOn(machine));
     cluster.leader = leader;

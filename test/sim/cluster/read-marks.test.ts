@@ -1,27 +1,30 @@
 /** Reads that a follower forwards with a mark, and the cases in which the leader must ignore the mark. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
+import { LeaderHints } from "../../../src/cluster/leader-hints.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import { freeze, ReadCluster, replicaOn } from "./read-cluster.ts";
 
 const SPLIT = { at: shardId(1), isForced: false };
 
-async function expectNoRead(cluster: ReadCluster, machine: SimulatedMachine): Promise<void> {
+/** Expects that a read through `machine` reaches `leader`, and returns no value. */
+async function expectNoRead(
+  cluster: ReadCluster,
+  machine: SimulatedMachine,
+  leader = cluster.leader,
+): Promise<void> {
+  const reads = spyOn(replicaOn(leader)!.reads, "add");
   const [reply] = await cluster.send(machine, "GET a");
   expect(reply).not.toBeString();
+  expect(reads.mock.calls.length).toBeGreaterThan(0);
 }
 
 /** Returns a voter that knows the next term but has lost its leader, and so asks the deposed one. */
-async function strandFollower(
-  cluster: ReadCluster,
-  ...unaware: SimulatedMachine[]
-): Promise<SimulatedMachine> {
-  const next = await cluster.depose(...unaware);
+async function strandFollower(cluster: ReadCluster): Promise<SimulatedMachine> {
+  const next = await cluster.depose();
   const follower = cluster.followers.find((machine) => machine !== next)!;
-  freeze(follower);
   next.end("killed");
-  await cluster.pass(2000);
   return follower;
 }
 
@@ -73,8 +76,12 @@ test("the mark of a learner does not count", async () => {
 
 test("a relay does not pass on the mark of a learner", async () => {
   const [cluster, learner] = await startWithLearner();
-  cluster.network.setLinks(learner.name, [cluster.leader], "refused");
-  await strandFollower(cluster, learner);
+  const next = await cluster.depose(learner);
+  const relay = cluster.followers.find((machine) => machine !== next)!;
+  // The learner's leader falls silent. Its relay knows the next term, but turns to the deposed leader.
+  cluster.network.setLinks(learner.name, [cluster.leader], "stalled");
+  using _relay = spyOn(LeaderHints.prototype, "relayFor").mockReturnValue(nodeId(relay.name));
+  Object.defineProperty(replicaOn(relay), "leader", { value: cluster.leader.name });
   await expectNoRead(cluster, learner);
 });
 
@@ -129,5 +136,5 @@ test("a new leader ignores marks until it has committed an entry", async () => {
   await cluster.until(next);
   network.filters.add((each, _from, to) => each === group && to === next()?.name);
   followers.forEach(freeze);
-  await expectNoRead(cluster, followers.find((machine) => machine !== next())!);
+  await expectNoRead(cluster, followers.find((machine) => machine !== next())!, next());
 });

@@ -17,16 +17,17 @@ test.each([4, 100])("a pipeline of %d long reads at the leader takes one round",
 });
 
 test.each([
-  [7, 34],
+  [7, 17],
   [8, 3],
 ])(
-  "at feature level %d, a follower fetches 50 long values in %d round trips",
+  "at feature level %d, a follower fetches 50 long values with %d queries",
   async (featureLevel, expected) => {
     const cluster = await ReadCluster.start(3, { program: { ...THIS_PROGRAM, featureLevel } });
     await cluster.send(cluster.leader, `SET long ${LONG}`);
-    const { replies, roundTrips } = await cluster.measure(cluster.followers[0], ...times(50, "GET long"));
+    const queries = spyOn(replicaOn(cluster.leader)!.reads, "add");
+    const replies = await cluster.send(cluster.followers[0], ...times(50, "GET long"));
     expect(replies.filter((reply) => reply === LONG).length).toBe(50);
-    expect(roundTrips).toBe(expected);
+    expect(queries.mock.calls.length).toBe(expected);
   },
 );
 
