@@ -30,6 +30,7 @@ interface Piece {
 
 const OTHER = { isRaft: false, isGossip: false, isLeaderless: false, isReport: false, isPart: false };
 const LENGTH_BYTES = 4;
+const REQUEST_ID_OFFSET = 6;
 /** Length, type, flags and request id, and the checksum at the end. */
 const HEADER_BYTES = 10;
 const CHECKSUM_BYTES = 4;
@@ -60,25 +61,37 @@ export function messageFrames(bytes: Uint8Array): Piece[] {
   return pieces;
 }
 
-/** Joins the parts of the long frames in one direction of a connection. */
+/**
+ * Joins the parts of the long frames in one direction of a connection. The request id of a part names its
+ * lane, and each lane carries a stream of frames.
+ */
 export class LongFrames {
-  #joined = Buffer.alloc(0);
+  readonly #lanes = new Map<number, ByteWriter>();
 
   /** The frames whose last part is in `bytes`. */
   completedBy(bytes: Uint8Array): Uint8Array[] {
     const frames: Uint8Array[] = [];
     for (const { start, end, isPart } of messageFrames(bytes)) {
       if (!isPart) continue;
-      this.#joined = Buffer.concat([
-        this.#joined,
-        bytes.subarray(start + HEADER_BYTES, end - CHECKSUM_BYTES),
-      ]);
-      if (this.#joined.length < LENGTH_BYTES + this.#joined.readUInt32BE(0)) continue;
-      frames.push(this.#joined);
-      this.#joined = Buffer.alloc(0);
+      const id = uint32At(bytes, start + REQUEST_ID_OFFSET);
+      const lane = this.#lanes.get(id) ?? new ByteWriter();
+      this.#lanes.set(id, lane);
+      lane.append(bytes.subarray(start + HEADER_BYTES, end - CHECKSUM_BYTES));
+      let rest = lane.view();
+      while (rest.length >= LENGTH_BYTES && rest.length >= LENGTH_BYTES + uint32At(rest, 0)) {
+        frames.push(rest.slice(0, LENGTH_BYTES + uint32At(rest, 0)));
+        rest = rest.subarray(frames.at(-1)!.length);
+      }
+      if (rest.length === lane.length) continue;
+      lane.view().set(rest);
+      lane.truncate(rest.length);
     }
     return frames;
   }
+}
+
+function uint32At(bytes: Uint8Array, offset: number): number {
+  return new DataView(bytes.buffer, bytes.byteOffset).getUint32(offset);
 }
 
 /** Visits the Raft messages in what `from` sends to `to`. Their data are views of `bytes`. */

@@ -7,7 +7,9 @@
  *
  * TCP neither loses nor reorders bytes within a connection, and neither does this network. But Raft must
  * tolerate more, and nodes drop messages when a queue is full. So single Raft messages can be lost,
- * duplicated and reordered on demand. The amount of data in flight has no bound.
+ * duplicated and reordered on demand.
+ *
+ * By default, a link has no rate, and the amount of data in flight has no bound. `slowDown` sets both.
  */
 import type { GroupId } from "../../../protocol/ids.ts";
 import {
@@ -21,6 +23,8 @@ import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import { LongFrames, messageFrames, singleMessages } from "./message-frames.ts";
 import type { SimulatedProcess } from "./process.ts";
+import { SEND_BUFFER_BYTES, SendBuffer } from "./send-buffer.ts";
+import { type LinkShape, SlowLink } from "./slow-link.ts";
 import { type SocketTap, TappedSocket } from "./tapped-socket.ts";
 
 /** The state of one direction between two machines. */
@@ -29,7 +33,7 @@ export type LinkState = "open" | "stalled" | "refused";
 /** Called with bytes that arrive from `from` at `to`. The bytes are borrowed. */
 export type Observer = (from: string, to: string, bytes: Uint8Array) => void;
 
-/** Bytes in flight beyond this count as queued at the sender. */
+/** On a link without a rate, bytes in flight beyond this count as queued at the sender. */
 const SOCKET_BUFFER_BYTES = 64 * 1024;
 /** How often an unanswered connection attempt or a stalled connection is retried, in milliseconds. */
 const RETRANSMIT_MS = 100;
@@ -63,11 +67,14 @@ export class MemoryNetwork {
    * borrowed.
    */
   onSend: Observer | undefined;
+  /** Like `onSend`, for slow links only. The function that it may return is called when the frames arrive. */
+  onSlowSend: ((from: string, to: string, bytes: Uint8Array) => (() => void) | undefined) | undefined;
   /** By a client's host: returns the observer of its next connection. */
   readonly taps = new Map<string, () => SocketTap>();
   /** Called with all bytes that arrive. */
   readonly #observe: Observer;
   readonly #links = new Map<string, LinkState>();
+  readonly #slowLinks = new Map<string, SlowLink>();
   /** The process that runs on each machine that has power, by host. */
   readonly #processes = new Map<string, SimulatedProcess>();
   readonly #listeners = new Map<string, { process: SimulatedProcess; handler: ConnectionHandler }>();
@@ -145,6 +152,17 @@ export class MemoryNetwork {
   link(from: string, to: string): LinkState {
     if (this.#links.size === 0) return "open";
     return this.#links.get(`${from} ${to}`) ?? "open";
+  }
+
+  /** Joins each pair of `hosts` by a slow link in each direction. Call it before they connect. */
+  slowDown(hosts: readonly string[], shape: LinkShape): void {
+    for (const from of hosts) {
+      for (const to of hosts) if (from !== to) this.#slowLinks.set(`${from} ${to}`, new SlowLink(this.clock, shape));
+    }
+  }
+
+  slowLink(from: string, to: string): SlowLink | undefined {
+    return this.#slowLinks.get(`${from} ${to}`);
   }
 
   healAll(): void {
@@ -231,7 +249,8 @@ export class MemoryNetwork {
         client.push({ kind: "opened" });
       }
     };
-    this.clock.timer(this.latencyMs() + this.retransmissionMs(CONNECT_TIMEOUT_MS), attempt);
+    const delayMs = this.latencyMs() + (this.slowLink(host, toHost)?.delayMs ?? 0);
+    this.clock.timer(delayMs + this.retransmissionMs(CONNECT_TIMEOUT_MS), attempt);
     this.#sweep();
     return client;
   }
@@ -252,6 +271,7 @@ class Endpoint implements Connection {
   readonly otherHost: string;
   readonly remote: string;
   state: unknown = undefined;
+  slackBytes = 0;
   readonly #network: MemoryNetwork;
   readonly #process: SimulatedProcess;
   readonly #handler: ConnectionHandler;
@@ -266,6 +286,12 @@ class Endpoint implements Connection {
   /** A message that the next one overtakes. */
   #overtaken: Uint8Array | undefined;
   #socket: TappedSocket | undefined;
+  /** Only a connection over a slow link has one. */
+  readonly #sendBuffer: SendBuffer | undefined;
+  #sentBytes = 0;
+  #receivedBytes = 0;
+  /** Each `arrived` is called once this side has received `bytes` in total. */
+  readonly #awaited: { readonly bytes: number; readonly arrived: () => void }[] = [];
 
   constructor(
     network: MemoryNetwork,
@@ -281,6 +307,13 @@ class Endpoint implements Connection {
     this.host = host;
     this.otherHost = otherHost;
     this.remote = remote;
+    const link = network.slowLink(host, otherHost);
+    if (link === undefined) return;
+    this.#sendBuffer = new SendBuffer(link, process, {
+      inFlightBytes: () => this.#other?.arrivingBytes ?? 0,
+      deliver: (bytes, afterMs) => this.#other?.push({ kind: "bytes", bytes }, afterMs),
+      drained: () => this.drained(),
+    });
   }
 
   get isClosed(): boolean {
@@ -288,11 +321,18 @@ class Endpoint implements Connection {
   }
 
   get queuedBytes(): number {
+    if (this.#sendBuffer !== undefined) return this.#sendBuffer.queuedBytes;
     return this.#socket?.queuedBytes ?? Math.max(0, (this.#other?.arrivingBytes ?? 0) - SOCKET_BUFFER_BYTES);
   }
 
   get arrivingBytes(): number {
     return this.#arrivingBytes;
+  }
+
+  limitUnsent(bytes: number): void {
+    if (this.#sendBuffer === undefined) return;
+    this.#sendBuffer.limitUnsent(bytes);
+    this.slackBytes = bytes === 0 ? 0 : SEND_BUFFER_BYTES;
   }
 
   join(other: Endpoint): void {
@@ -304,8 +344,9 @@ class Endpoint implements Connection {
     tap.accepted(this.#process);
   }
 
-  /** The other side has read some bytes, so a tapped socket has room for more. */
+  /** The other side has read some bytes, so the socket has room for more. */
   refill(): void {
+    this.#sendBuffer?.acknowledged();
     const socket = this.#socket;
     if (socket === undefined) return;
     this.#process.run(() => {
@@ -325,10 +366,7 @@ class Endpoint implements Connection {
       if (isFirst) this.#transmit(this.#socket.take(this.#other!.arrivingBytes));
       return;
     }
-    const { onSend } = this.#network;
-    if (onSend !== undefined)
-      for (const sent of [bytes, ...this.#longFrames.completedBy(bytes)])
-        onSend(this.host, this.otherHost, sent);
+    this.#tellObservers(bytes);
     // The observer may have ended this process.
     if (this.#process.isDead) return;
     if (!this.#network.isUnreliable && this.#overtaken === undefined) {
@@ -341,6 +379,17 @@ class Endpoint implements Connection {
       else if (!isRaft) this.#transmit(frame);
       // A node with a full queue may drop one message and keep the next.
       else for (const message of singleMessages(frame, this.#isFiltered)) this.#sendMessage(message);
+    }
+  }
+
+  #tellObservers(bytes: Uint8Array): void {
+    const { onSend } = this.#network;
+    const onSlowSend = this.#sendBuffer && this.#network.onSlowSend;
+    if (onSend === undefined && onSlowSend === undefined) return;
+    for (const sent of [bytes, ...this.#longFrames.completedBy(bytes)]) {
+      onSend?.(this.host, this.otherHost, sent);
+      const arrived = onSlowSend?.(this.host, this.otherHost, sent);
+      if (arrived !== undefined) this.#other!.#awaited.push({ bytes: this.#sentBytes + bytes.length, arrived });
     }
   }
 
@@ -365,10 +414,12 @@ class Endpoint implements Connection {
 
   #transmit(bytes: Uint8Array): void {
     const { random } = this.#network;
+    this.#sentBytes += bytes.length;
     for (let start = 0; start < bytes.length; ) {
       const isCut = random.below(4) === 0;
       const end = isCut ? start + 1 + random.below(bytes.length - start) : bytes.length;
-      this.#other?.push({ kind: "bytes", bytes: bytes.slice(start, end) });
+      if (this.#sendBuffer === undefined)       this.#other?.push({ kind: "bytes", bytes: bytes.slice(start, end) });
+      else if (!this.isClosed) this.#sendBuffer.write(bytes.slice(start, end));
       start = end;
     }
   }
@@ -387,7 +438,9 @@ class Endpoint implements Connection {
     this.#phase = "finishing";
     this.resume();
     this.#socket?.tap.closed("node");
-    if (!this.#socket?.queuedBytes) this.#end();
+    this.limitUnsent(0);
+    if (this.#sendBuffer !== undefined) this.#sendBuffer.finish(() => this.#end());
+    else     if (!this.#socket?.queuedBytes) this.#end();
     if (!this.isClosed) this.#network.clock.timer(FINISH_STALL_MS, () => this.destroy());
   }
 
@@ -418,13 +471,15 @@ class Endpoint implements Connection {
   vanish(): void {
     this.#phase = "closed";
     this.#arriving = [];
+    this.#sendBuffer?.clear();
   }
 
-  push(item: Item): void {
+  /** `linkMs` is the time that a slow link adds. Both of its directions have the same delay. */
+  push(item: Item, linkMs = this.#sendBuffer?.link.delayMs ?? 0): void {
     if (this.isClosed && item.kind !== "bytes") return;
     const { clock } = this.#network;
     const delayMs = this.#network.latencyMs() + this.#network.retransmissionMs(RETRANSMISSION_TIMEOUT_MS);
-    const atMs = Math.max(clock.nowMs() + delayMs, this.#arriving.at(-1)?.atMs ?? 0);
+    const atMs = Math.max(clock.nowMs() + delayMs + linkMs, this.#arriving.at(-1)?.atMs ?? 0);
     this.#arriving.push({ atMs, item });
     if (item.kind === "bytes") this.#arrivingBytes += item.bytes.length;
     this.#schedule();
@@ -460,7 +515,7 @@ class Endpoint implements Connection {
     }
     while (this.#isReading && this.#arriving.length > 0 && this.#arriving[0]!.atMs <= clock.nowMs()) {
       const { item } = this.#arriving.shift()!;
-      const wereQueued = this.#arrivingBytes > SOCKET_BUFFER_BYTES;
+      const wereQueued = this.#sendBuffer === undefined && this.#arrivingBytes > SOCKET_BUFFER_BYTES;
       if (item.kind === "bytes") this.#arrivingBytes -= item.bytes.length;
       if (wereQueued && this.#arrivingBytes <= SOCKET_BUFFER_BYTES) this.#other?.drained();
       if (this.isClosed) this.#answerLate();
@@ -487,7 +542,7 @@ class Endpoint implements Connection {
       this.#close(new Error(`${this.remote}: connection reset`));
     } else if (item.kind === "ended") {
       this.#otherEnded = true;
-      if (this.#phase === "finishing") this.#close(undefined);
+      if (this.#phase === "finishing" && this.#sendBuffer?.isEmpty !== false) this.#close(undefined);
       else if (this.#phase === "open") {
         if (this.#handler.ended === undefined) this.finish();
         else this.#handler.ended(this);
@@ -495,6 +550,8 @@ class Endpoint implements Connection {
     } else if (this.#phase === "open") {
       if (item.kind === "bytes") {
         this.#network.observe(this.otherHost, this.host, item.bytes);
+        this.#receivedBytes += item.bytes.length;
+        while (this.#awaited.length > 0 && this.#awaited[0]!.bytes <= this.#receivedBytes) this.#awaited.shift()!.arrived();
         this.#handler.received(this, item.bytes);
       } else this.#handler.opened(this);
     }
@@ -503,6 +560,7 @@ class Endpoint implements Connection {
   #close(error: Error | undefined): void {
     if (this.isClosed) return;
     this.#phase = "closed";
+    this.#sendBuffer?.clear();
     // Never during a call into the connection.
     queueMicrotask(() => this.#process.run(() => this.#handler.closed(this, error)));
   }
