@@ -21,6 +21,7 @@ test("the flags of a run give the same options again", () => {
     scenario: "bootstrap",
     isLeaderless: true,
     isCold: false,
+    hasSlowLinks: true,
     library: "0.2.0",
     operationsMax: 40,
     only: [1, 4],

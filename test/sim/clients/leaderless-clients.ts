@@ -115,6 +115,10 @@ export class LeaderlessClients {
     return [...this.#keyspaces.values()];
   }
 
+  get registerKeyspace(): KeyspaceId | undefined {
+    return this.#keyspaces.get("lww");
+  }
+
   /** Whether the clients let the key expire. Each replica judges that by its own clock. */
   mayExpire(key: Uint8Array): boolean {
     return LOOSE.includes(fromUtf8(key));

@@ -94,7 +94,9 @@ interface Attempts {
 function attemptsOf(tree: MutantTree, detector: Detector, seedsMax: number): Attempts {
   if ("test" in detector)
     return { ownSeed: 1, seedsMax: 1, run: (seed) => tree.test(detector.file, detector.test, seed) };
-  const { options } = parseSimArguments(`--seed 1 --no-cold ${detector.sim}`.trim().split(/\s+/));
+  const { options } = parseSimArguments(
+    `--seed 1 --no-cold --no-slow-links ${detector.sim}`.trim().split(/\s+/),
+  );
   return {
     ownSeed: options.seed,
     seedsMax,

@@ -44,6 +44,8 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     .option("--no-leaderless", "without them")
     .option("--cold", "with disks that delay reads and slow writes down (default: the seed decides)")
     .option("--no-cold", "without them")
+    .option("--slow-links", "with slow links between the nodes, and long values (default: the seed decides)")
+    .option("--no-slow-links", "without them")
     .option("--evict", "with an evicting keyspace beside the others")
     .option("--documents", "with a JSON document and a Bloom filter beside the other keys")
     .addOption(
@@ -69,6 +71,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     scenario: given.scenario,
     isLeaderless: given.leaderless,
     isCold: given.cold,
+    hasSlowLinks: given.slowLinks,
     evicts: given.evict,
     hasDocuments: given.documents,
     library: given.library,

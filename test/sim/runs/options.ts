@@ -18,6 +18,10 @@ export interface SimulationOptions {
   readonly isLeaderless: boolean | undefined;
   /** Whether reads of tables miss the page cache, and writes are paced. With `undefined` the seed decides. */
   readonly isCold: boolean | undefined;
+  /**
+   * Whether the links between nodes have a rate, and carry long values. With `undefined` the seed decides.
+   */
+  readonly hasSlowLinks?: boolean | undefined;
   /** Whether clients keep an evicting keyspace full beside the others. */
   readonly evicts?: boolean | undefined;
   /** Whether clients use a JSON document and a Bloom filter beside the other keys. */
@@ -59,6 +63,8 @@ export function flagsOf(options: SimulationOptions): string {
   if (options.isLeaderless !== undefined)
     flags.push(options.isLeaderless ? "--leaderless" : "--no-leaderless");
   if (options.isCold !== undefined) flags.push(options.isCold ? "--cold" : "--no-cold");
+  if (options.hasSlowLinks !== undefined)
+    flags.push(options.hasSlowLinks ? "--slow-links" : "--no-slow-links");
   if (options.evicts) flags.push("--evict");
   if (options.hasDocuments) flags.push("--documents");
   if (options.library !== undefined) flags.push(`--library ${options.library}`);

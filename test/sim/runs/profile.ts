@@ -5,6 +5,7 @@ import type { PipelineOrder } from "../../../src/server/redis/context.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
 import { DAMAGING, FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts";
 import type { Scenario } from "../scenarios/scenarios.ts";
+import type { LinkShape } from "../world/slow-link.ts";
 import type { ColdProfile } from "./cold-profile.ts";
 import type { SimulationOptions } from "./options.ts";
 import { drawQueues, type QueuesProfile } from "./queues-profile.ts";
@@ -68,6 +69,8 @@ export interface Profile {
   readonly pipelineOrder?: PipelineOrder;
   /** Without it, no request waits for a read from the disk. */
   readonly cold?: ColdProfile;
+  /** The links between the nodes. Without it, they have no rate. */
+  readonly links?: LinkShape;
   readonly sizes: Pick<
     NodeOptions,
     "engine" | "log" | "replication" | "snapshots" | "feed" | "waiting" | "server" | "pageCacheBytes"

@@ -11,6 +11,7 @@ import {
   PEER_TYPES,
 } from "../../../protocol/peer/peer-codec.ts";
 import type { ConfigurationReport, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
+import { decodeReplicaMessages, type ReplicaMessage } from "../../../src/leaderless/replica-messages.ts";
 
 /** A frame in a part of a byte stream, with its length field. */
 interface Piece {
@@ -26,9 +27,17 @@ interface Piece {
   readonly isReport: boolean;
   /** It is a part of a long frame. */
   readonly isPart: boolean;
+  readonly isHello: boolean;
 }
 
-const OTHER = { isRaft: false, isGossip: false, isLeaderless: false, isReport: false, isPart: false };
+const OTHER = {
+  isRaft: false,
+  isGossip: false,
+  isLeaderless: false,
+  isReport: false,
+  isPart: false,
+  isHello: false,
+};
 const LENGTH_BYTES = 4;
 const REQUEST_ID_OFFSET = 6;
 /** Length, type, flags and request id, and the checksum at the end. */
@@ -55,6 +64,7 @@ export function messageFrames(bytes: Uint8Array): Piece[] {
       isLeaderless: type === PEER_TYPES.replicas,
       isReport: type === PEER_TYPES.report,
       isPart: type === PEER_TYPES.part,
+      isHello: type === PEER_TYPES.hello,
     });
     start = end;
   }
@@ -106,6 +116,14 @@ export function visitMessages(
     const body = bytes.subarray(start + HEADER_BYTES, end - CHECKSUM_BYTES);
     const frame = { type: PEER_TYPES.raft, flags: 0, requestId: 0, body };
     decodeBundle(frame, nodeId(from), nodeId(to), visit);
+  }
+}
+
+/** Visits the messages of leaderless keyspaces in what a node sends. */
+export function visitReplicaMessages(bytes: Uint8Array, visit: (message: ReplicaMessage) => void): void {
+  for (const { start, end, isLeaderless } of messageFrames(bytes)) {
+    if (isLeaderless)
+      decodeReplicaMessages(bytes.subarray(start + HEADER_BYTES, end - CHECKSUM_BYTES), visit);
   }
 }
 

@@ -157,12 +157,22 @@ export class MemoryNetwork {
   /** Joins each pair of `hosts` by a slow link in each direction. Call it before they connect. */
   slowDown(hosts: readonly string[], shape: LinkShape): void {
     for (const from of hosts) {
-      for (const to of hosts) if (from !== to) this.#slowLinks.set(`${from} ${to}`, new SlowLink(this.clock, shape));
+      for (const to of hosts)
+        if (from !== to) this.#slowLinks.set(`${from} ${to}`, new SlowLink(this.clock, shape));
     }
   }
 
   slowLink(from: string, to: string): SlowLink | undefined {
     return this.#slowLinks.get(`${from} ${to}`);
+  }
+
+  /** Whether a fault holds up what `from` sends to `to`. */
+  delaysMessages(from: string, to: string): boolean {
+    return (
+      this.link(from, to) !== "open" ||
+      this.packetLossPercent > 0 ||
+      this.#processes.get(to)?.isPaused === true
+    );
   }
 
   healAll(): void {
@@ -389,7 +399,8 @@ class Endpoint implements Connection {
     for (const sent of [bytes, ...this.#longFrames.completedBy(bytes)]) {
       onSend?.(this.host, this.otherHost, sent);
       const arrived = onSlowSend?.(this.host, this.otherHost, sent);
-      if (arrived !== undefined) this.#other!.#awaited.push({ bytes: this.#sentBytes + bytes.length, arrived });
+      if (arrived !== undefined)
+        this.#other!.#awaited.push({ bytes: this.#sentBytes + bytes.length, arrived });
     }
   }
 
@@ -418,7 +429,8 @@ class Endpoint implements Connection {
     for (let start = 0; start < bytes.length; ) {
       const isCut = random.below(4) === 0;
       const end = isCut ? start + 1 + random.below(bytes.length - start) : bytes.length;
-      if (this.#sendBuffer === undefined)       this.#other?.push({ kind: "bytes", bytes: bytes.slice(start, end) });
+      if (this.#sendBuffer === undefined)
+        this.#other?.push({ kind: "bytes", bytes: bytes.slice(start, end) });
       else if (!this.isClosed) this.#sendBuffer.write(bytes.slice(start, end));
       start = end;
     }
@@ -440,7 +452,7 @@ class Endpoint implements Connection {
     this.#socket?.tap.closed("node");
     this.limitUnsent(0);
     if (this.#sendBuffer !== undefined) this.#sendBuffer.finish(() => this.#end());
-    else     if (!this.#socket?.queuedBytes) this.#end();
+    else if (!this.#socket?.queuedBytes) this.#end();
     if (!this.isClosed) this.#network.clock.timer(FINISH_STALL_MS, () => this.destroy());
   }
 
@@ -551,7 +563,8 @@ class Endpoint implements Connection {
       if (item.kind === "bytes") {
         this.#network.observe(this.otherHost, this.host, item.bytes);
         this.#receivedBytes += item.bytes.length;
-        while (this.#awaited.length > 0 && this.#awaited[0]!.bytes <= this.#receivedBytes) this.#awaited.shift()!.arrived();
+        while (this.#awaited.length > 0 && this.#awaited[0]!.bytes <= this.#receivedBytes)
+          this.#awaited.shift()!.arrived();
         this.#handler.received(this, item.bytes);
       } else this.#handler.opened(this);
     }
