@@ -104,6 +104,8 @@ export class MessageChecks {
     // A later leader has overwritten the entry since, so it was not committed.
     if (disk.term > term) return;
     if (disk.lastIndex < index) fail(`${what}, but the log on its disk ends at ${disk.lastIndex}`);
+    // The reply to an empty probe at the start of the log acknowledges no entry.
+    if (index === 0) return;
     const own = disk.termOf(index);
     const leaders =
       known.sentTerm(term, index) ?? (index <= known.commit ? known.committedTerm(index) : undefined);

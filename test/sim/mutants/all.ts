@@ -27,6 +27,7 @@ import { FOUND_MUTANTS } from "./regressions.ts";
 import { REPLICA_MUTANTS } from "./replicas.ts";
 import { SESSION_MUTANTS } from "./sessions.ts";
 import { SIZE_LIMIT_MUTANTS } from "./size-limits.ts";
+import { SLOW_LINK_MUTANTS } from "./slow-links.ts";
 import { SNAPSHOT_MUTANTS } from "./snapshots.ts";
 import { SPLIT_MUTANTS } from "./splits.ts";
 import { TRANSACTION_MUTANTS } from "./transactions.ts";
@@ -45,6 +46,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...COLLECTION_MUTANTS,
   ...PAGE_CACHE_MUTANTS,
   ...COLD_DISK_MUTANTS,
+  ...SLOW_LINK_MUTANTS,
   ...SIZE_LIMIT_MUTANTS,
   ...KEYSPACE_MUTANTS,
   ...LEADERLESS_MUTANTS,

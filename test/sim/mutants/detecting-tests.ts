@@ -448,6 +448,11 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "expired-request-causes-a-split": "cannot be withdrawn",
     "split-request-expires-by-a-disputed-clock": "far ahead",
   },
+  "test/sim/cluster/slow-links.slow.test.ts": {
+    "queued-snapshot-part-is-sent-again": "20 Mbit/s a node joins, and gets a snapshot with 2 values",
+    "queued-record-is-sent-again": "20 Mbit/s a leaderless write of 8000000",
+    "heartbeat-waits-behind-the-kernels-buffer": "20 Mbit/s a write of 8 MB",
+  },
   "test/sim/cluster/splits.slow.test.ts": {
     "split-forgets-dependents": "the child deletes the keys that got their deadline in the parent",
     "child-uses-bank-0": "the child of a parent that was installed from a snapshot finds its",
