@@ -10,23 +10,14 @@ const MB = 1_000_000;
 const READ_MS_MAX = 500;
 
 describe.each([20, 100])("at 40 ms and %d Mbit/s", (rate) => {
-  /** `bytes` must cross each of `links` links. `setupMs` passes before the transfer can begin. */
-  function expectEfficient(measured: Measurement, bytes: number, links: number, setupMs = 0): void {
-    console.log(
-      rate,
-      JSON.stringify({
-        ...measured,
-        problems: measured.problems.slice(0, 4),
-        x: measured.bytes / bytes / links,
-        share: (bytes * 8) / rate / 1000 / measured.durationMs,
-      }),
-    ); // DEBUG
+  /** `bytes` must cross each of `links` links. `fixedMs` of the duration do not depend on the size. */
+  function expectEfficient(measured: Measurement, bytes: number, links: number, fixedMs = 0): void {
     expect(measured.problems).toEqual([]);
     expect(measured.elections).toBe(0);
     expect(measured.bytes / (links * bytes)).toBeWithin(1, 1.3);
     expect(measured.slowestReadMs).toBeLessThan(READ_MS_MAX);
     const leastMs = (8 * bytes) / (1000 * rate);
-    expect(leastMs / (measured.durationMs - setupMs)).toBeGreaterThan(0.8);
+    expect(leastMs / (measured.durationMs - fixedMs)).toBeGreaterThan(0.8);
   }
 
   test("a write of 8 MB", async () => {
@@ -76,7 +67,8 @@ describe.each([20, 100])("at 40 ms and %d Mbit/s", (rate) => {
     await cluster.pass(1000);
     const { id } = n1.components!.membership.metadata.keyspaces.live.at(-1)!;
     const measured = await cluster.measure([n1, n2], () => cluster.run(cluster.put(n1, "long", bytes, id)));
-    expectEfficient(measured, bytes, 2, 100);
+    // The round trips and syncs take as long as a megabyte at 100 Mbit/s.
+    expectEfficient(measured, bytes, 2, bytes === MB ? 100 : 0);
   });
 
   test("two long reads at a follower", async () => {
