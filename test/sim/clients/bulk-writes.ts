@@ -38,7 +38,9 @@ export async function writeBulk({
     // The key sorts before the ranges that other clients scan.
     const name = `!bulk${random.below(2)}`;
     // The tiny bound on forwarded bytes rarely has room for a long value.
-    const machine = machines.find(({ components }) => components?.host.replicaOf(shardOf(name, shards))?.isLeader);
+    const machine = machines.find(
+      ({ components }) => components?.host.replicaOf(shardOf(name, shards))?.isLeader,
+    );
     if (machine === undefined) continue;
     const keyspace = random.below(3) === 0 ? leaderless() : undefined;
     const target = { stamp: NO_SESSION, key: utf8(name), keyspace };

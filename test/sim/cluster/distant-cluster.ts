@@ -1,6 +1,6 @@
 /**
- * Nodes with default timings and windows and one group, 40 ms apart on slow links. Beside each node, other clients send
- * ten short reads and ten short writes a second. The check of `SentBytes` applies throughout.
+ * Nodes with default timings and windows and one group, 40 ms apart on slow links. Beside each node, other
+ * clients send ten short reads and ten short writes a second. The check of `SentBytes` applies throughout.
  */
 import { type KeyspaceId, nodeId, shardId } from "../../../protocol/ids.ts";
 import { type ClientRequest, NO_SESSION } from "../../../protocol/messages.ts";

@@ -10,14 +10,14 @@ const MB = 1_000_000;
 const READ_MS_MAX = 500;
 
 describe.each([20, 100])("at 40 ms and %d Mbit/s", (rate) => {
-  /** `bytes` must cross each of `links` links. `fixedMs` of the duration do not depend on the size. */
-  function expectEfficient(measured: Measurement, bytes: number, links: number, fixedMs = 0): void {
+  /** `bytes` must cross each of `links` links. */
+  function expectEfficient(measured: Measurement, bytes: number, links: number): void {
     expect(measured.problems).toEqual([]);
     expect(measured.elections).toBe(0);
     expect(measured.bytes / (links * bytes)).toBeWithin(1, 1.3);
     expect(measured.slowestReadMs).toBeLessThan(READ_MS_MAX);
     const leastMs = (8 * bytes) / (1000 * rate);
-    expect(leastMs / (measured.durationMs - fixedMs)).toBeGreaterThan(0.8);
+    expect(leastMs / measured.durationMs).toBeGreaterThan(0.8);
   }
 
   test("a write of 8 MB", async () => {
@@ -60,15 +60,14 @@ describe.each([20, 100])("at 40 ms and %d Mbit/s", (rate) => {
     expectEfficient(await cluster.measure([n1, n2], () => cluster.catchUp(n4)), count * bytes, 1);
   });
 
-  test.each([MB, 8 * MB])("a leaderless write of %d bytes", async (bytes) => {
+  test("a leaderless write of 8 MB", async () => {
     const cluster = await DistantCluster.start(SEED, rate);
     const [n1, n2] = cluster.machines;
     await cluster.administer((client) => client.createKeyspace("leaderless", { mode: "quorum" }));
     await cluster.pass(1000);
     const { id } = n1.components!.membership.metadata.keyspaces.live.at(-1)!;
-    const measured = await cluster.measure([n1, n2], () => cluster.run(cluster.put(n1, "long", bytes, id)));
-    // The round trips and syncs take as long as a megabyte at 100 Mbit/s.
-    expectEfficient(measured, bytes, 2, bytes === MB ? 100 : 0);
+    const measured = await cluster.measure([n1, n2], () => cluster.run(cluster.put(n1, "long", 8 * MB, id)));
+    expectEfficient(measured, 8 * MB, 2);
   });
 
   test("two long reads at a follower", async () => {

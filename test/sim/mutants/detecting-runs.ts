@@ -69,8 +69,12 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "follower-applies-past-an-entry-that-waits",
   ],
   "--cold --scenario writes --faults none --no-leaderless": ["counter-misses-an-expiry"],
-  "--slow-links --scenario any --faults none --no-leaderless --nodes 3 --clients 1 --minutes 0.07": ["empty-append-overtakes-entries"],
-  "--slow-links --scenario any --faults disconnect --no-leaderless --nodes 3 --clients 1 --minutes 0.1": ["probe-repeats-long-entries"],
+  "--slow-links --scenario any --faults none --no-leaderless --nodes 3 --clients 1 --minutes 0.07": [
+    "empty-append-overtakes-entries",
+  ],
+  "--slow-links --scenario any --faults disconnect --no-leaderless --nodes 3 --clients 1 --minutes 0.1": [
+    "probe-repeats-long-entries",
+  ],
   "--evict --scenario writes --faults none --no-leaderless": [
     "limit-applies-to-the-default-keyspace",
     "eviction-is-logged-as-a-delete",

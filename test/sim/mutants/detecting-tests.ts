@@ -450,7 +450,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   },
   "test/sim/cluster/slow-links.slow.test.ts": {
     "queued-snapshot-part-is-sent-again": "20 Mbit/s a node joins, and gets a snapshot with 2 values",
-    "queued-record-is-sent-again": "20 Mbit/s a leaderless write of 8000000",
+    "queued-record-is-sent-again": "20 Mbit/s a leaderless write of 8 MB",
     "heartbeat-waits-behind-the-kernels-buffer": "20 Mbit/s a write of 8 MB",
   },
   "test/sim/cluster/splits.slow.test.ts": {
