@@ -7,7 +7,6 @@ import { eventually } from "../../test/support/eventually.ts";
 import { freePorts } from "../../test/support/free-port.ts";
 import { NodeProcess } from "../../test/support/node-process.ts";
 import { withMemory } from "../../test/support/programs.ts";
-import { TcpProxy } from "../../test/support/tcp-proxy.ts";
 import { nodeFileIn } from "./baseline.ts";
 import { temporaryDirectory } from "./cleanup.ts";
 import {
@@ -21,7 +20,7 @@ import {
 } from "./credentials.ts";
 import { flagsOf } from "./programs.ts";
 import { type Access, callRedis, type Servers } from "./servers.ts";
-import { sum } from "./statistics.ts";
+import type { SlowLinks } from "./slow-links.ts";
 import { concurrently } from "./timing.ts";
 import { MIB } from "./usage.ts";
 
@@ -44,8 +43,8 @@ export interface NodeOptions {
   readonly machineMib?: number;
   /** A directory for the data, which the caller owns. Default: a temporary one. */
   readonly directory?: string;
-  /** Whether the nodes reach each other through proxies, for `trafficBytes`. */
-  readonly countsTraffic?: boolean;
+  /** The links between the nodes, which the caller owns. */
+  readonly links?: SlowLinks;
   /** Further flags of each node. */
   readonly flags?: readonly string[];
   /** A command that replaces itself with that of the node. */
@@ -66,7 +65,6 @@ export class Nodes implements Servers {
   readonly directory: string;
   readonly access: Access;
   readonly options: NodeOptions;
-  readonly #proxies: TcpProxy[] = [];
   readonly #resources = new DisposableStack();
 
   constructor(options: NodeOptions) {
@@ -87,18 +85,14 @@ export class Nodes implements Servers {
     return this.processes.map(({ address }) => address);
   }
 
-  get trafficBytes(): number {
-    return sum(this.#proxies.map(({ bytes }) => bytes));
-  }
-
   async bootstrap(count: number): Promise<void> {
-    const { shards, groups, users, countsTraffic } = this.options;
+    const { shards, groups, users } = this.options;
     const ports = freePorts(count);
-    if (countsTraffic) for (const port of ports) this.#proxies.push(await TcpProxy.listen(port));
+    const linked = ports.map((port) => this.#link(port));
     await concurrently(count, (own) => {
-      const targets = ports.map((port, i) => (i === own ? port : (this.#proxies[i]?.port ?? port)));
-      const peers = count === 1 ? undefined : targets.map((port, i) => `n${i + 1}=127.0.0.1:${port}`).join();
-      return this.#add(ports[own]!, flagsOf({ peers, shards, groups }));
+      const targets = ports.map((port, i) => (i !== own && linked[i]) || `127.0.0.1:${port}`);
+      const peers = count === 1 ? undefined : targets.map((address, i) => `n${i + 1}=${address}`).join();
+      return this.#add(ports[own]!, flagsOf({ peers, shards, groups, advertise: linked[own] }));
     });
     if (users) await this.#createUsers();
     await this.leader();
@@ -107,8 +101,10 @@ export class Nodes implements Servers {
   }
 
   /** Starts one more node, which joins the cluster. */
-  join(): Promise<NodeProcess> {
-    return this.#add(freePorts(1)[0]!, ["--join", this.addresses[0]!]);
+  join(...flags: readonly string[]): Promise<NodeProcess> {
+    const port = freePorts(1)[0]!;
+    const seed = this.processes.find(({ isAlive }) => isAlive)!;
+    return this.#add(port, [...flagsOf({ join: seed.address, advertise: this.#link(port) }), ...flags]);
   }
 
   /** Starts a node with the code that the options select. */
@@ -136,8 +132,14 @@ export class Nodes implements Servers {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.processes.map((node) => node.kill()));
-    await Promise.all(this.#proxies.map((proxy) => proxy.close()));
     this.#resources.dispose();
+  }
+
+  /** With `links`, returns the address at which the other nodes reach the node on `port`. */
+  #link(port: number): string | undefined {
+    const pid = (): number | undefined =>
+      this.processes.find((node) => node.port === port && node.isRunning)?.pid;
+    return this.options.links && `127.0.0.1:${this.options.links.add(port, pid)}`;
   }
 
   async #add(port: number, membership: readonly string[]): Promise<NodeProcess> {

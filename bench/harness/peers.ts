@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventually, within } from "../../test/support/eventually.ts";
 import { freePorts } from "../../test/support/free-port.ts";
+import { temporaryDirectory } from "./cleanup.ts";
 import {
   ADMIN,
   ADMIN_RULES,
@@ -13,8 +14,9 @@ import {
   issueCertificate,
   KEY_PREFIX,
 } from "./credentials.ts";
-import { flagsOf, type Settings, startPrograms } from "./programs.ts";
+import { flagsOf, type Settings, serverProcess, startPrograms } from "./programs.ts";
 import { type Access, redisClient, type ServerProcess, type Servers, type Words } from "./servers.ts";
+import type { SlowLinks } from "./slow-links.ts";
 
 export interface RedisOptions {
   readonly replicas?: number;
@@ -102,43 +104,82 @@ export function startKvrocks(settings: Settings = {}, directory?: string): Promi
   return startPrograms(ports, (dir) => [["kvrocks", "--dir", dir, ...flags]], directory);
 }
 
+export interface Etcd extends Servers {
+  /** Removes a dead member, and starts an empty one in its place. */
+  replace(dead: ServerProcess): Promise<ServerProcess>;
+}
+
+export interface EtcdStatus {
+  readonly header: { readonly member_id: string };
+  readonly leader?: string;
+  readonly raftTerm: string;
+  readonly raftAppliedIndex: string;
+}
+
 /** Starts three members, and waits for their leader. */
-export async function startEtcd(): Promise<Servers> {
+export async function startEtcd(settings: Settings = {}, links?: SlowLinks): Promise<Etcd> {
+  await using stack = new AsyncDisposableStack();
+  const directory = stack.use(temporaryDirectory()).path;
   const [ports, peerPorts] = [freePorts(3), freePorts(3)];
   const url = (port: number): string => `http://127.0.0.1:${port}`;
-  const cluster = peerPorts.map((port, i) => `n${i}=${url(port)}`).join();
-  const servers = await startPrograms(ports, (directory) =>
-    ports.map((port, i) => [
-      "etcd",
-      ...[
-        "--name",
-        `n${i}`,
-        "--data-dir",
-        join(directory, `n${i}`),
-        "--logger",
-        "zap",
-        "--log-level",
-        "error",
-      ],
-      ...["--listen-client-urls", url(port), "--advertise-client-urls", url(port)],
-      ...["--listen-peer-urls", url(peerPorts[i]!), "--initial-advertise-peer-urls", url(peerPorts[i]!)],
-      ...["--initial-cluster", cluster, "--initial-cluster-state", "new"],
-    ]),
-  );
-  const isLeader = async (port: number): Promise<boolean> => {
-    const response = await fetch(`${url(port)}/v3/maintenance/status`, {
-      method: "POST",
-      body: "{}",
-      keepalive: false,
+  const peerUrls = peerPorts.map((port, i): string => url(links?.add(port, () => processes[i]!.pid) ?? port));
+  const member = (i: number, state: "new" | "existing"): ServerProcess => {
+    const flags = flagsOf({
+      name: `n${i}`,
+      "data-dir": join(directory, `n${i}-${state}`),
+      logger: "zap",
+      "log-level": "error",
+      "listen-client-urls": url(ports[i]!),
+      "advertise-client-urls": url(ports[i]!),
+      "listen-peer-urls": url(peerPorts[i]!),
+      "initial-advertise-peer-urls": peerUrls[i],
+      "initial-cluster": peerUrls.map((peerUrl, at) => `n${at}=${peerUrl}`).join(),
+      "initial-cluster-state": state,
+      ...settings,
     });
-    const status = (await response.json()) as { leader?: string; header: { member_id: string } };
-    return status.leader === status.header.member_id;
+    return serverProcess(["etcd", ...flags], ports[i]!, directory);
   };
+  const processes = ports.map((_, i) => member(i, "new"));
+  stack.defer(async () => void (await Promise.all(processes.map((server) => server.kill()))));
+  await Promise.all(processes.map((server) => server.start()));
+  const statuses = (): Promise<EtcdStatus[]> =>
+    Promise.all(ports.map((port) => askEtcd<EtcdStatus>(port, "maintenance/status")));
   const leader = (): Promise<ServerProcess> =>
     eventually(
       "etcd has a leader",
-      async () => servers.processes[(await Promise.all(ports.map(isLeader))).indexOf(true)],
+      async () => processes[(await statuses()).findIndex((each) => each.leader === each.header.member_id)],
     );
   await leader();
-  return { ...servers, leader };
+  const ids = (await statuses()).map(({ header }) => header.member_id);
+  const replace = async (dead: ServerProcess): Promise<ServerProcess> => {
+    const i = processes.indexOf(dead);
+    // etcd refuses these changes until its members have been connected for five seconds.
+    const change = (verb: string, body: object): Promise<object> =>
+      eventually(`etcd can ${verb} a member`, () =>
+        askEtcd<object>(ports.at(i - 1)!, `cluster/member/${verb}`, body),
+      );
+    await change("remove", { ID: ids[i] });
+    await change("add", { peerURLs: [peerUrls[i]] });
+    processes[i] = member(i, "existing");
+    await processes[i].start();
+    return processes[i];
+  };
+  const resources = stack.move();
+  return {
+    ports,
+    processes,
+    directory,
+    access: {},
+    leader,
+    replace,
+    [Symbol.asyncDispose]: () => resources.disposeAsync(),
+  };
+}
+
+/** Calls etcd's JSON gateway. */
+export async function askEtcd<Reply>(port: number, path: string, body: object = {}): Promise<Reply> {
+  const request = { method: "POST", body: JSON.stringify(body), keepalive: false };
+  const response = await fetch(`http://127.0.0.1:${port}/v3/${path}`, request);
+  if (!response.ok) throw new Error(`etcd refused ${path}: ${await response.text()}`);
+  return (await response.json()) as Reply;
 }

@@ -84,7 +84,7 @@ export async function startPrograms(
   };
 }
 
-function serverProcess(command: readonly string[], port: number, directory: string): ServerProcess {
+export function serverProcess(command: readonly string[], port: number, directory: string): ServerProcess {
   requirePrograms(command[0]!);
   const log = Bun.file(join(directory, `${port}.log`));
   let child: Bun.Subprocess;

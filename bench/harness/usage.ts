@@ -1,6 +1,6 @@
 /** What processes and the machine use, as Linux reports it. */
 
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sum } from "./statistics.ts";
 import { timeMs } from "./timing.ts";
@@ -72,6 +72,23 @@ export function openFilesOf({ pid }: Process): number {
   return readdirSync(`/proc/${pid}/fd`).length;
 }
 
+/** The index in `pids` of the process at the other end of a loopback connection, or -1. */
+export function callerOf(
+  accepted: { remotePort: number; localPort: number },
+  pids: readonly (number | undefined)[],
+): number {
+  const [from, to] = [accepted.remotePort, accepted.localPort].map((port) =>
+    port.toString(16).padStart(4, "0"),
+  );
+  const inode = new RegExp(`:${from} \\w+:${to}(?: +\\S+){6} +(\\d+)`, "i").exec(readProc("net/tcp"))?.[1];
+  // Processes may end, and close their files, in the meantime.
+  return pids.findIndex((pid) =>
+    attempt(() => readdirSync(`/proc/${pid}/fd`))?.some(
+      (fd) => attempt(() => readlinkSync(`/proc/${pid}/fd/${fd}`)) === `socket:[${inode}]`,
+    ),
+  );
+}
+
 /**
  * Returns a function that tells how much CPU time the hypervisor has withheld since, in percent of a core.
  */
@@ -113,9 +130,13 @@ function fieldOf(path: string, name: string): number {
 
 /** Returns an empty text if the process has ended, or the system has no such file. */
 function readProc(path: string): string {
+  return attempt(() => readFileSync(`/proc/${path}`, "utf8")) ?? "";
+}
+
+function attempt<Result>(read: () => Result): Result | undefined {
   try {
-    return readFileSync(`/proc/${path}`, "utf8");
+    return read();
   } catch {
-    return "";
+    return undefined;
   }
 }

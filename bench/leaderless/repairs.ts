@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Client } from "../../src/client/client.ts";
 import { startFlotilla } from "../harness/nodes.ts";
 import { patiently } from "../harness/settling.ts";
+import { SlowLinks } from "../harness/slow-links.ts";
 import { concurrently, secondsSince } from "../harness/timing.ts";
 import { MIB } from "../harness/usage.ts";
 import { createLeaderless } from "../load/leaderless-keyspace.ts";
@@ -20,7 +21,8 @@ const DIFFERING_SHARE = 0.001;
 export async function measureRepair(mib: number): Promise<object> {
   const keys = Math.ceil((mib * MIB) / PAYLOAD_BYTES);
   const differingKeys = Math.ceil(keys * DIFFERING_SHARE);
-  await using nodes = await startFlotilla(3, { shards: 64, countsTraffic: true });
+  using links = new SlowLinks();
+  await using nodes = await startFlotilla(3, { shards: 64, links });
   using client = await nodes.connect({ requestTimeoutMs: 60_000 });
   const keyspace = await createLeaderless(client, "all");
   await write(keyspace, keys, 1);
@@ -33,10 +35,10 @@ export async function measureRepair(mib: number): Promise<object> {
   await node.kill("SIGTERM");
   rmSync(data, { recursive: true });
   renameSync(old, data);
-  const sentBefore = nodes.trafficBytes;
+  const sentBefore = links.bytes;
   await node.start();
   await patiently("the repair is complete", async () => (await client.repair()).incomplete.length === 0);
-  const sentMib = (nodes.trafficBytes - sentBefore) / MIB;
+  const sentMib = (links.bytes - sentBefore) / MIB;
   return {
     mib,
     differingKeys,
