@@ -65,6 +65,12 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
   ],
   load: ["--protocol etcd --seconds 0.5 --warmup 0 --clients 2", "# ops/s", " 0 errors"],
   memory: ["--clients 2 --places single --rows large.reads", "large reads, HTTP single # 0 0 #"],
+  network: [
+    "--scale 0.02 --round-trip-ms 4 --mbit 100 --rows ET|job|join",
+    "GET of 100 bytes ours( #){4}\nGET of 100 bytes etcd( #){4}",
+    "100 waiting workers ours( #){4}",
+    "join, large values ours( #){4}.*\njoin, large values etcd( #){4}",
+  ],
   pipelines: ["--keys 1000", '"MSET","keysPerCommand":10,"oneGroupMs":#,"eightGroupsMs":#'],
   placement: ["--nodes 4 --shards 16", "join # copies"],
   queues: [

@@ -29,6 +29,7 @@ export const WORKLOADS: readonly Workload[] = [
   { name: "leaderless", summary: "requests, node failures and repairs in leaderless keyspaces" },
   { name: "load", summary: "the load of flotilla bench on a running Flotilla, Redis or etcd" },
   { name: "memory", summary: "peak memory of nodes while many clients use as much as they can" },
+  { name: "network", summary: "round trips, bytes and bulk transfers on slow links, beside etcd" },
   { name: "pipelines", summary: "pipelines of MSET, MGET and DEL on one Raft group and on eight" },
   {
     name: "placement",
