@@ -60,6 +60,10 @@ test.each(COUNTS)("%d hints that need longer than the request timeout are delive
 test("reads that arrive together with a large record cause no read repair", async () => {
   const { cluster, write } = await clusterFor(1);
   Object.assign(cluster, { bytesPerMs: 1_000, latencyMsMax: 1 });
+  const { engine } = cluster.members.get(n2)!;
+  const store = engine.write.bind(engine);
+  engine.write = (...args) =>
+    new Promise<void>((synced) => cluster.clock.timer(20, synced)).then(() => store(...args));
   void cluster.execute(n1, write);
   await cluster.pass(100);
   expect(await cluster.answer(n1, GET)).toMatchObject({ kind: "value" });
