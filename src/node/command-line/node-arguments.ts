@@ -145,7 +145,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     address,
     external: externalPortOf(settings, port, address),
     http: httpConfigOf(settings, host, port),
-    labels: labelsOf(settings, known),
+    labels: settings.get("label") ?? known?.labels ?? {},
     members,
     ...(seeds === undefined ? {} : { seeds, joinToken: joinTokenOf(settings, known) }),
     replaces: seeds === undefined ? known?.replaces : replaces,
@@ -156,23 +156,12 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
   };
 }
 
-/** Up to 0.7.0, `leader-priority` could have any value, so a node may keep an invalid one that it has. */
-function labelsOf(settings: Settings, known: KnownNode | undefined): KnownNode["labels"] {
-  const labels = settings.get("label") ?? known?.labels ?? {};
-  const fault = faultOfPriority(labels);
-  if (fault !== undefined && labels[PRIORITY_LABEL] !== known?.labels[PRIORITY_LABEL])
-    throw new Stop(`${settings.nameOf("label")}: ${fault}`);
-  return labels;
-}
-
+/** Up to 0.7.0, `leader-priority` could have any value, so an invalid one must not prevent a start. */
 function labelWarnings({ labels = {} }: NodeConfig): readonly string[] {
-  const fault = faultOfPriority(labels);
-  return fault === undefined ? [] : [`${fault}; the node uses priority 0`];
-}
-
-function faultOfPriority(labels: KnownNode["labels"]): string | undefined {
-  if (leaderPriorityIn(labels) !== undefined) return undefined;
-  return `the label ${PRIORITY_LABEL} must ${PRIORITY_RULE}, found "${labels[PRIORITY_LABEL]}"`;
+  if (leaderPriorityIn(labels) !== undefined) return [];
+  return [
+    `the label ${PRIORITY_LABEL} must ${PRIORITY_RULE}, found "${labels[PRIORITY_LABEL]}"; the node uses priority 0`,
+  ];
 }
 
 function externalPortOf(settings: Settings, mainPort: number, own: string): ExternalPort | undefined {
