@@ -112,7 +112,9 @@ async function replicate(cluster: Cluster, plan: Plan, values: Values): Promise<
 
 async function writeLeaderless(cluster: Cluster, plan: Plan): Promise<Outcome> {
   const values = valuesOf(plan.largeBytes);
-  using client = await (cluster.servers as Nodes).connect();
+  // By default, a short stall of the coordinator makes the client repeat its write at another node.
+  const patience = { quietMs: plan.deadlineMs, silenceMs: plan.deadlineMs };
+  using client = await (cluster.servers as Nodes).connect(patience);
   const keyspace = await createLeaderless(client, "all");
   return await observe(cluster, plan, await byRole(cluster), {
     values,
@@ -191,7 +193,8 @@ async function observe(
     bytesDuringGet = Math.max(bytesDuringGet, links.bytes - before);
   };
   const latencies = await concurrently(sessions.length, (i) => {
-    const request = (): Promise<unknown> => (i % 2 === 0 ? get(sessions[i]!) : sessions[i]!.set("written", "1"));
+    const request = (): Promise<unknown> =>
+      i % 2 === 0 ? get(sessions[i]!) : sessions[i]!.set("written", "1");
     const note = (error: Error): number => othersErrors.push(error.message);
     return latenciesUntil(transfer, () => within("a reply", request(), plan).catch(note), PAUSE_MS);
   });
