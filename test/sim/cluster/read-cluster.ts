@@ -118,8 +118,10 @@ export class ReadCluster {
       });
     using _latency = spyOn(this.network, "latencyMs").mockReturnValue(ROUND_TRIP_MS / 2);
     const startMs = this.clock.nowMs();
-    const replies = await this.run(send(...commands));
-    const roundTrips = Math.round((this.clock.nowMs() - startMs) / ROUND_TRIP_MS) - 1;
+    // `run` may advance the clock beyond the last reply.
+    const timed = send(...commands).then((replies) => ({ replies, endMs: this.clock.nowMs() }));
+    const { replies, endMs } = await this.run(timed);
+    const roundTrips = Math.round((endMs - startMs) / ROUND_TRIP_MS) - 1;
     return { replies, rounds: rounds.size, roundTrips };
   }
 

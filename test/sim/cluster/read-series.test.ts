@@ -31,6 +31,13 @@ test.each([
   },
 );
 
+test("a connection's next pipeline of long reads takes one round too", async () => {
+  const cluster = await ReadCluster.start(3);
+  await cluster.send(cluster.leader, `SET long ${LONG}`);
+  const reads = times(100, "GET long");
+  expect((await cluster.measure(cluster.leader, ...reads, "READWRITE", ...reads)).rounds).toBe(2);
+});
+
 test("the parts of a long reply take one round", async () => {
   const cluster = await ReadCluster.start(3);
   await cluster.send(cluster.leader, ...times(10, `RPUSH list ${LONG}`));

@@ -12,7 +12,7 @@ export function beginSeries(commands: readonly PendingCommand[], nowMs: number):
   if (first.plan === "coordinated" || first.isGuest) first.series = undefined;
   else if (first.series !== undefined) first.series.sentMs = nowMs;
   else if (commands.length > 1 || !first.command.row.flags.includes("fast"))
-    first.series = { group: undefined, term: TERM_ZERO, commands, sentMs: nowMs };
+    first.series = { group: undefined, term: TERM_ZERO, commands, steps: commands.length, sentMs: nowMs };
 }
 
 /** Passes a confirmed series on to the next command, after a query has returned `replies` replies. */
@@ -20,6 +20,11 @@ export function continueSeries(series: BatchSeries, replies: number): void {
   const next = series.commands[replies];
   if (next?.stage !== "waiting") return;
   next.series = { ...series, commands: series.commands.slice(replies) };
+}
+
+/** If the query of this command has finished a confirmed series, returns the series' length, or else 0. */
+export function finishedSteps({ series, pipeline }: PendingCommand): number {
+  return series?.group !== undefined && series.commands.length === pipeline?.length ? series.steps : 0;
 }
 
 /** Shortens a batch that continues a series to the commands of that series. Later ones need a new round. */
