@@ -76,6 +76,14 @@ test.each([
   expect(output.sentBytes).toBeLessThan(1_000_000);
 });
 
+test.each([1, 4])("with %d lanes, a waiting stream gets the next free lane", (lanes) => {
+  const { arrived, write, drain } = slowOutput(lanes);
+  for (let i = 0; i < 20 * lanes; i++) write(1, 300_000, i % lanes);
+  write(2, 100_000, lanes);
+  while (!arrived.includes(2)) drain();
+  expect(arrived.indexOf(2)).toBeLessThanOrEqual(lanes);
+});
+
 test("a part for a lane that does not exist is refused", () => {
   const part = { type: PEER_TYPES.part, flags: 0, requestId: 4, body: new Uint8Array(1) };
   expect(() => new FrameParts().add(part)).toThrow("lane 4");

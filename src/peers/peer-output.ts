@@ -130,11 +130,16 @@ export class PeerOutput {
   }
 
   #sendFromStreams(): void {
+    let isLaneAwaited = false;
     for (const [stream, queue] of this.#streams) {
+      if (isLaneAwaited && this.#freeLanes!.length > 0) break;
       const before = queue.bytes;
       this.#takeTurn(queue);
       // A stream that waits for a lane stays at the front, so it gets the next free one.
-      if (queue.bytes === before) continue;
+      if (queue.bytes === before) {
+        isLaneAwaited = true;
+        continue;
+      }
       this.#streamBytes -= before - queue.bytes;
       this.#streams.delete(stream);
       if (queue.bytes > 0) this.#streams.set(stream, queue);
