@@ -70,3 +70,21 @@ test("a restart of the grantor ends its leases", async () => {
   while (String(await cluster.ask(n1, ["PUBSUB", "NUMSUB", "news"])) !== "news,1") await cluster.wait(5);
   expect(await cluster.ask(n1, PUBLISH)).toBe("1");
 });
+
+test.each([
+  ["PUBSUB NUMSUB news", "n2"],
+  ["PUBSUB NUMSUB news", "n3"],
+  ["PUBLISH news first", "n2"],
+  ["PUBLISH news first", "n3"],
+] as const)("a subscriber that %s on %s has counted gets all later messages", async (command, asked) => {
+  const { cluster, subscriber, ...nodes } = await start();
+  await cluster.ask(nodes.n3, PUBLISH);
+  await cluster.wait(3000);
+  cluster.network.setLink("n3", "n1", "stalled");
+  const confirmed = subscriber.send([SUBSCRIBE], 5000);
+  await cluster.wait(20);
+  cluster.clock.timer(200, () => cluster.network.setLink("n3", "n1", "open"));
+  expect(String(await cluster.ask(nodes[asked], command.split(" ")))).toEndWith("1");
+  expect(await cluster.ask(nodes.n1, PUBLISH)).toBe("1");
+  await cluster.run(confirmed);
+});

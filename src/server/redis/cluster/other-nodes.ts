@@ -64,7 +64,7 @@ export function publishToAll(
     if (response.kind === "integer") count += Number(response.value);
     else if (response.kind === "error" && response.error === "OVERLOADED") refusal = response;
   };
-  const finish = (): void => done(refusal ?? count);
+  const finish = (): void => server.vacancies.afterRevocation(() => done(refusal ?? count));
   askOtherNodes(
     server,
     PUBLISH_SUBJECTS[topic],

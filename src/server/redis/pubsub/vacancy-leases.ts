@@ -76,6 +76,15 @@ export class VacancyLeases {
     return false;
   }
 
+  /**
+   * Calls `reply` once no revocation is pending. A client that has seen a subscriber in a count may expect it
+   * to get the messages of every node.
+   */
+  afterRevocation(reply: () => void): void {
+    if (this.#waiting.length === 0) reply();
+    else this.#waiting.push(reply);
+  }
+
   /** A node to which this one has connected may have restarted, and forgotten its leases. */
   connectedTo(node: NodeId): void {
     this.#held.delete(node);
