@@ -67,7 +67,7 @@ export class MemoryNetwork {
    * borrowed.
    */
   onSend: Observer | undefined;
-  /** Like `onSend`, for slow links only. The function that it may return is called when the frames arrive. */
+  /** Called with each frame for a slow link. The function that it may return is called on arrival. */
   onSlowSend: ((from: string, to: string, bytes: Uint8Array) => (() => void) | undefined) | undefined;
   /** By a client's host: returns the observer of its next connection. */
   readonly taps = new Map<string, () => SocketTap>();
@@ -396,11 +396,14 @@ class Endpoint implements Connection {
     const { onSend } = this.#network;
     const onSlowSend = this.#sendBuffer && this.#network.onSlowSend;
     if (onSend === undefined && onSlowSend === undefined) return;
-    for (const sent of [bytes, ...this.#longFrames.completedBy(bytes)]) {
-      onSend?.(this.host, this.otherHost, sent);
-      const arrived = onSlowSend?.(this.host, this.otherHost, sent);
-      if (arrived !== undefined)
-        this.#other!.#awaited.push({ bytes: this.#sentBytes + bytes.length, arrived });
+    onSend?.(this.host, this.otherHost, bytes);
+    for (const { start, end, isPart } of messageFrames(bytes)) {
+      const piece = bytes.subarray(start, end);
+      for (const frame of isPart ? this.#longFrames.completedBy(piece) : [piece]) {
+        if (isPart) onSend?.(this.host, this.otherHost, frame);
+        const arrived = onSlowSend?.(this.host, this.otherHost, frame);
+        if (arrived !== undefined) this.#other!.#awaited.push({ bytes: this.#sentBytes + end, arrived });
+      }
     }
   }
 
