@@ -180,6 +180,7 @@ async function votesFor(dropped: boolean): Promise<boolean> {
     host: {
       group: () => undefined,
       canTake: () => true,
+      electionPriority: () => 0,
       add: (shard: Replica) => {
         replica = shard;
       },
