@@ -61,9 +61,10 @@ export const ERRORS = {
   /** The changes after a position are no longer kept, or the position belongs to another history. */
   COMPACTED: { code: 30, retryable: false, outcome: "notDone" },
   /**
-   * The request waits for a transaction across groups that cannot proceed, or for an eviction. Unlike with
-   * UNAVAILABLE, the node that has forwarded the request neither doubts the leader nor retries the request,
-   * except after `STILL_EVICTING`. Clients get UNAVAILABLE instead: see `errorForClients`.
+   * The request waits for a transaction across groups that cannot proceed, for an eviction, or for a busy
+   * leader. Unlike with UNAVAILABLE, the node that has forwarded the request neither doubts the leader nor
+   * retries the request, except after `STILL_EVICTING`. Clients get UNAVAILABLE instead: see
+   * `errorForClients`.
    */
   BLOCKED: { code: 31, retryable: true, outcome: "notDone" },
   /** The write could add data to a keyspace that is at its size limit. */
@@ -99,6 +100,19 @@ export const STILL_EVICTING: ErrorResponse = {
   message: "eviction is still making room in the keyspace; nothing was done, try again",
   leader: undefined,
 };
+
+/**
+ * A leader or the coordinator returns a call or query that has waited behind other commands. The client's
+ * node recognizes the message, and keeps the request in its backlog. Needs feature level 8.
+ */
+export const LEADER_BUSY = errorResponse(
+  "BLOCKED",
+  "the leader is busy with other requests; nothing was done, try again",
+);
+
+export function isLeaderBusy(response: { readonly kind: string; readonly message?: string }): boolean {
+  return response.kind === "error" && response.message === LEADER_BUSY.message;
+}
 
 /** A leader has dropped the long response of a forwarded read. The client's node repeats the read later. */
 export const NO_ROOM: ErrorResponse = {

@@ -48,6 +48,8 @@ export const FLAG_LIMIT = 16;
 export const FLAG_NO_TOUCH = 32;
 /** Set on a forwarded read that ends with the sender's group and term (`client/read-mark.ts`). */
 export const FLAG_READ_MARK = 64;
+/** Set on a forwarded request that a busy leader may return unexecuted (`client/may-return.ts`). */
+export const FLAG_MAY_RETURN = 128;
 
 const LENGTH_BYTES = 4;
 const HEADER_BYTES = 6;

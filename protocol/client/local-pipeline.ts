@@ -6,6 +6,7 @@
 import { ByteWriter } from "../cbor.ts";
 import { decodePipeline, encodePipeline, type Pipeline } from "./call-codec.ts";
 import type { Call, Query } from "./data-messages.ts";
+import { setMayReturn } from "./may-return.ts";
 
 export interface LocalPipeline extends Pipeline {
   /** An estimate of the pipeline's size when encoded. */
@@ -31,5 +32,8 @@ export function encodedCommandsOf({ pipeline, commands }: LocalCall): Uint8Array
  * when a request with its cursor fails, so the query has a command that no leader knows.
  */
 export function releaseOf(read: LocalCall, cursor: number): LocalCall {
-  return { ...read, pipeline: { database: undefined, scripts: [], steps: [NO_COMMAND], cursor, bytes: 0 } };
+  const pipeline = { database: undefined, scripts: [], steps: [NO_COMMAND], cursor, bytes: 0 };
+  const release = { ...read, pipeline };
+  setMayReturn(release, false);
+  return release;
 }

@@ -16,6 +16,7 @@ import {
   FLAG_CLOCK,
   FLAG_FORWARDED,
   FLAG_LIMIT,
+  FLAG_MAY_RETURN,
   FLAG_NO_TOUCH,
   FLAG_READ_MARK,
   type Frame,
@@ -26,6 +27,7 @@ import type { ClientRequest } from "../messages.ts";
 import { callerOf, setCaller } from "./caller.ts";
 import { clockOf, limitOf, setClock, setLimit } from "./causal-clock.ts";
 import { COORDINATED, coordinated, isAtomicRequest, isCoordinated } from "./coordinated.ts";
+import { mayReturn, setMayReturn } from "./may-return.ts";
 import { isNoTouch, noTouch } from "./no-touch.ts";
 import { decodeMark, encodeMark, hasMark } from "./read-mark.ts";
 import { kindOfType, REQUEST_KINDS } from "./request-kinds.ts";
@@ -50,6 +52,7 @@ export function encodeRequest(
     (clock === undefined ? 0 : FLAG_CLOCK) |
     (limit === undefined ? 0 : FLAG_LIMIT) |
     (isNoTouch(request) ? FLAG_NO_TOUCH : 0) |
+    (mayReturn(request) ? FLAG_MAY_RETURN : 0) |
     (isMarked ? FLAG_READ_MARK : 0);
   const type = isCoordinated(request) ? COORDINATED : kind.type;
   const mark = beginFrame(writer, type, flags | more, requestId);
@@ -94,6 +97,7 @@ export function decodeRequest(frame: Frame): ClientRequest {
  */
 export function decodeForwarded(frame: Frame, peer: NodeId): ClientRequest {
   const request = decode(frame, peer);
+  if ((frame.flags & FLAG_MAY_RETURN) !== 0) setMayReturn(request, true);
   return (frame.flags & FLAG_NO_TOUCH) === 0 ? request : noTouch(request);
 }
 

@@ -12,13 +12,14 @@ import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { KeptPages } from "../data/tree/kept-pages.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
+import { WORK } from "../time/kinds.ts";
 import type { CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
 import { FetchedKeys } from "./fetched-keys.ts";
 import { Fetcher } from "./fetcher.ts";
 import type { Finisher } from "./finisher.ts";
 import type { KeyMap } from "./key-map.ts";
 import { guessesAfter } from "./key-search.ts";
-import { pause, shardsOf } from "./participants.ts";
+import { shardsOf } from "./participants.ts";
 import {
   exceededLimit,
   hasSeveralSteps,
@@ -45,8 +46,6 @@ export interface BatchContext {
  * After this many rounds, a batch commits what it has, so that one request cannot delay the others for long.
  */
 const SHARED_ROUNDS_MAX = 8;
-/** The runs pause after this time, so that other clients get their turn. */
-const SLICE_MS = 5;
 /**
  * A round starts no further run after this share of the time for which other requests wait for the locks of
  * the batch.
@@ -197,15 +196,15 @@ export class CoordinatorBatch {
     const { clock } = deps.env;
     const { runs } = this;
     const endMs = clock.nowMs() + deps.timings.waitMs * ROUND_SHARE;
-    for (let pausedMs = clock.nowMs(); runs.list.length < this.#requests.length && !runs.isFull; ) {
-      if (clock.nowMs() - pausedMs >= SLICE_MS) {
+    const { time } = deps.host;
+    while (runs.list.length < this.#requests.length && !runs.isFull) {
+      if (!time.hasTime(WORK.writes)) {
         runs.undoVariables();
-        await pause(deps, 0);
-        pausedMs = clock.nowMs();
+        await new Promise((resolve) => time.defer(WORK.writes, resolve));
       }
       stats.runs++;
       const index = runs.list.length;
-      if (!runs.add(this.#requests[index]!, guessesMax))
+      if (!time.run(WORK.writes, () => runs.add(this.#requests[index]!, guessesMax)))
         this.postponed.push(...this.#requests.splice(index, 1));
       if (clock.nowMs() >= endMs) break;
     }

@@ -12,7 +12,7 @@ import { Backlog } from "./backlog.ts";
 /** What the coordinator needs from its node. */
 export interface CoordinatorDependencies {
   readonly env: Pick<Env, "clock" | "log" | "random">;
-  readonly host: Pick<ReplicaHost, "replicaOf" | "budget" | "disk" | "runningMs">;
+  readonly host: Pick<ReplicaHost, "replicaOf" | "time" | "work" | "disk" | "runningMs">;
   /** The number of shards. */
   readonly shards: () => number;
   /** That of the cluster, which each recovery raises. */

@@ -56,7 +56,7 @@ export class Fetcher {
    */
   async fetch(needs: readonly Need[]): Promise<void> {
     const { host } = this.#deps;
-    const parts = byGroup(this.#deps, withoutDuplicates(needs, host.budget.work), ({ shard }) => shard);
+    const parts = byGroup(this.#deps, withoutDuplicates(needs, host.work), ({ shard }) => shard);
     await Promise.all(
       parts.map(async (part) => {
         for (let start = 0; start < part.length; ) {
@@ -119,7 +119,7 @@ export class Fetcher {
 
   /** Stores the keys and pages in a group's response. Returns the items of `needs` that are still missing. */
   #accept(needs: readonly Need[], response: CborReader): readonly Need[] {
-    const { work } = this.#deps.host.budget;
+    const { work } = this.#deps.host;
     this.timeMs = Math.max(this.timeMs, response.uint());
     if (
       this.#id instanceof UnlockedView &&

@@ -102,7 +102,7 @@ export class Finisher {
   }
 
   add(record: Outcome, silent = NO_SHARDS): void {
-    this.#deps.host.budget.work.keepAlive();
+    this.#deps.host.work.keepAlive();
     const mutations = decodeMutations(record.mutations);
     const sinceMs = this.#deps.host.runningMs;
     this.#finishes.push({
@@ -155,7 +155,7 @@ export class Finisher {
     const listed = new Set(shards);
     const name = shards.join();
     if (!parts.has(name)) {
-      this.#deps.host.budget.work.keepAlive();
+      this.#deps.host.work.keepAlive();
       const own = finish.mutations.filter(({ shard }) => listed.has(shard));
       parts.set(name, encodeMutations(scratch, own));
     }

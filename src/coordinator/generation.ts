@@ -163,8 +163,10 @@ export class Generation {
   async #runBatch(id: BatchId, requests: PendingRequest[]): Promise<boolean> {
     const { stats } = this.#context;
     const batch = new CoordinatorBatch(this.#context, id, requests);
+    const takenMs = this.#deps.env.clock.nowMs();
     await batch.prepare();
     this.#queue.putBack(batch.postponed);
+    this.#queue.returnLate(takenMs);
     if (this.#isOver) this.#queue.failAll(notLeader());
     const { runs, fetcher } = batch;
     for (const { pending } of runs.list) this.#queue.executed(pending);
@@ -177,7 +179,7 @@ export class Generation {
     const completions = runs.list
       .filter(({ pending }) => pending.stamp.session !== 0 && pending.remembered === undefined)
       .map(({ pending, response }) => ({ shard: COORDINATOR_SHARD, stamp: pending.stamp, response }));
-    this.#deps.host.budget.work.keepAlive();
+    this.#deps.host.work.keepAlive();
     const commit = {
       kind: "commit",
       id,

@@ -5,11 +5,12 @@ import {
   weightOf,
 } from "../../protocol/client/coordinated.ts";
 import { type LocalCall, pipelineOf } from "../../protocol/client/local-pipeline.ts";
+import { mayReturn } from "../../protocol/client/may-return.ts";
 import { isKeyNeed, type KeyNeed, type Need } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
 import { itemsOf } from "../../protocol/client/transaction-messages.ts";
-import { errorResponse, STILL_EVICTING } from "../../protocol/errors.ts";
+import { errorResponse, LEADER_BUSY, STILL_EVICTING } from "../../protocol/errors.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../protocol/limits.ts";
 import { lockHashOf } from "../../protocol/log/batch-commands.ts";
@@ -23,6 +24,7 @@ import { VacatedPlaces } from "../replica/limits/vacated-places.ts";
 import { withoutPop } from "../replica/locks/waiting-writes.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { GroupSessions } from "../replica/state/group-sessions.ts";
+import { LATE_MS } from "../time/time-budget.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import type { Finisher } from "./finisher.ts";
 import { KeyMap } from "./key-map.ts";
@@ -177,6 +179,25 @@ export class RequestQueue {
     this.#requests = [...requests, ...this.#requests].sort((a, b) => a.place - b.place);
   }
 
+  /**
+   * Returns the late requests for which the batch that began at `takenMs` had no room or time, if their
+   * senders allow that. So the queue holds little more than the next batch.
+   */
+  returnLate(takenMs: number): void {
+    const lateMs = Math.min(takenMs, this.#deps.env.clock.nowMs() - LATE_MS);
+    const returned: PendingRequest[] = [];
+    this.#remove((pending) => {
+      const waitsForMore = pending.notBeforeMs > 0 || pending.isAlone || pending.awaited !== undefined;
+      return (
+        pending.startedMs <= lateMs &&
+        mayReturn(pending.request) &&
+        !waitsForMore &&
+        returned.push(pending) > 0
+      );
+    });
+    for (const { sink, requestId } of returned) sink.reply(requestId, LEADER_BUSY);
+  }
+
   /** Notes that a batch has executed the request. */
   executed({ request, notBeforeMs }: PendingRequest): void {
     if (notBeforeMs > 0 && this.#deps.features.isActive("returnedWrites"))
@@ -322,7 +343,7 @@ export class RequestQueue {
     if (needs.length <= keysMax || this.#replica.members.voters.length === 1) return undefined;
     const distinct = new KeyMap<KeyNeed>();
     for (const need of needs) {
-      host.budget.work.charge();
+      host.work.charge();
       distinct.set(need);
       if (distinct.size > keysMax)
         return errorResponse("TOO_LARGE", exceededLimit(`may name at most ${keysMax} keys`));
@@ -337,7 +358,7 @@ export class RequestQueue {
     const count = shards();
     const needs: KeyNeed[] = [];
     for (const { key, token, isBlind } of this.#keysOf(request)) {
-      host.budget.work.charge();
+      host.work.charge();
       if (key.length > KEY_BYTES_MAX) continue;
       const shard = shardOfSlot(slotOf(key), count);
       needs.push({
@@ -353,8 +374,7 @@ export class RequestQueue {
 
   #keysOf(request: AtomicRequest): readonly DeclaredKey[] {
     if (request.kind === "batch") return request.entries.map(({ key }) => ({ key, isBlind: true }));
-    if (request.kind !== "transaction")
-      return this.#deps.runner.declaredKeys(request, this.#deps.host.budget.work);
+    if (request.kind !== "transaction") return this.#deps.runner.declaredKeys(request, this.#deps.host.work);
     return itemsOf(request).map(({ kind, key }) => ({ key, isBlind: kind === "put" || kind === "delete" }));
   }
 }

@@ -133,8 +133,8 @@ export class Runs {
     this.#deps = deps;
     this.#machine = machine;
     this.#keys = keys;
-    this.#overlay = new Overlay(keys, deps.host.budget.work.keepAlive);
-    this.#transaction = new WriteTransaction(keys, this.#overlay, deps.host.budget.work);
+    this.#overlay = new Overlay(keys, deps.host.work.keepAlive);
+    this.#transaction = new WriteTransaction(keys, this.#overlay, deps.host.work);
     this.#layout = {
       shards: widthOf(keys.shards),
       slotOfKeyspace: () => undefined,
@@ -318,11 +318,11 @@ export class Runs {
     const { host, runner } = this.#deps;
     const transaction = this.#transaction;
     if (request.kind === "call" || request.kind === "query") {
-      const reply = host.budget.run(runner, request, transaction, trial);
+      const reply = runner.run(request, transaction, host.work, trial);
       return reply instanceof Uint8Array ? copiedValue(reply) : reply;
     }
     if (mayAddData(request)) transaction.expectRoom();
-    const response = host.budget.work.measure(() => executeWrite(transaction, request));
+    const response = host.work.measure(() => executeWrite(transaction, request));
     transaction.reserve(0);
     trial.stepEnded(false);
     return response.kind === "value" ? withoutBatchRevisions(response.value, transaction.revision) : response;

@@ -6,9 +6,10 @@
  * and page that it reads, the tree for each search, and the runner for each yield of a resumable command. So
  * most commands never use the meter themselves.
  *
- * After a fraction of a millisecond of charged work, the meter reads the clock. It sends the Raft heartbeats
- * that are due, and aborts the transaction if that has used too much CPU time. The charged amounts only
- * decide how often the clock is read. `docs/internals/decisions/work-limits.md` has the reasons.
+ * After a fraction of a millisecond of charged work, the meter reads the clock. It charges the node's
+ * `TimeBudget`, which sends the Raft heartbeats that are due, and aborts the transaction if that has used too
+ * much CPU time. The charged amounts only decide how often the clock is read.
+ * `docs/internals/decisions/work-limits.md` has the reasons.
  */
 import { countGarbage } from "../lib/garbage.ts";
 import { TransactionAborted } from "./errors.ts";
@@ -93,12 +94,8 @@ class Measurement {
 }
 
 export class WorkMeter implements Work {
+  /** Charges a fraction of a millisecond to the node's `TimeBudget`. */
   readonly keepAlive: () => void;
-  /**
-   * The sum of `elapsedMs` of all finished measurements. A caller can compare two readings to detect slow
-   * commands without reading a clock.
-   */
-  measuredMs = 0;
   /** The CPU time of all finished measurements that took at least a millisecond. */
   measuredCpuMs = 0;
   readonly #clock: WorkClock;
@@ -106,7 +103,6 @@ export class WorkMeter implements Work {
   /** The measurement in progress. Outside of `measure` it is `undefined`, and no limit applies. */
   #current: Measurement | undefined;
   #bytes = 0;
-  #keptAliveMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: WorkClock, limits: WorkLimits, keepAlive: () => void) {
     this.#clock = clock;
@@ -144,7 +140,6 @@ export class WorkMeter implements Work {
       return work();
     } finally {
       this.#current = outer;
-      this.measuredMs += inner.elapsedMs;
       if (inner.elapsedMs >= 1) this.measuredCpuMs += this.cpuMs() - inner.startCpuMs;
       if (outer !== undefined && inner.startMs !== undefined)
         outer.startCpuMs += this.cpuMs() - inner.startCpuMs;
@@ -213,10 +208,7 @@ export class WorkMeter implements Work {
     // Work leaves garbage in proportion.
     if (countGarbage(this.#bytes)) this.#excuse(this.#clock.nowMs() - nowMs);
     this.#bytes = 0;
-    if (nowMs >= this.#keptAliveMs + 1) {
-      this.#keptAliveMs = nowMs;
-      this.keepAlive();
-    }
+    this.keepAlive();
     const current = this.#current;
     if (current === undefined) return;
     if (current.startMs === undefined) {

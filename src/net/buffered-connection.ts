@@ -12,10 +12,11 @@ import { ProtocolError } from "../../protocol/errors.ts";
 import type { Connection, Env } from "../env/env.ts";
 import { LARGE_BUFFER_BYTES } from "../lib/large-buffers.ts";
 import type { Holder, Holding, MemoryAccount } from "../memory/memory-account.ts";
+import { WORK } from "../time/kinds.ts";
+import { LATE_MS } from "../time/time-budget.ts";
 import { Backpressure } from "./backpressure.ts";
 import { ConnectionMemory } from "./connection-memory.ts";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
-import type { HeldInput } from "./large-inputs.ts";
 import type { ServerLimits } from "./limits.ts";
 import { failureResponse } from "./request-failure.ts";
 import type { ServerConnection } from "./server-connection.ts";
@@ -39,11 +40,6 @@ export interface ConnectionProtocol {
   readonly mayReadAhead?: boolean;
   /** Whether a blocking command such as `BLPOP` is waiting. The wait must end if the client disconnects. */
   readonly isWaiting?: boolean;
-  /**
-   * The total running time of commands so far. The connection yields to other connections once this value has
-   * grown by `ROW_MS_MAX`.
-   */
-  readonly measuredMs?: number;
   /** Whether further requests have to wait for those in flight. */
   isBusy(): boolean;
   /** Throws `ProtocolError` if `input` holds more bytes than this client is allowed to send. */
@@ -74,6 +70,11 @@ export interface ConnectionProtocol {
   refuse(error: ProtocolError): void;
   /** Called when the client has reset the connection. Returns whether its received requests still run. */
   outlivesClient?(): boolean;
+  /**
+   * Lets the protocol cancel the requests that wait because the node is busy, after `hasGivenUp` was set.
+   * `next` tells what the next request in the input waits for, if it is the time budget or the `WriteGate`.
+   */
+  cancelWaiting?(next: "time" | "gate" | undefined): void;
   closed(): void;
 }
 
@@ -100,17 +101,23 @@ export interface ConnectionDependencies extends Pick<Env, "clock" | "log"> {
  */
 const SEND_AT_BYTES = 256 * 1024;
 const SHARED_BYTES_MIN = 4096;
-/** After handling this many requests in a row, a connection yields to the other connections. */
-const REQUESTS_IN_A_ROW = 128;
-/** A connection also yields once the requests that it has handled in a row have taken this long. */
-const ROW_MS_MAX = 5;
+/** Input of up to this size counts as `WORK.requests`, and so does not wait behind long pipelines. */
+const SHORT_INPUT_BYTES = 4096;
+/**
+ * A connection that waits for the node keeps reading until it holds this much input. The node could otherwise
+ * not notice that the client has given up.
+ */
+const WAITING_INPUT_BYTES = 256 * 1024;
+/** What the input charges to the `TimeBudget`. */
+const REQUEST_US = 1;
+const BYTES_PER_US = 512;
 
 /**
  * A client's connection. The node normally stops reading from it while too many requests are in flight, too
  * many replies are unread, or the next request waits for memory. A client that does not read its replies, or
  * stops in the middle of a request, is disconnected.
  */
-export class BufferedConnection implements ServerConnection, Flushable, HeldInput, Writer, Holder {
+export class BufferedConnection implements ServerConnection, Flushable, Writer, Holder {
   /** Replies that were not sent yet. Call `written` after writing to it. */
   readonly output = new ByteWriter();
   /** When the first request must have arrived, on the monotonic clock. */
@@ -120,6 +127,8 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
    * side, the client may still read replies.
    */
   hasLeft = false;
+  /** Whether the client has left after waiting for a reply; see `Departures`. */
+  hasGivenUp = false;
   /** Whether the node has closed the connection with `disconnect`. No waiting request may start then. */
   isDisconnected = false;
   receivedBytes = 0;
@@ -145,15 +154,13 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   /** Set while the connection has no socket, and runs its remaining requests without replies. */
   #onDone: (() => void) | undefined;
   #isQueued = false;
+  #hasBroadcast = false;
   #isHandling = false;
   #isPaused = false;
-  /** Whether this connection has yielded to other connections, and may have more requests in its input. */
+  /** Whether the input waits for the time budget. */
   #hasMore = false;
-  /**
-   * Whether reading is paused because several connections have received large chunks in the same turn.
-   * `LargeInputs` resumes them one at a time, by calling `release`.
-   */
-  #isHeld = false;
+  /** When the client was last heard, or reading was resumed, by the clock of `Departures`. */
+  #heardMs = 0;
   /** Whether the input holds no complete request. */
   #needsBytes = true;
 
@@ -251,18 +258,13 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     if (this.#phase !== "open") return;
     this.lastReceivedMs = this.#env.clock.nowMs();
     this.receivedBytes += bytes.length;
-    if (this.#flushQueue.largeInputs.mustHold(this, bytes.length)) this.#isHeld = true;
+    this.#heardMs = this.#flushQueue.departures.at(this.lastReceivedMs);
     this.#protocol.input.push(bytes);
     // Some clients send all their commands before they read any reply. Do not disconnect a client for unread
     // replies while it is still sending.
     if (this.#backpressure.isStalled && !this.#needsBytes && this.#mayReadAhead())
       this.#backpressure.extendDeadline();
-    this.#handleRequests();
-  }
-
-  release(): void {
-    this.#isHeld = false;
-    this.#pauseOrResume();
+    this.#handleRequests(false, bytes.length);
   }
 
   /**
@@ -279,7 +281,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   /** Continues with the requests that have waited for the `WriteGate` or for memory. */
-  readonly resume = (): void => this.#handleRequests();
+  readonly resume = (): void => this.#handleRequests(true);
 
   /** Lets the protocol give up what others may be waiting for. */
   onWait(): void {
@@ -292,8 +294,14 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   ended(): void {
-    this.hasLeft = true;
+    this.#noteDeparture();
     this.stop();
+  }
+
+  #noteDeparture(): void {
+    // While reading is paused, the client's last bytes may be unread.
+    if (!this.hasLeft && !this.#isPaused) this.hasGivenUp = this.#flushQueue.departures.isLate(this.#heardMs);
+    this.hasLeft = true;
   }
 
   stop(): void {
@@ -305,7 +313,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     const protocol = this.#protocol;
     if (this.isClosed || (protocol.isIdle && protocol.input.bufferedBytes === 0)) return false;
     this.#onDone = onDone;
-    this.hasLeft = true;
+    this.#noteDeparture();
     if (!protocol.outlivesClient?.()) return false;
     this.memory.account.abandon(this.memory);
     this.stop();
@@ -342,7 +350,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   #reviewPause(): void {
     this.#pauseOrResume();
     if (!this.#isPaused) this.#backpressure.extendDeadline();
-    else if (!this.#isHeld && this.#protocol.isWaiting && !this.#mayReadAhead()) {
+    else if (!this.#hasMore && this.#protocol.isWaiting && !this.#mayReadAhead()) {
       // The commands behind a waiting `BLPOP` have filled the input buffer, so the node has stopped reading.
       // Without reading, the node cannot notice a disconnect, and might pop an element for a client that is
       // gone. So close the connection.
@@ -369,13 +377,20 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   written(): void {
     if (this.#phase === "closed") return;
     this.queueFlush();
+    this.#outputGrew();
+  }
+
+  #outputGrew(): void {
     const { account } = this.memory;
     if (this.output.length >= (account.isShort ? account.smallBytes : SEND_AT_BYTES)) this.#send();
     else this.#chargeOutput();
   }
 
-  /** Sends a message that is no reply, and that never changes. Other connections may get the same array. */
-  push(message: Uint8Array): void {
+  /**
+   * Sends a message that is no reply, and that never changes. Other connections may get the same array. If
+   * they are many (`isBroadcast`), the message may wait for further ones.
+   */
+  push(message: Uint8Array, isBroadcast = false): void {
     if (this.isClosed) return;
     // Sharing takes a system call for each message, unless the message has to wait anyway.
     if (message.length < (this.queuedBytes > 0 ? SHARED_BYTES_MIN : LARGE_BUFFER_BYTES))
@@ -387,9 +402,20 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
       if (this.queuedBytes > 0) this.#buffers.share(message, this.sentBytes);
     }
     this.memory.messageBytes += message.length;
-    this.written();
+    if (!isBroadcast) this.queueFlush();
+    else if (!this.#hasBroadcast) this.#flushQueue.broadcasts.add(this.#sendBroadcast);
+    this.#hasBroadcast ||= isBroadcast;
+    this.#outputGrew();
     if (this.memory.backlogBytes > 0) this.memory.account.shed();
   }
+
+  readonly #sendBroadcast = (): void => {
+    this.#hasBroadcast = false;
+    if (this.#phase === "closed") return;
+    this.#send();
+    // The output may have kept the client's requests waiting.
+    if (this.#isPaused || !this.#needsBytes) this.#handleRequests();
+  };
 
   queueFlush(): void {
     if (this.#isQueued) return;
@@ -440,48 +466,71 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.#env.log.warn("disconnected a client", { protocol, remote: this.#connection.remote, reason });
   }
 
-  /** Handles the requests that have arrived, until none is left or the next one has to wait. */
-  #handleRequests(): void {
+  readonly #takeTurn = (waitedMs: number): void => {
+    this.#hasMore = false;
+    this.#flushQueue.time.recordWait(waitedMs);
+    if (this.hasGivenUp && waitedMs >= LATE_MS && this.#phase === "ending")
+      this.#protocol.cancelWaiting?.("time");
+    this.#handleRequests(true);
+  };
+
+  /**
+   * Handles the requests that have arrived, until none is left or the next one has to wait. If `isDue`, the
+   * connection has waited for its turn, and the first request needs no time budget.
+   */
+  #handleRequests(isDue = false, newBytes = 0): void {
     // Ignore a recursive call, which happens when `handleNext` below replies synchronously.
     if (this.#isHandling || this.#phase === "closed") return;
     this.#isHandling = true;
-    this.#hasMore = false;
     this.#needsBytes = false;
     const protocol = this.#protocol;
+    const { time, writes } = this.#flushQueue;
+    const kind = protocol.input.bufferedBytes > SHORT_INPUT_BYTES ? WORK.pipelines : WORK.requests;
+    const outer = time.enter(kind);
     try {
+      time.charge(newBytes / BYTES_PER_US);
       this.#charge();
       protocol.retryReads();
       let handled = 0;
-      const endMs = (protocol.measuredMs ?? 0) + ROW_MS_MAX;
-      for (; this.#phase === "open" || this.#phase === "ending"; handled++) {
-        if (handled === REQUESTS_IN_A_ROW || (protocol.measuredMs ?? 0) > endMs) {
+      for (; (this.#phase === "open" || this.#phase === "ending") && !this.#isBusy(); handled++) {
+        const needsTime = protocol.input.bufferedBytes > 0 && !(isDue && handled === 0);
+        if (needsTime && (this.#hasMore || !time.hasTime(kind))) {
+          if (!this.#hasMore) time.defer(kind, this.#takeTurn);
           this.#hasMore = true;
-          this.queueFlush();
           break;
         }
-        if (this.#isBusy()) break;
         const isHandled = protocol.handleNext();
         this.#needsBytes = !isHandled && !protocol.isBlocked;
         if (!this.#needsBytes) this.#buffers.parsed();
         if (!isHandled) break;
+        time.charge(REQUEST_US);
       }
       if (handled > 0 || this.#unfinishedBytes === 0) this.firstRequestDeadlineMs = undefined;
-      protocol.checkInput();
+      // Input that still waits for its turn may begin with the client's credentials.
+      if (handled > 0 || !this.#hasMore) protocol.checkInput();
+      if (this.hasGivenUp)
+        protocol.cancelWaiting?.(this.#phase === "ending" && writes.holds(this) ? "gate" : undefined);
     } catch (error) {
       if (error instanceof ProtocolError) protocol.refuse(error);
       // An unexpected exception leaves the connection in an unknown state, so close it.
       else this.disconnect(failureResponse(error, this.#env.log).message);
     } finally {
-      if (!this.#hasMore) protocol.sendQueued?.();
+      // If the connection continues in the next turn, its further requests can still join the batch.
+      if (!this.#hasMore || time.waiting(kind) > 1) protocol.sendQueued?.();
       this.#isHandling = false;
+      time.leave(outer);
     }
     if (this.#isDone()) this.finish();
     this.#pauseOrResume();
   }
 
   #isBusy(): boolean {
+    return this.#flushQueue.writes.holds(this) || this.#isFull();
+  }
+
+  #isFull(): boolean {
     const protocol = this.#protocol;
-    if (protocol.isBusy() || this.isCongested || this.#flushQueue.writes.holds(this)) return true;
+    if (protocol.isBusy() || this.isCongested) return true;
     // A request that was read has its memory already. A blocking command would not release any.
     return this.#buffers.isBusy && !protocol.isBlocked && !protocol.isWaiting;
   }
@@ -498,16 +547,21 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     if (pause === this.#isPaused) return;
     this.#isPaused = pause;
     if (pause) this.#connection.pause();
-    else this.#connection.resume();
+    else {
+      this.#heardMs = this.#flushQueue.departures.at(this.#env.clock.nowMs());
+      this.#connection.resume();
+    }
   }
 
   #mustPause(): boolean {
     const { isBlocked, isWaiting, input } = this.#protocol;
     const { bufferedBytes } = input;
-    if (this.#isHeld) return true;
     const bytesMax = isWaiting ? this.#limits.replyBytesPause : this.replyBytesPause;
-    const isFull = (this.#hasMore || isBlocked || isWaiting) && bufferedBytes > bytesMax;
-    if (isFull || this.#isBusy())
+    const waitsForNode = this.#hasMore || this.#flushQueue.writes.holds(this);
+    const hasEnough = waitsForNode
+      ? bufferedBytes >= Math.min(bytesMax, WAITING_INPUT_BYTES)
+      : (isBlocked || isWaiting) && bufferedBytes > bytesMax;
+    if (hasEnough || this.#isFull())
       return !((this.#backpressure.isStalled || isWaiting) && this.#mayReadAhead());
     // A connection with a blocking command must notice its client's disconnect, so it cannot wait in line.
     if (!this.#needsBytes || bufferedBytes === 0 || isWaiting) return false;

@@ -1,5 +1,8 @@
 import type { Clock } from "../env/env.ts";
-import { LargeInputs } from "./large-inputs.ts";
+import { WORK } from "../time/kinds.ts";
+import type { TimeBudget } from "../time/time-budget.ts";
+import { BroadcastOutput } from "./broadcast-output.ts";
+import { Departures } from "./departures.ts";
 import { WriteGate } from "./write-gate.ts";
 
 /** A connection whose output is written at the end of a turn of the event loop. */
@@ -16,8 +19,9 @@ export interface Flushable {
  * all its replies of the turn in one system call.
  */
 export class FlushQueue {
-  /** Decides which of the connections that receive large requests may continue to read. */
-  readonly largeInputs: LargeInputs;
+  readonly time: TimeBudget;
+  readonly departures: Departures;
+  readonly broadcasts: BroadcastOutput;
   readonly writes: WriteGate;
   /** The number of keys that the reads in flight of all clients name (`ReadWindow`). */
   readonly reads = { keys: 0 };
@@ -28,10 +32,12 @@ export class FlushQueue {
   #isScheduled = false;
 
   /** `writeBytesMax` bounds the writes in flight. */
-  constructor(clock: Clock, writeBytesMax?: number) {
+  constructor(clock: Clock, time: TimeBudget, writeBytesMax?: number) {
     this.#clock = clock;
-    this.writes = new WriteGate(clock, writeBytesMax);
-    this.largeInputs = new LargeInputs(clock);
+    this.time = time;
+    this.departures = new Departures(clock);
+    this.broadcasts = new BroadcastOutput(clock, time);
+    this.writes = new WriteGate(clock, time, this.departures, writeBytesMax);
   }
 
   /** Queues one call of `onFlush`. The caller must not add a connection that is queued already. */
@@ -46,7 +52,9 @@ export class FlushQueue {
     this.#isScheduled = false;
     const connections = this.#queued;
     this.#queued = this.#flushing;
+    const outer = this.time.enter(WORK.replies);
     for (let i = 0; i < connections.length; i++) connections[i]!.onFlush();
+    this.time.leave(outer);
     connections.length = 0;
     this.#flushing = connections;
   };

@@ -38,8 +38,6 @@ export interface ServerLimits {
   readonly writeBytesMax: number;
   /** While the reads of all clients name fewer keys than this, no `ReadWindow` is full. */
   readonly crowdedReadKeys: number;
-  /** Redis protocol: pipelined steps that all clients have at the coordinator; see `GuestGate`. */
-  readonly guestStepsMax: number;
   /** Requests in flight on one client connection. Beyond it, the node stops reading from the connection. */
   readonly requestsInFlightMax: number;
   /**
@@ -126,7 +124,6 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   accountBytes: 2048 * MIB,
   writeBytesMax: WRITE_BYTES_MAX,
   crowdedReadKeys: 1024,
-  guestStepsMax: 512,
   requestsInFlightMax: 1024,
   replyBytesPause: 1 * MIB,
   readAheadBytesMax: 512 * MIB,

@@ -1,8 +1,14 @@
 import { expect, test } from "bun:test";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
+import { timeBudget } from "../../test/support/work-meters.ts";
+import { Departures } from "./departures.ts";
 import { WriteGate } from "./write-gate.ts";
 
 const MIB = 1024 * 1024;
+
+function gateOn(clock: VirtualClock, departures = new Departures(clock)): WriteGate {
+  return new WriteGate(clock, timeBudget(clock), departures);
+}
 
 /** A connection that sends writes of 1 MiB for as long as the gate admits them. */
 class Loader {
@@ -31,7 +37,7 @@ class Loader {
 
 test("connections take turns at the bound, and those with little in flight pass", async () => {
   const clock = new VirtualClock();
-  const gate = new WriteGate(clock);
+  const gate = gateOn(clock);
   const loaders = [new Loader(gate), new Loader(gate), new Loader(gate)];
   expect(loaders.map(({ admitted }) => admitted)).toEqual([16, 0, 0]);
   for (let i = 0; i < 6; i++) {
@@ -48,7 +54,7 @@ test("connections take turns at the bound, and those with little in flight pass"
 
 test("modest writers do not take the room of a connection that waits", async () => {
   const clock = new VirtualClock();
-  const gate = new WriteGate(clock);
+  const gate = gateOn(clock);
   const [first, second] = [new Loader(gate), new Loader(gate)];
   for (let i = 0; i < 32; i++)
     expect(gate.admit({ writeBytes: 0, extraBytes: 0, resume() {} }, MIB / 4)).toBe(0);
@@ -61,7 +67,7 @@ test("modest writers do not take the room of a connection that waits", async () 
 
 test("a connection that has exceeded its share continues after its own writes, while those of others are stuck", async () => {
   const clock = new VirtualClock();
-  const gate = new WriteGate(clock);
+  const gate = gateOn(clock);
   const stuck = new Loader(gate);
   const admitted: (number | undefined)[] = [];
   const writer = {
@@ -80,7 +86,7 @@ test("a connection that has exceeded its share continues after its own writes, w
 
 test("a closed connection leaves its room to the others", async () => {
   const clock = new VirtualClock();
-  const gate = new WriteGate(clock);
+  const gate = gateOn(clock);
   const [first, second] = [new Loader(gate), new Loader(gate)];
   gate.closed(first);
   first.answer(16);
@@ -94,7 +100,7 @@ test.each([
   ["fail slowly keep the bound", 5000, false, 16],
 ])("writes that %s", async (_name, latencyMs, hasSucceeded, inFlight) => {
   const clock = new VirtualClock();
-  const loader = new Loader(new WriteGate(clock));
+  const loader = new Loader(gateOn(clock));
   const round = async (ms: number): Promise<void> => {
     await clock.step();
     clock.advance(ms);

@@ -6,6 +6,9 @@
  */
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";
+import { WORK } from "../time/kinds.ts";
+import type { TimeBudget } from "../time/time-budget.ts";
+import type { Departures } from "./departures.ts";
 
 export const WRITE_BYTES_MAX = 16 * 1024 * 1024;
 const BYTES_MIN = 1024 * 1024;
@@ -36,7 +39,8 @@ export interface Writer {
 }
 
 export class WriteGate {
-  readonly #clock: Pick<Clock, "endOfTurn">;
+  readonly #time: TimeBudget;
+  readonly #departures: Pick<Departures, "prefersNewest">;
   readonly #turn: TurnClock;
   readonly #bytesMax: number;
   #bytes = 0;
@@ -52,8 +56,14 @@ export class WriteGate {
   #resumed: Writer | undefined;
   #isScheduled = false;
 
-  constructor(clock: Pick<Clock, "nowMs" | "endOfTurn">, bytesMax = WRITE_BYTES_MAX) {
-    this.#clock = clock;
+  constructor(
+    clock: Pick<Clock, "nowMs" | "endOfTurn">,
+    time: TimeBudget,
+    departures: Pick<Departures, "prefersNewest">,
+    bytesMax = WRITE_BYTES_MAX,
+  ) {
+    this.#time = time;
+    this.#departures = departures;
     this.#bytesMax = bytesMax;
     this.#lowered = bytesMax;
     this.#turn = new TurnClock(clock);
@@ -149,16 +159,21 @@ export class WriteGate {
   #schedule(): void {
     if (this.#waiting.size === 0 || this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#clock.endOfTurn(this.#resume);
+    this.#time.defer(WORK.pipelines, this.#resume);
   }
 
   readonly #resume = (): void => {
     this.#isScheduled = false;
-    for (const [writer, bytes] of [...this.#waiting]) {
+    const waiting = [...this.#waiting];
+    if (this.#hasRoom && this.#departures.prefersNewest()) waiting.reverse();
+    for (const [writer, bytes] of waiting) {
       if (!this.#hasRoom && !this.#isModest(writer, bytes)) continue;
       if (!this.#waiting.delete(writer)) continue;
       this.#resumed = writer;
       writer.resume();
+      if (this.#waiting.size === 0 || this.#time.hasTime(WORK.pipelines)) continue;
+      this.#schedule();
+      break;
     }
     this.#resumed = undefined;
     if (this.#hasRoom) this.#schedule();

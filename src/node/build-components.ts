@@ -127,6 +127,7 @@ export async function buildComponents(
     entrySpacingMs: (shards) =>
       widthOf(shards) < membership.replicaSets.length ? spacing.spacingMs(env.clock.nowMs()) : 0,
     timings: services.timings,
+    time: services.time,
     workLimits: services.workLimits,
     engine,
     buffer,

@@ -12,6 +12,7 @@ interface Forwarded {
    * unknown.
    */
   readonly write: boolean;
+  /** It is infinite for a published message, which a busy peer may deliver late. */
   readonly startedMs: number;
 }
 
@@ -48,7 +49,13 @@ export class ForwardTable {
 
   add(id: number, request: ClientRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     const write = isWrite(request) || changesCluster(request);
-    this.#waiting.set(id, { sink, requestId, write, startedMs: nowMs });
+    const isMessage = request.kind === "redisClients" && request.subject.startsWith("publish");
+    this.#waiting.set(id, {
+      sink,
+      requestId,
+      write,
+      startedMs: isMessage ? Number.POSITIVE_INFINITY : nowMs,
+    });
   }
 
   /** Passes the peer's response to the request's sink. Ignores it if the request has timed out already. */
@@ -62,6 +69,7 @@ export class ForwardTable {
   /** Answers requests that have waited too long with an error. */
   expire(nowMs: number): void {
     for (const [id, forwarded] of this.#waiting) {
+      if (forwarded.startedMs === Number.POSITIVE_INFINITY) continue;
       if (nowMs - forwarded.startedMs < this.#limits.forwardMsMax) return;
       this.#waiting.delete(id);
       this.#fail(forwarded, `no response within ${this.#limits.forwardMsMax} ms`);

@@ -28,6 +28,7 @@ import { RunningTime } from "../lib/running-time.ts";
 import type { Flushable, FlushQueue } from "../net/flush-queue.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import type { ServerConnection } from "../net/server-connection.ts";
+import { WORK } from "../time/kinds.ts";
 import { ForwardedReads } from "./forwarded-reads.ts";
 import { checkHello, expectHello } from "./peer-hello.ts";
 import { PeerOutput } from "./peer-output.ts";
@@ -140,6 +141,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
       this.#heardMs = this.#running.at(this.#deps.env.clock.nowMs());
       this.#events.heard(this.#node, bytes.length);
     }
+    const outer = this.#deps.time.enter(WORK.peers);
     try {
       this.#reader.push(bytes);
       for (;;) {
@@ -151,6 +153,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#refuse(error.error, error.message);
+    } finally {
+      this.#deps.time.leave(outer);
     }
   }
 

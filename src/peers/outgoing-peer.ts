@@ -40,6 +40,7 @@ import { formatAddress } from "../lib/address.ts";
 import { concatBytes } from "../lib/bytes.ts";
 import { RunningTime } from "../lib/running-time.ts";
 import type { Flushable, FlushQueue } from "../net/flush-queue.ts";
+import { WORK } from "../time/kinds.ts";
 import { ForwardTable } from "./forward-table.ts";
 import { MessageDates } from "./message-dates.ts";
 import { checkHello, expectHello } from "./peer-hello.ts";
@@ -403,6 +404,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
 
   received(connection: Connection, bytes: Uint8Array): void {
     if (connection !== this.#connection) return;
+    const outer = this.#deps.time.enter(WORK.peers);
     try {
       let rest: Uint8Array | undefined = bytes;
       if (this.#phase === "preamble") rest = this.#readPreambleReply(bytes);
@@ -422,6 +424,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#lose(error.message);
+    } finally {
+      this.#deps.time.leave(outer);
     }
   }
 

@@ -8,9 +8,11 @@ import type { PeerHello } from "../../protocol/peer/peer-messages.ts";
 import type { PeerListener } from "../../protocol/peer/peer-network.ts";
 import type { Env } from "../env/env.ts";
 import type { ServerLimits } from "../net/limits.ts";
+import type { TimeBudget } from "../time/time-budget.ts";
 
 export interface PeersDependencies {
   readonly env: Pick<Env, "clock" | "random" | "transport" | "log">;
+  readonly time: TimeBudget;
   readonly self: NodeId;
   /** The other nodes and their addresses, the most likely one first. Call `membersChanged` after a change. */
   readonly addresses: ReadonlyMap<NodeId, readonly PeerAddress[]>;

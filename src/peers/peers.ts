@@ -85,7 +85,7 @@ class PeerSet implements Peers {
       return duplicates.validate(hello, { incoming, outgoing }) ?? deps.admit(hello);
     };
     this.#deps = { ...deps, admit };
-    this.#flushQueue = new FlushQueue(deps.env.clock);
+    this.#flushQueue = new FlushQueue(deps.env.clock, deps.time);
     this.membersChanged();
   }
 

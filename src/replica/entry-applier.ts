@@ -1,6 +1,7 @@
 import type { LogCommand } from "../../protocol/log/log-command.ts";
 import type { Entry } from "../../protocol/peer/peer-messages.ts";
 import { isMember } from "../raft/configuration.ts";
+import { WORK } from "../time/kinds.ts";
 import type { AppliedState } from "./applied-state.ts";
 import { ApplyLookAhead } from "./disk/apply-look-ahead.ts";
 import type { ReplicaDependencies } from "./replica-dependencies.ts";
@@ -8,7 +9,7 @@ import type { Splitter } from "./split/splitter.ts";
 import type { KeyValueMachine } from "./state/key-value-machine.ts";
 import type { WriteQueue } from "./write/write-queue.ts";
 
-type Dependencies = Pick<ReplicaDependencies, "self" | "machine" | "space" | "buffers">;
+type Dependencies = Pick<ReplicaDependencies, "self" | "machine" | "space" | "buffers" | "time">;
 
 interface Parts {
   readonly state: Pick<AppliedState, "apply" | "membership">;
@@ -18,14 +19,11 @@ interface Parts {
 }
 
 const NO_ENTRIES: readonly Entry[] = [];
-/**
- * A replica applies no further entries in a turn once it has rewritten this many bytes of values. Changing
- * one byte of a 1 MB value counts as 1 MB.
- */
-const REWRITTEN_BYTES_PER_TURN = 32 * 1024 * 1024;
+/** The cost of an entry grows with the values that it rewrites. Changing one byte of 1 MB counts as 1 MB. */
+const REWRITTEN_BYTES_PER_US = 4096;
 /**
  * A follower stops acknowledging new entries while more than this many bytes of committed entries wait for
- * the disk. An entry has to wait if it edits a value that is still being read from the disk.
+ * the time budget or the disk. An entry waits for the disk if it edits a value that is still being read.
  */
 const UNAPPLIED_BYTES_MAX = 1024 * 1024;
 
@@ -55,14 +53,14 @@ export class EntryApplier {
     return this.#unapplied.length > 0;
   }
 
-  /** Whether the last turn left committed entries unapplied because it reached `REWRITTEN_BYTES_PER_TURN`. */
+  /** Whether the last turn left committed entries unapplied because it had no time left. */
   get hasBacklog(): boolean {
     return this.#hasBacklog;
   }
 
-  /** Whether so many entries wait for the disk that a follower must acknowledge no new ones. */
+  /** Whether so many entries wait that a follower must acknowledge no new ones. */
   get isBehind(): boolean {
-    if (!this.#lookAhead?.isWaiting) return false;
+    if (!this.#hasBacklog && !this.#lookAhead?.isWaiting) return false;
     return this.#unapplied.reduce((bytes, { data }) => bytes + data.length, 0) > UNAPPLIED_BYTES_MAX;
   }
 
@@ -82,15 +80,16 @@ export class EntryApplier {
   apply(nowMs: number): boolean {
     const committed = this.#unapplied;
     if (committed.length === 0 || this.#lookAhead?.isWaiting) return false;
-    const { machine, space } = this.#deps;
+    const { machine, space, time } = this.#deps;
     if (this.#hasBacklog && space?.isFull === true) return false;
-    const limit = (machine.rewrittenBytes ?? 0) + REWRITTEN_BYTES_PER_TURN;
     let count = 0;
-    for (; count < committed.length && (machine.rewrittenBytes ?? 0) < limit; count++) {
+    for (; count < committed.length && (count === 0 || time.hasTime(WORK.applying)); count++) {
       const entry = committed[count]!;
       const proposed = this.#parts.writes.commandsOf(entry.index, entry.term);
       if (this.#lookAhead?.isReady(committed, count, proposed) === false) break;
+      const before = machine.rewrittenBytes ?? 0;
       this.#apply(entry, nowMs, this.#lookAhead?.takeCommands());
+      time.charge(((machine.rewrittenBytes ?? 0) - before) / REWRITTEN_BYTES_PER_US);
     }
     this.#hasBacklog = count < committed.length && !this.#lookAhead?.isWaiting;
     this.#unapplied = count < committed.length ? committed.slice(count) : NO_ENTRIES;

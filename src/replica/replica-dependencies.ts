@@ -3,9 +3,11 @@
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
 import type { PeerLinks } from "../../protocol/peer/peer-network.ts";
+import type { WorkMeter } from "../data/work-meter.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { BacklogLimits } from "../memory/memory-shares.ts";
 import type { DiskReads } from "../storage/table/disk-reads.ts";
+import type { TimeBudget } from "../time/time-budget.ts";
 import type { LegacyExecutor } from "./legacy/legacy-executor.ts";
 import type { GroupLimits } from "./limits/group-limits.ts";
 import type { EntryBuffers } from "./log/entry-buffers.ts";
@@ -17,7 +19,6 @@ import type { GroupSpace } from "./snapshot/group-space.ts";
 import type { SnapshotSizes } from "./snapshot/snapshot-format.ts";
 import type { StreamBudget } from "./snapshot/stream-budget.ts";
 import type { StateMachine } from "./state/state-machine.ts";
-import type { TurnBudget } from "./turn-budget.ts";
 import type { Executor } from "./write/executor.ts";
 import type { WritePacer } from "./write-pacer.ts";
 
@@ -40,7 +41,8 @@ export interface ReplicaDependencies {
   /** Takes the executor's place below feature level 3. A group of several shards has none. */
   readonly legacy?: LegacyExecutor | undefined;
   /** Shared by all replicas. */
-  readonly budget: TurnBudget;
+  readonly time: TimeBudget;
+  readonly work: WorkMeter;
   /** Shared by all replicas. Without it, writes are never held back. */
   readonly pacer?: Pick<WritePacer, "isHolding" | "holds"> | undefined;
   /** `undefined` for the system group. */

@@ -25,6 +25,7 @@ import { assert } from "../lib/assert.ts";
 import { RunningTime } from "../lib/running-time.ts";
 import type { BacklogLimits } from "../memory/memory-shares.ts";
 import type { Members } from "../raft/configuration.ts";
+import { CHECK_US, type TimeBudget } from "../time/time-budget.ts";
 import { ActiveReplicas } from "./active-replicas.ts";
 import { DiskHealth } from "./disk-health.ts";
 import { Handover } from "./handover.ts";
@@ -36,7 +37,6 @@ import type { Replica } from "./replica.ts";
 import { ReplicaRemovals } from "./replica-removals.ts";
 import type { RequestStats } from "./request-stats.ts";
 import type { SealTracker } from "./seal-tracker.ts";
-import { TurnBudget } from "./turn-budget.ts";
 import { type TurnDependencies, TurnLoop } from "./turn-loop.ts";
 import { WritePacer } from "./write-pacer.ts";
 
@@ -100,11 +100,9 @@ const STALL_TICKS = 4;
 const WAKE_AT_SILENCE = 0.25;
 
 export class ReplicaHost implements Omit<PeerListener, "reported"> {
-  /**
-   * Limits the time that Redis commands take in a turn. The writes and the reads of a turn each get a full
-   * budget.
-   */
-  readonly budget: TurnBudget;
+  readonly time: TimeBudget;
+  /** Limits the work of each command that a replica or the coordinator executes. */
+  readonly work: WorkMeter;
   readonly disk: DiskHealth;
   readonly handover: Handover;
   readonly history: LogHistory;
@@ -134,13 +132,11 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#deps = deps;
     const { engine, env, logStore, self, timings } = deps;
     this.#running = new RunningTime(env.clock.nowMs(), STALL_TICKS * timings.tickMs);
-    this.budget = new TurnBudget(
-      env.clock,
-      new WorkMeter(env.clock, deps.workLimits, () => this.keepAlive()),
-    );
+    this.time = deps.time;
+    this.work = new WorkMeter(env.clock, deps.workLimits, () => deps.time.charge(CHECK_US));
     if (engine.disk !== undefined) {
       engine.disk.onBlocked = () => {
-        this.budget.work.checkSoon();
+        this.work.checkSoon();
         this.keepAlive();
       };
     }
@@ -173,7 +169,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       timings,
     );
     this.turns = new TurnLoop(deps, {
-      budget: this.budget,
       pacer: this.pacer,
       flusher: this.#flusher,
       active: this.#active,

@@ -18,6 +18,7 @@ import { dataPathOf } from "../../test/support/replica/data-path.ts";
 import { FAST_LINKS, plentiful } from "../../test/support/replica/plentiful.ts";
 import { entriesFrom, ScriptedCore } from "../../test/support/replica/scripted-core.ts";
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
+import { timeBudget } from "../../test/support/work-meters.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { DEFAULT_BACKLOG } from "../memory/memory-shares.ts";
 import { initialConfiguration, type Membership } from "../raft/configuration.ts";
@@ -87,6 +88,7 @@ function setUp(
     self: nodeId("n1"),
     group: GROUP,
     clock: { nowMs: () => time.nowMs, wallMs: () => time.wallMs },
+    time: timeBudget(),
     pauses: { check: () => time.pauses },
     logStore,
     ...dataPathOf(machine, { level: () => cluster.level }),
@@ -144,7 +146,7 @@ function setUp(
       shard.advance(true);
       shard.applyCommitted(time.nowMs);
       buffer.commit();
-      shard.reads.serve(time.nowMs, { bytesLeft: 0 });
+      shard.reads.serve(time.nowMs);
     },
     write: (id: number, request: WriteRequest) => shard.write(shardId(0), request, sink, id, time.nowMs),
     read: (id: number, key: string) =>

@@ -11,23 +11,25 @@
  *  4. reads that are ready are answered. Scans and long values wait in line, and each turn answers a few of
  *     them.
  *
- * So a busy node does more per system call, and an idle one does nothing.
+ * So a busy node does more per system call, and an idle one does nothing. Steps 1, 3 and 4 each end when they
+ * have used their share of the `TimeBudget`, and continue in the next turn.
  */
 
 import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
 import type { Env } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
+import { WORK } from "../time/kinds.ts";
+import type { TimeBudget } from "../time/time-budget.ts";
 import type { ActiveReplicas } from "./active-replicas.ts";
 import type { LogFlusher } from "./log/log-flusher.ts";
-import type { ReadTurn } from "./read/read-path.ts";
 import type { Replica } from "./replica.ts";
 import type { ApplyBuffer } from "./state/apply-buffer.ts";
-import type { TurnBudget } from "./turn-budget.ts";
 import type { WritePacer } from "./write-pacer.ts";
 
 export interface TurnDependencies {
   readonly env: Pick<Env, "clock">;
+  readonly time: TimeBudget;
   readonly engine: Engine;
   readonly buffer: ApplyBuffer;
   readonly network: PeerNetwork;
@@ -41,7 +43,6 @@ export interface TurnDependencies {
 }
 
 interface HostParts {
-  readonly budget: Pick<TurnBudget, "isSpent" | "renew">;
   readonly pacer: Pick<WritePacer, "update">;
   readonly flusher: Pick<LogFlusher, "isFlushing" | "advanced" | "flush" | "wasBusy">;
   readonly active: Pick<ActiveReplicas, "activate">;
@@ -51,9 +52,6 @@ interface HostParts {
   readonly guard: (work: () => void) => void;
 }
 
-/** The bytes of long responses that all replicas together may produce in one turn. */
-const READ_BYTES_PER_TURN = 512 * 1024;
-
 export class TurnLoop {
   readonly #deps: TurnDependencies;
   readonly #host: HostParts;
@@ -62,13 +60,14 @@ export class TurnLoop {
   /** The replicas of the turn that is ending. Swapped with `#awake`, so that no turn allocates a set. */
   #advancing = new Set<Replica>();
   /**
-   * Replicas with long reads that wait for a share of `READ_BYTES_PER_TURN`. Each replica in turn answers one
+   * Replicas with long reads that wait for the time budget. Each replica in turn answers one
    * read and moves to the end of the set.
    */
   readonly #postponing = new Set<Replica>();
   /** Replicas whose writes did not fit into a turn's time budget, in the order in which they will resume. */
   readonly #overBudget = new Set<Replica>();
-  readonly #readTurn: ReadTurn = { bytesLeft: 0 };
+  /** The time of commands up to which `#discountCommands` has reported it. */
+  #discountedMs = 0;
   #turnScheduled = false;
   #isApplying = false;
 
@@ -105,32 +104,37 @@ export class TurnLoop {
   #endTurn(): void {
     this.#turnScheduled = false;
     if (this.#host.isStopped()) return;
-    const { buffer, engine, network, env } = this.#deps;
-    const { active, budget, flusher, pacer } = this.#host;
+    const { buffer, engine, network, env, time } = this.#deps;
+    const { active, flusher, pacer } = this.#host;
     const advanced = this.#awake;
     // Group commit: while the log is being synced, new writes stay queued, and later share one entry. That
     // costs them no time, because they would have to wait for the next sync anyway.
     const mayPropose = !flusher.isFlushing && this.#deps.isTimeSettled();
     this.#awake = this.#advancing;
     this.#advancing = advanced;
+    const outer = time.enter(WORK.writes);
     if (mayPropose && this.#overBudget.size > 0) this.#resumeWrites(advanced);
     for (const replica of advanced) {
       active.activate(replica);
       replica.advance(mayPropose && !this.#holdsWrites(replica));
       flusher.advanced(replica);
-      if (budget.isSpent && replica.hasQueuedWrites) this.#overBudget.add(replica);
+      if (replica.hasQueuedWrites && !time.hasTime(WORK.writes)) this.#postponeWrites(replica);
     }
-    this.#renewBudget();
+    time.enter(WORK.peers);
+    this.#discountCommands();
     // Start to send and to sync first, so that the network and the disk work while this node applies entries.
     network.flush();
     flusher.flush();
+    time.enter(WORK.applying);
     this.#isApplying = true;
     const appliedAtMs = env.clock.nowMs();
     for (const replica of advanced) replica.applyCommitted(appliedAtMs);
     buffer.endTurn();
     this.#isApplying = false;
+    time.enter(WORK.reads);
     this.#serveReads(advanced, env.clock.nowMs());
-    this.#renewBudget();
+    time.leave(outer);
+    this.#discountCommands();
     advanced.clear();
     // Seal the memtable only at this point, where it holds exactly the writes up to each group's applied
     // index. A restart replays the log from that index, and must neither skip nor repeat a write.
@@ -146,12 +150,20 @@ export class TurnLoop {
   }
 
   /**
-   * Starts a new time budget for commands, and records how long the commands of the previous budget ran.
-   * While commands run, the node cannot notice a finished sync. So their time must not
-   * count toward detecting a slow disk.
+   * While commands run, the node cannot notice a finished sync. So their time must not count toward detecting
+   * a slow disk.
    */
-  #renewBudget(): void {
-    this.#host.flusher.wasBusy(this.#host.budget.renew());
+  #discountCommands(): void {
+    const { time } = this.#deps;
+    const commandsMs = time.measuredMs(WORK.writes) + time.measuredMs(WORK.reads);
+    this.#host.flusher.wasBusy(commandsMs - this.#discountedMs);
+    this.#discountedMs = commandsMs;
+  }
+
+  /** The end of a sync starts the next turn. If no write has entered the log, nothing else would. */
+  #postponeWrites(replica: Replica): void {
+    this.#overBudget.add(replica);
+    if (!replica.hasUnflushed && !this.#host.flusher.isFlushing) this.wake(replica);
   }
 
   /**
@@ -159,35 +171,26 @@ export class TurnLoop {
    */
   #resumeWrites(advanced: Set<Replica>): void {
     for (const replica of this.#overBudget) {
-      if (this.#host.budget.isSpent) return;
+      if (!this.#deps.time.hasTime(WORK.writes)) return;
       this.#overBudget.delete(replica);
       replica.proposeWrites();
       advanced.add(replica);
     }
   }
 
-  /**
-   * Answers short reads at once. Long reads share `READ_BYTES_PER_TURN`, so that they do not delay other
-   * clients for long.
-   */
+  /** Answers short reads at once. Postponed reads get the rest of the time, and at least one of them runs. */
   #serveReads(advanced: Iterable<Replica>, nowMs: number): void {
     const postponing = this.#postponing;
-    const turn = this.#readTurn;
-    // While reads from earlier turns are waiting, they get all bytes of this turn, and new long reads queue
-    // behind them.
-    const areSomeWaiting = postponing.size > 0;
-    turn.bytesLeft = areSomeWaiting ? 0 : READ_BYTES_PER_TURN;
     for (const replica of advanced) {
-      replica.reads.serve(nowMs, turn);
+      replica.reads.serve(nowMs);
       if (replica.reads.hasPostponed) postponing.add(replica);
     }
-    if (areSomeWaiting) turn.bytesLeft = READ_BYTES_PER_TURN;
     for (const replica of postponing) {
-      if (turn.bytesLeft <= 0 || this.#host.budget.isSpent) break;
       postponing.delete(replica);
-      replica.reads.servePostponed(nowMs, turn);
+      replica.reads.servePostponed(nowMs);
       // Adding the replica again moves it to the end of the set, where this loop will reach it once more.
       if (replica.reads.hasPostponed) postponing.add(replica);
+      if (postponing.size > 0 && !this.#deps.time.hasTime(WORK.reads)) break;
     }
     if (postponing.size > 0) this.#scheduleTurn();
   }

@@ -1,10 +1,11 @@
 import { clearClock } from "../../protocol/client/causal-clock.ts";
 import { isCoordinated } from "../../protocol/client/coordinated.ts";
+import { setMayReturn } from "../../protocol/client/may-return.ts";
 import { clearMark } from "../../protocol/client/read-mark.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
 import { unpinned } from "../../protocol/client/request-memory.ts";
-import { type ErrorName, isNoRoom, STILL_EVICTING } from "../../protocol/errors.ts";
+import { type ErrorName, isLeaderBusy, isNoRoom, STILL_EVICTING } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION, type SessionStamp } from "../../protocol/messages.ts";
 import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
@@ -284,6 +285,7 @@ export class ForwardingQueue {
     this.#target = target;
     if (this.#inFlight.count === 0) this.#leaderChangedMs = undefined;
     const id = this.#inFlight.add(pending);
+    if (pending.mayHaveHappened) setMayReturn(request, false);
     if (isLargeStep(request)) pending.largeSinceMs = this.#deps.clock.nowMs();
     // Stamp the request in place, and remove the stamp after sending. That saves a copy of each write.
     const stamped = request as { stamp: SessionStamp };
@@ -326,7 +328,9 @@ export class ForwardingQueue {
     }
     // If the sender does not order its writes, a later write of the same key could overtake the next attempt.
     const waitsForRoom = response.kind === "error" && response.message === STILL_EVICTING.message;
-    if (waitsForRoom && pending.sink.ordersWrites === true) this.#restart(pending);
+    // A write that may have been applied cannot wait in the backlog, which takes it for unexecuted.
+    const waitsForTime = pending.mayHaveHappened && isLeaderBusy(response);
+    if ((waitsForRoom || waitsForTime) && pending.sink.ordersWrites === true) this.#restart(pending);
     else if (this.#outwaitsBlock(pending, response)) this.#restart(pending);
     else this.#finish(pending, response);
     // A session limits its unanswered writes, so this response may allow a waiting write to be sent.

@@ -1,8 +1,8 @@
 import { WorkMeter } from "../../src/data/work-meter.ts";
 import type { Clock } from "../../src/env/env.ts";
 import { DEFAULT_SERVER_LIMITS } from "../../src/net/limits.ts";
-import { TurnBudget } from "../../src/replica/turn-budget.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../src/settings/timings.ts";
+import { TimeBudget } from "../../src/time/time-budget.ts";
 
 export const WORK_LIMITS = { ...DEFAULT_TIMING_OPTIONS, ...DEFAULT_SERVER_LIMITS };
 const STOPPED = { nowMs: () => 0 };
@@ -15,7 +15,9 @@ export function workMeter(
   return new WorkMeter(clock, WORK_LIMITS, keepAlive);
 }
 
-/** A budget that is never spent. */
-export function endlessBudget(work: WorkMeter = workMeter()): TurnBudget {
-  return new TurnBudget(STOPPED, work);
+/** A budget that sends no heartbeats. By default its clock stands still, and its turn never ends. */
+export function timeBudget(
+  clock: Pick<Clock, "nowMs" | "endOfTurn"> = { ...STOPPED, endOfTurn() {} },
+): TimeBudget {
+  return new TimeBudget(clock, () => {});
 }

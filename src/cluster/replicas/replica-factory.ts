@@ -162,7 +162,8 @@ export class ReplicaFactory {
         ...(machine === undefined
           ? { machine: systemMachine, reader: SYSTEM_READER, executor: undefined, space: undefined }
           : this.#dataPathOf(machine)),
-        budget: host.budget,
+        time: host.time,
+        work: host.work,
         // The pacer slows down writes under load. The system group, which has no `machine`, is exempt: its
         // writes are few, and the cluster needs them to move load away from a slow node.
         pacer: machine && host.pacer,
@@ -217,7 +218,7 @@ export class ReplicaFactory {
     const features = featuresAt(() => membership.metadata.featureLevel.level);
     const hasCoordinator = (): boolean => features.isActive("coordinator");
     const layout = { shards: membership.savedMetadata.settings.shards, slotOfKeyspace, hasCoordinator };
-    const commands = { machine, layout, runner: this.#deps.calls, budget: host.budget };
+    const commands = { machine, layout, runner: this.#deps.calls, work: host.work };
     const sizeLimits = new GroupLimits(machine.data, layout, this.#deps.limits);
     const writes = {
       ...commands,

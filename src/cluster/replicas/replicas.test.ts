@@ -15,7 +15,7 @@ import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { NO_WAITERS } from "../../../test/support/replica/data-path.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
-import { endlessBudget } from "../../../test/support/work-meters.ts";
+import { timeBudget, workMeter } from "../../../test/support/work-meters.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { DEFAULT_BACKLOG } from "../../memory/memory-shares.ts";
 import { type CommittedMembers, initialConfiguration } from "../../raft/configuration.ts";
@@ -185,7 +185,8 @@ async function votesFor(dropped: boolean): Promise<boolean> {
         replica = shard;
       },
       turns: { wake: silent },
-      budget: endlessBudget(),
+      time: timeBudget(),
+      work: workMeter(),
     },
     backlog: DEFAULT_BACKLOG,
     calls: { waiters: NO_WAITERS },

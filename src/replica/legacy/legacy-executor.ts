@@ -99,9 +99,9 @@ export class LegacyExecutor implements EntryBuilder {
   beginEntry(nowMs: number, wallMs: number): boolean {
     const mayFollow = this.#format === "writes" && !this.isFull;
     if (this.#pendingIndex !== undefined && !mayFollow) return false;
-    const { machine, budget } = this.#deps;
+    const { machine, work } = this.#deps;
     this.#revision = FIRST_REVISION;
-    this.#transaction = new StringTransaction(machine.data, new Overlay(machine.data), budget.work);
+    this.#transaction = new StringTransaction(machine.data, new Overlay(machine.data), work);
     this.#transaction.setTime(nowMs, wallMs);
     return true;
   }
@@ -144,7 +144,7 @@ export class LegacyExecutor implements EntryBuilder {
     stamp: SessionStamp,
     encoder: EntryEncoder,
   ): WriteResponse | undefined {
-    const { machine, budget, runner, layout } = this.#deps;
+    const { machine, work, runner, layout } = this.#deps;
     const transaction = this.#transaction!;
     const isMixed = this.#format === "mixed";
     transaction.beginRequest(home, request, ++this.#revision, layout);
@@ -153,7 +153,7 @@ export class LegacyExecutor implements EntryBuilder {
       : undefined;
     if (known !== undefined) return known;
     if (request.kind === "call") {
-      const reply = budget.run(runner, request, transaction);
+      const reply = runner.run(request, transaction, work);
       if (!(reply instanceof Uint8Array)) {
         transaction.abort();
         return reply;

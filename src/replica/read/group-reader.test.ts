@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
-import { endlessBudget } from "../../../test/support/work-meters.ts";
+import { workMeter } from "../../../test/support/work-meters.ts";
 import { consoleLog } from "../../env/console-log.ts";
 import { systemClock } from "../../env/system-clock.ts";
 import { utf8 } from "../../lib/bytes.ts";
@@ -25,7 +25,7 @@ test("explain reports a value as expired before the leader has deleted it", asyn
   const reader = new GroupReader({
     feedSizes: DEFAULT_FEED_SIZES,
     machine: { data, locks: new LockTable() },
-    budget: endlessBudget(),
+    work: workMeter(),
   } as GroupReaderDependencies);
   const explainAt = (logMs: number) => {
     const time = { index: 0, logMs, clockMs: logMs, wallMs: logMs, checksClockExpiry: false };

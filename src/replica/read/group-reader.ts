@@ -11,6 +11,7 @@ import { deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import { DataError } from "../../data/errors.ts";
 import { endOf } from "../../data/field-expiry.ts";
 import { executeRead } from "../../data/requests.ts";
+import type { WorkMeter } from "../../data/work-meter.ts";
 import { UNMETERED } from "../../data/work-meter.ts";
 import { ON_DISK } from "../disk/parked.ts";
 import { prefetchKeys, prefetchNeeds } from "../disk/prefetch.ts";
@@ -21,7 +22,6 @@ import { SHARD_MOVED } from "../group-scope.ts";
 import { LOCKED, type LockTable } from "../locks/lock-table.ts";
 import { readUnlocked } from "../locks/unlocked-read.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
-import type { TurnBudget } from "../turn-budget.ts";
 import { Overlay } from "../write/overlay.ts";
 import { countedShards, countKeys, scansKeys } from "./count-keys.ts";
 import { MergedScans } from "./merged-scans.ts";
@@ -35,7 +35,7 @@ export interface GroupReaderDependencies {
   readonly feedSizes: FeedSizes;
   readonly runner: CommandRunner;
   readonly layout: KeyLayout;
-  readonly budget: TurnBudget;
+  readonly work: WorkMeter;
 }
 
 const SORTED_ENTRIES_PER_SLICE = 4096;
@@ -59,7 +59,7 @@ export class GroupReader {
 
   constructor(deps: GroupReaderDependencies) {
     this.#deps = deps;
-    this.#transaction = new ReadTransaction(deps.machine.data, deps.budget.work);
+    this.#transaction = new ReadTransaction(deps.machine.data, deps.work);
   }
 
   /**
@@ -180,12 +180,12 @@ export class GroupReader {
     locks: LockTable | undefined,
     mayMiss: boolean,
   ): ClientResponse {
-    const { runner, layout, budget, machine } = this.#deps;
+    const { runner, layout, work, machine } = this.#deps;
     const { scope } = this.#transaction;
     this.#transaction.begin(home, request.keyspace, time, layout, Number.POSITIVE_INFINITY);
     scope.respect(locks);
     scope.mayMiss = mayMiss;
-    const reply = budget.run(runner, request, this.#transaction);
+    const reply = runner.run(request, this.#transaction, work);
     if (scope.hasMissed)
       prefetchKeys(machine.data, scope, request.keyspace, runner.declaredKeys(request, UNMETERED));
     return reply instanceof Uint8Array ? { kind: "value", value: reply, ageMs } : reply;

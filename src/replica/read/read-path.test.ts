@@ -8,6 +8,7 @@ import { dataPathOf } from "../../../test/support/replica/data-path.ts";
 import { ScriptedCore } from "../../../test/support/replica/scripted-core.ts";
 import { MemoryLog } from "../../../test/support/server/memory-log.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
+import { timeBudget } from "../../../test/support/work-meters.ts";
 import { consoleLog } from "../../env/console-log.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { DEFAULT_BACKLOG } from "../../memory/memory-shares.ts";
@@ -42,7 +43,7 @@ async function leaderWithScan(clockMs: number, fill: (batch: WriteBatch, keys: E
   fill(batch, keys);
   engine.writeUnlogged(batch);
 
-  const { reader, budget, machine } = dataPathOf(
+  const { reader, work, machine } = dataPathOf(
     KeyValueMachine.create(shardRange(SHARD), new ApplyBuffer(engine), keys),
   );
   const core = new ScriptedCore();
@@ -56,7 +57,8 @@ async function leaderWithScan(clockMs: number, fill: (batch: WriteBatch, keys: E
     space: undefined,
     machine,
     reader,
-    budget,
+    work,
+    time: timeBudget(),
     stats: new RequestStats(),
     log: new MemoryLog(),
   };
@@ -84,11 +86,11 @@ test("a scan over many deleted keys goes on in later turns, and finds what is be
     for (let n = 0; n < 50_000; n++) batch.delete(keys.of(SHARD, undefined, utf8(`key${n + 100_000}`)));
     batch.put(keys.of(SHARD, undefined, utf8("last")), utf8("value"));
   });
-  reads.serve(0, { bytesLeft: 0 });
+  reads.serve(0);
   let turns = 0;
   for (; reads.hasPostponed; turns++) {
     const before = engine.stats().deletedKeysScanned;
-    reads.servePostponed(0, { bytesLeft: 0 });
+    reads.servePostponed(0);
     expect(engine.stats().deletedKeysScanned - before).toBeLessThan(11_000);
   }
   expect(turns).toBeGreaterThan(4);
@@ -104,9 +106,9 @@ test("a scan over deleted keys ends although writes keep cutting the engine's em
     for (let n = 0; n < 32_000; n++) batch.delete(keyAt(keys, n));
   });
   const keys = new EngineKeys();
-  reads.serve(0, { bytesLeft: 0 });
+  reads.serve(0);
   for (let turn = 0; turn < 70 && reads.hasPostponed; turn++) {
-    reads.servePostponed(0, { bytesLeft: 0 });
+    reads.servePostponed(0);
     const batch = engine.newBatch();
     for (let n = 0; n < 32_000; n += 32) {
       batch.put(keyAt(keys, n), utf8("value"));
@@ -130,8 +132,8 @@ test("a scan ends although each entry that moves the log time comes with the nex
     return logIndex(1);
   };
   const serve = (): void => {
-    reads.serve(0, { bytesLeft: 0 });
-    while (reads.hasPostponed) reads.servePostponed(0, { bytesLeft: 0 });
+    reads.serve(0);
+    while (reads.hasPostponed) reads.servePostponed(0);
   };
   serve();
   serve();

@@ -9,7 +9,9 @@
  * locked key waits for that part too.
  */
 
+import { mayReturn } from "../../../protocol/client/may-return.ts";
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
+import { LEADER_BUSY } from "../../../protocol/errors.ts";
 import { INDEX_ZERO, type LogIndex, type ShardId, TERM_ZERO, type Term } from "../../../protocol/ids.ts";
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import type { ClientResponse, ReadRequest } from "../../../protocol/messages.ts";
@@ -18,6 +20,8 @@ import { failureResponse } from "../../net/request-failure.ts";
 import { isOnlyMember, type Membership } from "../../raft/configuration.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
 import type { DiskWait } from "../../storage/table/disk-wait.ts";
+import { WORK } from "../../time/kinds.ts";
+import { LATE_MS } from "../../time/time-budget.ts";
 import type { AppliedState } from "../applied-state.ts";
 import { MISSED_RUNS_MAX, ON_DISK, Parked, type ParkedRequest } from "../disk/parked.ts";
 import { LOCKED } from "../locks/lock-table.ts";
@@ -34,7 +38,7 @@ import { continuationOf, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
-  "self" | "group" | "space" | "clock" | "reader" | "stats" | "log" | "budget" | "machine" | "disk"
+  "self" | "group" | "space" | "clock" | "reader" | "stats" | "log" | "time" | "work" | "machine" | "disk"
 > & { readonly limits: Pick<ReplicaLimits, "waitingRequestsMax" | "backlog"> };
 
 interface Parts {
@@ -53,11 +57,6 @@ interface Parts {
 /** A read of a single key. It is fast unless the value is large. */
 export type KeyRead = Extract<ReadRequest, { readonly kind: "get" | "getWithRevision" | "exists" }>;
 
-/** The response bytes that the reads of all groups may still produce in this turn of the event loop. */
-export interface ReadTurn {
-  bytesLeft: number;
-}
-
 /** A read whose execution is put off, usually because it is long and would delay short reads. */
 interface PostponedRead {
   readonly read: WaitingRead;
@@ -68,6 +67,11 @@ interface PostponedRead {
   readonly preparations?: number;
   /** How often in a row deleted keys have interrupted this scan, so that it had to begin again. */
   readonly restarts?: number;
+}
+
+interface WaitingQuery extends PostponedRead {
+  /** `TimeBudget.countedMs` of all reads, when the query began to wait. */
+  readonly behindMs: number;
 }
 
 /**
@@ -104,6 +108,10 @@ const SKIPPED_AT_ONCE = 15;
 const LONG_BYTES = 64 * 1024;
 /** An entry of a scan costs as much time as the copying of about this many bytes. */
 const ENTRY_BYTES = 512;
+/** What a long response costs, including its later copies and the garbage that it leaves. */
+const BYTES_PER_US = 100;
+/** What any postponed read costs at least. */
+const READ_US = 10;
 
 export class ReadPath {
   /**
@@ -118,6 +126,9 @@ export class ReadPath {
   readonly #queue = new ReadQueue();
   /** Scans and reads of long values, in the order in which `servePostponed` answers them. */
   readonly #postponed: PostponedRead[] = [];
+  /** Redis commands that wait for the time budget. They take turns with `#postponed`. */
+  #queries: WaitingQuery[] = [];
+  #hasServedQuery = false;
   /** The reads that wait for locks, and the value of `LockTable.releases` when they began to wait. */
   #locked: { readonly waits: LockWaits<LockedRead>; readonly releases: number } | undefined;
   readonly #parked: Parked<ParkedRead>;
@@ -149,7 +160,13 @@ export class ReadPath {
   }
 
   get waiting(): number {
-    return this.#queue.waiting + this.#postponed.length + this.waitingForLocks + this.#parked.count;
+    return (
+      this.#queue.waiting +
+      this.#postponed.length +
+      this.#queries.length +
+      this.waitingForLocks +
+      this.#parked.count
+    );
   }
 
   get waitingForLocks(): number {
@@ -162,7 +179,7 @@ export class ReadPath {
   }
 
   get hasPostponed(): boolean {
-    return this.#postponed.length > 0;
+    return this.#postponed.length + this.#queries.length > 0;
   }
 
   /** Queues a read with the consistency `linearizable` or `lease`. Call this method only on the leader. */
@@ -241,7 +258,7 @@ export class ReadPath {
       const read = { home, request, sink, requestId, startedMs: nowMs };
       const ready = { read, checksClockExpiry: false, isStale: true };
       if (response === ON_DISK) this.#park(ready);
-      else this.#postponed.push(ready);
+      else this.#postpone(ready);
     }
     if (this.hasPostponed || this.#core.hasOutput) wake();
   }
@@ -263,8 +280,8 @@ export class ReadPath {
     missedRuns = 0,
     deletedKeysMax?: number,
   ): ClientResponse | undefined {
-    const { disk, reader, budget } = this.#deps;
-    this.#startCpuMs = budget.work.measuredCpuMs;
+    const { disk, reader, work } = this.#deps;
+    this.#startCpuMs = work.measuredCpuMs;
     try {
       // A Redis command (a query) may need the current time. If no key can expire, `time` does not hold the
       // current time yet, so update it now.
@@ -306,34 +323,55 @@ export class ReadPath {
    * Answers the reads whose ReadIndex is confirmed and applied. Long reads are postponed, so that short reads
    * go first. The caller must first commit buffered writes to the engine.
    */
-  serve(nowMs: number, turn: ReadTurn): void {
+  serve(nowMs: number): void {
     if (this.#parts.splits.mustRepeat) return;
-    this.#serveUnlocked(nowMs, turn);
+    this.#serveUnlocked(nowMs);
     if (this.#parked.hasReady) {
       const fetched = this.#parked.takeReady();
       for (const { ready, missedRuns } of fetched) ready.read.missedRuns = missedRuns;
-      this.#serveAgain(fetched, nowMs, turn);
+      this.#serveAgain(fetched, nowMs);
     }
     for (;;) {
       const ready = this.#queue.takeReady(this.#state.index);
       if (ready === undefined) return;
       for (const { request } of ready.reads) confirmSeries(request, this.#deps.group, this.#core.term);
-      const late = this.#serve(ready.reads, !ready.hasWaited, nowMs, turn);
+      const late = this.#serve(ready.reads, !ready.hasWaited, nowMs);
       if (late !== undefined) this.#serveLater(late);
     }
   }
 
-  /** Runs the oldest postponed read. A scan that does not finish goes to the back of the queue. */
-  servePostponed(nowMs: number, turn: ReadTurn): void {
-    const postponed = this.#postponed.shift();
+  #postpone(ready: PostponedRead): void {
+    if (ready.read.request.kind !== "query") this.#postponed.push(ready);
+    else this.#queries.push({ ...ready, behindMs: this.#deps.time.countedMs(WORK.reads) });
+  }
+
+  /** Returns the queries that have waited long behind other reads, if their senders allow that. */
+  #returnLate(): void {
+    const lateMs = this.#deps.time.countedMs(WORK.reads) - LATE_MS;
+    if (!(this.#queries[0] !== undefined && this.#queries[0].behindMs < lateMs)) return;
+    const { returned = [], staying = [] } = Object.groupBy(this.#queries, ({ read, behindMs }) =>
+      behindMs < lateMs && mayReturn(read.request) && !read.missedRuns ? "returned" : "staying",
+    );
+    this.#queries = staying;
+    for (const { read } of returned) read.sink.reply(read.requestId, LEADER_BUSY);
+  }
+
+  /** Runs one postponed read. A scan that does not finish goes to the back of the queue. */
+  servePostponed(nowMs: number): void {
+    this.#returnLate();
+    this.#hasServedQuery =
+      this.#queries.length > 0 && (!this.#hasServedQuery || this.#postponed.length === 0);
+    const postponed = (this.#hasServedQuery ? this.#queries : this.#postponed).shift();
     if (postponed === undefined) return;
+    const budget = this.#deps.time;
+    budget.charge(READ_US);
     const { read, checksClockExpiry, isStale, preparations = 0, restarts = 0 } = postponed;
     if (
       isScan(read.request) &&
       preparations < PREPARATIONS_MAX &&
       !this.#deps.reader.prepareScan(read.request)
     ) {
-      turn.bytesLeft = 0;
+      budget.exhaust(WORK.reads);
       this.#postponed.push({ ...postponed, preparations: preparations + 1 });
       return;
     }
@@ -341,7 +379,7 @@ export class ReadPath {
     const ageMs = isStale ? this.#parts.age.statedMs(nowMs) : 0;
     const skipsMax = SKIPPED_KEYS_PER_TURN * 2 ** Math.floor(restarts / RESTARTS_PER_DOUBLING);
     const response = this.#read(read.home, read.request, ageMs, time, read.missedRuns, skipsMax);
-    if (this.#deps.disk?.shouldYield) turn.bytesLeft = 0;
+    if (this.#deps.disk?.shouldYield) budget.exhaust(WORK.reads);
     const request =
       response?.kind === "entries" && read.request.kind === "scan"
         ? continuationOf(read.request, response)
@@ -353,14 +391,14 @@ export class ReadPath {
     } else if (response === ON_DISK) {
       this.#park(postponed);
     } else if (request !== undefined) {
-      turn.bytesLeft = 0;
+      budget.exhaust(WORK.reads);
       this.#postponed.push({
         ...postponed,
         read: { ...read, request },
         restarts: request === read.request ? restarts + 1 : 0,
       });
     } else {
-      turn.bytesLeft -= costOf(response);
+      budget.charge(costOf(response) / BYTES_PER_US);
       this.#answer(read, response, nowMs);
     }
   }
@@ -384,13 +422,14 @@ export class ReadPath {
     this.#queue.submit(() => undefined, notLeader);
     this.#queue.expire(Number.POSITIVE_INFINITY);
     this.#refuseParked(Number.POSITIVE_INFINITY, notLeader());
-    for (const { read } of this.#postponed.splice(0)) read.sink.reply(read.requestId, notLeader());
+    for (const { read } of [...this.#postponed.splice(0), ...this.#queries.splice(0)])
+      read.sink.reply(read.requestId, notLeader());
     for (const { sink, requestId } of this.#locked?.waits.resume() ?? []) sink.reply(requestId, notLeader());
   }
 
   #park(ready: PostponedRead): void {
     const { startedMs, missedRuns = 0 } = ready.read;
-    const cpuMs = this.#deps.budget.work.measuredCpuMs - this.#startCpuMs;
+    const cpuMs = this.#deps.work.measuredCpuMs - this.#startCpuMs;
     this.#parked.add({ ready, startedMs, missedRuns }, this.#lastWait!, cpuMs);
   }
 
@@ -418,19 +457,19 @@ export class ReadPath {
   }
 
   /** Retries the reads that wait for locks, if any lock was released since they began to wait. */
-  #serveUnlocked(nowMs: number, turn: ReadTurn): void {
+  #serveUnlocked(nowMs: number): void {
     const locked = this.#locked;
     if (locked === undefined || locked.releases === this.#deps.machine.locks!.releases) return;
     this.#locked = undefined;
-    this.#serveAgain(locked.waits.resume(), nowMs, turn);
+    this.#serveAgain(locked.waits.resume(), nowMs);
   }
 
   /** Retries reads that waited for a lock or the disk. They need no second ReadIndex round. */
-  #serveAgain(reads: readonly { readonly ready: PostponedRead }[], nowMs: number, turn: ReadTurn): void {
+  #serveAgain(reads: readonly { readonly ready: PostponedRead }[], nowMs: number): void {
     const late: WaitingRead[] = [];
     for (const { ready } of reads) {
-      if (ready.isStale || isScan(ready.read.request)) this.#postponed.push(ready);
-      else late.push(...(this.#serve([ready.read], ready.checksClockExpiry, nowMs, turn) ?? []));
+      if (ready.isStale || isScan(ready.read.request)) this.#postpone(ready);
+      else late.push(...(this.#serve([ready.read], ready.checksClockExpiry, nowMs) ?? []));
     }
     if (late.length > 0) this.#serveLater(late);
   }
@@ -461,14 +500,13 @@ export class ReadPath {
     reads: readonly WaitingRead[],
     checksClockExpiry: boolean,
     nowMs: number,
-    turn: ReadTurn,
   ): readonly WaitingRead[] | undefined {
     const time = this.#timeOfRead(checksClockExpiry);
     let late: WaitingRead[] | undefined;
     for (const read of reads) {
       const { kind } = read.request;
-      if (isScan(read.request) || (kind === "query" && (turn.bytesLeft <= 0 || this.#deps.budget.isSpent))) {
-        this.#postponed.push({ read, checksClockExpiry, isStale: false });
+      if (isScan(read.request) || (kind === "query" && this.#mustWait(this.#queries))) {
+        this.#postpone({ read, checksClockExpiry, isStale: false });
         continue;
       }
       const response = this.#read(read.home, read.request, 0, time, read.missedRuns);
@@ -487,15 +525,19 @@ export class ReadPath {
       }
       const cost = costOf(response);
       if (cost > LONG_BYTES) {
-        if (turn.bytesLeft <= 0) {
+        if (kind !== "query" && this.#mustWait(this.#postponed)) {
           this.#postponed.push({ read, checksClockExpiry, isStale: false });
           continue;
         }
-        turn.bytesLeft -= cost;
+        this.#deps.time.charge(cost / BYTES_PER_US);
       }
       this.#answer(read, response, nowMs);
     }
     return late;
+  }
+
+  #mustWait(queue: readonly PostponedRead[]): boolean {
+    return queue.length > 0 || !this.#deps.time.hasTime(WORK.reads);
   }
 
   #answer({ sink, requestId, startedMs }: WaitingRead, response: ClientResponse, nowMs: number): void {

@@ -34,7 +34,7 @@ import { removalBudget } from "../../data/hash.ts";
 import { EVICTED } from "../../data/key-events.ts";
 import { type DataWrite, executeWrite, mayAddData } from "../../data/requests.ts";
 import { copiedValue, TRUE } from "../../data/responses.ts";
-import { UNMETERED } from "../../data/work-meter.ts";
+import { UNMETERED, type WorkMeter } from "../../data/work-meter.ts";
 import type { Log } from "../../env/env.ts";
 import { broken } from "../../lib/assert.ts";
 import { failureResponse } from "../../net/request-failure.ts";
@@ -53,7 +53,6 @@ import { hasImportMark } from "../state/import-mark.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import type { ClusterRestore } from "../state/restore-state.ts";
-import type { TurnBudget } from "../turn-budget.ts";
 import {
   type CoordinatorWrite,
   type CrossGroupWrite,
@@ -79,7 +78,7 @@ export interface ExecutorDependencies {
   readonly features: Features;
   readonly runner: CommandRunner;
   readonly layout: KeyLayout;
-  readonly budget: TurnBudget;
+  readonly work: WorkMeter;
   readonly limits?: GroupLimits | undefined;
   /** New writes wait while the executed but unapplied writes take this much memory. */
   readonly pendingBytesMax: number;
@@ -147,8 +146,8 @@ export class Executor implements EntryBuilder {
 
   constructor(deps: ExecutorDependencies) {
     this.#deps = deps;
-    this.#overlay = new Overlay(deps.machine.data, deps.budget.work.keepAlive);
-    this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.budget.work);
+    this.#overlay = new Overlay(deps.machine.data, deps.work.keepAlive);
+    this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.work);
     this.#transaction.pendingBytesOfNode = deps.pendingBytesOfNode;
     this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore, deps.features);
     const returns = { stats: deps.returnStats, log: deps.log };
@@ -175,6 +174,11 @@ export class Executor implements EntryBuilder {
 
   get hasCoordinator(): boolean {
     return this.#deps.layout.hasCoordinator();
+  }
+
+  /** Whether all nodes keep the calls that this leader returns. */
+  get hasBacklog(): boolean {
+    return this.#deps.features.isActive("backlog");
   }
 
   beginEntry(nowMs: number, wallMs: number): boolean {
@@ -600,7 +604,7 @@ export class Executor implements EntryBuilder {
       // writes of the binary protocol use at most one key, and need no limit.
       if (request.kind !== "transaction" && request.kind !== "batch")
         return executeWrite(transaction, request);
-      return this.#deps.budget.work.measure(() => executeWrite(transaction, request));
+      return this.#deps.work.measure(() => executeWrite(transaction, request));
     } finally {
       transaction.scope.allowMisses(false);
     }
@@ -608,7 +612,7 @@ export class Executor implements EntryBuilder {
 
   #run(request: DataWrite | Call): WriteResponse {
     if (request.kind !== "call") return this.#runNative(request);
-    const reply = this.#deps.budget.run(this.#deps.runner, request, this.#transaction);
+    const reply = this.#deps.runner.run(request, this.#transaction, this.#deps.work);
     if (reply instanceof Uint8Array) return copiedValue(reply);
     this.#transaction.abort();
     return reply;

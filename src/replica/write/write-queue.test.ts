@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { logIndex, shardId } from "../../../protocol/ids.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
+import { timeBudget } from "../../../test/support/work-meters.ts";
 import { TRUE } from "../../data/responses.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { DiskReads } from "../../storage/table/disk-reads.ts";
@@ -27,7 +28,8 @@ function leaderQueue(execute: EntryBuilder["execute"], disk?: Pick<DiskReads, "t
       holdOf: () => undefined,
       execute,
     },
-    budget: { work: { measuredCpuMs: 0 } },
+    work: { measuredCpuMs: 0 },
+    time: timeBudget(),
     stats: { errors: 0 },
     disk,
   };

@@ -1,7 +1,8 @@
+import { mayReturn } from "../../../protocol/client/may-return.ts";
 import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../../protocol/client/request-memory.ts";
-import { errorResponse, STILL_EVICTING } from "../../../protocol/errors.ts";
+import { errorResponse, LEADER_BUSY, STILL_EVICTING } from "../../../protocol/errors.ts";
 import {
   INDEX_ZERO,
   type KeyspaceId,
@@ -18,6 +19,8 @@ import {
 } from "../../../protocol/messages.ts";
 import { broken } from "../../lib/assert.ts";
 import type { RaftCore } from "../../raft/types.ts";
+import { WORK } from "../../time/kinds.ts";
+import { LATE_MS } from "../../time/time-budget.ts";
 import type { AppliedState } from "../applied-state.ts";
 import type { Wait } from "../disk/parked.ts";
 import { MISSED_RUNS_MAX, ON_DISK } from "../disk/parked.ts";
@@ -45,7 +48,8 @@ type Dependencies = Pick<
   | "limits"
   | "executor"
   | "legacy"
-  | "budget"
+  | "time"
+  | "work"
   | "disk"
   | "pacer"
   | "sizeLimits"
@@ -63,6 +67,8 @@ interface QueuedWrite extends WaitingWrite {
   readonly bytes: number;
   /** The write's number in the order of arrival. A parked write returns to the queue at this place. */
   arrival: number;
+  /** `TimeBudget.countedMs` of all writes, when this one arrived. */
+  readonly behindMs: number;
   hasLackedRoom: boolean;
   wasHeld: boolean;
   missedRuns: number;
@@ -83,6 +89,8 @@ interface QueuedWrite extends WaitingWrite {
  */
 const EXPIRY_LAG_MS = 60_000;
 const IDLE_LAG_MS = 600_000;
+/** What a write costs in addition to the work that its commands charge. */
+const WRITE_US = 3;
 const NOT_IN_TIME = errorResponse(
   "TIMEOUT",
   "no majority confirmed this write in time; it may have happened or may still happen",
@@ -250,6 +258,7 @@ export class WriteQueue {
       bytes,
       isExempt: isCrossGroup,
       arrival: request.kind === "openSession" ? 0 : ++this.#arrivals,
+      behindMs: this.#deps.time.countedMs(WORK.writes),
       hasLackedRoom: false,
       wasHeld: false,
       missedRuns: 0,
@@ -286,6 +295,31 @@ export class WriteQueue {
         this.#unpark(this.#parked.takeReady());
       }
     }
+    this.#returnLate(Number.NEGATIVE_INFINITY);
+  }
+
+  /**
+   * Keeps the queue short on a busy leader. Of the calls that have waited long behind other writes, it
+   * returns those that allow it, and all that arrived before `startedBeforeMs`. The remaining calls let the
+   * other writes pass, which are short. A Redis connection orders its calls by itself.
+   */
+  #returnLate(startedBeforeMs: number): void {
+    const lateMs = this.#deps.time.countedMs(WORK.writes) - LATE_MS;
+    if (!(this.#queue[0] !== undefined && this.#queue[0].behindMs < lateMs)) return;
+    const {
+      returned = [],
+      passing = [],
+      staying = [],
+    } = Object.groupBy(this.#queue, (write) => {
+      if (write.request.kind !== "call") return "passing";
+      // A write that has waited for a lock, the disk, room or woken clients would lose what it has got.
+      const hasWaited = write.isExempt || write.missedRuns > 0 || write.hasLackedRoom || write.wasHeld;
+      if (hasWaited || write.behindMs >= lateMs) return "staying";
+      return mayReturn(write.request) || write.startedMs < startedBeforeMs ? "returned" : "staying";
+    });
+    this.#queue = [...passing, ...staying];
+    for (const { bytes } of returned) this.#queuedBytes -= bytes;
+    for (const { sink, requestId } of returned) sink.reply(requestId, LEADER_BUSY);
   }
 
   /** Whether a key may have expired, or a receipt may be due. Call it only on the leader. */
@@ -436,6 +470,9 @@ export class WriteQueue {
     // too, or a client's second write of a key could run before the retry of its first.
     for (const write of this.#parked.takeOlder(startedBeforeMs))
       this.#reply([write], this.#deps.executor!.lackingRoomFor(write.request) ? NO_ROOM : ON_DISK);
+    // A call that is executed just before its timeout would have an unknown outcome.
+    if (this.#queue.length > 0 && this.#deps.executor!.hasBacklog)
+      this.#returnLate(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
     let count = 0;
     while (count < this.#queue.length && this.#queue[count]!.startedMs < startedBeforeMs) count++;
     if (count > 0) this.#refuse(count, this.#deps.pacer?.isHolding ? HELD_TOO_LONG : NOT_EXECUTED);
@@ -523,7 +560,8 @@ export class WriteQueue {
   /** `next` is the index of the write that follows `write` in the queue. */
   #executeOne(executor: EntryBuilder, write: QueuedWrite, next: number): void {
     const { home, request, stamp, missedRuns } = write;
-    const { work } = this.#deps.budget;
+    const { work, time } = this.#deps;
+    time.charge(WRITE_US);
     const startCpuMs = work.measuredCpuMs;
     let wait = this.#parked.waitBefore(write) ?? this.#waitForRoom(write) ?? this.#waitForClients(write);
     if (request.kind === "coordinatorWrite" && request.term !== this.#term) write.response = notLeader();
@@ -604,9 +642,9 @@ export class WriteQueue {
    * next turn. Other writes still run, because they are short.
    */
   #mayRun(write: QueuedWrite | undefined): boolean {
-    const { budget, pacer } = this.#deps;
+    const { time, pacer } = this.#deps;
     if (write === undefined || (pacer?.holds(write.startedMs) && !write.isUrgent)) return false;
-    return write.request.kind !== "call" || !budget.isSpent;
+    return write.request.kind !== "call" || time.hasTime(WORK.writes);
   }
 
   #proposeEntry(

@@ -59,7 +59,7 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
     "leader-serves-expired-keys-during-transfer",
     "src/replica/read/read-path.ts",
     "    for (const { sink, requestId } of reads) sink.reply(requestId, notLeader());\n",
-    "    this.#serve(reads, false, this.#deps.clock.nowMs(), { bytesLeft: 1 << 20 });\n",
+    "    this.#serve(reads, false, this.#deps.clock.nowMs());\n",
   ),
   mutant(
     "mget-sees-half-of-a-transaction",

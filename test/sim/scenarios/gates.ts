@@ -104,7 +104,6 @@ function drawLimits(random: Random): Partial<ServerLimits> {
     replyBytesPause: KIB << random.below(9),
     requestsInFlightMax: 1024 >> (3 * random.below(3)),
     crowdedReadKeys: 4 << random.below(6),
-    guestStepsMax: 2 << random.below(6),
   };
 }
 

@@ -9,7 +9,7 @@ import type { KeyValueMachine } from "../../../src/replica/state/key-value-machi
 import { Executor } from "../../../src/replica/write/executor.ts";
 import { ReturnStats } from "../../../src/replica/write/receipt-returns.ts";
 import { MemoryLog } from "../server/memory-log.ts";
-import { endlessBudget } from "../work-meters.ts";
+import { workMeter } from "../work-meters.ts";
 import { NO_SNAPSHOTS } from "./no-snapshots.ts";
 
 export const NO_WAITERS: CommandRunner["waiters"] = {
@@ -36,11 +36,11 @@ const APPENDING: CommandRunner = {
 /** The real reader and executor of a state machine. */
 export function dataPathOf(
   machine: KeyValueMachine,
-  { shards = 1, level = (): number => 3, runner = APPENDING, budget = endlessBudget() } = {},
+  { shards = 1, level = (): number => 3, runner = APPENDING, work = workMeter() } = {},
 ) {
   const commands = {
     runner,
-    budget,
+    work,
     layout: { shards, slotOfKeyspace: () => undefined, hasCoordinator: () => level() >= 4 },
   };
   const writes = {
@@ -55,7 +55,7 @@ export function dataPathOf(
   };
   return {
     machine,
-    budget,
+    work,
     reader: new GroupReader({
       ...commands,
       machine,

@@ -25,6 +25,7 @@ import { ApplyBuffer } from "../../../src/replica/state/apply-buffer.ts";
 import { EngineKeys } from "../../../src/replica/state/engine-keys.ts";
 import { KeyValueMachine } from "../../../src/replica/state/key-value-machine.ts";
 import type { WritePressure } from "../../../src/storage/engine.ts";
+import { TimeBudget } from "../../../src/time/time-budget.ts";
 import { inlineBackground } from "../inline-background.ts";
 import { MemoryFileSystem } from "../memory-fs.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
@@ -171,6 +172,7 @@ export class Member {
     this.logStore = logStore;
     const host: ReplicaHost = new ReplicaHost({
       env: { clock, log: { debug: silent, info: silent, warn: silent, error: silent } },
+      time: new TimeBudget(clock, () => host.keepAlive()),
       self: id,
       mayTakePart: () => true,
       isTimeSettled: () => true,
@@ -220,6 +222,7 @@ export class Member {
           self: id,
           group,
           clock,
+          time: host.time,
           logStore,
           buffers,
           stats,
@@ -245,10 +248,10 @@ export class Member {
                 machine: new SystemMachine(silent),
                 reader: SYSTEM_READER,
                 executor: undefined,
-                budget: host.budget,
+                work: host.work,
               }
             : dataPathOf(KeyValueMachine.create(shardRange(shardOfGroup(group)), buffer, keys), {
-                budget: host.budget,
+                work: host.work,
                 runner: hosts,
               })),
           send: (of, message) => hosts.send(of, message),

@@ -9,7 +9,7 @@ import { EntryEncoder, EntryReader } from "../../../src/replica/state/entry-code
 import { KeyValueMachine } from "../../../src/replica/state/key-value-machine.ts";
 import type { EntryBuilder } from "../../../src/replica/write/executor.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
-import { endlessBudget, workMeter } from "../work-meters.ts";
+import { workMeter } from "../work-meters.ts";
 import { dataPathOf, NO_WAITERS } from "./data-path.ts";
 
 /** A leader whose entries wait in `log` until the test applies them. */
@@ -32,8 +32,7 @@ export function laggingLeader(level = 3, work = workMeter(), pageCacheBytes?: nu
       return reply;
     },
   };
-  const budget = endlessBudget(work);
-  const { executor, legacy } = dataPathOf(machine, { runner, budget, level: () => level });
+  const { executor, legacy } = dataPathOf(machine, { runner, work, level: () => level });
   const batch = new EntryEncoder(new EntryBuffers(1024));
   const log: Uint8Array[] = [];
   const clock = { nowMs: 1000 };

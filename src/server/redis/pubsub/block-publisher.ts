@@ -1,6 +1,9 @@
 /**
  * Publishes the messages of a MULTI block, and puts their numbers of receivers into the reply of EXEC. The
  * leader that has executed the block could count only the subscribers of its own node.
+ *
+ * While the nodes are behind with their deliveries, the reply of any script or block waits for its messages.
+ * That slows its client down, as it does for PUBLISH.
  */
 import {
   isMultiBlock,
@@ -13,8 +16,9 @@ import { compareBytes, concatBytes, utf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import { itemsOfReply } from "../connection/reply-items.ts";
 import { type RoundDependencies, Rounds } from "../sharing/rounds.ts";
-import { PUBLISH_SUBJECTS, type Subscriptions } from "./subscriptions.ts";
-import type { VacancyLeases } from "./vacancy-leases.ts";
+import type { Deliveries } from "./deliveries.ts";
+import type { Publisher } from "./publisher.ts";
+import { PUBLISH_SUBJECTS } from "./subscriptions.ts";
 
 /**
  * The share of the usual wait for other nodes. The block is committed already, so a client with a short
@@ -29,39 +33,46 @@ const TOPICS = new Map([
 
 export class BlockPublisher {
   readonly #rounds: Rounds;
-  readonly #subscriptions: Subscriptions;
-  readonly #vacancies: VacancyLeases;
+  readonly #publisher: Publisher;
+  readonly #deliveries: Deliveries;
 
-  constructor(deps: RoundDependencies, subscriptions: Subscriptions, vacancies: VacancyLeases) {
-    this.#rounds = new Rounds({ ...deps, waitMs: WAIT_SHARE * deps.waitMs });
-    this.#subscriptions = subscriptions;
-    this.#vacancies = vacancies;
+  constructor(deps: RoundDependencies, publisher: Publisher, deliveries: Deliveries) {
+    this.#rounds = new Rounds({ ...deps, handler: publisher, waitMs: WAIT_SHARE * deps.waitMs });
+    this.#publisher = publisher;
+    this.#deliveries = deliveries;
   }
 
-  /** Whether the leader's reply to a step with messages may have counts that are too low. */
-  needsCounts(step: Step): boolean {
+  get #isBehind(): boolean {
+    return this.#deliveries.hasWaiting || this.#publisher.isCrowded;
+  }
+
+  /** Whether the leader's reply to a step with messages must wait for their delivery. */
+  holdsReply(step: Step): boolean {
+    if (this.#isBehind) return true;
     return isMultiBlock(step) && step.commands.some(topicOf) && this.#rounds.otherNodes().length > 0;
   }
 
-  /** `messages` is not empty. `done` gets the corrected `reply`, at the end of a turn. */
+  /** `messages` is not empty. `done` gets `reply`, with the right counts if the step is a block. */
   publish(
-    block: MultiBlock,
+    step: Step,
     messages: readonly PublishedMessage[],
     reply: Uint8Array,
     done: (reply: Uint8Array) => void,
   ): void {
-    const nodes = this.#rounds.liveNodes().filter(this.#vacancies.needsMessage);
-    const counts: number[] = [];
+    const { nodes } = this.#publisher;
+    const isBehind = this.#isBehind;
+    const counts = messages.map(() => 0);
     let missing = messages.length;
+    const arrived = (): void => {
+      if (--missing === 0) done(isMultiBlock(step) ? withCounts(step, messages, counts, reply) : reply);
+    };
     for (const [i, { topic, channel, content }] of messages.entries()) {
-      counts[i] = this.#subscriptions.publish(topic, channel, content);
       const collect = (response: ClientResponse): boolean => {
         if (response.kind === "integer") counts[i]! += Number(response.value);
         return false;
       };
-      this.#rounds.run(nodes, { subject: PUBLISH_SUBJECTS[topic], name: channel, content }, collect, () => {
-        if (--missing === 0) done(withCounts(block, messages, counts, reply));
-      });
+      const request = { subject: PUBLISH_SUBJECTS[topic], name: channel, content };
+      this.#rounds.run(nodes, request, collect, arrived, !isBehind);
     }
   }
 }

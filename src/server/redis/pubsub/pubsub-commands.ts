@@ -12,7 +12,7 @@ import { type Arguments, shownText } from "../../../redis/arguments.ts";
 import { CommandError, errorText, OUT_OF_MEMORY, wrongSubcommand } from "../../../redis/errors.ts";
 import { keyAt, keysFrom } from "../../../redis/key-specs.ts";
 import { writeItems } from "../../../redis/reply.ts";
-import { askOtherNodes, publishToAll, readCounts } from "../cluster/other-nodes.ts";
+import { askOtherNodes, readCounts } from "../cluster/other-nodes.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { bytesOfSubscription, type Topic } from "./subscriptions.ts";
@@ -216,7 +216,7 @@ function publishCommand(name: string, topic: Channels, syntax: string, summary: 
     ],
     syntax: `${syntax} message`,
     run: (context, args, position) =>
-      publishToAll(context.server, topic, args[1]!, args[2]!, (count) => {
+      context.server.publisher.publish({ topic, channel: args[1]!, content: args[2]! }, (count) => {
         const writer = context.begin(position);
         if (typeof count === "number") writer.integer(count);
         else writer.error(errorText(count));

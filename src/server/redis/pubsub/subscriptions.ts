@@ -19,12 +19,15 @@ export interface Subscriber {
   /** Set for a client of the external port, which knows the nodes by these addresses. */
   readonly externalAddresses?: ExternalAddresses | undefined;
   /** Sends a message that is no reply. It is complete, and in the connection's version of the protocol. */
-  push(message: Uint8Array): void;
+  push(message: Uint8Array, isBroadcast?: boolean): void;
   readonly connection: { disconnect(reason: string): void };
 }
 
 /** Withholds a message from the subscribers for which it returns `false`. */
 export type ReceiverFilter = (subscriber: Subscriber) => boolean;
+
+/** See `TimeBudget.charge`. */
+type Charge = (microseconds: number) => void;
 
 interface Subscribed {
   readonly name: Uint8Array;
@@ -50,8 +53,10 @@ export class Subscriptions {
   };
   readonly #ofSubscriber = new Map<Subscriber, OwnTopics>();
   readonly #work: WorkMeter;
+  readonly #charge: Charge;
 
-  constructor(work: WorkMeter) {
+  constructor(work: WorkMeter, charge: Charge) {
+    this.#charge = charge;
     this.#work = work;
   }
 
@@ -176,10 +181,11 @@ export class Subscriptions {
   ): number {
     const direct = this.#topics[topic].get(nameOfBytes(channel));
     const word = topic === "channels" ? MESSAGE : SHARD_MESSAGE;
-    let count = direct === undefined ? 0 : send(direct.subscribers, [word, channel, content], mayReceive);
+    let count =
+      direct === undefined ? 0 : send(direct.subscribers, [word, channel, content], mayReceive, this.#charge);
     if (topic === "shardChannels") return count;
     for (const { name, subscribers } of this.#patternsOf(channel))
-      count += send(subscribers, [PATTERN_MESSAGE, name, channel, content], mayReceive);
+      count += send(subscribers, [PATTERN_MESSAGE, name, channel, content], mayReceive, this.#charge);
     return count;
   }
 
@@ -216,12 +222,16 @@ const MESSAGE = Buffer.from("message");
 const PATTERN_MESSAGE = Buffer.from("pmessage");
 const SHARD_MESSAGE = Buffer.from("smessage");
 const STAR = 0x2a;
+/** A message to this many subscribers is a broadcast; see `BroadcastOutput`. */
+const BROADCAST_SUBSCRIBERS = 64;
+const DELIVERY_US = 0.2;
 
 /** The two versions of the protocol differ in the first byte. */
 function send(
   subscribers: ReadonlySet<Subscriber>,
   parts: readonly Uint8Array[],
   mayReceive: ReceiverFilter | undefined,
+  charge: Charge,
 ): number {
   const writer = new ByteWriter(64 + parts.reduce((bytes, part) => bytes + part.length + 16, 0));
   const resp = new RespWriter(writer);
@@ -232,17 +242,19 @@ function send(
   let array: Uint8Array | undefined;
   // A subscriber that is disconnected, because it reads nothing, leaves the set meanwhile.
   const count = subscribers.size;
+  const isBroadcast = count >= BROADCAST_SUBSCRIBERS;
   for (const subscriber of subscribers) {
+    charge(DELIVERY_US);
     if (mayReceive?.(subscriber) === false) continue;
     if (subscriber.protocolVersion === 3) {
-      subscriber.push(push);
+      subscriber.push(push, isBroadcast);
       continue;
     }
     if (array === undefined) {
       array = new Uint8Array(push);
       array[0] = STAR;
     }
-    subscriber.push(array);
+    subscriber.push(array, isBroadcast);
   }
   return count;
 }

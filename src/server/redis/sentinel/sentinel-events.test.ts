@@ -15,7 +15,7 @@ const members = [1, 2, 3].map((n) => ({
 
 function start() {
   let nowMs = 0;
-  const subscriptions = new Subscriptions(workMeter());
+  const subscriptions = new Subscriptions(workMeter(), () => {});
   const events = new SentinelEvents({ nowMs: () => nowMs }, subscriptions, ["jobs"]);
   const observe = (atMs: number, master: number | undefined, up = [1, 2, 3]): void => {
     nowMs = atMs;
@@ -73,7 +73,7 @@ test("+switch-master waits for a lasting master, and skips clients that have rec
 });
 
 test("a burst of questions does not visit each waiting subscriber for each question", () => {
-  const subscriptions = new Subscriptions(workMeter());
+  const subscriptions = new Subscriptions(workMeter(), () => {});
   const events = new SentinelEvents({ nowMs: () => 0 }, subscriptions, ["jobs"]);
   let visits = 0;
   subscriptions.add("channels", utf8("+switch-master"), {

@@ -24,7 +24,7 @@ test.each([
     {
       clock: { nowMs: () => nowMs },
       cluster: { topology: () => topology },
-      subscriptions: new Subscriptions(workMeter()),
+      subscriptions: new Subscriptions(workMeter(), () => {}),
     },
     { names: [], isUp: () => true, isSilent: () => false },
   );

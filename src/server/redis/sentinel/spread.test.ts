@@ -38,7 +38,7 @@ class World {
   isCutOff = false;
   /** When each hanging node was last heard. */
   readonly heardMs = new Map<string, number>();
-  readonly #subscriptions = new Subscriptions(workMeter());
+  readonly #subscriptions = new Subscriptions(workMeter(), () => {});
   readonly #unheardMs = (node: string): number => this.nowMs - (this.heardMs.get(node) ?? this.nowMs);
   readonly sentinel = new Sentinel(
     {

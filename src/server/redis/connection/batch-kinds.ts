@@ -1,0 +1,40 @@
+import { isMultiBlock } from "../../../../protocol/client/call-codec.ts";
+import { nameOfBytes } from "../../../lib/bytes.ts";
+import type { Script } from "../../../redis/lua/script.ts";
+import type { PendingCommand } from "./pending-command.ts";
+
+const SHORT_STEPS_MAX = 8;
+
+export function isLong(commands: readonly PendingCommand[]): boolean {
+  return commands.length > SHORT_STEPS_MAX;
+}
+
+/**
+ * Sorts batches into the kinds that have their own lines in the `Backlog`. Batches of one kind go to the same
+ * leader, and probably take a similar time. A wrong guess costs only fairness.
+ */
+export class BatchKinds {
+  /** Some programs generate a script for each call. Scripts that have not run yet therefore share a kind. */
+  readonly #known = new WeakSet<Script>();
+
+  executed({ scripts }: PendingCommand): void {
+    if (scripts.length > 0) this.#known.add(scripts[0]!);
+  }
+
+  of(commands: readonly PendingCommand[]): string {
+    const first = commands[0]!;
+    const place = first.isGuest || first.plan === "coordinated" ? "coordinator" : first.group;
+    const { step } = first;
+    const count = commands.length + (isMultiBlock(step) ? step.commands.length : (first.keys?.length ?? 0));
+    // Lengths within a factor of eight count as similar.
+    return `${place} ${first.writes} ${Math.floor(Math.log2(count) / 3)} ${this.#nameOf(commands)}`;
+  }
+
+  #nameOf(commands: readonly PendingCommand[]): string {
+    const { command, args, scripts } = commands.find(({ scripts }) => scripts.length > 0) ?? commands[0]!;
+    const script = scripts[0];
+    if (script === undefined) return isLong(commands) ? "pipeline" : command.name;
+    if (command.name.startsWith("fcall")) return `${script.sha} ${nameOfBytes(args[1]!)}`;
+    return this.#known.has(script) ? script.sha : "new script";
+  }
+}

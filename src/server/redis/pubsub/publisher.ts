@@ -1,0 +1,142 @@
+import type { PublishedMessage } from "../../../../protocol/client/call-codec.ts";
+import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
+import type { NodeId } from "../../../../protocol/ids.ts";
+import type { ClientRequest, ErrorResponse, RedisClients } from "../../../../protocol/messages.ts";
+import type { Log } from "../../../env/env.ts";
+import { nameOfBytes } from "../../../lib/bytes.ts";
+import type { ClusterMap } from "../cluster/cluster-map.ts";
+import type { Deliveries } from "./deliveries.ts";
+import { PUBLISH_SUBJECTS } from "./subscriptions.ts";
+import type { VacancyLeases } from "./vacancy-leases.ts";
+
+export interface PublisherDependencies {
+  /** Acts for the node itself, and not for a user. */
+  readonly handler: RequestHandler;
+  readonly cluster: Pick<ClusterMap, "self" | "topology">;
+  readonly log: Pick<Log, "warn" | "info">;
+  readonly deliveries: Deliveries;
+  readonly vacancies: VacancyLeases;
+}
+
+/** The deliveries that may be in flight to one node. They take that node about a tenth of a second. */
+const DELIVERIES_MAX = 128 * 1024;
+/** A message counts as at least this many deliveries, because its channel may have gained subscribers. */
+const RECEIVERS_MIN = 64;
+/** A long message counts as one more message for each so many bytes. */
+const MESSAGE_BYTES = 4096;
+/** The numbers of receivers are remembered for at most this many channels of a node. */
+const CHANNELS_MAX = 1024;
+
+/** The messages to one node. */
+class Flow {
+  deliveries = 0;
+  /** The latest number of receivers of each channel that has more than `RECEIVERS_MIN`. */
+  readonly receivers = new Map<string, number>();
+  missed = 0;
+  /** The value of `missed` when the node last got a message. */
+  missedBefore = 0;
+}
+
+/**
+ * Sends the messages of this node's clients to the subscribers on all nodes. A message has no timeout: its
+ * publisher waits until each node has delivered it, or has lost its connection.
+ *
+ * The publisher also estimates the deliveries that each node has yet to make. While they are many, each
+ * connection has only one message in flight. So the queue at a busy node stays short, and a client that
+ * publishes rarely passes those that flood a channel.
+ */
+export class Publisher implements RequestHandler {
+  readonly #deps: PublisherDependencies;
+  readonly #flows = new Map<NodeId, Flow>();
+
+  constructor(deps: PublisherDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Whether further messages should wait for those in flight. */
+  get isCrowded(): boolean {
+    for (const { deliveries } of this.#flows.values()) if (deliveries >= DELIVERIES_MAX) return true;
+    return false;
+  }
+
+  /** For each node, the messages that it may have missed because it could not be reached. */
+  get missed(): ReadonlyMap<NodeId, number> {
+    return new Map([...this.#flows].map(([node, { missed }]) => [node, missed]));
+  }
+
+  /** This node, and the others that may have subscribers. */
+  get nodes(): readonly NodeId[] {
+    const { cluster, vacancies } = this.#deps;
+    const nodes = [cluster.self];
+    for (const { id } of cluster.topology()?.nodes ?? [])
+      if (id !== cluster.self && vacancies.needsMessage(id)) nodes.push(id);
+    return nodes;
+  }
+
+  /** `done` gets the number of receivers, or the error of a node that is overloaded. */
+  publish(
+    { topic, channel, content }: PublishedMessage,
+    done: (count: number | ErrorResponse) => void,
+  ): void {
+    const { nodes } = this;
+    let pending = nodes.length;
+    let count = 0;
+    let refusal: ErrorResponse | undefined;
+    const sink: ReplySink = {
+      reply: (_requestId, response) => {
+        if (response.kind === "integer") count += Number(response.value);
+        else if (response.kind === "error" && response.error === "OVERLOADED") refusal = response;
+        if (--pending === 0) this.#deps.vacancies.afterRevocation(() => done(refusal ?? count));
+      },
+    };
+    const subject = PUBLISH_SUBJECTS[topic];
+    for (const node of nodes)
+      this.execute({ kind: "redisClients", node, subject, name: channel, content }, sink, 0);
+  }
+
+  /** Sends a message to one node. */
+  execute(message: ClientRequest, sink: ReplySink, requestId: number): void {
+    const request = message as RedisClients;
+    const { node, name, content } = request;
+    const { cluster, deliveries, handler } = this.#deps;
+    const flow = this.#flowTo(node);
+    const known = flow.receivers.size === 0 ? undefined : flow.receivers.get(nameOfBytes(name));
+    const cost = (known ?? RECEIVERS_MIN) * Math.ceil((1 + content.length) / MESSAGE_BYTES);
+    flow.deliveries += cost;
+    const reply: ReplySink["reply"] = (id, response) => {
+      flow.deliveries -= cost;
+      if (response.kind === "error") this.#noteMiss(node, flow, response.message);
+      else if (response.kind === "integer") {
+        this.#noteDelivery(node, flow);
+        const count = Number(response.value);
+        if (flow.receivers.size > CHANNELS_MAX) flow.receivers.clear();
+        if (count > RECEIVERS_MIN) flow.receivers.set(nameOfBytes(name), count);
+        else if (known !== undefined) flow.receivers.delete(nameOfBytes(name));
+      }
+      sink.reply(id, response);
+    };
+    if (node === cluster.self) deliveries.add(request, { reply }, requestId);
+    else handler.execute(request, { reply }, requestId, "forward");
+  }
+
+  #flowTo(node: NodeId): Flow {
+    let flow = this.#flows.get(node);
+    if (flow === undefined) {
+      flow = new Flow();
+      this.#flows.set(node, flow);
+    }
+    return flow;
+  }
+
+  #noteMiss(node: NodeId, flow: Flow, reason: string): void {
+    if (flow.missed++ > flow.missedBefore) return;
+    this.#deps.log.warn("the subscribers of a node are missing published messages", { node, reason });
+  }
+
+  #noteDelivery(node: NodeId, flow: Flow): void {
+    const missed = flow.missed - flow.missedBefore;
+    if (missed === 0) return;
+    flow.missedBefore = flow.missed;
+    this.#deps.log.info("the subscribers of a node get published messages again", { node, missed });
+  }
+}
