@@ -6,6 +6,8 @@ const [LF, ARRAY, BULK, INTEGER, MINUS, ZERO] = Buffer.from("\n*$:-0");
 export class ReplyCounter {
   /** The first error or null among the replies. */
   problem: string | undefined;
+  /** How many replies are errors. */
+  errors = 0;
   /** How many values at the end of the replies are integers above zero. */
   trailingPositives = 0;
   /** The values whose first line has not arrived. An array adds its elements. */
@@ -36,7 +38,10 @@ export class ReplyCounter {
     const type = bytes[start];
     this.#missing--;
     this.trailingPositives = type === INTEGER && bytes[start + 1]! > ZERO! ? this.trailingPositives + 1 : 0;
-    if (type === MINUS) this.problem ??= bytes.toString("utf8", start + 1, end);
+    if (type === MINUS) {
+      this.errors++;
+      this.problem ??= bytes.toString("utf8", start + 1, end);
+    }
     if (type !== ARRAY && type !== BULK) return 0;
     if (bytes[start + 1] === MINUS) {
       this.problem ??= "a command found no value";

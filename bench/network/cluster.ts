@@ -1,4 +1,5 @@
 /** What the measurements need from three servers on slow links, and how Flotilla provides it. */
+import type { Client } from "../../src/client/client.ts";
 import type { NodeProcess } from "../../test/support/node-process.ts";
 import { type NodeOptions, startFlotilla } from "../harness/nodes.ts";
 import { redisClient, type ServerProcess, type Servers } from "../harness/servers.ts";
@@ -10,9 +11,14 @@ export interface Cluster extends AsyncDisposable {
   /** With `isStale`, the server answers reads from its own replica. */
   connect(server: ServerProcess, isStale?: boolean): Promise<Session>;
   /** The server's replicas, in the same order on all servers. */
-  replicas(server: ServerProcess): Promise<readonly { term: number; appliedIndex: number }[]>;
+  replicas(server: ServerProcess): Promise<readonly Replica[]>;
   /** Starts an empty server that takes the place of a dead one. */
   replace(dead: ServerProcess): Promise<ServerProcess>;
+}
+
+interface Replica {
+  readonly term: number;
+  readonly appliedIndex: number;
 }
 
 /** One connection, which never repeats a request. */
@@ -35,14 +41,17 @@ export async function flotillaCluster(options: NodeOptions): Promise<Cluster> {
       await client.send(isStale ? "READONLY" : "PING", []);
       return client;
     },
-    async replicas({ port }) {
-      const address = `127.0.0.1:${port}`;
-      const systemGroup = await observer.groupLog({ address, limit: 0 });
-      return [systemGroup, ...(await observer.status({ scope: "node", address })).shards];
-    },
+    replicas: (server) => replicasOf(observer, server),
     replace: (dead) => nodes.join("--replaces", (dead as NodeProcess).id),
     [Symbol.asyncDispose]: () => resources.disposeAsync(),
   };
+}
+
+/** A node's replicas, in the same order on all nodes. */
+export async function replicasOf(observer: Client, { port }: ServerProcess): Promise<readonly Replica[]> {
+  const address = `127.0.0.1:${port}`;
+  const systemGroup = await observer.groupLog({ address, limit: 0 });
+  return [systemGroup, ...(await observer.status({ scope: "node", address })).shards];
 }
 
 /** The leader, and then the followers. */
