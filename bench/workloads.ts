@@ -30,6 +30,10 @@ export const WORKLOADS: readonly Workload[] = [
   { name: "load", summary: "the load of flotilla bench on a running Flotilla, Redis or etcd" },
   { name: "memory", summary: "peak memory of nodes while many clients use as much as they can" },
   { name: "network", summary: "round trips, bytes and bulk transfers on slow links, beside etcd" },
+  {
+    name: "overload",
+    summary: "saturated nodes: rates, errors and the waits of light clients, beside Redis",
+  },
   { name: "pipelines", summary: "pipelines of MSET, MGET and DEL on one Raft group and on eight" },
   {
     name: "placement",
