@@ -1,6 +1,7 @@
 /** The users and certificates of docs/security.md. Flotilla and Redis get the same. */
 
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { authorityIn, createAuthority, createNodeCertificate } from "../../src/env/certificate-authority.ts";
 
 export interface Login {
@@ -10,6 +11,7 @@ export interface Login {
 
 export const ADMIN: Login = { user: "admin", password: crypto.randomUUID() };
 export const APPLICATION: Login = { user: "shop", password: crypto.randomUUID() };
+const CLUSTER_SECRET = crypto.randomUUID();
 /** The application may access only the keys with this prefix. */
 export const KEY_PREFIX = "shop:";
 
@@ -24,4 +26,11 @@ export function createTrust(directory: string): { readonly ca: string } {
 /** Returns the paths of a server's files. `directory` must have a certificate authority. */
 export function issueCertificate(directory: string, id: string): Record<"ca" | "cert" | "key", string> {
   return { ca: authorityIn(directory).cert, ...createNodeCertificate(directory, id) };
+}
+
+/** A cluster without certificates can have users only if its nodes share a secret. Returns a node's file. */
+export function writeClusterSecret(directory: string, id: string): string {
+  const path = join(directory, `${id}.secret`);
+  writeFileSync(path, CLUSTER_SECRET, { mode: 0o600 });
+  return path;
 }

@@ -17,6 +17,7 @@ import {
   createTrust,
   issueCertificate,
   type Login,
+  writeClusterSecret,
 } from "./credentials.ts";
 import { flagsOf } from "./programs.ts";
 import { type Access, callRedis, type Servers } from "./servers.ts";
@@ -149,6 +150,7 @@ export class Nodes implements Servers {
     if (http) args.push("--http-port", String(freePorts(1)[0]));
     if (tls) args.push("--require-tls", ...flagsOf(issueCertificate(this.directory, id), "--tls-"));
     if (users) args.push("--require-auth");
+    if (users && !tls) args.push("--cluster-secret-file", writeClusterSecret(this.directory, id));
     const node = new NodeProcess(id, port, args, machineMib ? withMemory(machineMib * MIB) : wrapper);
     this.processes.push(node);
     await this.start(node);
