@@ -1,8 +1,7 @@
 /** Loads with a fixed amount of work, which all arrives at the same time. */
 import { eventually } from "../../test/support/eventually.ts";
 import { closedLoop } from "../harness/meter.ts";
-import { callRedis, type Servers } from "../harness/servers.ts";
-import { sum } from "../harness/statistics.ts";
+import { callRedis } from "../harness/servers.ts";
 import { concurrently, secondsSince, timeMs } from "../harness/timing.ts";
 import { LoadSocket } from "../load/load-socket.ts";
 import { connectClients, fillRedis, numbered, pipelineOf } from "../load/redis-load.ts";
@@ -76,13 +75,11 @@ export async function measureExpiry(trial: Trial, keys: number): Promise<Result>
   if (Date.now() > deadline) throw new Error("the keys expired before all were written; repeat the run");
   await Bun.sleep(deadline - Date.now());
   return await trial.observe(async () => {
-    while ((await expiredKeys(trial.servers)) < count) await Bun.sleep(POLL_MS);
+    while ((await expiredKeys(trial)) < count) await Bun.sleep(POLL_MS);
     return { rate: (1000 * count) / (Date.now() - deadline) };
   });
 }
 
-/** Only a leader counts the keys that it removes. The leader may change, so all nodes are asked. */
-async function expiredKeys({ ports }: Servers): Promise<number> {
-  const infos = await Promise.all(ports.map((port) => callRedis<string>(port, ["INFO", "stats"])));
-  return sum(infos.map((info) => Number(/expired_keys:(\d+)/.exec(info)![1])));
+async function expiredKeys({ port }: Trial): Promise<number> {
+  return Number(/expired_keys:(\d+)/.exec(await callRedis<string>(port, ["INFO", "stats"]))![1]);
 }
