@@ -2,16 +2,8 @@
 import { eventually } from "../../test/support/eventually.ts";
 import { callRedis } from "../harness/servers.ts";
 import { sum } from "../harness/statistics.ts";
-import { timeMs } from "../harness/timing.ts";
 import type { LoadSocket } from "../load/load-socket.ts";
-import {
-  connectClients,
-  numbered,
-  type Pipeline,
-  pipelineOf,
-  type RawCommand,
-  sendPipeline,
-} from "../load/redis-load.ts";
+import { loadRedis, numbered, type Pipeline, pipelineOf, type RawCommand } from "../load/redis-load.ts";
 import { type Errors, sendCounting } from "./errors.ts";
 import type { Result, Trial } from "./trial.ts";
 
@@ -29,7 +21,7 @@ export const VALUE = "v".repeat(16);
 const VARIANTS = 200;
 const SCRIPT =
   "local x = 0 for i = 1, tonumber(ARGV[1]) do x = x + i % 7 end return redis.call('INCR', KEYS[1])";
-const CALIBRATION_RUNS = 5;
+const CALIBRATION = { firstLoops: 200_000, rounds: 3, seconds: 0.3 };
 
 export function scaled({ scale }: Trial, count: number): number {
   return Math.ceil(scale * count);
@@ -48,21 +40,18 @@ export function pipelines(trial: Trial, depth: number): Work {
   ]);
 }
 
-/** Scripts that compute for about `targetMs` on these servers, and then increment a counter. */
+/**
+ * Scripts that compute, and then increment a counter. The loop is calibrated with the server's CPU time,
+ * which, unlike the latency, does not include the waits for the disk and for a core.
+ */
 export async function scripts(trial: Trial, targetMs: number): Promise<Work> {
-  using sockets = await connectClients(trial.servers, 1);
-  // The shortest run is the one that other programs have disturbed least.
-  const shortestMs = async (loops: number): Promise<number> => {
-    const pipeline = pipelineOf([["EVAL", SCRIPT, "1", "calibration", String(loops)]]);
-    const times: number[] = [];
-    while (times.length < CALIBRATION_RUNS)
-      times.push(await timeMs(() => sendPipeline(sockets[0]!, pipeline)));
-    return Math.min(...times);
-  };
-  let loops = 10_000;
-  const emptyMs = await shortestMs(0);
-  while ((await shortestMs(loops)) - emptyMs < targetMs) loops *= 2;
-  loops = Math.ceil((loops * targetMs) / ((await shortestMs(loops)) - (await shortestMs(0))));
+  let loops = CALIBRATION.firstLoops;
+  for (let round = 0; round < CALIBRATION.rounds; round++) {
+    const command = ["EVAL", SCRIPT, "1", "calibration", String(loops)];
+    const sample = await loadRedis(trial.servers, { command, clients: 1, seconds: CALIBRATION.seconds });
+    if (!sample.mainThreadMicros) throw new Error("the kernel does not report the CPU time of threads");
+    loops = Math.ceil((loops * 1000 * targetMs) / sample.mainThreadMicros);
+  }
   return countedWrites(trial, (counter) => [["EVAL", SCRIPT, "1", counter, String(loops)]]);
 }
 
