@@ -71,6 +71,14 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
     "100 waiting workers ours( #){4}",
     "join, large values ours( #){4}.*\njoin, large values etcd( #){4}",
   ],
+  overload: [
+    "--scale 0.01 --setups follower --loads scripts,pipeline-surge,tls-connections,expiry,fan-out",
+    "scripts rate.*\nredis( #){4} 0 - - 0 0 -\nours, follower( #){4}( \\d+){3} 0 0 -",
+    "pipeline-surge rate.*\nredis .*\nours, follower( \\S+){2} # #",
+    "tls-connections rate.*\nredis( #){4}.*\nours, follower( #){4}",
+    "expiry rate.*\nredis # - .*\nours, follower # - ",
+    "fan-out rate.*\nredis( #){4} 0 - - 0 0 -\nours, follower( #){4}",
+  ],
   pipelines: ["--keys 1000", '"MSET","keysPerCommand":10,"oneGroupMs":#,"eightGroupsMs":#'],
   placement: ["--nodes 4 --shards 16", "join # copies"],
   queues: [
