@@ -20,7 +20,7 @@ interface Parts {
 
 const NO_ENTRIES: readonly Entry[] = [];
 /** The cost of an entry grows with the values that it rewrites. Changing one byte of 1 MB counts as 1 MB. */
-const REWRITTEN_BYTES_PER_US = 4096;
+const REWRITTEN_BYTES_PER_US = 7 * 1024;
 /**
  * A follower stops acknowledging new entries while more than this many bytes of committed entries wait for
  * the time budget or the disk. An entry waits for the disk if it edits a value that is still being read.

@@ -23,6 +23,7 @@ import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { DEFAULT_BACKLOG } from "../memory/memory-shares.ts";
 import { initialConfiguration, type Membership } from "../raft/configuration.ts";
 import type { HardState, LogReader } from "../raft/types.ts";
+import { WORK } from "../time/kinds.ts";
 import { decodeMeta, emptyMeta, encodeMeta } from "./group-meta.ts";
 import { EntryBuffers } from "./log/entry-buffers.ts";
 import { LogDamageError } from "./log/log-errors.ts";
@@ -84,11 +85,12 @@ function setUp(
   const machine = KeyValueMachine.create(shardRange(SHARD), buffer, keys);
   const cluster = { level: 3 };
   const failures: Error[] = [];
+  const turnEnds: (() => void)[] = [];
   const parts: HostedReplicaDependencies = {
     self: nodeId("n1"),
     group: GROUP,
     clock: { nowMs: () => time.nowMs, wallMs: () => time.wallMs },
-    time: timeBudget(),
+    time: timeBudget({ nowMs: () => 0, endOfTurn: (callback) => void turnEnds.push(callback) }),
     pauses: { check: () => time.pauses },
     logStore,
     ...dataPathOf(machine, { level: () => cluster.level }),
@@ -144,9 +146,10 @@ function setUp(
     /** Drives the shard as the host does at the end of a turn. */
     turn: () => {
       shard.advance(true);
-      shard.applyCommitted(time.nowMs);
+      parts.time.run(WORK.applying, () => shard.applyCommitted(time.nowMs));
       buffer.commit();
       shard.reads.serve(time.nowMs);
+      for (const endTurn of turnEnds.splice(0)) endTurn();
     },
     write: (id: number, request: WriteRequest) => shard.write(shardId(0), request, sink, id, time.nowMs),
     read: (id: number, key: string) =>

@@ -89,6 +89,7 @@ export function prepareCall(
   command: Command,
   args: Arguments,
   named: Script[],
+  caller?: { script: Script | undefined },
 ): Arguments | string {
   if (command.row.group !== "scripting") return args;
   const isFunction = command.name.startsWith("fcall");
@@ -96,6 +97,7 @@ export function prepareCall(
     ? (functions.error ?? functions.find(args[1]!))
     : resolveScript(scripts, command, args);
   if (typeof script === "string") return script;
+  if (caller !== undefined) caller.script = script;
   if (command.name === "script|load") scriptCopies.load(script!, () => {});
   const isNamed = isFunction || command.name.startsWith("evalsha");
   if (isNamed && script !== undefined && !named.includes(script)) named.push(script);

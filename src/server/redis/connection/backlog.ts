@@ -28,7 +28,7 @@ export interface BackloggedBatch {
 export interface BacklogDependencies {
   readonly clock: Pick<Clock, "nowMs" | "endOfTurn">;
   readonly time: Pick<TimeBudget, "recordWait">;
-  readonly departures: Pick<Departures, "isRecent" | "prefersNewest">;
+  readonly departures: Pick<Departures, "at" | "isRecent" | "prefersNewest">;
   readonly features: Features;
 }
 
@@ -38,10 +38,10 @@ const WINDOW_MIN = 2;
 /** The growth of the window with each response, once a batch of the line has come back. */
 const SLOW_GROWTH = 0.1;
 /**
- * A line that has had no response for this many sweeps sends all its batches. In an outage, their timeouts
+ * A line that has had no response for this long sends all its batches. In an outage, their timeouts
  * must run together, and not one after the other. A leader that is only busy returns them again.
  */
-const SILENT_SWEEPS_MAX = 5;
+const SILENT_MS_MAX = 500;
 
 class Line {
   /** Oldest first. */
@@ -50,7 +50,8 @@ class Line {
   growth = 1;
   inFlight = 0;
   hasFirm = false;
-  silentSweeps = 0;
+  /** When the line last had a response or nothing in flight, in the time of `Departures.at`. */
+  heardMs = 0;
 }
 
 export class Backlog {
@@ -67,8 +68,8 @@ export class Backlog {
 
   /** Whether a new batch must wait behind others of its kind. */
   holds(commands: readonly PendingCommand[]): boolean {
-    // A coordinator of an earlier version returns nothing, and long pipelines would fill its queue.
-    if (commands[0]!.isGuest && isLong(commands) && !this.#adapts) return true;
+    // A burst of long pipelines would hold many locks at the coordinator before it could return the first one.
+    if (commands[0]!.isGuest && isLong(commands)) return true;
     return this.length > 0 && (this.#lines.get(this.#kindOf(commands))?.waiting.length ?? 0) > 0;
   }
 
@@ -105,7 +106,7 @@ export class Backlog {
     const line = batch?.line;
     if (line === undefined || !batch!.isSent) return;
     line.inFlight--;
-    line.silentSweeps = 0;
+    line.heardMs = this.#runningMs;
     if (batch!.isFirm) line.hasFirm = false;
     batch!.line = undefined;
     batch!.isFirm = false;
@@ -114,17 +115,18 @@ export class Backlog {
       line.growth = SLOW_GROWTH;
     } else {
       this.#deps.time.recordWait(this.#deps.clock.nowMs() - batch!.sinceMs);
-      if (this.#adapts && line.waiting.length > 0) line.window += line.growth;
+      // A coordinator of an earlier version returns nothing, so nothing would end the growth.
+      if (line.waiting.length > 0 && this.#deps.features.isActive("backlog")) line.window += line.growth;
     }
     this.#schedule();
   }
 
   sweep(): void {
-    for (const line of this.#lines.values()) if (++line.silentSweeps >= SILENT_SWEEPS_MAX) this.#schedule();
+    if (this.length > 0) this.#schedule();
   }
 
-  get #adapts(): boolean {
-    return this.#deps.features.isActive("backlog");
+  get #runningMs(): number {
+    return this.#deps.departures.at(this.#deps.clock.nowMs());
   }
 
   #kindOf(commands: readonly PendingCommand[]): string {
@@ -147,8 +149,9 @@ export class Backlog {
   #advance(line: Line): void {
     const { departures } = this.#deps;
     const { waiting } = line;
-    const isSilent = line.silentSweeps >= SILENT_SWEEPS_MAX;
-    if (isSilent) line.silentSweeps = 0;
+    const nowMs = this.#runningMs;
+    const isSilent = line.inFlight > 0 && nowMs - line.heardMs >= SILENT_MS_MAX;
+    if (isSilent || line.inFlight === 0) line.heardMs = nowMs;
     while (waiting.length > 0 && (isSilent || !line.hasFirm || line.inFlight < line.window)) {
       const isFirm = !line.hasFirm;
       // The oldest batch is sure to be executed only as the firm one.

@@ -17,8 +17,8 @@ export class BatchKinds {
   /** Some programs generate a script for each call. Scripts that have not run yet therefore share a kind. */
   readonly #known = new WeakSet<Script>();
 
-  executed({ scripts }: PendingCommand): void {
-    if (scripts.length > 0) this.#known.add(scripts[0]!);
+  executed({ script }: PendingCommand): void {
+    if (script !== undefined) this.#known.add(script);
   }
 
   of(commands: readonly PendingCommand[]): string {
@@ -31,9 +31,10 @@ export class BatchKinds {
   }
 
   #nameOf(commands: readonly PendingCommand[]): string {
-    const { command, args, scripts } = commands.find(({ scripts }) => scripts.length > 0) ?? commands[0]!;
-    const script = scripts[0];
-    if (script === undefined) return isLong(commands) ? "pipeline" : command.name;
+    const { command, args, script, step } = commands.find((pending) => pending.script) ?? commands[0]!;
+    if (script === undefined && isLong(commands)) return "pipeline";
+    const name = isMultiBlock(step) ? step.commands[0]?.[0] : undefined;
+    if (script === undefined) return name === undefined ? command.name : `exec ${nameOfBytes(name)}`;
     if (command.name.startsWith("fcall")) return `${script.sha} ${nameOfBytes(args[1]!)}`;
     return this.#known.has(script) ? script.sha : "new script";
   }

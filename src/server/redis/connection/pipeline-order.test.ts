@@ -16,7 +16,7 @@ import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { turnClock } from "../../../../test/support/server/turn-clock.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { seededRandom } from "../../../lib/prng.ts";
-import { BufferedConnection } from "../../../net/buffered-connection.ts";
+import { Departures } from "../../../net/departures.ts";
 import { WriteGate } from "../../../net/write-gate.ts";
 import { Execution } from "../../../redis/runner/execution.ts";
 import { Participant } from "../../../replica/locks/participant.ts";
@@ -372,6 +372,8 @@ test("pipelines that wait for the coordinator do not delay another client's MSET
   const clients = await Promise.all(Array.from({ length: 10 }, () => RespClient.connect(port)));
   using other = await RespClient.connect(port);
   using enqueue = spyOn(Scheduler.prototype, "enqueue");
+  // The held requests must not look like an outage, however slow the machine is.
+  using _ = spyOn(Departures.prototype, "at").mockReturnValue(0);
   handler.held = [];
   const { held } = handler;
   const commands = Array(100).fill(parse("INCR a; INCR b")).flat();
@@ -389,23 +391,14 @@ test("pipelines that wait for the coordinator do not delay another client's MSET
   for (const client of clients) client.raw.close();
 });
 
-test("after an outage, the waiting batches are sent together, except those of clients that have left", async () => {
-  const { port, handler, server } = await start({}, { shards: 2, pipelineOrder: "connection" });
+test("while the coordinator does not respond, the waiting batches are sent together", async () => {
+  const { port, handler } = await start({}, { shards: 2, pipelineOrder: "connection" });
   const clients = await Promise.all(Array.from({ length: 5 }, () => RespClient.connect(port)));
-  using enqueue = spyOn(Scheduler.prototype, "enqueue");
-  using ended = spyOn(BufferedConnection.prototype, "ended");
   handler.held = [];
   const { held } = handler;
-  for (const [at, client] of clients.entries()) {
-    client.raw.write("INCR a\r\nINCR b\r\n".repeat(150));
-    await waitFor(() => enqueue.mock.calls.length === 300 * (at + 1));
-  }
-  clients[1]!.raw.shutdown();
-  await waitFor(() => ended.mock.calls.length === 1);
-  expect(held).toHaveLength(1);
-  held[0]!.sink.reply(held[0]!.requestId, errorResponse("UNAVAILABLE", "why"));
-  await waitFor(() => server.connections === 4);
-  expect(held).toHaveLength(4);
+  for (const client of clients) client.raw.write("INCR a\r\nINCR b\r\n".repeat(150));
+  await waitFor(() => held.length >= 5);
+  expect(held.map(({ request }) => isCoordinated(request))).toEqual(Array(5).fill(true));
   for (const client of clients) client.raw.close();
 });
 

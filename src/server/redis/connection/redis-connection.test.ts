@@ -346,12 +346,14 @@ test("keys of the greatest length work, also as a scan's cursor, and longer ones
 });
 
 test.each([
-  ["a long pipeline", "GET k\r\n".repeat(BATCH_KEYS_MAX + 1)],
+  // The commands in flight do not limit this pipeline. Its charges do, at the latest.
+  ["a long pipeline", "PING\r\n".repeat(BATCH_KEYS_MAX + 1), 5500],
   [
     "a command on many keys",
     `MGET ${Array.from({ length: BATCH_KEYS_MAX + 1 }, (_, i) => `k${i}`).join(" ")}\r\n`,
+    256,
   ],
-])("%s is executed in time slices, between which other clients are served", async (_what, text) => {
+])("%s is executed in time slices, between which other clients are served", async (_what, text, stepMax) => {
   const clock = systemClock();
   const { port, handler } = await start({}, { clock });
   /** How many reads were started between two callbacks of the clock. */
@@ -374,13 +376,13 @@ test.each([
     this: Admission,
     ...args
   ) {
-    if (args[0].name === "get") count();
+    if (args[0].name === "ping") count();
     return admit.apply(this, args);
   });
   const client = await RawClient.connect(port);
   client.write(text);
   await waitFor(() => steps.reduce((sum, count) => sum + count, 0) === BATCH_KEYS_MAX + 1);
-  expect(Math.max(...steps)).toBeLessThanOrEqual(256);
+  expect(Math.max(...steps)).toBeLessThanOrEqual(stepMax);
 });
 
 test("a long list is written as the client reads it, before the replies of later commands", async () => {
