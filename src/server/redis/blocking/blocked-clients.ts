@@ -1,4 +1,5 @@
-import type { ClientResponse, RedisClients, Topology } from "../../../../protocol/messages.ts";
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
+import type { RedisClients, Topology } from "../../../../protocol/messages.ts";
 import type { Clock } from "../../../env/env.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { ClusterMap } from "../cluster/cluster-map.ts";
@@ -39,13 +40,17 @@ export class BlockedClients {
     return this.#commands.get(client);
   }
 
-  /** Responds to the subjects `wake` and `unblock`. */
-  respond({ subject, name, content }: RedisClients): ClientResponse {
+  /** Answers the subjects `wake` and `unblock`. */
+  answer({ subject, name, content }: RedisClients, sink: ReplySink, requestId: number): void {
     const client = Number(fromUtf8(name));
-    if (subject === "unblock") return { kind: "boolean", value: this.unblock(client, fromUtf8(content)) };
     const command = this.#commands.get(client);
-    command?.wake();
-    return { kind: "boolean", value: command !== undefined };
+    const respond = (value: boolean): void => sink.reply(requestId, { kind: "boolean", value });
+    if (subject === "unblock") respond(this.unblock(client, fromUtf8(content)));
+    else if (command === undefined) respond(false);
+    else {
+      command.wake();
+      respond(true);
+    }
   }
 
   /** `reason`: TIMEOUT or ERROR. Returns whether the client was blocked. */
