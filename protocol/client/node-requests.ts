@@ -119,7 +119,8 @@ const CLIENTS_SUBJECTS = [
  * same for what happens to keys, and `invalidate` passes invalidations to the connection `name`; `README.md`
  * has the details. `listClients` returns the lines of CLIENT LIST, and `killClients` the number of
  * connections that CLIENT KILL has closed; `content` has the options of the command. `wake` repeats the
- * blocking command of the client whose decimal id is `name`, and returns whether there is one. `unblock` ends
+ * blocking command of the client whose decimal id is `name`, and returns whether there is one. The response
+ * may wait for the repeated command, and is `false` if the client leaves meanwhile. `unblock` ends
  * that command; `content` is TIMEOUT or ERROR. `slowCommands` returns the newest entries of the slow log, as
  * JSON. `sharedState` exchanges the state in `name`, and `scripts` returns the scripts whose hashes are in
  * `content`; both need the feature `spreadClients`. `loadedScripts` offers and copies scripts, `cursor`

@@ -7,7 +7,8 @@
  *
  * A waiter is either a consumer, which takes what it waits for (BLPOP), or a reader, which does not (XREAD).
  * A write wakes all readers of a key, and as many consumers as the key has elements for. Their commands may
- * return in any order, so each waits for those of the earlier consumers (`turnOf`).
+ * return in any order, so each waits for those of the earlier consumers (`turnOf`). If a client leaves
+ * during that wait, its command must not run (`withdraws`).
  *
  * A command whose keys belong to several groups runs at the coordinator. That command has one waiter for each
  * key, at the key's leader (`follow`).
@@ -35,7 +36,8 @@ export interface WaitersDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
   /**
    * Tells the node of a blocked client to repeat the client's command. The outcome is `gone` if the client
-   * has stopped waiting, and `unreachable` if the node may not have received the message.
+   * has stopped waiting, and `unreachable` if the node may not have received the message. The node responds
+   * only when the repeated command has ended or its client has left.
    */
   wake(ticket: Ticket, done: (outcome: "waking" | "gone" | "unreachable") => void): void;
 }
@@ -61,6 +63,8 @@ interface Waiter extends QueuedWaiter {
   lateTimer: Timer | undefined;
   /** Holds the repeated command, if it has arrived before its turn. */
   early: HeldWrites | undefined;
+  /** Whether the client may have left since `early` began to hold its command. */
+  isWithdrawn: boolean;
 }
 
 type Queue = WaiterQueue<Waiter>;
@@ -231,11 +235,20 @@ export class Waiters {
       wokenBy: undefined,
       lateTimer: undefined,
       early: undefined,
+      isWithdrawn: false,
     };
     this.#byId.set(waiter.id, waiter);
     if (consumer === undefined) for (const { readers } of keys) readers.add(waiter);
     for (const queue of waiter.queues) queue.add(waiter);
     this.#scheduleSweep();
+  }
+
+  /** Whether a repeated command must not run, because its client may have left. If so, removes its waiter. */
+  withdraws(user: string | undefined, ticket: Ticket): boolean {
+    const waiter = this.#byId.get(idOf(user, ticket));
+    if (!waiter?.isWithdrawn) return false;
+    this.#abandon(waiter);
+    return true;
   }
 
   /** Keeps a woken client's place in line while its repeated command waits for the disk. */
@@ -330,9 +343,11 @@ export class Waiters {
     const { clock } = this.#deps;
     this.#deps.wake(waiter.ticket, (outcome) => {
       if (outcome === "waking") return;
-      // `#abandon` wakes the next waiter, whose client may be gone too. The timer keeps a long series of such
-      // clients from becoming a deep recursion.
-      if (outcome === "gone") clock.timer(0, () => this.#isListed(waiter) && this.#abandon(waiter));
+      waiter.isWithdrawn = waiter.early !== undefined;
+      // A late or removed waiter wakes the next one, whose client may be gone too. The timers keep a long
+      // series of such clients from becoming a deep recursion.
+      if (waiter.isWithdrawn) clock.timer(0, () => this.#markLate(waiter));
+      else if (outcome === "gone") clock.timer(0, () => this.#isListed(waiter) && this.#abandon(waiter));
       else {
         clock.timer(0, () => this.#markLate(waiter));
         clock.timer(WAKE_AGAIN_MS, () => this.#isListed(waiter) && this.#send(waiter));

@@ -1,5 +1,6 @@
 /** Many blocked clients get their jobs within a few round trips, in order, and with one wake-up each. */
 import { expect, spyOn, test } from "bun:test";
+import { Waiters } from "../../../src/redis/runner/waiters.ts";
 import { BlockedCommand } from "../../../src/server/redis/blocking/blocked-command.ts";
 import { testSeed } from "../../support/seed.ts";
 import { NO_REPLY } from "../clients/redis-connection.ts";
@@ -104,6 +105,26 @@ test.each(["have left", "are on a silent node"])(
     expect(roundTrips).toBeLessThan(20);
   },
 );
+
+test.each([
+  ["closes its connection to the leader", 0, "finish"],
+  ["resets its connection to the leader", 0, "destroy"],
+  ["closes its connection to a follower", 1, "finish"],
+  ["resets its connection to a follower", 1, "destroy"],
+  ["loses its node", 1, "killed"],
+] as const)("a worker that %s while its pop waits for its turn takes no job", async (_, node, how) => {
+  const { cluster, workers, replies } = await start("BLPOP q 0", [0, node, 2], 3);
+  // The first worker ignores its wake-up, so the second one's pop waits until the first is late.
+  using _wake = spyOn(BlockedCommand.prototype, "wake").mockImplementationOnce(() => {});
+  using turnOf = spyOn(Waiters.prototype, "turnOf");
+  void cluster.send(cluster.machines[0], words("RPUSH q job0 job1"));
+  await cluster.until(() => turnOf.mock.results.some(({ value }) => value !== undefined));
+  if (how === "killed") cluster.machines[node].end(how);
+  else workers[1]!.close(how);
+  await cluster.wait(1000);
+  expect(replies[2]).toBe("q,job0");
+  expect(await cluster.ask(cluster.machines[0], words("LRANGE q 0 -1"))).toEqual(["job1"]);
+});
 
 test("all workers learn together that their stream is deleted", async () => {
   const { serve, replies } = await start(READ_GROUP, ALL_NODES);

@@ -47,10 +47,7 @@ export class BlockedClients {
     const respond = (value: boolean): void => sink.reply(requestId, { kind: "boolean", value });
     if (subject === "unblock") respond(this.unblock(client, fromUtf8(content)));
     else if (command === undefined) respond(false);
-    else {
-      command.wake();
-      respond(true);
-    }
+    else command.wake(respond);
   }
 
   /** `reason`: TIMEOUT or ERROR. Returns whether the client was blocked. */

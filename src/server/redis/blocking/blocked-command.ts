@@ -46,6 +46,8 @@ export class BlockedCommand {
   #timer: Timer | undefined;
   /** A wake-up has overtaken the result of the attempt in flight. */
   #isWoken = false;
+  /** Responds to the leader's wake-up. */
+  #respond: ((isPresent: boolean) => void) | undefined;
   /** When the first attempt since the last result was sent. */
   #unansweredSinceMs: number | undefined;
 
@@ -98,10 +100,24 @@ export class BlockedCommand {
     this.#pause(RETRY_MS);
   }
 
-  /** A key may be ready. */
-  wake(): void {
+  /**
+   * A key may be ready. `respond` is called when the next attempt has ended, or earlier if the client leaves.
+   * The leader can then still drop an attempt that waits for its turn.
+   */
+  wake(respond?: (isPresent: boolean) => void): void {
+    if (respond !== undefined) {
+      this.respondToWake(true);
+      this.#respond = respond;
+    }
     if (this.isInFlight) this.#isWoken = true;
     else this.#continue(false);
+  }
+
+  /** Tells the leader whether the client is still connected, if a wake-up awaits its response. */
+  respondToWake(isPresent: boolean): void {
+    const respond = this.#respond;
+    this.#respond = undefined;
+    respond?.(isPresent);
   }
 
   followLeader(): void {
@@ -115,9 +131,10 @@ export class BlockedCommand {
     if (!this.isInFlight) this.#continue(true);
   }
 
-  /** The connection is gone. */
+  /** The command has ended, or the connection is gone. */
   cancel(): void {
     this.#timer?.cancel();
+    this.respondToWake(true);
   }
 
   #pause(pauseMs: number): void {
@@ -125,6 +142,7 @@ export class BlockedCommand {
     const leftMs = Math.max(0, this.#deadlineMs - clock.nowMs());
     const delayMs = this.#isWoken ? 0 : Math.min(Math.ceil(leftMs), pauseMs);
     this.#timer = clock.timer(delayMs, () => this.#continue(delayMs >= leftMs));
+    if (!this.#isWoken) this.respondToWake(true);
   }
 
   #continue(hasTimedOut: boolean): void {
