@@ -26,6 +26,8 @@ export interface ReceiptName {
 interface Batch extends Omit<ReceiptName, "id"> {
   readonly settlement: Settlement;
   readonly ids: string[];
+  /** The pauses after which the batch is sent again, although it has been committed. */
+  repeatsMs: readonly number[];
 }
 
 /**
@@ -34,6 +36,8 @@ interface Batch extends Omit<ReceiptName, "id"> {
  */
 const GATHER_MS = 2;
 const RETRY_MS = 100;
+/** See `abandonUnknown`. */
+const REPEATS_MS = [1000, 2000, 4000, 8000];
 /** Keeps the step of a batch short. */
 const IDS_MAX = 1024;
 const PREFIX_DIGITS = 16;
@@ -56,6 +60,7 @@ export class Settlements {
   /** By settlement, keyspace and key: the batch that is being gathered. */
   readonly #unsent = new Map<string, Batch>();
   #issued = 0;
+  #isStopped = false;
 
   constructor(deps: SettlementsDependencies) {
     this.#deps = deps;
@@ -70,24 +75,39 @@ export class Settlements {
     return this.#prefix + (this.#issued++).toString(36);
   }
 
-  settle({ id, keyspace, key }: ReceiptName, settlement: Settlement): void {
+  settle(receipt: ReceiptName, settlement: Settlement): void {
+    this.#gather(receipt, settlement);
+  }
+
+  /**
+   * Abandons the receipt of a pop whose outcome is unknown. The pop may still be on its way, for example to a
+   * coordinator behind a stalled link, and a settlement that overtakes the pop finds no receipt. So this one
+   * is repeated for a while. The receipt of an even later pop times out.
+   */
+  abandonUnknown(receipt: ReceiptName): void {
+    this.#gather(receipt, "abandoned").repeatsMs = REPEATS_MS;
+  }
+
+  #gather({ id, keyspace, key }: ReceiptName, settlement: Settlement): Batch {
     const name = `${settlement} ${keyspace} ${nameOfBytes(key)}`;
     const known = this.#unsent.get(name);
     if (known !== undefined && known.ids.length < IDS_MAX) {
       known.ids.push(id);
-      return;
+      return known;
     }
-    const batch = { keyspace, key, settlement, ids: [id] };
+    const batch = { keyspace, key, settlement, ids: [id], repeatsMs: [] };
     this.#pending.add(batch);
     this.#unsent.set(name, batch);
     this.#deps.clock.timer(GATHER_MS, () => {
       this.#unsent.delete(name);
       this.#send(batch);
     });
+    return batch;
   }
 
   /** Gives up the pending settlements, because the node has stopped. Their receipts will time out. */
   stop(): void {
+    this.#isStopped = true;
     this.#pending.clear();
   }
 
@@ -109,6 +129,20 @@ export class Settlements {
     const isDone =
       response.kind === "error" ? response.error === "NO_KEYSPACE" : typeof replyIn(response) !== "string";
     if (!isDone) this.#deps.clock.timer(RETRY_MS, () => this.#send(batch));
-    else if (this.#pending.delete(batch) && this.isIdle) this.onIdle?.();
+    else if (this.#pending.delete(batch)) {
+      this.#scheduleRepeat(batch);
+      if (this.isIdle) this.onIdle?.();
+    }
+  }
+
+  /** The batch is not pending during the pause, so a stopping node does not wait for it. */
+  #scheduleRepeat(batch: Batch): void {
+    const [pauseMs, ...later] = batch.repeatsMs;
+    if (pauseMs === undefined) return;
+    batch.repeatsMs = later;
+    this.#deps.clock.timer(pauseMs, () => {
+      if (!this.#isStopped) this.#pending.add(batch);
+      this.#send(batch);
+    });
   }
 }
