@@ -1,6 +1,7 @@
 /** In a keyspace with redelivery, a blocking pop whose reply does not reach its client is undone. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
+import { Settlements } from "../../../src/server/redis/blocking/settlements.ts";
 import { testSeed } from "../../support/seed.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import { keyIn, multi, SeveralGroups, type Words } from "../world/several-groups.ts";
@@ -223,4 +224,22 @@ test("a return waits for the transaction that has locked its key", async () => {
   await cluster.run(reply);
   await cluster.settle();
   expect(await ask(cluster, `LRANGE ${QUEUE} 0 -1`)).toEqual(["a", "b"]);
+});
+
+test("a pop that reaches the coordinator after its abandonment is undone soon", async () => {
+  const cluster = await start();
+  const [coordinator, , node] = cluster.machines;
+  await ask(cluster, `RPUSH ${QUEUE} a`);
+  const connection = await cluster.run(cluster.connect(node));
+  using abandon = spyOn(Settlements.prototype, "abandonUnknown");
+  cluster.network.setLinks(node.name, [coordinator], "stalled");
+  void connection.send([words(`BLPOP ${OTHER} ${QUEUE} 0`)], 100_000);
+  await cluster.wait(30);
+  connection.close();
+  await cluster.until(() => abandon.mock.calls.length > 0);
+  await cluster.wait(100);
+  cluster.network.healAll();
+  await cluster.until(() => receiptsOn(cluster, cluster.leaderOf(SHARD)!) > 0);
+  await cluster.wait(2 * SOON_MS);
+  expect(await ask(cluster, `LRANGE ${QUEUE} 0 -1`)).toEqual(["a"]);
 });
