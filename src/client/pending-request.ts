@@ -76,6 +76,8 @@ export class PendingRequest implements Deadlined {
   readonly reject: (error: Error) => void;
 
   deadlineMs = 0;
+  /** By how much the deadline has been extended. */
+  overdueMs = 0;
   earlier: Deadlined | undefined = undefined;
   later: Deadlined | undefined = undefined;
 

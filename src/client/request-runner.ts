@@ -117,6 +117,11 @@ const REVIVE_EVERY_MS_MAX = 30_000;
 export class RequestRunner implements ConnectionOwner, SessionOwner {
   /** The callbacks to run when the client is closed. */
   readonly onClose = new Set<() => void>();
+  /**
+   * A request that awaits its response on an open connection may exceed its timeout by this much, but gets no
+   * further attempt. Over a slow link, a repetition would only queue up behind the first response.
+   */
+  overdueMsMax = 0;
   readonly #env: ClientEnv;
   readonly #options: RunnerOptions;
   readonly #topology: TopologyCache;
@@ -351,6 +356,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   quiet(pending: PendingRequest, address: string): void {
     if (pending.settled || pending.address !== undefined) return;
     const isSent = pending.connection!.has(pending);
+    // A long response may pause, for example after packet loss. So wait until the connection counts as lost.
+    if (isSent && this.overdueMsMax > 0) return;
     // Do not resend a `changeUser`. If the first attempt has revoked this client's own permissions, the
     // second would be denied, although the change has succeeded.
     if (isSent && pending.request.kind === "changeUser") return;
@@ -497,6 +504,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   #dispatch(pending: PendingRequest): void {
     // `close` fails the requests in flight, which makes room for queued writes. Do not send those writes.
     if (this.#closed) return;
+    if (pending.overdueMs > 0) {
+      this.#fail(pending, pending.problemCode);
+      return;
+    }
     pending.attempts++;
     if (this.#hasDownNodes) this.#reviveNodes(pending.attempts > 1);
     if (pending.isLeaderless) this.#noteTime(pending);
@@ -737,6 +748,13 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #expire(pending: PendingRequest): void {
+    const { connection, overdueMs } = pending;
+    if (overdueMs < this.overdueMsMax && connection?.has(pending)) {
+      pending.overdueMs += this.requestTimeoutMs;
+      pending.deadlineMs = this.nowMs() + this.requestTimeoutMs;
+      this.#deadlines.add(pending);
+      return;
+    }
     const { problem, problemCode } = this.#lastProblem(pending);
     pending.problem = problem;
     pending.problemCode = problemCode;

@@ -1,5 +1,5 @@
 import { decodeObject } from "../../../protocol/cbor-object.ts";
-import { OLD_BACKUP_PROGRAM } from "../../../protocol/client/backup-requests.ts";
+import { BACKUP_LEASE_MS, OLD_BACKUP_PROGRAM } from "../../../protocol/client/backup-requests.ts";
 import { levelOf } from "../../../protocol/features.ts";
 import { type KeyspaceId, logIndex, type NodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { SLOTS } from "../../../protocol/limits.ts";
@@ -60,6 +60,8 @@ export class ClusterSource {
     this.#job = job;
     this.runner = runner;
     this.clusterId = clusterId;
+    // A large value may need long to cross a slow link. After the lease, its snapshot would be gone.
+    runner.overdueMsMax = BACKUP_LEASE_MS;
   }
 
   /** Fails at once if the user may not take a backup, or the cluster cannot. */

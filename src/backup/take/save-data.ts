@@ -20,6 +20,8 @@ import { type ClusterSource, isTransient } from "./cluster-source.ts";
 export type SavedData = Pick<Manifest, "catalog" | "groups" | "leaderless">;
 
 const ATTEMPTS_MAX = 5;
+const SLOW_LINK = "if a value needs over a minute to arrive, run the backup closer to the cluster";
+const SLOW_REPLICAS = "if the links between the nodes are slow, raise --request-timeout-ms on the nodes";
 
 /**
  * The cluster has transactions across groups, so its snapshots are of no use without an archive that began
@@ -88,7 +90,8 @@ class GroupSaver {
         const file = await this.#files.write(name, parts);
         return { ...head, file, ...contents };
       } catch (error) {
-        if (!isTransient(error) || attempt === ATTEMPTS_MAX) throw error;
+        if (!isTransient(error)) throw error;
+        if (attempt === ATTEMPTS_MAX) throw withAdvice(error, SLOW_LINK);
         this.#job.warn(`saving the group of shard ${first} again: ${error.message}`);
         this.#job.progress.advance(bytesBefore - this.#bytes);
         this.#bytes = bytesBefore;
@@ -137,8 +140,14 @@ async function saveRecords(
   try {
     return { keyspace: id, file: await files.write(`records-${id}`, blocks()) };
   } catch (error) {
-    if (!(error instanceof FlotillaError && error.code === "NO_KEYSPACE")) throw error;
+    if (!(error instanceof FlotillaError)) throw error;
+    if (error.retryable) throw withAdvice(error, `${SLOW_REPLICAS}; ${SLOW_LINK}`);
+    if (error.code !== "NO_KEYSPACE") throw error;
     warn(`keyspace ${name} was dropped during the backup, and is left out`);
     return undefined;
   }
+}
+
+function withAdvice(cause: FlotillaError, advice: string): FlotillaError {
+  return new FlotillaError(cause.code, `${cause.message}; ${advice}`, cause.outcome, { cause });
 }

@@ -33,7 +33,7 @@ export class DistantCluster {
   readonly clock = new VirtualClock();
   /** The first one leads. The last one joins when it is installed. */
   readonly machines: readonly [SimulatedMachine, SimulatedMachine, SimulatedMachine, SimulatedMachine];
-  readonly #network: MemoryNetwork;
+  readonly network: MemoryNetwork;
   readonly #problems = new Set<string>();
 
   static async start(seed: number, megabitsPerSecond: number, keepsHistory = true): Promise<DistantCluster> {
@@ -66,7 +66,7 @@ export class DistantCluster {
     const [n1, n2, n3, n4] = all.map(
       (member, at) => new SimulatedMachine({ ...common, ...history, member, joins: at === 3 }),
     );
-    this.#network = network;
+    this.network = network;
     this.machines = [n1!, n2!, n3!, n4!];
     for (const machine of this.machines) machine.boot();
   }
@@ -89,8 +89,8 @@ export class DistantCluster {
     const process = new SimulatedProcess(this.clock, (error) => this.#problems.add(String(error)));
     const env = {
       clock: process,
-      transport: this.#network.attach("operator", process),
-      random: this.#network.random,
+      transport: this.network.attach("operator", process),
+      random: this.network.random,
     };
     return this.run(work(await this.run(Client.open({ addresses: ["n1:7001"] }, env))));
   }
@@ -156,7 +156,7 @@ export class DistantCluster {
   }
 
   get #bytes(): number {
-    const links = NAMES.flatMap((from) => NAMES.flatMap((to) => this.#network.slowLink(from, to) ?? []));
+    const links = NAMES.flatMap((from) => NAMES.flatMap((to) => this.network.slowLink(from, to) ?? []));
     return links.reduce((sum, { carriedBytes }) => sum + carriedBytes, 0);
   }
 
