@@ -1,7 +1,8 @@
 /** Reads that need several requests, but only one confirmation. */
 import { expect, spyOn, test } from "bun:test";
 import { THIS_PROGRAM } from "../../../protocol/features.ts";
-import { shardId } from "../../../protocol/ids.ts";
+import { nodeId, shardId } from "../../../protocol/ids.ts";
+import { RaftMode } from "../../../src/routing/raft-mode.ts";
 import { ReadCluster, replicaOn } from "./read-cluster.ts";
 
 const LONG = "v".repeat(100_000);
@@ -80,4 +81,26 @@ test("a read that arrives after its batch has left needs another round", async (
   leader.components!.host.turns.wake(replicaOn(leader)!);
   expect((await cluster.run(batch)).filter((reply) => reply === LONG).length).toBe(4);
   expect((await cluster.run(later))[0]).not.toBeString();
+});
+
+test("a series ends when another node serves one of its requests", async () => {
+  const cluster = await ReadCluster.start(3);
+  const { leader } = cluster;
+  await cluster.send(leader, `SET long ${LONG}`);
+  const send = await cluster.connect(leader);
+  // Three long replies end a request, so the batch needs three. The leader confirms the first.
+  const serve = spyOn(replicaOn(leader)!.reads, "serve").mockImplementation(() => {});
+  const batch = send(...times(3, "GET long"), "GET a", ...times(3, "GET long"), "GET a");
+  await cluster.pass(50);
+  const next = await cluster.depose();
+  // The second request goes to the new leader, and the third to the deposed one again.
+  using route = spyOn(RaftMode.prototype, "nodeFor").mockReturnValue(nodeId(next.name));
+  const forwarded = spyOn(replicaOn(next)!.reads, "add");
+  serve.mockRestore();
+  leader.components!.host.turns.wake(replicaOn(leader)!);
+  await cluster.until(() => forwarded.mock.calls.length > 0);
+  route.mockRestore();
+  const replies = await cluster.run(batch);
+  expect(replies[3]).toBe("new");
+  expect(replies[7]).not.toBe("old");
 });
