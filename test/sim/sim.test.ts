@@ -22,6 +22,7 @@ test("the flags of a run give the same options again", () => {
     isLeaderless: true,
     isCold: false,
     hasSlowLinks: true,
+    hasPriorities: true,
     library: "0.2.0",
     operationsMax: 40,
     only: [1, 4],

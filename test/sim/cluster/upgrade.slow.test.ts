@@ -27,7 +27,10 @@ test("the simulator finds out when nodes use a feature that others do not have y
     using _bug = tree.plant(mutant);
     // The seed chooses the level at which a run begins, and the first bug shows only at level 1.
     const small = { faults: [], nodes: 3, clients: 3, isLeaderless: false, isCold: false };
-    const failure = await tree.simulate({ ...DEFAULT_OPTIONS, ...small, scenario: "upgrade" }, 40);
+    const failure = await tree.simulate(
+      { ...DEFAULT_OPTIONS, ...small, scenario: "upgrade", hasPriorities: false },
+      40,
+    );
     expect(failure?.problem, mutant.name).toContain("NewerVersionError");
   }
 });

@@ -1,7 +1,8 @@
 /**
  * By the flags of `bun run sim`: the planted bugs that such a run catches. Most seeds must do so, because any
  * change of the code changes the run of a seed. Bugs that need a rarer situation belong in
- * `detecting-tests.ts`. Disks are cold only with `--cold`, and links are slow only with `--slow-links`.
+ * `detecting-tests.ts`. Disks are cold only with `--cold`, links are slow only with `--slow-links`, and nodes
+ * have leader priorities only with `--priorities`.
  */
 export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
   "--scenario gates --nodes 1 --clients 60": [

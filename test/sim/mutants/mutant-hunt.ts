@@ -95,7 +95,7 @@ function attemptsOf(tree: MutantTree, detector: Detector, seedsMax: number): Att
   if ("test" in detector)
     return { ownSeed: 1, seedsMax: 1, run: (seed) => tree.test(detector.file, detector.test, seed) };
   const { options } = parseSimArguments(
-    `--seed 1 --no-cold --no-slow-links ${detector.sim}`.trim().split(/\s+/),
+    `--seed 1 --no-cold --no-slow-links --no-priorities ${detector.sim}`.trim().split(/\s+/),
   );
   return {
     ownSeed: options.seed,

@@ -46,6 +46,8 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     .option("--no-cold", "without them")
     .option("--slow-links", "with slow links between the nodes, and long values (default: the seed decides)")
     .option("--no-slow-links", "without them")
+    .option("--priorities", "with leader priorities (default: the seed decides)")
+    .option("--no-priorities", "without them")
     .option("--evict", "with an evicting keyspace beside the others")
     .option("--documents", "with a JSON document and a Bloom filter beside the other keys")
     .addOption(
@@ -72,6 +74,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     isLeaderless: given.leaderless,
     isCold: given.cold,
     hasSlowLinks: given.slowLinks,
+    hasPriorities: given.priorities,
     evicts: given.evict,
     hasDocuments: given.documents,
     library: given.library,

@@ -22,6 +22,8 @@ export interface SimulationOptions {
    * Whether the links between nodes have a rate, and carry long values. With `undefined` the seed decides.
    */
   readonly hasSlowLinks?: boolean | undefined;
+  /** Whether the nodes have leader priorities. With `undefined` the seed decides. */
+  readonly hasPriorities?: boolean | undefined;
   /** Whether clients keep an evicting keyspace full beside the others. */
   readonly evicts?: boolean | undefined;
   /** Whether clients use a JSON document and a Bloom filter beside the other keys. */
@@ -65,6 +67,8 @@ export function flagsOf(options: SimulationOptions): string {
   if (options.isCold !== undefined) flags.push(options.isCold ? "--cold" : "--no-cold");
   if (options.hasSlowLinks !== undefined)
     flags.push(options.hasSlowLinks ? "--slow-links" : "--no-slow-links");
+  if (options.hasPriorities !== undefined)
+    flags.push(options.hasPriorities ? "--priorities" : "--no-priorities");
   if (options.evicts) flags.push("--evict");
   if (options.hasDocuments) flags.push("--documents");
   if (options.library !== undefined) flags.push(`--library ${options.library}`);

@@ -71,6 +71,8 @@ export interface Profile {
   readonly cold?: ColdProfile;
   /** The links between the nodes. Without it, they have no rate. */
   readonly links?: LinkShape;
+  /** The label `leader-priority` of each node, the founders first. */
+  readonly priorities?: readonly number[];
   readonly sizes: Pick<
     NodeOptions,
     "engine" | "log" | "replication" | "snapshots" | "feed" | "waiting" | "server" | "pageCacheBytes"
