@@ -49,6 +49,17 @@ test.each<[string, Parameters<typeof findings>]>([
   ["a near voter that is down", [[0, null, 80]]],
   ["a leader that reports no round trips", [[0, 80, 82], [{ peers: [] }]]],
   [
+    "voters that report no round trips",
+    [
+      [0, 80, 82],
+      [{}, { peers: [] }, { peers: [] }],
+    ],
+  ],
+  [
+    "a near node that is no voter",
+    [[0, 80, 160, 120], [{ shards: [{ shard: 0, voters: ["n1", "n2", "n3"], role: "leader" }] }]],
+  ],
+  [
     "near voters that cannot lead",
     [
       [0, 80, 82],
@@ -61,5 +72,6 @@ test("the remedy depends on the priorities and the feature level", () => {
   const remedy = (own: readonly object[], level?: number) => findings([0, 80, 82], own, level)[0]!.remedy;
   expect(remedy([{ leaderPriority: 1 }])).toContain("give n1 a lower leader-priority than n2");
   expect(remedy([{}, { leaderPriority: 1 }])).toContain("n2 has a higher leader-priority");
+  expect(remedy([])).not.toContain("upgrade");
   expect(remedy([], 7)).toContain("finish the upgrade");
 });

@@ -41,16 +41,18 @@ function slowOutput(lanes: number) {
     socket.queuedBytes = 0;
     output.flush();
   };
-  return { output, arrived, usedLanes, write, drain };
+  return { output, socket, arrived, usedLanes, write, drain };
 }
 
 test.each([0, 1, 4])("with %d lanes, each frame arrives once, in the order of its stream", (lanes) => {
   const random = seededRandom(SEED);
-  const { output, arrived, usedLanes, write, drain } = slowOutput(lanes);
+  const { output, socket, arrived, usedLanes, write, drain } = slowOutput(lanes);
   const streams = Array.from({ length: 500 }, () => random.below(7));
   for (const [id, stream] of streams.entries()) {
     write(id, random.below([10, 5_000, 70_000, 600_000][random.below(4)]!), stream);
     for (let times = random.below(3); times > 0; times--) drain();
+    // The socket may be empty before the next flush. A new frame must still not pass those of its stream.
+    if (random.below(4) === 0) socket.queuedBytes = 0;
   }
   output.flushAll();
   drain();
@@ -82,6 +84,15 @@ test.each([1, 4])("with %d lanes, a waiting stream gets the next free lane", (la
   write(2, 100_000, lanes);
   while (!arrived.includes(2)) drain();
   expect(arrived.indexOf(2)).toBeLessThanOrEqual(lanes);
+});
+
+test("a flush leaves most of a long frame to later turns, even if the socket takes everything", () => {
+  const { output, socket, write } = slowOutput(4);
+  socket.send = () => {};
+  write(1, 8_000_000, 1);
+  output.flush();
+  expect(output.sentBytes).toBeWithin(1_000_000, 1_200_000);
+  expect(output.canContinue).toBe(true);
 });
 
 test("a part for a lane that does not exist is refused", () => {

@@ -206,6 +206,18 @@ test("leadership goes to the highest priority that can take it, and never to a l
   expect(target(plan, n2, n3)).toBe(n2);
 });
 
+test("while the preferred voter lags, leadership goes to the next priority", () => {
+  const voters = [...MEMBERS, nodeId("n4")];
+  const plan = new LeaderBalancer(
+    n1,
+    SETTLE_MS,
+    () => voters,
+    (node) => voters.indexOf(node),
+  );
+  for (const node of voters.slice(1)) plan.connected(node, 0);
+  expect(plan.toTransfer([replica(0, { leads: true, voters })], LONG_MS)[0]?.to).toBe(n3);
+});
+
 test("the successor has the highest priority among the willing followers", () => {
   const plan = prioritized(MEMBERS, 2, 0, 1);
   const successors = () => [0, 1].map((group) => plan.successor(replica(group, { leads: true })));

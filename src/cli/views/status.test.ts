@@ -302,6 +302,11 @@ describe("status", () => {
   });
 });
 
+test("info shows the round trip and the traffic of a peer", () => {
+  const peers = [{ ...nodeStatus.peers[0]!, roundTripMs: 80.4, sentBytes: 1024, receivedBytes: 10 }];
+  expect(nodeStatusReply({ ...nodeStatus, peers }).text(PLAIN)).toMatch(/12 ms ago +80 ms +1.0 KiB +10 B\n/);
+});
+
 test("info shows one node in full", () => {
   expect(`\n${nodeStatusReply(nodeStatus).text(PLAIN)}\n`).toMatchInlineSnapshot(`
     "
