@@ -113,3 +113,14 @@ test.each([
   for (let i = 0; i < 100; i++) await round(100);
   expect(loader.writeBytes).toBe(16 * MIB);
 });
+
+test("after a cancellation, the connection that began to wait last is admitted first", async () => {
+  const clock = new VirtualClock();
+  const departures = new Departures(clock);
+  const gate = gateOn(clock, departures);
+  const loaders = [new Loader(gate), new Loader(gate), new Loader(gate)];
+  departures.noteCancellation();
+  loaders[0]!.answer(1);
+  await clock.step();
+  expect(loaders.map(({ admitted }) => admitted)).toEqual([16, 0, 1]);
+});

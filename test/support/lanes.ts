@@ -13,6 +13,7 @@ import { join, relative } from "node:path";
 /** Long tests that wait for a timeout or for the detection of a silent node, or check that none occurs. */
 export const TIMING_LANE: readonly string[] = [
   "bench/network/transfers.slow.test.ts",
+  "bench/overload/loads.slow.test.ts",
   "test/compatibility/timings-upgrade.slow.test.ts",
   "test/console/cluster.slow.test.ts",
   "test/console/demo.slow.test.ts",

@@ -68,7 +68,8 @@ export class Backlog {
 
   /** Whether a new batch must wait behind others of its kind. */
   holds(commands: readonly PendingCommand[]): boolean {
-    // A burst of long pipelines would hold many locks at the coordinator before it could return the first one.
+    // A burst of long pipelines would hold many locks at the coordinator before it could return the first
+    // one.
     if (commands[0]!.isGuest && isLong(commands)) return true;
     return this.length > 0 && (this.#lines.get(this.#kindOf(commands))?.waiting.length ?? 0) > 0;
   }
