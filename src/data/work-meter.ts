@@ -59,6 +59,7 @@ export const HELD_ITEM_BYTES = 64;
 /** The clock is read after this many charged bytes. Each call of `charge` also adds `OPERATION_BYTES`. */
 const BYTES_PER_CHECK = 256 * 1024;
 const OPERATION_BYTES = 1024;
+const BYTES_PER_US = 1024;
 /**
  * Each item that a command inserts raises its CPU limit by `ITEM_CPU_MS`, so that a huge ZADD can finish. The
  * limit grows by at most two thirds (`ITEMS_SHARE_MAX`).
@@ -94,8 +95,9 @@ class Measurement {
 }
 
 export class WorkMeter implements Work {
-  /** Charges a fraction of a millisecond to the node's `TimeBudget`. */
+  /** See `TimeBudget`, for these two. */
   readonly keepAlive: () => void;
+  readonly chargeTime: (microseconds: number) => void;
   /** The CPU time of all finished measurements that took at least a millisecond. */
   measuredCpuMs = 0;
   readonly #clock: WorkClock;
@@ -103,8 +105,15 @@ export class WorkMeter implements Work {
   /** The measurement in progress. Outside of `measure` it is `undefined`, and no limit applies. */
   #current: Measurement | undefined;
   #bytes = 0;
+  #keptAliveMs = Number.NEGATIVE_INFINITY;
 
-  constructor(clock: WorkClock, limits: WorkLimits, keepAlive: () => void) {
+  constructor(
+    clock: WorkClock,
+    limits: WorkLimits,
+    keepAlive: () => void,
+    chargeTime: WorkMeter["chargeTime"] = () => {},
+  ) {
+    this.chargeTime = chargeTime;
     this.#clock = clock;
     this.#limits = limits;
     this.keepAlive = keepAlive;
@@ -207,8 +216,12 @@ export class WorkMeter implements Work {
     const nowMs = this.#clock.nowMs();
     // Work leaves garbage in proportion.
     if (countGarbage(this.#bytes)) this.#excuse(this.#clock.nowMs() - nowMs);
+    this.chargeTime(this.#bytes / BYTES_PER_US);
     this.#bytes = 0;
-    this.keepAlive();
+    if (nowMs >= this.#keptAliveMs + 1) {
+      this.#keptAliveMs = nowMs;
+      this.keepAlive();
+    }
     const current = this.#current;
     if (current === undefined) return;
     if (current.startMs === undefined) {

@@ -25,7 +25,7 @@ import { assert } from "../lib/assert.ts";
 import { RunningTime } from "../lib/running-time.ts";
 import type { BacklogLimits } from "../memory/memory-shares.ts";
 import type { Members } from "../raft/configuration.ts";
-import { CHECK_US, type TimeBudget } from "../time/time-budget.ts";
+import type { TimeBudget } from "../time/time-budget.ts";
 import { ActiveReplicas } from "./active-replicas.ts";
 import { DiskHealth } from "./disk-health.ts";
 import { Handover } from "./handover.ts";
@@ -133,7 +133,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     const { engine, env, logStore, self, timings } = deps;
     this.#running = new RunningTime(env.clock.nowMs(), STALL_TICKS * timings.tickMs);
     this.time = deps.time;
-    this.work = new WorkMeter(env.clock, deps.workLimits, () => deps.time.charge(CHECK_US));
+    this.work = new WorkMeter(env.clock, deps.workLimits, deps.time.keepAlive, deps.time.charge);
     if (engine.disk !== undefined) {
       engine.disk.onBlocked = () => {
         this.work.checkSoon();

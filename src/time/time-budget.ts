@@ -26,7 +26,7 @@ const TURN_MS = 10;
 /** After a step has overrun its share, the other kinds get as much extra time, up to this. */
 const COMPENSATION_MS_MAX = 50;
 /** The clock is read after this much charged work. It is also the least time of a deferred task. */
-export const CHECK_US = 250;
+const CHECK_US = 250;
 /**
  * Work counts as late after waiting this long for the budget. A leader then returns it to its client's node,
  * and it may be cancelled if its client gives up.
@@ -101,7 +101,11 @@ export class TimeBudget {
    */
   readonly charge = (microseconds: number): void => {
     this.#chargedUs += microseconds;
-    if (this.#chargedUs < CHECK_US) return;
+    if (this.#chargedUs >= CHECK_US) this.keepAlive();
+  };
+
+  /** Reads the clock and sends overdue heartbeats now, after slow work that has no estimate. */
+  readonly keepAlive = (): void => {
     this.#settle();
     this.#keepAlive();
   };

@@ -13,6 +13,9 @@ const PAGE_BYTES = 64 * 1024;
 /** Thrown for C's `longjmp`, with which Lua raises errors. */
 const LONG_JUMP = Symbol("longjmp");
 
+/** The least time that a script runs between two checks of its loops. */
+const CHECK_INTERVAL_US = 100;
+
 /** Compiled on first use. Code has no state, so all instances share it. */
 let compiled: WebAssembly.Module | undefined;
 const adapters = new Map<string, WebAssembly.Module>();
@@ -29,7 +32,10 @@ export class LuaInstance {
 
   /** `refuseWrite` raises the error for a write to a read-only table. */
   constructor(work: WorkMeter, refuseWrite: () => void) {
-    const checkTime = (): void => work.check();
+    const checkTime = (): void => {
+      work.chargeTime(CHECK_INTERVAL_US);
+      work.check();
+    };
     // In a bundle the path is relative to this module.
     compiled ??= new WebAssembly.Module(
       patchLua(readFileSync(new URL(wasmFile, import.meta.url)), checkTime),
