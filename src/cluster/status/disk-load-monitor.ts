@@ -1,9 +1,8 @@
 import type { DiskLoad } from "../../../protocol/client/status-messages.ts";
+import { MinuteWindow } from "../../lib/minute-window.ts";
 import type { WritePacer } from "../../replica/write-pacer.ts";
 import type { DiskReads } from "../../storage/table/disk-reads.ts";
 
-const WINDOW_MS = 60_000;
-const SAMPLE_MS = 1000;
 /** The disk counts as busy while at least this many reads are in flight. */
 const BUSY_READS_MIN = 8;
 
@@ -11,7 +10,6 @@ type ReadCounts = Pick<DiskReads, "inFlight" | "queued" | "fetches" | "blockingR
 
 /** The totals since the start of the node. */
 interface Sample {
-  readonly atMs: number;
   readonly reads: number;
   readonly readMs: number;
   readonly busyMs: number;
@@ -23,8 +21,7 @@ interface Sample {
 export class DiskLoadMonitor {
   readonly reads: ReadCounts;
   readonly #pacer: Pick<WritePacer, "heldMs">;
-  /** Oldest first, and never empty. */
-  readonly #samples: Sample[];
+  readonly #window: MinuteWindow<Sample>;
   #tickedMs: number;
   #busyMs = 0;
 
@@ -32,25 +29,19 @@ export class DiskLoadMonitor {
     this.reads = reads;
     this.#pacer = pacer;
     this.#tickedMs = nowMs;
-    this.#samples = [this.#sample(nowMs)];
+    this.#window = new MinuteWindow(() => this.#sample(), nowMs);
   }
 
   /** To be called several times a second. */
   tick(nowMs: number): void {
     if (this.reads.inFlight >= BUSY_READS_MIN) this.#busyMs += nowMs - this.#tickedMs;
     this.#tickedMs = nowMs;
-    if (nowMs - this.#samples.at(-1)!.atMs < SAMPLE_MS) return;
-    this.#samples.push(this.#sample(nowMs));
-    while (nowMs - this.#samples[0]!.atMs > WINDOW_MS) this.#samples.shift();
+    this.#window.tick(nowMs);
   }
 
   status(nowMs: number): DiskLoad {
-    const first = this.#samples[0]!;
-    const last = this.#sample(nowMs);
+    const { first, last, spanMs } = this.#window.until(nowMs);
     const gain = (total: keyof Sample): number => last[total] - first[total];
-    // Average over the full window even if the node started more recently. Otherwise a short burst would look
-    // like a lasting load.
-    const spanMs = Math.max(WINDOW_MS, gain("atMs"));
     return {
       readsInFlight: this.reads.inFlight,
       readsQueued: this.reads.queued,
@@ -62,10 +53,9 @@ export class DiskLoadMonitor {
     };
   }
 
-  #sample(atMs: number): Sample {
+  #sample(): Sample {
     const { blockingReads, fetches } = this.reads;
     return {
-      atMs,
       reads: [...fetches.buckets, ...blockingReads.buckets].reduce((sum, count) => sum + count),
       readMs: (fetches.microseconds + blockingReads.microseconds) / 1000,
       busyMs: this.#busyMs,
