@@ -194,6 +194,24 @@ const diskLoad = {
   alwaysBlocks: boolean,
 };
 
+/** How busy the main thread of a node is. A share is a part of the last minute, from 0 to 1. */
+export interface EventLoopLoad extends RecordOf<typeof eventLoopLoad> {}
+const eventLoopLoad = {
+  busyShare: number,
+  /** Work of clients had to wait for a later turn of the event loop. */
+  saturatedShare: number,
+  /** The share of each kind of work, such as `writes`. Later versions may add kinds. */
+  work: dictionary(text, number),
+  /**
+   * How long work of clients waited for this node or for a busy leader, in the last minute; `null`: none
+   * waited.
+   */
+  waitMs: nullable(record({ p50: number, p99: number })),
+  /** The batches of Redis commands that wait for a busy leader now, and the wait of the oldest so far. */
+  backlog: number,
+  backlogAgeMs: number,
+};
+
 export interface StorageStatus extends RecordOf<typeof storageStatus> {}
 const storageStatus = {
   memtableBytes: number,
@@ -327,6 +345,8 @@ const nodeStatus = {
   /** The node's replicas: the system group (`shard` -1), then one row per shard. */
   shards: list(record<ShardStatus>(shardStatus)),
   requests: record<RequestStatus>(requestStatus),
+  /** Missing before 0.8.0. */
+  eventLoop: optional(record<EventLoopLoad>(eventLoopLoad)),
   storage: record<StorageStatus>(storageStatus),
   /** Missing before 0.3.0. */
   engines: optional(list(record<EngineStatus>(engineStatus))),

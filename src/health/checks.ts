@@ -26,6 +26,7 @@ import { checkRedelivery } from "./redelivery.ts";
 import { checkRemovals } from "./removals.ts";
 import { checkReplacements, withoutReplaced } from "./replacements.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
+import { checkSaturation } from "./saturation.ts";
 import { checkScaling } from "./scaling.ts";
 import { snapshotSpaceWarning } from "./snapshot-space.ts";
 import {
@@ -44,7 +45,7 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   nodes: (status) => [...checkNodes(status), ...checkReplacements(status), ...checkRemovals(status)],
   redundancy: (status) => [...checkRedundancy(status), ...checkSpares(status)],
   groups: (status) => [...checkGroups(status), ...checkTransactions(status), ...checkDistantLeaders(status)],
-  scaling: checkScaling,
+  scaling: (status, nowMs) => [...onEachNode(checkSaturation)(status, nowMs), ...checkScaling(status)],
   disks: checkDisks,
   keyspaces: (status, nowMs) => [...checkKeyspaces(status), ...onEachNode(checkRedelivery)(status, nowMs)],
   clocks: onEachNode(checkClock),

@@ -20,3 +20,13 @@ export class DurationHistogram implements DurationCounts {
     this.buckets[microseconds <= 1 ? 0 : 32 - Math.clz32(Math.min(microseconds - 1, 2 ** 30))]!++;
   }
 }
+
+/**
+ * Estimates a quantile by interpolating within its bucket, as Prometheus does. Needs at least one duration.
+ */
+export function quantileMs(buckets: Float64Array, quantile: number): number {
+  let rank = quantile * buckets.reduce((sum, count) => sum + count);
+  let bucket = 0;
+  while (rank > buckets[bucket]!) rank -= buckets[bucket++]!;
+  return (2 ** (bucket - 1) * (1 + rank / buckets[bucket]!)) / 1000;
+}

@@ -113,7 +113,12 @@ export async function buildComponents(
     const haveUsersChanged = services.access.learn(membership.metadata.users, membership.knowsUsers);
     if (haveUsersChanged) env.clock.endOfTurn(() => services.server.sweep());
   });
-  const eventLoop = new EventLoopMonitor(tickMs);
+  const eventLoop = new EventLoopMonitor({
+    clock: env.clock,
+    time: services.time,
+    backlog: services.server.backlog,
+    tickMs,
+  });
   const spacing = new EntrySpacing(() => env.usage?.threadTimes());
   const host: ReplicaHost = new ReplicaHost({
     env,
@@ -299,6 +304,7 @@ export async function buildComponents(
     administrators,
     requirements,
     diskLoad,
+    eventLoop,
     keyspaceMeter,
     engine,
     host,

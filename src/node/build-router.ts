@@ -32,6 +32,7 @@ interface RouterDependencies
   extends Pick<
     Components,
     | "diskLoad"
+    | "eventLoop"
     | "keyspaceMeter"
     | "engine"
     | "host"

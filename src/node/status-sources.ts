@@ -19,6 +19,7 @@ export function readNodeStatus(
   {
     coordinator,
     diskLoad,
+    eventLoop,
     keyspaceMeter,
     engine,
     host,
@@ -32,6 +33,7 @@ export function readNodeStatus(
     Components,
     | "coordinator"
     | "diskLoad"
+    | "eventLoop"
     | "keyspaceMeter"
     | "replicas"
     | "restores"
@@ -74,6 +76,7 @@ export function readNodeStatus(
     import: importStatus(replicas.ledData, clock.wallMs()),
     disk: services.env.usage?.diskSpace(services.config.dataDirectory),
     diskLoad: diskLoad.status(clock.nowMs()),
+    eventLoop: eventLoop.status(),
     keyspaces: keyspaceMeter.status(),
     ignoresMaxmemory: services.server.ignoresMaxmemory,
     memoryUse: () => {

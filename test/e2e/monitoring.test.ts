@@ -9,10 +9,12 @@ import { doctorReply } from "../../src/cli/commands/doctor.ts";
 import { diagnose } from "../../src/health/health.ts";
 import { ROOT } from "../house/source-files.ts";
 import { cli } from "../support/cli.ts";
+import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { IDLE_DISK } from "../support/idle-disk.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 import { Monitor } from "../support/monitored-cluster.ts";
+import { SATURATED_LOAD } from "../support/saturated-load.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
@@ -103,6 +105,30 @@ describe("metrics", () => {
     expect((await cluster().status()).nodes[0]!.status!.storage.diskLoad).toEqual(IDLE_DISK);
   });
 
+  test("a queue of scripts shows as saturation, a backlog and waits, and clients that give up are counted", async () => {
+    const script = "for i = 1, 2000000 do end return redis.call('incr', KEYS[1])";
+    const connect = () => RespClient.connect(cluster().node("n1").port);
+    const clients = await Promise.all(Array.from({ length: 200 }, connect));
+    const calls = Promise.allSettled(clients.map((client) => client.call("EVAL", script, "1", "scripts")));
+    const until = (name: string, min: number) =>
+      eventually(`${name} exceeds ${min}`, async () => (await monitor.samples())[name]! > min);
+    await until("backlog_age_seconds", 0.5);
+    for (const client of clients) client[Symbol.dispose]();
+    await calls;
+    await until("cancellations_total", 0);
+    await until("work_wait_duration_seconds_sum", 0.05);
+    await eventually("the backlog is empty", async () => (await monitor.samples()).backlog_batches === 0);
+    const samples = await monitor.samples();
+    expect(samples.backlog_age_seconds).toBe(0);
+    expect(samples.saturated_seconds_total).toBeGreaterThan(0.25);
+    expect(samples['work_seconds_total{work="writes"}']).toBeGreaterThan(0.25);
+    const load = (await cluster().status()).nodes[0]!.status!.eventLoop!;
+    expect(load.saturatedShare).toBeGreaterThan(0);
+    expect(load.waitMs!.p99).toBeGreaterThan(50);
+    using redis = await connect();
+    expect(await redis.call("INFO", "cpu")).toMatch(/flotilla_saturated_ratio:0\.(?!000)/);
+  });
+
   test("every metric has a description, the manual lists every alert, and both name only existing metrics", async () => {
     const all = (text: string, pattern: RegExp): string[] => (text.match(pattern) ?? []).toSorted();
     const scraped = await monitor.scrape();
@@ -140,6 +166,8 @@ describe("doctor", () => {
     ["only 9 B free (9%)", 1, {}, { disk: { freeBytes: 9, totalBytes: 100 } }],
     ["too slow", 1, {}, { slowDisk: true }],
     ["the disk limits writes", 1, {}, { diskLoad: { ...IDLE_DISK, heldShare: 0.5 } }],
+    ["flotilla slowlog get", 1, { eventLoop: SATURATED_LOAD }, {}],
+    ["Reduce the load", 1, { eventLoop: { ...SATURATED_LOAD, work: { future: 0.9 } } }, {}],
     ["refuses writes", 2, { readOnly: true }, {}],
     ["30.0 s behind", 1, { clock: { aheadMs: -30_000, isWrong: true, jumps: 0 } }, {}],
     ["open to the network", 1, { access: { users: 0, isOpen: true, isExposed: true } }, {}],

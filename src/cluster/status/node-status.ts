@@ -46,6 +46,7 @@ export interface StatusSources {
   readonly import?: NodeStatus["import"];
   readonly disk: StorageStatus["disk"];
   readonly diskLoad: DiskLoad;
+  readonly eventLoop?: NodeStatus["eventLoop"];
   readonly keyspaces?: NodeStatus["keyspaces"];
   readonly ignoresMaxmemory?: boolean;
   /** One row per replica, if the caller has read it already. */
@@ -96,6 +97,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
       readMs: stats.readMs,
       writeMs: stats.writeMs,
     },
+    ...(sources.eventLoop && { eventLoop: sources.eventLoop }),
     storage: {
       memtableBytes: engine.memtableBytes,
       tables: engine.tables,

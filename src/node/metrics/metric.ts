@@ -28,6 +28,9 @@ export const LABELS = {
   use: "What clients hold memory for, such as `output` or `transactions`.",
   version: "The version of Flotilla that the node runs.",
   when_full: "What the keyspace does at its size limit: `refuse`, `evict` or `evict-expiring`.",
+  work:
+    "A kind of work: `peers`, `requests`, `pipelines`, `handshakes`, `messages`, `writes`, `reads`, " +
+    "`applying`, `replies`, `background` or `other`.",
 } as const;
 
 /** What a scrape reads. */

@@ -14,6 +14,7 @@ import { CLUSTER_METRICS } from "./cluster-metrics.ts";
 import { DISK_METRICS } from "./disk-metrics.ts";
 import { ENGINE_METRICS } from "./engine-metrics.ts";
 import { KEYSPACE_METRICS } from "./keyspace-metrics.ts";
+import { LOAD_METRICS } from "./load-metrics.ts";
 import type { Metric } from "./metric.ts";
 import { PROCESS_METRICS } from "./process-metrics.ts";
 import { ElectionCounter, RAFT_METRICS, type RaftSources } from "./raft-metrics.ts";
@@ -25,6 +26,7 @@ import { TRANSACTION_METRICS } from "./transaction-metrics.ts";
 export const METRICS: Readonly<Record<string, readonly Metric<RaftSources>[]>> = {
   "The node": PROCESS_METRICS,
   "Requests and connections": REQUEST_METRICS,
+  "Load and waiting": LOAD_METRICS,
   "The cluster": CLUSTER_METRICS,
   Raft: RAFT_METRICS,
   Keyspaces: KEYSPACE_METRICS,

@@ -66,6 +66,12 @@ export class Backlog {
     this.#deps = deps;
   }
 
+  /** How long the oldest batch has waited, or 0 if there is none. */
+  get ageMs(): number {
+    const nowMs = this.#deps.clock.nowMs();
+    return Math.max(0, ...this.#lines.values().map(({ waiting }) => nowMs - (waiting[0]?.sinceMs ?? nowMs)));
+  }
+
   /** Whether a new batch must wait behind others of its kind. */
   holds(commands: readonly PendingCommand[]): boolean {
     // A burst of long pipelines would hold many locks at the coordinator before it could return the first

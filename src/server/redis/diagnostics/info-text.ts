@@ -106,6 +106,7 @@ function allSections(
   const peak = Math.max(usedBytes, memoryPeakBytes(server, status));
   const clients = [...server.connections()];
   const processor = process.cpuUsage();
+  const mainThread = process.threadCpuUsage();
   const held = shards.filter(({ shard }) => shard >= 0);
   const led = held.filter(({ role }) => role === "leader");
   return [
@@ -246,6 +247,10 @@ function allSections(
       [
         ["used_cpu_sys", (processor.system / 1e6).toFixed(6)],
         ["used_cpu_user", (processor.user / 1e6).toFixed(6)],
+        ["used_cpu_sys_main_thread", (mainThread.system / 1e6).toFixed(6)],
+        ["used_cpu_user_main_thread", (mainThread.user / 1e6).toFixed(6)],
+        ["flotilla_busy_ratio", (status.eventLoop?.busyShare ?? 0).toFixed(3)],
+        ["flotilla_saturated_ratio", (status.eventLoop?.saturatedShare ?? 0).toFixed(3)],
       ],
     ],
     [
