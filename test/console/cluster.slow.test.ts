@@ -97,6 +97,7 @@ describe.skipIf(CHROMIUM === null)("cluster", () => {
         await shows(region(page, "Peers"), /n\d\s*[\d.]+ ms\s*[\d.]+ [KM]iB/);
         await shows(region(page, "LSM tree of the Raft keyspaces"), /Memtable [\d.]+ K?i?B Level/);
         await shows(region(page, "Disk"), /Reads in flight 0 .* Read latency .* Writes held back 0%/);
+        await shows(region(page, "Main thread"), /Busy [\d.]+% .* Saturated [\d.]+% .* Backlog 0/);
         await page.getByLabel("Raft group").selectOption("system");
         await shows(region(page, "Raft log"), /Voters: n1, n2, n3\. .* applied/);
         await cluster.node("n2").kill();

@@ -19,6 +19,7 @@ import { counted } from "../../lib/counted.ts";
 import type { Look } from "../look.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
+import { eventLoopFacts } from "./event-loop.ts";
 import { hasMany, rolesSummary } from "./many-shards.ts";
 import { serviceText } from "./node-service.ts";
 import { stateWord } from "./state-word.ts";
@@ -52,6 +53,7 @@ function facts(status: NodeStatus): string {
       "load",
       `${counted(Math.round(requests.perSecond), "request")} a second on ${counted(requests.connections, "connection")}`,
     ],
+    ...eventLoopFacts(status),
     ["reads", fullLatency(requests.readMs)],
     ["writes", fullLatency(requests.writeMs)],
     [

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { ClusterStatus, NodeStatus, Topology } from "../../../protocol/messages.ts";
 import { IDLE_DISK } from "../../../test/support/idle-disk.ts";
+import { SATURATED_LOAD } from "../../../test/support/saturated-load.ts";
 import { topologyNode } from "../../../test/support/topology-node.ts";
 import { WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { nodeStatusReply } from "./node-status.ts";
@@ -152,6 +153,21 @@ describe("status", () => {
     }));
     const nodes = [{ ...clusterStatus.nodes[0]!, status: { ...nodeStatus, leaderPriority: 2, peers } }];
     expect(statusReply({ ...clusterStatus, nodes }).text(PLAIN)).toMatch(row);
+  });
+
+  test("shows how busy a node is, with what, and how long requests wait", () => {
+    const status = { ...nodeStatus, eventLoop: SATURATED_LOAD };
+    const nodes = [{ ...clusterStatus.nodes[0]!, status }, clusterStatus.nodes[1]!];
+    expect(statusReply({ ...clusterStatus, nodes }).text(PLAIN)).toMatch(
+      /node +busy +saturated +wait p99 +backlog +main work\nn1 +95% +80% +4.2 s +380 +writes 70%, other 20%\n\n/,
+    );
+    expect(nodeStatusReply(status).text(PLAIN)).toContain(
+      [
+        "busy      95% of the last minute, saturated 80%",
+        "work      writes 70%, other 20%, peers 5%",
+        "waits     p50 300 ms, p99 4.2 s; 380 batches in the backlog, the oldest for 5.1 s",
+      ].join("\n"),
+    );
   });
 
   test("shows nodes, shards and what is available, rounded down", () => {

@@ -38,6 +38,7 @@ import { counted } from "../../lib/counted.ts";
 import type { Look } from "../look.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
+import { eventLoopText } from "./event-loop.ts";
 import { hasMany, shardsSummary } from "./many-shards.ts";
 import { networkText } from "./network.ts";
 import { requirementsText } from "./requirements.ts";
@@ -64,6 +65,7 @@ export function statusReply(status: ClusterStatus): Reply {
         ].join("\n"),
         [nodesTable(status, look), ...upgradeText(status)].join("\n"),
         loadTable(status, look),
+        ...eventLoopText(status, look),
         ...networkText(status, look),
         ...movesText(status, look),
         hasMany(onePerGroup(status.shards)) ? shardsSummary(status, look) : shardsTable(status, look),

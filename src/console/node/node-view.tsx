@@ -10,6 +10,7 @@ import { count, milliseconds } from "../format.ts";
 import { linkTo, type Place } from "../location.ts";
 import { Disk } from "./disk.tsx";
 import { Engine } from "./engine.tsx";
+import { EventLoop } from "./event-loop.tsx";
 import { Memory } from "./memory.tsx";
 import { Peers } from "./peers.tsx";
 import { RaftLog } from "./raft-log.tsx";
@@ -56,6 +57,7 @@ export function NodeView(props: {
       ) : (
         <>
           <Vitals status={status} />
+          {status.eventLoop && <EventLoop load={status.eventLoop} />}
           {status.storage.diskLoad && <Disk load={status.storage.diskLoad} />}
           {status.engines?.map((engine) => (
             <Engine key={engine.name} engine={engine} />
