@@ -216,6 +216,47 @@ tests:
               summary: The event loop of a is delayed by more than 100 ms.
               runbook: docs/monitoring.md#flotillaeventloopdelayed
 
+  # b has only a burst of five minutes.
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_saturated_seconds_total{job="flotilla", instance="a"}'
+        values: 0+10x29 340+50x70
+      - series: 'flotilla_saturated_seconds_total{job="flotilla", instance="b"}'
+        values: 0+0x29 60+60x4 300+0x65
+    alert_rule_test:
+      - { alertname: FlotillaNodeSaturated, eval_time: 39m, exp_alerts: [] }
+      - alertname: FlotillaNodeSaturated
+        eval_time: 42m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: a has more work than CPU time, and its clients wait.
+              runbook: docs/monitoring.md#flotillanodesaturated
+
+  # n2 is cut off only from a. n3 is down for ten minutes.
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_missed_messages_total{job="flotilla", instance="a", peer="n2"}'
+        values: 0+0x29 10+10x70
+      - series: 'flotilla_peer_up{job="flotilla", instance="a", peer="n2"}'
+        values: 1+0x29 0+0x70
+      - series: 'flotilla_peer_up{job="flotilla", instance="b", peer="n2"}'
+        values: 1+0x100
+      - series: 'flotilla_missed_messages_total{job="flotilla", instance="a", peer="n3"}'
+        values: 0+0x29 10+10x9 100+0x60
+      - series: 'flotilla_peer_up{job="flotilla", instance="a", peer="n3"}'
+        values: 1+0x29 0+0x9 1+0x60
+    alert_rule_test:
+      - { alertname: FlotillaMessagesMissed, eval_time: 34m, exp_alerts: [] }
+      - alertname: FlotillaMessagesMissed
+        eval_time: 38m
+        exp_alerts: &missed
+          - exp_labels: { severity: warning, job: flotilla, peer: n2 }
+            exp_annotations:
+              summary: The subscribers on n2 miss published messages.
+              runbook: docs/monitoring.md#flotillamessagesmissed
+      - { alertname: FlotillaMessagesMissed, eval_time: 40m, exp_alerts: *missed }
+
   - interval: 1m
     input_series:
       - series: 'flotilla_clock_wrong{job="flotilla", instance="a"}'

@@ -128,6 +128,25 @@ groups:
           summary: "The event loop of {{ $labels.instance }} is delayed by more than 100 ms."
           runbook: docs/monitoring.md#flotillaeventloopdelayed
 
+      - alert: FlotillaNodeSaturated
+        expr: rate(flotilla_saturated_seconds_total[2m]) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has more work than CPU time, and its clients wait."
+          runbook: docs/monitoring.md#flotillanodesaturated
+
+      # FlotillaNodeDown covers a node that no other node reaches.
+      - alert: FlotillaMessagesMissed
+        expr: sum by (job, peer) (rate(flotilla_missed_messages_total[2m])) > 0 unless max by (job, peer) (flotilla_peer_up) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The subscribers on {{ $labels.peer }} miss published messages."
+          runbook: docs/monitoring.md#flotillamessagesmissed
+
       - alert: FlotillaClockWrong
         expr: flotilla_clock_wrong == 1
         for: 5m

@@ -89,6 +89,9 @@ describe.skipIf(Bun.which("prometheus") === null || Bun.which("promtool") === nu
           async () => {
             await redis.set("key", "value");
             await redis.get("key");
+            // Only a long pipeline has to wait for the node.
+            if (expression.includes("work_wait"))
+              await Promise.all(Array.from({ length: 20_000 }, () => redis.ping()));
             return (await query(port, expression)).some(({ value }) => Number.isFinite(Number(value[1])));
           },
           { intervalMs: 200 },
@@ -110,7 +113,17 @@ describe.skipIf(Bun.which("prometheus") === null || Bun.which("promtool") === nu
         async () => (await query(port, "sum(flotilla_raft_groups_under_replicated) == 5")).length > 0,
         { intervalMs: 200 },
       );
-      expect(await firing("MajorityLost")).toEqual([]);
+      const publisher = new Bun.RedisClient(`redis://${cluster.node("n1").address}`);
+      await eventually(
+        "n3 misses messages",
+        async () => {
+          await publisher.publish("news", "text");
+          return (await query(port, 'flotilla_missed_messages_total{peer="n3"} > 0')).length > 0;
+        },
+        { intervalMs: 200 },
+      );
+      publisher.close();
+      expect(await firing("MajorityLost|MessagesMissed")).toEqual([]);
       await cluster.node("n2").kill();
       expect(await fired("MajorityLost")).toMatchObject({ severity: "critical" });
     });
