@@ -33,6 +33,9 @@ const CHECK_US = 250;
  */
 export const LATE_MS = 50;
 
+/** `TimeBudget.charge`, for code that needs nothing else of the budget. */
+export type Charge = (microseconds: number) => void;
+
 /** Continues deferred work. It should stop when its kind has no time left. */
 export type Task = (waitedMs: number) => void;
 
