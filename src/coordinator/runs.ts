@@ -133,7 +133,7 @@ export class Runs {
     this.#deps = deps;
     this.#machine = machine;
     this.#keys = keys;
-    this.#overlay = new Overlay(keys, deps.host.work.keepAlive);
+    this.#overlay = new Overlay(keys, deps.host.time.charge);
     this.#transaction = new WriteTransaction(keys, this.#overlay, deps.host.work);
     this.#layout = {
       shards: widthOf(keys.shards),

@@ -127,6 +127,7 @@ export class ReplicaFactory {
       buffer,
       keys: this.#keys,
       clock: env.clock,
+      time: deps.host.time,
       random: env.random,
       self: { node: self, address },
       max: DEFAULT_LIMITS.readingSnapshotsMax,
@@ -140,7 +141,7 @@ export class ReplicaFactory {
       replicaId: `${self}-${env.clock.wallMs()}`,
       waiters: this.#deps.calls.waiters,
       reads: this.#reads,
-      keepAlive: () => this.#deps.host.keepAlive(),
+      charge: this.#deps.host.time.charge,
       effectsReader: (mutations, data, revision, timeMs, isOwn) => {
         reportKeyEvents(mutations, data, revision, timeMs, isOwn);
         feed.applying(data.shards.first, mutations);
@@ -241,7 +242,7 @@ export class ReplicaFactory {
         history: () => historyOf(membership.metadata),
       }),
       sizeLimits,
-      executor: new Executor(writes),
+      executor: new Executor({ ...writes, charge: host.time.charge }),
       legacy: machine.data.revision === 0 ? new LegacyExecutor(writes, features) : undefined,
       space: new GroupSpace(machine.data, engine, this.#keys),
       splits: {

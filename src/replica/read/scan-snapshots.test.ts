@@ -6,6 +6,7 @@ import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
+import { TimeBudget } from "../../time/time-budget.ts";
 import { ApplyBuffer } from "../state/apply-buffer.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
 import { ScanSnapshots } from "./scan-snapshots.ts";
@@ -19,7 +20,16 @@ function parts(max = 10, seed = 1) {
   const clock = new VirtualClock();
   const self = { node: nodeId("n1"), address: "127.0.0.1:7001" };
   const random = seededRandom(seed);
-  const snapshots = new ScanSnapshots({ buffer: new ApplyBuffer(engine), keys, clock, random, self, max });
+  const time = new TimeBudget(clock, () => {});
+  const snapshots = new ScanSnapshots({
+    buffer: new ApplyBuffer(engine),
+    keys,
+    clock,
+    time,
+    random,
+    self,
+    max,
+  });
   const put = (shard: ShardId, key: string, value: string, expiresAt = 0) => {
     const batch = engine.newBatch();
     batch.put(keys.of(shard, undefined, utf8(key)), utf8(value), expiresAt);
@@ -121,7 +131,7 @@ test("the number of snapshots is limited, and a stopping node closes all", () =>
   expect(open()).toBeGreaterThan(0);
 });
 
-test("a page has a limit, and the node does other work between two pages", async () => {
+test("a page has a limit, and the node does other work once pages have used the time for reads", async () => {
   const { put, open, snapshots, clock } = parts();
   for (let i = 0; i < 1500; i++) put(SHARD, String(i).padStart(4, "0"), "");
   const order: string[] = [];
@@ -141,8 +151,8 @@ test("a page has a limit, and the node does other work between two pages", async
     snapshot: open(),
   };
   snapshots.scan(scan, sink, 1);
-  snapshots.scan({ ...scan, start: utf8("1000") }, sink, 2);
+  for (let id = 2; id <= 200; id++) snapshots.scan({ ...scan, start: utf8("1000") }, sink, id);
   clock.endOfTurn(() => order.push("other work"));
-  await clock.until(() => order.length === 3);
-  expect(order).toEqual(["scan 1: 1000", "other work", "scan 2: 500"]);
+  await clock.until(() => order.length === 201);
+  expect([order[0], order.at(-1)]).toEqual(["scan 1: 1000", "scan 200: 500"]);
 });

@@ -4,6 +4,8 @@ import type { KeyspaceId, NodeId, ShardId } from "../../../protocol/ids.ts";
 import type { ClientResponse, QueueStatus, Scan } from "../../../protocol/messages.ts";
 import type { Clock, Random, Timer } from "../../env/env.ts";
 import type { Snapshot } from "../../storage/engine.ts";
+import { WORK } from "../../time/kinds.ts";
+import type { TimeBudget } from "../../time/time-budget.ts";
 import type { ApplyBuffer } from "../state/apply-buffer.ts";
 import type { EngineKeys } from "../state/engine-keys.ts";
 import { continuationOf, readScanPage, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
@@ -12,6 +14,7 @@ export interface ScanSnapshotDependencies {
   readonly buffer: Pick<ApplyBuffer, "reader">;
   readonly keys: EngineKeys;
   readonly clock: Clock;
+  readonly time: Pick<TimeBudget, "charge" | "defer">;
   readonly random: Random;
   /** This node, where clients continue their scans. */
   readonly self: { readonly node: NodeId; readonly address: string };
@@ -32,12 +35,7 @@ interface Leased {
   expiresMs: number;
 }
 
-interface WaitingScan {
-  readonly request: Scan;
-  readonly sink: ReplySink;
-  readonly requestId: number;
-}
-
+const PAGE_US = 50;
 /** How often expired leases are looked for. */
 const CHECK_EVERY_MS = 250;
 const IDS = 2 ** 32;
@@ -60,7 +58,6 @@ export class ScanSnapshots {
   readonly #idBase: number;
   #last = 0;
   #timer: Timer | undefined;
-  readonly #waiting: WaitingScan[] = [];
 
   constructor(deps: ScanSnapshotDependencies) {
     this.#deps = deps;
@@ -95,24 +92,17 @@ export class ScanSnapshots {
     return { kind: "snapshot", snapshot: id, ...self };
   }
 
-  /**
-   * Answers with a page of a snapshot. Pages are read one by one, and the node does its other work in
-   * between.
-   */
+  /** Answers with a page of a snapshot, within the time budget for reads. */
   scan(request: Scan, sink: ReplySink, requestId: number): void {
-    this.#waiting.push({ request, sink, requestId });
-    if (this.#waiting.length === 1) this.#deps.clock.endOfTurn(this.#scanNext);
+    const { time } = this.#deps;
+    time.defer(WORK.reads, () => {
+      const response = this.read(request);
+      time.charge(PAGE_US);
+      const rest = response.kind === "entries" ? continuationOf(request, response) : undefined;
+      if (rest === undefined) sink.reply(requestId, response);
+      else this.scan(rest, sink, requestId);
+    });
   }
-
-  readonly #scanNext = (): void => {
-    const { request, sink, requestId } = this.#waiting[0]!;
-    const response = this.read(request);
-    const rest = response.kind === "entries" ? continuationOf(request, response) : undefined;
-    this.#waiting.shift();
-    if (rest !== undefined) this.#waiting.push({ request: rest, sink, requestId });
-    if (this.#waiting.length > 0) this.#deps.clock.endOfTurn(this.#scanNext);
-    if (rest === undefined) sink.reply(requestId, response);
-  };
 
   /** Reads a page, which may be unfinished, and renews the lease of its snapshot. */
   read(request: Scan): ClientResponse {

@@ -16,6 +16,7 @@ import { KeyLottery, type Measure } from "../../storage/key-lottery.ts";
 import type { KeyTrace } from "../../storage/key-trace.ts";
 import type { RangeEstimate } from "../../storage/range-estimate.ts";
 import { type DiskReads, NOT_IN_MEMORY } from "../../storage/table/disk-reads.ts";
+import type { Charge } from "../../time/time-budget.ts";
 import type { RecentReads } from "../limits/recent-reads.ts";
 import { readScanPage } from "../read/scan-page.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
@@ -468,8 +469,8 @@ export class GroupData {
    * Writes the values in `#edited` to the engine, so that many edits of one value cost one write. Also
    * shrinks the cache of edited pages if it is too large.
    */
-  flushEdits(keepAlive?: () => void): void {
-    this.#buffer.residentPages.trim(keepAlive);
+  flushEdits(charge?: Charge): void {
+    this.#buffer.residentPages.trim(charge);
     if (this.#edited.size === 0) return;
     for (const [name, entry] of this.#edited) {
       const { value, expiresAt, revision, isCollection } = entry;

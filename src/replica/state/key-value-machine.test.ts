@@ -8,6 +8,7 @@ import {
   type SessionStamp,
 } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
+import { chargeWith } from "../../../test/support/keep-alive-charge.ts";
 import { dataPathOf } from "../../../test/support/replica/data-path.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
@@ -151,7 +152,7 @@ test("an entry that edits very many pages keeps the node alive while they are wr
   const buffer = new ApplyBuffer(new MemoryEngine(), 64 * 1024);
   const residentCounts: number[] = [0];
   const machine = KeyValueMachine.create(shardRange(2), buffer, keys, {
-    keepAlive: () => void residentCounts.push(buffer.residentPages.count),
+    charge: chargeWith(() => void residentCounts.push(buffer.residentPages.count)),
   });
   const pages = Array.from({ length: 5000 }, (_, page) => ({
     shard: shardId(2),
@@ -177,7 +178,7 @@ test("an entry that edits very many pages keeps the node alive while they are wr
 test("a mutation that copies very many pages keeps the node alive", () => {
   let keepAlives = 0;
   const machine = KeyValueMachine.create(shardRange(2), new ApplyBuffer(new MemoryEngine()), keys, {
-    keepAlive: () => void keepAlives++,
+    charge: chargeWith(() => void keepAlives++),
   });
   const place = { shard: shardId(2), keyspace: undefined };
   for (let page = 0; page < 5000; page++)
@@ -188,13 +189,13 @@ test("a mutation that copies very many pages keeps the node alive", () => {
   const reader = new EntryReader();
   reader.open(batch.take(1, logIndex(0)));
   machine.apply(reader, undefined);
-  expect(keepAlives).toBe(4);
+  expect(keepAlives).toBe(5);
 });
 
 test("a few splices that each move a large value keep the node alive", () => {
   let keepAlives = 0;
   const machine = KeyValueMachine.create(shardRange(2), new ApplyBuffer(new MemoryEngine()), keys, {
-    keepAlive: () => void keepAlives++,
+    charge: chargeWith(() => void keepAlives++),
   });
   const place = { shard: shardId(2), keyspace: undefined, key: utf8("k"), event: "" };
   const value = new Uint8Array(4 * 1024 * 1024);

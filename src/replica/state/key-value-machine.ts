@@ -30,6 +30,7 @@ import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts
 import { formatRange, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { WriteListener } from "../../data/command-runner.ts";
 import { broken } from "../../lib/assert.ts";
+import type { Charge } from "../../time/time-budget.ts";
 import type { EffectsReader } from "../feed/effects-reader.ts";
 import { LegacyReplay } from "../legacy/legacy-replay.ts";
 import type { RecentReads } from "../limits/recent-reads.ts";
@@ -56,11 +57,11 @@ export interface MachineOptions {
   readonly effectsReader?: EffectsReader;
   readonly waiters?: WriteListener;
   readonly reads?: RecentReads;
-  /** Called regularly while a large entry is applied, to send heartbeats that are overdue. */
-  readonly keepAlive?: () => void;
+  /** Gets the cost of applying, so that heartbeats continue during a large entry. */
+  readonly charge?: Charge;
 }
 
-const MUTATIONS_PER_KEEP_ALIVE = 1024;
+const MUTATION_US = 0.25;
 
 export class KeyValueMachine implements StateMachine {
   readonly data: GroupData;
@@ -80,8 +81,6 @@ export class KeyValueMachine implements StateMachine {
   activeRestore: GroupRestore | undefined;
   readonly #options: MachineOptions;
   #isPinned = false;
-  /** The mutations since the last call of `keepAlive`. */
-  #applied = 0;
 
   private constructor(data: GroupData, sessions: GroupSessions, options: MachineOptions) {
     this.data = data;
@@ -168,7 +167,7 @@ export class KeyValueMachine implements StateMachine {
         receiver?.resolve(response);
       }
     }
-    data.flushEdits(this.#options.keepAlive);
+    data.flushEdits(this.#options.charge);
   }
 
   /**
@@ -294,16 +293,11 @@ export class KeyValueMachine implements StateMachine {
     for (const mutation of mutations) {
       if (holdsReceipts(mutation.keyspace) && isKeyMutation(mutation))
         this.data.receipts.apply(mutation, revision, timeMs);
-      else this.data.apply(mutation, this.#countApplied);
-      this.#countApplied();
+      else this.data.apply(mutation, this.#chargeMutations);
+      this.#chargeMutations();
     }
     this.#options.waiters?.committed(mutations);
   }
 
-  readonly #countApplied = (mutations = 1): void => {
-    this.#applied += mutations;
-    if (this.#applied < MUTATIONS_PER_KEEP_ALIVE) return;
-    this.#applied = 0;
-    this.#options.keepAlive?.();
-  };
+  readonly #chargeMutations = (mutations = 1): void => this.#options.charge?.(mutations * MUTATION_US);
 }

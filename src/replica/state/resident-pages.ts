@@ -1,10 +1,11 @@
 import { BUFFER_BYTES, type BufferSource, newBuffer, type PageBuffer } from "../../data/buffer-pool.ts";
 import { EditedEntry, plainEntry } from "../../data/edited-entry.ts";
+import type { Charge } from "../../time/time-budget.ts";
 
 /** The memory that a resident page takes, including its key. */
 const RESIDENT_PAGE_BYTES = BUFFER_BYTES + 512;
 const SLACK_FRAMES = 128;
-const PAGES_PER_KEEP_ALIVE = 1024;
+const TRIMMED_PAGE_US = 0.25;
 
 /** Room for one page. Frames are reused. */
 class Frame implements BufferSource {
@@ -96,11 +97,10 @@ export class ResidentPages {
    * Call this only between log entries. Otherwise one entry could evict and reload the same page many times,
    * and each eviction writes the whole page.
    *
-   * An entry may edit tens of thousands of pages, so this calls `keepAlive` regularly.
+   * An entry may edit tens of thousands of pages, so this charges each page.
    */
-  trim(keepAlive?: () => void): void {
+  trim(charge?: Charge): void {
     if (this.count <= this.#pagesMax) return;
-    let visited = 0;
     for (const [hash, frame] of this.#frames) {
       if (frame.isUsed) {
         frame.isUsed = false;
@@ -108,7 +108,7 @@ export class ResidentPages {
         this.#frames.set(hash, frame);
       } else this.#evict(frame);
       if (this.count <= this.#pagesMax) return;
-      if (++visited % PAGES_PER_KEEP_ALIVE === 0) keepAlive?.();
+      charge?.(TRIMMED_PAGE_US);
     }
   }
 

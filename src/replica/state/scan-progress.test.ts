@@ -1,4 +1,5 @@
 /** Scans that run in slices must end, whatever is written between the slices. */
+
 import { expect, test } from "bun:test";
 import { keyspaceId, nodeId, shardId } from "../../../protocol/ids.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
@@ -9,6 +10,7 @@ import { systemClock } from "../../env/system-clock.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { openLsm } from "../../storage/lsm.ts";
+import { TimeBudget } from "../../time/time-budget.ts";
 import { DEFAULT_FEED_SIZES } from "../feed/feed-sizes.ts";
 import { startWatch } from "../feed/key-listing.ts";
 import { Victims } from "../limits/victims.ts";
@@ -92,7 +94,8 @@ test("the listing of a watch resumes behind the deleted keys that it has passed"
   data.revision = FIRST_REVISION;
   data.prepareScan(Number.POSITIVE_INFINITY);
   const self = { node: nodeId("n1"), address: "" };
-  const env = { clock: systemClock(), random: seededRandom(1) };
+  const clock = systemClock();
+  const env = { clock, time: new TimeBudget(clock, () => {}), random: seededRandom(1) };
   const snapshots = new ScanSnapshots({ ...env, buffer, keys: new EngineKeys(), self, max: 1 });
   using _ = { [Symbol.dispose]: () => snapshots.closeAll() };
   const layout = { shards: 1, slotOfKeyspace: () => undefined, hasCoordinator: () => false };

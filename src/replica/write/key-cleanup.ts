@@ -1,4 +1,6 @@
 import type { RaftCore } from "../../raft/types.ts";
+import { WORK } from "../../time/kinds.ts";
+import type { TimeBudget } from "../../time/time-budget.ts";
 import type { GroupLimits } from "../limits/group-limits.ts";
 import type { SnapshotInstaller } from "../snapshot/snapshot-installer.ts";
 import type { WriteQueue } from "./write-queue.ts";
@@ -13,6 +15,8 @@ interface Parts {
   readonly wake: () => void;
 }
 
+const COUNTED_SLICE_US = 500;
+
 /**
  * Decides when a leader deletes keys without a request: those that have expired, and those that it must evict
  * from a keyspace with a size limit. A tick notices the work, and the following turns do it in small steps.
@@ -21,13 +25,15 @@ interface Parts {
 export class KeyCleanup {
   /** Is `undefined` for the system group. */
   readonly #limits: GroupLimits | undefined;
+  readonly #time: TimeBudget;
   readonly #parts: Parts;
   #isExpiring = false;
   /** Whether the keys of a keyspace with a size limit are being counted. */
   #isCounting = false;
 
-  constructor(limits: GroupLimits | undefined, parts: Parts) {
+  constructor(limits: GroupLimits | undefined, time: TimeBudget, parts: Parts) {
     this.#limits = limits;
+    this.#time = time;
     this.#parts = parts;
   }
 
@@ -53,21 +59,30 @@ export class KeyCleanup {
       wake();
     }
     if (this.#limits === undefined || this.#limits.isEmpty || installer.isInProgress) return;
-    this.#isCounting = this.#limits.count();
+    // This step does not ask for time, so that other background work cannot stop the count.
+    this.#count();
     writes.tickEviction();
     if (this.#isCounting || this.#mustEvict) wake();
   }
 
   /** To be called in every turn of the replica. */
   continueCounting(): void {
-    this.#isCounting &&= this.#limits!.count();
+    if (this.#isCounting && this.#time.hasTime(WORK.background)) this.#count();
     if (this.#isCounting) this.#parts.wake();
   }
 
-  /** Proposes the next deletions. */
+  /** Proposes the next deletions. Without time, they wait for a later turn like queued writes. */
   propose(): void {
+    if (!this.hasDeletions || !this.#time.hasTime(WORK.writes)) return;
     const { writes } = this.#parts;
     this.#isExpiring &&= writes.proposeExpiry();
     if (this.#mustEvict) writes.proposeEviction();
+  }
+
+  #count(): void {
+    this.#time.run(WORK.background, () => {
+      this.#isCounting = this.#limits!.count();
+      if (this.#isCounting) this.#time.charge(COUNTED_SLICE_US);
+    });
   }
 }

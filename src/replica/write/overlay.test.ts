@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
+import { chargeWith } from "../../../test/support/keep-alive-charge.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { ApplyBuffer } from "../state/apply-buffer.ts";
@@ -23,7 +24,10 @@ function dataWithLargeValue(): GroupData {
 
 test("a read that repeats the edits of a large value after a rollback keeps the node alive", () => {
   let keepAlives = 0;
-  const overlay = new Overlay(dataWithLargeValue(), () => void keepAlives++);
+  const overlay = new Overlay(
+    dataWithLargeValue(),
+    chargeWith(() => void keepAlives++),
+  );
   for (let i = 0; i < 11; i++) overlay.add(insertionAt(0), 2);
   overlay.get(PLACE.shard, undefined, PLACE.key);
   overlay.truncate(10);

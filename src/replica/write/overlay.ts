@@ -8,6 +8,7 @@ import { collectionEntry, PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken } from "../../lib/assert.ts";
 import { bytesOfName, compareBytes, concatBytes, nameOfBytes } from "../../lib/bytes.ts";
+import type { Charge } from "../../time/time-budget.ts";
 import { missingPage } from "../state/group-data.ts";
 import { receiptsOf } from "../state/hidden-keyspaces.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
@@ -44,7 +45,7 @@ const EMPTY_PAGE: ScanPage = { kind: "entries", entries: [], more: false };
  */
 export class Overlay {
   readonly #data: StoredKeys;
-  readonly #keepAlive: (() => void) | undefined;
+  readonly #charge: Charge | undefined;
   readonly #mutations: Mutation[] = [];
   /** The revision of each mutation, in ascending order. */
   readonly #revisions: number[] = [];
@@ -64,10 +65,10 @@ export class Overlay {
   #lastKey: Uint8Array | undefined;
   #lastName = "";
 
-  /** `keepAlive` sends overdue heartbeats during a slow read. */
-  constructor(data: StoredKeys, keepAlive?: () => void) {
+  /** `charge` gets the cost of a read that repeats many edits. */
+  constructor(data: StoredKeys, charge?: Charge) {
     this.#data = data;
-    this.#keepAlive = keepAlive;
+    this.#charge = charge;
   }
 
   get mutations(): readonly Mutation[] {
@@ -238,7 +239,7 @@ export class Overlay {
     const data = this.#data;
     const readApplied = (): KeyEntry =>
       data.draftOf?.(shard, keyspace, key) ?? data.get(shard, keyspace, key) ?? missingKey(shard);
-    return entry.read(this.#buffers, readApplied, this.#keepAlive);
+    return entry.read(this.#buffers, readApplied, this.#charge);
   }
 
   #pendingIn(shard: ShardId, keyspace: KeyspaceId | undefined): PendingKeyspace | undefined {

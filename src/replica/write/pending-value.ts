@@ -2,9 +2,10 @@ import type { Edit } from "../../../protocol/log/mutations.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
+import type { Charge } from "../../time/time-budget.ts";
 
-/** An edit may move the whole value. Moving this many bytes takes less than a millisecond. */
-const BYTES_PER_KEEP_ALIVE = 4 * 1024 * 1024;
+/** An edit may move the whole value. */
+const MOVED_BYTES_PER_US = 16 * 1024;
 
 /**
  * A key's value or a page after its pending writes. Edits are only collected until a command reads the value.
@@ -25,20 +26,16 @@ export class PendingValue {
 
   /**
    * The result is borrowed until the next read. After a rollback, a read repeats all pending edits of the
-   * value, so it calls `keepAlive` regularly. If `readApplied` returns an `EditedEntry`, that is edited in
+   * value, so it charges each edit. If `readApplied` returns an `EditedEntry`, that is edited in
    * place.
    */
-  read(buffers: BufferPool, readApplied: () => KeyEntry, keepAlive?: () => void): KeyEntry {
+  read(buffers: BufferPool, readApplied: () => KeyEntry, charge?: Charge): KeyEntry {
     const before = this.#entry ?? readApplied();
     if (this.#edits.length === 0) return before;
     const entry = before instanceof EditedEntry ? before : new EditedEntry(before, buffers);
-    let movedBytes = 0;
     for (const { edit, revision } of this.#edits) {
       entry.apply(edit, revision);
-      movedBytes += entry.length;
-      if (movedBytes < BYTES_PER_KEEP_ALIVE) continue;
-      movedBytes = 0;
-      keepAlive?.();
+      charge?.(entry.length / MOVED_BYTES_PER_US);
     }
     this.#edits = [];
     this.#entry = entry;
