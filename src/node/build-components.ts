@@ -42,6 +42,7 @@ import type { KeyStore } from "../server/redis/pubsub/event-source.ts";
 import { addressOf, DEFAULT_LIMITS, logBytesOf, moveLimitsOf } from "../settings/config.ts";
 import { openLsm } from "../storage/lsm.ts";
 import { DiskReads } from "../storage/table/disk-reads.ts";
+import { BackgroundWork } from "../time/background-work.ts";
 import { buildRouter, validatePeers } from "./build-router.ts";
 import type { Components } from "./components.ts";
 import { createLeaderlessService } from "./leaderless.ts";
@@ -168,6 +169,7 @@ export async function buildComponents(
   const feed: ChangeFeed = new ChangeFeed({
     sizes: feedSizes,
     clock: env.clock,
+    time: services.time,
     clusterMs: () => services.clock.wallMs(),
     log: env.log,
     logStore,
@@ -239,6 +241,7 @@ export async function buildComponents(
   });
   const keyspaceMeter = new KeyspaceMeter({
     clock: env.clock,
+    background: new BackgroundWork(services.time),
     keyspaces,
     led: () => replicas.ledData,
     shards: () => membership.replicaSets.length,

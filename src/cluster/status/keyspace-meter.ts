@@ -6,10 +6,12 @@ import { shareOf } from "../../replica/limits/group-limits.ts";
 import { SECTIONS } from "../../replica/state/engine-keys.ts";
 import type { GroupData } from "../../replica/state/group-data.ts";
 import { StorageError } from "../../storage/storage-error.ts";
+import { type BackgroundWork, BLOCKED, type Job } from "../../time/background-work.ts";
 import type { Keyspaces } from "../keyspaces.ts";
 
 export interface KeyspaceMeterDependencies {
-  readonly clock: Pick<Clock, "nowMs" | "timer">;
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly background: Pick<BackgroundWork, "start">;
   readonly keyspaces: Pick<Keyspaces, "metadata" | "limits" | "redelivers" | "slotOf">;
   /** The data of the groups that this node leads. */
   readonly led: () => readonly GroupData[];
@@ -21,12 +23,7 @@ interface Size {
   readonly bytes: number;
 }
 
-/**
- * A pass over all shards runs in slices of this length. A status does the first one, and later statuses show
- * the results of the others.
- */
-const SLICE_MS = 4;
-const PAUSE_MS = 12;
+const ESTIMATE_US = 50;
 const REFUSING_MS = 60_000;
 
 /**
@@ -42,7 +39,7 @@ export class KeyspaceMeter {
     GroupData,
     Map<KeyspaceId | undefined, Size & { readonly state: string }>
   >();
-  #pass: Iterator<GroupData> | undefined;
+  #isInPass = false;
   /** When the last complete pass began. */
   #estimatedAtMs: number | undefined;
 
@@ -63,10 +60,8 @@ export class KeyspaceMeter {
 
   status(): NodeKeyspaces {
     const led = this.#deps.led();
-    if (this.#pass === undefined) {
-      this.#pass = this.#estimateAll(led);
-      this.#runSlice();
-    }
+    // This status shows the results of the first step, and later statuses those of the others.
+    if (!this.#isInPass) this.#deps.background.start(this.#pass(led), true);
     return {
       version: this.#deps.keyspaces.metadata.version,
       ...(this.#estimatedAtMs !== undefined && { ageMs: this.#deps.clock.nowMs() - this.#estimatedAtMs }),
@@ -121,24 +116,18 @@ export class KeyspaceMeter {
     return size;
   }
 
-  #runSlice(): void {
-    const { clock } = this.#deps;
+  *#pass(led: readonly GroupData[]): Job {
+    this.#isInPass = true;
     try {
-      for (const endMs = clock.nowMs() + SLICE_MS; clock.nowMs() < endMs; ) {
-        const { done, value } = this.#pass!.next();
-        if (done) this.#pass = undefined;
-        if (done || value.disk?.shouldYield) break;
-      }
+      yield* this.#estimateAll(led);
     } catch (error) {
       // The node is stopping, or a request will report the damaged table.
       if (!(error instanceof StorageError)) throw error;
-      this.#pass = undefined;
     }
-    if (this.#pass !== undefined) clock.timer(PAUSE_MS, () => this.#runSlice());
+    this.#isInPass = false;
   }
 
-  /** Yields after each shard. */
-  *#estimateAll(led: readonly GroupData[]): Generator<GroupData> {
+  *#estimateAll(led: readonly GroupData[]): Job {
     const startMs = this.#deps.clock.nowMs();
     for (const data of led) {
       const known = this.#estimates.get(data) ?? new Map();
@@ -151,7 +140,7 @@ export class KeyspaceMeter {
           const values = data.estimate(shard, id);
           keys += values.keys;
           bytes += values.bytes + data.estimate(shard, id, SECTIONS.pages).bytes;
-          yield data;
+          yield data.disk?.shouldYield ? BLOCKED : ESTIMATE_US;
         }
         known.set(id, { state, keys: Math.max(0, Math.round(keys)), bytes: Math.round(bytes) });
       }

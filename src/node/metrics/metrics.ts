@@ -8,6 +8,7 @@ import Registry from "prom-client/lib/registry.js";
 import { onePerGroup } from "../../../protocol/client/shard-rows.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { ShardStatus } from "../../../protocol/messages.ts";
+import { BackgroundWork, type Job } from "../../time/background-work.ts";
 import type { Components } from "../components.ts";
 import type { Services } from "../services.ts";
 import { CLUSTER_METRICS } from "./cluster-metrics.ts";
@@ -41,20 +42,26 @@ export interface Scrape {
   readonly text: string;
 }
 
-/** A scrape takes several short turns of the event loop, so that requests are served in between. */
-const REPLICAS_PER_TURN = 256;
+const REPLICA_US = 2;
+const METRIC_US = 20;
 
 export class Metrics {
   readonly #elections = new ElectionCounter();
 
+  /** A scrape takes several short turns of the event loop, so that requests are served in between. */
   async scrape(services: Services, components: Components): Promise<Scrape> {
-    const nextTurn = () => new Promise<void>((resolve) => services.env.clock.timer(0, resolve));
+    const registry = await new BackgroundWork(services.time).resultOf(this.#collect(services, components));
+    return { contentType: registry.contentType, text: await registry.metrics() };
+  }
+
+  *#collect(services: Services, components: Components): Job<Registry> {
     const { host, membership } = components;
     const groups: ShardStatus[] = [];
     for (const shard of [...host.replicas]) {
       // A replica may have been removed between two turns.
       if (host.group(shard.group) !== shard) continue;
-      if (groups.push(shard.status()) % REPLICAS_PER_TURN === 0) await nextTurn();
+      groups.push(shard.status());
+      yield REPLICA_US;
     }
     const status = components.status(groups);
     const up = new Set([status, ...status.peers].map(({ id }) => id).filter(services.peerEvents.isUp));
@@ -72,13 +79,11 @@ export class Metrics {
       elections: this.#elections,
     };
     const registry = new Registry();
-    for (const metrics of Object.values(METRICS)) {
-      for (const { name, help, type, read } of metrics) {
-        const values = read(sources);
-        registry.registerMetric({ name, get: () => ({ name, help, type, values }) });
-      }
-      await nextTurn();
+    for (const { name, help, type, read } of Object.values(METRICS).flat()) {
+      const values = read(sources);
+      registry.registerMetric({ name, get: () => ({ name, help, type, values }) });
+      yield METRIC_US;
     }
-    return { contentType: registry.contentType, text: await registry.metrics() };
+    return registry;
   }
 }

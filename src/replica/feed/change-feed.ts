@@ -21,6 +21,8 @@ import type { ClientResponse, ErrorResponse } from "../../../protocol/messages.t
 import { formatRange } from "../../../protocol/shard-range.ts";
 import type { Clock, Log } from "../../env/env.ts";
 import { failureResponse } from "../../net/request-failure.ts";
+import { WORK } from "../../time/kinds.ts";
+import type { TimeBudget } from "../../time/time-budget.ts";
 import type { LogStore } from "../log/log-store.ts";
 import type { Replica } from "../replica.ts";
 import type { FeedSizes } from "./feed-sizes.ts";
@@ -28,7 +30,8 @@ import { type LogPage, LogPages } from "./log-pages.ts";
 import { type FeedRead, WaitingReads } from "./waiting-reads.ts";
 
 export interface ChangeFeedDependencies {
-  readonly clock: Pick<Clock, "nowMs" | "endOfTurn">;
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly time: Pick<TimeBudget, "charge" | "defer" | "hasTime">;
   /** The time that the nodes agree on. */
   readonly clusterMs: () => number;
   readonly log: Log;
@@ -55,8 +58,8 @@ const WAIT_MS_MAX = 2500;
 const WAIT_MS_MIN = 100;
 /** A leader that has not heard from a majority for this long may have been replaced. */
 const AGE_MS_MAX = 2000;
-const COST_PER_TURN = 512 * 1024;
-const RESPONSE_COST = 2048;
+const RESPONSE_US = 2;
+const BYTES_PER_US = 1024;
 
 const NOT_CURRENT = errorResponse(
   "UNAVAILABLE",
@@ -112,24 +115,21 @@ export class ChangeFeed {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#deps.clock.endOfTurn(this.#serveReady);
+    this.#deps.time.defer(WORK.background, this.#serveReady);
   }
 
   readonly #serveReady = (): void => {
     this.#isScheduled = false;
-    let cost = 0;
+    const { time } = this.#deps;
     for (const read of this.#ready) {
       this.#ready.delete(read);
-      cost += RESPONSE_COST + this.#serve(read);
-      if (cost >= COST_PER_TURN) break;
+      time.charge(RESPONSE_US + this.#serve(read) / BYTES_PER_US);
+      if (!time.hasTime(WORK.background)) break;
     }
     if (this.#ready.size > 0) this.#schedule();
   };
 
-  /**
-   * Responds to the read, or makes it wait for changes. Returns an estimate of the work done, which counts
-   * toward `COST_PER_TURN`.
-   */
+  /** Responds to the read, or makes it wait for changes. Returns an estimate of the work done, in bytes. */
   #serve(read: FeedRead): number {
     const { request, replica, from } = read;
     const { logStore, history, log } = this.#deps;
