@@ -161,7 +161,7 @@ export function buildRouter(
     network: services.peers,
     features,
     memory: services.memory,
-    requests: () => services.stats.reads + services.stats.writes,
+    time: services.time,
   });
   const router: Router = new Router({
     backups,

@@ -21,6 +21,7 @@ import type { ClientResponse, Exists } from "../../../protocol/messages.ts";
 import type { PeerNetwork } from "../../../protocol/peer/peer-network.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { GroupHead } from "../../backup/format/manifest.ts";
+import type { Clock } from "../../env/env.ts";
 import type { LeaderlessService } from "../../leaderless/leaderless-service.ts";
 import type { RecordScan } from "../../leaderless/scan-coordinator.ts";
 import type { Replica } from "../../replica/replica.ts";
@@ -32,6 +33,7 @@ import type { Membership } from "../membership/membership.ts";
 import { BackupStreams, type BackupStreamsDependencies } from "./backup-streams.ts";
 
 export interface BackupServiceDependencies extends BackupStreamsDependencies {
+  readonly clock: Pick<Clock, "nowMs" | "timer" | "endOfTurn">;
   readonly self: NodeId;
   readonly features: Features;
   readonly host: Pick<ReplicaHost, "replicaOf">;

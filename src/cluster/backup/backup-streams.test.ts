@@ -11,6 +11,8 @@ import { utf8 } from "../../lib/bytes.ts";
 import { GroupSpace } from "../../replica/snapshot/group-space.ts";
 import { RowCursor } from "../../replica/snapshot/row-cursor.ts";
 import { EngineKeys } from "../../replica/state/engine-keys.ts";
+import { WORK } from "../../time/kinds.ts";
+import { TimeBudget } from "../../time/time-budget.ts";
 import { BackupStreams } from "./backup-streams.ts";
 
 const OPENED: ClientResponse = { kind: "pong" };
@@ -27,7 +29,7 @@ function setUp(rows = ROWS, valueBytes = 1000) {
   for (let n = 0; n < rows; n++) space.add(space.shards.first, utf8(`\0k${n}`), entry);
   space.fill();
   space.switchBank();
-  const load = { requests: 0 };
+  const time = new TimeBudget(clock, () => {});
   const memory = {
     isShort: false,
     bytes: 0,
@@ -37,11 +39,11 @@ function setUp(rows = ROWS, valueBytes = 1000) {
       this.peakBytes = Math.max(this.peakBytes, this.bytes);
     },
   };
-  const streams = new BackupStreams({ clock, memory, log: new MemoryLog(), requests: () => load.requests });
+  const streams = new BackupStreams({ clock, memory, log: new MemoryLog(), time });
   const open = (id: number) => streams.open(id, () => ({ opened: OPENED, cursor: new RowCursor(space, 0) }));
   const read = (stream: number, part: number | undefined, firstMissing = part ?? 0) =>
     new Promise<ClientResponse>((resolve) => streams.read({ stream, part, firstMissing }, resolve));
-  return { clock, load, memory, open, read };
+  return { clock, time, memory, open, read };
 }
 
 const rowsIn = (response: ClientResponse): number =>
@@ -70,14 +72,15 @@ test("the number of snapshots is limited, and those that are not read are releas
   expect(open(8)).toBe(OPENED);
 });
 
-test("while the node serves other clients, a part is read in steps with pauses", async () => {
-  const { clock, load, open, read } = setUp();
+test("a part is read in several turns, as background work", async () => {
+  const { time, open, read } = setUp();
   open(1);
-  load.requests++;
   const part = read(1, 0);
-  clock.advance(2);
-  expect(Bun.peek.status(part)).toBe("pending");
-  clock.advance(10);
+  const afterFirstSlice = await new Promise((resolve) =>
+    time.defer(WORK.background, () => resolve(Bun.peek.status(part))),
+  );
+  expect(afterFirstSlice).toBe("pending");
+  expect(time.countedMs(WORK.background)).toBeGreaterThan(0);
   expect(rowsIn(await part)).toBeGreaterThan(500);
 });
 

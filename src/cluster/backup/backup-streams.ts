@@ -7,13 +7,14 @@ import type { MemoryAccount } from "../../memory/memory-account.ts";
 import { USE } from "../../memory/uses.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import type { RowCursor } from "../../replica/snapshot/row-cursor.ts";
+import { WORK } from "../../time/kinds.ts";
+import type { TimeBudget } from "../../time/time-budget.ts";
 
 export interface BackupStreamsDependencies {
-  readonly clock: Pick<Clock, "nowMs" | "timer" | "endOfTurn">;
+  readonly clock: Pick<Clock, "timer">;
+  readonly time: Pick<TimeBudget, "charge" | "defer">;
   readonly log: Log;
   readonly memory: Pick<MemoryAccount, "add" | "isShort">;
-  /** The number of reads and writes that this node has served. */
-  readonly requests: () => number;
 }
 
 type Reply = (response: ClientResponse) => void;
@@ -41,9 +42,7 @@ const KEPT_BYTES_MAX = 5 * 1024 * 1024;
 /** One slice takes a fraction of a millisecond. */
 const SLICE_ROWS = 256;
 const SLICE_BYTES = 128 * 1024;
-/** For this long after another client's request, slices leave the event loop free for a moment. */
-const BUSY_MS = 50;
-const PAUSE_MS = 1;
+const SLICE_US = 50;
 
 const END = { kind: "value", value: undefined, ageMs: 0 } as const;
 const DECLINED = { ...END, value: new Uint8Array(0) } as const;
@@ -60,8 +59,6 @@ const TOO_MANY = errorResponse("OVERLOADED", `this node keeps ${STREAMS_MAX} sna
 export class BackupStreams {
   readonly #deps: BackupStreamsDependencies;
   readonly #streams = new Map<number, Stream>();
-  #requests = 0;
-  #busyUntilMs = 0;
 
   constructor(deps: BackupStreamsDependencies) {
     this.#deps = deps;
@@ -120,16 +117,13 @@ export class BackupStreams {
   }
 
   #schedule(id: number, stream: Stream): void {
-    const { clock, requests } = this.#deps;
-    if (requests() !== this.#requests) this.#busyUntilMs = clock.nowMs() + BUSY_MS;
-    this.#requests = requests();
-    if (clock.nowMs() < this.#busyUntilMs) clock.timer(PAUSE_MS, () => this.#runSlice(id, stream));
-    else clock.endOfTurn(() => this.#runSlice(id, stream));
+    this.#deps.time.defer(WORK.background, () => this.#runSlice(id, stream));
   }
 
   #runSlice(id: number, stream: Stream): void {
     if (this.#streams.get(id) !== stream) return;
     const { cursor, writer } = stream;
+    this.#deps.time.charge(SLICE_US);
     try {
       if (!cursor.read(writer, SLICE_ROWS, SLICE_BYTES)) {
         stream.isAtEnd = true;
