@@ -1,7 +1,9 @@
 /** What the parts of the leaderless mode share on a node. `leaderless-host.ts` builds it. */
+
 import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ErrorResponse, QuorumSettings } from "../../protocol/messages.ts";
 import type { Clock, Log } from "../env/env.ts";
+import type { BackgroundWork } from "../time/background-work.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import type { Timestamp } from "./core/version.ts";
 import type { RecordStore } from "./record-store.ts";
@@ -10,6 +12,8 @@ import type { ReplicaMessage } from "./replica-messages.ts";
 export interface LeaderlessContext {
   readonly self: NodeId;
   readonly clock: Clock;
+  /** Its jobs end when the host stops. */
+  readonly background: BackgroundWork;
   readonly log: Log;
   /** Logs an unexpected exception and returns the response to its request. Throws if the node must stop. */
   readonly failureResponse: (error: unknown) => ErrorResponse;

@@ -27,6 +27,9 @@ import type { ClientResponse, LeaderlessStatus, QuorumSettings } from "../../pro
 import type { ReplicaStream } from "../../protocol/peer/peer-network.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
+import { BackgroundWork } from "../time/background-work.ts";
+import { WORK } from "../time/kinds.ts";
+import type { TimeBudget } from "../time/time-budget.ts";
 import { respondToAntiEntropy } from "./anti-entropy-responses.ts";
 import { type KeyspaceRequest, LeaderlessCoordinator } from "./coordinator.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
@@ -51,6 +54,7 @@ export interface LeaderlessDependencies {
   readonly self: NodeId;
   readonly actor: Actor;
   readonly clock: Clock;
+  readonly time: TimeBudget;
   /** Whether the clock's `wallMs` can be relied on now. */
   readonly isTimeSettled: () => boolean;
   readonly features: Features;
@@ -117,9 +121,10 @@ export class LeaderlessHost {
     const { engine, isReachable, log, memberSince, self, setsOf, settingsOf } = deps;
     this.timestamps = new Timestamps(this.#deps);
     const { timestamps } = this;
+    const background = new BackgroundWork(deps.time);
     this.#store = new RecordStore({
       engine,
-      clock,
+      background,
       durable: (acknowledgements) => this.#stored(acknowledgements, true),
       refused: (acknowledgements) => this.#stored(acknowledgements, false),
       onFatal: deps.onFatal,
@@ -145,6 +150,7 @@ export class LeaderlessHost {
     this.#context = {
       self,
       clock,
+      background,
       log,
       failureResponse: deps.failureResponse,
       store: this.#store,
@@ -160,11 +166,12 @@ export class LeaderlessHost {
     this.#replica = new LeaderlessReplica(this.#context);
     this.#reads = new ReplicaReads({
       context: this.#context,
+      time: deps.time,
       accepts: (from, read) => this.#accepts(from, read) && !this.#replica.refusesVersion(from, read),
       queuedBytes: deps.queuedBytes,
       waitMsMax: Math.max(deps.requestTimeoutMs, deps.repair.timeoutMs),
     });
-    this.#survey = new ShardSurvey(clock, engine, this.#store);
+    this.#survey = new ShardSurvey(clock, background, engine, this.#store);
     this.hints = new Hints(this.#context, engine, this.#frames, takeId);
     this.#questions = new Questions(this.#context, deps.repair.timeoutMs, takeId);
     this.#coordinator = new LeaderlessCoordinator({
@@ -290,10 +297,12 @@ export class LeaderlessHost {
   stop(): void {
     this.#endTurn();
     this.#store.finish();
+    this.#context.background.stop();
+    this.#reads.stop();
     this.#isStopped = true;
   }
 
-  /** A clock whose callbacks do not come after `stop`: repairs and scans may still be running. */
+  /** A clock whose callbacks do not come after `stop`: timeouts and scans may still be running. */
   #clockUntilStop(clock: Clock): Clock {
     const untilStop = (callback: () => void) => () => {
       if (!this.#isStopped) callback();
@@ -383,12 +392,11 @@ export class LeaderlessHost {
   #schedule(): void {
     if (this.#turnScheduled) return;
     this.#turnScheduled = true;
-    this.#deps.clock.endOfTurn(() => this.#endTurn());
+    this.#deps.clock.endOfTurn(() => this.#deps.time.run(WORK.writes, () => this.#endTurn()));
   }
 
   #endTurn(): void {
     this.#coordinator.endTurn();
-    this.#reads.endTurn();
     this.#turnScheduled = false;
     this.timestamps.endTurn();
     this.#frames.endTurn();

@@ -3,6 +3,8 @@ import { KEYSPACE, SHARD } from "../../test/support/leaderless/leaderless-cluste
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { utf8 } from "../lib/bytes.ts";
+import { BackgroundWork } from "../time/background-work.ts";
+import { TimeBudget } from "../time/time-budget.ts";
 import { encodeRecord } from "./core/record-format.ts";
 import { actor, timestampAt } from "./core/version.ts";
 import { RecordStore } from "./record-store.ts";
@@ -13,7 +15,7 @@ test.each(["shard", "keyspace"])(
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
     const store = new RecordStore({
       engine: new MemoryEngine(),
-      clock: new VirtualClock(),
+      background: new BackgroundWork(new TimeBudget(new VirtualClock(), () => {})),
       durable() {},
       refused() {},
       onFatal: reject,

@@ -5,11 +5,12 @@
  * before. A change is merged with the newest record, which may not be durable yet and is kept in `#pending`
  * until then. Reads get durable records only: so nothing that a client has seen is lost by a power cut.
  */
+
 import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
-import type { Clock } from "../env/env.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
 import { countGarbage } from "../lib/garbage.ts";
 import type { Engine, EngineIterator, WriteBatch } from "../storage/engine.ts";
+import type { BackgroundWork } from "../time/background-work.ts";
 import type { HashTree } from "./core/hash-tree.ts";
 import { deadFromEncoded, mergeEncoded } from "./core/record-format.ts";
 import type { Timestamp } from "./core/version.ts";
@@ -41,7 +42,7 @@ export interface Acknowledgement {
 
 export interface RecordStoreDependencies {
   readonly engine: Engine;
-  readonly clock: Clock;
+  readonly background: BackgroundWork;
   readonly durable: (acknowledgements: readonly Acknowledgement[]) => void;
   /** The disk is full: nothing of the batch was written. */
   readonly refused: (acknowledgements: readonly Acknowledgement[]) => void;
@@ -75,7 +76,7 @@ export class RecordStore {
   constructor(deps: RecordStoreDependencies) {
     this.#deps = deps;
     this.#batch = deps.engine.newBatch();
-    this.#trees = new ShardTrees(deps.engine, deps.clock);
+    this.#trees = new ShardTrees(deps.engine, deps.background);
   }
 
   /** Why the store takes no writes now, or `undefined`. */

@@ -4,6 +4,7 @@ import { KEYSPACE, LeaderlessCluster, SHARD } from "../../test/support/leaderles
 import { put } from "../../test/support/leaderless/requests.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
+import { TimeBudget } from "../time/time-budget.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import { LARGE_RECORD_BYTES, ReplicaReads } from "./replica-reads.ts";
 
@@ -21,6 +22,7 @@ test("many waiting reads of one large record do not hold up the read of another"
   } as unknown as LeaderlessContext;
   const reads = new ReplicaReads({
     context,
+    time: new TimeBudget(cluster.clock, () => {}),
     accepts: () => true,
     queuedBytes: () => queuedBytes,
     waitMsMax: 1000,

@@ -6,8 +6,11 @@
  * A read that repeats the id of a waiting one is a resend if it has the same hash. With another hash, it
  * withdraws the waiting read.
  */
+
 import type { NodeId } from "../../protocol/ids.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
+import { WORK } from "../time/kinds.ts";
+import type { TimeBudget } from "../time/time-budget.ts";
 import { hashOfRecord } from "./core/record-format.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
@@ -16,6 +19,7 @@ type Read = Extract<ReplicaMessage, { readonly kind: "read" }>;
 
 export interface ReplicaReadsDependencies {
   readonly context: LeaderlessContext;
+  readonly time: TimeBudget;
   /** Whether this node may answer now. If not, the function has sent the refusal. */
   readonly accepts: (from: NodeId, read: Read) => boolean;
   /** Bytes that wait to be sent to the node. */
@@ -56,8 +60,7 @@ export const LARGE_RECORD_BYTES = 64 * 1024;
  * also those of Raft.
  */
 const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
-/** How much is looked up in one turn of the event loop. */
-const TURN_BYTES_MAX = 32 * 1024 * 1024;
+const LOOKED_UP_BYTES_PER_US = 8192;
 /** A queue of this length drops further reads. */
 const QUEUE_LENGTH_MAX = 65_536;
 const RESUME_MS = 1;
@@ -65,7 +68,6 @@ const RESUME_MS = 1;
 export class ReplicaReads {
   readonly #deps: ReplicaReadsDependencies;
   readonly #backlogs = new Map<NodeId, Backlog>();
-  #turnBytes = 0;
   #isResumeScheduled = false;
 
   constructor(deps: ReplicaReadsDependencies) {
@@ -82,14 +84,16 @@ export class ReplicaReads {
       if (large?.delete(read.id)) backlog!.largeCount--;
       return;
     }
-    const pending = this.#deps.context.store.pendingRecord(read);
+    const { context, time } = this.#deps;
+    const pending = context.store.pendingRecord(read);
     if ((pending?.length ?? 0) >= LARGE_RECORD_BYTES) this.#defer(from, "unread", read, pending);
-    else if (this.#turnBytes >= TURN_BYTES_MAX) this.#defer(from, "unread", read);
-    else if (!this.#answer(from, read, backlog === undefined)) this.#defer(from, "large", read);
+    else if (!time.hasTime(WORK.reads)) this.#defer(from, "unread", read);
+    else if (!time.run(WORK.reads, () => this.#answer(from, read, backlog === undefined)))
+      this.#defer(from, "large", read);
   }
 
-  endTurn(): void {
-    this.#turnBytes = 0;
+  stop(): void {
+    this.#backlogs.clear();
   }
 
   disconnected(node: NodeId): void {
@@ -100,11 +104,11 @@ export class ReplicaReads {
    * Returns `false` if the record is large and has to wait. `isNext`: no other large record is ahead of it.
    */
   #answer(to: NodeId, read: Read, isNext: boolean): boolean {
-    const { accepts, context } = this.#deps;
+    const { accepts, context, time } = this.#deps;
     if (!accepts(to, read)) return true;
     const record = context.store.durable(read);
     const bytes = record?.length ?? 0;
-    this.#turnBytes += bytes;
+    time.charge(bytes / LOOKED_UP_BYTES_PER_US);
     const isSame = (record === undefined ? 0 : hashOfRecord(record)) === read.known;
     if (!isSame && bytes >= LARGE_RECORD_BYTES && !(isNext && this.#hasRoom(to))) return false;
     context.send(to, { kind: "record", id: read.id, record: isSame ? "same" : record });
@@ -141,16 +145,16 @@ export class ReplicaReads {
     this.#isResumeScheduled = true;
     this.#deps.context.clock.timer(RESUME_MS, () => {
       this.#isResumeScheduled = false;
-      for (const [node, backlog] of this.#backlogs) this.#resume(node, backlog);
-      if (this.#backlogs.size > 0) this.#scheduleResume();
+      for (const node of this.#backlogs.keys()) this.#deps.time.defer(WORK.reads, () => this.#resume(node));
     });
   }
 
-  /** Each node gets the budget of a turn, so that none starves the others. */
-  #resume(node: NodeId, backlog: Backlog): void {
+  /** Each node has a task of its own, so that none starves the others. */
+  #resume(node: NodeId): void {
+    const backlog = this.#backlogs.get(node);
+    if (backlog === undefined) return;
     const { large, unread } = backlog;
     const expiredMs = this.#deps.context.clock.nowMs() - this.#deps.waitMsMax;
-    this.#turnBytes = 0;
     for (const [name, queue] of large) {
       const [first] = queue.values();
       if (first !== undefined) {
@@ -164,14 +168,14 @@ export class ReplicaReads {
       if (queue.size > 0) large.set(name, queue);
     }
     for (const [id, { arrivedMs, awaited, read }] of unread) {
-      if (this.#turnBytes >= TURN_BYTES_MAX) break;
       if (arrivedMs > expiredMs && awaited && this.#deps.context.store.pendingRecord(read) === awaited)
         continue;
       unread.delete(id);
       if (arrivedMs > expiredMs && !this.#answer(node, read, large.size === 0))
         this.#defer(node, "large", read);
+      if (!this.#deps.time.hasTime(WORK.reads)) break;
     }
-    this.#turnBytes = 0;
     if (large.size + unread.size === 0) this.#backlogs.delete(node);
+    else this.#scheduleResume();
   }
 }

@@ -1,5 +1,8 @@
 import { expect, test } from "bun:test";
 import { logIndex, nodeId, type ShardId, shardId } from "../../protocol/ids.ts";
+import { VirtualClock } from "../../test/support/virtual-clock.ts";
+import { BackgroundWork } from "../time/background-work.ts";
+import { TimeBudget } from "../time/time-budget.ts";
 import { ReplicaSets } from "./core/replica-sets.ts";
 import type { Timestamp } from "./core/version.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
@@ -27,7 +30,8 @@ function setUp() {
   };
   const context = {
     self: n1,
-    clock: { wallMs: () => 1000, timer: (_: number, callback: () => void) => setImmediate(callback) },
+    clock: { wallMs: () => 1000 },
+    background: new BackgroundWork(new TimeBudget(new VirtualClock(), () => {})),
     store,
     setsOf: () => new ReplicaSets({ voters: [n1, n2], outgoing: [], learners: [] }, logIndex(1)),
     nextTimestamp: () => 1,

@@ -7,7 +7,9 @@
  * this one had at a single moment, and set their clocks ahead of the start before they do: a change from
  * before the start is in all of these trees.
  */
+
 import type { LogIndex, NodeId, ShardId } from "../../protocol/ids.ts";
+import type { Job } from "../time/background-work.ts";
 import { NO_TIMESTAMP, timestampAt } from "./core/version.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import { ignoreNoAnswer, type Questions } from "./questions.ts";
@@ -16,6 +18,7 @@ import type { ShardSurvey } from "./shard-survey.ts";
 
 /** A question of a few kilobytes. */
 const SHARDS_PER_QUESTION = 512;
+const TREE_US = 10;
 
 export class Roots {
   readonly #context: LeaderlessContext;
@@ -46,9 +49,9 @@ export class Roots {
     { id, began, roots }: Extract<ReplicaMessage, { readonly kind: "roots" }>,
     isBeingDeleted: (shard: ShardId) => boolean,
   ): Promise<void> {
-    const { observe, send, setsOf, store } = this.#context;
+    const { background, observe, send, setsOf, store } = this.#context;
     const isAhead = observe(began);
-    for (const { shard } of roots) await this.#buildTree(shard);
+    await background.resultOf(this.#buildTrees(roots.map(({ shard }) => shard)));
     const isSame = ({ root, shard, version }: ShardRoot): boolean =>
       !isBeingDeleted(shard) && setsOf(shard)?.version === version && store.rootOf(shard) === root;
     const shards = roots.filter((theirs) => !isSame(theirs)).map(({ shard }) => shard);
@@ -58,8 +61,8 @@ export class Roots {
 
   /** `silent`: nodes that have not answered. They are not waited for again. */
   async #compare(shards: readonly ShardId[], silent: Set<NodeId>): Promise<Iterable<ShardId>> {
-    const { clock, nextTimestamp, observe, self, send, setsOf, store } = this.#context;
-    for (const shard of shards) await this.#buildTree(shard);
+    const { background, clock, nextTimestamp, observe, self, send, setsOf, store } = this.#context;
+    await background.resultOf(this.#buildTrees(shards));
     const began = timestampAt(clock.wallMs());
     if (nextTimestamp(NO_TIMESTAMP) === "noTime") return [];
     observe(began);
@@ -104,12 +107,13 @@ export class Roots {
     return differing;
   }
 
-  /** That of a small shard is there afterwards. */
-  async #buildTree(shard: ShardId): Promise<void> {
-    const { clock, store } = this.#context;
-    if (store.rootOf(shard) !== undefined) return;
-    store.treeOf(shard);
-    // This may have taken a millisecond.
-    await new Promise<void>((resolve) => clock.timer(0, resolve));
+  /** The trees of small shards are complete afterwards. */
+  *#buildTrees(shards: readonly ShardId[]): Job {
+    const { store } = this.#context;
+    for (const shard of shards) {
+      if (store.rootOf(shard) !== undefined) continue;
+      store.treeOf(shard);
+      yield TREE_US;
+    }
   }
 }

@@ -1,10 +1,12 @@
 /**
- * What a repair asks a node about its own records of a shard. Works in short slices, since a shard may have
+ * What a repair asks a node about its own records of a shard. Works in the background, since a shard may have
  * millions of records.
  */
+
 import type { ShardId } from "../../protocol/ids.ts";
 import type { Clock } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
+import { type BackgroundWork, BLOCKED, type Job } from "../time/background-work.ts";
 import { type HashTree, nodeAt } from "./core/hash-tree.ts";
 import { deadFromEncoded, hashOfRecord } from "./core/record-format.ts";
 import { msOf, NO_TIMESTAMP, type Timestamp } from "./core/version.ts";
@@ -20,12 +22,9 @@ import {
 } from "./keys.ts";
 import type { RecordStore } from "./record-store.ts";
 import type { KeyHash } from "./replica-messages.ts";
-import { hashOfKey } from "./shard-trees.ts";
+import { hashOfKey, RECORD_US } from "./shard-trees.ts";
 
-/** How many records a slice looks at, unless it has to wait for the disk. */
-const SLICE_RECORDS = 1000;
-/** How many shards, if each of them needs a search. */
-const SLICE_SHARDS = 100;
+const SEEK_US = 10;
 const TREE_RETRY_MS = 20;
 
 /** How far a shard was repaired, and how far deletions were forgotten. */
@@ -46,12 +45,14 @@ const SAVE_AFTER_MS = 600_000;
 
 export class ShardSurvey {
   readonly #clock: Clock;
+  readonly #background: BackgroundWork;
   readonly #engine: Engine;
   readonly #store: RecordStore;
   readonly #marks = new Map<ShardId, SavedMarks>();
 
-  constructor(clock: Clock, engine: Engine, store: RecordStore) {
+  constructor(clock: Clock, background: BackgroundWork, engine: Engine, store: RecordStore) {
     this.#clock = clock;
+    this.#background = background;
     this.#engine = engine;
     this.#store = store;
   }
@@ -61,22 +62,26 @@ export class ShardSurvey {
     for (;;) {
       const tree = this.#store.treeOf(shard);
       if (tree !== undefined) return tree;
-      await this.#pause(TREE_RETRY_MS);
+      await new Promise<void>((resolve) => this.#clock.timer(TREE_RETRY_MS, resolve));
     }
   }
 
   /** The keys whose records lie below these nodes of one level of the hash tree. */
   async keysOf(shard: ShardId, level: number, nodes: ReadonlySet<number>): Promise<KeyHash[]> {
-    const keys: KeyHash[] = [];
     // The engine does not show records that are on their way to the disk, and a repair must not miss any.
     await this.#store.settled();
+    return this.#background.resultOf(this.#listKeys(shard, level, nodes));
+  }
+
+  *#listKeys(shard: ShardId, level: number, nodes: ReadonlySet<number>): Job<KeyHash[]> {
+    const keys: KeyHash[] = [];
     using records = this.#engine.iterate(recordsOfShard(shard));
-    for (let read = 1; records.next(); read++) {
+    while (records.next()) {
       if (nodes.has(nodeAt(level, hashOfKey(records.key)))) {
         const { key, keyspace } = placeOfRecord(records.key);
         keys.push({ keyspace, key, hash: hashOfRecord(records.value) });
       }
-      if (read % SLICE_RECORDS === 0 || records.shouldYield) await this.#pause(0);
+      yield records.shouldYield ? BLOCKED : RECORD_US;
     }
     return keys;
   }
@@ -109,24 +114,32 @@ export class ShardSurvey {
   /**
    * The shards in which something was deleted or has expired before the timestamp that `timestampOf` tells.
    */
-  async shardsToForget(timestampOf: (shard: ShardId) => Timestamp): Promise<ReadonlySet<ShardId>> {
+  shardsToForget(timestampOf: (shard: ShardId) => Timestamp): Promise<ReadonlySet<ShardId>> {
+    return this.#background.resultOf(this.#findShardsToForget(timestampOf));
+  }
+
+  *#findShardsToForget(timestampOf: (shard: ShardId) => Timestamp): Job<ReadonlySet<ShardId>> {
     const found = new Set<ShardId>();
     using dead = this.#engine.iterate({ prefix: ALL_DEAD, keysOnly: true });
-    for (let read = 1; dead.next(); read++) {
+    while (dead.next()) {
       const { shard } = placeOfDead(dead.key);
       if (timestampOfDead(dead.key) < timestampOf(shard)) found.add(shard);
       dead.seek(endOfDead(shard));
-      if (read % SLICE_SHARDS === 0 || dead.shouldYield) await this.#pause(0);
+      yield dead.shouldYield ? BLOCKED : SEEK_US;
     }
     return found;
   }
 
   /** Removes what was deleted or has expired before `timestamp`. All replicas have these deletions. */
-  async forget(shard: ShardId, timestamp: Timestamp): Promise<void> {
+  forget(shard: ShardId, timestamp: Timestamp): Promise<void> {
+    return this.#background.resultOf(this.#forget(shard, timestamp));
+  }
+
+  *#forget(shard: ShardId, timestamp: Timestamp): Job {
     const marks = this.marksOf(shard);
     if (timestamp <= marks.forgotten) return;
     using dead = this.#engine.iterate({ ...deadBefore(shard, timestamp), keysOnly: true });
-    for (let read = 1; dead.next(); read++) {
+    while (dead.next()) {
       const entry = dead.key.slice();
       const place = placeOfDead(entry);
       // The next time: what is on its way to the disk would outlive this.
@@ -136,7 +149,7 @@ export class ShardSurvey {
       // The key may have been written again since; then only the old entry goes.
       if (deadFrom !== undefined && deadFrom < timestamp) this.#store.forget(place, record!, entry);
       else this.#store.batch.delete(entry);
-      if (read % SLICE_RECORDS === 0 || dead.shouldYield) await this.#pause(0);
+      yield dead.shouldYield ? BLOCKED : RECORD_US;
     }
     this.#mark(shard, {
       through: timestamp > marks.through ? timestamp : marks.through,
@@ -152,9 +165,5 @@ export class ShardSurvey {
     numbers.setFloat64(0, through);
     numbers.setFloat64(8, forgotten);
     this.#store.batch.put(repairKey(shard), bytes);
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#clock.timer(ms, resolve));
   }
 }

@@ -1,15 +1,16 @@
 /**
  * The hash trees of this node's shards (`core/hash-tree.ts`). A tree is built when a repair first asks for
- * it, by reading the shard in short slices. Changes that happen meanwhile are entered at once: since a tree
+ * it, by reading the shard in the background. Changes that happen meanwhile are entered at once: since a tree
  * is an exclusive or, it does not matter that the reading comes later.
  *
  * A tree is as deep as the number of its records needs, so that a thousand small shards take little memory.
  * A tree that has become too small is rebuilt.
  */
+
 import type { ShardId } from "../../protocol/ids.ts";
-import type { Clock } from "../env/env.ts";
 import { xxh32Of } from "../lib/hash.ts";
-import type { Engine, EngineIterator } from "../storage/engine.ts";
+import type { Engine } from "../storage/engine.ts";
+import { type BackgroundWork, BLOCKED, type Job } from "../time/background-work.ts";
 import { CHILDREN, DEPTH_MAX, HashTree } from "./core/hash-tree.ts";
 import { hashOfRecord } from "./core/record-format.ts";
 import { recordsOfShard } from "./keys.ts";
@@ -18,8 +19,8 @@ import { recordsOfShard } from "./keys.ts";
 const DEPTH_MIN = 2;
 /** With more records below each node of the last level, a tree gets another one. */
 const RECORDS_PER_NODE = 16;
-/** How many records are read in one turn of the event loop: about a millisecond's work. */
-const RECORDS_PER_SLICE = 1000;
+/** A low estimate of the time to read and hash a record. */
+export const RECORD_US = 1;
 
 interface ShardTree {
   readonly tree: HashTree;
@@ -29,14 +30,14 @@ interface ShardTree {
 
 export class ShardTrees {
   readonly #engine: Engine;
-  readonly #clock: Clock;
+  readonly #background: BackgroundWork;
   readonly #trees = new Map<ShardId, ShardTree>();
   /** Of shards that need more than `DEPTH_MIN`. */
   readonly #depths = new Map<ShardId, number>();
 
-  constructor(engine: Engine, clock: Clock) {
+  constructor(engine: Engine, background: BackgroundWork) {
     this.#engine = engine;
-    this.#clock = clock;
+    this.#background = background;
   }
 
   /**
@@ -54,7 +55,7 @@ export class ShardTrees {
     this.#trees.set(shard, building);
     // The reading will enter what the engine shows now.
     for (const [key, record] of pending()) this.replace(shard, key, this.#engine.getSync(key), record);
-    this.#readOn(shard, building, this.#engine.iterate(recordsOfShard(shard)));
+    this.#background.start(this.#read(shard, building));
     return building.isComplete ? building.tree : undefined;
   }
 
@@ -93,20 +94,16 @@ export class ShardTrees {
     else this.#trees.delete(shard);
   }
 
-  #readOn(shard: ShardId, building: ShardTree, records: EngineIterator): void {
-    for (let read = 0; read < RECORDS_PER_SLICE; read++) {
-      if (this.#trees.get(shard) !== building) {
-        records.close();
-        return;
-      }
+  *#read(shard: ShardId, building: ShardTree): Job {
+    using records = this.#engine.iterate(recordsOfShard(shard));
+    while (this.#trees.get(shard) === building) {
       if (!records.next()) {
         building.isComplete = true;
         return;
       }
       this.replace(shard, records.key, undefined, records.value);
-      if (records.shouldYield) break;
+      yield records.shouldYield ? BLOCKED : RECORD_US;
     }
-    this.#clock.timer(0, () => this.#readOn(shard, building, records));
   }
 }
 

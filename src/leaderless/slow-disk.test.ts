@@ -1,4 +1,5 @@
 /** Background scans on a disk whose reads block for so long that each step must end after one record. */
+
 import { expect, spyOn, test } from "bun:test";
 import { nodeId } from "../../protocol/ids.ts";
 import { NO_SESSION } from "../../protocol/messages.ts";
@@ -8,6 +9,8 @@ import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
 import type { EngineIterator, ScanRange } from "../storage/engine.ts";
+import { BackgroundWork } from "../time/background-work.ts";
+import { TimeBudget } from "../time/time-budget.ts";
 import { encodeRecord } from "./core/record-format.ts";
 import { actor, timestampAt } from "./core/version.ts";
 import { RecordStore } from "./record-store.ts";
@@ -27,9 +30,12 @@ test.each<[string, number, (survey: ShardSurvey) => Promise<unknown>]>([
   ["finding shards with deletions", 1, (survey) => survey.shardsToForget(() => timestampAt(9))],
   ["forgetting deletions", KEYS.length, (survey) => survey.forget(SHARD, timestampAt(9))],
 ])("%s pauses after each slow read, and has the same result", async (_, pauses, work) => {
-  const run = async (engine: MemoryEngine): Promise<{ result: unknown; timers: number }> => {
+  const run = async (engine: MemoryEngine): Promise<{ result: unknown; deferrals: number }> => {
     const clock = new VirtualClock();
-    const store = new RecordStore({ engine, clock, durable() {}, refused() {}, onFatal() {} });
+    const time = new TimeBudget(clock, () => {});
+    using defer = spyOn(time, "defer");
+    const background = new BackgroundWork(time);
+    const store = new RecordStore({ engine, background, durable() {}, refused() {}, onFatal() {} });
     const expired = encodeRecord({
       kind: "register",
       actor: actor(1),
@@ -40,15 +46,15 @@ test.each<[string, number, (survey: ShardSurvey) => Promise<unknown>]>([
     for (const key of KEYS) store.put({ shard: SHARD, keyspace: KEYSPACE, key }, undefined, expired);
     await store.settled();
     let result: unknown;
-    void work(new ShardSurvey(clock, engine, store)).then((value) => {
+    void work(new ShardSurvey(clock, background, engine, store)).then((value) => {
       result = [value, store.batch.count];
     });
     await clock.until(() => result !== undefined);
-    return { result, timers: clock.timersRun };
+    return { result, deferrals: defer.mock.calls.length };
   };
   const [fast, slow] = [await run(new MemoryEngine()), await run(new SlowEngine())];
   expect(slow.result).toEqual(fast.result);
-  expect(slow.timers - fast.timers).toBeGreaterThanOrEqual(pauses);
+  expect(slow.deferrals - fast.deferrals).toBeGreaterThanOrEqual(pauses);
 });
 
 test("a step sends one hint after a slow read, and later steps send the others", async () => {

@@ -59,6 +59,7 @@ export function createLeaderlessService(deps: LeaderlessDependencies): Leaderles
         self,
         actor: actor(Number.parseInt(incarnation.slice(0, ACTOR_DIGITS), 16) || 1),
         clock,
+        time: host.time,
         isTimeSettled: () => clock.isSettled,
         features: deps.features,
         log: env.log,

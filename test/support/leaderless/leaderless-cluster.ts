@@ -27,6 +27,7 @@ import { assert } from "../../../src/lib/assert.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import { DEFAULT_SERVER_LIMITS } from "../../../src/net/limits.ts";
 import { failureResponse } from "../../../src/net/request-failure.ts";
+import { TimeBudget } from "../../../src/time/time-budget.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { VirtualClock } from "../virtual-clock.ts";
 
@@ -101,6 +102,7 @@ export class LeaderlessCluster {
       self: node,
       actor: this.#actorOf(engine),
       clock,
+      time: new TimeBudget(clock, () => {}),
       isTimeSettled: () => true,
       features: featuresAt(() => THIS_PROGRAM.featureLevel),
       log: SILENT,
