@@ -2,10 +2,13 @@
  * Keyspace notifications: messages about what happens to keys, as in Redis. Without a subscriber they cost
  * nothing, so they are on by default.
  */
+
 import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
 import { selects } from "../../../data/events.ts";
 import { concatBytes, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import type { Access } from "../../../net/access.ts";
+import { WORK } from "../../../time/kinds.ts";
+import type { TimeBudget } from "../../../time/time-budget.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { mayUseKeyspace } from "../databases/keyspace-access.ts";
 import type { Settings } from "../diagnostics/settings.ts";
@@ -16,6 +19,7 @@ import type { ReceiverFilter, Subscriptions, Topic } from "./subscriptions.ts";
 
 export interface NotifyingServer extends KeyFeedServer {
   readonly access: Access;
+  readonly time: Pick<TimeBudget, "run">;
   readonly redirect: RedirectMode;
   readonly subscriptions: Subscriptions;
   readonly settings: Pick<Settings, "keyEvents" | "areKeyEventsSet">;
@@ -106,7 +110,14 @@ export class KeyNotifications {
     return { isOnlyExpiry, extras: isOnlyExpiry ? "" : letters.replace(/[^mn]/g, "") };
   }
 
+  /**
+   * The events cannot wait, because nothing would slow their writers down. They use up the share of messages.
+   */
   #publish(events: readonly NamedEvent[]): void {
+    this.#server.time.run(WORK.messages, () => this.#publishEach(events));
+  }
+
+  #publishEach(events: readonly NamedEvent[]): void {
     const { access, settings, subscriptions } = this.#server;
     const letters = settings.keyEvents;
     for (const { database, key, name } of events) {

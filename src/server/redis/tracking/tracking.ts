@@ -7,6 +7,8 @@ import { FLUSH_EVENT } from "../../../data/key-events.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import type { MemoryAccount } from "../../../memory/memory-account.ts";
 import type { Access } from "../../../net/access.ts";
+import { WORK } from "../../../time/kinds.ts";
+import type { TimeBudget } from "../../../time/time-budget.ts";
 import { mayUseKeyspace } from "../databases/keyspace-access.ts";
 import type { Settings } from "../diagnostics/settings.ts";
 import { KeyFeed, type KeyFeedServer } from "../pubsub/key-feed.ts";
@@ -18,6 +20,7 @@ import { TrackingTable } from "./tracking-table.ts";
 
 export interface TrackingServer extends KeyFeedServer {
   readonly access: Access;
+  readonly time: Pick<TimeBudget, "run" | "charge">;
   readonly memory: Pick<MemoryAccount, "maxBytes">;
   readonly settings: Pick<Settings, "trackedKeysMax">;
 }
@@ -26,6 +29,8 @@ type TrackingClient = TrackedClient & { tracker: Tracker | undefined };
 
 /** The share of the node's account that the table may take, whatever `tracking-table-max-keys` says. */
 const TABLE_SHARE = 1 / 4;
+/** The least time to note a key for a client, or to tell that client. */
+const CLIENT_US = 0.25;
 const EVERYTHING = { isOnlyExpiry: false, extras: "" };
 
 export class Tracking implements TrackerHost {
@@ -54,7 +59,7 @@ export class Tracking implements TrackerHost {
     client.tracker.configure(options);
     this.#trackers.add(client.tracker);
     this.#feed ??= new KeyFeed(this.#server, `tracking ${++this.#feeds}`, EVERYTHING, {
-      deliver: (events) => this.#invalidate(events),
+      deliver: (events) => this.#server.time.run(WORK.messages, () => this.#invalidate(events)),
       missed: () => {
         this.recent.addAll();
         for (const tracker of this.#trackers) {
@@ -87,6 +92,7 @@ export class Tracking implements TrackerHost {
   }
 
   #invalidate(events: readonly NamedEvent[]): void {
+    const { charge } = this.#server.time;
     const changed = new Map<Tracker, Set<string>>();
     const flushed = new Set<string>();
     for (const event of events) {
@@ -95,11 +101,15 @@ export class Tracking implements TrackerHost {
       const key = nameOfBytes(event.key);
       this.recent.add(key);
       this.table.forEachClient(key, (tracker) => {
+        charge(CLIENT_US);
         if (!this.#mayKnow(tracker, event) || tracker.ownWrites?.withholds(key, event)) return;
         changed.set(tracker, (changed.get(tracker) ?? new Set<string>()).add(key));
       });
     }
-    for (const [tracker, keys] of changed) tracker.invalidate(keys);
+    for (const [tracker, keys] of changed) {
+      charge(CLIENT_US * keys.size);
+      tracker.invalidate(keys);
+    }
     if (flushed.size === 0) return;
     this.recent.addAll();
     for (const tracker of this.#trackers)
