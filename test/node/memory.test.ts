@@ -305,7 +305,8 @@ test.skipIf(process.platform !== "linux")(
 test("the pipelines of clients that are gone take only a share of the account", async () => {
   const { clients, log, expectEmpty } = await start();
   for (const { raw } of await clients(20)) {
-    raw.write("INCR n\r\n".repeat(5000));
+    // The input alone is more than a connection may always hold, even if the node has not parsed any of it.
+    raw.write("INCR n\r\n".repeat(10_000));
     raw.close();
   }
   await eventually("a pipeline is dropped", async () =>
