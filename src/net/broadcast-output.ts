@@ -2,8 +2,12 @@ import type { Clock } from "../env/env.ts";
 import { WORK } from "../time/kinds.ts";
 import type { TimeBudget } from "../time/time-budget.ts";
 
-/** While further messages wait for their delivery, the output gathers them for this long. */
-const GATHER_MS = 100;
+/**
+ * While further messages wait for their delivery, a round of writes is followed by a pause of this many times
+ * its CPU time, up to `PAUSE_MS_MAX`.
+ */
+const PAUSE_FACTOR = 8;
+const PAUSE_MS_MAX = 500;
 const SOCKET_WRITE_US = 5;
 
 /**
@@ -15,10 +19,11 @@ export class BroadcastOutput {
   readonly #clock: Pick<Clock, "nowMs">;
   readonly #time: TimeBudget;
   #gathering: (() => void)[] = [];
-  #sinceMs = 0;
+  #pausedUntilMs = 0;
   /** The writes of the current round, of which the first `#written` are done. */
   #round: (() => void)[] = [];
   #written = 0;
+  #roundMs = 0;
   #isScheduled = false;
 
   constructor(clock: Pick<Clock, "nowMs">, time: TimeBudget) {
@@ -28,7 +33,7 @@ export class BroadcastOutput {
 
   /** Calls `write` once, normally at the end of this turn. */
   add(write: () => void): void {
-    if (this.#gathering.push(write) === 1) this.#sinceMs = this.#clock.nowMs();
+    this.#gathering.push(write);
     this.#schedule();
   }
 
@@ -41,13 +46,21 @@ export class BroadcastOutput {
   readonly #write = (): void => {
     const time = this.#time;
     this.#isScheduled = false;
-    const isDue = time.waiting(WORK.messages) === 0 || this.#clock.nowMs() >= this.#sinceMs + GATHER_MS;
-    if (this.#round.length === 0 && isDue) [this.#round, this.#gathering] = [this.#gathering, []];
-    while (this.#written < this.#round.length) {
-      this.#round[this.#written++]!();
-      time.charge(SOCKET_WRITE_US);
+    const startMs = this.#clock.nowMs();
+    const isDue = time.waiting(WORK.messages) === 0 || startMs >= this.#pausedUntilMs;
+    if (this.#round.length === 0 && isDue) {
+      [this.#round, this.#gathering] = [this.#gathering, []];
+      this.#roundMs = 0;
+    }
+    if (this.#round.length > 0) {
+      do {
+        this.#round[this.#written++]!();
+        time.charge(SOCKET_WRITE_US);
+      } while (this.#written < this.#round.length && time.hasTime(WORK.replies));
+      const nowMs = this.#clock.nowMs();
+      this.#roundMs += nowMs - startMs;
+      this.#pausedUntilMs = nowMs + Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * this.#roundMs);
       if (this.#written === this.#round.length) [this.#round, this.#written] = [[], 0];
-      else if (!time.hasTime(WORK.replies)) break;
     }
     if (this.#round.length + this.#gathering.length > 0) this.#schedule();
   };
