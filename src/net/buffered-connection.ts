@@ -72,9 +72,9 @@ export interface ConnectionProtocol {
   outlivesClient?(): boolean;
   /**
    * Lets the protocol cancel the requests that wait because the node is busy, after `hasGivenUp` was set.
-   * `next` tells what the next request in the input waits for, if it is the time budget or the `WriteGate`.
+   * `includesInput`: the next request in the input is among them.
    */
-  cancelWaiting?(next: "time" | "gate" | undefined): void;
+  cancelWaiting?(includesInput: boolean): void;
   closed(): void;
 }
 
@@ -470,7 +470,7 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
     this.#hasMore = false;
     this.#flushQueue.time.recordWait(waitedMs);
     if (this.hasGivenUp && waitedMs >= LATE_MS && this.#phase === "ending")
-      this.#protocol.cancelWaiting?.("time");
+      this.#protocol.cancelWaiting?.(true);
     this.#handleRequests(true);
   };
 
@@ -508,8 +508,9 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
       if (handled > 0 || this.#unfinishedBytes === 0) this.firstRequestDeadlineMs = undefined;
       // Input that still waits for its turn may begin with the client's credentials.
       if (handled > 0 || !this.#hasMore) protocol.checkInput();
+      // A bulk load that waits at the gate all by itself is no overload, and still runs.
       if (this.hasGivenUp)
-        protocol.cancelWaiting?.(this.#phase === "ending" && writes.holds(this) ? "gate" : undefined);
+        protocol.cancelWaiting?.(this.#phase === "ending" && writes.holds(this) && writes.waiting > 1);
     } catch (error) {
       if (error instanceof ProtocolError) protocol.refuse(error);
       // An unexpected exception leaves the connection in an unknown state, so close it.

@@ -54,6 +54,14 @@ test("the tasks of a kind take turns", () => {
   expect(floods.map(({ steps }) => steps)).toEqual(Array(40).fill(3));
 });
 
+test("a task that is preferred as the newest gets the whole share", () => {
+  const { time, turn, flood } = setUp();
+  time.reorder(WORK.pipelines, () => true);
+  const floods = Array.from({ length: 3 }, () => flood(WORK.pipelines, 0.25));
+  turn();
+  expect(floods.map(({ steps }) => steps)).toEqual([0, 0, 20]);
+});
+
 test("after a step has overrun its share, the other kinds get as much time", () => {
   const { time, turn, flood } = setUp();
   flood(WORK.writes, 30);

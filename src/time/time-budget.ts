@@ -50,6 +50,7 @@ class Share {
   tasks: { readonly run: Task; readonly sinceMs: number }[] = [];
   /** The tasks before this index have run. */
   next = 0;
+  prefersNewest: (() => boolean) | undefined;
 }
 
 export class TimeBudget {
@@ -133,6 +134,11 @@ export class TimeBudget {
     this.#beginTurn();
   }
 
+  /** Lets `prefersNewest` choose the next deferred task of a kind whose tasks need no order. */
+  reorder(kind: WorkKind, prefersNewest: () => boolean): void {
+    this.#shares[kind]!.prefersNewest = prefersNewest;
+  }
+
   /** The number of deferred tasks. */
   waiting(kind: WorkKind): number {
     const { tasks, next } = this.#shares[kind]!;
@@ -205,22 +211,26 @@ export class TimeBudget {
       if (shares[kind]!.tasks.length > 0) this.#runTasks(kind as WorkKind);
   };
 
-  /** The tasks divide their kind's share equally, so that a short task does not wait long for its turn. */
+  /**
+   * The tasks divide their kind's share equally, so that a short task does not wait long for its turn. A task
+   * that is preferred as the newest may use all of it.
+   */
   #runTasks(kind: WorkKind): void {
     const share = this.#shares[kind]!;
-    const end = share.tasks.length;
-    const sliceMs = Math.max(CHECK_US / 1000, share.limitMs / (end - share.next));
+    let count = this.waiting(kind);
+    const sliceMs = Math.max(CHECK_US / 1000, share.limitMs / count);
     const outer = this.enter(kind);
     let { limitMs } = share;
     try {
       do {
-        const { run, sinceMs } = share.tasks[share.next++]!;
-        share.limitMs = Math.min(limitMs, share.spentMs + sliceMs);
+        const isNewest = share.prefersNewest?.() === true;
+        const { run, sinceMs } = isNewest ? share.tasks.pop()! : share.tasks[share.next++]!;
+        if (!isNewest) share.limitMs = Math.min(limitMs, share.spentMs + sliceMs);
         run(this.#settledMs - sinceMs);
         this.#settle();
         if (share.limitMs === 0) limitMs = 0;
         share.limitMs = limitMs;
-      } while (share.next < end && this.hasTime(kind));
+      } while (--count > 0 && this.hasTime(kind));
     } finally {
       if (2 * share.next >= share.tasks.length)
         [share.tasks, share.next] = [share.tasks.slice(share.next), 0];
