@@ -3,11 +3,11 @@ import { nodeId } from "../../../protocol/ids.ts";
 import { memberAt } from "../../../src/settings/config.ts";
 import { type MachineOptions, SimulatedMachine } from "./machine.ts";
 
-type Choices = Pick<
+export type Choices = Pick<
   MachineOptions,
   "network" | "random" | "shards" | "groups" | "replicas" | "leaseDriftPercent" | "timings" | "coldDisk"
 > &
-  Partial<Pick<MachineOptions, "sizes" | "redisReads">> &
+  Partial<Pick<MachineOptions, "sizes" | "redisReads" | "pipelineOrder" | "costFactor">> &
   Partial<Pick<SimulatedMachine, "program">>;
 
 /** Boots machines with these names. All of them are founders. */

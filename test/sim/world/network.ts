@@ -259,7 +259,7 @@ export class MemoryNetwork {
         client.push({ kind: "opened" });
       }
     };
-    const delayMs = this.latencyMs() + (this.slowLink(host, toHost)?.delayMs ?? 0);
+    const delayMs = process.aheadMs + this.latencyMs() + (this.slowLink(host, toHost)?.delayMs ?? 0);
     this.clock.timer(delayMs + this.retransmissionMs(CONNECT_TIMEOUT_MS), attempt);
     this.#sweep();
     return client;
@@ -494,7 +494,9 @@ class Endpoint implements Connection {
     if (this.isClosed && item.kind !== "bytes") return;
     const { clock } = this.#network;
     const delayMs = this.#network.latencyMs() + this.#network.retransmissionMs(RETRANSMISSION_TIMEOUT_MS);
-    const atMs = Math.max(clock.nowMs() + delayMs + linkMs, this.#arriving.at(-1)?.atMs ?? 0);
+    // The operating system accepts connections, also for a busy process.
+    const sentMs = clock.nowMs() + (item.kind === "opened" ? 0 : this.#other!.#process.aheadMs);
+    const atMs = Math.max(sentMs + delayMs + linkMs, this.#arriving.at(-1)?.atMs ?? 0);
     this.#arriving.push({ atMs, item });
     if (item.kind === "bytes") this.#arrivingBytes += item.bytes.length;
     this.#schedule();
@@ -529,6 +531,11 @@ class Endpoint implements Connection {
       return;
     }
     while (this.#isReading && this.#arriving.length > 0 && this.#arriving[0]!.atMs <= clock.nowMs()) {
+      if (this.#process.isBusy && !this.isClosed) {
+        // The bytes stay in the socket, because the process may stop reading before it gets to them.
+        this.#process.run(() => this.#pump());
+        return;
+      }
       const { item } = this.#arriving.shift()!;
       const wereQueued = this.#sendBuffer === undefined && this.#arrivingBytes > SOCKET_BUFFER_BYTES;
       if (item.kind === "bytes") this.#arrivingBytes -= item.bytes.length;

@@ -12,11 +12,14 @@ import { BatchChecks, remainderOf } from "../checks/batch-checks.ts";
 import { shardOf } from "../clients/keys.ts";
 import { NO_REPLY, RedisConnection } from "../clients/redis-connection.ts";
 import { ErrorReply, type Reply } from "../clients/redis-replies.ts";
-import { bootFounders } from "./boot-founders.ts";
+import { bootFounders, type Choices } from "./boot-founders.ts";
 import type { Answer, SimulatedMachine } from "./machine.ts";
 import { MemoryNetwork, type MessageFilter } from "./network.ts";
 
 export type Words = readonly string[];
+
+/** A single node takes all three places in `machines`. */
+export type Variation = Partial<Choices> & { readonly isSingle?: boolean };
 
 const SHARDS = 4;
 const LIMIT_MS = 20_000;
@@ -40,8 +43,8 @@ export class SeveralGroups {
   #clients = 0;
 
   /** Of four shards. The nodes lead the groups in turn. */
-  static async start(seed: number, groups = SHARDS): Promise<SeveralGroups> {
-    const cluster = new SeveralGroups(seed, groups);
+  static async start(seed: number, groups = SHARDS, variation: Variation = {}): Promise<SeveralGroups> {
+    const cluster = new SeveralGroups(seed, groups, variation);
     for (let group = 0; group < groups; group++)
       await cluster.lead((group * SHARDS) / groups, cluster.machines[group % 3]!);
     // This starts the coordinator, and opens the sessions of each node.
@@ -52,10 +55,11 @@ export class SeveralGroups {
     return cluster;
   }
 
-  private constructor(seed: number, groups: number) {
+  private constructor(seed: number, groups: number, variation: Variation) {
     const random = seededRandom(seed);
     const network = new MemoryNetwork(this.clock, random);
-    const [n1, n2, n3] = bootFounders(["n1", "n2", "n3"], { network, random, shards: SHARDS, groups });
+    const names = variation.isSingle ? ["n1"] : ["n1", "n2", "n3"];
+    const [n1, n2 = n1, n3 = n1] = bootFounders(names, { network, random, shards: SHARDS, groups, ...variation });
     this.#random = random;
     this.network = network;
     this.machines = [n1!, n2!, n3!];
