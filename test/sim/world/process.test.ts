@@ -19,17 +19,21 @@ function start(costFactor: number) {
 test.each([
   [0, ["first at 0", "end 1 at 0", "end 2 at 0", "end 3 at 0", "timer at 5", "event at 25"]],
   [10, ["first at 0", "end 1 at 20", "end 2 at 20.5", "timer at 30.5", "event at 40.5", "end 3 at 40.5"]],
-])("with cost factor %d, events come between the long callbacks of a turn's end", async (factor, expected) => {
-  const { world, process, events, work } = start(factor);
-  process.run(() => {
-    work("first", 2)();
-    process.timer(5, work("timer", 1));
-    for (const [i, durationMs] of [0.05, 1, 0].entries()) process.endOfTurn(work(`end ${i + 1}`, durationMs));
-  });
-  world.timer(25, () => process.run(work("event", 0)));
-  await world.until(() => events.length === expected.length);
-  expect(events).toEqual(expected);
-});
+])(
+  "with cost factor %d, events come between the long callbacks of a turn's end",
+  async (factor, expected) => {
+    const { world, process, events, work } = start(factor);
+    process.run(() => {
+      work("first", 2)();
+      process.timer(5, work("timer", 1));
+      for (const [i, durationMs] of [0.05, 1, 0].entries())
+        process.endOfTurn(work(`end ${i + 1}`, durationMs));
+    });
+    world.timer(25, () => process.run(work("event", 0)));
+    await world.until(() => events.length === expected.length);
+    expect(events).toEqual(expected);
+  },
+);
 
 test("bytes that a process sends during long work leave at their own times", async () => {
   const { world, process } = start(10);

@@ -59,7 +59,13 @@ export class SeveralGroups {
     const random = seededRandom(seed);
     const network = new MemoryNetwork(this.clock, random);
     const names = variation.isSingle ? ["n1"] : ["n1", "n2", "n3"];
-    const [n1, n2 = n1, n3 = n1] = bootFounders(names, { network, random, shards: SHARDS, groups, ...variation });
+    const [n1, n2 = n1, n3 = n1] = bootFounders(names, {
+      network,
+      random,
+      shards: SHARDS,
+      groups,
+      ...variation,
+    });
     this.#random = random;
     this.network = network;
     this.machines = [n1!, n2!, n3!];
