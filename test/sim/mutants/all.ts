@@ -18,6 +18,7 @@ import { KEYSPACE_MUTANTS } from "./keyspaces.ts";
 import { LEADERLESS_MUTANTS } from "./leaderless.ts";
 import { LOG_STORE_MUTANTS } from "./log-store.ts";
 import type { Mutant } from "./mutant.ts";
+import { OVERLOAD_MUTANTS } from "./overload.ts";
 import { PAGE_CACHE_MUTANTS } from "./page-caches.ts";
 import { PIPELINE_MUTANTS } from "./pipelines.ts";
 import { PLACEMENT_MUTANTS } from "./placement.ts";
@@ -63,6 +64,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RECOVERY_MUTANTS,
   ...FOUND_MUTANTS,
   ...WAITING_MUTANTS,
+  ...OVERLOAD_MUTANTS,
   ...AVAILABILITY_MUTANTS,
   ...FEATURE_LEVEL_MUTANTS,
   ...WATCH_MUTANTS,

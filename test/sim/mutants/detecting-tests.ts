@@ -257,6 +257,22 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "src/replica/write/proposals.test.ts": {
     "answers-for-another-leaders-entry": "in the order of their commands",
   },
+  "test/sim/cluster/busy-departures.slow.test.ts": {
+    "stall-counts-as-giving-up":
+      "on one node the writes of a client that closes at once run, after a stall of 1000",
+  },
+  "test/sim/cluster/busy-leader.slow.test.ts": {
+    "long-work-sends-no-heartbeats": "a script that runs for longer than the election timeout",
+    "leader-returns-no-write": "through a follower one script",
+    "leader-returns-no-read": "on one node large reads",
+    "coordinator-returns-nothing": "on one node scripts across groups",
+    "write-of-unknown-outcome-is-returned": "a write whose response was lost runs once",
+    "silent-line-keeps-its-batches": "in one group the majority is stalled",
+    "all-evals-share-a-line": "on one node one script",
+  },
+  "test/sim/cluster/busy-subscribers.slow.test.ts": {
+    "deliveries-ignore-the-budget": "through a follower a flood from MULTI loses",
+  },
   "test/sim/cluster/coordinator-failures.slow.test.ts": {
     "retry-changes-its-route": "is not repeated by the coordinator",
     "fence-overtakes-a-record": "a new coordinator finishes a committed batch",
