@@ -45,6 +45,8 @@ export async function fillGates(
     groups: [1, 2, 8, 8, 8][random.below(5)]!,
     pipelineOrder: random.below(4) === 0 ? "connection" : "group",
     sizes: { server: drawLimits(random), log: { segmentBytes: 256 * KIB, cacheBytes: 8192 * KIB } },
+    // A stream of its own leaves the runs without a cost factor as they are.
+    costFactor: [0, 0, 0, 1, 3, 10][seededRandom(Bun.hash.xxHash32(`${seed} cost`)).below(6)]!,
   } as const;
   trace.add(JSON.stringify(settings));
   const world = { network, members, random, joins: false, trace: (event: string) => trace.add(event) };
