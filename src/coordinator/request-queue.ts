@@ -111,6 +111,8 @@ export class RequestQueue {
   #prefersShared = false;
   /** By keyspace: when a request that had waited for room was last executed. */
   readonly #roomFoundMs = new Map<KeyspaceId | undefined, number>();
+  /** When a batch last executed a request. */
+  #executedMs = Number.NEGATIVE_INFINITY;
   readonly #vacated = new VacatedPlaces<string>();
 
   constructor(
@@ -187,19 +189,16 @@ export class RequestQueue {
     const lateMs = Math.min(takenMs, this.#deps.env.clock.nowMs() - LATE_MS);
     const returned: PendingRequest[] = [];
     this.#remove((pending) => {
-      const waitsForMore = pending.notBeforeMs > 0 || pending.isAlone || pending.awaited !== undefined;
-      return (
-        pending.startedMs <= lateMs &&
-        mayReturn(pending.request) &&
-        !waitsForMore &&
-        returned.push(pending) > 0
-      );
+      const isLate = pending.startedMs <= lateMs && mayReturn(pending.request) && waitsOnlyForTurn(pending);
+      if (isLate) returned.push(pending);
+      return isLate;
     });
     for (const { sink, requestId } of returned) sink.reply(requestId, LEADER_BUSY);
   }
 
   /** Notes that a batch has executed the request. */
   executed({ request, notBeforeMs }: PendingRequest): void {
+    this.#executedMs = this.#deps.env.clock.nowMs();
     if (notBeforeMs > 0 && this.#deps.features.isActive("returnedWrites"))
       this.#roomFoundMs.set(request.keyspace, this.#deps.env.clock.nowMs());
   }
@@ -282,7 +281,15 @@ export class RequestQueue {
       const roomFoundMs =
         pending.notBeforeMs > 0 ? this.#roomFoundMs.get(pending.request.keyspace) : undefined;
       const isEvicting = roomFoundMs !== undefined && roomFoundMs > pending.startedMs;
-      const waitMs = behind === undefined && !isEvicting ? PATIENCE * timings.waitMs : timings.waitMs;
+      // The node of a call or query sends it again if others have been executed meanwhile.
+      const isBusy =
+        behind === undefined &&
+        "isPipeline" in pending.request &&
+        waitsOnlyForTurn(pending) &&
+        this.#executedMs > pending.startedMs &&
+        this.#deps.features.isActive("backlog");
+      const waitMs =
+        behind === undefined && !isEvicting && !isBusy ? PATIENCE * timings.waitMs : timings.waitMs;
       const behindMs = behind === undefined ? 0 : host.runningMs - behind.sinceMs;
       if (Math.max(nowMs - pending.startedMs, behindMs) <= waitMs) return false;
       if (isEvicting && behind === undefined && mayKeepWaiting(pending.sink, pending.requestId)) {
@@ -292,7 +299,13 @@ export class RequestQueue {
       if (isEvicting && behind === undefined) this.#vacated.add(nameInLine(pending), pending.place);
       const group = behind && formatRange(groupOf(behind.shard));
       const message = `the request needs the group of ${group}, which does not respond to the coordinator; nothing was done`;
-      const late = isEvicting ? STILL_EVICTING : pending.notBeforeMs > 0 ? NO_ROOM : NOT_EXECUTED;
+      const late = isEvicting
+        ? STILL_EVICTING
+        : pending.notBeforeMs > 0
+          ? NO_ROOM
+          : isBusy
+            ? LEADER_BUSY
+            : NOT_EXECUTED;
       failed.push([pending, group === undefined ? late : errorResponse("BLOCKED", message)]);
       return true;
     });
@@ -377,6 +390,10 @@ export class RequestQueue {
     if (request.kind !== "transaction") return this.#deps.runner.declaredKeys(request, this.#deps.host.work);
     return itemsOf(request).map(({ kind, key }) => ({ key, isBlind: kind === "put" || kind === "delete" }));
   }
+}
+
+function waitsOnlyForTurn({ notBeforeMs, isAlone, awaited }: PendingRequest): boolean {
+  return notBeforeMs === 0 && !isAlone && awaited === undefined;
 }
 
 /**

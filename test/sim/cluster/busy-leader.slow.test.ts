@@ -128,7 +128,9 @@ describe.each([
     await busy.cluster.wait(4000);
     if (fault === "killed") leader.boot();
     else leader.resume();
-    await expectHonestReplies(busy, await busy.finish(outcomes));
+    const results = await busy.finish(outcomes);
+    await expectHonestReplies(busy, results);
+    expect(results.flatMap(({ replies }) => replies).filter((reply) => reply !== "1")).toEqual([]);
   });
 
   // While a node reaches no other replica, its requests fail at once after the first timeout. Stalled groups
