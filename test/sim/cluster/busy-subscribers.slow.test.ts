@@ -12,8 +12,6 @@ const PUBLISHERS = 10;
 const ROUNDS = 30;
 const [KEY, OTHER_KEY] = [keyIn(0, "key"), keyIn(1, "key")];
 const SCRIPT = "return redis.call('publish', 'news', ARGV[1])";
-/** EXEC waits for the counts of a remote node for a fixed time, which must grow with the cost factor. */
-const sizes = { server: { shareWaitMsMax: 20_000 } };
 
 const publish = (messages: Words): Words[] => messages.map((message) => ["PUBLISH", "news", message]);
 const WAYS: [string, groups: number, (messages: Words) => Words[]][] = [
@@ -49,7 +47,7 @@ function messagesIn(text: string): string[] {
 
 describe.each(LAYOUTS)("%s", (where, layout) => {
   test.each(WAYS)("a flood from %s loses no message", async (name, groups, commandsOf) => {
-    const busy = await startBusy(`${name} ${where}`, { ...layout, groups, sizes });
+    const busy = await startBusy(`${name} ${where}`, { ...layout, groups });
     const { cluster } = busy;
     const subscribers = Array.from({ length: SUBSCRIBERS }, (_, i) => subscribe(cluster, `s${i}`, "news"));
     subscribe(cluster, "quiet", "quiet");
@@ -81,8 +79,7 @@ describe.each(LAYOUTS)("%s", (where, layout) => {
     // turns.
     await stopOthers(name === "scripts" ? 500 : 300);
     // The deliveries that may be in flight take half a second at this cost factor, and the flood three
-    // seconds. A pipeline of scripts or blocks runs as one batch, whose messages then ignore that limit.
-    // limit.
-    await stopLight(name === "PUBLISH" ? 1000 : 10_000);
+    // seconds.
+    await stopLight(1000);
   });
 });

@@ -11,6 +11,7 @@ import {
   type PublishedMessage,
   type Step,
 } from "../../../../protocol/client/call-codec.ts";
+import type { NodeId } from "../../../../protocol/ids.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { compareBytes, concatBytes, utf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
@@ -21,8 +22,8 @@ import type { Publisher } from "./publisher.ts";
 import { PUBLISH_SUBJECTS } from "./subscriptions.ts";
 
 /**
- * The share of the usual wait for other nodes. The block is committed already, so a client with a short
- * timeout must not give up and send it again.
+ * The share of the usual wait for a node that delivers nothing. The block is committed already, so a client
+ * with a short timeout must not give up and send it again.
  */
 const WAIT_SHARE = 1 / 4;
 const INTEGER = 0x3a;
@@ -32,12 +33,14 @@ const TOPICS = new Map([
 ]);
 
 export class BlockPublisher {
+  readonly #waitMs: number;
   readonly #rounds: Rounds;
   readonly #publisher: Publisher;
   readonly #deliveries: Deliveries;
 
   constructor(deps: RoundDependencies, publisher: Publisher, deliveries: Deliveries) {
-    this.#rounds = new Rounds({ ...deps, handler: publisher, waitMs: WAIT_SHARE * deps.waitMs });
+    this.#waitMs = WAIT_SHARE * deps.waitMs;
+    this.#rounds = new Rounds({ ...deps, handler: publisher, waitMs: this.#waitMs });
     this.#publisher = publisher;
     this.#deliveries = deliveries;
   }
@@ -61,6 +64,7 @@ export class BlockPublisher {
   ): void {
     const { nodes } = this.#publisher;
     const isBehind = this.#isBehind;
+    const isBusy = (node: NodeId): boolean => isBehind || this.#publisher.silentMs(node) < this.#waitMs;
     const counts = messages.map(() => 0);
     let missing = messages.length;
     const arrived = (): void => {
@@ -72,7 +76,7 @@ export class BlockPublisher {
         return false;
       };
       const request = { subject: PUBLISH_SUBJECTS[topic], name: channel, content };
-      this.#rounds.run(nodes, request, collect, arrived, !isBehind);
+      this.#rounds.run(nodes, request, collect, arrived, isBusy);
     }
   }
 }

@@ -16,6 +16,7 @@ function setUp() {
   const publisher = new Publisher({
     handler: { execute: (_request: unknown, sink: ReplySink) => sent.push(sink) },
     cluster: { self: "n1", topology: () => ({ nodes: [{ id: "n1" }, { id: OTHER, isUp: false }] }) },
+    clock: { nowMs: () => 0 },
     log: { warn: log, info: log },
     deliveries: { add: (_request: unknown, sink: ReplySink) => sink.reply(0, receivers(1)) },
     vacancies: { needsMessage: () => true, afterRevocation: (reply: () => void) => reply() },

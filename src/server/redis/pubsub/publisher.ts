@@ -2,7 +2,7 @@ import type { PublishedMessage } from "../../../../protocol/client/call-codec.ts
 import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { ClientRequest, ErrorResponse, RedisClients } from "../../../../protocol/messages.ts";
-import type { Log } from "../../../env/env.ts";
+import type { Clock, Log } from "../../../env/env.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import type { ClusterMap } from "../cluster/cluster-map.ts";
 import type { Deliveries } from "./deliveries.ts";
@@ -13,6 +13,7 @@ export interface PublisherDependencies {
   /** Acts for the node itself, and not for a user. */
   readonly handler: RequestHandler;
   readonly cluster: Pick<ClusterMap, "self" | "topology">;
+  readonly clock: Pick<Clock, "nowMs">;
   readonly log: Pick<Log, "warn" | "info">;
   readonly deliveries: Deliveries;
   readonly vacancies: VacancyLeases;
@@ -32,6 +33,7 @@ class Flow {
   deliveries = 0;
   /** The latest number of receivers of each channel that has more than `RECEIVERS_MIN`. */
   readonly receivers = new Map<string, number>();
+  deliveredMs = Number.NEGATIVE_INFINITY;
   missed = 0;
   /** The value of `missed` when the node last got a message. */
   missedBefore = 0;
@@ -62,6 +64,11 @@ export class Publisher implements RequestHandler {
   /** For each node, the messages that it may have missed because it could not be reached. */
   get missed(): ReadonlyMap<NodeId, number> {
     return new Map([...this.#flows].map(([node, { missed }]) => [node, missed]));
+  }
+
+  /** The time since `node` last delivered a message. */
+  silentMs(node: NodeId): number {
+    return this.#deps.clock.nowMs() - this.#flowTo(node).deliveredMs;
   }
 
   /** This node, and the others that may have subscribers. */
@@ -134,6 +141,7 @@ export class Publisher implements RequestHandler {
   }
 
   #noteDelivery(node: NodeId, flow: Flow): void {
+    flow.deliveredMs = this.#deps.clock.nowMs();
     const missed = flow.missed - flow.missedBefore;
     if (missed === 0) return;
     flow.missedBefore = flow.missed;
