@@ -22,6 +22,7 @@ function connect(level: number = THIS_PROGRAM.featureLevel) {
   const scheduler = new Scheduler(client, window, {
     publish: () => events.push("published"),
     holds: () => false,
+    holdsMessages: false,
     skip: ({ command }) => events.push(`${command.name} skipped`),
   });
   const enqueue = (text: string): PendingCommand => {
