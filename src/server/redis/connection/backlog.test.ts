@@ -1,0 +1,39 @@
+/** Batches that a busy leader has returned, while something else happens to their connections. */
+import { expect, spyOn, test } from "bun:test";
+import { LEADER_BUSY } from "../../../../protocol/errors.ts";
+import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
+import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
+import { RespClient } from "../../../../test/support/server/resp-client.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
+import { waitFor } from "../../../../test/support/server/wait-for.ts";
+import { Scheduler } from "./scheduler.ts";
+
+const start = serverPerTest();
+
+/** Resolves to the node's next request, which it does not execute. */
+async function intercept({ handler }: MemoryNode): Promise<HeldRequest> {
+  const held: HeldRequest[] = [];
+  handler.held = held;
+  await waitFor(() => held.length > 0);
+  handler.held = undefined;
+  return held[0]!;
+}
+
+test("a returned batch that is divided differently after CLIENT PAUSE gets the right replies", async () => {
+  const node = await start();
+  using client = await RespClient.connect(node.port);
+  using admin = await RespClient.connect(node.port);
+  using enqueue = spyOn(Scheduler.prototype, "enqueue");
+  using putBack = spyOn(Scheduler.prototype, "putBack");
+  client.raw.write("SET a 1\r\nGET a\r\n");
+  const { sink, requestId } = await intercept(node);
+  // So many reads do not share the call of a write, so SET will be sent alone.
+  client.raw.write("GET a\r\n".repeat(20));
+  await waitFor(() => enqueue.mock.calls.length === 22);
+  await admin.call("CLIENT", "PAUSE", "100000", "WRITE");
+  sink.reply(requestId, LEADER_BUSY);
+  await waitFor(() => putBack.mock.calls.length > 0);
+  await admin.call("CLIENT", "UNPAUSE");
+  expect(await client.next()).toBe("+OK");
+  for (let i = 0; i < 21; i++) expect(await client.next()).toBe("$1\r\n1");
+});
