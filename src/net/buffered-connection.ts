@@ -299,8 +299,9 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
   }
 
   #noteDeparture(): void {
-    // While reading is paused, the client's last bytes may be unread.
-    if (!this.hasLeft && !this.#isPaused) this.hasGivenUp = this.#flushQueue.departures.isLate(this.#heardMs);
+    // While the node pauses or ignores the input, it cannot tell when the client has sent its last bytes.
+    if (this.isOpen && !this.hasLeft && !this.#isPaused)
+      this.hasGivenUp = this.#flushQueue.departures.isLate(this.#heardMs);
     this.hasLeft = true;
   }
 

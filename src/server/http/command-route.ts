@@ -147,9 +147,13 @@ async function roundTrip(
   };
   const server = node.serveRedis(connection, preset);
   request.onClose.add(connection.destroy);
-  request.onEnding = () => server.ended();
+  request.onEnding = () => {
+    // If only the node is stopping, the client must not count as one that has given up.
+    if (!request.hasLeft) server.stop();
+    server.ended();
+  };
   server.received(command);
-  if (request.isEnding || request.hasLeft) server.ended();
+  if (request.isEnding || request.hasLeft) request.onEnding();
   const reply = await promise.finally(() => server.closed());
   return { reply, bytes };
 }

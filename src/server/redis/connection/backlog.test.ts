@@ -2,10 +2,12 @@
 import { expect, spyOn, test } from "bun:test";
 import { LEADER_BUSY } from "../../../../protocol/errors.ts";
 import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
-import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
+import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
+import { BufferedConnection } from "../../../net/buffered-connection.ts";
+import { Departures } from "../../../net/departures.ts";
 import { Scheduler } from "./scheduler.ts";
 
 const start = serverPerTest();
@@ -36,4 +38,21 @@ test("a returned batch that is divided differently after CLIENT PAUSE gets the r
   await admin.call("CLIENT", "UNPAUSE");
   expect(await client.next()).toBe("+OK");
   for (let i = 0; i < 21; i++) expect(await client.next()).toBe("$1\r\n1");
+});
+
+test("an HTTP client has not given up because its node stops", async () => {
+  const node = (await startMemoryNodes(1, { http: true }))[0]!;
+  using _ = spyOn(Departures.prototype, "isLate").mockReturnValue(true);
+  const response = fetch(`http://127.0.0.1:${node.httpPort}/v1/command`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(["HSET", "hash", "field", "value"]),
+  });
+  const { sink, requestId } = await intercept(node);
+  using ended = spyOn(BufferedConnection.prototype, "ended");
+  const stopped = node.node.stop();
+  await waitFor(() => ended.mock.calls.length > 0);
+  sink.reply(requestId, LEADER_BUSY);
+  expect(await (await response).json()).toEqual({ result: 1 });
+  await stopped;
 });
