@@ -7,6 +7,8 @@ import { TRUE } from "../../data/responses.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { DiskReads } from "../../storage/table/disk-reads.ts";
 import { DiskWait } from "../../storage/table/disk-wait.ts";
+import { WORK } from "../../time/kinds.ts";
+import { LATE_MS } from "../../time/time-budget.ts";
 import { ON_DISK } from "../disk/parked.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";
 import type { EntryBuilder } from "./executor.ts";
@@ -14,8 +16,13 @@ import type { GroupWrite } from "./group-write.ts";
 import { WriteQueue } from "./write-queue.ts";
 
 const SHARD = shardId(0);
+const IGNORED = { reply() {} };
 
-function leaderQueue(execute: EntryBuilder["execute"], disk?: Pick<DiskReads, "takeWait">): WriteQueue {
+function leaderQueue(
+  execute: EntryBuilder["execute"],
+  disk?: Pick<DiskReads, "takeWait">,
+  time = timeBudget(),
+): WriteQueue {
   const deps = {
     clock: new VirtualClock(),
     buffers: new EntryBuffers(4096),
@@ -29,7 +36,7 @@ function leaderQueue(execute: EntryBuilder["execute"], disk?: Pick<DiskReads, "t
       execute,
     },
     work: { measuredCpuMs: 0 },
-    time: timeBudget(),
+    time,
     stats: { errors: 0 },
     disk,
   };
@@ -63,4 +70,28 @@ test("a parked request of the coordinator stays exempt from the limit of the que
   expect([queue.waiting, queue.limitedCount]).toEqual([2, 1]);
   queue.refuseQueued();
   expect([queue.waiting, queue.limitedCount]).toEqual([0, 0]);
+});
+
+test.each([
+  ["a stream of short writes does not starve a call", ["delete", "call"], ["delete", "call", "delete"]],
+  ["short writes pass the calls of a busy leader", ["call", "call"], ["call", "delete", "call"]],
+] as const)("%s", (_name, kinds, expected) => {
+  const ends: (() => void)[] = [];
+  const time = timeBudget({ nowMs: () => 0, endOfTurn: (end) => void ends.push(end) });
+  const executed: string[] = [];
+  const execute = (_home: number, { kind }: GroupWrite) => {
+    executed.push(kind);
+    time.charge(2000 * LATE_MS);
+    return TRUE;
+  };
+  const queue = leaderQueue(execute, undefined, time);
+  const add = (kind: string) =>
+    queue.add(SHARD, { kind, stamp: NO_SESSION, key: utf8("a"), commands: utf8("") } as never, IGNORED, 0, 0);
+  for (const kind of kinds) add(kind);
+  while (executed.length < expected.length) {
+    add("delete");
+    time.run(WORK.writes, () => queue.propose());
+    ends.shift()!();
+  }
+  expect(executed.slice(0, expected.length)).toEqual([...expected]);
 });

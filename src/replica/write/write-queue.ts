@@ -148,6 +148,8 @@ export class WriteQueue {
   /** The index of this term's last entry that deletes expired keys. */
   #expiryIndex: LogIndex = INDEX_ZERO;
   #isBlocked = false;
+  /** Whether a call has run since other writes last passed the calls. */
+  #hasRunCall = false;
   /** The latest time that this node gave to an entry. */
   #proposedTimeMs = 0;
   /**
@@ -301,7 +303,8 @@ export class WriteQueue {
   /**
    * Keeps the queue short on a busy leader. Of the calls that have waited long behind other writes, it
    * returns those that allow it, and all that arrived before `startedBeforeMs`. The remaining calls let the
-   * other writes pass, which are short. A Redis connection orders its calls by itself.
+   * other writes pass, which are short. That happens only once after a call has run, or else a stream of such
+   * writes could use up every turn. A Redis connection orders its calls by itself.
    */
   #returnLate(startedBeforeMs: number): void {
     const lateMs = this.#deps.time.countedMs(WORK.writes) - LATE_MS;
@@ -311,13 +314,14 @@ export class WriteQueue {
       passing = [],
       staying = [],
     } = Object.groupBy(this.#queue, (write) => {
-      if (write.request.kind !== "call") return "passing";
+      if (write.request.kind !== "call") return this.#hasRunCall ? "passing" : "staying";
       // A write that has waited for a lock, the disk, room or woken clients would lose what it has got.
       const hasWaited = write.isExempt || write.missedRuns > 0 || write.hasLackedRoom || write.wasHeld;
       if (hasWaited || write.behindMs >= lateMs) return "staying";
       return mayReturn(write.request) || write.startedMs < startedBeforeMs ? "returned" : "staying";
     });
     this.#queue = [...passing, ...staying];
+    this.#hasRunCall &&= passing.length === 0;
     for (const { bytes } of returned) this.#queuedBytes -= bytes;
     for (const { sink, requestId } of returned) sink.reply(requestId, LEADER_BUSY);
   }
@@ -562,6 +566,7 @@ export class WriteQueue {
     const { home, request, stamp, missedRuns } = write;
     const { work, time } = this.#deps;
     time.charge(WRITE_US);
+    this.#hasRunCall ||= request.kind === "call";
     const startCpuMs = work.measuredCpuMs;
     let wait = this.#parked.waitBefore(write) ?? this.#waitForRoom(write) ?? this.#waitForClients(write);
     if (request.kind === "coordinatorWrite" && request.term !== this.#term) write.response = notLeader();
