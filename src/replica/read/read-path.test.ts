@@ -1,4 +1,7 @@
 import { expect, test } from "bun:test";
+import type { Query } from "../../../protocol/client/data-messages.ts";
+import { setMayReturn } from "../../../protocol/client/may-return.ts";
+import { isLeaderBusy } from "../../../protocol/errors.ts";
 import { groupId, type LogIndex, logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
 import type { ClientResponse, Scan } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
@@ -12,8 +15,11 @@ import { timeBudget } from "../../../test/support/work-meters.ts";
 import { consoleLog } from "../../env/console-log.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { DEFAULT_BACKLOG } from "../../memory/memory-shares.ts";
+import { requestOf } from "../../server/redis/connection/local-call.ts";
 import type { WriteBatch } from "../../storage/engine.ts";
 import { openLsm } from "../../storage/lsm.ts";
+import { WORK } from "../../time/kinds.ts";
+import { LATE_MS } from "../../time/time-budget.ts";
 import type { AppliedState } from "../applied-state.ts";
 import { RequestStats } from "../request-stats.ts";
 import { ApplyBuffer } from "../state/apply-buffer.ts";
@@ -53,7 +59,7 @@ async function leaderWithScan(clockMs: number, fill: (batch: WriteBatch, keys: E
     group: groupId(1),
     self: nodeId("n1"),
     clock,
-    limits: { backlog: DEFAULT_BACKLOG, waitingRequestsMax: 1 },
+    limits: { backlog: DEFAULT_BACKLOG, waitingRequestsMax: 10_000 },
     space: undefined,
     machine,
     reader,
@@ -78,7 +84,7 @@ async function leaderWithScan(clockMs: number, fill: (batch: WriteBatch, keys: E
   reads.add(shardId(0), SCAN, { reply: (_id, response) => void answers.push(response) }, 1, 0);
   reads.submit();
   reads.confirm({ reads: [{ round: 1, index: logIndex(1) }], lostReadsUpTo: 0 } as never);
-  return { engine, machine, replica, reads, answers };
+  return { engine, machine, replica, reads, answers, time: deps.time };
 }
 
 test("a scan over many deleted keys goes on in later turns, and finds what is behind them", async () => {
@@ -141,5 +147,24 @@ test("a scan ends although each entry that moves the log time comes with the nex
   machine.locks.apply({ kind: "unlock", id, shards: [SHARD] }, 1);
   serve();
   expect(answers).toHaveLength(1);
+  await engine.close();
+});
+
+test("a long queue of late queries that cannot be returned is not searched again for each of them", async () => {
+  const { engine, reads, time } = await leaderWithScan(1, () => {});
+  const length = 2000;
+  const key = utf8("key");
+  const query = requestOf(key, [utf8("STRLEN"), key], "stale") as Query;
+  const responses: ClientResponse[] = [];
+  const sink = { reply: (_id: number, response: ClientResponse) => void responses.push(response) };
+  let checks = 0;
+  const firm = Object.defineProperty({ ...query }, "mayReturn", { get: () => ++checks < 0 });
+  for (let i = 0; i < length; i++) reads.readStale(SHARD, firm, sink, i, 0);
+  setMayReturn(query, true);
+  reads.readStale(SHARD, query, sink, length, 0);
+  time.run(WORK.reads, () => time.charge(2000 * LATE_MS));
+  while (reads.hasPostponed) time.run(WORK.reads, () => reads.servePostponed(0));
+  expect(responses.map(isLeaderBusy)).toEqual([true, ...Array(length).fill(false)]);
+  expect(checks).toBeLessThan(10 * length);
   await engine.close();
 });

@@ -112,6 +112,11 @@ const ENTRY_BYTES = 512;
 const BYTES_PER_US = 100;
 /** What any postponed read costs at least. */
 const READ_US = 10;
+/**
+ * The queue of queries is searched for late ones only after this much time of reads. It can be long, because
+ * not all queries may be returned.
+ */
+const SEARCH_EVERY_MS = 5;
 
 export class ReadPath {
   /**
@@ -129,6 +134,8 @@ export class ReadPath {
   /** Redis commands that wait for the time budget. They take turns with `#postponed`. */
   #queries: WaitingQuery[] = [];
   #hasServedQuery = false;
+  /** The limit for `behindMs` in the last search for late queries. */
+  #searchedMs = Number.NEGATIVE_INFINITY;
   /** The reads that wait for locks, and the value of `LockTable.releases` when they began to wait. */
   #locked: { readonly waits: LockWaits<LockedRead>; readonly releases: number } | undefined;
   readonly #parked: Parked<ParkedRead>;
@@ -349,6 +356,8 @@ export class ReadPath {
   #returnLate(): void {
     const lateMs = this.#deps.time.countedMs(WORK.reads) - LATE_MS;
     if (!(this.#queries[0] !== undefined && this.#queries[0].behindMs < lateMs)) return;
+    if (lateMs < this.#searchedMs + SEARCH_EVERY_MS) return;
+    this.#searchedMs = lateMs;
     const { returned = [], staying = [] } = Object.groupBy(this.#queries, ({ read, behindMs }) =>
       behindMs < lateMs && mayReturn(read.request) && !read.missedRuns ? "returned" : "staying",
     );
