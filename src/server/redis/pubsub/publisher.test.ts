@@ -41,6 +41,14 @@ test("the messages in flight follow the number of receivers of their channel", (
   expect([fill("a", 2048), fill("b", 1), fill("a", 1), fill("a", 1)]).toEqual([2048, 2048, 64, 2048]);
 });
 
+test("a burst waits on this node, in order, instead of exceeding the limits of the connection", () => {
+  const { sent, counts, publish } = setUp();
+  for (let i = 0; i < 70_000; i++) publish("a");
+  expect(sent.length).toBe(8192);
+  for (let i = 0; i < 70_000; i++) sent[i]!.reply(0, receivers(i % 50));
+  expect(counts).toEqual(Array.from({ length: 70_000 }, (_, i) => 1 + (i % 50)));
+});
+
 test("messages that a node misses are counted, and logged once", () => {
   const { publisher, sent, logged, counts, publish } = setUp();
   for (let i = 0; i < 4; i++) publish("a");

@@ -21,6 +21,11 @@ export interface PublisherDependencies {
 
 /** The deliveries that may be in flight to one node. They take that node about a tenth of a second. */
 const DELIVERIES_MAX = 128 * 1024;
+/**
+ * Beyond this, messages wait on this node. One script can publish more of them than the connection to a peer
+ * accepts.
+ */
+const SENT_DELIVERIES_MAX = 4 * DELIVERIES_MAX;
 /** A message counts as at least this many deliveries, because its channel may have gained subscribers. */
 const RECEIVERS_MIN = 64;
 /** A long message counts as one more message for each so many bytes. */
@@ -30,13 +35,35 @@ const CHANNELS_MAX = 1024;
 
 /** The messages to one node. */
 class Flow {
+  /** Of the messages that were sent and have no response yet. */
   deliveries = 0;
+  /** Each function sends a message that has had to wait. They are numbered in the order of publishing. */
+  readonly #unsent = new Map<number, () => void>();
+  #first = 0;
+  #isSending = false;
   /** The latest number of receivers of each channel that has more than `RECEIVERS_MIN`. */
   readonly receivers = new Map<string, number>();
   deliveredMs = Number.NEGATIVE_INFINITY;
   missed = 0;
   /** The value of `missed` when the node last got a message. */
   missedBefore = 0;
+
+  add(send: () => void): void {
+    if (this.#unsent.size === 0 && this.deliveries < SENT_DELIVERIES_MAX) send();
+    else this.#unsent.set(this.#first + this.#unsent.size, send);
+  }
+
+  /** To be called after a response. A refusal may come at once, and call this again. */
+  sendWaiting(): void {
+    if (this.#isSending) return;
+    this.#isSending = true;
+    while (this.#unsent.size > 0 && this.deliveries < SENT_DELIVERIES_MAX) {
+      const send = this.#unsent.get(this.#first)!;
+      this.#unsent.delete(this.#first++);
+      send();
+    }
+    this.#isSending = false;
+  }
 }
 
 /**
@@ -104,9 +131,13 @@ export class Publisher implements RequestHandler {
   /** Sends a message to one node. */
   execute(message: ClientRequest, sink: ReplySink, requestId: number): void {
     const request = message as RedisClients;
+    const flow = this.#flowTo(request.node);
+    flow.add(() => this.#send(flow, request, sink, requestId));
+  }
+
+  #send(flow: Flow, request: RedisClients, sink: ReplySink, requestId: number): void {
     const { node, name, content } = request;
     const { cluster, deliveries, handler } = this.#deps;
-    const flow = this.#flowTo(node);
     const known = flow.receivers.size === 0 ? undefined : flow.receivers.get(nameOfBytes(name));
     const cost = (known ?? RECEIVERS_MIN) * Math.ceil((1 + content.length) / MESSAGE_BYTES);
     flow.deliveries += cost;
@@ -121,6 +152,7 @@ export class Publisher implements RequestHandler {
         else if (known !== undefined) flow.receivers.delete(nameOfBytes(name));
       }
       sink.reply(id, response);
+      flow.sendWaiting();
     };
     if (node === cluster.self) deliveries.add(request, { reply }, requestId);
     else handler.execute(request, { reply }, requestId, "forward");

@@ -4,6 +4,7 @@ import { CpuLimitExceeded, type WorkMeter } from "../../../data/work-meter.ts";
 import type { ExternalAddresses } from "../../../lib/address.ts";
 import { equalBytes, nameOfBytes } from "../../../lib/bytes.ts";
 import { escapeGlob, globMatches, globPrefix } from "../../../lib/glob.ts";
+import type { Charge } from "../../../time/time-budget.ts";
 
 /** What a client can subscribe to. `patterns` are globs, which messages to `channels` are compared with. */
 export const TOPICS = ["channels", "patterns", "shardChannels"] as const;
@@ -25,9 +26,6 @@ export interface Subscriber {
 
 /** Withholds a message from the subscribers for which it returns `false`. */
 export type ReceiverFilter = (subscriber: Subscriber) => boolean;
-
-/** See `TimeBudget.charge`. */
-type Charge = (microseconds: number) => void;
 
 interface Subscribed {
   readonly name: Uint8Array;
