@@ -146,7 +146,11 @@ async function roundTrip(
     destroy: () => end(),
   };
   const server = node.serveRedis(connection, preset);
-  request.onClose.add(connection.destroy);
+  request.onClose.add(() => {
+    end();
+    // The client may have given up on a command that waits for a busy leader.
+    server.ended();
+  });
   request.onEnding = () => {
     // If only the node is stopping, the client must not count as one that has given up.
     if (!request.hasLeft) server.stop();
