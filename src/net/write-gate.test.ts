@@ -123,4 +123,6 @@ test("after a cancellation, the connection that began to wait last is admitted f
   loaders[0]!.answer(1);
   await clock.step();
   expect(loaders.map(({ admitted }) => admitted)).toEqual([16, 0, 1]);
+  const newcomer = { writeBytes: 0, extraBytes: 0, resume() {} };
+  expect([gate.admit(newcomer, 300), gate.admit(newcomer, 300)]).toEqual([0, undefined]);
 });

@@ -40,7 +40,7 @@ export interface Writer {
 
 export class WriteGate {
   readonly #time: TimeBudget;
-  readonly #departures: Pick<Departures, "prefersNewest">;
+  readonly #departures: Pick<Departures, "isRecent" | "prefersNewest">;
   readonly #turn: TurnClock;
   readonly #bytesMax: number;
   #bytes = 0;
@@ -59,7 +59,7 @@ export class WriteGate {
   constructor(
     clock: Pick<Clock, "nowMs" | "endOfTurn">,
     time: TimeBudget,
-    departures: Pick<Departures, "prefersNewest">,
+    departures: Pick<Departures, "isRecent" | "prefersNewest">,
     bytesMax = WRITE_BYTES_MAX,
   ) {
     this.#time = time;
@@ -140,6 +140,8 @@ export class WriteGate {
 
   #isModest({ writeBytes }: Writer, bytes: number): boolean {
     if (writeBytes === 0 && bytes <= SMALL_BYTES) return true;
+    // In a storm of retries, the beginnings of all pipelines would leave no time to finish any of them.
+    if (this.#departures.isRecent) return false;
     const bound = this.#bound;
     return writeBytes + bytes <= bound * CONNECTION_SHARE && this.#extraBytes < bound;
   }
