@@ -101,6 +101,8 @@ export interface ConnectionDependencies extends Pick<Env, "clock" | "log"> {
  */
 const SEND_AT_BYTES = 256 * 1024;
 const SHARED_BYTES_MIN = 4096;
+/** Short broadcasts are charged to the account in pieces of this size. */
+const UNCHARGED_BYTES = 2048;
 /** Input of up to this size counts as `WORK.requests`, and so does not wait behind long pipelines. */
 const SHORT_INPUT_BYTES = 4096;
 /**
@@ -406,6 +408,8 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
     if (!isBroadcast) this.queueFlush();
     else if (!this.#hasBroadcast) this.#flushQueue.broadcasts.add(this.#sendBroadcast);
     this.#hasBroadcast ||= isBroadcast;
+    // Updating the account takes longer than adding a short message. `#sendBroadcast` charges the rest.
+    if (isBroadcast && this.output.length % UNCHARGED_BYTES >= message.length) return;
     this.#outputGrew();
     if (this.memory.backlogBytes > 0) this.memory.account.shed();
   }
