@@ -64,7 +64,7 @@ export const PIPELINE_MUTANTS: readonly Mutant[] = [
   mutant(
     "message-of-a-script-overtakes-publish",
     DISPATCHER,
-    "if (first === this.#barrier) this.publish(first);",
+    "if (pending === this.#barrier) this.publish(pending);",
     "for (const step of pipeline) {\nthis.publish(step);\nstep.messages = undefined;\n}",
   ),
   mutant(
