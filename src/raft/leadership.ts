@@ -229,12 +229,14 @@ export class Leadership {
 
   /**
    * Starts a leadership transfer to `node`. Does nothing if `node` is not another voter, or is the target
-   * already.
+   * already, or if another target may be campaigning.
    */
   transferTo(node: NodeId): void {
     const to = this.#find(node);
     if (to === undefined || this.#transfer?.to === to) return;
     if (!this.#log.membership.configuration.voters.includes(node)) return;
+    // Two candidates would split the vote, or one would depose the other.
+    if (this.#transfer?.sent === true && this.#responds(this.#transfer.to)) return;
     this.#transfer = { to, since: this.#now, sent: false };
   }
 
@@ -354,6 +356,8 @@ export class Leadership {
     const { index, configuration } = this.#log.membership;
     if (!isJoint(configuration) || this.#log.commit < Math.max(index, this.#termStart)) return;
     if (this.#config.mayLeaveJoint?.() === false) return;
+    // The target of a transfer is already campaigning. It would lose to the voters that got a further entry.
+    if (this.#transfer?.sent === true) return;
     this.#reconfigure(withoutOutgoing(configuration));
     // Without the old voters, more entries may have a majority now.
     this.advanceCommit();

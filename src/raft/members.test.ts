@@ -78,6 +78,25 @@ describe("a membership change", () => {
     expect(solo.core.membership.configuration.outgoing).toEqual([]);
   });
 
+  test("appends nothing after timeoutNow, which would leave the target with an outdated log", () => {
+    const solo = leadWithLearner();
+    solo.core.changeMembers({ voters: [n1, n2, n4], learners: [] });
+    solo.takeDurable();
+    solo.ack(n4, 3);
+    solo.core.transferLeadership(n4);
+    expect(kinds(solo.take().messages)).toContain("timeoutNow n4");
+    solo.ack(n2, 3);
+    expect(solo.core.commitIndex).toBe(at(3));
+    expect(solo.core.membership).toEqual({ index: at(3), configuration: CHANGE });
+    // If the transfer fails, this leader completes the change.
+    while (!solo.core.acceptsProposals) {
+      solo.heard(n2);
+      solo.tick(1);
+    }
+    solo.tick(1);
+    expect(solo.core.membership.configuration.outgoing).toEqual([]);
+  });
+
   test("leaves an inherited joint configuration only after it has committed an entry of its term", () => {
     const membership = { index: at(1), configuration: CHANGE };
     const solo = new Solo({ membership }, [1], { term: t(1), votedFor: undefined, commit: at(1) });

@@ -371,6 +371,20 @@ describe("a leadership transfer", () => {
     expect(solo.core.hasOutput).toBe(false);
   });
 
+  test("keeps a target that may be campaigning, unless it is unreachable", () => {
+    const solo = new Solo();
+    solo.lead();
+    for (const node of [n2, n3]) solo.ack(node, 1);
+    solo.take();
+    solo.core.transferLeadership(n2);
+    expect(kinds(solo.take().messages)).toEqual(["timeoutNow n2"]);
+    solo.core.transferLeadership(n3);
+    expect(solo.core.hasOutput).toBe(false);
+    solo.core.unreachable(n2);
+    solo.core.transferLeadership(n3);
+    expect(kinds(solo.take().messages)).toEqual(["timeoutNow n3"]);
+  });
+
   test("is abandoned after an election timeout", () => {
     const solo = new Solo();
     solo.lead();
