@@ -242,7 +242,7 @@ export class ReplicaFactory {
         history: () => historyOf(membership.metadata),
       }),
       sizeLimits,
-      executor: new Executor({ ...writes, charge: host.time.charge }),
+      executor: new Executor(writes),
       legacy: machine.data.revision === 0 ? new LegacyExecutor(writes, features) : undefined,
       space: new GroupSpace(machine.data, engine, this.#keys),
       splits: {

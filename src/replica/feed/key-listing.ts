@@ -19,7 +19,7 @@ import { compareBytes, prefixEnd } from "../../lib/bytes.ts";
 import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import type { ReadTime } from "../read/read-transaction.ts";
-import { SKIPPED_KEYS_PER_TURN } from "../read/scan-page.ts";
+import { SKIPPED_KEYS_PER_STEP } from "../read/scan-page.ts";
 import type { ScanSnapshots } from "../read/scan-snapshots.ts";
 import { prefixBytesOf } from "../state/engine-keys.ts";
 import { FIRST_REVISION, type GroupData } from "../state/group-data.ts";
@@ -121,7 +121,7 @@ function list(
       start,
       end,
       logMs,
-      SKIPPED_KEYS_PER_TURN,
+      SKIPPED_KEYS_PER_STEP,
       snapshot,
     );
     while (iterator.next()) {

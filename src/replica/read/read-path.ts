@@ -34,7 +34,7 @@ import { COUNTED_ENTRIES_PER_SLICE } from "./count-keys.ts";
 import type { DataAge } from "./data-age.ts";
 import { ReadQueue, type WaitingRead } from "./read-queue.ts";
 import type { ReadTime } from "./read-transaction.ts";
-import { continuationOf, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
+import { continuationOf, SKIPPED_KEYS_PER_STEP } from "./scan-page.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
@@ -386,7 +386,7 @@ export class ReadPath {
     }
     const time = this.#timeOfRead(checksClockExpiry);
     const ageMs = isStale ? this.#parts.age.statedMs(nowMs) : 0;
-    const skipsMax = SKIPPED_KEYS_PER_TURN * 2 ** Math.floor(restarts / RESTARTS_PER_DOUBLING);
+    const skipsMax = SKIPPED_KEYS_PER_STEP * 2 ** Math.floor(restarts / RESTARTS_PER_DOUBLING);
     const response = this.#read(read.home, read.request, ageMs, time, read.missedRuns, skipsMax);
     if (this.#deps.disk?.shouldYield) budget.exhaust(WORK.reads);
     const request =

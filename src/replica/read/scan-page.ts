@@ -12,7 +12,7 @@ const NOTHING = new Uint8Array(0);
 const SKIPPED_BYTES_PER_KEY = 256;
 
 /** How many keys a scan may skip before it lets the node do other work. */
-export const SKIPPED_KEYS_PER_TURN = 10_000;
+export const SKIPPED_KEYS_PER_STEP = 10_000;
 
 /**
  * Reads one page of a scan in a shard. `gte` and `lt` bound the keyspace in the engine; keys are returned

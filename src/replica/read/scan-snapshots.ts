@@ -8,7 +8,7 @@ import { WORK } from "../../time/kinds.ts";
 import type { TimeBudget } from "../../time/time-budget.ts";
 import type { ApplyBuffer } from "../state/apply-buffer.ts";
 import type { EngineKeys } from "../state/engine-keys.ts";
-import { continuationOf, readScanPage, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
+import { continuationOf, readScanPage, SKIPPED_KEYS_PER_STEP } from "./scan-page.ts";
 
 export interface ScanSnapshotDependencies {
   readonly buffer: Pick<ApplyBuffer, "reader">;
@@ -109,7 +109,7 @@ export class ScanSnapshots {
     const leased = this.renew(request.snapshot!, request.shard, request.keyspace);
     if (leased === undefined) return GONE;
     const { gte, lt, snapshot, logMs } = leased;
-    const as = { snapshot, now: logMs, deletedKeysMax: SKIPPED_KEYS_PER_TURN };
+    const as = { snapshot, now: logMs, deletedKeysMax: SKIPPED_KEYS_PER_STEP };
     return readScanPage(this.#deps.buffer.reader(), gte, lt, request, as, NEVER_PAST)!;
   }
 

@@ -14,7 +14,7 @@ import { TimeBudget } from "../../time/time-budget.ts";
 import { DEFAULT_FEED_SIZES } from "../feed/feed-sizes.ts";
 import { startWatch } from "../feed/key-listing.ts";
 import { Victims } from "../limits/victims.ts";
-import { SKIPPED_KEYS_PER_TURN } from "../read/scan-page.ts";
+import { SKIPPED_KEYS_PER_STEP } from "../read/scan-page.ts";
 import { ScanSnapshots } from "../read/scan-snapshots.ts";
 import { ApplyBuffer } from "./apply-buffer.ts";
 import { EngineKeys } from "./engine-keys.ts";
@@ -88,7 +88,7 @@ test.each(Object.keys(SEARCHES))("%s passes deleted keys while writes cut the em
 test("the listing of a watch resumes behind the deleted keys that it has passed", async () => {
   await using group = await openGroup();
   const { engine, buffer, data } = group;
-  const deletedKeys = SKIPPED_KEYS_PER_TURN + 1000;
+  const deletedKeys = SKIPPED_KEYS_PER_STEP + 1000;
   for (let i = 0; i < deletedKeys; i++) buffer.delete(data.engineKey(SHARD, undefined, keyAt(i)));
   buffer.put(data.engineKey(SHARD, undefined, LAST), LAST, 0, 2);
   data.revision = FIRST_REVISION;

@@ -38,7 +38,6 @@ import { UNMETERED, type WorkMeter } from "../../data/work-meter.ts";
 import type { Log } from "../../env/env.ts";
 import { broken } from "../../lib/assert.ts";
 import { failureResponse } from "../../net/request-failure.ts";
-import type { Charge } from "../../time/time-budget.ts";
 import { ON_DISK } from "../disk/parked.ts";
 import { prefetch, prefetchKeys, prefetchNeeds } from "../disk/prefetch.ts";
 import type { KeyLayout } from "../group-scope.ts";
@@ -80,7 +79,6 @@ export interface ExecutorDependencies {
   readonly runner: CommandRunner;
   readonly layout: KeyLayout;
   readonly work: WorkMeter;
-  readonly charge?: Charge;
   readonly limits?: GroupLimits | undefined;
   /** New writes wait while the executed but unapplied writes take this much memory. */
   readonly pendingBytesMax: number;
@@ -148,7 +146,7 @@ export class Executor implements EntryBuilder {
 
   constructor(deps: ExecutorDependencies) {
     this.#deps = deps;
-    this.#overlay = new Overlay(deps.machine.data, deps.charge);
+    this.#overlay = new Overlay(deps.machine.data, deps.work.chargeTime);
     this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.work);
     this.#transaction.pendingBytesOfNode = deps.pendingBytesOfNode;
     this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore, deps.features);
