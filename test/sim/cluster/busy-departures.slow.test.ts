@@ -68,6 +68,28 @@ describe.each(LAYOUTS)("%s", (where, layout) => {
     busy.expectNoElection();
   });
 
+  test("an impatient client does not make the patient ones starve", async () => {
+    const { cluster, clock, entry, connect, finish } = await startBusy(`impatient ${where}`, layout);
+    const endMs = clock.nowMs() + 10_000;
+    const waitsMs: number[] = [];
+    const patient = (await connect(60)).map(async (connection, i) => {
+      for (let sentMs = clock.nowMs(); sentMs < endMs; sentMs = clock.nowMs()) {
+        await ask(connection, [counting([counterOf(i)], 20)]);
+        waitsMs.push(clock.nowMs() - sentMs);
+      }
+    });
+    const impatient = async (): Promise<void> => {
+      while (clock.nowMs() < endMs) {
+        const connection = await cluster.connect(entry);
+        await ask(connection, [counting([counterOf(-1)], 20)], 400);
+        connection.close();
+      }
+    };
+    await finish(Promise.all([...patient, impatient(), impatient()]));
+    const meanMs = waitsMs.reduce((sum, ms) => sum + ms) / waitsMs.length;
+    expect(Math.max(...waitsMs) / meanMs).toBeLessThan(2.5);
+  });
+
   test.each([0, 1000])(
     "the writes of a client that closes at once run, after a stall of %d ms",
     async (stallMs) => {

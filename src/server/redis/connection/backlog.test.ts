@@ -3,11 +3,13 @@ import { expect, spyOn, test } from "bun:test";
 import { LEADER_BUSY } from "../../../../protocol/errors.ts";
 import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
+import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { BufferedConnection } from "../../../net/buffered-connection.ts";
 import { Departures } from "../../../net/departures.ts";
+import { Backlog } from "./backlog.ts";
 import { Scheduler } from "./scheduler.ts";
 
 const start = serverPerTest();
@@ -55,4 +57,23 @@ test("an HTTP client has not given up because its node stops", async () => {
   sink.reply(requestId, LEADER_BUSY);
   expect(await (await response).json()).toEqual({ result: 1 });
   await stopped;
+});
+
+test("an HTTP client that resets its connection has its command cancelled", async () => {
+  const node = (await startMemoryNodes(1, { http: true }))[0]!;
+  using _ = spyOn(Departures.prototype, "isLate").mockReturnValue(true);
+  using removed = spyOn(Backlog.prototype, "remove");
+  const client = await RawClient.connect(node.httpPort!);
+  const body = JSON.stringify(["HSET", "hash", "field", "value"]);
+  const headers = `Host: localhost\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`;
+  client.write(`POST /v1/command HTTP/1.1\r\n${headers}\r\n\r\n${body}`);
+  const { sink, requestId } = await intercept(node);
+  using closed = spyOn(BufferedConnection.prototype, "closed");
+  client.close();
+  await waitFor(() => closed.mock.calls.length > 0);
+  sink.reply(requestId, LEADER_BUSY);
+  await waitFor(() => removed.mock.calls.length > 0);
+  using reader = await RespClient.connect(node.port);
+  expect(await reader.call("EXISTS", "hash")).toBe(":0");
+  await node.node.stop();
 });

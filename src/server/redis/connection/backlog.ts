@@ -67,9 +67,7 @@ export class Backlog {
 
   /** Removes a batch that has not been sent. */
   remove(batch: BackloggedBatch): void {
-    const { waiting } = batch.line!;
-    waiting.splice(waiting.indexOf(batch), 1);
-    batch.line = undefined;
+    batch.line!.cancel(batch, this.#deps.clock.nowMs());
     this.#schedule();
   }
 
@@ -108,7 +106,7 @@ export class Backlog {
     this.#deps.clock.endOfTurn(() => {
       this.#isScheduled = false;
       for (const [name, line] of this.#lines) {
-        line.advance(this.#runningMs, this.#deps.departures);
+        line.advance(this.#deps.clock.nowMs(), this.#runningMs, this.#deps.departures);
         if (line.waiting.length + line.inFlight === 0) this.#lines.delete(name);
       }
     });
