@@ -107,7 +107,8 @@ export interface MultiBlock {
 export interface CallResult {
   /**
    * One RESP reply for each step that was executed. The sender must resend the remaining steps. An empty list
-   * means that the leader lacks a script, so the sender must add the scripts' source code.
+   * means that the leader lacks a script, so the sender must add the scripts' source code, unless the result
+   * has `restMs`.
    */
   readonly replies: readonly Uint8Array[];
   /**
@@ -117,6 +118,8 @@ export interface CallResult {
   readonly messages: readonly PublishedMessage[];
   readonly blocked?: Blocked | undefined;
   readonly part?: Part | undefined;
+  /** The leader has undone the first step, which may run long only after this time. Needs feature level 8. */
+  readonly restMs?: number | undefined;
   /** One item for each reply. Present only if the pipeline has set `wantsScriptKeys`. */
   readonly scriptKeys?: readonly ScriptKeys[] | undefined;
   /**
@@ -244,12 +247,15 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
 
 export function encodeResult(
   writer: ByteWriter,
-  { replies, messages, blocked, part, scriptKeys, record }: CallResult,
+  { replies, messages, blocked, part, restMs, scriptKeys, record }: CallResult,
 ): void {
   writeList(writer, replies);
   writer.arrayHeader(messages.length);
   for (const message of messages) writeMessage(writer, message);
-  if (blocked !== undefined) {
+  if (restMs !== undefined) {
+    writer.arrayHeader(0);
+    writer.uint(restMs);
+  } else if (blocked !== undefined) {
     writer.arrayHeader(3);
     writer.uint(blocked.order);
     writer.uint(blocked.timeoutMs);
@@ -280,6 +286,7 @@ export function decodeResult(bytes: Uint8Array): CallResult {
   const messages = readArray(reader, readMessage);
   if (reader.remaining === 0) return { replies, messages };
   const items = reader.arrayHeader();
+  if (items === 0) return { replies, messages, restMs: reader.uint() };
   if (items === 1) {
     if (reader.arrayHeader() !== 2 * replies.length) reader.refuse("keys that do not match the replies");
     return {

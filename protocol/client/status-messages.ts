@@ -212,6 +212,10 @@ const eventLoopLoad = {
   backlogAgeMs: number,
 };
 
+/** A script, function, transaction or command that keeps reaching a limit, and its last error. */
+export interface FailingStep extends RecordOf<typeof failingStep> {}
+const failingStep = { name: text, failures: number, error: text };
+
 export interface StorageStatus extends RecordOf<typeof storageStatus> {}
 const storageStatus = {
   memtableBytes: number,
@@ -347,6 +351,8 @@ const nodeStatus = {
   requests: record<RequestStatus>(requestStatus),
   /** Missing before 0.8.0. */
   eventLoop: optional(record<EventLoopLoad>(eventLoopLoad)),
+  /** Missing if there are none. */
+  failingSteps: optional(list(record<FailingStep>(failingStep))),
   storage: record<StorageStatus>(storageStatus),
   /** Missing before 0.3.0. */
   engines: optional(list(record<EngineStatus>(engineStatus))),

@@ -96,6 +96,8 @@ export function decodeChallenge({ body }: Frame): PeerChallenge {
 export const FLAG_DECLINES = 1;
 /** A flag of pings: Sentinel may name the sender to clients. It belongs to the feature `spreadClients`. */
 export const FLAG_SERVING = 2;
+/** A flag of pings: the sender may fall silent for a while. It belongs to the feature `longSteps`. */
+export const FLAG_PAUSING = 4;
 
 /** Writes a frame that reports the members of Raft groups. The receiver does not respond. */
 export function encodeReports(writer: ByteWriter, reports: readonly ConfigurationReport[]): void {

@@ -12,6 +12,7 @@ export interface ClusterGossipDependencies {
   readonly self: NodeId;
   readonly options: GossipOptions;
   readonly network: GossipNetwork;
+  readonly isExcused?: (node: NodeId) => boolean;
   /** Measures the load of this node. Called twice a second. */
   readonly load: () => NodeLoad;
   /**
@@ -46,6 +47,7 @@ export class ClusterGossip {
       random: env.random,
       options,
       nowMs: env.clock.nowMs(),
+      isExcused: deps.isExcused,
       onChange: (node, state, before) => this.#log(node, state, before),
     });
   }

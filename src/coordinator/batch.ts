@@ -244,9 +244,9 @@ export class CoordinatorBatch {
 
   /** Makes the next run of a step fail if it needs more although it has reached a limit. */
   #limitStep({ search, startedMs }: PendingRequest, roundMs: number): void {
-    const { env, timings, backlog } = this.#context.deps;
+    const { host, timings, backlog } = this.#context.deps;
     // A further round would need a run after it, and the request may have waited for other batches.
-    const isLate = env.clock.nowMs() + 2 * roundMs >= startedMs + PATIENCE * timings.waitMs;
+    const isLate = startedMs <= host.time.pauses.startedBefore(PATIENCE * timings.waitMs) + 2 * roundMs;
     if (this.#keys.bytes > backlog.queuedBytesMax)
       this.#keys.exhausted = exceededLimit(`may read at most ${backlog.queuedBytesMax} bytes`);
     else if (search.spentMs >= timings.waitMs || isLate)

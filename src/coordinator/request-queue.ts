@@ -291,7 +291,9 @@ export class RequestQueue {
       const waitMs =
         behind === undefined && !isEvicting && !isBusy ? PATIENCE * timings.waitMs : timings.waitMs;
       const behindMs = behind === undefined ? 0 : host.runningMs - behind.sinceMs;
-      if (Math.max(nowMs - pending.startedMs, behindMs) <= waitMs) return false;
+      // The group may be behind because its leader pauses.
+      if (Math.min(pending.startedMs, nowMs - behindMs) >= host.time.pauses.startedBefore(waitMs))
+        return false;
       if (isEvicting && behind === undefined && mayKeepWaiting(pending.sink, pending.requestId)) {
         pending.startedMs = nowMs;
         return false;

@@ -27,6 +27,17 @@ export class TransactionAborted extends Error {
   }
 }
 
+/** A step has reached a limit on its time or memory. */
+export class LimitExceeded extends TransactionAborted {}
+
+/** Whether a step was aborted by a limit on its size, time or memory. */
+export function isLimit(error: unknown): boolean {
+  return (
+    error instanceof LimitExceeded ||
+    (error instanceof TransactionAborted && error.response.error === "TOO_LARGE")
+  );
+}
+
 export function wrongType(): DataError {
   return new DataError(
     "WRONG_TYPE",

@@ -12,7 +12,7 @@
  * `docs/internals/decisions/work-limits.md` has the reasons.
  */
 import { countGarbage } from "../lib/garbage.ts";
-import { TransactionAborted } from "./errors.ts";
+import { LimitExceeded, TransactionAborted } from "./errors.ts";
 
 /**
  * The interface through which a command reports its work. `charge` and `hold` may throw `TransactionAborted`.
@@ -20,6 +20,8 @@ import { TransactionAborted } from "./errors.ts";
 export interface Work {
   /** Whether the command shares its limits with the other commands of a script or MULTI block. */
   readonly isShared?: boolean;
+  /** Set once a step runs long: the number of mutations that it may have. */
+  readonly mutationsMax?: number | undefined;
   /** Accounts for one operation that processes `bytes` bytes. */
   charge(bytes?: number): void;
   /** Accounts for memory that the command keeps until it ends. A negative number releases it. */
@@ -40,16 +42,27 @@ export interface WorkClock {
   cpuMs?(): number;
 }
 
-export interface WorkLimits {
+export interface CpuLimits {
   /** The CPU time that a command may use in one stretch, during which no other client is served. */
   readonly commandCpuMs: number;
   /** The CPU time that a script may use, including the commands that it calls. */
   readonly scriptCpuMs: number;
   /** The total CPU time that a MULTI block may use, however many commands it has. */
   readonly transactionCpuMs: number;
+}
+
+export interface WorkLimits extends CpuLimits {
   /** The memory that a command may hold. */
   readonly heldBytesMax: number;
+  /** The limits of a long step. Each mutation takes memory, which the usual CPU limits bound implicitly. */
+  readonly long?: CpuLimits & { readonly mutationsMax: number };
 }
+
+/**
+ * Called when a step that started at `startMs` has reached its usual CPU limit. The step continues under the
+ * limits of a long step, unless this function throws.
+ */
+export type Extension = (startMs: number, exceeded: CpuLimitExceeded) => void;
 
 /** For work that must not fail, such as the replay of committed entries. */
 export const UNMETERED: Work = { charge() {}, hold() {}, addedItem() {} };
@@ -69,13 +82,19 @@ const ITEMS_SHARE_MAX = 2 / 3;
 /** Garbage collections may take this share of a command's limit in addition. */
 const EXCUSED_SHARE_MAX = 1 / 2;
 
-export class CpuLimitExceeded extends TransactionAborted {
-  constructor(subject: "command" | "script" | "transaction", limitMs: number) {
+/**
+ * A long step also ends after this multiple of its CPU limit in real time, because a CPU quota or a slow disk
+ * could stretch it beyond the pause that the other nodes excuse.
+ */
+const REAL_TIME_FACTOR = 1.5;
+
+export class CpuLimitExceeded extends LimitExceeded {
+  constructor(subject: "command" | "script" | "transaction", limitMs: number, clock = "CPU") {
     super(
       // A command gets TOO_LARGE, because that code makes the client's node divide a read of several keys,
       // such as MGET, into smaller reads.
       subject === "command" ? "TOO_LARGE" : "BAD_REQUEST",
-      `the ${subject} ran for more than ${limitMs} ms of CPU time; nothing was changed. Divide the work, or raise --${subject}-cpu-ms`,
+      `the ${subject} ran for more than ${limitMs} ms of ${clock} time; nothing was changed. Divide the work, or raise --${subject}-cpu-ms`,
     );
   }
 }
@@ -92,6 +111,8 @@ class Measurement {
   startCpuMs = 0;
   elapsedMs = 0;
   heldBytes = 0;
+  extension: Extension | undefined;
+  isLong = false;
 }
 
 export class WorkMeter implements Work {
@@ -135,15 +156,20 @@ export class WorkMeter implements Work {
     return this.#limits.commandCpuMs;
   }
 
+  get mutationsMax(): number | undefined {
+    return this.#current?.isLong ? this.#limits.long!.mutationsMax : undefined;
+  }
+
   /** The memory that `hold` has accounted for in the current measurement. */
   get heldBytes(): number {
     return this.#current?.heldBytes ?? 0;
   }
 
   /** Runs `work` under the limits of a command. Its time does not count toward an enclosing measurement. */
-  measure<Result>(work: () => Result): Result {
+  measure<Result>(work: () => Result, extension?: Extension): Result {
     const outer = this.#current;
     const inner = new Measurement();
+    inner.extension = extension;
     this.#current = inner;
     try {
       return work();
@@ -229,17 +255,35 @@ export class WorkMeter implements Work {
       current.startCpuMs = this.cpuMs();
     }
     current.elapsedMs = nowMs - current.startMs;
-    const limitMs = this.#limitMs(current);
     // Reading the CPU time takes a system call. Skip it while the elapsed time is within the limit, because
     // CPU time never exceeds elapsed time.
-    if (current.elapsedMs <= limitMs && !current.isTransaction) return;
+    if (current.elapsedMs <= this.#limitMs(current, current.isLong) && !current.isTransaction) return;
     const usedMs = this.cpuMs() - current.startCpuMs;
     current.allowanceMs = Math.min(current.allowanceMs, usedMs);
-    if (usedMs - current.allowanceMs > limitMs)
-      throw new CpuLimitExceeded(current.subject, Math.floor(limitMs));
-    const { transactionCpuMs } = this.#limits;
-    if (current.isTransaction && usedMs > transactionCpuMs)
-      throw new CpuLimitExceeded("transaction", transactionCpuMs);
+    const exceeded = this.#excess(current, usedMs, current.isLong);
+    if (exceeded === undefined) return;
+    const { extension } = current;
+    current.extension = undefined;
+    if (extension === undefined || this.#limits.long === undefined) throw exceeded;
+    // A limit that the operator has set is the same for long steps.
+    const final = this.#excess(current, usedMs, true);
+    if (final !== undefined) throw final;
+    extension(current.startMs, exceeded);
+    current.isLong = true;
+    this.keepAlive();
+  }
+
+  #excess(current: Measurement, usedMs: number, isLong: boolean): CpuLimitExceeded | undefined {
+    const { subject, allowanceMs, isTransaction, elapsedMs } = current;
+    const limitMs = this.#limitMs(current, isLong);
+    if (usedMs - allowanceMs > limitMs) return new CpuLimitExceeded(subject, Math.floor(limitMs));
+    const { transactionCpuMs } = isLong ? this.#limits.long! : this.#limits;
+    if (isTransaction && usedMs > transactionCpuMs)
+      return new CpuLimitExceeded("transaction", transactionCpuMs);
+    const realMsMax = Math.floor(REAL_TIME_FACTOR * limitMs);
+    return current.isLong && elapsedMs > realMsMax
+      ? new CpuLimitExceeded(subject, realMsMax, "real")
+      : undefined;
   }
 
   /**
@@ -253,10 +297,11 @@ export class WorkMeter implements Work {
     current.startCpuMs += ms;
   }
 
-  #limitMs({ subject, items }: Measurement): number {
-    const { commandCpuMs, scriptCpuMs } = this.#limits;
+  #limitMs({ subject, items }: Measurement, isLong: boolean): number {
+    const { commandCpuMs, scriptCpuMs } = isLong ? this.#limits.long! : this.#limits;
     if (subject === "script") return scriptCpuMs;
-    return commandCpuMs + Math.min(items * ITEM_CPU_MS, commandCpuMs * ITEMS_SHARE_MAX);
+    const usualMs = this.#limits.commandCpuMs;
+    return Math.max(commandCpuMs, usualMs + Math.min(items * ITEM_CPU_MS, usualMs * ITEMS_SHARE_MAX));
   }
 
   /** The CPU time of this thread so far. */

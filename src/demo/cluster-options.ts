@@ -9,7 +9,7 @@ import { DEFAULT_HOST, DEFAULT_PORT } from "../settings/config.ts";
 import type { SettingKey, SettingTexts } from "../settings/node-settings.ts";
 import type { GivenSettings } from "../settings/plain-settings.ts";
 import { flagOf } from "../settings/setting.ts";
-import { timingsOf } from "../settings/timings.ts";
+import { completeTimings, timingsOf } from "../settings/timings.ts";
 
 const NODES_MAX = 9;
 export const DEFAULT_NODES = 3;
@@ -134,7 +134,7 @@ export function parseClusterOptions(argv: readonly string[]): ClusterOptions {
     certs: flags.certs,
     nodeFlags: passedOn.flatMap((key) => flagsFor(key, flags[key])),
     memory: { memoryMib, blockCacheMib },
-    stopMsMax: timingsOf(settings.timings()).stopMsMax + 3_000,
+    stopMsMax: timingsOf(completeTimings(settings.timings())).stopMsMax + 3_000,
   };
 }
 

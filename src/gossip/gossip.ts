@@ -57,6 +57,8 @@ export interface GossipParts {
   readonly options: GossipOptions;
   /** The start time, on the clock of `tick` and `receive`. */
   readonly nowMs: number;
+  /** Whether a member has announced a pause. It is not declared dead meanwhile. */
+  readonly isExcused?: ((node: NodeId) => boolean) | undefined;
   /** Called when this node's view of a member changes. */
   readonly onChange?: (node: NodeId, state: MemberState, before: MemberState) => void;
 }
@@ -76,6 +78,7 @@ export class Gossip implements GossipView {
   readonly #random: Random;
   readonly #options: GossipOptions;
   readonly #onChange: NonNullable<GossipParts["onChange"]>;
+  readonly #isExcused: GossipParts["isExcused"];
   readonly #facts: KnownFacts;
   readonly #order: ProbeOrder;
   readonly #probes: Probes;
@@ -105,6 +108,7 @@ export class Gossip implements GossipView {
     this.#random = random;
     this.#options = options;
     this.#onChange = parts.onChange ?? (() => {});
+    this.#isExcused = parts.isExcused;
     this.#facts = new KnownFacts(options.confirmations + 1);
     this.#facts.add(self);
     this.#dissemination = new Dissemination(this.#facts, options);
@@ -371,6 +375,10 @@ export class Gossip implements GossipView {
 
   #expireSuspicions(nowMs: number): void {
     for (const [node, sinceMs] of this.#suspectedMs) {
+      if (this.#isExcused?.(node)) {
+        this.#suspectedMs.set(node, nowMs);
+        continue;
+      }
       const fact = this.#facts.fact(node)!;
       const { present } = this.#facts;
       if (nowMs < sinceMs + suspicionTimeoutMs(this.#options, present, fact.suspectedBy.length)) continue;

@@ -9,6 +9,7 @@ import { counted } from "../lib/counted.ts";
 import { expiryWarning } from "./certificates.ts";
 import { checkDiskLimits } from "./disk-limits.ts";
 import { checkDistantLeaders } from "./distant-leaders.ts";
+import { checkFailingSteps } from "./failing-steps.ts";
 import { ago, bytes, clockError, percent } from "./figures.ts";
 import { type Finding, finding } from "./finding.ts";
 import {
@@ -47,7 +48,11 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   groups: (status) => [...checkGroups(status), ...checkTransactions(status), ...checkDistantLeaders(status)],
   scaling: (status, nowMs) => [...onEachNode(checkSaturation)(status, nowMs), ...checkScaling(status)],
   disks: checkDisks,
-  keyspaces: (status, nowMs) => [...checkKeyspaces(status), ...onEachNode(checkRedelivery)(status, nowMs)],
+  keyspaces: (status, nowMs) => [
+    ...checkKeyspaces(status),
+    ...onEachNode(checkRedelivery)(status, nowMs),
+    ...onEachNode(checkFailingSteps)(status, nowMs),
+  ],
   clocks: onEachNode(checkClock),
   versions: checkVersions,
   certificates: onEachNode(checkCertificate),

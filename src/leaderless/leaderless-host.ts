@@ -405,7 +405,7 @@ export class LeaderlessHost {
 
   #scheduleTicks(): void {
     this.#deps.clock.timer(TICK_MS, () => {
-      const startedMs = this.#deps.clock.nowMs() - this.#deps.requestTimeoutMs;
+      const startedMs = this.#deps.time.pauses.startedBefore(this.#deps.requestTimeoutMs);
       const nowMs = this.#deps.clock.nowMs();
       this.#schedule();
       this.#frames.tick(nowMs);

@@ -74,6 +74,8 @@ export interface ServerLimits {
   readonly gatherBytesMax: number;
   /** Redis protocol: most memory that a command such as SORT or ZUNION may hold. */
   readonly heldBytesMax: number;
+  /** The mutations of a long step. */
+  readonly mutationsMax: number;
   /** Redis protocol: how many SCAN cursors a node remembers. */
   readonly scanCursorsMax: number;
 
@@ -135,6 +137,7 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   sweepGapMsMax: 200,
   gatherBytesMax: 64 * MIB,
   heldBytesMax: 256 * MIB,
+  mutationsMax: 1_000_000,
   scanCursorsMax: 16_384,
 
   peerQueuedBytesMax: 64 * MIB,

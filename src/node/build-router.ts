@@ -100,6 +100,8 @@ export function buildRouter(
       bytesMax: services.waiting.forwardedBytesMax,
     },
     network: services.peers,
+    startedBefore: (timeoutMs, shard) =>
+      services.time.pauses.startedBefore(timeoutMs, membership.contactsFor(shard)),
     modeOf: (keyspace) =>
       keyspace !== undefined && keyspaces.quorumSettings(keyspace) !== undefined ? leaderlessMode : raftMode,
   };

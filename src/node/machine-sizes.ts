@@ -29,6 +29,8 @@ export const OPEN_FILES_MIN = 160;
  * tables that a flush and a compaction use, 8 for short uses.
  */
 const RESERVED_FILES = 80;
+/** A pending mutation takes about 1 KiB, so those of a long step fill at most a third of the memory. */
+const MEMORY_PER_MUTATION = 4096;
 /** A node accepts one client for this much of its memory, so that idle ones cannot fill the account. */
 const MEMORY_PER_CLIENT = 64 * KIB;
 /** A write in flight has about this many copies: in the log, in messages to followers, and in the engine. */
@@ -42,7 +44,13 @@ export interface MachineSizes {
   readonly leaderlessEngine: Engine;
   readonly server: Pick<
     ServerLimits,
-    "connectionsMax" | "handshakesMax" | "refusalsMax" | "accountBytes" | "writeBytesMax" | "heldBytesMax"
+    | "connectionsMax"
+    | "handshakesMax"
+    | "refusalsMax"
+    | "accountBytes"
+    | "writeBytesMax"
+    | "heldBytesMax"
+    | "mutationsMax"
   >;
   readonly pageCacheBytes: number;
   readonly log: LogStoreOptions;
@@ -64,7 +72,7 @@ export function machineSizes(machine: MachineLimits, { blockCacheMib }: GivenSet
   const second = sizesFor({ openFilesMax, memoryBytes: memoryBytes / 2 });
   // Few nodes have leaderless keyspaces, so a second large cache must not shrink the account of the others.
   const shares = memoryShares(memoryBytes, engineSizes(engine), engineSizes(second));
-  const { connectionsMax, handshakesMax, refusalsMax, writeBytesMax } = DEFAULT_SERVER_LIMITS;
+  const { connectionsMax, handshakesMax, refusalsMax, writeBytesMax, mutationsMax } = DEFAULT_SERVER_LIMITS;
   const handshakes = Math.min(handshakesMax, Math.floor(openFilesMax / 8));
   const refusals = Math.min(refusalsMax, Math.floor(openFilesMax / 32));
   // The connections that this node opens to its peers. Those that peers open count as handshakes.
@@ -81,6 +89,7 @@ export function machineSizes(machine: MachineLimits, { blockCacheMib }: GivenSet
       accountBytes: shares.account,
       writeBytesMax: Math.min(writeBytesMax, shares.replication / WRITE_COPIES),
       heldBytesMax: shares.largestRequest,
+      mutationsMax: Math.min(mutationsMax, Math.floor(memoryBytes / MEMORY_PER_MUTATION)),
     },
     pageCacheBytes: Math.floor(shares.pageCaches / 3),
     log: { ...DEFAULT_LOG_STORE_OPTIONS, cacheBytes: shares.logCache },

@@ -77,6 +77,7 @@ export function readNodeStatus(
     disk: services.env.usage?.diskSpace(services.config.dataDirectory),
     diskLoad: diskLoad.status(clock.nowMs()),
     eventLoop: eventLoop.status(),
+    failingSteps: services.server.commandRunner.failingSteps.repeated,
     keyspaces: keyspaceMeter.status(),
     ignoresMaxmemory: services.server.ignoresMaxmemory,
     memoryUse: () => {

@@ -66,11 +66,11 @@ export class ForwardTable {
     forwarded.sink.reply(forwarded.requestId, response);
   }
 
-  /** Answers requests that have waited too long with an error. */
-  expire(nowMs: number): void {
+  /** Fails the requests that were sent up to `startedBeforeMs`. */
+  expire(startedBeforeMs: number): void {
     for (const [id, forwarded] of this.#waiting) {
       if (forwarded.startedMs === Number.POSITIVE_INFINITY) continue;
-      if (nowMs - forwarded.startedMs < this.#limits.forwardMsMax) return;
+      if (forwarded.startedMs > startedBeforeMs) return;
       this.#waiting.delete(id);
       this.#fail(forwarded, `no response within ${this.#limits.forwardMsMax} ms`);
     }

@@ -18,6 +18,7 @@ import {
   encodeHello,
   encodePeerPong,
   FLAG_DECLINES,
+  FLAG_PAUSING,
   FLAG_SERVING,
   PEER_TYPES,
 } from "../../protocol/peer/peer-codec.ts";
@@ -217,6 +218,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     const { limits } = this.#deps;
     this.#reads.expire(nowMs);
     this.#running.tick(nowMs);
+    if (this.#node !== undefined && this.#deps.time.pauses.excuses(this.#node))
+      this.#heardMs = this.#running.at(nowMs);
     // Before the peer is admitted, the timeout runs from the start of the connection. Afterwards it runs from
     // the peer's last bytes, because even an idle peer sends pings.
     const silentMs =
@@ -332,6 +335,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
         return;
       case PEER_TYPES.ping:
         this.#deps.leading?.heard(node, (frame.flags & FLAG_DECLINES) !== 0);
+        this.#deps.time.pauses.heard(node, (frame.flags & FLAG_PAUSING) !== 0);
         this.isServing = (frame.flags & FLAG_SERVING) !== 0;
         encodePeerPong(this.#writer, frame.requestId, this.#deps.env.clock.wallMs());
         this.#mark();

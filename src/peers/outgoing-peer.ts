@@ -23,6 +23,7 @@ import {
   encodeReports,
   endBundle,
   FLAG_DECLINES,
+  FLAG_PAUSING,
   FLAG_SERVING,
   PEER_TYPES,
 } from "../../protocol/peer/peer-codec.ts";
@@ -212,6 +213,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     if (!this.#isWatched(nowMs)) this.#watchedSinceMs = runningMs;
     this.#askedMs = nowMs;
     if (this.#nodeHeardMs === undefined) return Number.POSITIVE_INFINITY;
+    this.#excusePause(runningMs);
     return runningMs - Math.max(this.#nodeSilentSinceMs, this.#watchedSinceMs);
   }
 
@@ -377,11 +379,13 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   sweep(): void {
     const nowMs = this.#deps.env.clock.nowMs();
     this.#running.tick(nowMs);
-    this.#forwards.expire(nowMs);
-    const { limits } = this.#deps;
+    const { limits, time } = this.#deps;
+    // The peer has timeouts of its own, and may be waiting for a third node.
+    this.#forwards.expire(time.pauses.startedBefore(limits.forwardMsMax));
     if (this.#phase === "ready") {
       const runningMs = this.#running.at(nowMs);
       this.#noticeProgress(this.#connection!.queuedBytes, runningMs);
+      this.#excusePause(runningMs);
       const silentMs = runningMs - this.#connectionSilentSinceMs;
       if (silentMs > limits.peerSilentMsMax) {
         this.#lose(`nothing was heard for ${Math.round(silentMs)} ms`);
@@ -628,7 +632,9 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       if (this.#phase === "waiting") this.#connect();
     });
     this.#dropConnection(how);
-    if (wasReady) listener.disconnected(this.#node);
+    if (!wasReady) return;
+    this.#deps.time.pauses.heard(this.#node, false);
+    listener.disconnected(this.#node);
   }
 
   /**
@@ -666,6 +672,12 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#takenBytes = takenBytes;
   }
 
+  #excusePause(runningMs: number): void {
+    if (!this.#deps.time.pauses.excuses(this.#node)) return;
+    this.#connectionSilentSinceMs = runningMs;
+    this.#nodeSilentSinceMs = runningMs;
+  }
+
   #supports(feature: FeatureName): boolean {
     return this.#program.featureLevel >= levelOf(feature).level;
   }
@@ -679,7 +691,9 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#pingNumber = (this.#pingNumber + 1) % 2 ** 32;
     this.#roundTrips.sent(this.#pingNumber, nowMs);
     this.#endBundle();
-    encodePeerPing(this.#writer, this.#pingNumber, this.#flags() | (this.#isServing ? FLAG_SERVING : 0));
+    const isPausing = this.#deps.time.pauses.isPausing && this.#supports("longSteps");
+    const state = (this.#isServing ? FLAG_SERVING : 0) | (isPausing ? FLAG_PAUSING : 0);
+    encodePeerPing(this.#writer, this.#pingNumber, this.#flags() | state);
     this.flush();
   }
 

@@ -264,6 +264,7 @@ class PeerSet implements Peers {
       left: (incoming, node) => {
         if (this.#incoming.get(node) !== incoming) return;
         this.#incoming.delete(node);
+        this.#deps.time.pauses.heard(node, false);
         // Report the loss of the peer a second time. The first report, when the outgoing connection broke,
         // started elections in the groups that the peer led. But late messages on this incoming connection
         // may have made the peer seem alive, and cancelled those elections.

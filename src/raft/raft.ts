@@ -208,8 +208,10 @@ class Raft implements RaftCore {
   tick(): void {
     if (this.#quiescent) return;
     this.#patience.tick();
-    if (this.#leadership === undefined) this.#election.tick();
-    else {
+    if (this.#leadership === undefined) {
+      const { leader } = this;
+      if (leader === undefined || !this.#config.isExcused?.(leader)) this.#election.tick();
+    } else {
       this.#leadership.tick();
       if (this.#leadership.lostQuorum) {
         this.#leadership.transferUnheard(this.#outbox);

@@ -81,6 +81,8 @@ export interface RaftConfig {
    * members need not agree on them. Default: all are equal.
    */
   readonly priorityOf?: (node: NodeId) => number;
+  /** Whether a node has announced a pause, so that its silence does not count. This confirms no read. */
+  readonly isExcused?: (node: NodeId) => boolean;
   /** A random integer in [0, bound). */
   readonly random: { below(bound: number): number };
 }

@@ -8,6 +8,7 @@ interface Dependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
   readonly timings: { readonly tickMs: number; readonly handoverMs: number };
   readonly disk: Pick<DiskHealth, "syncs" | "readOnlyReason">;
+  readonly pauses: { readonly isPausing: boolean };
   readonly balancer: Pick<LeaderBalancer, "successor" | "hasMajorityWithoutSelf" | "heardWhetherDeclines">;
   readonly replicas: () => readonly Replica[];
 }
@@ -31,7 +32,7 @@ export class Handover {
    * as slow. So if all disks slow down together, their nodes find no successors, and the leaders stay.
    */
   get declinesToLead(): boolean {
-    return this.#deps.disk.syncs.isSuspect || this.isWanted;
+    return this.#deps.disk.syncs.isSuspect || this.isWanted || this.#deps.pauses.isPausing;
   }
 
   /** Whether this node gives up its leaderships, because its disk is slow or full or it is stopping. */

@@ -181,6 +181,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       clock: env.clock,
       timings,
       disk: this.disk,
+      pauses: this.time.pauses,
       balancer: this.#balancer,
       replicas: () => this.#replicas,
     });
@@ -294,7 +295,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#groups.get(SYSTEM_GROUP)!;
   }
 
-  /** A clock that stands still while the process is stalled. Long commands do not stop it. */
+  /** A clock that stands still while the process is stalled, or blocked in an announced pause. */
   get runningMs(): number {
     return this.#running.at(this.#deps.env.clock.nowMs());
   }
@@ -381,7 +382,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     const nowMs = env.clock.nowMs();
     if (nowMs < this.#keepAliveAtMs || this.#stopped || !mayTakePart()) return;
     this.#keepAliveAtMs = nowMs + timings.tickMs;
-    this.#running.tick(nowMs);
+    if (!this.time.pauses.isPausing) this.#running.tick(nowMs);
     const wakes = nowMs - this.#tickedAtMs >= timings.silentLeaderMs * WAKE_AT_SILENCE;
     for (const replica of this.#replicas) replica.keepAlive(wakes);
     network.keepAlive();
@@ -400,11 +401,11 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#keepAliveAtMs = nowMs + LATE_TICKS * this.#deps.timings.tickMs;
     this.#tickedAtMs = nowMs;
     this.#running.tick(nowMs);
-    const expireBeforeMs = nowMs - this.#deps.timings.requestTimeoutMs;
+    if (this.time.pauses.tick()) this.#deps.network.keepAlive();
     const mayTakePart = this.#deps.mayTakePart();
     this.pacer.update();
     for (const replica of this.#active) {
-      if (mayTakePart) replica.tick(expireBeforeMs);
+      if (mayTakePart) replica.tick(this.#deps.timings.requestTimeoutMs);
       // Writes may be queued because the clock is not trusted yet (`isTimeSettled`). No event signals the end
       // of that wait, so retry on every tick.
       if (replica.hasQueuedWrites) this.turns.wake(replica);

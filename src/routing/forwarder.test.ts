@@ -101,6 +101,7 @@ function setUp(
     clock,
     limits: { waitMs: 1000, retryMs: 20, silentMs: 500, waitingMax: 2, bytesMax: BYTES_MAX },
     network: { forward, silentMs: (node) => (silent.has(node) ? 500 : 0) },
+    startedBefore: (timeoutMs) => clock.nowMs() - timeoutMs,
     modeOf: () => mode,
   });
   const get = { kind: "get", key: utf8("k"), consistency: "linearizable" } as const;

@@ -24,6 +24,8 @@ export interface ForwarderDependencies {
   readonly clock: Clock;
   readonly limits: ForwarderLimits;
   readonly network: Pick<PeerNetwork, "forward" | "silentMs">;
+  /** See `Pauses.startedBefore`. A request needs the nodes that hold its shard. */
+  readonly startedBefore: (timeoutMs: number, shard: ShardId) => number;
   /** Returns the replication mode of a keyspace. Pass `undefined` for the keyspace `default`. */
   readonly modeOf: (keyspace: KeyspaceId | undefined) => Mode;
 }
@@ -55,6 +57,7 @@ export class Forwarder {
     this.#queueDeps = {
       ...deps,
       isSilent: (node) => network.silentMs(node) >= limits.silentMs,
+      expiredBefore: (shard) => deps.startedBefore(limits.waitMs, shard),
       scheduleRetry: () => this.#scheduleRetry(),
       sessionOf: (shard) => this.#sessionOf(shard),
       divide: (mode, queue, waiting) => this.#divide(mode, queue, waiting),

@@ -36,6 +36,8 @@ export interface QueueDependencies {
   readonly network: Pick<PeerNetwork, "forward">;
   /** Whether nothing has been heard from `node` for `limits.silentMs`, so that it is presumed dead. */
   readonly isSilent: (node: NodeId) => boolean;
+  /** A request for the shard's group has timed out if it started before the result. */
+  readonly expiredBefore: (shard: ShardId) => number;
   readonly scheduleRetry: () => void;
   /** This node's session in a shard. The session outlives the queue. */
   readonly sessionOf: (shard: ShardId) => WriteSession;
@@ -306,7 +308,7 @@ export class ForwardingQueue {
   }
 
   #received(pending: PendingRequest, response: ClientResponse): void {
-    const { self, clock, limits } = this.#deps;
+    const { self, expiredBefore } = this.#deps;
     if (this.#target !== self) this.#mode.answered(pending.limit, response);
     // A retry of a long read would hold up the whole queue, so the read's connection repeats it instead.
     const isDeferred = isNoRoom(response) && pending.sink.defersReads === true;
@@ -315,7 +317,7 @@ export class ForwardingQueue {
       this.#leaveRelay();
       this.#allowForElection(pending);
       const isExpired =
-        pending !== this.#opening.get(pending.shard) && clock.nowMs() >= pending.startedMs + limits.waitMs;
+        pending !== this.#opening.get(pending.shard) && pending.startedMs <= expiredBefore(pending.shard);
       if ((isExpired && !pending.isPatient) || this.#mayHaveDeposed(pending)) this.#finish(pending, response);
       else this.#requeue(pending);
       if (this.#mayResume || this.#hasSplit) this.#scheduleSend();
@@ -460,7 +462,7 @@ export class ForwardingQueue {
     // Waiting requests do not expire while they are only queued behind requests in flight. That wait cannot
     // last forever, because the requests in flight have their own timeout.
     if (this.#inFlight.count > 0 && (this.#hasSplit || this.#nextTarget() !== undefined)) return;
-    const startedBeforeMs = this.#deps.clock.nowMs() - this.#deps.limits.waitMs;
+    const startedBeforeMs = this.#deps.expiredBefore(this.#shards.first);
     for (let index = 0; index < this.#waiting.length; ) {
       const pending = this.#waiting[index]!;
       if (pending.isPatient) index++;

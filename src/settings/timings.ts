@@ -18,6 +18,12 @@ const ELECTIONS_PER_REQUEST = 4;
 /** The default election timeout before 0.7.0. Some settings still need it; see `defaultElectionTimeoutMs`. */
 const SHORT_ELECTION_TIMEOUT_MS = 500;
 
+/**
+ * The default limit of a long step, and those of all other work (`docs/internals/decisions/long-steps.md`).
+ */
+const LONG_CPU_MS = 30_000;
+const USUAL_CPU_LIMITS = { commandCpuMs: 900, scriptCpuMs: 2_000 };
+
 /** The length of a lease follows from the tick and the election timeout, and nodes compare it. */
 const ONLY_WITHOUT_LEASES =
   "Only without leases. Give all nodes the same value. If the cluster uses `--lease-drift-percent`, stop all nodes first, and then start all of them with the new value.";
@@ -83,16 +89,16 @@ export const TIMING_SETTINGS = {
     rollingRestart: SAME_ON_ALL_NODES,
   },
   commandCpuMs: {
-    ...milliseconds(900),
+    ...milliseconds(LONG_CPU_MS),
     help: "CPU time after which this node refuses a command that cannot pause, such as a large write",
-    details: "Keep the value below half of `--request-timeout-ms`.",
+    details: lowerDefault(USUAL_CPU_LIMITS.commandCpuMs),
     cost: "The node serves no other client while such a command runs. A higher limit therefore lets one command delay all clients for longer.",
     rollingRestart: SAME_ON_ALL_NODES,
   },
   scriptCpuMs: {
-    ...milliseconds(2_000),
+    ...milliseconds(LONG_CPU_MS),
     help: "CPU time after which this node stops a Lua script or function",
-    details: "Keep the value below half of `--request-timeout-ms`.",
+    details: lowerDefault(USUAL_CPU_LIMITS.scriptCpuMs),
     cost: "The node serves no other client while a script runs. A higher limit therefore lets one script delay all clients for longer.",
     rollingRestart: SAME_ON_ALL_NODES,
   },
@@ -176,6 +182,25 @@ function milliseconds(byDefault: number, min = 1): Omit<Timing, "help" | "cost" 
     min,
     max: TIME_MS_MAX,
     default: byDefault,
+  };
+}
+
+function lowerDefault(usualMs: number): string {
+  return `The default is ${usualMs} where a step [may not run long](../limits.md#long-steps). A value that you set applies to all steps. The other nodes excuse a pause of at most 60 s, so keep the value below 45000.`;
+}
+
+type CpuLimits = Pick<TimingOptions, "commandCpuMs" | "scriptCpuMs" | "transactionCpuMs">;
+
+/** The usual CPU limits, and those of long steps. A limit that is given is the same in both. */
+export function cpuLimitsOf(given: Partial<TimingOptions> = {}): Record<"usual" | "long", CpuLimits> {
+  const limitsOf = (options: TimingOptions): CpuLimits => {
+    const { commandCpuMs, scriptCpuMs, transactionCpuMs, requestTimeoutMs } = options;
+    const highestMs = Math.max(requestTimeoutMs, commandCpuMs, scriptCpuMs);
+    return { commandCpuMs, scriptCpuMs, transactionCpuMs: transactionCpuMs || highestMs };
+  };
+  return {
+    usual: limitsOf(completeTimings({ ...USUAL_CPU_LIMITS, ...given })),
+    long: limitsOf(completeTimings(given)),
   };
 }
 

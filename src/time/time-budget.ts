@@ -15,11 +15,13 @@
  * 3. The `GET` belongs to other kinds, which still have time. It is answered in the same turn.
  * 4. Each following turn delivers messages for 5 ms, and reads the sockets in between.
  *
- * A step that cannot stop, such as a script, overruns its share. Its charges then send the heartbeats.
+ * A step that cannot stop, such as a script, overruns its share. Its charges then send the heartbeats,
+ * and announce a pause if the step takes seconds (`pauses.ts`).
  */
 import type { Clock } from "../env/env.ts";
 import { DurationHistogram } from "../lib/duration-histogram.ts";
 import { WORK, WORK_NAMES, type WorkKind } from "./kinds.ts";
+import { Pauses, UNANNOUNCED_MS } from "./pauses.ts";
 
 /** The budget of a turn. One kind gets at most half, so that another can begin in the same turn. */
 const TURN_MS = 10;
@@ -27,6 +29,8 @@ const TURN_MS = 10;
 const COMPENSATION_MS_MAX = 50;
 /** The clock is read after this much charged work. It is also the least time of a deferred task. */
 const CHECK_US = 250;
+/** Applying has no limit, and may follow a step that has used most of its timeout. So it announces early. */
+const APPLYING_UNANNOUNCED_MS = 500;
 /**
  * Work counts as late after waiting this long for the budget. A leader then returns it to its client's node,
  * and it may be cancelled if its client gives up.
@@ -58,6 +62,7 @@ export class TimeBudget {
   readonly waits = new DurationHistogram();
   /** The total length of the turns that left work of clients undone. */
   saturatedMs = 0;
+  readonly pauses: Pauses;
   readonly #clock: Pick<Clock, "nowMs" | "endOfTurn" | "spend">;
   readonly #keepAlive: () => void;
   readonly #shares = WORK_NAMES.map(() => new Share());
@@ -72,6 +77,7 @@ export class TimeBudget {
   constructor(clock: Pick<Clock, "nowMs" | "endOfTurn" | "spend">, keepAlive: () => void) {
     this.#clock = clock;
     this.#keepAlive = keepAlive;
+    this.pauses = new Pauses(clock);
   }
 
   /** Begins work of a kind, possibly within other work. Pass the result to `leave`, also after an error. */
@@ -111,6 +117,12 @@ export class TimeBudget {
   /** Reads the clock and sends overdue heartbeats now, after slow work that has no estimate. */
   readonly keepAlive = (): void => {
     this.#settle();
+    const share = this.#current;
+    if (share !== undefined && share.spentMs >= APPLYING_UNANNOUNCED_MS) {
+      // Only applying prolongs a pause. Otherwise a series of slow steps could leave no room for a long one.
+      const isApplying = share === this.#shares[WORK.applying];
+      if (isApplying || (share.spentMs >= UNANNOUNCED_MS && !this.pauses.isPausing)) this.pauses.begin();
+    }
     this.#keepAlive();
   };
 

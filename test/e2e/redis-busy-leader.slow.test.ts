@@ -4,7 +4,10 @@ import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 // On a busy machine, the CPU time that a script may use can outlast the default timeout of a request.
-const cluster = sharedCluster({ shards: 1, flags: ["--request-timeout-ms", "60000"] });
+const cluster = sharedCluster({
+  shards: 1,
+  flags: ["--request-timeout-ms", "60000", "--script-cpu-ms", "2000"],
+});
 /** Takes 25 ms on any machine. */
 const SCRIPT = `
 local function now() local time = redis.call('time') return time[1] * 1000 + time[2] / 1000 end

@@ -1,6 +1,6 @@
 /**
- * The limits on the work and memory of a command, on three nodes with the default limits. `test/generated`
- * covers every command.
+ * The limits on the work and memory of a command, on three nodes. `test/generated` covers every command, and
+ * `long-steps.slow.test.ts` the default limits on CPU time.
  */
 import { describe, expect, test } from "bun:test";
 import { withCluster } from "../support/cluster.ts";
@@ -27,7 +27,7 @@ const LONG_REQUESTS = ["--request-timeout-ms", "60000"];
 describe("three nodes", () => {
   const cluster = sharedCluster({
     shards: "default",
-    flags: LONG_REQUESTS,
+    flags: [...LONG_REQUESTS, "--command-cpu-ms", "900", "--script-cpu-ms", "2000"],
   });
 
   /** A follower, the leader, and the other follower, after the commands have run on an empty database. */

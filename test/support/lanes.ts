@@ -27,6 +27,7 @@ export const TIMING_LANE: readonly string[] = [
   "test/e2e/hostile-clients.slow.test.ts",
   "test/e2e/import-export-faults.slow.test.ts",
   "test/e2e/leaderless-faults.slow.test.ts",
+  "test/e2e/long-steps.slow.test.ts",
   "test/e2e/members.slow.test.ts",
   "test/e2e/partitions.slow.test.ts",
   "test/e2e/readiness.slow.test.ts",

@@ -1,10 +1,10 @@
 import { WorkMeter } from "../../src/data/work-meter.ts";
 import type { Clock } from "../../src/env/env.ts";
 import { DEFAULT_SERVER_LIMITS } from "../../src/net/limits.ts";
-import { DEFAULT_TIMING_OPTIONS } from "../../src/settings/timings.ts";
+import { cpuLimitsOf } from "../../src/settings/timings.ts";
 import { TimeBudget } from "../../src/time/time-budget.ts";
 
-export const WORK_LIMITS = { ...DEFAULT_TIMING_OPTIONS, ...DEFAULT_SERVER_LIMITS };
+export const WORK_LIMITS = { ...cpuLimitsOf().usual, ...DEFAULT_SERVER_LIMITS };
 const STOPPED = { nowMs: () => 0 };
 
 /** A meter with the default limits. By default its clock stands still. */

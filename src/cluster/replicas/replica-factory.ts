@@ -199,6 +199,7 @@ export class ReplicaFactory {
             electionTicks: timings.electionTicks,
             random: env.random,
             priorityOf: (node) => host.electionPriority(node),
+            isExcused: host.time.pauses.excuses,
             mayLeaveJoint: () => holdsForAll(machine, (shard) => leaderless.hasMerged(shard)),
             ...this.#deps.replication,
           },

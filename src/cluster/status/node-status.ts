@@ -47,6 +47,7 @@ export interface StatusSources {
   readonly disk: StorageStatus["disk"];
   readonly diskLoad: DiskLoad;
   readonly eventLoop?: NodeStatus["eventLoop"];
+  readonly failingSteps?: NodeStatus["failingSteps"];
   readonly keyspaces?: NodeStatus["keyspaces"];
   readonly ignoresMaxmemory?: boolean;
   /** One row per replica, if the caller has read it already. */
@@ -98,6 +99,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
       writeMs: stats.writeMs,
     },
     ...(sources.eventLoop && { eventLoop: sources.eventLoop }),
+    ...(sources.failingSteps?.[0] && { failingSteps: sources.failingSteps }),
     storage: {
       memtableBytes: engine.memtableBytes,
       tables: engine.tables,

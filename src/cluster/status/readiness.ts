@@ -110,7 +110,9 @@ export class ReadinessCheck {
   #lag(): string | undefined {
     const { clock, electionTimeoutMs, host, membership, self } = this.#deps;
     const nowMs = clock.nowMs();
-    const oldestMs = nowMs - Math.max(GRACE_MS_MIN, GRACE_ELECTIONS * electionTimeoutMs);
+    const oldestMs = host.time.pauses.startedBefore(
+      Math.max(GRACE_MS_MIN, GRACE_ELECTIONS * electionTimeoutMs),
+    );
     const isBehind = (shard: Replica | undefined): boolean =>
       shard === undefined ||
       (this.#lastCurrentMs(shard) < oldestMs && this.#observe(shard, nowMs) < oldestMs);

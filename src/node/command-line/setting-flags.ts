@@ -131,13 +131,18 @@ export class Settings {
     return given;
   }
 
-  /** All timings. Throws `Stop` if they contradict each other. */
-  timings(): TimingOptions {
+  /**
+   * The timings that are set. A CPU limit that is set to its default is not the same as none. Throws `Stop`
+   * if the timings contradict each other.
+   */
+  timings(): Partial<TimingOptions> {
     const keys = Object.keys(TIMING_SETTINGS) as (keyof TimingOptions)[];
-    const given = keys.filter((key) => this.textOf(key) !== undefined).map((key) => [key, this.get(key)]);
-    const timings = completeTimings(Object.fromEntries(given));
+    const given = Object.fromEntries(
+      keys.filter((key) => this.textOf(key) !== undefined).map((key) => [key, this.get(key)]),
+    );
+    const timings = completeTimings(given);
     const fault = faultOfTimings(timings) ?? faultOfRedisReads(this.plain(), timings.leaseDriftPercent);
     if (fault !== undefined) throw new Stop(fault);
-    return timings;
+    return given;
   }
 }

@@ -28,7 +28,6 @@ test("the sample in the documentation is valid", () => {
     id: "n1",
     port: 7001,
     labels: { host: "rack1" },
-    timings: { tickMs: 50 },
   });
 });
 

@@ -42,6 +42,19 @@ export const LOAD_METRICS: readonly Metric[] = [
     ({ services }) => services.server.cancellations,
   ),
   counter(
+    "flotilla_undone_steps_total",
+    "Redis commands, transactions and scripts that this node undid because they reached a limit on time, " +
+      "size or memory.",
+    ({ services }) => services.server.commandRunner.failingSteps.total,
+  ),
+  gauge(
+    "flotilla_failing_step_failures",
+    "The failures of each step that keeps reaching a limit. A step disappears 10 minutes after its last one.",
+    by(["step"], ({ status }) =>
+      (status.failingSteps ?? []).map(({ name, failures }) => [{ step: name }, failures]),
+    ),
+  ),
+  counter(
     "flotilla_missed_messages_total",
     "Messages, published by this node's clients, that another node may have missed because it was " +
       "unreachable.",

@@ -25,6 +25,7 @@ export const LABELS = {
   queue: "The name of a queue, such as `waitingWrites`. Of several queues with one name, the fullest counts.",
   reason: "Why an element was not delivered or not put back. The metric's description has the values.",
   share: "A share of the node's memory, such as `blockCache`.",
+  step: "`script` with its SHA-1 hash, `function` or `command` with its name, or `transaction`.",
   use: "What clients hold memory for, such as `output` or `transactions`.",
   version: "The version of Flotilla that the node runs.",
   when_full: "What the keyspace does at its size limit: `refuse`, `evict` or `evict-expiring`.",

@@ -1,4 +1,4 @@
-import { TransactionAborted } from "../../data/errors.ts";
+import { LimitExceeded, type TransactionAborted } from "../../data/errors.ts";
 
 /**
  * `WorkMeter` limits the time of a script. Every JavaScript loop whose length a script controls must charge
@@ -16,5 +16,5 @@ export interface ScriptLimits {
 export const SCRIPT_LIMITS: ScriptLimits = { bytesMax: 32 * 1024 * 1024, scriptsMax: 1000 };
 
 export function outOfMemory(): TransactionAborted {
-  return new TransactionAborted("BAD_REQUEST", "the script needs too much memory; nothing was changed");
+  return new LimitExceeded("BAD_REQUEST", "the script needs too much memory; nothing was changed");
 }

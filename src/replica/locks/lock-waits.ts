@@ -1,4 +1,5 @@
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
+import type { Timeouts } from "../../time/pauses.ts";
 import type { RequestStats } from "../request-stats.ts";
 import { LOCKED } from "./lock-table.ts";
 
@@ -7,6 +8,14 @@ export interface WaitingRequest {
   readonly requestId: number;
   readonly startedMs: number;
   readonly bytes?: number;
+}
+
+/**
+ * The requests that started before these times have waited for a whole request timeout, or for half of it.
+ */
+export interface LockTimeouts {
+  readonly wholeMs: number;
+  readonly halfMs: number;
 }
 
 const REQUESTS_MAX = 65_536;
@@ -63,13 +72,13 @@ export class LockWaits<Request extends WaitingRequest> {
   }
 
   /**
-   * To be called with each tick. `startedBeforeMs` is one request timeout ago. Fails all requests if the
+   * To be called with each tick. Fails all requests if the
    * first one has waited too long. The later ones must fail too: a client repeats a refused write, and its
    * next write of that key would otherwise be applied first.
    */
-  expire(startedBeforeMs: number, nowMs: number): void {
+  expire({ wholeMs, halfMs }: LockTimeouts): void {
     if (this.count === 0) return;
-    const oldestMs = ++this.#ticks < TICKS_MIN ? startedBeforeMs : lockDeadlineOf(startedBeforeMs, nowMs);
+    const oldestMs = ++this.#ticks < TICKS_MIN ? wholeMs : halfMs;
     if (this.#requests[0]!.startedMs >= oldestMs) return;
     const requests = this.resume();
     this.#failsFast = true;
@@ -84,8 +93,8 @@ export class LockWaits<Request extends WaitingRequest> {
 
 /**
  * A request waits for a lock only half as long as for a commit, so that it fails before the node that has
- * forwarded it gives up.
+ * forwarded it gives up. The coordinator may need any node to release the lock.
  */
-export function lockDeadlineOf(startedBeforeMs: number, nowMs: number): number {
-  return (startedBeforeMs + nowMs) / 2;
+export function lockTimeoutsOf(timeouts: Timeouts, timeoutMs: number): LockTimeouts {
+  return { wholeMs: timeouts.startedBefore(timeoutMs), halfMs: timeouts.startedBefore(timeoutMs / 2) };
 }

@@ -3,7 +3,7 @@ import type { Clock } from "../../env/env.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { RequestStats } from "../request-stats.ts";
 import { type GroupWrite, nativeKeysOf } from "../write/group-write.ts";
-import { LockWaits, type WaitingRequest } from "./lock-waits.ts";
+import { type LockTimeouts, LockWaits, type WaitingRequest } from "./lock-waits.ts";
 
 interface Write extends WaitingRequest {
   request: GroupWrite;
@@ -67,8 +67,8 @@ export class WaitingWrites<Queued extends Write> {
   }
 
   /** See `LockWaits.expire`. */
-  expire(startedBeforeMs: number): void {
-    this.#waits.expire(startedBeforeMs, this.#clock.nowMs());
+  expire(timeouts: LockTimeouts): void {
+    this.#waits.expire(timeouts);
   }
 }
 

@@ -25,7 +25,7 @@ import { LATE_MS } from "../../time/time-budget.ts";
 import type { AppliedState } from "../applied-state.ts";
 import { MISSED_RUNS_MAX, ON_DISK, Parked, type ParkedRequest } from "../disk/parked.ts";
 import { LOCKED } from "../locks/lock-table.ts";
-import { LockWaits, type WaitingRequest } from "../locks/lock-waits.ts";
+import { type LockTimeouts, LockWaits, type WaitingRequest } from "../locks/lock-waits.ts";
 import type { ReplicaDependencies, ReplicaLimits } from "../replica-dependencies.ts";
 import type { Splitter } from "../split/splitter.ts";
 import { notLeader, overloaded, type WriteQueue } from "../write/write-queue.ts";
@@ -413,9 +413,9 @@ export class ReadPath {
   }
 
   /** Answers reads that arrived before `startedBeforeMs` with an error. */
-  expire(startedBeforeMs: number): void {
+  expire(startedBeforeMs: number, lockTimeouts: LockTimeouts): void {
     this.#deps.stats.errors += this.#queue.expire(startedBeforeMs);
-    this.#locked?.waits.expire(startedBeforeMs, this.#deps.clock.nowMs());
+    this.#locked?.waits.expire(lockTimeouts);
     this.#refuseParked(startedBeforeMs, ON_DISK);
   }
 

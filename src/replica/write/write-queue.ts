@@ -31,7 +31,7 @@ import { Eviction } from "../limits/eviction.ts";
 import { mayKeepWaiting, NO_ROOM } from "../limits/limited-keyspace.ts";
 import { VacatedPlaces } from "../limits/vacated-places.ts";
 import { LOCKED } from "../locks/lock-table.ts";
-import { lockDeadlineOf } from "../locks/lock-waits.ts";
+import type { LockTimeouts } from "../locks/lock-waits.ts";
 import { dropStalePops, WaitingWrites } from "../locks/waiting-writes.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { EntryEncoder } from "../state/entry-codec.ts";
@@ -464,19 +464,18 @@ export class WriteQueue {
    * Fails the writes that arrived before `startedBeforeMs`. Writes that are already in the log may still be
    * applied.
    */
-  expire(startedBeforeMs: number): void {
+  expire(startedBeforeMs: number, lockTimeouts: LockTimeouts): void {
     if (this.waitingForLocks > 0) {
       if (!this.#core.acceptsProposals || this.#deps.executor!.locks.isEmpty) this.#resumeLocked(0);
-      else this.#locked!.expire(startedBeforeMs);
+      else this.#locked!.expire(lockTimeouts);
     }
-    this.#renewWritesWithoutRoom(startedBeforeMs);
+    this.#renewWritesWithoutRoom(lockTimeouts.halfMs);
     // `takeOlder` also returns the younger writes that are parked behind a timed-out write. These must fail
     // too, or a client's second write of a key could run before the retry of its first.
     for (const write of this.#parked.takeOlder(startedBeforeMs))
       this.#reply([write], this.#deps.executor!.lackingRoomFor(write.request) ? NO_ROOM : ON_DISK);
     // A call that is executed just before its timeout would have an unknown outcome.
-    if (this.#queue.length > 0 && this.#deps.executor!.hasBacklog)
-      this.#returnLate(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
+    if (this.#queue.length > 0 && this.#deps.executor!.hasBacklog) this.#returnLate(lockTimeouts.halfMs);
     let count = 0;
     while (count < this.#queue.length && this.#queue[count]!.startedMs < startedBeforeMs) count++;
     if (count > 0) this.#refuse(count, this.#deps.pacer?.isHolding ? HELD_TOO_LONG : NOT_EXECUTED);
@@ -493,7 +492,7 @@ export class WriteQueue {
     if (limited === undefined || !this.#deps.sizeLimits!.settings.features.isActive("returnedWrites")) return;
     const nowMs = this.#deps.clock.nowMs();
     const writes = this.#parked.takeOlder(
-      lockDeadlineOf(startedBeforeMs, nowMs),
+      startedBeforeMs,
       ({ request }) => this.#deps.executor!.lackingRoomFor(request) === limited,
     );
     const renewed: QueuedWrite[] = [];

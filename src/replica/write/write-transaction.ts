@@ -602,6 +602,9 @@ export class WriteTransaction implements Transaction {
     // the limit, or a transaction near the limit would compact after every write. `reserve` enforces the
     // exact limit after the command.
     if (this.#loggedBytes > 2 * this.bytesMax) this.#compact();
+    const { mutationsMax } = this.work;
+    if (mutationsMax !== undefined && this.#overlay.mutations.length - this.#savepoint > mutationsMax)
+      throw tooManyMutations(mutationsMax);
   }
 
   #countEdit(entry: KeyEntry | undefined, lengthAfter: number): void {
@@ -646,6 +649,13 @@ function indexedDeadlineOf(entry: KeyEntry): number {
 
 function bytesOf(entry: KeyEntry | undefined): number {
   return entry === undefined || entry.lacksValue ? 0 : entry.value.length;
+}
+
+function tooManyMutations(countMax: number): TransactionAborted {
+  return new TransactionAborted(
+    "TOO_LARGE",
+    `a long command, transaction or script may make at most ${countMax} changes; nothing was changed. Divide the work, or raise --memory-mib`,
+  );
 }
 
 function validateLength(bytes: number): void {

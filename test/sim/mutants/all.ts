@@ -17,6 +17,7 @@ import { JOB_QUEUE_MUTANTS } from "./job-queues.ts";
 import { KEYSPACE_MUTANTS } from "./keyspaces.ts";
 import { LEADERLESS_MUTANTS } from "./leaderless.ts";
 import { LOG_STORE_MUTANTS } from "./log-store.ts";
+import { LONG_STEP_MUTANTS } from "./long-steps.ts";
 import type { Mutant } from "./mutant.ts";
 import { OVERLOAD_MUTANTS } from "./overload.ts";
 import { PAGE_CACHE_MUTANTS } from "./page-caches.ts";
@@ -65,6 +66,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FOUND_MUTANTS,
   ...WAITING_MUTANTS,
   ...OVERLOAD_MUTANTS,
+  ...LONG_STEP_MUTANTS,
   ...AVAILABILITY_MUTANTS,
   ...FEATURE_LEVEL_MUTANTS,
   ...WATCH_MUTANTS,

@@ -273,6 +273,15 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "test/sim/cluster/busy-subscribers.slow.test.ts": {
     "deliveries-ignore-the-budget": "through a follower a flood from MULTI loses",
   },
+  "test/sim/cluster/long-steps.slow.test.ts": {
+    "timeouts-run-during-a-pause": "through a follower a script of 25 s",
+    "excuse-never-ends": "in its pause is replaced after 10 s",
+    "node-does-not-rest": "waits for the end of a rest",
+    "follower-ignores-a-pause": "in its pause causes no election",
+    "leader-ignores-a-pause": "still counts for the majority",
+    "gossip-ignores-a-pause": "in its pause causes no election",
+    "runaway-gets-no-penalty": "on one node an endless script",
+  },
   "test/sim/cluster/coordinator-failures.slow.test.ts": {
     "retry-changes-its-route": "is not repeated by the coordinator",
     "fence-overtakes-a-record": "a new coordinator finishes a committed batch",

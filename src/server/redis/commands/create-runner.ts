@@ -1,5 +1,4 @@
 import type { ClientResponse } from "../../../../protocol/messages.ts";
-import type { CommandRunner } from "../../../data/command-runner.ts";
 import type { Log } from "../../../env/env.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
@@ -26,12 +25,14 @@ const ANSWER_BYTES = 256 * 1024;
  * Creates the runner that executes Redis commands on this node's replicas. It shares cursors, monitors and
  * statistics with the node's connections.
  */
-export function createRunner(server: ServerContext, log: Log, resetsVariables: boolean): CommandRunner {
+export function createRunner(server: ServerContext, log: Log, resetsVariables: boolean): RedisRunner {
   const { access, clock, cursors, monitors, subscriptions } = server;
   const commands = new Map(COMMANDS.map((command) => [command, withAnswers(command, server)]));
   return new RedisRunner({
     access,
     clock,
+    log,
+    pauses: server.time.pauses,
     cursors,
     features: server.features,
     scriptLimits: { ...SCRIPT_LIMITS, resetsVariables },

@@ -6,10 +6,12 @@ import { type Features, levelOf } from "../../../../protocol/features.ts";
 import type { ClientResponse, ErrorResponse } from "../../../../protocol/messages.ts";
 import type { Clock } from "../../../env/env.ts";
 import type { ServerLimits } from "../../../net/limits.ts";
+import type { Timeouts } from "../../../time/pauses.ts";
 import type { NodeInfo } from "../../node-info.ts";
 
 export interface SystemClient {
   readonly clock: Clock;
+  readonly time: { readonly pauses: Timeouts };
   readonly handler: RequestHandler;
   readonly features: Features;
   readonly limits: Pick<ServerLimits, "forwardMsMax">;
@@ -29,17 +31,17 @@ export function validateFeature({ features }: Pick<SystemClient, "features">): s
  * request must be idempotent.
  */
 export function askSystemGroup(
-  { clock, limits }: Pick<SystemClient, "clock" | "limits">,
+  { clock, limits, time }: Pick<SystemClient, "clock" | "limits" | "time">,
   send: (sink: ReplySink) => void,
   done: (response: ClientResponse) => void,
 ): void {
-  const deadlineMs = clock.nowMs() + limits.forwardMsMax;
+  const startedMs = clock.nowMs();
   let mayBeApplied = false;
   const sink: ReplySink = {
     reply: (_id, response) => {
       if (response.kind !== "error" || !isTransient(response)) return done(response);
       mayBeApplied ||= ERRORS[response.error].outcome === "unknown";
-      if (clock.nowMs() < deadlineMs && response.error !== "SHUTTING_DOWN")
+      if (startedMs > time.pauses.startedBefore(limits.forwardMsMax) && response.error !== "SHUTTING_DOWN")
         clock.timer(RETRY_DELAY_MS, () => send(sink));
       else done(mayBeApplied ? errorResponse("TIMEOUT", response.message) : response);
     },

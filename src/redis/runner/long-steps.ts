@@ -1,0 +1,60 @@
+/**
+ * Decides whether a step that has reached its usual CPU limit may continue as a long step
+ * (`docs/internals/decisions/long-steps.md`).
+ */
+import { LimitExceeded, TransactionAborted } from "../../data/errors.ts";
+import type { Clock } from "../../env/env.ts";
+import type { Pauses } from "../../time/pauses.ts";
+
+/** A step that has run long in vain keeps the usual limit until it has not reached that for this long. */
+const PENALTY_MS = 10 * 60_000;
+/**
+ * With this many penalties, all steps keep the usual limit. A program may build a new script for each
+ * attempt.
+ */
+const PENALTIES_MAX = 3;
+
+/** Undoes a step that may run long only after the node's rest. The client's node sends it again. */
+export class MustRest extends TransactionAborted {
+  readonly restMs: number;
+
+  constructor(restMs: number) {
+    super("BLOCKED", "the leader rests after a long step; nothing was done");
+    this.restMs = restMs;
+  }
+}
+
+export class LongSteps {
+  readonly #clock: Pick<Clock, "nowMs">;
+  readonly #pauses: Pick<Pauses, "begin" | "restMs">;
+  /** When each penalty ends, by the name of the step. */
+  readonly #penalties = new Map<string, number>();
+
+  constructor(clock: Pick<Clock, "nowMs">, pauses: Pick<Pauses, "begin" | "restMs">) {
+    this.#clock = clock;
+    this.#pauses = pauses;
+  }
+
+  /** Announces a pause for a step that started at `startMs` and has met the error `exceeded`, or throws. */
+  admit(name: string, startMs: number, exceeded: TransactionAborted): void {
+    const nowMs = this.#clock.nowMs();
+    for (const [other, endMs] of this.#penalties) if (endMs <= nowMs) this.#penalties.delete(other);
+    if (this.#penalties.has(name)) this.penalize(name);
+    if (this.#penalties.has(name) || this.#penalties.size >= PENALTIES_MAX) {
+      const cause = this.#penalties.has(name) ? "an earlier attempt has" : "several other steps have";
+      const { error, message } = exceeded.response;
+      throw new LimitExceeded(
+        error,
+        `${message}. This lower limit applies for ${PENALTY_MS / 60_000} minutes, because ${cause} run long and failed`,
+      );
+    }
+    const restMs = this.#pauses.restMs(startMs);
+    if (restMs > 0) throw new MustRest(restMs);
+    this.#pauses.begin();
+  }
+
+  /** To be called when a long step has reached a limit. */
+  penalize(name: string): void {
+    this.#penalties.set(name, this.#clock.nowMs() + PENALTY_MS);
+  }
+}

@@ -1,0 +1,24 @@
+/** Bugs of long steps and their pauses. */
+import { type Mutant, mutant } from "./mutant.ts";
+
+const PAUSES = "src/time/pauses.ts";
+
+export const LONG_STEP_MUTANTS: readonly Mutant[] = [
+  mutant("timeouts-run-during-a-pause", PAUSES, "if (this.#recent.length === 0) return", "return"),
+  mutant("excuse-never-ends", PAUSES, "const EXCUSED_MS = 10_000;", "const EXCUSED_MS = 60_000;"),
+  mutant("node-does-not-rest", PAUSES, "if (blockedMs > BLOCKED_MS)", "if (false)"),
+  mutant("follower-ignores-a-pause", "src/raft/raft.ts", "!this.#config.isExcused?.(leader)", "true"),
+  mutant(
+    "leader-ignores-a-pause",
+    "src/raft/leadership.ts",
+    "this.#config.isExcused?.(follower.node)",
+    "false",
+  ),
+  mutant("gossip-ignores-a-pause", "src/gossip/gossip.ts", "this.#isExcused?.(node)", "false"),
+  mutant(
+    "runaway-gets-no-penalty",
+    "src/redis/runner/runner.ts",
+    "if (isLong) this.#longSteps.penalize(name);",
+    "",
+  ),
+];
