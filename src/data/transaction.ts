@@ -283,6 +283,8 @@ export interface ShardScope {
 
   /** Whether a step may have to be rolled back because a key is locked or belongs to another group. */
   readonly mayMeetObstacle: boolean;
+  /** Whether the step will be undone, however it ends. */
+  readonly hasObstacle: boolean;
   /** Whether a lookup may throw instead of waiting for the disk. The request then runs again later. */
   readonly mayMiss: boolean;
   /** Whether lookups on this node have recently had to read from the disk, so that prefetching pays off. */

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { onGarbage } from "../lib/garbage.ts";
+import { cpuLimitsOf } from "../settings/timings.ts";
 import { WorkMeter } from "./work-meter.ts";
 
 function setUp() {
@@ -103,4 +104,19 @@ test("charged work starts collections of garbage, whose time counts only beyond 
     onGarbage(Number.POSITIVE_INFINITY, () => {});
   }
   expect(collections).toBe(16);
+});
+
+test("the real time of a long transaction follows its own limit, and not that of its scripts", () => {
+  const { usual, long } = cpuLimitsOf({ scriptCpuMs: 2000 });
+  const limits = { ...usual, heldBytesMax: 0, long: { ...long, mutationsMax: 0 } };
+  let nowMs = 0;
+  const meter = new WorkMeter({ nowMs: () => nowMs, cpuMs: () => nowMs / 2 }, limits, () => {});
+  const endless = () => {
+    meter.enterScript();
+    for (; ; nowMs++) {
+      meter.allow(1);
+      meter.check();
+    }
+  };
+  expect(() => meter.measure(endless, () => {})).toThrow("more than 45000 ms of real time");
 });

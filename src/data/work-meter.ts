@@ -280,7 +280,7 @@ export class WorkMeter implements Work {
     const { transactionCpuMs } = isLong ? this.#limits.long! : this.#limits;
     if (isTransaction && usedMs > transactionCpuMs)
       return new CpuLimitExceeded("transaction", transactionCpuMs);
-    const realMsMax = Math.floor(REAL_TIME_FACTOR * limitMs);
+    const realMsMax = Math.floor(REAL_TIME_FACTOR * (isTransaction ? transactionCpuMs : limitMs));
     return current.isLong && elapsedMs > realMsMax
       ? new CpuLimitExceeded(subject, realMsMax, "real")
       : undefined;

@@ -169,7 +169,7 @@ export function buildRouter(
     backups,
     groups: () => groupsOf(membership.replicaSets).map(({ shards }) => shards),
     shards,
-    clock,
+    clock: services.time.pauses.excludedFrom(clock),
     forwarder,
     coordinator: coordinatorRouter,
     feed: new FeedRouter({

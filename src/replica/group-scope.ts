@@ -137,6 +137,10 @@ export class GroupScope implements ShardScope {
     return this.#locks !== undefined || !this.holdsAll;
   }
 
+  get hasObstacle(): boolean {
+    return this.#obstacle !== undefined;
+  }
+
   takeObstacle(): ErrorResponse | undefined {
     const obstacle = this.#obstacle;
     this.#obstacle = undefined;

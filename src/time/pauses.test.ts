@@ -60,6 +60,20 @@ test("a timeout stands still only for the nodes that it needs, and counts overla
   expect(span()).toBe(5000);
 });
 
+test("a clock without the pauses stands still while any excuse lasts", () => {
+  const { clock, pauses, run } = create();
+  const { nowMs } = pauses.excludedFrom(clock as never);
+  const startMs = nowMs();
+  pauses.heard(n2, true);
+  run(4000);
+  pauses.heard(n3, true);
+  run(1000);
+  pauses.heard(n2, false);
+  expect(nowMs()).toBe(startMs);
+  run(12_000);
+  expect(nowMs()).toBe(startMs + 3000);
+});
+
 test("a series of pauses extends a timeout by at most 60 s", () => {
   const { pauses, run, span } = create();
   for (let i = 0; i < 50; i++) {

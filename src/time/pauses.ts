@@ -40,6 +40,9 @@ export class Pauses {
   /** When this node's pause ends. It is infinite until the first tick after the work. */
   #calmMs = 0;
   #restEndMs = Number.NEGATIVE_INFINITY;
+  /** The total time in which any node has paused, up to `#countedMs`. */
+  #stoppedMs = 0;
+  #countedMs = 0;
 
   constructor(clock: Pick<Clock, "nowMs">) {
     this.#clock = clock;
@@ -87,7 +90,7 @@ export class Pauses {
       this.#end(node);
       return;
     }
-    const nowMs = this.#clock.nowMs();
+    const nowMs = this.#count();
     const pause = this.#open.get(node) ?? this.#add(node, nowMs - UNANNOUNCED_MS, nowMs);
     pause.endMs = Math.min(nowMs + EXCUSED_MS, pause.startMs + PAUSE_MS_MAX);
   }
@@ -115,7 +118,37 @@ export class Pauses {
     return Math.max(atMs - leftMs, nowMs - timeoutMs - PAUSE_MS_MAX);
   }
 
+  /** By how much the pauses of all nodes extend a timeout that would end now. */
+  readonly extensionMs = (timeoutMs: number): number =>
+    this.#recent.length === 0
+      ? 0
+      : Math.max(0, this.#clock.nowMs() - timeoutMs - this.startedBefore(timeoutMs));
+
+  /**
+   * Returns `clock` with a `nowMs` that stands still once any node has announced a pause. It suits a part
+   * that compares only its own readings. Timers run as usual.
+   */
+  excludedFrom(clock: Clock): Clock {
+    return {
+      nowMs: () => this.#count() - this.#stoppedMs,
+      wallMs: () => clock.wallMs(),
+      timer: (delayMs, callback) => clock.timer(delayMs, callback),
+      endOfTurn: (callback) => clock.endOfTurn(callback),
+    };
+  }
+
+  /** Updates `#stoppedMs`, which must happen before a pause changes. Returns the current time. */
+  #count(): number {
+    const nowMs = this.#clock.nowMs();
+    let endMs = this.#countedMs;
+    for (const pause of this.#open.values()) endMs = Math.max(endMs, pause.endMs);
+    this.#stoppedMs += Math.min(endMs, nowMs) - this.#countedMs;
+    this.#countedMs = nowMs;
+    return nowMs;
+  }
+
   #add(node: NodeId | undefined, startMs: number, endMs: number): Pause {
+    this.#count();
     const pause = { node, startMs, endMs };
     this.#open.set(node, pause);
     this.#recent.push(pause);
@@ -125,7 +158,7 @@ export class Pauses {
   #end(node: NodeId | undefined): void {
     const pause = this.#open.get(node);
     if (pause === undefined) return;
-    pause.endMs = Math.min(pause.endMs, this.#clock.nowMs());
+    pause.endMs = Math.min(pause.endMs, this.#count());
     this.#open.delete(node);
   }
 }

@@ -229,6 +229,7 @@ export class ReplicaFactory {
       pendingBytesMax: this.#deps.backlog.pendingBytesMax,
       pendingBytesOfNode: (): number =>
         host.replicas.reduce((sum, { pendingBytes }) => sum + pendingBytes, 0),
+      extensionMs: host.time.pauses.extensionMs,
       returnStats: this.#deps.stats.returns,
       log: env.log,
       restore: () => membership.metadata.restore,

@@ -19,6 +19,8 @@ export type Nesting = "multi" | "lua";
 export interface RunnerDependencies extends WaitersDependencies {
   readonly clock: Pick<Clock, "nowMs" | "wallMs" | "timer">;
   readonly random: Random;
+  /** Stands still during pauses, in which a client cannot ask for the next part of a read. */
+  readonly idleClock: Pick<Clock, "nowMs" | "timer">;
   readonly log: Pick<Log, "warn">;
   readonly pauses: Pick<Pauses, "begin" | "restMs">;
   readonly features: Features;

@@ -64,7 +64,7 @@ import {
 } from "./group-write.ts";
 import { Overlay } from "./overlay.ts";
 import { PendingCompletions } from "./pending-completions.ts";
-import { ReceiptReturns, type ReturnStats } from "./receipt-returns.ts";
+import { ReceiptReturns, type ReturnStats, type ReturnsDependencies } from "./receipt-returns.ts";
 import { RestoreExecutor } from "./restore-executor.ts";
 import { WriteTransaction } from "./write-transaction.ts";
 
@@ -84,6 +84,7 @@ export interface ExecutorDependencies {
   readonly pendingBytesMax: number;
   readonly pendingBytesOfNode: () => number;
   readonly returnStats: ReturnStats;
+  readonly extensionMs?: ReturnsDependencies["extensionMs"];
   readonly log: Pick<Log, "error" | "warn">;
 }
 
@@ -150,7 +151,7 @@ export class Executor implements EntryBuilder {
     this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.work);
     this.#transaction.pendingBytesOfNode = deps.pendingBytesOfNode;
     this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore, deps.features);
-    const returns = { stats: deps.returnStats, log: deps.log };
+    const returns = { stats: deps.returnStats, log: deps.log, extensionMs: deps.extensionMs };
     this.#returns = new ReceiptReturns(returns, deps.machine.data.receipts, this.#overlay);
   }
 

@@ -1,6 +1,12 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
-import { type DropReason, decodeReceipt, putBack, type Receipt } from "../../data/receipts.ts";
+import {
+  type DropReason,
+  decodeReceipt,
+  putBack,
+  RECEIPT_TIMEOUT_MS,
+  type Receipt,
+} from "../../data/receipts.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Log } from "../../env/env.ts";
 import { bytesOfName } from "../../lib/bytes.ts";
@@ -18,6 +24,8 @@ export class ReturnStats {
 export interface ReturnsDependencies {
   readonly stats: ReturnStats;
   readonly log: Pick<Log, "warn" | "error">;
+  /** See `Pauses.extensionMs`. A node that pauses, or waits for one that does, cannot settle a receipt. */
+  readonly extensionMs?: ((timeoutMs: number) => number) | undefined;
 }
 
 /** The log entry that takes the returns. */
@@ -59,7 +67,11 @@ export class ReceiptReturns {
   /** The earliest log time at which `run` may have work. */
   get nextDueMs(): number {
     const { nextDueMs } = this.#receipts;
-    return nextDueMs === ABANDONED ? ABANDONED : Math.max(nextDueMs, this.#graceEndMs);
+    return nextDueMs === ABANDONED ? ABANDONED : Math.max(nextDueMs + this.#extensionMs, this.#graceEndMs);
+  }
+
+  get #extensionMs(): number {
+    return this.#deps.extensionMs?.(RECEIPT_TIMEOUT_MS) ?? 0;
   }
 
   beginTerm(timeMs: number): void {
@@ -71,7 +83,8 @@ export class ReceiptReturns {
    */
   run(entry: ReturnsEntry): boolean {
     let hasWritten = false;
-    const untilMs = entry.timeMs < this.#graceEndMs ? ABANDONED : entry.timeMs + TOGETHER_MS;
+    const untilMs =
+      entry.timeMs < this.#graceEndMs ? ABANDONED : entry.timeMs - this.#extensionMs + TOGETHER_MS;
     for (const open of this.#receipts.due(untilMs)) {
       if (!entry.hasRoom()) break;
       const { shard, keyspace, name } = open;

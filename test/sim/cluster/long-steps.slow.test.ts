@@ -16,6 +16,7 @@ const endless = (comment = ""): Words => [
   "1",
   KEY,
 ];
+const loop = (seconds: number): string => script(seconds)[1]!.split(" local n")[0]!;
 const PATIENCE_MS = 300_000;
 const NEIGHBOURS: Words[] = [
   ["GET", keyIn(0, "missing")],
@@ -69,6 +70,20 @@ describe.each(LAYOUTS)("%s", (where, layout) => {
     busy.expectNoElection();
   });
 
+  test("a long step does not make a delivered element return", async () => {
+    const busy = await start(`receipt ${where}`, layout);
+    const request = { kind: "setRedelivery", id: undefined, isOn: true, forwarded: false } as const;
+    await busy.cluster.execute(busy.cluster.machines[0], request);
+    await busy.cluster.wait(500);
+    const list = keyIn(0, "jobs");
+    await call(busy, ["RPUSH", list, "job"]);
+    const [worker] = await busy.connect(1);
+    const work = ask(worker!, [["BLPOP", list, "0"]]).then(() => ask(worker!, [script(25)]));
+    expect(await busy.finish(work)).toEqual(["1"]);
+    await busy.cluster.wait(3000);
+    expect((await call(busy, ["LLEN", list])).reply).toBe("0");
+  });
+
   test("an endless script is undone, and its retries get the usual limit", async () => {
     const busy = await start(`endless ${where}`, layout);
     expect((await call(busy, endless())).reply).toMatch(/^ERR the script ran for more than 30000 ms/);
@@ -92,6 +107,54 @@ test("endless scripts with ever new texts run long only three times", async () =
   for (let attempt = 0; attempt < 5; attempt++)
     limits.push(/more than (\d+) ms/.exec(`${(await call(busy, endless(`${attempt}`))).reply}`)?.[1]);
   expect(limits).toEqual(["30000", "30000", "30000", "2000", "2000"]);
+});
+
+test.each([
+  ["after its work", `${loop(20)} redis.call('incr', '${keyIn(1, "other")}')`],
+  ["first", `redis.pcall('get', '${keyIn(1, "other")}') while true do end`],
+])("a script that meets another group's key %s runs long at most once", async (when, text) => {
+  const busy = await start(`another group ${when}`, { groups: 4 });
+  await call(busy, ["EVAL", text, "1", KEY]);
+  await busy.cluster.wait(11_000);
+  const { reply, seconds } = await call(busy, ["EVAL", text, "1", KEY]);
+  expect([reply, seconds < 10]).toEqual([expect.stringContaining("more than 2000 ms"), true]);
+});
+
+test("a script of one group may run long between commands across groups", async () => {
+  const busy = await start("guest", { groups: 4 });
+  const [client] = await busy.connect(1);
+  const mset = ["MSET", keyIn(0, "b"), "0", keyIn(1, "b"), "1"];
+  expect(await busy.finish(ask(client!, [mset, script(5), mset]))).toEqual(["OK", "1", "OK"]);
+});
+
+test("queued scans and a paused read outlast a step of 30 s", async () => {
+  const busy = await start("reads", FOLLOWER);
+  const list = keyIn(0, "list");
+  for (let i = 0; i < 8; i++) await call(busy, ["RPUSH", list, ...Array(50).fill("x".repeat(6000))]);
+  const [reader, ...scanners] = await busy.connect(50);
+  reader!.stall(300);
+  const read = ask(reader!, [["LRANGE", list, "0", "-1"]]);
+  await busy.cluster.wait(200);
+  await call(busy, ["LPUSH", list, "new"]);
+  void send(busy, [endless()]);
+  await busy.cluster.wait(500);
+  const scans = await busy.finish(Promise.all(scanners.map((each) => ask(each, [["KEYS", "none"]]))));
+  expect(scans.flat(2)).toEqual([]);
+  expect((await busy.finish(read))[0]).toHaveLength(400);
+});
+
+test("MONITOR on a blocked node shows what the other nodes have done meanwhile", async () => {
+  const busy = await start("monitor", { groups: 4 });
+  const [monitor] = await busy.connect(1);
+  await busy.finish(ask(monitor!, [["MONITOR"]]));
+  await busy.cluster.wait(1500);
+  const long = send(busy, [script(20)]);
+  await busy.cluster.wait(10_000);
+  await busy.finish(send(busy, [["SET", keyIn(2, "marker"), "1"]], busy.cluster.machines[2]));
+  await busy.finish(long);
+  const lines = [];
+  while (monitor!.isOpen) lines.push(String(await busy.finish(monitor!.receive(4000))));
+  expect(lines.join()).toContain("marker");
 });
 
 test("a step that waits for the end of a rest is cancelled if its client gives up", async () => {
@@ -121,7 +184,7 @@ test("below feature level 8, the usual limit applies", async () => {
 test("a long step may make only as many changes as the memory allows", async () => {
   const busy = await start("changes", { isSingle: true, sizes: { server: { mutationsMax: 100 } } });
   const writing = (count: number): Words => {
-    const text = `${script(3)[1]!.split(" local n")[0]} for i = 1, ${count} do redis.call('incr', KEYS[1]) end`;
+    const text = `${loop(3)} for i = 1, ${count} do redis.call('incr', KEYS[1]) end`;
     return ["EVAL", text, "1", KEY];
   };
   expect((await call(busy, writing(101))).reply).toMatch(/at most 100 changes; nothing was changed/);

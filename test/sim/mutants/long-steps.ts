@@ -18,7 +18,7 @@ export const LONG_STEP_MUTANTS: readonly Mutant[] = [
   mutant(
     "runaway-gets-no-penalty",
     "src/redis/runner/runner.ts",
-    "if (isLong) this.#longSteps.penalize(name);",
-    "",
+    "this.#longSteps.penalize(nameOfStep(step, this.#node));",
+    ";",
   ),
 ];

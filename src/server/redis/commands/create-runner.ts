@@ -31,6 +31,7 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
   return new RedisRunner({
     access,
     clock,
+    idleClock: server.time.pauses.excludedFrom(clock),
     log,
     pauses: server.time.pauses,
     cursors,

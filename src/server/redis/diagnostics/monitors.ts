@@ -12,6 +12,7 @@ import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import { keysIn } from "../../../redis/command.ts";
 import { withoutSecrets } from "../../../redis/without-secrets.ts";
+import type { TimeBudget } from "../../../time/time-budget.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { FeedReader, type FeedServer, OtherFeeds } from "../cluster/node-feeds.ts";
 import type { Subscriber } from "../pubsub/subscriptions.ts";
@@ -55,6 +56,7 @@ interface MonitoredServer extends FeedServer {
   readonly redirect: RedirectMode;
   readonly access: Access;
   readonly work: WorkMeter;
+  readonly time: Pick<TimeBudget, "pauses">;
 }
 
 export class Monitors {
@@ -65,7 +67,10 @@ export class Monitors {
 
   constructor(server: MonitoredServer) {
     this.#server = server;
-    this.#ofOthers = new OtherFeeds(server.clock, (options) => filterOf(options) ?? {});
+    this.#ofOthers = new OtherFeeds(
+      server.time.pauses.excludedFrom(server.clock),
+      (options) => filterOf(options) ?? {},
+    );
   }
 
   get areWatching(): boolean {

@@ -40,6 +40,9 @@ export interface LocalReader {
 
 /** Readers learn the progress of all replicas this often. */
 const PROGRESS_MS = 500;
+/** Further `keymiss` events of a turn are dropped, because no limit of a script bounds its reads. */
+const MISSED_BYTES_MAX = 32 * 1024 * 1024;
+const EVENT_BYTES = 256;
 const ANY_SHARD = shardRange(0, 1);
 
 export class EventSource implements KeyObserver {
@@ -54,6 +57,7 @@ export class EventSource implements KeyObserver {
   readonly #remote: OtherFeeds<Wish & { readonly isLegacy: boolean }>;
   /** What has happened in this turn. */
   #segments: Segment[] = [];
+  #missedBytes = 0;
   #isReporting = false;
 
   constructor(clock: Clock) {
@@ -97,6 +101,10 @@ export class EventSource implements KeyObserver {
   }
 
   happened(keyspace: KeyspaceId | undefined, key: Uint8Array, name: EventName): void {
+    if (name === "keymiss") {
+      this.#missedBytes += EVENT_BYTES + key.length;
+      if (this.#missedBytes > MISSED_BYTES_MAX) return;
+    }
     const event = { shard: shardId(0), keyspace, key: new Uint8Array(key), name, revision: 0, isOwn: true };
     this.applied(ANY_SHARD, 0, 0, [event]);
   }
@@ -119,6 +127,7 @@ export class EventSource implements KeyObserver {
     const segments = this.#segments;
     if (segments.length === 0) return;
     this.#segments = [];
+    this.#missedBytes = 0;
     for (const reader of this.#local) reader.take(segments);
     const encoded = new Map<string, Uint8Array>();
     this.#remote.forEach((feed) => {
