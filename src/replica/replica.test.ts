@@ -38,6 +38,7 @@ import { EngineKeys } from "./state/engine-keys.ts";
 import { EntryEncoder } from "./state/entry-codec.ts";
 import { KeyValueMachine } from "./state/key-value-machine.ts";
 
+const TIMEOUT_MS = 5000;
 const GROUP = groupId(1);
 const SHARD = shardId(0);
 
@@ -90,7 +91,7 @@ function setUp(
     self: nodeId("n1"),
     group: GROUP,
     clock: { nowMs: () => time.nowMs, wallMs: () => time.wallMs },
-    time: timeBudget({ nowMs: () => 0, endOfTurn: (callback) => void turnEnds.push(callback) }),
+    time: timeBudget({ nowMs: () => time.nowMs, endOfTurn: (callback) => void turnEnds.push(callback) }),
     pauses: { check: () => time.pauses },
     logStore,
     ...dataPathOf(machine, { level: () => cluster.level }),
@@ -287,26 +288,26 @@ test("a leader that hears no majority steps down, and answers the writes in its 
   core.lead(1);
   write(1, put("a", "1"));
   turn();
-  shard.tick(0);
+  shard.tick(TIMEOUT_MS);
   expect(answers).toEqual([]);
   core.onTick = () => {
     core.role = "follower";
     core.leader = undefined;
   };
-  shard.tick(0);
+  shard.tick(TIMEOUT_MS);
   expect(kinds(answers)).toEqual([[1, "TIMEOUT"]]);
 });
 
 test("a deposed leader answers the writes in its log after half an election timeout, though it hears the next leader", () => {
   const { shard, core, write, answers, turn } = setUp();
-  for (let tick = 0; tick < 20; tick++) shard.tick(0);
+  for (let tick = 0; tick < 20; tick++) shard.tick(TIMEOUT_MS);
   core.lead(1);
   write(1, put("a", "1"));
   turn();
   core.role = "follower";
-  for (let tick = 1; tick < 5; tick++) shard.tick(0);
+  for (let tick = 1; tick < 5; tick++) shard.tick(TIMEOUT_MS);
   expect(answers).toEqual([]);
-  shard.tick(0);
+  shard.tick(TIMEOUT_MS);
   expect(kinds(answers)).toEqual([[1, "TIMEOUT"]]);
 });
 
@@ -465,11 +466,12 @@ describe("transactions", () => {
   });
 
   test("are refused when leadership is lost, and when they have waited too long", () => {
-    const { core, shard, turn, write, answers } = leader();
+    const { core, shard, turn, write, answers, time } = leader();
     write(1, put("a", "1"));
     turn();
     write(2, append("a", "2"));
-    shard.tick(1001);
+    time.nowMs += TIMEOUT_MS + 1;
+    shard.tick(TIMEOUT_MS);
     expect(kinds(answers.splice(0)).sort()).toEqual([
       [1, "TIMEOUT"],
       [2, "UNAVAILABLE"],
@@ -482,14 +484,16 @@ describe("transactions", () => {
 });
 
 test("writes that the log does not take are refused after a while", () => {
-  const { shard, core, write, answers, turn } = setUp();
+  const { shard, core, write, answers, turn, time } = setUp();
   core.lead(1);
   write(1, put("a", "1"));
   // The disk hangs or is full, so the host lets the shard propose nothing.
   shard.advance(false);
-  shard.tick(1000);
+  time.nowMs += TIMEOUT_MS;
+  shard.tick(TIMEOUT_MS);
   expect(answers).toEqual([]);
-  shard.tick(1001);
+  time.nowMs++;
+  shard.tick(TIMEOUT_MS);
   expect(kinds(answers)).toEqual([[1, "UNAVAILABLE"]]);
   expect(shard.hasQueuedWrites).toBe(false);
   write(2, put("b", "2"));
@@ -500,11 +504,12 @@ test("writes that the log does not take are refused after a while", () => {
 });
 
 test("a proposal that times out gets no second reply when it is applied", () => {
-  const { shard, core, write, turn, answers } = setUp();
+  const { shard, core, write, turn, answers, time } = setUp();
   core.lead(1);
   write(1, put("a", "1"));
   turn();
-  shard.tick(1001);
+  time.nowMs += TIMEOUT_MS + 1;
+  shard.tick(TIMEOUT_MS);
   core.script({ committed: entriesFrom(1, 1, core.proposed) });
   turn();
   expect(kinds(answers)).toEqual([[1, "TIMEOUT"]]);
@@ -834,7 +839,7 @@ test("a turn handles one Output: committed entries are applied before more are r
   turn();
   expect(shard.appliedIndex).toBe(logIndex(1));
   const before = awake.count;
-  shard.tick(0);
+  shard.tick(TIMEOUT_MS);
   expect(awake.count).toBe(before + 1);
   turn();
   expect(shard.appliedIndex).toBe(logIndex(2));
@@ -1080,7 +1085,7 @@ test("the log behind a snapshot stays while it is sent, however large the log is
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(4));
   // This replica does not lead any more, so no member waits for the snapshot.
   core.role = "follower";
-  shard.tick(0);
+  shard.tick(TIMEOUT_MS);
   shard.compactor.compact(logIndex(8), 2, true);
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(9));
 });

@@ -65,7 +65,7 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
   "src/watch/": [PROTOCOL, LIB],
   "src/client/": ["src/watch/", PROTOCOL, LIB, ENV],
   "src/memory/": [LIB, ENV],
-  "src/time/": [LIB, ENV],
+  "src/time/": [PROTOCOL, LIB, ENV],
   "src/server/": [
     "src/net/",
     "src/memory/",
@@ -79,7 +79,7 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
     LIB,
     ENV,
   ],
-  "src/redis/": ["src/data/", "src/security/", "src/memory/", PROTOCOL, LIB, ENV],
+  "src/redis/": ["src/data/", "src/security/", "src/memory/", "src/time/", PROTOCOL, LIB, ENV],
   "src/data/": [PROTOCOL, LIB],
   "src/security/": [PROTOCOL, LIB],
   "src/leaderless/core/": ["src/data/deadlines.ts", PROTOCOL, LIB],
