@@ -75,7 +75,6 @@ describe.each(RELEASED)("$version", ({ commit, main, version, featureLevel }) =>
       using data = await unpackReleased(commit, "three");
       await using nodes = new ReleasedCluster(data.path);
       await nodes.start(main);
-      using first = await RespClient.connect(nodes.portOf(0));
       const clients = await Promise.all(Array.from({ length: CLIENTS }, () => nodes.connect()));
       const workload = startWorkload(clients, {
         seed: random.below(2 ** 31),
@@ -87,6 +86,8 @@ describe.each(RELEASED)("$version", ({ commit, main, version, featureLevel }) =>
         return eventually("writes are acknowledged", () => workload.acknowledged >= goal);
       };
       await progress();
+      // Early releases close a connection that sends nothing for ten seconds.
+      using first = await RespClient.connect(nodes.portOf(0));
       const deadlinesFromMs = await writeDeadlines(first);
       const killedAfter = random.below(2);
       const killed = random.below(3);
