@@ -369,6 +369,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     // node in turn, and never get an answer.
     const needsLeader = pending.slot >= 0 && !isForAnyReplica(pending);
     if (isSent && !needsLeader && silentNodes.some(this.#isUsable)) return;
+    // Likewise, a leader that has answered again since the request left it is only slow.
+    if (isSent && silentNodes.includes(address)) return;
     const others = this.#topology.addresses.some((other) => other !== address && this.#isUsable(other));
     if (!others) return;
     // Stop treating the silent node as the leader. If it is down, the other nodes will elect a new one.

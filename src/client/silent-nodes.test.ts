@@ -49,6 +49,16 @@ test.each([
   expect(cluster.nodes.flatMap((node) => kinds(node, kind))).toHaveLength(2);
 });
 
+test.each([
+  ["get", (client: Client) => client.get("a")],
+  ["put", (client: Client) => client.put("a", "1")],
+] as const)("a %s is answered, although it makes its leader silent", async (kind, send) => {
+  const { world, cluster, client } = await connected(3, 1);
+  cluster.nodes[0]!.costsMs.set(kind, 500);
+  await world.until<unknown>(send(client));
+  expect(kinds(cluster.nodes[0]!, kind)).toHaveLength(2);
+});
+
 test("a request for any node leaves each node that stays silent", async () => {
   const { world, cluster, client } = await connected(5, 1, { silenceMs: 30_000 });
   let paused = 0;
