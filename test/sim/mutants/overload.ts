@@ -24,12 +24,15 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
     '? "staying" : "staying"',
   ),
   mutant("leader-returns-no-read", "src/replica/read/read-path.ts", "    this.#returnLate();\n", ""),
-  mutant(
-    "coordinator-returns-nothing",
-    "src/coordinator/request-queue.ts",
-    "mayReturn(pending.request)",
-    "false",
-  ),
+  {
+    name: "coordinator-returns-nothing",
+    file: "src/coordinator/request-queue.ts",
+    // A call that is not returned early is returned before its timeout, so this bug removes both.
+    edits: [
+      { find: "mayReturn(pending.request)", replace: "false" },
+      { find: "this.#executedMs > pending.startedMs", replace: "false" },
+    ],
+  },
   {
     name: "write-of-unknown-outcome-is-returned",
     file: "src/routing/forwarding-queue.ts",
