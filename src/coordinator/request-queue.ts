@@ -194,6 +194,8 @@ export class RequestQueue {
       return isLate;
     });
     for (const { sink, requestId } of returned) sink.reply(requestId, LEADER_BUSY);
+    // The next batch may take the others again before a tick could notice how long they have waited.
+    this.expire();
   }
 
   /** Notes that a batch has executed the request. */

@@ -426,6 +426,7 @@ export class ForwardingQueue {
       [pending.session, pending.sequence] = [0, 0];
     }
     pending.startedMs = this.#deps.clock.nowMs();
+    pending.hasFailedBefore = false;
     pending.isDelayed = true;
     this.#wait(pending);
   }
