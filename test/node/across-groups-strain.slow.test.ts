@@ -170,10 +170,13 @@ test("many slow steps do not hold their locks until other requests fail", async 
   const writers = await Promise.all(Array.from({ length: 8 }, connect));
   await reader.call("MSET", A, "0", B, "0");
 
-  // The steps reach the coordinator together, and each run takes two seconds.
+  // The steps reach the coordinator together, and each run takes a little less than the two seconds that
+  // would begin a pause.
   const { execute } = Coordinator.prototype;
   const held: (() => void)[] = [];
   spyOn(Coordinator.prototype, "execute").mockImplementation(function (this: Coordinator, ...args) {
+    // A step that the coordinator has returned arrives again.
+    if (held.length === writers.length) return execute.apply(this, args);
     held.push(() => execute.apply(this, args));
     if (held.length === writers.length) for (const release of held) release();
   });
@@ -181,7 +184,7 @@ test("many slow steps do not hold their locks until other requests fail", async 
   const { add } = Runs.prototype;
   let runs = 0;
   let read: Promise<string> | undefined;
-  spyOn(clock, "nowMs").mockImplementation(() => nowMs() + 2000 * runs);
+  spyOn(clock, "nowMs").mockImplementation(() => nowMs() + 1900 * runs);
   spyOn(Runs.prototype, "add").mockImplementation(function (this: Runs, ...args) {
     runs++;
     read ??= reader.call("GET", A);
