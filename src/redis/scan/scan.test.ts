@@ -203,9 +203,9 @@ test.each([
       until cursor == '0'
       ${after}
       return #all`;
-      const before = process.cpuUsage();
+      const before = process.threadCpuUsage();
       expect(await client.call("EVAL", script, "0")).toBe(":10000");
-      return process.cpuUsage(before).user;
+      return process.threadCpuUsage(before).user;
     };
     const apart = await cpuOf("", writeAll("all"));
     expect((await cpuOf(writeAll("page[2]"), "")) / apart).toBeLessThan(3);
