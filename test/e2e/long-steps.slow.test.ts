@@ -18,7 +18,7 @@ async function fill(client: RespClient, count: number, commandsOf: (batch: strin
   }
 }
 
-/** Runs `job` at a follower, while a client of each node writes. Nobody may notice more than a delay. */
+/** Runs `job` at a follower, and expects no election and no error for a writer on each node. */
 function undisturbing(job: (client: RespClient, port: number) => Promise<void>) {
   return () =>
     withCluster({ shards: "default", flags: ["--memory-mib", "2048"] }, async (cluster) => {
