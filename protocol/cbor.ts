@@ -17,6 +17,8 @@ import { partOf } from "./uint8-array.ts";
 
 const INITIAL_BYTES = 4096;
 const SLACK_BYTES = 256;
+/** From this length on, the bytes of a writer are handed over instead of copied; see `take`. */
+export const UNCOPIED_BYTES = 16 * 1024 * 1024;
 
 const UINT = 0x00;
 const NEGATIVE = 0x20;
@@ -67,40 +69,45 @@ export class ByteWriter {
     return this.#bytes.length;
   }
 
+  /** Makes room for `bytes` more. Call it before many writes, so that the buffer grows only once. */
+  reserve(bytes: number): void {
+    if (this.#length + bytes > this.#bytes.length) this.#grow(this.#length + bytes);
+  }
+
   u8(value: number): void {
-    this.#reserve(1);
+    this.reserve(1);
     this.#bytes[this.#length++] = value;
   }
 
   u16(value: number): void {
-    this.#reserve(2);
+    this.reserve(2);
     this.#numbers.setUint16(this.#length, value);
     this.#length += 2;
   }
 
   u32(value: number): void {
-    this.#reserve(4);
+    this.reserve(4);
     this.#numbers.setUint32(this.#length, value);
     this.#length += 4;
   }
 
   /** Appends a copy of `bytes`, without a CBOR header. */
   append(bytes: Uint8Array): void {
-    this.#reserve(bytes.length);
+    this.reserve(bytes.length);
     this.#bytes.set(bytes, this.#length);
     this.#length += bytes.length;
   }
 
   /** Appends a copy of `bytes[start, end)`, without allocating a view of that range. */
   appendRange(bytes: Uint8Array, start: number, end: number): void {
-    this.#reserve(end - start);
+    this.reserve(end - start);
     copyBytes(this.#bytes, this.#length, bytes, start, end);
     this.#length += end - start;
   }
 
   /** Writes one byte for each character. All characters must be below U+0100. */
   ascii(text: string): void {
-    this.#reserve(text.length);
+    this.reserve(text.length);
     const bytes = this.#bytes;
     let at = this.#length;
     for (let i = 0; i < text.length; i++) bytes[at++] = text.charCodeAt(i);
@@ -144,7 +151,7 @@ export class ByteWriter {
     assert(typeof value === "bigint", `cannot write ${value} as an integer`);
     const magnitude = value >= 0n ? value : -1n - value;
     assert(magnitude < 1n << 64n, `cannot write ${value} as an integer of 64 bits`);
-    this.#reserve(9);
+    this.reserve(9);
     this.#bytes[this.#length] = (value >= 0n ? UINT : NEGATIVE) | 27;
     this.#numbers.setBigUint64(this.#length + 1, magnitude);
     this.#length += 9;
@@ -154,6 +161,11 @@ export class ByteWriter {
   bytes(value: Uint8Array): void {
     this.#head(BYTES, value.length);
     this.append(value);
+  }
+
+  /** CBOR: a byte string of `length` bytes follows. */
+  bytesHeader(length: number): void {
+    this.#head(BYTES, length);
   }
 
   text(value: string): void {
@@ -196,6 +208,25 @@ export class ByteWriter {
     return same === length ? known : this.#bytes.slice(0, length);
   }
 
+  /**
+   * Returns the bytes from `start` on, which the caller then owns, and removes them. Many megabytes keep
+   * their buffer, and the writer continues in another one.
+   */
+  take(start = 0): Uint8Array<ArrayBuffer> {
+    const buffer = this.#bytes;
+    const end = this.#length;
+    const isCopied = end - start < UNCOPIED_BYTES || buffer === this.#ownBytes;
+    const taken = isCopied ? buffer.slice(start, end) : buffer.subarray(start, end);
+    if (!isCopied) {
+      this.#bytes = this.#ownBytes;
+      this.#numbers = this.#ownNumbers;
+      this.#length = 0;
+      this.append(buffer.subarray(0, start));
+    } else if (start === 0) this.reset();
+    else this.#length = start;
+    return taken;
+  }
+
   truncate(length: number): void {
     assert(length <= this.#length, `cannot truncate ${this.#length} written bytes to ${length}`);
     this.#length = length;
@@ -211,7 +242,7 @@ export class ByteWriter {
   }
 
   #head(major: number, value: number): void {
-    this.#reserve(9);
+    this.reserve(9);
     const bytes = this.#bytes;
     let at = this.#length;
     if (value < 24) {
@@ -234,10 +265,6 @@ export class ByteWriter {
       at += 9;
     }
     this.#length = at;
-  }
-
-  #reserve(bytes: number): void {
-    if (this.#length + bytes > this.#bytes.length) this.#grow(this.#length + bytes);
   }
 
   #grow(needed: number): void {

@@ -7,7 +7,7 @@
  * zlib) of everything from the type to the body. It finds damage that TCP's checksum misses, for example by
  * broken memory in a router.
  */
-import { crc32 } from "../src/lib/crc32.ts";
+import { crc32, crc32OfAll } from "../src/lib/crc32.ts";
 import type { ByteWriter } from "./cbor.ts";
 import { ProtocolError } from "./errors.ts";
 import { asUint8Array } from "./uint8-array.ts";
@@ -51,7 +51,7 @@ export const FLAG_READ_MARK = 64;
 /** Set on a forwarded request that a busy leader may return unexecuted (`client/may-return.ts`). */
 export const FLAG_MAY_RETURN = 128;
 
-const LENGTH_BYTES = 4;
+export const LENGTH_BYTES = 4;
 const HEADER_BYTES = 6;
 const CHECKSUM_BYTES = 4;
 export const FRAME_LENGTH_MIN = HEADER_BYTES + CHECKSUM_BYTES;
@@ -79,6 +79,16 @@ export function endFrame(writer: ByteWriter, mark: number): void {
   const end = writer.length;
   writer.patchU32(mark, end - mark - LENGTH_BYTES + CHECKSUM_BYTES);
   writer.u32(writer.checksum(mark + LENGTH_BYTES, end));
+}
+
+/**
+ * Like `endFrame`, for a frame that is alone in `writer` and lacks the bytes `inserted` at the offset `at`.
+ * Returns the frame in three pieces, so that those bytes are not copied.
+ */
+export function endFrameAround(writer: ByteWriter, at: number, inserted: Uint8Array): Uint8Array[] {
+  writer.patchU32(0, writer.length + inserted.length - LENGTH_BYTES + CHECKSUM_BYTES);
+  writer.u32(crc32OfAll([writer.view(LENGTH_BYTES, at), inserted, writer.view(at)]));
+  return [writer.view(0, at), inserted, writer.view(at)];
 }
 
 /**

@@ -2,8 +2,10 @@
 
 /** Longest key. */
 export const KEY_BYTES_MAX = 65_535;
-/** Longest value. */
+/** Longest value that every cluster accepts. `step-limits.ts` raises this limit and the next ones. */
 export const VALUE_BYTES_MAX = 8 * 1024 * 1024;
+/** Longest string, hash value or list element in any cluster. */
+export const LARGE_VALUE_BYTES_MAX = 64 * 1024 * 1024;
 /**
  * Longest list of commands of a call or a query, and the most bytes that a step of a call may change and
  * answer. A step can store a value of the largest size and also publish or return it.
@@ -14,10 +16,12 @@ export const STEP_BYTES_MAX = 17 * 1024 * 1024;
  * and answer.
  */
 export const CALL_BYTES_MAX = 12 * 1024 * 1024;
-/** Longest frame from a client, as its length field counts it. A batch has to fit into one frame. */
+/** Longest frame of protocol versions 1 and 2, as its length field counts it. A batch must fit into one. */
 export const CLIENT_FRAME_BYTES_MAX = 16 * 1024 * 1024;
-/** Longest frame between nodes. An append with the largest log entry fits. */
+/** Longest frame between nodes below feature level 8. An append with the largest log entry fits. */
 export const PEER_FRAME_BYTES_MAX = 20 * 1024 * 1024;
+/** Longest frame between nodes from feature level 8 on, and to a client of protocol version 3. */
+export const LARGE_FRAME_BYTES_MAX = 512 * 1024 * 1024;
 /** Longest body of a peer's hello. It is small, since the sender is not known yet. */
 export const HELLO_BYTES_MAX = 64 * 1024;
 /** Longest body of a gossip message. */

@@ -11,8 +11,11 @@ import { ERRORS, type ErrorName, errorName } from "./errors.ts";
 
 /** The version of the protocol that every node supports, and that nodes use with each other. */
 export const PROTOCOL_VERSION = 1;
-/** Version 2 differs only in that scans and watches report the types `json` and `bloom`. */
-export const PROTOCOL_VERSION_MAX = 2;
+/** From this version on, scans and watches report the types `json` and `bloom`. */
+export const MODULE_TYPES_VERSION = 2;
+/** From this version on, frames may exceed `CLIENT_FRAME_BYTES_MAX`. */
+export const LARGE_FRAMES_VERSION = 3;
+export const PROTOCOL_VERSION_MAX = 3;
 /** Length of a caller's preamble. */
 export const PREAMBLE_BYTES = 8;
 /** The first byte of a binary connection. */

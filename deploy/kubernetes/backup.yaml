@@ -40,9 +40,10 @@ spec:
                 - { name: FLOTILLA_TLS_CA, value: /etc/flotilla/tls/ca.crt }
                 - { name: FLOTILLA_TLS_CERT, value: /etc/flotilla/tls/backup.crt }
                 - { name: FLOTILLA_TLS_KEY, value: /etc/flotilla/tls/backup.key }
+              # Half of a node's memory suffices for the largest values that the nodes accept.
               resources:
                 requests: { cpu: 250m, memory: 512Mi }
-                limits: { memory: 512Mi }
+                limits: { memory: 1Gi }
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true

@@ -20,6 +20,15 @@ export const OLD_BACKUP_PROGRAM = errorResponse(
 );
 
 /**
+ * The response to a request for all changes without `knowsLargeRecords`, at a log entry that no cluster below
+ * feature level 8 can have. Earlier programs would write an archive that they cannot read.
+ */
+export const LARGE_RECORD = errorResponse(
+  "TOO_LARGE",
+  "a write of the cluster is too large for this program to archive; take backups with version 0.8.0 or later",
+);
+
+/**
  * Makes the leader of the group that begins at `shard` take a snapshot. The response is a CBOR map with the
  * group's state and the `node` that keeps the snapshot. The node releases it when it has not been read for
  * `BACKUP_LEASE_MS`. The map has a `window` if the client may use `ReadBackup.firstMissing`.

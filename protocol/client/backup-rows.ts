@@ -65,10 +65,8 @@ export class RowWriter {
 
   /** Returns the part, owned by the caller, and begins the next one. */
   take(): Uint8Array {
-    const part = this.#writer.copy();
-    this.#writer.reset();
     this.#shard = undefined;
-    return part;
+    return this.#writer.take();
   }
 }
 

@@ -220,8 +220,7 @@ export function encodePipeline(
       for (const args of step.commands) writeList(scratch, args);
     } else writeList(scratch, step);
   }
-  const commands = scratch.copy();
-  scratch.reset();
+  const commands = scratch.take();
   return { commands, isTransaction: false, isPipeline: true };
 }
 

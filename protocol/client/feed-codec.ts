@@ -29,6 +29,8 @@ import type { RequestKind } from "./request-kind.ts";
 
 const FEED_READ = { access: "read", retry: "always", needsShards: true, feature: "changeFeed" } as const;
 const FLUSH = KEY_CHANGE_KINDS.length;
+/** Stands for the filters of a request with `knowsLargeRecords`. */
+const ALL_RECORDS = 0;
 
 export const FEED_REQUESTS = {
   watchStart: {
@@ -55,7 +57,8 @@ export const FEED_REQUESTS = {
   changes: {
     type: 91,
     ...FEED_READ,
-    featureFor: ({ knowsBatches }) => knowsBatches && "coordinator",
+    featureFor: ({ knowsBatches, knowsLargeRecords }) =>
+      knowsLargeRecords ? "largeValues" : knowsBatches && "coordinator",
     target: "feed",
     byteFields: {},
     encode(writer, request) {
@@ -63,7 +66,8 @@ export const FEED_REQUESTS = {
       beginKeyBody(writer, 8, request);
       writer.text(request.history);
       encodePosition(writer, request.from);
-      if (request.knowsBatches) writer.bool(true);
+      if (request.knowsLargeRecords) writer.uint(ALL_RECORDS);
+      else if (request.knowsBatches) writer.bool(true);
       else if (filters === undefined) writer.nil();
       else {
         validateFilterCount(filters.length);
@@ -78,12 +82,16 @@ export const FEED_REQUESTS = {
       const more = expectKeyBody(reader, 8);
       const history = reader.text();
       const from = decodePosition(reader);
-      const knowsBatches = reader.takeTrue();
+      const knowsLargeRecords = reader.isUint();
+      if (knowsLargeRecords && reader.uint() !== ALL_RECORDS)
+        reader.refuse("an unknown selection of records");
+      const knowsBatches = knowsLargeRecords || reader.takeTrue();
       const filters = knowsBatches || reader.takeNil() ? undefined : decodeFilters(reader);
       const waitMs = reader.uint();
       const isFallback = reader.bool();
       const keyspace = decodeKeyspace(reader, more);
       const request = { kind: "changes", history, from, filters, waitMs, isFallback, keyspace } as const;
+      if (knowsLargeRecords) return { ...request, knowsBatches: true, knowsLargeRecords };
       return knowsBatches ? { ...request, knowsBatches } : request;
     },
     describe: ({ from }) => `watch of ${formatRange(from.shards)}`,

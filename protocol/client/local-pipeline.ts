@@ -24,7 +24,9 @@ export function pipelineOf(request: LocalCall): Pipeline {
 }
 
 export function encodedCommandsOf({ pipeline, commands }: LocalCall): Uint8Array {
-  return pipeline === undefined ? commands : encodePipeline(scratch, pipeline).commands;
+  if (pipeline === undefined) return commands;
+  scratch.reserve(pipeline.bytes);
+  return encodePipeline(scratch, pipeline).commands;
 }
 
 /**

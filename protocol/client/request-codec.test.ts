@@ -7,7 +7,13 @@ import { ByteWriter, CborReader } from "../cbor.ts";
 import { decodeObject, encodeObject } from "../cbor-object.ts";
 import { ProtocolError } from "../errors.ts";
 import { FLAG_FORWARDED, type Frame } from "../frame.ts";
-import { BATCH_KEYS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../limits.ts";
+import {
+  BATCH_KEYS_MAX,
+  KEY_BYTES_MAX,
+  LARGE_FRAME_BYTES_MAX,
+  LARGE_VALUE_BYTES_MAX,
+  VALUE_BYTES_MAX,
+} from "../limits.ts";
 import { decodeLogCommand, encodeLogCommand } from "../log/log-command.ts";
 import { type ClientRequest, NO_SESSION } from "../messages.ts";
 import { PEER_TYPES } from "../peer/peer-codec.ts";
@@ -87,16 +93,18 @@ test("frame types have different numbers", () => {
 describe("limits", () => {
   test("the largest key and value are accepted, and one byte more is refused, by encoder and decoder", () => {
     const writer = new ByteWriter();
-    const largest = put(new Uint8Array(KEY_BYTES_MAX), new Uint8Array(VALUE_BYTES_MAX));
-    encodeRequest(writer, largest, 1);
+    const largest = put(new Uint8Array(KEY_BYTES_MAX), new Uint8Array(LARGE_VALUE_BYTES_MAX));
+    encodeRequest(writer, largest, 1, 0, LARGE_FRAME_BYTES_MAX);
     expect(decodeRequest(frameOf(writer.copy()))).toEqual(largest);
     writer.reset();
     writer.u8(0xaa);
     for (const [key, value] of [
       [KEY_BYTES_MAX + 1, 0],
-      [0, VALUE_BYTES_MAX + 1],
+      [0, LARGE_VALUE_BYTES_MAX + 1],
     ] as const) {
-      const error = failure(() => encodeRequest(writer, put(new Uint8Array(key), new Uint8Array(value)), 1));
+      const error = failure(() =>
+        encodeRequest(writer, put(new Uint8Array(key), new Uint8Array(value)), 1, 0, LARGE_FRAME_BYTES_MAX),
+      );
       expect(error.error).toBe("TOO_LARGE");
       expect(error.message).toMatch(/has \d+ bytes, at most \d+ are allowed/);
       // The buffer still contains only what was in it before.

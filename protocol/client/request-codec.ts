@@ -22,7 +22,7 @@ import {
   type Frame,
 } from "../frame.ts";
 import type { NodeId } from "../ids.ts";
-import { CLIENT_FRAME_BYTES_MAX, PEER_FRAME_BYTES_MAX } from "../limits.ts";
+import { CLIENT_FRAME_BYTES_MAX } from "../limits.ts";
 import type { ClientRequest } from "../messages.ts";
 import { callerOf, setCaller } from "./caller.ts";
 import { clockOf, limitOf, setClock, setLimit } from "./causal-clock.ts";
@@ -33,14 +33,15 @@ import { decodeMark, encodeMark, hasMark } from "./read-mark.ts";
 import { kindOfType, REQUEST_KINDS } from "./request-kinds.ts";
 
 /**
- * Writes a request as a frame. If the request exceeds a limit, writes nothing and throws `ProtocolError`
- * (TOO_LARGE, BAD_REQUEST).
+ * Writes a request as a frame of at most `bytesMax`. If the request exceeds a limit, writes nothing and
+ * throws `ProtocolError` (TOO_LARGE, BAD_REQUEST).
  */
 export function encodeRequest(
   writer: ByteWriter,
   request: ClientRequest,
   requestId: number,
   flags = 0,
+  bytesMax = CLIENT_FRAME_BYTES_MAX,
 ): void {
   const kind = REQUEST_KINDS[request.kind];
   const caller = (flags & FLAG_FORWARDED) === 0 ? undefined : callerOf(request);
@@ -69,9 +70,6 @@ export function encodeRequest(
     // The length of the finished frame, without its 4-byte length field. At this point the length field is
     // written and the 4-byte checksum is not, so the two cancel out.
     const length = writer.length - mark;
-    // Only nodes send calls and queries.
-    const bytesMax =
-      request.kind === "call" || request.kind === "query" ? PEER_FRAME_BYTES_MAX : CLIENT_FRAME_BYTES_MAX;
     if (length > bytesMax) {
       throw new ProtocolError(
         "TOO_LARGE",

@@ -8,10 +8,9 @@ import { isNodeId, type KeyspaceId, keyspaceId, type NodeId, type ShardId, shard
 import {
   KEY_BYTES_MAX,
   KEYSPACE_ID_MAX,
+  LARGE_VALUE_BYTES_MAX,
   REPLICAS_MAX,
   SHARDS_MAX,
-  STEP_BYTES_MAX,
-  VALUE_BYTES_MAX,
 } from "../limits.ts";
 import {
   ANY_DEADLINE,
@@ -112,13 +111,13 @@ export function decodeKey(reader: CborReader): Uint8Array {
 }
 
 export function encodeValue(writer: ByteWriter, value: Uint8Array): void {
-  checkLength("value", value.length, VALUE_BYTES_MAX);
+  checkLength("value", value.length, LARGE_VALUE_BYTES_MAX);
   writer.bytes(value);
 }
 
 export function decodeValue(reader: CborReader): Uint8Array {
   const value = reader.bytes();
-  checkLength("value", value.length, VALUE_BYTES_MAX);
+  checkLength("value", value.length, LARGE_VALUE_BYTES_MAX);
   return value;
 }
 
@@ -135,7 +134,6 @@ export function decodeValueOrNil(reader: CborReader): Uint8Array | undefined {
 export function encodeCommands(writer: ByteWriter, request: Call | Query): void {
   encodeKey(writer, request.key);
   const commands = encodedCommandsOf(request);
-  checkLength("list of commands", commands.length, STEP_BYTES_MAX);
   writer.bytes(commands);
   if (request.isPipeline) writer.nil();
   else writer.bool(request.isTransaction);
@@ -147,7 +145,6 @@ export function decodeCommands(
 ): Pick<Call, "key" | "commands" | "isTransaction" | "isPipeline" | "protocolVersion"> {
   const key = decodeKey(reader);
   const commands = reader.bytes();
-  checkLength("list of commands", commands.length, STEP_BYTES_MAX);
   const isPipeline = reader.takeNil() || undefined;
   const isTransaction = !isPipeline && reader.bool();
   const protocolVersion = reader.uint();

@@ -61,6 +61,8 @@ const topology = {
   timeMs: optional(number),
   /** The feature level of the cluster. Missing below level 3. */
   featureLevel: optional(number),
+  /** The lowest `--step-mib` of the members. Missing below level 8. */
+  stepMib: optional(number),
   /**
    * The size limit of the default keyspace, which is in no list of keyspaces. Missing if it has none, and
    * before 0.6.0. Like the time, it is no part of `view`.

@@ -6,7 +6,7 @@ import type { ByteWriter } from "../cbor.ts";
 import { ProtocolError } from "../errors.ts";
 import { FIRST_RELEASE, levelOf, type Program } from "../features.ts";
 import { beginFrame, endFrame, type Frame, FrameReader } from "../frame.ts";
-import { PEER_FRAME_BYTES_MAX } from "../limits.ts";
+import { LARGE_FRAME_BYTES_MAX, PEER_FRAME_BYTES_MAX } from "../limits.ts";
 import { PEER_TYPES } from "./peer-codec.ts";
 
 /** Bounds the incomplete frames that a receiver holds for one connection. */
@@ -18,6 +18,11 @@ export function lanesOf(connection: "outgoing" | "incoming", peer: Program = FIR
   return connection === "outgoing" && peer.featureLevel >= levelOf("messageParts").level ? 1 : 0;
 }
 
+/** The longest frame that a peer accepts. */
+export function frameBytesMaxOf(peer: Program = FIRST_RELEASE): number {
+  return peer.featureLevel >= levelOf("largeValues").level ? LARGE_FRAME_BYTES_MAX : PEER_FRAME_BYTES_MAX;
+}
+
 export function encodePart(writer: ByteWriter, lane: number, bytes: Uint8Array): void {
   const mark = beginFrame(writer, PEER_TYPES.part, 0, lane);
   writer.append(bytes);
@@ -26,11 +31,16 @@ export function encodePart(writer: ByteWriter, lane: number, bytes: Uint8Array):
 
 /** Reassembles the frames that arrive in parts on one connection. */
 export class FrameParts {
-  readonly #lanes = Array.from({ length: LANES }, () => new FrameReader(PEER_FRAME_BYTES_MAX));
+  readonly #lanes = Array.from({ length: LANES }, () => new FrameReader(LARGE_FRAME_BYTES_MAX));
 
   /** The full length of the incomplete frames. */
   get announcedBytes(): number {
     return this.#lanes.reduce((sum, lane) => sum + lane.announcedBytes, 0);
+  }
+
+  /** The full length of the incomplete frame that `part` continues, or 0 if it begins one. */
+  lengthOf({ requestId }: Frame): number {
+    return this.#lanes[requestId]?.announcedBytes ?? 0;
   }
 
   /** Returns the frame that `part` completes, if any. Throws `ProtocolError`. */

@@ -7,10 +7,10 @@
  * order. Forwarded requests and their responses use the same connections, with the frame types of clients.
  */
 import { unreachable } from "../../src/lib/assert.ts";
-import { type ByteWriter, CborReader } from "../cbor.ts";
+import { ByteWriter, CborReader } from "../cbor.ts";
 import { decodeObject, encodeObject } from "../cbor-object.ts";
 import { ProtocolError } from "../errors.ts";
-import { beginFrame, endFrame, type Frame } from "../frame.ts";
+import { beginFrame, endFrame, endFrameAround, type Frame } from "../frame.ts";
 import {
   type GroupId,
   groupId,
@@ -159,6 +159,28 @@ export function endBundle(writer: ByteWriter, mark: number): void {
   endFrame(writer, mark);
 }
 
+/** Encodes a bundle with an append of one entry. The pieces of the frame include the entry's data itself. */
+export function encodeLoneEntry(
+  flags: number,
+  header: number,
+  group: GroupId,
+  message: AppendRequest,
+  takesAges: boolean,
+): Uint8Array[] {
+  const ageMs = takesAges ? message.ageMs : undefined;
+  const writer = new ByteWriter();
+  const { term, kind, data } = message.entries[0]!;
+  beginBundle(writer, flags, header);
+  beginAppend(writer, group, message, ageMs);
+  writer.uint(term);
+  writer.uint(ENTRY_KINDS.indexOf(kind));
+  writer.bytesHeader(data.length);
+  const at = writer.length;
+  if (ageMs !== undefined) writer.uint(ageMs);
+  writer.endArray();
+  return endFrameAround(writer, at, data);
+}
+
 /**
  * Adds a Raft message to the bundle. In an append, the entries must have consecutive indexes from `prevIndex
  * + 1`. `takesAges` says whether the receiver's version understands the field `ageMs`.
@@ -184,10 +206,7 @@ export function appendMessage(
       return;
     case "append": {
       const ageMs = takesAges ? message.ageMs : undefined;
-      begin(writer, ageMs === undefined ? 7 : 8, group, message);
-      writer.uint(message.prevIndex);
-      writer.uint(message.prevTerm);
-      writer.uint(message.commit);
+      beginAppend(writer, group, message, ageMs);
       encodeEntries(writer, message);
       if (ageMs !== undefined) writer.uint(ageMs);
       return;
@@ -350,8 +369,15 @@ function begin(writer: ByteWriter, items: number, group: GroupId, message: Group
   writer.uint(message.term);
 }
 
+function beginAppend(writer: ByteWriter, group: GroupId, message: AppendRequest, ageMs?: number): void {
+  begin(writer, ageMs === undefined ? 7 : 8, group, message);
+  writer.uint(message.prevIndex);
+  writer.uint(message.prevTerm);
+  writer.uint(message.commit);
+  writer.arrayHeader(message.entries.length * 3);
+}
+
 function encodeEntries(writer: ByteWriter, { entries }: AppendRequest): void {
-  writer.arrayHeader(entries.length * 3);
   for (const entry of entries) {
     writer.uint(entry.term);
     writer.uint(ENTRY_KINDS.indexOf(entry.kind));

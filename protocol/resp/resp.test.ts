@@ -4,8 +4,9 @@ import { concatBytes, fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { cpuMsOf } from "../../test/support/cpu-time.ts";
 import { ByteWriter } from "../cbor.ts";
 import { ProtocolError } from "../errors.ts";
+import { FIXED_LIMITS } from "../step-limits.ts";
 import { type RespCommand, RespReader, RespWriter } from "./resp.ts";
-import { RESP_LIMITS, type RespLimits } from "./resp-limits.ts";
+import type { RespLimits } from "./resp-limits.ts";
 import { SkippedCommand } from "./skipped-command.ts";
 
 function all(reader: RespReader): RespCommand[] {
@@ -16,7 +17,7 @@ function all(reader: RespReader): RespCommand[] {
 }
 
 function read(text: string, limits?: RespLimits): string[][] {
-  const reader = new RespReader(limits);
+  const reader = new RespReader(limits && { limits });
   reader.push(Buffer.from(text, "latin1"));
   return all(reader).map((command) => command.map((part) => Buffer.from(part).toString("latin1")));
 }
@@ -127,7 +128,7 @@ describe("RespReader", () => {
   });
 
   test("skips the commands beyond its limits without buffering them, however the stream is split", () => {
-    const limits = { ...RESP_LIMITS, argumentsMax: 5, bulkBytesMax: 40, commandBytesMax: 100 };
+    const limits = { ...FIXED_LIMITS, argumentsMax: 5, bulkBytesMax: 40, commandBytesMax: 100 };
     const resultOf = (parts: readonly Uint8Array[]): Uint8Array[] => {
       const longest = Math.max(...parts.map(({ length }) => length));
       const bytes = multibulk(parts).length;
@@ -145,7 +146,7 @@ describe("RespReader", () => {
     fc.assert(
       fc.property(commands, fc.integer({ min: 1, max: 300 }), (sent, chunkBytes) => {
         const stream = concatBytes(sent.map(multibulk));
-        const reader = new RespReader(limits);
+        const reader = new RespReader({ limits });
         const received: RespCommand[] = [];
         for (let at = 0; at < stream.length; at += chunkBytes) {
           reader.push(stream.slice(at, at + chunkBytes));

@@ -13,10 +13,11 @@ import { formatDouble } from "../../src/lib/format-number.ts";
 import type { ByteWriter } from "../cbor.ts";
 import { PARSED_ARGUMENT_BYTES } from "../client/request-memory.ts";
 import { ProtocolError } from "../errors.ts";
+import { FIXED_LIMITS } from "../step-limits.ts";
 import { asUint8Array, partOf } from "../uint8-array.ts";
 import { type FoundGet, findGet } from "./resp-get.ts";
 import { splitInline } from "./resp-inline.ts";
-import { RESP_LIMITS, type RespLimits } from "./resp-limits.ts";
+import type { RespLimits } from "./resp-limits.ts";
 import { SkippedCommand } from "./skipped-command.ts";
 
 /** The command's name and its arguments. They are copies, or views of received buffers. */
@@ -61,7 +62,9 @@ const ARRIVED_PART = 1 / 20;
 
 /** Splits a byte stream into commands. */
 export class RespReader {
-  readonly #limits: RespLimits;
+  readonly #source: { readonly limits: RespLimits };
+  /** The limits of the current command. */
+  #limits: RespLimits = FIXED_LIMITS;
   #buffer: Uint8Array = NOTHING;
   /**
    * Offsets in `#buffer`: where the current command starts, the read position, and where received bytes end.
@@ -84,8 +87,8 @@ export class RespReader {
   /** Set while the rest of the current command is discarded. */
   #skipped: SkippedCommand | undefined;
 
-  constructor(limits: RespLimits = RESP_LIMITS) {
-    this.#limits = limits;
+  constructor(source: { readonly limits: RespLimits } = { limits: FIXED_LIMITS }) {
+    this.#source = source;
   }
 
   /** Received bytes that were not returned in commands yet. */
@@ -203,6 +206,7 @@ export class RespReader {
       if (this.#missing === 0) {
         this.#start = this.#at;
         if (this.#at === this.#end) return undefined;
+        this.#limits = this.#source.limits;
         if (this.#buffer[this.#at] !== STAR) {
           const line = this.#readInline();
           if (line === undefined) return undefined;

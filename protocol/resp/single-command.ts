@@ -3,7 +3,7 @@ import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { ByteWriter } from "../cbor.ts";
 import { type ErrorName, ProtocolError } from "../errors.ts";
 import { type RespCommand, RespWriter } from "./resp.ts";
-import { RESP_LIMITS } from "./resp-limits.ts";
+import type { RespLimits } from "./resp-limits.ts";
 
 /** Commands that only affect later commands of their connection, or that do not have exactly one reply. */
 const NEEDS_CONNECTION =
@@ -35,7 +35,7 @@ const ERROR_CODES: ReadonlyMap<string, ErrorName> = new Map([
 export const INTERNAL_MESSAGE = "the request failed because of an internal error; see the log of the node";
 
 /** Throws `ProtocolError` if the command needs a connection, or would make a node close one. */
-export function encodeSingleCommand(args: RespCommand): Uint8Array {
+export function encodeSingleCommand(args: RespCommand, limits: RespLimits): Uint8Array {
   const name = wordOf(args[0]);
   const refused = connectionCommandIn(args);
   if (refused !== undefined) {
@@ -44,7 +44,7 @@ export function encodeSingleCommand(args: RespCommand): Uint8Array {
   }
   if (name === "" || HTTP_WORDS.includes(name))
     throw new ProtocolError("BAD_REQUEST", "the first argument must be the name of a Redis command");
-  expectRespLimits(args);
+  expectRespLimits(args, limits);
   return encodeCommand(args);
 }
 
@@ -52,22 +52,22 @@ export function encodeSingleCommand(args: RespCommand): Uint8Array {
  * Throws `ProtocolError` unless the command fits. A node before 0.7.0 would close its connection, which the
  * sender cannot tell from a failure of the node.
  */
-export function expectRespLimits(args: RespCommand): void {
-  if (fitsRespLimits(args)) return;
-  const { argumentsMax, bulkBytesMax, commandBytesMax } = RESP_LIMITS;
+export function expectRespLimits(args: RespCommand, limits: RespLimits): void {
+  if (fitsRespLimits(args, limits)) return;
+  const { argumentsMax, bulkBytesMax, commandBytesMax, remedy = "" } = limits;
   throw new ProtocolError(
     "TOO_LARGE",
-    `a command may have ${commandBytesMax} bytes and ${argumentsMax} arguments, and each argument ${bulkBytesMax} bytes`,
+    `a command may have ${commandBytesMax} bytes and ${argumentsMax} arguments, and each argument ${bulkBytesMax} bytes${remedy}`,
   );
 }
 
-export function fitsRespLimits(args: RespCommand): boolean {
+export function fitsRespLimits(args: RespCommand, limits: RespLimits): boolean {
   let encodedBytes = headerBytes(args.length);
   for (const { length } of args) {
-    if (length > RESP_LIMITS.bulkBytesMax) return false;
+    if (length > limits.bulkBytesMax) return false;
     encodedBytes += headerBytes(length) + length + "\r\n".length;
   }
-  return args.length <= RESP_LIMITS.argumentsMax && encodedBytes <= RESP_LIMITS.commandBytesMax;
+  return args.length <= limits.argumentsMax && encodedBytes <= limits.commandBytesMax;
 }
 
 /** The length of a line such as `$12\r\n`. */

@@ -1,3 +1,4 @@
+import { remedyFor } from "../step-limits.ts";
 import type { RespLimits } from "./resp-limits.ts";
 
 /** A command that exceeds a limit. `RespReader` discards its bytes as they arrive, and only measures it. */
@@ -18,12 +19,12 @@ export class SkippedCommand {
 
   /** The error reply, once all arguments have begun. */
   get error(): string {
-    const { argumentsMax, bulkBytesMax, commandBytesMax } = this.#limits;
+    const { argumentsMax, bulkBytesMax, commandBytesMax, remedy = "" } = this.#limits;
     if (this.#longestBytes > bulkBytesMax)
-      return `ERR an argument has ${this.#longestBytes} bytes, at most ${bulkBytesMax} are allowed`;
+      return `ERR an argument has ${this.#longestBytes} bytes, at most ${bulkBytesMax} are allowed${remedyFor(this.#longestBytes, this.#limits)}`;
     if (this.#argumentCount > argumentsMax)
       return `ERR the command has ${this.#argumentCount} arguments, at most ${argumentsMax} are allowed`;
-    return `ERR the command has ${this.#bytes} bytes, at most ${commandBytesMax} are allowed`;
+    return `ERR the command has ${this.#bytes} bytes, at most ${commandBytesMax} are allowed${remedy}`;
   }
 
   beginArgument(headerBytes: number, length: number): void {

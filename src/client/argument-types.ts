@@ -1,7 +1,7 @@
 /** Parsers for the kinds of arguments that the client takes. */
 import { ProtocolError } from "../../protocol/errors.ts";
 import { isNodeId } from "../../protocol/ids.ts";
-import { KEY_BYTES_MAX, REPLICAS_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { KEY_BYTES_MAX, LARGE_VALUE_BYTES_MAX, REPLICAS_MAX } from "../../protocol/limits.ts";
 import { numberText } from "../../protocol/resp/resp-reply.ts";
 import { parseAddress } from "../lib/address.ts";
 import {
@@ -56,7 +56,7 @@ function bytesUpTo(lengthMax: number): Parser<Uint8Array> {
 }
 
 export const key = bytesUpTo(KEY_BYTES_MAX);
-export const value = bytesUpTo(VALUE_BYTES_MAX);
+export const value = bytesUpTo(LARGE_VALUE_BYTES_MAX);
 
 export const entry: Parser<[Uint8Array, Uint8Array]> = (given, name, method) => {
   if (!Array.isArray(given)) throw new ArgumentError(name, "a [key, value] pair", typeName(given));

@@ -7,12 +7,14 @@
  * that is silent while requests wait. After `quietMs` of silence, requests that another node can serve may be
  * sent there. After `silenceMs` the connection counts as lost.
  */
+
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { encodeRequest } from "../../protocol/client/request-codec.ts";
 import { decodeResponse } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, ProtocolError } from "../../protocol/errors.ts";
+import type { Features } from "../../protocol/features.ts";
 import { type Frame, FrameReader } from "../../protocol/frame.ts";
-import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
+import { LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Authenticate, ClientResponse } from "../../protocol/messages.ts";
 import {
   encodePreamble,
@@ -33,6 +35,7 @@ import { concatBytes } from "../lib/bytes.ts";
 import type { PendingRequest } from "./pending-request.ts";
 
 export interface ConnectionOwner {
+  readonly features: Pick<Features, "limits">;
   answered(pending: PendingRequest, response: ClientResponse): void;
   /** The connection failed. The node may have received the request only if `sent` is true. */
   undelivered(pending: PendingRequest, address: string, sent: boolean, error: Error): void;
@@ -104,7 +107,7 @@ export class NodeConnection implements ConnectionHandler {
   #subscriptionId = -1;
   readonly #writer = new ByteWriter();
   #flushing = false;
-  #frames = new FrameReader(CLIENT_FRAME_BYTES_MAX);
+  #frames = new FrameReader(LARGE_FRAME_BYTES_MAX);
   #preambleReply: Uint8Array = new Uint8Array();
   #connectTimer: Timer | undefined;
   #redialTimer: Timer | undefined;
@@ -260,7 +263,7 @@ export class NodeConnection implements ConnectionHandler {
       return;
     }
     this.#state = "connecting";
-    this.#frames = new FrameReader(CLIENT_FRAME_BYTES_MAX);
+    this.#frames = new FrameReader(LARGE_FRAME_BYTES_MAX);
     this.#preambleReply = new Uint8Array();
     this.#dial(at.host, at.port);
     this.#silenceTimer = this.#env.clock.timer(this.#options.quietMs, () => this.#becomeQuiet());
@@ -356,7 +359,7 @@ export class NodeConnection implements ConnectionHandler {
   #encode(pending: PendingRequest): void {
     const requestId = this.#takeRequestId();
     try {
-      encodeRequest(this.#writer, pending.request, requestId);
+      encodeRequest(this.#writer, pending.request, requestId, 0, this.#owner.features.limits.commandBytesMax);
     } catch (error) {
       // Encoding can fail even for validated arguments, for example if the caller has since transferred their
       // buffer to a worker.

@@ -15,6 +15,7 @@
 
 import { clockOf, limitOf, setClock, setLimit, timeOf } from "../../protocol/client/causal-clock.ts";
 import { describeRequest } from "../../protocol/client/request-kinds.ts";
+import { refusalOfSize } from "../../protocol/client/request-size.ts";
 import { withoutSiblings } from "../../protocol/client/siblings.ts";
 import { ERRORS, type ErrorName, isBlockedMessage, type ProtocolError } from "../../protocol/errors.ts";
 import { type FeatureName, type Features, levelOf } from "../../protocol/features.ts";
@@ -466,6 +467,12 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (this.#closed) {
       pending.problem = "the client is closed";
       pending.reject(this.#error(pending, "UNAVAILABLE"));
+      return;
+    }
+    const refusal = refusalOfSize(pending.request, this.#topology.limits);
+    if (refusal !== undefined) {
+      pending.problem = refusal.message;
+      pending.reject(this.#error(pending, refusal.error));
       return;
     }
     if (pending.slot >= 0) this.#routed++;

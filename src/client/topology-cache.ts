@@ -2,6 +2,7 @@ import { groupRanges } from "../../protocol/client/slot-location.ts";
 import { type FeatureName, levelOf } from "../../protocol/features.ts";
 import type { Topology } from "../../protocol/messages.ts";
 import { hasShard, type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
+import { FIXED_LIMITS, stepLimitsOf } from "../../protocol/step-limits.ts";
 
 const NONE: readonly string[] = [];
 
@@ -13,6 +14,7 @@ export class TopologyCache {
   /** The addresses that the caller gave. They also help when all learned addresses have become wrong. */
   readonly #seeds: readonly string[];
   #topology: Topology | undefined;
+  limits = FIXED_LIMITS;
   #groups: readonly ShardRange[] = [];
   /** By shard: the leader's address, the leader's term, and the addresses of the replicas. */
   #leaders: (string | undefined)[] = [];
@@ -112,6 +114,7 @@ export class TopologyCache {
       before !== undefined &&
       (before.clusterId !== topology.clusterId || before.shards.length !== topology.shards.length);
     if (isOther) this.#leaders = [];
+    this.limits = topology.stepMib === undefined ? FIXED_LIMITS : stepLimitsOf(topology.stepMib);
     const groups = groupRanges(topology);
     // Groups never merge, so a topology with fewer groups is outdated.
     if (isOther || groups.length > this.#groups.length) {

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { featuresAt } from "../../protocol/features.ts";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import type { ShardPlace, Topology } from "../../protocol/messages.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
@@ -105,6 +106,7 @@ test("nodes have their state and their health", () => {
       { id: n2, address: "b:1", state: "draining" },
       { id: n3, address: "c:1", state: "member" },
     ],
+    features: featuresAt(() => 1),
   } as unknown as Membership;
   const states = { n1: "suspect", n2: "dead", n3: undefined } as const;
   const heard = { stateOf: (node: NodeId) => states[node as "n1" | "n2" | "n3"] };
@@ -142,6 +144,7 @@ test("desired learners are listed before they have a replica", () => {
     },
     replicaSets: [{ ...set, shards: shardRange(0) }],
     connected: [],
+    features: featuresAt(() => 1),
   } as unknown as Membership;
   const leaders = { claimOf: () => undefined } as unknown as LeaderHints;
   const heard = { stateOf: () => undefined };
@@ -162,6 +165,7 @@ test("the topology has the new term of a leader that is elected again", () => {
     metadata: { version: 3, clusterId: "aa", featureLevel: { level: 1 }, nodes: {} },
     replicaSets: [set],
     connected: [],
+    features: featuresAt(() => 1),
   } as unknown as Membership;
   let term = 4;
   const leaders = { claimOf: () => ({ leader: n1, term }) } as unknown as LeaderHints;

@@ -15,7 +15,7 @@ import type { LeaderHints } from "./leader-hints.ts";
 import type { Membership } from "./membership/membership.ts";
 import { groupsOf, learnersOf } from "./system/cluster-metadata.ts";
 
-type Metadata = Pick<Topology, "version" | "clusterId" | "nodes" | "featureLevel">;
+type Metadata = Pick<Topology, "version" | "clusterId" | "nodes" | "featureLevel" | "stepMib">;
 
 export interface TopologySources {
   /** 0: the cluster is not bootstrapped yet. */
@@ -36,7 +36,7 @@ export interface TopologySources {
 /** The topology of a running node: from the metadata, from gossip, and from its own replicas. */
 export function topologyOf(
   host: Pick<ReplicaHost, "replicaOf">,
-  membership: Pick<Membership, "metadata" | "connected" | "replicaSets">,
+  membership: Pick<Membership, "metadata" | "connected" | "replicaSets" | "features" | "smallest">,
   leaders: Pick<LeaderHints, "claimOf">,
   heard: Pick<GossipView, "stateOf">,
 ): TopologySource {
@@ -53,7 +53,13 @@ export function topologyOf(
       }));
       // Older nodes omit the level, and all nodes must compute the same view.
       const hasLevel = featureLevel.level >= levelOf("collections").level;
-      return { version, clusterId, nodes: known, ...(hasLevel && { featureLevel: featureLevel.level }) };
+      return {
+        version,
+        clusterId,
+        nodes: known,
+        ...(hasLevel && { featureLevel: featureLevel.level }),
+        ...(membership.features.isActive("largeValues") && { stepMib: membership.smallest.stepMib }),
+      };
     },
     keyspaces: () => membership.metadata.keyspaces,
     groups: () => groupsOf(membership.replicaSets).map(({ shards }) => shards.first),
@@ -126,6 +132,7 @@ export class TopologySource {
       metadata.version === known.version &&
       metadata.clusterId === known.clusterId &&
       metadata.featureLevel === known.featureLevel &&
+      metadata.stepMib === known.stepMib &&
       sameNodes(metadata.nodes, this.#nodes);
     if (!this.#haveMarksChanged() && isMetadataKnown) return known;
     this.#nodes = metadata.nodes;

@@ -2,11 +2,12 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import { COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
 import { NO_ROOM_YET } from "../../protocol/client/participant-requests.ts";
 import { decodeTransactionResult, encodeTransactionResult } from "../../protocol/client/transaction-codec.ts";
-import { CALL_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
 import type { WriteResponse } from "../../protocol/log/effects.ts";
 import { encodeMutations, type Mutation } from "../../protocol/log/mutations.ts";
 import { widthOf } from "../../protocol/shard-range.ts";
+import { LOWEST_LIMITS, type StepLimits } from "../../protocol/step-limits.ts";
 import type { Trial } from "../data/command-runner.ts";
 import { transactionTooLarge } from "../data/errors.ts";
 import { executeWrite, mayAddData } from "../data/requests.ts";
@@ -94,6 +95,8 @@ const RUN_BYTES_MAX = 14 * 1024 * 1024;
  */
 const POP_BYTES_MAX = 2 * VALUE_BYTES_MAX + 7 * KEY_BYTES_MAX + 4096;
 
+const ONE_GROUP = ". The limit is higher if all keys have the same {hash tag}";
+
 const scratch = new ByteWriter();
 
 /**
@@ -112,6 +115,7 @@ export class Runs {
   readonly #overlay: Overlay;
   readonly #transaction: WriteTransaction;
   readonly #layout: KeyLayout;
+  readonly #limits: StepLimits;
   readonly #clocks = new Map<PendingRequest, ReplayedClock>();
   #revision: number;
   /**
@@ -135,6 +139,8 @@ export class Runs {
     this.#keys = keys;
     this.#overlay = new Overlay(keys, deps.host.time.charge);
     this.#transaction = new WriteTransaction(keys, this.#overlay, deps.host.work);
+    // A larger value must undo its whole step, and not fail as one command of a transaction.
+    this.#limits = { ...LOWEST_LIMITS, bulkBytesMax: deps.features.limits.bulkBytesMax, remedy: ONE_GROUP };
     this.#layout = {
       shards: widthOf(keys.shards),
       slotOfKeyspace: () => undefined,
@@ -228,7 +234,7 @@ export class Runs {
       stepEnded,
     };
     this.#keys.misses = misses;
-    transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, CALL_BYTES_MAX);
+    transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, this.#limits);
     transaction.roomBytes = roomBytes;
     transaction.fullShards = this.#keys.fullShardsIn(request.keyspace);
     if (transaction.fullShards !== undefined)
@@ -345,7 +351,7 @@ export class Runs {
     const bytesMax = mutations.some(({ keyspace }) => holdsReceipts(keyspace))
       ? POP_BYTES_MAX
       : RUN_BYTES_MAX;
-    if (length > RUN_BYTES_MAX || otherBytes + length > bytesMax) throw transactionTooLarge(CALL_BYTES_MAX);
+    if (length > RUN_BYTES_MAX || otherBytes + length > bytesMax) throw transactionTooLarge(this.#limits);
     return estimate;
   }
 }

@@ -1,5 +1,6 @@
 import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import type { ErrorResponse } from "../../protocol/messages.ts";
+import type { StepLimits } from "../../protocol/step-limits.ts";
 
 export const NEEDS_COLLECTIONS = "collections need feature level 3; upgrade all nodes of the cluster";
 export const NEEDS_FIELD_EXPIRY =
@@ -60,13 +61,16 @@ export function readOnlyCopy(): TransactionAborted {
 }
 
 /** Pass `replyBytes` if the reply is the main cause. */
-export function transactionTooLarge(bytesMax: number, replyBytes?: number): TransactionAborted {
+export function transactionTooLarge(
+  { stepBytesMax, remedy }: StepLimits,
+  replyBytes?: number,
+): TransactionAborted {
   const advice =
     replyBytes === undefined
       ? "Divide the work into commands with fewer elements"
       : `The cause is the reply, which has ${replyBytes} bytes including published messages. Fetch less at a time`;
   return new TransactionAborted(
     "TOO_LARGE",
-    `the writes and replies of a command or transaction may have at most ${bytesMax} bytes; nothing was changed. ${advice}`,
+    `the writes and replies of a command or transaction may have at most ${stepBytesMax} bytes; nothing was changed. ${advice}${remedy}`,
   );
 }

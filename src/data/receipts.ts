@@ -66,9 +66,10 @@ export function storeReceipt(
     count = 0;
   };
   for (const { member, score } of elements) {
+    const isFirst = bytes < 0;
     bytes += ELEMENT_BYTES + member.length;
-    // One log entry must hold both the receipt and the reply.
-    if (bytes > VALUE_BYTES_MAX) {
+    // One log entry must hold both the receipt and the reply. A large element must not block its queue.
+    if (bytes > VALUE_BYTES_MAX && !isFirst) {
       const message = `with redelivery, a pop may take at most ${VALUE_BYTES_MAX} bytes; nothing was changed. Use a lower COUNT`;
       throw new TransactionAborted("BAD_REQUEST", message);
     }

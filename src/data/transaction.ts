@@ -10,6 +10,7 @@ import type { KeyPlace } from "../../protocol/client/count-messages.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { Splice } from "../../protocol/log/mutations.ts";
 import type { ErrorResponse, KeyValue, Scan } from "../../protocol/messages.ts";
+import type { StepLimits } from "../../protocol/step-limits.ts";
 import type { Random } from "../lib/prng.ts";
 import type { BufferSource } from "./buffer-pool.ts";
 import type { DecodedCollection } from "./decoded-collection.ts";
@@ -191,6 +192,8 @@ export interface Transaction extends PageStore {
   readonly isFull: boolean;
   /** Whether the writes so far have used up the space that was left under the keyspace's size limit. */
   readonly lacksRoom: boolean;
+  /** Whether the step has grown large while another large step of this node is not applied yet. */
+  readonly mustWait?: boolean;
   /** For a write in one group: the size of the unapplied writes of all groups that this node leads. */
   readonly pendingBytesOfNode?: (() => number) | undefined;
   /** The log record that the writes so far will form, or `undefined` if nothing was written. */
@@ -217,8 +220,8 @@ export interface PageStore {
    * other long work itself.
    */
   readonly work: Work;
-  /** The limit on the bytes that the transaction writes; 0 in a read-only transaction. */
-  readonly bytesMax: number;
+  /** The limits on what the transaction writes. */
+  readonly limits: StepLimits;
   /** Returns a collection id that the shards of this group have never used. */
   newCollectionId(): number;
   /**

@@ -20,8 +20,7 @@ import { LimitExceeded, TransactionAborted } from "./errors.ts";
 export interface Work {
   /** Whether the command shares its limits with the other commands of a script or MULTI block. */
   readonly isShared?: boolean;
-  /** Set once a step runs long: the number of mutations that it may have. */
-  readonly mutationsMax?: number | undefined;
+  readonly isLong?: boolean;
   /** Accounts for one operation that processes `bytes` bytes. */
   charge(bytes?: number): void;
   /** Accounts for memory that the command keeps until it ends. A negative number releases it. */
@@ -54,8 +53,8 @@ export interface CpuLimits {
 export interface WorkLimits extends CpuLimits {
   /** The memory that a command may hold. */
   readonly heldBytesMax: number;
-  /** The limits of a long step. Each mutation takes memory, which the usual CPU limits bound implicitly. */
-  readonly long?: CpuLimits & { readonly mutationsMax: number };
+  /** The limits of a long step. */
+  readonly long?: CpuLimits;
 }
 
 /**
@@ -119,6 +118,8 @@ export class WorkMeter implements Work {
   /** See `TimeBudget`, for these two. */
   readonly keepAlive: () => void;
   readonly chargeTime: (microseconds: number) => void;
+  /** See `Pauses.expect`. */
+  readonly expect: (bytes: number) => void;
   /** The CPU time of all finished measurements that took at least a millisecond. */
   measuredCpuMs = 0;
   readonly #clock: WorkClock;
@@ -133,7 +134,9 @@ export class WorkMeter implements Work {
     limits: WorkLimits,
     keepAlive: () => void,
     chargeTime: WorkMeter["chargeTime"] = () => {},
+    expect: WorkMeter["expect"] = () => {},
   ) {
+    this.expect = expect;
     this.chargeTime = chargeTime;
     this.#clock = clock;
     this.#limits = limits;
@@ -156,8 +159,8 @@ export class WorkMeter implements Work {
     return this.#limits.commandCpuMs;
   }
 
-  get mutationsMax(): number | undefined {
-    return this.#current?.isLong ? this.#limits.long!.mutationsMax : undefined;
+  get isLong(): boolean {
+    return this.#current?.isLong === true;
   }
 
   /** The memory that `hold` has accounted for in the current measurement. */

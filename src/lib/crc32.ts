@@ -26,6 +26,10 @@ export function crc32(bytes: Uint8Array, start = 0, end = bytes.length): number 
     : zlib.crc32(bytes.subarray(start, end));
 }
 
+export function crc32OfAll(pieces: readonly Uint8Array[]): number {
+  return pieces.reduce((crc, piece) => zlib.crc32(piece, crc), 0);
+}
+
 export function crc32ByTable(bytes: Uint8Array, start: number, end: number): number {
   let crc = -1;
   let at = start;

@@ -42,9 +42,19 @@ export function takeBuffer(bytes: number): Uint8Array<ArrayBuffer> {
   return spare.splice(best, 1)[0]!;
 }
 
+/** Frees a buffer without waiting for a garbage collection. Its length, and that of its views, becomes 0. */
+export function freeBuffer({ buffer }: Uint8Array): void {
+  // Node.js 20 lacks `transfer`.
+  (buffer as ArrayBuffer).transfer?.(0);
+}
+
 /** Gives a buffer away. Nothing may use it, or a view of it, from now on. */
 export function giveBuffer(buffer: Uint8Array<ArrayBuffer>): void {
-  if (buffer.length < LARGE_BUFFER_BYTES || buffer.length > spareBytesMax) return;
+  if (buffer.length < LARGE_BUFFER_BYTES) return;
+  if (buffer.length > spareBytesMax) {
+    freeBuffer(buffer);
+    return;
+  }
   spare.push(buffer);
   spareBytes += buffer.length;
   while (spareBytes > spareBytesMax || spare.length > SPARE_MAX) spareBytes -= spare.shift()!.length;

@@ -220,7 +220,8 @@ export class MemoryAccount {
       this.#disconnect(holding, fault);
     }
     // The reply of a write cannot wait for room, because its size is unknown until the write has happened.
-    while (this.#bytes[USE.output]! > this.maxBytes + this.#options.overdraftBytes)
+    const outputBytesMax = this.maxBytes + this.reserves.reply.usedBytes + this.#options.overdraftBytes;
+    while (this.#bytes[USE.output]! > outputBytesMax)
       if (!this.#closeFurthestBehind(({ isIdle, holder }) => (isIdle ? holder.queuedBytes : 0))) return;
   }
 

@@ -1,4 +1,6 @@
+import { CLIENT_FRAME_BYTES_MAX, LARGE_VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { assert } from "../lib/assert.ts";
+import { LARGE_BYTES } from "../time/pauses.ts";
 import { WRITE_BYTES_MAX } from "./write-gate.ts";
 
 /**
@@ -74,8 +76,10 @@ export interface ServerLimits {
   readonly gatherBytesMax: number;
   /** Redis protocol: most memory that a command such as SORT or ZUNION may hold. */
   readonly heldBytesMax: number;
-  /** The mutations of a long step. */
-  readonly mutationsMax: number;
+  /** The longest frame of a write from a client of protocol version 3. */
+  readonly writeFrameBytesMax: number;
+  /** See `Pauses.largeBytes`. */
+  readonly largeBytes: number;
   /** Redis protocol: how many SCAN cursors a node remembers. */
   readonly scanCursorsMax: number;
 
@@ -135,9 +139,10 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   stopMsMax: 3_000,
   sweepMs: 100,
   sweepGapMsMax: 200,
-  gatherBytesMax: 64 * MIB,
+  gatherBytesMax: LARGE_VALUE_BYTES_MAX + MIB,
   heldBytesMax: 256 * MIB,
-  mutationsMax: 1_000_000,
+  writeFrameBytesMax: CLIENT_FRAME_BYTES_MAX,
+  largeBytes: LARGE_BYTES,
   scanCursorsMax: 16_384,
 
   peerQueuedBytesMax: 64 * MIB,

@@ -1,6 +1,5 @@
 import { encodeObject } from "../../protocol/cbor-object.ts";
 import { historyOf } from "../../protocol/client/feed-history.ts";
-import { featuresAt } from "../../protocol/features.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import { requiredIn } from "../../protocol/requirements.ts";
 import { widthOf } from "../../protocol/shard-range.ts";
@@ -186,7 +185,7 @@ export async function buildComponents(
     engineOptions: { ...engineOptions, ...services.options.leaderlessEngine },
     stats: services.stats,
     repair: services.options.repair ?? DEFAULT_REPAIR,
-    features: featuresAt(() => membership.metadata.featureLevel.level),
+    features: membership.features,
     host,
     keyspaces: () => keyspaces,
     network: services.peers,
@@ -222,7 +221,7 @@ export async function buildComponents(
     limits: {
       limits: () => keyspaces.limits,
       areCurrent: () => services.isMetadataCurrent,
-      features: featuresAt(() => membership.metadata.featureLevel.level),
+      features: membership.features,
       random: env.random,
       refused: (keyspace) => keyspaceMeter.refused(keyspace),
       evicted: (keyspace) => keyspaceMeter.evicted(keyspace),

@@ -1,4 +1,3 @@
-import { featuresAt } from "../../protocol/features.ts";
 import type { NodeStatus } from "../../protocol/messages.ts";
 import type { Administrators } from "../cluster/access/administrators.ts";
 import type { Requirements } from "../cluster/access/requirements.ts";
@@ -68,7 +67,7 @@ export function buildRouter(
     isConnected: (node) => services.peers.isConnected(node),
     heardOf: (shard) => view.leaderHintOf(shard),
   });
-  const features = featuresAt(() => membership.metadata.featureLevel.level);
+  const { features } = membership;
   const raftMode: RaftMode = new RaftMode({
     self: id,
     features,

@@ -18,16 +18,29 @@ const GIB = 1024 * MIB;
 /** Bun's own descriptors, logs, and the tables of a compaction. */
 const OWN_FILES = 72;
 
-test("on a large machine all sizes are the defaults, and more tables stay open", () => {
+test("on a large machine all sizes are the defaults, except for open tables and large steps", () => {
   for (const openFilesMax of [20_000, Number.POSITIVE_INFINITY]) {
     const { engine, server } = machineSizes({ openFilesMax, memoryBytes: 8 * GIB });
     const { openTables, ...caches } = engine;
     expect(LSM_DEFAULTS).toMatchObject(caches);
     expect(openTables).toBe(openFilesMax === 20_000 ? 4000 : 32_768);
-    const { accountBytes, ...limits } = server;
+    const { accountBytes, gatherBytesMax, replyBytesMax, writeFrameBytesMax, ...limits } = server;
     expect(DEFAULT_SERVER_LIMITS).toMatchObject(limits);
     expect(accountBytes).toBeGreaterThan(DEFAULT_SERVER_LIMITS.accountBytes);
+    expect([gatherBytesMax, replyBytesMax, writeFrameBytesMax]).toEqual([129 * MIB, 256 * MIB, 128 * MIB]);
   }
+});
+
+test.each([
+  [256, 17],
+  [512, 17],
+  [2048, 65],
+  [4096, 129],
+  [65_536, 129],
+])("with %d MiB, a step may have %d MiB, unless the setting says otherwise", (memory, stepMib) => {
+  const machine = { openFilesMax: 20_000, memoryBytes: memory * MIB };
+  expect(machineSizes(machine).stepMib).toBe(stepMib);
+  expect(machineSizes(machine, { stepMib: 300 }).stepMib).toBe(300);
 });
 
 test.each([

@@ -5,6 +5,7 @@
  * Bun ends the process when it needs a file descriptor for itself and there is none. So the node never uses
  * them all.
  */
+import { stepLimitsOf, stepMibFor } from "../../protocol/step-limits.ts";
 import type { MachineLimits } from "../env/env.ts";
 import {
   BLOCK_CACHE_SHARE_MAX,
@@ -29,8 +30,6 @@ export const OPEN_FILES_MIN = 160;
  * tables that a flush and a compaction use, 8 for short uses.
  */
 const RESERVED_FILES = 80;
-/** A pending mutation takes about 1 KiB, so those of a long step fill at most a third of the memory. */
-const MEMORY_PER_MUTATION = 4096;
 /** A node accepts one client for this much of its memory, so that idle ones cannot fill the account. */
 const MEMORY_PER_CLIENT = 64 * KIB;
 /** A write in flight has about this many copies: in the log, in messages to followers, and in the engine. */
@@ -40,6 +39,7 @@ type Engine = Pick<LsmOptions, "openTables" | "blockCacheBytes" | "memtableBytes
 
 export interface MachineSizes {
   readonly shares: MemoryShares;
+  readonly stepMib: number;
   readonly engine: Engine;
   readonly leaderlessEngine: Engine;
   readonly server: Pick<
@@ -50,7 +50,9 @@ export interface MachineSizes {
     | "accountBytes"
     | "writeBytesMax"
     | "heldBytesMax"
-    | "mutationsMax"
+    | "gatherBytesMax"
+    | "replyBytesMax"
+    | "writeFrameBytesMax"
   >;
   readonly pageCacheBytes: number;
   readonly log: LogStoreOptions;
@@ -65,14 +67,17 @@ export function ownLimits(machine: MachineLimits, { memoryMib }: GivenSettings):
   };
 }
 
-export function machineSizes(machine: MachineLimits, { blockCacheMib }: GivenSettings = {}): MachineSizes {
+export function machineSizes(machine: MachineLimits, settings: GivenSettings = {}): MachineSizes {
   const { openFilesMax, memoryBytes } = machine;
+  const { blockCacheMib, stepMib = stepMibFor(memoryBytes) } = settings;
+  const { stepBytesMax, commandBytesMax } = stepLimitsOf(stepMib);
   const cache = blockCacheMib === undefined ? {} : { blockCacheBytes: blockCacheMib * MIB };
   const engine = { ...sizesFor(machine), ...cache };
   const second = sizesFor({ openFilesMax, memoryBytes: memoryBytes / 2 });
   // Few nodes have leaderless keyspaces, so a second large cache must not shrink the account of the others.
   const shares = memoryShares(memoryBytes, engineSizes(engine), engineSizes(second));
-  const { connectionsMax, handshakesMax, refusalsMax, writeBytesMax, mutationsMax } = DEFAULT_SERVER_LIMITS;
+  const { connectionsMax, handshakesMax, refusalsMax, writeBytesMax, gatherBytesMax, replyBytesMax } =
+    DEFAULT_SERVER_LIMITS;
   const handshakes = Math.min(handshakesMax, Math.floor(openFilesMax / 8));
   const refusals = Math.min(refusalsMax, Math.floor(openFilesMax / 32));
   // The connections that this node opens to its peers. Those that peers open count as handshakes.
@@ -80,6 +85,7 @@ export function machineSizes(machine: MachineLimits, { blockCacheMib }: GivenSet
   const forClients = openFilesMax - RESERVED_FILES - engine.openTables - handshakes - refusals - toPeers;
   return {
     shares,
+    stepMib,
     engine,
     leaderlessEngine: { ...second, ...cache },
     server: {
@@ -89,7 +95,9 @@ export function machineSizes(machine: MachineLimits, { blockCacheMib }: GivenSet
       accountBytes: shares.account,
       writeBytesMax: Math.min(writeBytesMax, shares.replication / WRITE_COPIES),
       heldBytesMax: shares.largestRequest,
-      mutationsMax: Math.min(mutationsMax, Math.floor(memoryBytes / MEMORY_PER_MUTATION)),
+      gatherBytesMax: Math.max(gatherBytesMax, stepBytesMax),
+      replyBytesMax: Math.max(replyBytesMax, 2 * commandBytesMax),
+      writeFrameBytesMax: commandBytesMax,
     },
     pageCacheBytes: Math.floor(shares.pageCaches / 3),
     log: { ...DEFAULT_LOG_STORE_OPTIONS, cacheBytes: shares.logCache },
@@ -106,11 +114,12 @@ function engineSizes({ blockCacheBytes, memtableBytes, openTables }: Engine): En
 /** The sizes for the log, as `machineSizes` has chosen them. */
 export function describeSizes(
   { openFilesMax, memoryBytes }: MachineLimits,
-  { engine, server, pageCacheBytes }: MachineSizes,
+  { engine, server, pageCacheBytes, stepMib }: MachineSizes,
 ): Readonly<Record<string, unknown>> {
   return {
     openFilesMax,
     memoryMiB: Math.floor(memoryBytes / MIB),
+    stepMib,
     clientsMax: server.connectionsMax,
     clientMemoryMiB: Math.floor(server.accountBytes / MIB),
     openTables: engine.openTables,

@@ -26,6 +26,8 @@ export interface NodeOptions {
   readonly leaderlessEngine?: Partial<LsmOptions>;
   /** How the node's memory is divided, for its reports and its `BacklogLimits`. */
   readonly shares?: MemoryShares;
+  /** The largest step that this node can afford. Default: the lowest limit. */
+  readonly stepMib?: number;
   readonly server?: Partial<ServerLimits>;
   readonly log?: LogStoreOptions;
   readonly replication?: ReplicationLimits;

@@ -1,14 +1,15 @@
+import type { ByteWriter } from "../../protocol/cbor.ts";
 import { decodeForwarded } from "../../protocol/client/request-codec.ts";
 import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
-import { isDeferrable } from "../../protocol/client/request-memory.ts";
+import { bytesOfResponse, isDeferrable } from "../../protocol/client/request-memory.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../protocol/frame.ts";
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
-import { HELLO_BYTES_MAX, PEER_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
+import { HELLO_BYTES_MAX, LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
-import { FrameParts, lanesOf } from "../../protocol/peer/frame-parts.ts";
+import { FrameParts, frameBytesMaxOf, lanesOf } from "../../protocol/peer/frame-parts.ts";
 import { decodeGossip } from "../../protocol/peer/gossip-codec.ts";
 import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import {
@@ -70,10 +71,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   readonly #flushQueue: FlushQueue;
   readonly #events: IncomingPeerEvents;
   readonly #reads: ForwardedReads;
-  readonly #output = new PeerOutput((bytes) => {
-    if (this.#node !== undefined) this.#events.sent(this.#node, bytes);
-  });
-  readonly #writer = this.#output.writer;
+  readonly #output: PeerOutput;
+  readonly #writer: ByteWriter;
   /** The responses to writes keep their order, because the peer infers from it which writes it may retry. */
   readonly #ordered: ReplySink = { reply: (id, response) => this.reply(id, response, "writeResponses") };
   readonly #deliver: (group: GroupId, message: GroupMessage) => void;
@@ -110,6 +109,10 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#deps = deps;
     this.#flushQueue = flushQueue;
     this.#events = events;
+    this.#output = new PeerOutput(deps.time.pauses.largeBytes, (bytes) => {
+      if (this.#node !== undefined) events.sent(this.#node, bytes);
+    });
+    this.#writer = this.#output.writer;
     this.#output.reset(connection);
     this.#reads = new ForwardedReads(this, deps.env.clock, deps.limits);
     this.#deliver = (group, message) => deps.listener.received(group, message, this.#dateMs);
@@ -163,11 +166,13 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#inFlight--;
     this.#largeRequests.delete(requestId);
     if (this.#closed) return;
+    this.#deps.time.pauses.expect(bytesOfResponse(response));
     const start = this.#writer.length;
+    const bytesMax = frameBytesMaxOf(this.#hello?.program);
     encodeResponse(this.#writer, response, requestId);
-    if (this.#writer.length - start > PEER_FRAME_BYTES_MAX) {
+    if (this.#writer.length - start > bytesMax) {
       this.#writer.truncate(start);
-      const message = `a response between nodes may have at most ${PEER_FRAME_BYTES_MAX} bytes`;
+      const message = `a response between nodes may have at most ${bytesMax} bytes`;
       encodeResponse(this.#writer, errorResponse("TOO_LARGE", message), requestId);
     }
     this.#output.assign(stream ?? streamOfResponse(this.#writer.length - start), start);
@@ -241,8 +246,9 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
 
   #faultOfBacklog(): string | undefined {
     const { replyBytesMax } = this.#deps.limits;
-    if (this.unreadBytes <= replyBytesMax) return undefined;
-    return `${this.unreadBytes} bytes of responses wait to be read, at most ${replyBytesMax} may`;
+    const { ordinaryBytes } = this.#output;
+    if (ordinaryBytes <= replyBytesMax) return undefined;
+    return `${ordinaryBytes} bytes of responses wait to be read, at most ${replyBytesMax} may`;
   }
 
   /**
@@ -291,7 +297,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     if (this.#reader.bufferedBytes > 0) {
       throw new ProtocolError("BAD_REQUEST", "the peer sent data before the response to its hello");
     }
-    this.#reader = new FrameReader(PEER_FRAME_BYTES_MAX);
+    this.#reader = new FrameReader(LARGE_FRAME_BYTES_MAX);
     this.#hello = hello;
     this.#output.admitted(lanesOf("incoming", hello.program));
     encodeHello(this.#writer, this.#deps.hello());
@@ -344,6 +350,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
         this.#deps.heardReplica(node, frame.body);
         return;
       case PEER_TYPES.part: {
+        this.#deps.time.pauses.expect(this.#parts.lengthOf(frame));
         const whole = this.#parts.add(frame);
         if (whole !== undefined) this.#read(whole, node);
         return;

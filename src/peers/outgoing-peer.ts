@@ -1,15 +1,16 @@
+import type { ByteWriter } from "../../protocol/cbor.ts";
 import { encodeRequest } from "../../protocol/client/request-codec.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
-import { isDeferrable } from "../../protocol/client/request-memory.ts";
+import { bytesOfRequest, isDeferrable } from "../../protocol/client/request-memory.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, ProtocolError } from "../../protocol/errors.ts";
 import { type FeatureName, FIRST_RELEASE, levelOf, nameOf, type Program } from "../../protocol/features.ts";
 import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../protocol/frame.ts";
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
-import { PEER_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
+import { LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, PeerStatus } from "../../protocol/messages.ts";
-import { FrameParts, lanesOf } from "../../protocol/peer/frame-parts.ts";
+import { FrameParts, frameBytesMaxOf, lanesOf } from "../../protocol/peer/frame-parts.ts";
 import { decodeGossip } from "../../protocol/peer/gossip-codec.ts";
 import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import {
@@ -18,6 +19,7 @@ import {
   decodeChallenge,
   decodePeerPong,
   encodeHello,
+  encodeLoneEntry,
   encodePeerPing,
   encodeReplicaFrame,
   encodeReports,
@@ -69,10 +71,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #addressIndex = 0;
   readonly #deps: PeersDependencies;
   readonly #flushQueue: FlushQueue;
-  readonly #output = new PeerOutput((bytes) => {
-    this.traffic.sentBytes += bytes;
-  });
-  readonly #writer = this.#output.writer;
+  readonly #output: PeerOutput;
+  readonly #writer: ByteWriter;
   readonly #forwards: ForwardTable;
   readonly dates: MessageDates;
   /** The bytes on this connection, and on those that the peer has opened. */
@@ -81,7 +81,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   confirmedAliveMs = Number.NEGATIVE_INFINITY;
   #phase: "idle" | "waiting" | "connecting" | "preamble" | "hello" | "ready" | "stopped" = "idle";
   #connection: Connection | undefined;
-  #reader = new FrameReader(PEER_FRAME_BYTES_MAX);
+  #reader = new FrameReader(LARGE_FRAME_BYTES_MAX);
   /** The bytes received so far of the peer's reply to the preamble, which opens every connection. */
   #preambleReply: Uint8Array = new Uint8Array(0);
   #parts = new FrameParts();
@@ -141,6 +141,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#addresses = addresses;
     this.#deps = deps;
     this.#flushQueue = flushQueue;
+    this.#output = new PeerOutput(deps.time.pauses.largeBytes, (bytes) => {
+      this.traffic.sentBytes += bytes;
+    });
+    this.#writer = this.#output.writer;
     this.#forwards = new ForwardTable(node, deps.limits);
     this.dates = new MessageDates(deps.env);
     this.#retryMs = deps.limits.reconnectMsMin;
@@ -281,7 +285,13 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       this.#dropped++;
       return;
     }
-    if (isStreamed && !this.#output.isDirect(dataBytesOf(message))) {
+    const dataBytes = isStreamed ? dataBytesOf(message) : 0;
+    if (message.kind === "append" && message.entries.length === 1 && this.#output.isLarge(dataBytes)) {
+      this.#sendLargeEntry(group, message);
+      return;
+    }
+    if (isStreamed && !this.#output.isDirect(dataBytes)) {
+      this.#deps.time.pauses.expect(dataBytes);
       this.#endBundle();
       const start = beginBundle(this.#writer, this.#flags(), this.dates.header());
       appendMessage(this.#writer, group, message, this.#takesAges);
@@ -294,6 +304,20 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     }
     appendMessage(this.#writer, group, message, this.#takesAges);
     if (this.#writer.length - this.#bundleStart >= this.#deps.limits.peerBundleBytes) this.#endBundle();
+    this.#mark();
+  }
+
+  /** Other large frames count here, or a lagging peer would keep an entry of each group in memory. */
+  #sendLargeEntry(group: GroupId, message: AppendRequest): void {
+    if (this.#output.queuedBytes > this.#deps.limits.peerQueuedBytesMax) {
+      this.#dropped++;
+      return;
+    }
+    this.#deps.time.pauses.expect(dataBytesOf(message));
+    this.#output.addLarge(
+      group,
+      encodeLoneEntry(this.#flags(), this.dates.header(), group, message, this.#takesAges),
+    );
     this.#mark();
   }
 
@@ -317,11 +341,13 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       refuse(sink, requestId, "UNAVAILABLE", `${this.#node} runs ${nameOf(this.#program)}, which is too old`);
       return;
     }
+    this.#deps.time.pauses.expect(bytesOfRequest(request));
     this.#endBundle();
     const start = this.#writer.length;
+    const flags = isRelayed ? FLAG_FORWARDED | FLAG_RELAY : FLAG_FORWARDED;
     const wireId = this.#forwards.nextId();
     try {
-      encodeRequest(this.#writer, request, wireId, isRelayed ? FLAG_FORWARDED | FLAG_RELAY : FLAG_FORWARDED);
+      encodeRequest(this.#writer, request, wireId, flags, frameBytesMaxOf(this.#program));
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       refuse(sink, requestId, error.error, error.message);
@@ -445,7 +471,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#phase = "connecting";
     this.#startedMs = this.#deps.env.clock.nowMs();
     this.#queuedBytes = 0;
-    this.#reader = new FrameReader(PEER_FRAME_BYTES_MAX);
+    this.#reader = new FrameReader(LARGE_FRAME_BYTES_MAX);
     this.#preambleReply = new Uint8Array(0);
     const { host, port } = this.#address;
     const isEncrypted = this.#deps.requiresTls?.() === true || this.#takesTls;
@@ -568,6 +594,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
 
   #read(frame: Frame): void {
     if (frame.type === PEER_TYPES.part) {
+      this.#deps.time.pauses.expect(this.#parts.lengthOf(frame));
       const whole = this.#parts.add(frame);
       if (whole !== undefined) this.#read(whole);
       return;
@@ -710,7 +737,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   /** Full streams do not stop urgent messages, because lost heartbeats would cause elections. */
   #full(isUrgent = false): boolean {
     return (
-      (isUrgent ? this.#output.urgentBytes : this.#output.queuedBytes) > this.#deps.limits.peerQueuedBytesMax
+      (isUrgent ? this.#output.urgentBytes : this.#output.ordinaryBytes) >
+      this.#deps.limits.peerQueuedBytesMax
     );
   }
 

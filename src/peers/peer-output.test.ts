@@ -7,12 +7,13 @@ import { PEER_TYPES } from "../../protocol/peer/peer-codec.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import type { Connection } from "../env/env.ts";
 import { seededRandom } from "../lib/prng.ts";
+import { LARGE_BYTES } from "../time/pauses.ts";
 import { PeerOutput } from "./peer-output.ts";
 
 const SEED = testSeed("peer output");
 
 /** An output on a socket that queues everything until `drain`. A frame's request id identifies it. */
-function slowOutput(lanes: number) {
+function slowOutput(lanes: number, largeBytes = LARGE_BYTES) {
   const [reader, parts] = [new FrameReader(PEER_FRAME_BYTES_MAX), new FrameParts()];
   const arrived: number[] = [];
   const usedLanes = new Set<number>();
@@ -28,7 +29,7 @@ function slowOutput(lanes: number) {
       }
     },
   };
-  const output = new PeerOutput(() => {});
+  const output = new PeerOutput(largeBytes, () => {});
   output.reset(socket as Connection);
   output.admitted(lanes);
   const write = (id: number, bytes: number, stream?: number) => {
@@ -46,7 +47,7 @@ function slowOutput(lanes: number) {
 
 test.each([0, 1, 4])("with %d lanes, each frame arrives once, in the order of its stream", (lanes) => {
   const random = seededRandom(SEED);
-  const { output, socket, arrived, usedLanes, write, drain } = slowOutput(lanes);
+  const { output, socket, arrived, usedLanes, write, drain } = slowOutput(lanes, 300_000);
   const streams = Array.from({ length: 500 }, () => random.below(7));
   for (const [id, stream] of streams.entries()) {
     write(id, random.below([10, 5_000, 70_000, 600_000][random.below(4)]!), stream);
@@ -59,7 +60,7 @@ test.each([0, 1, 4])("with %d lanes, each frame arrives once, in the order of it
   const byStream = (ids: number[]) => ids.toSorted((a, b) => streams[a]! - streams[b]!);
   expect(byStream(arrived)).toEqual(byStream([...streams.keys()]));
   expect([...usedLanes].sort()).toEqual([0, 1, 2, 3].slice(0, lanes));
-  expect(output.queuedBytes).toBe(0);
+  expect([output.queuedBytes, output.ordinaryBytes]).toEqual([0, 0]);
 });
 
 test.each([

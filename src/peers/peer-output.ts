@@ -16,8 +16,15 @@ const UNSENT_BYTES_MAX = 128 * KIB;
 /** A flush sends at most this much from the streams, so that the event loop stays responsive. */
 const FLUSH_BYTES_MAX = 1024 * KIB;
 
+interface Queued {
+  readonly bytes: Uint8Array;
+  /** The buffer of a short frame returns to the pool. A large frame has none, and may have several pieces. */
+  readonly buffer?: Uint8Array<ArrayBuffer>;
+  readonly endsFrame: boolean;
+}
+
 interface StreamQueue {
-  readonly frames: { readonly buffer: Uint8Array<ArrayBuffer>; readonly length: number }[];
+  readonly frames: Queued[];
   /** The unsent bytes of all frames. */
   bytes: number;
   /** How much of the first frame was sent. */
@@ -43,21 +50,27 @@ export class PeerOutput {
   /** The streams that have waiting frames, in the order of their next turns. */
   readonly #streams = new Map<MessageStream, StreamQueue>();
   #streamBytes = 0;
+  #largeBytes = 0;
   #connection: Connection | undefined;
   /** `undefined` if the peer accepts no parts. */
   #freeLanes: number[] | undefined;
   readonly #onSent: (bytes: number) => void;
+  readonly #ordinaryBytesMax: number;
 
-  constructor(onSent: (bytes: number) => void) {
+  /** A frame above `ordinaryBytesMax` is _large_. */
+  constructor(ordinaryBytesMax: number, onSent: (bytes: number) => void) {
+    this.#ordinaryBytesMax = ordinaryBytesMax;
     this.#onSent = onSent;
   }
 
   /** Discards all waiting frames, and continues on `connection`. */
   reset(connection?: Connection): void {
     this.writer.reset();
-    for (const { frames } of this.#streams.values()) for (const { buffer } of frames) giveBuffer(buffer);
+    for (const { frames } of this.#streams.values())
+      for (const { buffer } of frames) if (buffer !== undefined) giveBuffer(buffer);
     this.#streams.clear();
     this.#streamBytes = 0;
+    this.#largeBytes = 0;
     this.#connection = connection;
   }
 
@@ -74,6 +87,16 @@ export class PeerOutput {
 
   get queuedBytes(): number {
     return this.urgentBytes + this.#streamBytes;
+  }
+
+  /** `queuedBytes` without large frames, each of which may exceed the limit of a queue by itself. */
+  get ordinaryBytes(): number {
+    return this.queuedBytes - this.#largeBytes;
+  }
+
+  /** Whether `addLarge` takes a frame of this length. */
+  isLarge(bytes: number): boolean {
+    return bytes > this.#ordinaryBytesMax && this.#freeLanes !== undefined;
   }
 
   bytesOf(stream: MessageStream): number {
@@ -98,14 +121,22 @@ export class PeerOutput {
   assign(stream: MessageStream, start: number): void {
     if (this.isDirect(0)) return;
     const length = this.writer.length - start;
+    if (this.isLarge(length)) {
+      this.addLarge(stream, [this.writer.take(start)]);
+      return;
+    }
     const buffer = takeBuffer(length);
     buffer.set(this.writer.view(start));
     this.writer.truncate(start);
-    const queue = this.#streams.get(stream) ?? { frames: [], bytes: 0, offset: 0, lane: undefined };
-    this.#streams.set(stream, queue);
-    queue.frames.push({ buffer, length });
-    queue.bytes += length;
-    this.#streamBytes += length;
+    this.#enqueue(stream, { bytes: buffer.subarray(0, length), buffer, endsFrame: true });
+  }
+
+  /** Queues the pieces of a large frame without copying them. They must never change. */
+  addLarge(stream: MessageStream, pieces: readonly Uint8Array[]): void {
+    for (const [at, bytes] of pieces.entries()) {
+      this.#enqueue(stream, { bytes, endsFrame: at === pieces.length - 1 });
+      this.#largeBytes += bytes.length;
+    }
   }
 
   /** Sends a gossip message at once. Returns `false` if the socket's queue exceeds `queuedBytesMax`. */
@@ -127,6 +158,14 @@ export class PeerOutput {
   flushAll(): void {
     this.#send(this.writer);
     while (this.#streamBytes > 0) this.#sendFromStreams();
+  }
+
+  #enqueue(stream: MessageStream, queued: Queued): void {
+    const queue = this.#streams.get(stream) ?? { frames: [], bytes: 0, offset: 0, lane: undefined };
+    this.#streams.set(stream, queue);
+    queue.frames.push(queued);
+    queue.bytes += queued.bytes.length;
+    this.#streamBytes += queued.bytes.length;
   }
 
   #sendFromStreams(): void {
@@ -152,30 +191,34 @@ export class PeerOutput {
   #takeTurn(queue: StreamQueue): void {
     const endBytes = Math.max(0, queue.bytes - PART_BYTES);
     while (queue.bytes > endBytes) {
-      const { buffer, length } = queue.frames[0]!;
-      if (length > PART_BYTES && this.#freeLanes !== undefined) {
-        this.#takePart(queue, this.#freeLanes);
+      const { bytes, buffer } = queue.frames[0]!;
+      if (buffer === undefined || (bytes.length > PART_BYTES && this.#freeLanes !== undefined)) {
+        this.#takePart(queue, this.#freeLanes!);
         return;
       }
-      this.#scratch.append(buffer.subarray(0, length));
-      queue.bytes -= length;
-      giveBuffer(queue.frames.shift()!.buffer);
+      this.#scratch.append(bytes);
+      queue.bytes -= bytes.length;
+      queue.frames.shift();
+      giveBuffer(buffer);
     }
   }
 
   #takePart(queue: StreamQueue, freeLanes: number[]): void {
     queue.lane ??= freeLanes.pop();
     if (queue.lane === undefined) return;
-    const { buffer, length } = queue.frames[0]!;
-    const part = buffer.subarray(queue.offset, Math.min(length, queue.offset + PART_BYTES));
+    const { bytes, buffer, endsFrame } = queue.frames[0]!;
+    const part = bytes.subarray(queue.offset, queue.offset + PART_BYTES);
     encodePart(this.#scratch, queue.lane, part);
     queue.bytes -= part.length;
     queue.offset += part.length;
-    if (queue.offset < length) return;
-    giveBuffer(queue.frames.shift()!.buffer);
+    if (buffer === undefined) this.#largeBytes -= part.length;
+    if (queue.offset < bytes.length) return;
+    queue.frames.shift();
+    queue.offset = 0;
+    if (buffer !== undefined) giveBuffer(buffer);
+    if (!endsFrame) return;
     freeLanes.push(queue.lane);
     queue.lane = undefined;
-    queue.offset = 0;
   }
 
   #send(writer: ByteWriter): void {

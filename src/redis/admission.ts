@@ -1,15 +1,18 @@
 /** The checks that every command passes: on a connection, in MULTI, in a pipeline and in a script. */
+
 import type { FeatureName, Features } from "../../protocol/features.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { remedyFor } from "../../protocol/step-limits.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import type { Permissions } from "../security/permissions.ts";
 import { type Arguments, hasArity } from "./arguments.ts";
 import { type Command, commandIn, keysIn } from "./command.ts";
 import { CommandError, wrongArity } from "./errors.ts";
 import { findKeys } from "./key-specs.ts";
+import { mayBeLarge } from "./large-arguments.ts";
 
 /** Returns the error reply if the number of arguments is wrong, or if an argument is too long. */
-export function validate(command: Command, args: Arguments): string | undefined {
+export function validate(command: Command, args: Arguments, features: Features): string | undefined {
   if (!hasArity(args, command.arity)) return wrongArity(command.name);
   let longest = 0;
   for (let i = 1; i < args.length; i++) longest = Math.max(longest, args[i]!.length);
@@ -17,7 +20,15 @@ export function validate(command: Command, args: Arguments): string | undefined 
   const key = keysIn(commandIn(command, args), args).find(({ length }) => length > KEY_BYTES_MAX);
   if (key !== undefined) return `ERR a key has ${key.length} bytes, at most ${KEY_BYTES_MAX} are allowed`;
   if (longest <= VALUE_BYTES_MAX) return undefined;
-  return `ERR an argument has ${longest} bytes, at most ${VALUE_BYTES_MAX} are allowed`;
+  const { limits } = features;
+  for (const [index, { length }] of args.entries()) {
+    if (length <= VALUE_BYTES_MAX) continue;
+    if (!mayBeLarge(command.name, index, args.length))
+      return `ERR an argument has ${length} bytes, at most ${VALUE_BYTES_MAX} are allowed`;
+    if (length > limits.bulkBytesMax)
+      return `ERR an argument has ${length} bytes, at most ${limits.bulkBytesMax} are allowed${remedyFor(length, limits)}`;
+  }
+  return undefined;
 }
 
 /**

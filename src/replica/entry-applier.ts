@@ -85,6 +85,7 @@ export class EntryApplier {
     let count = 0;
     for (; count < committed.length && (count === 0 || time.hasTime(WORK.applying)); count++) {
       const entry = committed[count]!;
+      time.pauses.expect(entry.data.length);
       const proposed = this.#parts.writes.commandsOf(entry.index, entry.term);
       if (this.#lookAhead?.isReady(committed, count, proposed) === false) break;
       const before = machine.rewrittenBytes ?? 0;

@@ -133,7 +133,13 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     const { engine, env, logStore, self, timings } = deps;
     this.#running = new RunningTime(env.clock.nowMs(), STALL_TICKS * timings.tickMs);
     this.time = deps.time;
-    this.work = new WorkMeter(env.clock, deps.workLimits, deps.time.keepAlive, deps.time.charge);
+    this.work = new WorkMeter(
+      env.clock,
+      deps.workLimits,
+      deps.time.keepAlive,
+      deps.time.charge,
+      deps.time.pauses.expect,
+    );
     if (engine.disk !== undefined) {
       engine.disk.onBlocked = () => {
         this.work.checkSoon();
@@ -158,6 +164,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
         clock: env.clock,
         log: env.log,
         logStore,
+        pauses: this.time.pauses,
         removals: this.#removals,
         stats: deps.stats,
         wake: (replica) => this.turns.wake(replica),
@@ -402,6 +409,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#tickedAtMs = nowMs;
     this.#running.tick(nowMs);
     if (this.time.pauses.tick()) this.#deps.network.keepAlive();
+    if (!this.time.pauses.isPausing) this.#deps.logStore.releaseLargeEntry();
     const mayTakePart = this.#deps.mayTakePart();
     this.pacer.update();
     for (const replica of this.#active) {

@@ -24,9 +24,12 @@ import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordin
 import type { LocalCall } from "../../protocol/client/local-pipeline.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
 import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/client/request-kinds.ts";
+import { bytesOfRequest, REQUEST_BYTES } from "../../protocol/client/request-memory.ts";
+import { longestValueOf, refusalOfSize } from "../../protocol/client/request-size.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { type FeatureName, type Features, levelOf } from "../../protocol/features.ts";
 import { type KeyspaceId, type ShardId, shardId } from "../../protocol/ids.ts";
+import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type {
   Activity,
   Batch,
@@ -47,6 +50,7 @@ import {
   widthOf,
 } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
+import { FIXED_LIMITS } from "../../protocol/step-limits.ts";
 import type { AccessControl } from "../cluster/access/access-control.ts";
 import type { Administration } from "../cluster/administration.ts";
 import type { BackupService } from "../cluster/backup/backup-service.ts";
@@ -102,6 +106,10 @@ const BOOTSTRAPPING = errorResponse(
 const BATCH_ACROSS_SHARDS = errorResponse(
   "CROSS_SHARD",
   "the keys of a batch must lie in one shard; give them the same {hash tag}",
+);
+const LARGE_LEADERLESS_BATCH = errorResponse(
+  "TOO_LARGE",
+  `in a leaderless keyspace, the keys of one shard may be written with at most ${FIXED_LIMITS.commandBytesMax} bytes at a time`,
 );
 const SNAPSHOT_WITHOUT_SHARD = errorResponse(
   "BAD_REQUEST",
@@ -173,8 +181,9 @@ export class Router implements RequestHandler {
     }
     const feature = remembersOldValue(request) ? "effects" : featureOf(request);
     const isSupported = feature === undefined || this.#deps.features.isActive(feature);
+    const needsCoordinator = isCoordinated(request) && !this.#isBootstrapping(request);
     const refusal =
-      isCoordinated(request) && !this.#isBootstrapping(request) ? this.#deps.coordinator.refusal : undefined;
+      this.#refusalOfSize(request) ?? (needsCoordinator ? this.#deps.coordinator.refusal : undefined);
     if (refusal !== undefined) sink.reply(requestId, refusal);
     else if (needsSingleStep(request as LocalCall, this.#deps.features))
       sendSingleStep(this, request as LocalCall, sink, requestId, routing);
@@ -222,6 +231,15 @@ export class Router implements RequestHandler {
     else if (mayWait && isNew) this.#newKeyspaces.add(keyspace, request, sink, requestId, routing);
     else if (refusal !== undefined) sink.reply(requestId, refusal);
     else this.#route(request, sink, requestId, routing);
+  }
+
+  /** Leaderless keyspaces keep the fixed limits. */
+  #refusalOfSize(request: ClientRequest): ClientResponse | undefined {
+    if (request.kind !== "batch" && longestValueOf(request) <= VALUE_BYTES_MAX) return undefined;
+    if (!this.#isLeaderless((request as InKeyspace).keyspace))
+      return refusalOfSize(request, this.#deps.features.limits);
+    const isTooLong = bytesOfRequest(request) > REQUEST_BYTES + FIXED_LIMITS.commandBytesMax;
+    return refusalOfSize(request, FIXED_LIMITS) ?? (isTooLong ? LARGE_LEADERLESS_BATCH : undefined);
   }
 
   #isBootstrapping(request: ClientRequest): boolean {

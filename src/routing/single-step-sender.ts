@@ -7,15 +7,13 @@ import { type CallResult, encodeResult } from "../../protocol/client/call-codec.
 import type { LocalCall, LocalPipeline } from "../../protocol/client/local-pipeline.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
 import { decodeStepResult, encodeStep } from "../../protocol/client/single-step-codec.ts";
-import { stepBytesMax } from "../../protocol/client/step-size.ts";
 import type { Features } from "../../protocol/features.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 
 export function needsSingleStep({ kind, pipeline }: LocalCall, features: Features): boolean {
   if (pipeline?.steps.length !== 1) return false;
-  // The largest MULTI block fits into a call only without a pipeline's header. Nodes refuse
-  // anything larger, so send it as a single step.
-  if (pipeline.bytes > stepBytesMax(features)) return true;
+  // Earlier versions accept the largest MULTI block only without a pipeline's header.
+  if (!features.isActive("largeValues") && pipeline.bytes > features.limits.stepBytesMax) return true;
   return !features.isActive(kind === "query" && pipeline.cursor === undefined ? "boundedQueries" : "effects");
 }
 

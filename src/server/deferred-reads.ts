@@ -66,9 +66,8 @@ export class DeferredReads<Request extends ClientRequest = ClientRequest> {
   ): boolean {
     // A reservation holds even if the room has shrunk since. Otherwise reads could displace each other for
     // ever.
-    const isRepeated = reservedBytes > 0;
-    const isReserved = isRepeated && bytesOfResponse(response) <= reservedBytes;
-    const bytes = droppedBytes(response, this.#memory, isRepeated, hasRoom || isReserved);
+    const isReserved = reservedBytes > 0 && bytesOfResponse(response) <= reservedBytes;
+    const bytes = droppedBytes(response, this.#memory, reservedBytes, hasRoom || isReserved);
     if (bytes > 0) this.#deferred.set(slot, { request, bytes });
     return bytes > 0;
   }
@@ -116,13 +115,15 @@ export class DeferredReads<Request extends ClientRequest = ClientRequest> {
 export function droppedBytes(
   response: ClientResponse,
   memory: Holding,
-  isRepeated: boolean,
+  reservedBytes: number,
   hasRoom = true,
 ): number {
   // The leader has dropped the value already, and does not tell its length.
   const isRefused = isNoRoom(response);
-  const bytes = isRefused ? VALUE_BYTES_MAX : bytesOfResponse(response);
-  if (!isRefused && (bytes === 0 || (hasRoom && (isRepeated || memory.fits(bytes))))) return 0;
+  const bytes = isRefused ? Math.max(reservedBytes, VALUE_BYTES_MAX) : bytesOfResponse(response);
+  // A repeated read may have grown a little. But it may also be a large value whose length was guessed.
+  const isPaid = reservedBytes > 0 && bytes <= reservedBytes + VALUE_BYTES_MAX;
+  if (!isRefused && (bytes === 0 || (hasRoom && (isPaid || memory.fits(bytes))))) return 0;
   countGarbage(bytes);
   return bytes;
 }

@@ -61,7 +61,8 @@ export class GrowingBytes {
   reserve(more: number): void {
     const needed = this.length + more;
     if (needed <= this.bytes.length) return;
-    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2));
+    // The few bytes after a long value, such as a checksum, must not force another copy.
+    const larger = new Uint8Array(Math.max(needed + Math.floor(needed / 64), this.bytes.length * 2));
     larger.set(this.bytes.subarray(0, this.length));
     this.bytes = larger;
   }

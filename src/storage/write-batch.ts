@@ -1,6 +1,7 @@
 import { assert } from "../lib/assert.ts";
 import { compareBytes } from "../lib/bytes.ts";
 import { copyBytes } from "../lib/copy-bytes.ts";
+import { freeBuffer } from "../lib/large-buffers.ts";
 import { attributeBytes, isExtended, KIND_DELETE, valueKind, writeAttributes } from "./attributes.ts";
 import { GrowingBytes, readU32, writeU32, writeU64 } from "./encoding.ts";
 import type { WriteBatch } from "./engine.ts";
@@ -17,6 +18,10 @@ export const OPERATION_HEADER_BYTES = 9;
 export const OPERATION_DELETE = KIND_DELETE;
 /** The kind of an operation that deletes a range. Its key is the start, and its value the exclusive end. */
 export const OPERATION_DELETE_RANGE = 3;
+
+const INITIAL_BYTES = 512;
+/** A batch that is used again does not keep the buffer of a very large value. */
+const KEPT_BYTES_MAX = 48 * 1024 * 1024;
 
 export interface BatchLimits {
   readonly keyBytesMax: number;
@@ -46,7 +51,7 @@ export function assertBytes(bytes: Uint8Array, what: string): void {
  * u32 count`, then for each operation `u8 kind, u32 key length, u32 value length, key, value`.
  */
 export class EncodedBatch implements WriteBatch {
-  readonly #bytes = new GrowingBytes(512);
+  #bytes = new GrowingBytes(INITIAL_BYTES);
   readonly #limits: BatchLimits;
   readonly #isPlain: boolean;
   #count = 0;
@@ -94,6 +99,10 @@ export class EncodedBatch implements WriteBatch {
   }
 
   clear(): void {
+    if (this.#bytes.bytes.length > KEPT_BYTES_MAX) {
+      freeBuffer(this.#bytes.bytes);
+      this.#bytes = new GrowingBytes(INITIAL_BYTES);
+    }
     this.#bytes.length = BATCH_HEADER_BYTES;
     this.#count = 0;
     this.#kinds = 0;

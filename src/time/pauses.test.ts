@@ -117,3 +117,22 @@ test("no long step starts later than 10 s into a pause", () => {
   run(restMs);
   expect(pauses.restMs(clock.ms)).toBe(0);
 });
+
+test("only large data begins a pause, and a node that keeps running gets a new one in time", () => {
+  const clock = { ms: 0, nowMs: () => clock.ms };
+  const [peer, announced] = [new Pauses(clock), [] as boolean[]];
+  const announce = (): void => {
+    announced.push(pauses.isPausing);
+    peer.heard(n2, pauses.isPausing);
+  };
+  const pauses = new Pauses(clock, { announce, largeBytes: 100 });
+  pauses.expect(100);
+  expect(announced).toEqual([]);
+  for (; clock.ms < 200_000; clock.ms += 50) {
+    pauses.tick();
+    pauses.expect(101);
+    peer.heard(n2, pauses.isPausing);
+    expect(peer.excuses(n2)).toBe(true);
+  }
+  expect(announced.slice(0, 3)).toEqual([true, false, true]);
+});

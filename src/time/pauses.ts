@@ -21,6 +21,14 @@ const OPEN_MS = 10_000;
 /** After being blocked for `BLOCKED_MS`, a node rests for `REST_MS`, so that a liveness probe succeeds. */
 const BLOCKED_MS = 5000;
 const REST_MS = 10_000;
+/** Copying and checking more than this many bytes at once could outlast an election timeout. */
+export const LARGE_BYTES = 16 * 1024 * 1024;
+
+export interface PauseOptions {
+  /** Pings all peers at once. */
+  readonly announce: () => void;
+  readonly largeBytes: number;
+}
 
 interface Pause {
   /** It is `undefined` for this node. */
@@ -31,6 +39,9 @@ interface Pause {
 }
 
 export class Pauses {
+  /** A frame, request or log entry above this size is _large_. */
+  readonly largeBytes: number;
+  readonly #announce: () => void;
   readonly #clock: Pick<Clock, "nowMs">;
   /** The pauses that their nodes have not ended, including those that no longer count. */
   readonly #open = new Map<NodeId | undefined, Pause>();
@@ -40,11 +51,14 @@ export class Pauses {
   /** When this node's pause ends. It is infinite until the first tick after the work. */
   #calmMs = 0;
   #restEndMs = Number.NEGATIVE_INFINITY;
+  #unblockedMs = Number.NEGATIVE_INFINITY;
   /** The total time in which any node has paused, up to `#countedMs`. */
   #stoppedMs = 0;
   #countedMs = 0;
 
-  constructor(clock: Pick<Clock, "nowMs">) {
+  constructor(clock: Pick<Clock, "nowMs">, options?: PauseOptions) {
+    this.largeBytes = options?.largeBytes ?? LARGE_BYTES;
+    this.#announce = options?.announce ?? (() => {});
     this.#clock = clock;
     this.#tickedMs = clock.nowMs();
   }
@@ -53,6 +67,30 @@ export class Pauses {
   get isPausing(): boolean {
     return this.#open.has(undefined);
   }
+
+  /** Whether a pause has just kept this node from reading its sockets. */
+  get wasJustBlocked(): boolean {
+    if (!this.isPausing) return false;
+    const nowMs = this.#clock.nowMs();
+    return nowMs > this.#tickedMs + CALM_MS || nowMs < this.#unblockedMs + CALM_MS;
+  }
+
+  /**
+   * Announces a pause at once if `bytes` is large. To be called before the node handles that much, and while
+   * it arrives, but not while a frame for a peer is half written.
+   */
+  readonly expect = (bytes: number): void => {
+    if (bytes <= this.largeBytes) return;
+    const own = this.#open.get(undefined);
+    // A node that keeps running has finished its earlier work, so a series of large steps gets new pauses.
+    if (own !== undefined && this.#tickedMs > own.startMs + OPEN_MS && !this.wasJustBlocked) {
+      this.#end(undefined);
+      this.#announce();
+    }
+    const wasPausing = this.isPausing;
+    this.begin();
+    if (!wasPausing) this.#announce();
+  };
 
   /** Begins a pause of this node, or prolongs it. The caller must go on to send heartbeats. */
   begin(): void {
@@ -77,6 +115,7 @@ export class Pauses {
     if (this.#recent.some(({ endMs }) => endMs < nowMs - PAUSE_MS_MAX))
       this.#recent = this.#recent.filter(({ endMs }) => endMs >= nowMs - PAUSE_MS_MAX);
     if (!this.isPausing) return false;
+    if (blockedMs > CALM_MS) this.#unblockedMs = nowMs;
     if (blockedMs > BLOCKED_MS) this.#restEndMs = nowMs + REST_MS;
     this.#calmMs = Math.min(this.#calmMs, nowMs + CALM_MS);
     if (nowMs < this.#calmMs) return false;

@@ -21,7 +21,7 @@
 import type { Clock } from "../env/env.ts";
 import { DurationHistogram } from "../lib/duration-histogram.ts";
 import { WORK, WORK_NAMES, type WorkKind } from "./kinds.ts";
-import { Pauses, UNANNOUNCED_MS } from "./pauses.ts";
+import { type PauseOptions, Pauses, UNANNOUNCED_MS } from "./pauses.ts";
 
 /** The budget of a turn. One kind gets at most half, so that another can begin in the same turn. */
 const TURN_MS = 10;
@@ -74,10 +74,14 @@ export class TimeBudget {
   #turnSpentMs = 0;
 
   /** `keepAlive` sends the heartbeats that are overdue. It is called often during long turns. */
-  constructor(clock: Pick<Clock, "nowMs" | "endOfTurn" | "spend">, keepAlive: () => void) {
+  constructor(
+    clock: Pick<Clock, "nowMs" | "endOfTurn" | "spend">,
+    keepAlive: () => void,
+    pauses?: PauseOptions,
+  ) {
     this.#clock = clock;
     this.#keepAlive = keepAlive;
-    this.pauses = new Pauses(clock);
+    this.pauses = new Pauses(clock, pauses);
   }
 
   /** Begins work of a kind, possibly within other work. Pass the result to `leave`, also after an error. */

@@ -1,7 +1,7 @@
 /** Converts between the forms of a value. */
 
 import { KEY_TYPE_ROWS, type KeyType, type ModuleType } from "../../protocol/key-types.ts";
-import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { FIXED_LIMITS, HIGHEST_LIMITS, remedyFor } from "../../protocol/step-limits.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { bodyOf, isOfValkey } from "../redis/rdb/dump-payload.ts";
 import { RdbInput } from "../redis/rdb/primitives.ts";
@@ -57,7 +57,7 @@ export function partsOf(value: Value): Iterable<Collection> | AsyncIterable<Coll
 }
 
 /** Cuts or joins the parts of a collection into chunks. Only the last one of a stream has a valid `state`. */
-export async function* chunksOf(value: Value): AsyncGenerator<Chunk, void> {
+export async function* chunksOf(value: Value, limits = HIGHEST_LIMITS): AsyncGenerator<Chunk, void> {
   let elements: ElementOf<Collection>[] = [];
   let bytes = 0;
   const chunk = (type: Collection["type"], isLast: boolean): Chunk => {
@@ -68,7 +68,7 @@ export async function* chunksOf(value: Value): AsyncGenerator<Chunk, void> {
   for await (const part of partsOf(value)) {
     last = part;
     for (const element of part.elements) {
-      const size = sizeOf(element);
+      const size = sizeOf(element, part.type === "list" || part.type === "hash" ? limits : FIXED_LIMITS);
       if (elements.length === CHUNK_ELEMENTS || (elements.length > 0 && bytes + size > CHUNK_BYTES)) {
         yield chunk(part.type, false);
         elements = [];
@@ -131,16 +131,18 @@ export const scoreText = (score: number): string =>
   Object.is(score, -0) ? "-0" : String(score).replace("Infinity", "inf");
 
 /** Throws `Refusal` above the limit of a value. */
-export function checkedSize({ length }: Uint8Array, what: string): number {
-  if (length <= VALUE_BYTES_MAX) return length;
-  throw new Refusal(`${what} has ${length} bytes, and the limit is ${VALUE_BYTES_MAX}`);
+export function checkedSize({ length }: Uint8Array, what: string, limits = FIXED_LIMITS): number {
+  if (length <= limits.bulkBytesMax) return length;
+  throw new Refusal(
+    `${what} has ${length} bytes, and the limit is ${limits.bulkBytesMax}${remedyFor(length, limits)}`,
+  );
 }
 
-function sizeOf(element: ElementOf<Collection>): number {
-  if (element instanceof Uint8Array) return checkedSize(element, "an element");
+function sizeOf(element: ElementOf<Collection>, limits = FIXED_LIMITS): number {
+  if (element instanceof Uint8Array) return checkedSize(element, "an element", limits);
   if ("member" in element) return sizeOf(element.member);
   if ("data" in element) return sizeOf(element.data);
-  if (!("fields" in element)) return 2 + sizeOf(element[0]) + sizeOf(element[1]);
+  if (!("fields" in element)) return 2 + sizeOf(element[0]) + sizeOf(element[1], limits);
   let sum = 0;
   for (const bytes of element.fields) sum += 1 + sizeOf(bytes);
   return sum;

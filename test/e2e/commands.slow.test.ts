@@ -13,7 +13,7 @@ import { sharedCluster } from "../support/shared-cluster.ts";
 
 const SEED = testSeed("commands");
 const SHARDS = 8;
-const cluster = sharedCluster({ shards: SHARDS });
+const cluster = sharedCluster({ shards: SHARDS, flags: ["--step-mib", "17"] });
 let client: Client;
 
 beforeAll(async () => {

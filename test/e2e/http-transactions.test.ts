@@ -3,7 +3,7 @@ import { KEY_BYTES_MAX, TRANSACTION_ITEMS_MAX, VALUE_BYTES_MAX } from "../../pro
 import { HttpClient, type HttpResult } from "../support/http-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-const cluster = sharedCluster({ nodes: 1, shards: 2, http: true });
+const cluster = sharedCluster({ nodes: 1, shards: 2, http: true, flags: ["--step-mib", "17"] });
 let http: HttpClient;
 beforeAll(async () => {
   http = await HttpClient.connect(cluster().node("n1"));

@@ -13,7 +13,12 @@ import type { NodeProcess } from "../support/node-process.ts";
 import { RawClient } from "../support/server/raw-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-const cluster = sharedCluster({ nodes: 1, shards: 4, http: true, flags: ["--http-hosts", "kv.test"] });
+const cluster = sharedCluster({
+  nodes: 1,
+  shards: 4,
+  http: true,
+  flags: ["--http-hosts", "kv.test", "--step-mib", "17"],
+});
 let node: NodeProcess;
 let http: HttpClient;
 let client: Client;

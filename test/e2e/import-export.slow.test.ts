@@ -12,7 +12,7 @@ import { sharedCluster } from "../support/shared-cluster.ts";
 import { storedData } from "../support/stored-data.ts";
 
 const seed = testSeed("import-export");
-const cluster = sharedCluster({ nodes: 1, shards: 4 });
+const cluster = sharedCluster({ nodes: 1, shards: 4, flags: ["--step-mib", "17"] });
 const directory = mkdtempSync(join(tmpdir(), "flotilla-import-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 

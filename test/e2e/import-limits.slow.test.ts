@@ -12,7 +12,7 @@ test("an import names the size limit that has evicted a collection before it was
   const value = Array.from({ length: 20_000 }, (_, i) => `${i}`.padEnd(1000, "x"));
   writeFileSync(file, `${JSON.stringify({ key: "list", type: "list", value })}\n`);
   try {
-    await withCluster({ nodes: 1 }, async (cluster) => {
+    await withCluster({ nodes: 1, flags: ["--step-mib", "17"] }, async (cluster) => {
       const client = await cluster.connect();
       for (const [name, whenFull] of [
         ["0", "evict"],

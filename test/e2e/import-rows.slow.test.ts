@@ -7,7 +7,7 @@ import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { cli } from "../support/cli.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-const cluster = sharedCluster({ nodes: 1, shards: 4 });
+const cluster = sharedCluster({ nodes: 1, shards: 4, flags: ["--step-mib", "17"] });
 const directory = mkdtempSync(join(tmpdir(), "flotilla-rows-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 

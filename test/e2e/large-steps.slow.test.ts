@@ -1,4 +1,7 @@
-/** Steps near the limit of 17 MiB, as job queues send them. Two of the three nodes have to forward them. */
+/**
+ * Steps near the lowest limit of 17 MiB, as job queues send them. Two of the three nodes have to forward
+ * them.
+ */
 import { expect, test } from "bun:test";
 import { STEP_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { withCluster } from "../support/cluster.ts";
@@ -11,7 +14,7 @@ const BULK = `$${LARGEST.length}\r\n${LARGEST}`;
 /** Counts its calls, and returns `ARGV[1]` bytes in two strings. */
 const FETCH = "redis.call('INCR', KEYS[1]) local half = ('j'):rep(ARGV[1] / 2) return {half, half}";
 
-const cluster = sharedCluster({ shards: 4, groups: 2 });
+const cluster = sharedCluster({ shards: 4, groups: 2, flags: ["--step-mib", "17"] });
 const connect = (index: number) => RespClient.connect(cluster().nodes[index]!.port);
 
 test.each([0, 1, 2])("node %d stores and publishes the largest value in one transaction", async (index) => {

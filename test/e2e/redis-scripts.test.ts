@@ -7,7 +7,7 @@ import { eventually } from "../support/eventually.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-const cluster = sharedCluster({ nodes: 2, flags: ["--script-cpu-ms", "500"] });
+const cluster = sharedCluster({ nodes: 2, flags: ["--script-cpu-ms", "500", "--step-mib", "17"] });
 const connect = (node: string): Promise<RespClient> => RespClient.connect(cluster().node(node).port);
 const shaOf = (script: string): string => scriptOf(utf8(script)).sha;
 
@@ -59,7 +59,7 @@ describe.each(["n1", "n2"])("through %s", (node) => {
     ["local s = ('x'):rep(1e6) while true do redis.call('publish', 'c', s) end", "may publish at most"],
     [
       "local t = {} for i = 1, 99 do t[i] = 'k' end redis.call('setrange', 'k', 1e6, 'x') redis.pcall('mget', unpack(t))",
-      "the reply is larger than 67108864 bytes",
+      "the reply is larger than 68157440 bytes",
     ],
     ["#!lua flags=no-writes\nredis.call('set', 'k', 1)", "Write commands are not allowed"],
   ])("%j fails and changes nothing", async (script, error) => {

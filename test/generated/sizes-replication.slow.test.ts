@@ -72,7 +72,7 @@ async function check(cluster: TestCluster): Promise<void> {
 }
 
 test("boundary keys and values reach new replicas and survive restarts", () =>
-  withCluster({ nodes: 1, shards: 1 }, async (cluster) => {
+  withCluster({ nodes: 1, shards: 1, flags: ["--step-mib", "17"] }, async (cluster) => {
     const first = cluster.node("n1");
     const client = await cluster.connect(PATIENT);
     for (const [kind, options] of Object.entries(KINDS)) {

@@ -10,7 +10,7 @@ import { commandPaths } from "./command-paths.ts";
 import { COMMAND_SAMPLES, type CommandSample, LOAD_SAMPLE_CODE } from "./command-samples.ts";
 import { COLLECTION_TYPES, contentsOf, createKey, type KeyType, readKey, withoutClock } from "./key-types.ts";
 
-const cluster = sharedCluster({ nodes: 1, shards: 2 });
+const cluster = sharedCluster({ nodes: 1, shards: 2, flags: ["--step-mib", "17"] });
 const SAMPLES = COMMAND_SAMPLES.filter(
   ({ keyUses, changesConnection }) => keyUses.length > 0 && !changesConnection,
 );

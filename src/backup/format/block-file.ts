@@ -2,7 +2,10 @@
  * The data files of a backup: compressed blocks and a checksum. `docs/internals/formats/backup.md` describes
  * the bytes.
  */
+
 import xxhash from "xxhash-wasm";
+import { LARGE_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
+import { assert } from "../../lib/assert.ts";
 import { compareBytes, utf8 } from "../../lib/bytes.ts";
 import { xxh64 } from "../../lib/hash.ts";
 import { zstdCompress, zstdDecompress } from "../../lib/zstd.ts";
@@ -12,8 +15,8 @@ import { type FileSummary, hexOf } from "./manifest.ts";
 const MAGIC = utf8("FLOTBAK1");
 const LENGTH_BYTES = 4;
 const CHECKSUM_BYTES = 8;
-/** A block ends with the item that fills it, and no log entry or response comes near this size. */
-const BLOCK_BYTES_MAX = 64 * 1024 * 1024;
+/** A block ends with the item that fills it, and each item has come in a log entry or a response. */
+const BLOCK_BYTES_MAX = LARGE_FRAME_BYTES_MAX + 16 * 1024 * 1024;
 
 type Blocks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 type Hashers = Awaited<ReturnType<typeof xxhash>>;
@@ -96,7 +99,10 @@ export class BlockFiles {
       return sink.write(piece);
     };
     await append(MAGIC);
-    for await (const block of blocks) await append(withLength(zstdCompress(block)));
+    for await (const block of blocks) {
+      assert(block.length <= BLOCK_BYTES_MAX, `no program could read a block of ${block.length} bytes`);
+      await append(withLength(zstdCompress(block)));
+    }
     await append(new Uint8Array(LENGTH_BYTES));
     const checksum = hexOf(hasher.digest());
     await sink.write(Buffer.from(checksum, "hex"));

@@ -8,7 +8,7 @@ import { type BackupStore, damaged, writeFile } from "../store/store.ts";
 import { count } from "./catalog.ts";
 import { type Archive, formatOf, hexOf, type Manifest } from "./manifest.ts";
 
-const FORMAT_MAX = 3;
+const FORMAT_MAX = 4;
 
 const envelopeSchema = record<{ format: number; checksum: string; content: unknown }>({
   format: count,

@@ -1,8 +1,10 @@
 /** What the two JSON files of a backup say. `docs/internals/formats/backup.md` describes them. */
 
+import type { SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import { type KeyspaceId, type LogIndex, logIndex, shardId } from "../../../protocol/ids.ts";
 import { isModuleType } from "../../../protocol/key-types.ts";
-import { SHARDS_MAX } from "../../../protocol/limits.ts";
+import { CALL_BYTES_MAX, SHARDS_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import type { Mutation } from "../../../protocol/log/mutations.ts";
 import {
   boolean,
   keyspaceIdSchema,
@@ -25,6 +27,8 @@ import { type Catalog, catalogSchema, count } from "./catalog.ts";
 export const MANIFEST_FILE = "manifest.json";
 /** Replaced whenever `--follow` has archived more. */
 export const ARCHIVE_FILE = "archive.json";
+
+const PAGE_MARGIN_BYTES = 64;
 
 export interface Manifest {
   /** The name that the backup's directory was given. */
@@ -70,6 +74,23 @@ export interface Contents {
   hasFieldDeadlines?: boolean;
   /** Set if a key is a JSON document or a Bloom filter. */
   hasModuleTypes?: boolean;
+  /** Set if a value or a change is larger than feature level 7 allows. */
+  hasLargeData?: boolean;
+}
+
+/**
+ * The size that a cluster must allow for a value in order to hold this row or change. A page has some bytes
+ * besides its element.
+ */
+export function valueBytesOf(item: SnapshotRow | Mutation): number {
+  if (item.kind === "splice") return item.offset + item.value.length;
+  if (item.kind === "value" || item.kind === "put") return item.value.length;
+  const pageBytes = item.kind === "page" || item.kind === "putPage" ? item.value.length : 0;
+  return pageBytes > CALL_BYTES_MAX ? pageBytes - PAGE_MARGIN_BYTES : 0;
+}
+
+export function noteSize(contents: Contents, item: SnapshotRow | Mutation): void {
+  if (valueBytesOf(item) > VALUE_BYTES_MAX) contents.hasLargeData = true;
 }
 
 export function noteContents(contents: Contents, entry: Pick<KeyEntry, "isCollection" | "value">): void {
@@ -137,10 +158,13 @@ export function needsArchive({ groups }: Pick<Manifest, "groups">): boolean {
 /**
  * The format of a JSON file. Version 0.3.0 reads only the first one, because it could restore a part of a
  * transaction across groups, and its nodes would misread a hash whose fields have deadlines. Versions before
- * 0.6.0 do not read the third, because they do not know documents and filters.
+ * 0.6.0 do not read the third, because they do not know documents and filters. Those before 0.8.0 would take
+ * the large blocks of the fourth for damage.
  */
 export function formatOf(content: Manifest | Archive): number {
-  if (("groups" in content ? content.groups : [content]).some((part) => part.hasModuleTypes)) return 3;
+  const parts = "groups" in content ? content.groups : [content];
+  if (parts.some((part) => part.hasLargeData)) return 4;
+  if (parts.some((part) => part.hasModuleTypes)) return 3;
   if ("groups" in content)
     return needsArchive(content) || content.groups.some((group) => group.hasFieldDeadlines) ? 2 : 1;
   return content.commitMs !== undefined || content.hasFieldDeadlines ? 2 : 1;
@@ -196,6 +220,7 @@ export const manifestSchema: Schema<Manifest> = record<Manifest>({
       file,
       hasFieldDeadlines: optional(boolean),
       hasModuleTypes: optional(boolean),
+      hasLargeData: optional(boolean),
     }),
   ),
   leaderless: list(record<SavedRecords>({ keyspace: keyspaceIdSchema, file })),
@@ -213,6 +238,7 @@ export const archiveSchema: Schema<Archive> = record<Archive>({
   commitMs: optional(count),
   hasFieldDeadlines: optional(boolean),
   hasModuleTypes: optional(boolean),
+  hasLargeData: optional(boolean),
   history: text,
   positions: list(record<ArchivePosition>({ shards: GROUP_HEAD_FIELDS.shards, index, timeMs: count })),
 });

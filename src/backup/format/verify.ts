@@ -6,7 +6,7 @@ import { damaged } from "../store/store.ts";
 import { type Backup, wholeUntilMs } from "./backups.ts";
 import type { ArchivedEffects } from "./blocks.ts";
 import type { Catalog } from "./catalog.ts";
-import { type Contents, noteContents } from "./manifest.ts";
+import { type Contents, noteContents, valueBytesOf } from "./manifest.ts";
 import { PageCheck } from "./page-check.ts";
 import { archivedChanges, leaderlessRecords, type OnBytes, snapshotRows } from "./reader.ts";
 
@@ -22,6 +22,8 @@ export interface BackupReport {
   readonly revisionMax: number;
   /** The JSON files lack these facts if an earlier version wrote them. */
   readonly contents: Readonly<Contents>;
+  /** The size of the longest value, as far as it matters for the limit of a cluster. */
+  readonly valueBytes: number;
   /** The earliest first. */
   readonly events: readonly DeletionEvent[];
   /** The flushes of each keyspace, which `events` combines. */
@@ -72,6 +74,7 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
         if (!live.has(row.keyspace)) continue;
         if (row.kind === "value") keys++;
         if (row.kind === "value" && row.isCollection) history.addCollection(row.value);
+        history.valueBytes = Math.max(history.valueBytes, valueBytesOf(row));
         pages.add(row);
       }
     }
@@ -94,6 +97,7 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
     writes: history.writes,
     revisionMax: Math.max(history.revisionMax, ...groups.map(({ revision }) => revision)),
     contents: history.contents,
+    valueBytes: history.valueBytes,
     events: [...history.flushEvents(), ...drops].sort((a, b) => a.timeMs - b.timeMs),
     flushes: history.flushes,
     keyspaces: history.keyspaces(),
@@ -117,6 +121,7 @@ class History {
   writes = 0;
   revisionMax = 0;
   lastWriteMs = 0;
+  valueBytes = 0;
   readonly contents: Contents = {};
   readonly #lastFlushes = new Map<KeyspaceId | undefined, Flush>();
   readonly #firstWriteMs = new Map<KeyspaceId, number>();
@@ -132,6 +137,7 @@ class History {
     for (const mutation of mutations) {
       const { keyspace, kind, shard } = mutation;
       if (kind === "put" && mutation.isCollection) this.addCollection(mutation.value);
+      this.valueBytes = Math.max(this.valueBytes, valueBytesOf(mutation));
       if (kind === "clear") this.#cleared(keyspace, shard, timeMs);
       if (keyspace !== undefined && timeMs < (this.#firstWriteMs.get(keyspace) ?? Number.POSITIVE_INFINITY))
         this.#firstWriteMs.set(keyspace, timeMs);

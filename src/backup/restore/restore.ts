@@ -126,6 +126,17 @@ async function prepare(
       "NEWER_FORMAT",
       "the backup has JSON documents or Bloom filters, which need feature level 6; upgrade all nodes of the cluster",
     );
+  const { bulkBytesMax, remedy } = Client.runnerOf(client).features.limits;
+  if (report.valueBytes > bulkBytesMax) {
+    const needed = 2 * Math.ceil(report.valueBytes / 2 ** 20) + 1;
+    const advice = remedy
+      ? `raise --step-mib to ${needed} on all nodes`
+      : "upgrade all nodes of the cluster to 0.8.0 or later";
+    throw new JobError(
+      "TOO_LARGE",
+      `the backup has a value of ${report.valueBytes} bytes, and the cluster allows ${bulkBytesMax}; ${advice}`,
+    );
+  }
   const original = catalogUntil({ backup, report }, untilMs);
   const saved = supported(original);
   const warnings = await warningsAbout(client, backup, report, saved, untilMs);

@@ -102,7 +102,9 @@ export class ClusterSource {
   feed(waitMs: number): FeedSource {
     const feed = feedSources(this.runner)();
     const changes: FeedSource["changes"] = (request, isBusy) =>
-      this.#withBatches(request, (sent) => feed.changes(sent, isBusy));
+      this.runner.features.isActive("largeValues")
+        ? feed.changes({ ...request, knowsBatches: true, knowsLargeRecords: true }, isBusy)
+        : this.#withBatches(request, (sent) => feed.changes(sent, isBusy));
     return { ...feed, waitMs, changes };
   }
 

@@ -3,7 +3,7 @@ import { logIndex } from "../../../protocol/ids.ts";
 import type { LoggedRecord } from "../../../protocol/log/logged-record.ts";
 import type { LogPage } from "../../watch/log-reader.ts";
 import { type Change, encodeChange } from "../format/blocks.ts";
-import { type ArchivePosition, type Contents, noteContents } from "../format/manifest.ts";
+import { type ArchivePosition, type Contents, noteContents, noteSize } from "../format/manifest.ts";
 
 interface Group {
   readonly position: ArchivePosition;
@@ -13,6 +13,8 @@ interface Group {
 }
 
 const BLOCK_BYTES = 1024 * 1024;
+/** The longest block of the formats 1 to 3. */
+const SMALL_BLOCK_BYTES_MAX = 63 * 1024 * 1024;
 
 /**
  * The changes that wait for the archive's next file. They are whole log entries, so a file never ends inside
@@ -63,8 +65,10 @@ export class PendingChanges {
         timeMs: record.commitMs ?? timeMs,
       });
       this.commitMs = Math.max(this.commitMs, record.commitMs ?? 0);
-      for (const mutation of record.mutations)
+      for (const mutation of record.mutations) {
         if (mutation.kind === "put") noteContents(this.contents, mutation);
+        noteSize(this.contents, mutation);
+      }
     }
     const untilMs = Math.max(
       group.completeMs,
@@ -93,9 +97,9 @@ export class PendingChanges {
   }
 
   #endBlock(): void {
-    this.#blocks.push(this.#writer.copy());
+    if (this.#writer.length > SMALL_BLOCK_BYTES_MAX) this.contents.hasLargeData = true;
     this.#blockBytes += this.#writer.length;
-    this.#writer.reset();
+    this.#blocks.push(this.#writer.take());
   }
 }
 

@@ -12,6 +12,7 @@ import {
   type Contents,
   type Manifest,
   noteContents,
+  noteSize,
   type SavedGroup,
   type SavedRecords,
 } from "../format/manifest.ts";
@@ -85,7 +86,10 @@ class GroupSaver {
         const name = `group-${String(first).padStart(4, "0")}`;
         const contents: Contents = {};
         const parts = this.#counted(snapshot.parts(), (part) => {
-          for (const row of decodeRows(part)) if (row.kind === "value") noteContents(contents, row);
+          for (const row of decodeRows(part)) {
+            if (row.kind === "value") noteContents(contents, row);
+            noteSize(contents, row);
+          }
         });
         const file = await this.#files.write(name, parts);
         return { ...head, file, ...contents };

@@ -72,7 +72,7 @@ export class CommandRunner {
    * `undefined` is the default one.
    */
   async run(args: RespCommand, keyspace: Keyspace | undefined, signal?: AbortSignal): Promise<BytesReply> {
-    const command = encodeSingleCommand(args);
+    const command = encodeSingleCommand(args, this.#runner.features.limits);
     const connections = this.#connectionsOf(keyspace);
     const slot = homeSlotOf(keyspace);
     const deadlineMs = this.#runner.nowMs() + this.#options.requestTimeoutMs;
@@ -125,7 +125,7 @@ export class CommandRunner {
     keyspace: Keyspace | undefined,
     slot: number,
   ): Promise<(BytesReply | undefined)[]> {
-    for (const args of commands) expectRespLimits(args);
+    for (const args of commands) expectRespLimits(args, this.#runner.features.limits);
     const replies: (BytesReply | undefined)[] = [];
     if (this.#isClosed || commands.length === 0) return Promise.resolve(commands.map(() => undefined));
     const connection = this.#connectionsOf(keyspace).shared(this.#runner.addressFor(slot, undefined));

@@ -21,7 +21,8 @@ export function levelCommand(metadata: ClusterMetadata, known: KnownPrograms): S
   if (supported > current) return { kind: "raiseLevel", to: featureLevel(supported), programs };
   const isNew = ([node, program]: [string, Program]) => {
     const noted = metadata.programs[node];
-    return noted?.version !== program.version || noted.featureLevel !== program.featureLevel;
+    const isSame = noted?.version === program.version && noted.featureLevel === program.featureLevel;
+    return !isSame || noted.stepMib !== program.stepMib;
   };
   const news = Object.entries(programs).filter(isNew);
   if (current < levelOf("programs").level || news.length === 0) return undefined;

@@ -1,5 +1,12 @@
 import type { ErrorName } from "../../../protocol/errors.ts";
-import { type FeatureLevel, FIRST_RELEASE, nameOf, type Program } from "../../../protocol/features.ts";
+import {
+  type FeatureLevel,
+  type Features,
+  FIRST_RELEASE,
+  featuresAt,
+  nameOf,
+  type Program,
+} from "../../../protocol/features.ts";
 import {
   type GroupId,
   type NodeId,
@@ -31,6 +38,7 @@ import {
 import type { Bootstrap } from "./bootstrap.ts";
 import { type KnownPrograms, levelCommand } from "./feature-levels.ts";
 import { conflictOfGroups, initialLayout, offerIn } from "./initial-layout.ts";
+import { type SmallestMember, smallestMember } from "./smallest-member.ts";
 
 export interface KnownNode {
   readonly id: NodeId;
@@ -108,6 +116,11 @@ type Seen = Pick<PeerHello, "incarnation" | "address" | "labels"> & { readonly p
  * return under its old name.
  */
 export class Membership {
+  readonly features: Features = featuresAt(
+    () => this.#metadata.featureLevel.level,
+    () => this.smallest.limits,
+  );
+  #smallest: (SmallestMember & { readonly metadata: ClusterMetadata }) | undefined;
   readonly #deps: MembershipDependencies;
   readonly #firstSets: readonly ReplicaSet[];
   /** What each admitted node, and this node itself, has announced in its hello. */
@@ -430,6 +443,13 @@ export class Membership {
       ...lease,
       program,
     };
+  }
+
+  /** The member with the lowest `--step-mib`, and the limits that follow from it. */
+  get smallest(): SmallestMember {
+    if (this.#smallest?.metadata !== this.#metadata)
+      this.#smallest = { metadata: this.#metadata, ...smallestMember(this.#metadata, this.#deps) };
+    return this.#smallest;
   }
 
   /**

@@ -1,6 +1,5 @@
 import { historyOf } from "../../../protocol/client/feed-history.ts";
 import type { Program } from "../../../protocol/features.ts";
-import { featuresAt } from "../../../protocol/features.ts";
 import type { GroupId, KeyspaceId, NodeId, ShardId } from "../../../protocol/ids.ts";
 import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import type { PeerLinks } from "../../../protocol/peer/peer-network.ts";
@@ -217,7 +216,7 @@ export class ReplicaFactory {
     "machine" | "reader" | "executor" | "legacy" | "space" | "splits" | "sizeLimits"
   > {
     const { engine, host, env, membership, slotOfKeyspace } = this.#deps;
-    const features = featuresAt(() => membership.metadata.featureLevel.level);
+    const { features } = membership;
     const hasCoordinator = (): boolean => features.isActive("coordinator");
     const layout = { shards: membership.savedMetadata.settings.shards, slotOfKeyspace, hasCoordinator };
     const commands = { machine, layout, runner: this.#deps.calls, work: host.work };
@@ -229,6 +228,11 @@ export class ReplicaFactory {
       pendingBytesMax: this.#deps.backlog.pendingBytesMax,
       pendingBytesOfNode: (): number =>
         host.replicas.reduce((sum, { pendingBytes }) => sum + pendingBytes, 0),
+      large: {
+        bytesMin: host.time.pauses.largeBytes,
+        longestPendingBytes: (): number =>
+          Math.max(...host.replicas.map(({ longestPendingBytes }) => longestPendingBytes)),
+      },
       extensionMs: host.time.pauses.extensionMs,
       returnStats: this.#deps.stats.returns,
       log: env.log,

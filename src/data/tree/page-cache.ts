@@ -144,8 +144,8 @@ export class PageCache {
    */
   reserve(bytes: number): void {
     this.#unsavedBytes += bytes;
-    const { bytesMax } = this.#store;
-    if (this.#unsavedBytes > bytesMax) throw transactionTooLarge(bytesMax);
+    const { limits } = this.#store;
+    if (this.#unsavedBytes > limits.stepBytesMax) throw transactionTooLarge(limits);
   }
 
   save(): void {

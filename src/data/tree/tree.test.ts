@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
+import { HIGHEST_LIMITS } from "../../../protocol/step-limits.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../lib/prng.ts";
@@ -24,7 +25,7 @@ function storedTree(limits: PageLimits) {
   const store: PageStore = {
     work: UNMETERED,
     revision: 1,
-    bytesMax: Number.POSITIVE_INFINITY,
+    limits: HIGHEST_LIMITS,
     buffers: new BufferPool(),
     keptPages: undefined,
     newCollectionId: () => 1,

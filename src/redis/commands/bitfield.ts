@@ -108,7 +108,7 @@ function run(
   const writes = subcommands.filter(({ name }) => name !== "GET");
   let length = old.length;
   for (const { offset, bits } of writes) length = Math.max(length, Math.floor((offset + bits - 1) / 8) + 1);
-  checkLength(length);
+  if (writes.length > 0) checkLength(length, transaction.limits);
   const changes: Changes = new Map();
   // As in Redis, the value grows even if every write overflows.
   if (length > old.length) changes.set(length - 1, 0);

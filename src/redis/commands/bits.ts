@@ -21,7 +21,7 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
       const bit = parseInt64(args[3]!);
       if (bit !== 0n && bit !== 1n) throw new CommandError("ERR bit is not an integer or out of range");
       const at = Math.floor(offset / 8);
-      checkLength(at + 1);
+      checkLength(at + 1, transaction.limits);
       const mask = 0x80 >> (offset % 8);
       const old = getString(transaction, args[1]!) ?? NOTHING;
       const byte = old[at] ?? 0;

@@ -40,7 +40,7 @@ export const RESTORE: CommandRow = {
   differences: [
     "The command reads the payloads of Redis 6.2 to 8.8 and of Valkey 9, except those of arrays and" +
       " of module types other than JSON documents and Bloom filters.",
-    "A payload may have at most 8 MiB, and may expand to at most 12 MiB and 250,000 elements. " +
+    "A payload may be as long as a [value](../limits.md#sizes). It may expand to that size or 12 MiB, and to 250,000 elements. " +
       "The `DUMP` of a string of the maximum size is a few bytes too long.",
     "The node serves no other request during the command, so move a large collection in parts.",
     "`IDLETIME` and `FREQ` are accepted and have no effect.",
@@ -124,7 +124,7 @@ export function store(
     expectType(environment, found.type);
     return buildValue(transaction, key, found, deadline, () => expectFieldExpiry(environment));
   };
-  const value = decodePayload(payload, build, transaction.work);
+  const value = decodePayload(payload, build, transaction.work, transaction.limits.bulkBytesMax);
   if (value !== undefined && !hasExpired(deadline, nowMs)) value.save(event);
   else if (transaction.get(key) !== undefined) transaction.delete(key, "del");
 }

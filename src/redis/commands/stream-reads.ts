@@ -1,6 +1,7 @@
 /** XREAD and XREADGROUP. */
 
 import { CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { LOWEST_LIMITS } from "../../../protocol/step-limits.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { sharedOpener } from "../../data/shared-opener.ts";
@@ -197,7 +198,7 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
       if (start === undefined && replyBytes + bytes > REPLY_BYTES_MAX) return false;
       replyBytes += bytes;
       // An empty list would tell the consumer that it has no pending entries.
-      if (replyBytes > CALL_BYTES_MAX) throw transactionTooLarge(CALL_BYTES_MAX);
+      if (replyBytes > CALL_BYTES_MAX) throw transactionTooLarge(LOWEST_LIMITS);
       budgetBytes -= bytes + deliveries.length * (DELIVERY_BYTES + consumer.name.length);
       if (start !== undefined) redeliver(group, consumer, deliveries, transaction.wallMs);
       else if (deliveries.length > 0) deliver(group, consumer, deliveries, transaction.wallMs, options);

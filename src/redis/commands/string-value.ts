@@ -1,4 +1,5 @@
-import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import type { StepLimits } from "../../../protocol/step-limits.ts";
+import { remedyFor } from "../../../protocol/step-limits.ts";
 import { getStringEntry } from "../../data/string.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { CommandError } from "../errors.ts";
@@ -12,8 +13,9 @@ export function getString(transaction: Transaction, key: Uint8Array): Uint8Array
 }
 
 /** Throws `CommandError` if a string would be too long. */
-export function checkLength(bytes: number): void {
-  if (bytes > VALUE_BYTES_MAX) {
-    throw new CommandError("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
-  }
+export function checkLength(bytes: number, limits: StepLimits): void {
+  if (bytes > limits.bulkBytesMax)
+    throw new CommandError(
+      `ERR string exceeds maximum allowed size (proto-max-bulk-len)${remedyFor(bytes, limits)}`,
+    );
 }

@@ -21,7 +21,7 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     syntax: "key value",
     execute: (transaction, args, reply) => {
       const { length } = getString(transaction, args[1]!) ?? NOTHING;
-      checkLength(length + args[2]!.length);
+      checkLength(length + args[2]!.length, transaction.limits);
       transaction.splice(args[1]!, length, 0, args[2]!, "append");
       reply.integer(length + args[2]!.length);
     },
@@ -131,7 +131,7 @@ function setRange(transaction: Transaction, args: Arguments, reply: Reply): void
     reply.integer(length);
     return;
   }
-  checkLength(offset + part.length);
+  checkLength(offset + part.length, transaction.limits);
   transaction.splice(key, offset, part.length, part, "setrange");
   reply.integer(Math.max(length, offset + part.length));
 }

@@ -83,7 +83,7 @@ test("a command may take as many arguments as fit on Lua's stack", () => {
 });
 
 describe("the memory limit", () => {
-  const run = scriptHost({ bytesMax: 2 * MIB });
+  const run = scriptHost({ memory: () => ({ luaBytesMax: 2 * MIB, remedy: "" }) });
   const copies = "local s, t = ('x'):rep(1e5), {} for i = 1, 400 do t[i] = s end";
   const hoard = "local t = {} for i = 1, 25 do t[i] = ('x'):rep(1e5 + i) end";
   test.each([

@@ -90,8 +90,8 @@ export class LuaInterpreter {
   constructor(work: WorkMeter, random: Random, limits: ScriptLimits) {
     const instance = new LuaInstance(work, () => this.#stack.raise(READ_ONLY_TABLE, 0));
     this.#limits = limits;
-    this.#heap = new LuaHeap(instance, limits.bytesMax);
-    this.#stack = new LuaStack(instance, work, limits.bytesMax);
+    this.#heap = new LuaHeap(instance, limits.memory, work.expect);
+    this.#stack = new LuaStack(instance, work, limits.memory);
     this.#reply = new LuaReply(this.#stack);
     this.#random = new ScriptRandom(random);
     this.#json = new JsonLibrary(this.#stack);
@@ -149,7 +149,7 @@ export class LuaInterpreter {
       this.needsReset =
         this.#scripts.size + this.#libraries.size > this.#limits.scriptsMax ||
         instance.heap.length > INSTANCE_BYTES_MAX ||
-        this.#heap.exceeds(this.#limits.bytesMax / 4);
+        this.#heap.endScript();
       return result;
     } catch (error) {
       // Lua 5.1 does not limit the recursion of its pattern matcher.

@@ -25,9 +25,10 @@ function createState() {
     () => {},
   );
   const instance = new LuaInstance(work, () => {});
-  const heap = new LuaHeap(instance, BYTES_MAX);
+  const memory = () => ({ luaBytesMax: BYTES_MAX, remedy: "" });
+  const heap = new LuaHeap(instance, memory, () => {});
   const lua = instance.module as typeof instance.module & StackFunctions;
-  return { heap, lua, instance, stack: new LuaStack(instance, work, BYTES_MAX) };
+  return { heap, lua, instance, stack: new LuaStack(instance, work, memory) };
 }
 
 test("values are read as Lua reads them, also after the stack has moved and the memory has grown", () => {

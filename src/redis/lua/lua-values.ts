@@ -22,7 +22,7 @@ import {
   VALUE_TYPE,
 } from "./lua-module.ts";
 import { READ_ONLY_FLAG } from "./lua-patches.ts";
-import { outOfMemory } from "./script-limits.ts";
+import { type LuaMemory, outOfMemory } from "./script-limits.ts";
 
 /** By the numbers that Lua has for them. */
 const TYPE_NAMES = [
@@ -45,16 +45,16 @@ export class LuaStack {
   readonly module: LuaModule;
   readonly instance: LuaInstance;
   readonly work: WorkMeter;
-  readonly #bytesMax: number;
+  readonly #memory: () => LuaMemory;
   /** Room for strings on their way to Lua. */
   #buffer = 0;
   #bufferBytes = 0;
 
-  constructor(instance: LuaInstance, work: WorkMeter, bytesMax: number) {
+  constructor(instance: LuaInstance, work: WorkMeter, memory: () => LuaMemory) {
     this.instance = instance;
     this.module = instance.module;
     this.work = work;
-    this.#bytesMax = bytesMax;
+    this.#memory = memory;
   }
 
   /** The thread whose stack this is. */
@@ -64,7 +64,7 @@ export class LuaStack {
 
   /** Stops the script if data that it builds outside of Lua's heap exceeds the memory limit. */
   checkSize(bytes: number): void {
-    if (bytes > this.#bytesMax) throw outOfMemory();
+    if (bytes > this.#memory().luaBytesMax) throw outOfMemory(this.#memory());
   }
 
   /** Raises a Lua error with the position of the running function (level 0) or of its caller (level 1). */

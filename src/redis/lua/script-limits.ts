@@ -1,4 +1,7 @@
+import { FIXED_LIMITS, type StepLimits } from "../../../protocol/step-limits.ts";
 import { LimitExceeded, type TransactionAborted } from "../../data/errors.ts";
+
+export type LuaMemory = Pick<StepLimits, "luaBytesMax" | "remedy">;
 
 /**
  * `WorkMeter` limits the time of a script. Every JavaScript loop whose length a script controls must charge
@@ -6,15 +9,15 @@ import { LimitExceeded, type TransactionAborted } from "../../data/errors.ts";
  */
 export interface ScriptLimits {
   /** The maximum size of the reachable Lua values, of a codec's output, and of a result. */
-  readonly bytesMax: number;
+  readonly memory: () => LuaMemory;
   /** The maximum number of compiled scripts that are kept. */
   readonly scriptsMax: number;
   /** Whether a discarded call resets a library whose variables are beyond the limits of `SavedVariables`. */
   readonly resetsVariables?: boolean;
 }
 
-export const SCRIPT_LIMITS: ScriptLimits = { bytesMax: 32 * 1024 * 1024, scriptsMax: 1000 };
+export const SCRIPT_LIMITS: ScriptLimits = { memory: () => FIXED_LIMITS, scriptsMax: 1000 };
 
-export function outOfMemory(): TransactionAborted {
-  return new LimitExceeded("BAD_REQUEST", "the script needs too much memory; nothing was changed");
+export function outOfMemory({ remedy }: LuaMemory): TransactionAborted {
+  return new LimitExceeded("BAD_REQUEST", `the script needs too much memory; nothing was changed${remedy}`);
 }

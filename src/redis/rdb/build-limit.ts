@@ -1,3 +1,4 @@
+import { FIXED_LIMITS } from "../../../protocol/step-limits.ts";
 import type { Work } from "../../data/work-meter.ts";
 import { checkLength } from "../commands/string-value.ts";
 import { CommandError } from "../errors.ts";
@@ -34,7 +35,7 @@ export class BuildLimit {
 }
 
 /** A compressed element can be longer than the arguments that other commands take. */
-export function checked(element: Uint8Array): Uint8Array {
-  checkLength(element.length);
+export function checked(element: Uint8Array, limits = FIXED_LIMITS): Uint8Array {
+  checkLength(element.length, limits);
   return element;
 }

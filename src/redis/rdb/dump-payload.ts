@@ -39,11 +39,13 @@ export function decodePayload<Result>(
   payload: Uint8Array,
   take: (value: RdbValue) => Result,
   work?: Work,
+  valueBytesMax = 0,
 ): Result {
   const source = bodyOf(payload);
   if (source === undefined) throw new CommandError(BAD_FOOTER);
   try {
-    const value = readValue(new RdbInput(source, CALL_BYTES_MAX, work), source.byte(), isOfValkey(payload));
+    const input = new RdbInput(source, Math.max(CALL_BYTES_MAX, valueBytesMax), work);
+    const value = readValue(input, source.byte(), isOfValkey(payload));
     const result = take(withExactLength(value));
     return source.remaining === 0 ? result : malformed("bytes follow the value");
   } catch (error) {

@@ -1,5 +1,5 @@
 /** A value in a file or a payload whose end is known, and that Flotilla can store. */
-import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { LARGE_VALUE_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { ByteSource } from "./byte-source.ts";
 import { RdbInput } from "./primitives.ts";
 import { RDB_TYPE, RdbError, type RdbValue } from "./value.ts";
@@ -7,7 +7,7 @@ import { readValue } from "./value-reader.ts";
 import { skipValue } from "./value-skipper.ts";
 
 /** A listpack is decoded in memory. Redis keeps listpacks far smaller, unless they hold a large element. */
-const PACKED_BYTES_MAX = 4 * VALUE_BYTES_MAX;
+const PACKED_BYTES_MAX = LARGE_VALUE_BYTES_MAX + VALUE_BYTES_MAX;
 
 /** The types that `readValue` may refuse. */
 const DOUBTFUL_TYPES: ReadonlySet<number> = new Set([RDB_TYPE.hashZipmap, RDB_TYPE.array, RDB_TYPE.module]);
@@ -32,14 +32,16 @@ export function findValue(input: RdbInput, type: number, isValkey: boolean): Fou
   const start = source.offset;
   const longest = skipValue(input, type, isValkey);
   const found = { type, isValkey, body: source.range(start, source.offset) };
-  if (type === RDB_TYPE.string) return longest > VALUE_BYTES_MAX ? tooLarge("the value", longest) : found;
+  if (type === RDB_TYPE.string)
+    return longest > LARGE_VALUE_BYTES_MAX ? tooLarge("the value", longest) : found;
   if (longest > PACKED_BYTES_MAX) return tooLarge("an element or a listpack", longest);
   if (longest <= VALUE_BYTES_MAX && !DOUBTFUL_TYPES.has(type)) return found;
   try {
     const value = openValue(found);
     // A filter comes in small chunks, whatever its size.
     const size = value.type === "bloom" ? 0 : largestElement(value);
-    return size > VALUE_BYTES_MAX ? tooLarge("an element", size) : found;
+    const bytesMax = value.type === "list" || value.type === "hash" ? LARGE_VALUE_BYTES_MAX : VALUE_BYTES_MAX;
+    return size > bytesMax ? tooLarge("an element", size, bytesMax) : found;
   } catch (error) {
     if (error instanceof RdbError && error.kind === "unsupported") return error.message;
     throw error;
@@ -72,6 +74,6 @@ function inputOf({ body }: FoundValue): RdbInput {
   return new RdbInput(body.range(body.offset, body.offset + body.remaining), Number.POSITIVE_INFINITY);
 }
 
-function tooLarge(what: string, bytes: number): string {
-  return `${what} has ${bytes} bytes, and the limit is ${VALUE_BYTES_MAX}`;
+function tooLarge(what: string, bytes: number, bytesMax = LARGE_VALUE_BYTES_MAX): string {
+  return `${what} has ${bytes} bytes, and the limit is ${bytesMax}`;
 }

@@ -1,5 +1,7 @@
 /** Converts between a stored stream and `RdbStream`. */
+
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import { LOWEST_LIMITS } from "../../../protocol/step-limits.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { decodeFields, encodeFields } from "../../data/stream/entry.ts";
 import { type Consumer, Group } from "../../data/stream/group.ts";
@@ -67,7 +69,7 @@ function* encodeEntries(entries: Iterable<RdbEntry>): Generator<[StreamId, Uint8
   for (const { id, fields } of entries) {
     const encoded = checked(encodeFields(fields));
     bytes += encoded.length;
-    if (bytes > CALL_BYTES_MAX) throw transactionTooLarge(CALL_BYTES_MAX);
+    if (bytes > CALL_BYTES_MAX) throw transactionTooLarge(LOWEST_LIMITS);
     yield [id, encoded];
   }
 }

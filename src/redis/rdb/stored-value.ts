@@ -89,7 +89,8 @@ export function buildValue(
     }
     case "list": {
       const list = createList(transaction, key, deadline);
-      for (const element of limit.take(value.elements)) pushElement(list, "right", checked(element));
+      for (const element of limit.take(value.elements))
+        pushElement(list, "right", checked(element, transaction.limits));
       return list;
     }
     case "set": {
@@ -104,7 +105,8 @@ export function buildValue(
       for (const [field, content, atMs] of limit.take(value.elements)) {
         const fieldDeadline = atMs === undefined ? 0 : deadlineOf("at", atMs, nowMs, wallMs);
         if (hasExpired(fieldDeadline, expiredMs)) continue;
-        if (!hash.set(checked(field), checked(content))) malformed("a field occurs twice");
+        if (!hash.set(checked(field), checked(content, transaction.limits)))
+          malformed("a field occurs twice");
         if (fieldDeadline === 0) continue;
         expectFieldExpiry();
         hash.setDeadline(field, fieldDeadline);

@@ -26,7 +26,7 @@ export interface RunnerDependencies extends WaitersDependencies {
   readonly features: Features;
   readonly cursors: ScanCursors;
   readonly scriptLimits: ScriptLimits;
-  readonly replyBytesMax: number;
+  readonly replyBytesMax: () => number;
   /** Paused reads draw on this account. */
   readonly memory: MemoryAccount;
   /** A long read pauses when its reply has reached this number of bytes. */

@@ -14,7 +14,7 @@ const PENALTY_MS = 10 * 60_000;
  */
 const PENALTIES_MAX = 3;
 
-/** Undoes a step that may run long only after the node's rest. The client's node sends it again. */
+/** Undoes a step that must wait for the node's rest or another large step. The client's node resends it. */
 export class MustRest extends TransactionAborted {
   readonly restMs: number;
 
@@ -29,6 +29,8 @@ export class LongSteps {
   readonly #pauses: Pick<Pauses, "begin" | "restMs">;
   /** When each penalty ends, by the name of the step. */
   readonly #penalties = new Map<string, number>();
+  /** The size limit under which the penalties were given. Another one may let the steps succeed. */
+  #stepBytesMax = 0;
 
   constructor(clock: Pick<Clock, "nowMs">, pauses: Pick<Pauses, "begin" | "restMs">) {
     this.#clock = clock;
@@ -36,7 +38,9 @@ export class LongSteps {
   }
 
   /** Announces a pause for a step that started at `startMs` and has met the error `exceeded`, or throws. */
-  admit(name: string, startMs: number, exceeded: TransactionAborted): void {
+  admit(name: string, startMs: number, exceeded: TransactionAborted, stepBytesMax: number): void {
+    if (stepBytesMax !== this.#stepBytesMax) this.#penalties.clear();
+    this.#stepBytesMax = stepBytesMax;
     const nowMs = this.#clock.nowMs();
     for (const [other, endMs] of this.#penalties) if (endMs <= nowMs) this.#penalties.delete(other);
     if (this.#penalties.has(name)) this.penalize(name);

@@ -31,7 +31,7 @@ import { type FeedRead, WaitingReads } from "./waiting-reads.ts";
 
 export interface ChangeFeedDependencies {
   readonly clock: Pick<Clock, "nowMs">;
-  readonly time: Pick<TimeBudget, "charge" | "defer" | "hasTime">;
+  readonly time: Pick<TimeBudget, "charge" | "defer" | "hasTime" | "pauses">;
   /** The time that the nodes agree on. */
   readonly clusterMs: () => number;
   readonly log: Log;
@@ -77,7 +77,7 @@ export class ChangeFeed {
 
   constructor(deps: ChangeFeedDependencies) {
     this.#deps = deps;
-    this.#pages = new LogPages(deps.sizes);
+    this.#pages = new LogPages(deps.sizes, deps.time.pauses.expect);
   }
 
   /**
@@ -96,6 +96,7 @@ export class ChangeFeed {
   }
 
   tick(): void {
+    this.#pages.tick();
     if (this.#waiting.size === 0) return;
     const nowMs = this.#deps.clock.nowMs();
     for (const [first, waiting] of this.#waiting)

@@ -1,14 +1,17 @@
 /** Reads pages of changes from the applied entries of a group's log. */
 
 import { ByteWriter } from "../../../protocol/cbor.ts";
+import { LARGE_RECORD } from "../../../protocol/client/backup-requests.ts";
 import { encodeChange } from "../../../protocol/client/feed-codec.ts";
 import type { Changes, FeedPosition, Flush } from "../../../protocol/client/feed-messages.ts";
 import { logIndex, type ShardId } from "../../../protocol/ids.ts";
+import { PEER_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Effects } from "../../../protocol/log/effects.ts";
 import { encodeLoggedRecord, type LoggedRecord } from "../../../protocol/log/logged-record.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
+import { DataError } from "../../data/errors.ts";
 import type { LogReader } from "../../raft/types.ts";
 import { EntryReader } from "../state/entry-codec.ts";
 import { holdsReceipts } from "../state/hidden-keyspaces.ts";
@@ -45,17 +48,31 @@ const PAGE_ENTRIES_MAX = 512;
 const ENTRY_COST = READ_BYTES / PAGE_ENTRIES_MAX;
 /** An upper bound of what a mutation takes besides `loggedBytesOf`. */
 const MUTATION_BYTES = 64;
+/** About five seconds. */
+const LONG_ENTRY_TICKS = 100;
 const NO_ENTRY: DecodedEntry = { data: new Uint8Array(0), timeMs: 0, records: [], splitAt: undefined };
 
 export class LogPages {
   readonly #sizes: FeedSizes;
+  readonly #expect: (bytes: number) => void;
   readonly #writer = new ByteWriter();
   readonly #reader = new EntryReader();
   /** Watchers that are up to date all read the same entry. */
   #last = NO_ENTRY;
+  /** The last entry that takes several pages. Reading and decoding it for each would take quadratic time. */
+  #long: { readonly log: LogReader; readonly entry: Entry; readonly decoded: DecodedEntry } | undefined;
+  #idleTicks = 0;
 
-  constructor(sizes: FeedSizes) {
+  /** `expect` is called with the size of each entry before it is decoded. */
+  constructor(sizes: FeedSizes, expect: (bytes: number) => void) {
     this.#sizes = sizes;
+    this.#expect = expect;
+  }
+
+  /** To be called between turns. Frees the last page, and a long entry that no longer has readers. */
+  tick(): void {
+    this.#writer.reset();
+    if (++this.#idleTicks > LONG_ENTRY_TICKS) this.#long = undefined;
   }
 
   /** Reads from `from`, which the log must have, up to the entry `applied` at most. */
@@ -64,7 +81,9 @@ export class LogPages {
     const { shards } = from;
     const { pageBytes, cutBytes } = this.#sizes;
     const end = Math.min(applied + 1, from.index + PAGE_ENTRIES_MAX);
-    const entries = log.entries(logIndex(from.index), logIndex(end), READ_BYTES);
+    const long = this.#long?.log === log && from.index <= applied ? this.#long.entry : undefined;
+    const entries =
+      long?.index === from.index ? [long] : log.entries(logIndex(from.index), logIndex(end), READ_BYTES);
     let addRecord = request.filters === undefined ? addMutations : undefined;
     let timeMs = 0;
     let commitMs = 0;
@@ -80,7 +99,10 @@ export class LogPages {
     writer.reset();
     for (const entry of entries) {
       const { index } = entry;
-      const decoded = this.#decode(entry);
+      const isTooLarge = entry.data.length > PEER_FRAME_BYTES_MAX && !request.knowsLargeRecords;
+      if (isTooLarge && request.filters === undefined)
+        throw new DataError(LARGE_RECORD.error, LARGE_RECORD.message);
+      const decoded = this.#decoded(log, entry);
       const skipped = index === from.index ? from.offset : 0;
       timeMs = Math.max(timeMs, decoded.timeMs);
       cost += ENTRY_COST + entry.data.length;
@@ -103,9 +125,19 @@ export class LogPages {
     return page(entries.length === 0 ? from : { shards, index: from.index + entries.length, offset: 0 });
   }
 
+  #decoded(log: LogReader, entry: Entry): DecodedEntry {
+    if (entry.data.length <= this.#sizes.cutBytes) {
+      if (entry.data !== this.#last.data) this.#last = this.#decode(entry);
+      return this.#last;
+    }
+    this.#idleTicks = 0;
+    if (entry !== this.#long?.entry) this.#long = { log, entry, decoded: this.#decode(entry) };
+    return this.#long.decoded;
+  }
+
   #decode({ kind, data }: Entry): DecodedEntry {
     if (kind !== "commands") return NO_ENTRY;
-    if (data === this.#last.data) return this.#last;
+    this.#expect(data.length);
     const reader = this.#reader;
     const records: DecodedRecord[] = [];
     let commitMs: number | undefined;
@@ -118,8 +150,7 @@ export class LogPages {
       const batchCommand = command.kind === "batchCommand" ? command.command : undefined;
       commitMs = batchCommand?.kind === "commitTime" ? batchCommand.timeMs : undefined;
     }
-    this.#last = { data, timeMs: reader.timeMs, records, splitAt };
-    return this.#last;
+    return { data, timeMs: reader.timeMs, records, splitAt };
   }
 }
 

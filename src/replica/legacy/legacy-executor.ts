@@ -13,9 +13,9 @@
 import { featureOf } from "../../../protocol/client/request-kinds.ts";
 import type { Features } from "../../../protocol/features.ts";
 import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
-import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Effects, WriteResponse } from "../../../protocol/log/effects.ts";
 import type { Call, SessionStamp, WriteRequest } from "../../../protocol/messages.ts";
+import { LOWEST_LIMITS } from "../../../protocol/step-limits.ts";
 import { DataError, NEEDS_COLLECTIONS, transactionTooLarge } from "../../data/errors.ts";
 import { type DataWrite, executeWrite } from "../../data/requests.ts";
 import { broken } from "../../lib/assert.ts";
@@ -158,10 +158,10 @@ export class LegacyExecutor implements EntryBuilder {
         transaction.abort();
         return reply;
       }
-      if (!encoder.add(legacyEffects(transaction, stamp, reply))) throw transactionTooLarge(CALL_BYTES_MAX);
+      if (!encoder.add(legacyEffects(transaction, stamp, reply))) throw transactionTooLarge(LOWEST_LIMITS);
     } else {
       if (isMixed) executeWrite(transaction, request);
-      if (!encoder.add(legacyWrite(request, stamp, transaction))) throw transactionTooLarge(CALL_BYTES_MAX);
+      if (!encoder.add(legacyWrite(request, stamp, transaction))) throw transactionTooLarge(LOWEST_LIMITS);
     }
     return undefined;
   }

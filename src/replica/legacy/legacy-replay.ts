@@ -14,7 +14,7 @@ import type { GroupData } from "../state/group-data.ts";
 import type { KeyspaceGate } from "../state/keyspace-gate.ts";
 import type { SessionTable } from "../state/sessions.ts";
 import { Overlay } from "../write/overlay.ts";
-import { WriteTransaction } from "../write/write-transaction.ts";
+import { UNLIMITED, WriteTransaction } from "../write/write-transaction.ts";
 
 interface Outcome {
   readonly response: WriteResponse;
@@ -83,7 +83,7 @@ export class LegacyReplay {
     }
     const transaction = this.#transaction;
     this.#overlay.truncate(0);
-    transaction.begin(this.#data.shards.first, command.keyspace, 0, undefined, Number.POSITIVE_INFINITY);
+    transaction.begin(this.#data.shards.first, command.keyspace, 0, undefined, UNLIMITED);
     return { response: executeWrite(transaction, command), mutations: transaction.mutations() };
   }
 

@@ -1,4 +1,5 @@
 import { expect, spyOn, test } from "bun:test";
+import { featuresAt } from "../../../protocol/features.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
@@ -45,7 +46,7 @@ async function openFull(keys: number, valueBytes: number) {
     {
       limits: () => sizeLimits,
       areCurrent: () => metadata.isCurrent,
-      features: { isActive: () => true },
+      features: featuresAt(() => Number.POSITIVE_INFINITY),
       random: seededRandom(1),
       refused: () => {},
       evicted: () => {},

@@ -13,6 +13,8 @@ export class EntryCache {
   #locations: EntryLocation[] = [];
   #head = 0;
   #bytes = 0;
+  /** The newest entry that exceeds the whole cache. It would otherwise be read again at once. */
+  #large: EntryLocation | undefined;
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
@@ -23,6 +25,11 @@ export class EntryCache {
     this.#bytes += location.length + LOCATION_BYTES;
   }
 
+  releaseLarge(): void {
+    if (this.#large !== undefined) this.#large.data = undefined;
+    this.#large = undefined;
+  }
+
   /**
    * Drops the oldest data until the cache is within its limit. Data that is not written to a file yet stays.
    */
@@ -30,7 +37,10 @@ export class EntryCache {
     while (this.#bytes > this.#bytesMax && this.#head < this.#locations.length) {
       const location = this.#locations[this.#head]!;
       if (location.segment === undefined) break;
-      location.data = undefined;
+      if (location.length > this.#bytesMax) {
+        this.releaseLarge();
+        this.#large = location;
+      } else location.data = undefined;
       this.#bytes -= location.length + LOCATION_BYTES;
       this.#head++;
     }

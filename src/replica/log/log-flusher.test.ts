@@ -20,6 +20,7 @@ function setUp() {
     logStore: { hasGathered: true, flush: async () => syncOn("pool"), flushNow: () => syncOn("loop") },
     removals: { flushStarted: () => {}, flushEnded: () => {} },
     stats: state,
+    pauses: { expect: () => {}, largeBytes: 1000 },
     guard: (work: () => void) => work(),
   } as unknown as LogFlusherDependencies;
   const flusher = new LogFlusher(deps, {

@@ -14,6 +14,8 @@ export interface HistoryLimits {
  * bytes.
  */
 const ENTRY_BYTES_MIN = 256;
+/** A segment counts as at most this, so that two large steps do not displace the default history. */
+const SEGMENT_BYTES_MAX = 56 * 1024 * 1024;
 /** Of the space that is free or in the log, the rest is left for data. */
 const DISK_SHARE_MAX = 1 / 4;
 
@@ -37,12 +39,15 @@ export class LogHistory {
     for (const segment of segments) if (!this.#beganMs.has(segment)) this.#beganMs.set(segment, nowMs);
     const { ms, bytes } = this.#limits;
     const usedBytes = segments.reduce((sum, { end }) => sum + end, 0);
-    let bytesLeft = Math.min(bytes, (usedBytes + freeBytes) * DISK_SHARE_MAX);
+    let bytesLeft = bytes;
+    let diskLeft = (usedBytes + freeBytes) * DISK_SHARE_MAX;
     this.oldestSegment = segments.at(-1)!.number + 1;
     this.spanMs = 0;
     for (const segment of segments.toReversed()) {
-      bytesLeft -= Math.max(segment.end, segment.entries * ENTRY_BYTES_MIN);
-      if (bytesLeft < 0 || this.spanMs >= ms) return;
+      const indexBytes = segment.entries * ENTRY_BYTES_MIN;
+      bytesLeft -= Math.max(Math.min(segment.end, SEGMENT_BYTES_MAX), indexBytes);
+      diskLeft -= Math.max(segment.end, indexBytes);
+      if (Math.min(bytesLeft, diskLeft) < 0 || this.spanMs >= ms) return;
       this.oldestSegment = segment.number;
       this.spanMs = nowMs - this.#beganMs.get(segment)!;
     }

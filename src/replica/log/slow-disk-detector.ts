@@ -99,9 +99,10 @@ export class SlowDiskDetector {
     return this.#latency.total;
   }
 
-  syncBegan(nowMs: number): void {
+  /** The first `allowedMs` of the sync do not count. */
+  syncBegan(nowMs: number, allowedMs = 0): void {
     this.#beganMs = nowMs;
-    this.#beganRunningMs = this.#running.at(nowMs);
+    this.#beganRunningMs = this.#running.at(nowMs) + allowedMs;
   }
 
   /** After a sluggish sync, `wasShared` is asked whether the disks of the other nodes stalled too. */
@@ -142,7 +143,8 @@ export class SlowDiskDetector {
     }
     this.#tickedMs = nowMs;
     this.#running.tick(nowMs);
-    this.#unfinishedSyncMs = this.#beganMs === undefined ? 0 : this.#running.at(nowMs) - this.#beganRunningMs;
+    this.#unfinishedSyncMs =
+      this.#beganMs === undefined ? 0 : Math.max(0, this.#running.at(nowMs) - this.#beganRunningMs);
     const wasSlow = this.#isSlow;
     this.#judge(nowMs);
     if (this.#isSlow === wasSlow) return false;

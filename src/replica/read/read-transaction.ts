@@ -1,5 +1,6 @@
 import type { KeyPlace } from "../../../protocol/client/count-messages.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import { LOWEST_LIMITS } from "../../../protocol/step-limits.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { DataError } from "../../data/errors.ts";
@@ -39,7 +40,7 @@ export class ReadTransaction implements Transaction {
   readonly isFull = false;
   readonly lacksRoom = false;
   readonly revision = 0;
-  readonly bytesMax = 0;
+  readonly limits = LOWEST_LIMITS;
   readonly record = undefined;
   readonly keptPages = undefined;
   keyspace: KeyspaceId | undefined;

@@ -85,7 +85,7 @@ export class EntriesPart {
   /** Returns the part, owned by the caller, and begins the next one. */
   take(): Uint8Array {
     this.#writer.endArray();
-    const part = this.#writer.copy();
+    const part = this.#writer.take();
     this.#begin();
     return part;
   }

@@ -7,7 +7,7 @@
  * index.
  */
 
-import { type ByteWriter, CborReader } from "../../../protocol/cbor.ts";
+import { type ByteWriter, CborReader, UNCOPIED_BYTES } from "../../../protocol/cbor.ts";
 import { type Program, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { INDEX_ZERO, type LogIndex, logIndex } from "../../../protocol/ids.ts";
 import { PEER_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
@@ -24,10 +24,10 @@ import { patchU64, readU64 } from "../log/log-segment.ts";
 
 const HEADER_BYTES = 16;
 /**
- * An entry must fit into a frame between nodes, with the rest of its message. It must hold the largest step
- * after 1 MiB of other requests and 512 KiB of earlier steps.
+ * An entry must fit into a frame between nodes, and leave this much for the rest of its message. It must hold
+ * the largest step after 1 MiB of other requests and 512 KiB of earlier steps.
  */
-const ENTRY_BYTES_MAX = PEER_FRAME_BYTES_MAX - 1024 * 1024;
+const MESSAGE_BYTES = 1024 * 1024;
 
 /** An entry that holds a split is never longer than this, so `splitIn` need not decode longer entries. */
 export const SPLIT_ENTRY_BYTES_MAX = 32;
@@ -70,11 +70,16 @@ export class EntryEncoder {
     return this.#commands;
   }
 
+  /** Makes room for a command of about `bytes`, with a margin. Pages that stay unused take no memory. */
+  expect(bytes: number): void {
+    if (bytes > UNCOPIED_BYTES) this.#begun().reserve(Math.ceil(1.25 * bytes));
+  }
+
   /**
-   * Adds a command. Returns `false` if the entry would become too large. If this returns `false` or throws,
-   * the entry is unchanged.
+   * Adds a command. Returns `false` if the entry would not fit into a frame. If this returns `false` or
+   * throws, the entry is unchanged.
    */
-  add(request: LogCommand): boolean {
+  add(request: LogCommand, frameBytesMax = PEER_FRAME_BYTES_MAX): boolean {
     const writer = this.#begun();
     const required = requirementOf(request);
     const { length } = writer;
@@ -85,7 +90,7 @@ export class EntryEncoder {
       writer.truncate(length);
       throw error;
     }
-    if (writer.length > ENTRY_BYTES_MAX) {
+    if (writer.length > frameBytesMax - MESSAGE_BYTES) {
       writer.truncate(length);
       return false;
     }
@@ -105,7 +110,7 @@ export class EntryEncoder {
     const writer = this.#begun();
     patchU64(writer, 0, timeMs);
     patchU64(writer, 8, replicatedIndex);
-    const data = this.#buffers.copy(writer.view());
+    const data = writer.length < UNCOPIED_BYTES ? this.#buffers.copy(writer.view()) : writer.take();
     this.clear();
     return data;
   }
@@ -170,7 +175,11 @@ export class EntryReader {
    * data.
    */
   next(): LogCommand | undefined {
-    if (this.#decoded !== undefined) return this.#decoded[this.#position++];
-    return this.#reader.remaining === 0 ? undefined : decodeLogCommand(this.#reader, this.program);
+    if (this.#position < (this.#decoded?.length ?? 0)) return this.#decoded![this.#position++];
+    if (this.#decoded === undefined && this.#reader.remaining > 0)
+      return decodeLogCommand(this.#reader, this.program);
+    // The reader must not keep a large entry in memory.
+    if (this.#data.length > UNCOPIED_BYTES) this.open(this.#data.slice(0, HEADER_BYTES));
+    return undefined;
   }
 }

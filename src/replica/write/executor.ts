@@ -18,10 +18,10 @@
  * executor with each term, and first waits until the entries of earlier leaders are applied.
  */
 
+import { UNCOPIED_BYTES } from "../../../protocol/cbor.ts";
 import { isNoTouch } from "../../../protocol/client/no-touch.ts";
 import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
-import { stepBytesMax } from "../../../protocol/client/step-size.ts";
 import type { Features } from "../../../protocol/features.ts";
 import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import type { Completion, WriteResponse } from "../../../protocol/log/effects.ts";
@@ -66,7 +66,7 @@ import { Overlay } from "./overlay.ts";
 import { PendingCompletions } from "./pending-completions.ts";
 import { ReceiptReturns, type ReturnStats, type ReturnsDependencies } from "./receipt-returns.ts";
 import { RestoreExecutor } from "./restore-executor.ts";
-import { WriteTransaction } from "./write-transaction.ts";
+import { UNLIMITED, WriteTransaction } from "./write-transaction.ts";
 
 export interface ExecutorDependencies {
   readonly machine: Pick<
@@ -83,6 +83,8 @@ export interface ExecutorDependencies {
   /** New writes wait while the executed but unapplied writes take this much memory. */
   readonly pendingBytesMax: number;
   readonly pendingBytesOfNode: () => number;
+  /** What counts as a large step, and the largest pending record in the groups that this node leads. */
+  readonly large?: { readonly bytesMin: number; longestPendingBytes(): number };
   readonly returnStats: ReturnStats;
   readonly extensionMs?: ReturnsDependencies["extensionMs"];
   readonly log: Pick<Log, "error" | "warn">;
@@ -121,6 +123,7 @@ interface PendingEntry {
   index: number;
   /** The memory that the entry's writes take. */
   bytes: number;
+  loggedBytes: number;
   completions: number;
 }
 
@@ -150,6 +153,7 @@ export class Executor implements EntryBuilder {
     this.#overlay = new Overlay(deps.machine.data, deps.work.chargeTime);
     this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.work);
     this.#transaction.pendingBytesOfNode = deps.pendingBytesOfNode;
+    this.#transaction.waitsAt = this.waitsAt;
     this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore, deps.features);
     const returns = { stats: deps.returnStats, log: deps.log, extensionMs: deps.extensionMs };
     this.#returns = new ReceiptReturns(returns, deps.machine.data.receipts, this.#overlay);
@@ -162,6 +166,18 @@ export class Executor implements EntryBuilder {
   get isFull(): boolean {
     return this.#pendingBytes >= this.#deps.pendingBytesMax;
   }
+
+  /** The size of the largest pending record. */
+  get longestPendingBytes(): number {
+    return this.#entries.reduce((bytes, { loggedBytes }) => Math.max(bytes, loggedBytes), 0);
+  }
+
+  /** Whether a step of this size must wait. A node leads one large step at a time, to bound its memory. */
+  readonly waitsAt = (bytes: number): boolean => {
+    const { large, features } = this.#deps;
+    if (large === undefined || bytes <= large.bytesMin) return false;
+    return features.isActive("largeValues") && large.longestPendingBytes() > large.bytesMin;
+  };
 
   /** Whether any entry of this executor is not applied yet. */
   get hasPending(): boolean {
@@ -188,7 +204,7 @@ export class Executor implements EntryBuilder {
       this.#revision = Math.max(FIRST_REVISION, this.#deps.machine.data.revision);
       this.#restore.current = this.#deps.machine.activeRestore;
     }
-    this.#entries.push({ index: Number.POSITIVE_INFINITY, bytes: 0, completions: 0 });
+    this.#entries.push({ index: Number.POSITIVE_INFINITY, bytes: 0, loggedBytes: 0, completions: 0 });
     this.#transaction.setTime(nowMs, wallMs);
     return true;
   }
@@ -213,7 +229,7 @@ export class Executor implements EntryBuilder {
     }
     const transaction = this.#transaction;
     const { layout, features } = this.#deps;
-    transaction.beginRequest(home, request, this.#revision + 1, layout, stepBytesMax(features));
+    transaction.beginRequest(home, request, this.#revision + 1, layout, features.limits);
     transaction.scope.respect(this.locks);
     transaction.scope.mayMiss = mayMiss;
     const limited = this.#deps.limits?.of(request.keyspace);
@@ -313,7 +329,7 @@ export class Executor implements EntryBuilder {
       locks: this.locks,
       hasRoom: () => encoder.byteLength < RETURNS_ENTRY_BYTES,
       write: (shard, keyspace, work) => {
-        transaction.begin(shard, keyspace, this.#revision + 1, undefined, Number.POSITIVE_INFINITY);
+        transaction.begin(shard, keyspace, this.#revision + 1, undefined, UNLIMITED);
         try {
           work(transaction);
           this.#log(NO_SESSION, TRUE, encoder);
@@ -353,7 +369,7 @@ export class Executor implements EntryBuilder {
     const { expiry } = this.#deps.machine.data;
     const budget = removalBudget();
     for (const { shard, keyspace, keys } of due) {
-      this.#transaction.begin(shard, keyspace, this.#revision + 1, undefined, Number.POSITIVE_INFINITY);
+      this.#transaction.begin(shard, keyspace, this.#revision + 1, undefined, UNLIMITED);
       for (const key of keys) {
         const isLocked = this.locks.hasKey(shard, keyspace, key);
         if (!isLocked && !this.#transaction.removeExpired(key, budget)) continue;
@@ -378,7 +394,7 @@ export class Executor implements EntryBuilder {
     let bytes: number | undefined;
     for (const [shard, ofShard] of Map.groupBy(victims, ({ shard }) => shard)) {
       if (this.#restore.current !== undefined || hasImportMark(this.#overlay, shard)) continue;
-      transaction.begin(shard, keyspace, this.#revision + 1, undefined, Number.POSITIVE_INFINITY);
+      transaction.begin(shard, keyspace, this.#revision + 1, undefined, UNLIMITED);
       for (const victim of ofShard) {
         const { key } = victim;
         const entry = this.locks.hasKey(shard, keyspace, key) ? undefined : transaction.get(key);
@@ -508,7 +524,7 @@ export class Executor implements EntryBuilder {
           broken(`the command ${command.kind} does not fit into an entry`);
       },
       write: (shard, keyspace, work) => {
-        transaction.begin(shard, keyspace, this.#revision + 1, this.#deps.layout, Number.POSITIVE_INFINITY);
+        transaction.begin(shard, keyspace, this.#revision + 1, this.#deps.layout, UNLIMITED);
         work(transaction);
         this.#log(NO_SESSION, TRUE, encoder);
         this.#announce();
@@ -543,8 +559,12 @@ export class Executor implements EntryBuilder {
     const completion = isRemembered ? { shard: transaction.scope.home, stamp, response } : undefined;
     const revision =
       restoredRevision ?? (mutations.length === 0 ? this.#revision : transaction.finalRevision);
-    if (mutations.length > 0 || isRemembered) this.#add(encoder, revision, completion, mutations);
-    else this.#revision = revision;
+    if (mutations.length > 0 || isRemembered) {
+      const bytes = Math.max(transaction.loggedBytes, replyBytesOf(response));
+      this.#deps.work.expect(bytes);
+      encoder.expect(bytes);
+      this.#add(encoder, revision, completion, mutations);
+    } else this.#revision = revision;
     if (mutations.length > 0)
       this.#deps.limits?.of(transaction.keyspace)?.executed(mutations, revision, transaction.addedBytes);
     this.#unannounced = mutations;
@@ -556,12 +576,16 @@ export class Executor implements EntryBuilder {
     completion: Completion | undefined,
     mutations: readonly Mutation[] = [],
   ): void {
-    if (!encoder.add({ kind: "effects", revision, completion, mutations }))
-      throw transactionTooLarge(stepBytesMax(this.#deps.features));
+    const { limits } = this.#deps.features;
+    const before = encoder.byteLength;
+    if (!encoder.add({ kind: "effects", revision, completion, mutations }, limits.peerFrameBytesMax))
+      throw transactionTooLarge(limits);
+    const entry = this.#entries.at(-1)!;
+    entry.loggedBytes = Math.max(entry.loggedBytes, encoder.byteLength - before);
     this.#revision = revision;
     if (completion === undefined) return;
     this.#completions.add(completion);
-    this.#entries.at(-1)!.completions++;
+    entry.completions++;
   }
 
   /**
@@ -614,7 +638,8 @@ export class Executor implements EntryBuilder {
   #run(request: DataWrite | Call): WriteResponse {
     if (request.kind !== "call") return this.#runNative(request);
     const reply = this.#deps.runner.run(request, this.#transaction, this.#deps.work);
-    if (reply instanceof Uint8Array) return copiedValue(reply);
+    if (reply instanceof Uint8Array)
+      return reply.length < UNCOPIED_BYTES ? copiedValue(reply) : { kind: "value", value: reply, ageMs: 0 };
     this.#transaction.abort();
     return reply;
   }

@@ -1,6 +1,6 @@
 import type { Features } from "../../../protocol/features.ts";
 import { KEY_TYPES, refusalOfType } from "../../../protocol/key-types.ts";
-import { CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { CALL_BYTES_MAX, LARGE_VALUE_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { revisionOfId } from "../../../protocol/log/batch-commands.ts";
 import {
   isKeyMutation,
@@ -24,6 +24,8 @@ const FULL_LOGGED_BYTES = 1024 * 1024;
 const RANGE_BYTES = FULL_EDITED_BYTES / 16;
 /** Moving this many bytes within a value costs about as much as rewriting one byte in the engine. */
 const MOVED_PER_EDITED_BYTE = 16;
+/** A page holds one element at most, and some bytes besides it. */
+const PAGE_MARGIN_BYTES = CALL_BYTES_MAX - VALUE_BYTES_MAX;
 const PAGE_NUMBER_END = 2 ** 48;
 
 /**
@@ -69,6 +71,10 @@ export class RestoredMutations {
     this.#loggedBytes += loggedBytesOf(logged);
   }
 
+  get #valueBytesMax(): number {
+    return this.#features.isActive("largeValues") ? LARGE_VALUE_BYTES_MAX : VALUE_BYTES_MAX;
+  }
+
   #onKey(mutation: KeyMutation): KeyMutation {
     const { kind, shard, keyspace, key } = mutation;
     if (mutation.event !== NO_EVENT) refuse(mutation, "has an event");
@@ -85,7 +91,7 @@ export class RestoredMutations {
     let { length } = entry.value;
     if (kind === "splice") {
       length = lengthAfterSplice(length, mutation.offset, mutation.length, mutation.value.length);
-      if (length > VALUE_BYTES_MAX) refuse(mutation, "results in a value that is too long");
+      if (length > this.#valueBytesMax) refuse(mutation, "results in a value that is too long");
       if (length !== entry.value.length)
         this.editedBytes += Math.floor((length - mutation.offset) / MOVED_PER_EDITED_BYTE);
     }
@@ -96,7 +102,7 @@ export class RestoredMutations {
 
   #validateValue(put: Extract<Mutation, { kind: "put" }>): void {
     const { value } = put;
-    if (value.length > VALUE_BYTES_MAX) refuse(put, "has a value that is too long");
+    if (value.length > this.#valueBytesMax) refuse(put, "has a value that is too long");
     if (!put.isCollection) return;
     const hasHeader = value[0]! > 0 && value[0]! < KEY_TYPES.length && value.length > headerBytesOf(value);
     if (!hasHeader || this.#isFutureId(usageOf(value).id)) refuse(put, "has an invalid collection");
@@ -114,7 +120,7 @@ export class RestoredMutations {
       refuse(mutation, "names an invalid page");
     switch (mutation.kind) {
       case "putPage":
-        return mutation.value.length > CALL_BYTES_MAX
+        return mutation.value.length > this.#valueBytesMax + PAGE_MARGIN_BYTES
           ? refuse(mutation, "has a page that is too long")
           : mutation;
       case "editPage":

@@ -33,6 +33,7 @@ function leaderQueue(
       endEntry: () => {},
       lackingRoomFor: () => undefined,
       holdOf: () => undefined,
+      waitsAt: () => false,
       execute,
     },
     work: { measuredCpuMs: 0 },

@@ -317,7 +317,8 @@ export class WriteQueue {
       if (write.request.kind !== "call") return this.#hasRunCall ? "passing" : "staying";
       // A write that has waited for a lock, the disk, room or woken clients would lose what it has got.
       const hasWaited = write.isExempt || write.missedRuns > 0 || write.hasLackedRoom || write.wasHeld;
-      if (hasWaited || write.behindMs >= lateMs) return "staying";
+      const isLarge = write.bytes > this.#deps.time.pauses.largeBytes;
+      if (hasWaited || isLarge || write.behindMs >= lateMs) return "staying";
       return mayReturn(write.request) || write.startedMs < startedBeforeMs ? "returned" : "staying";
     });
     this.#queue = [...passing, ...staying];
@@ -565,6 +566,7 @@ export class WriteQueue {
     const { home, request, stamp, missedRuns } = write;
     const { work, time } = this.#deps;
     time.charge(WRITE_US);
+    time.pauses.expect(write.bytes);
     this.#hasRunCall ||= request.kind === "call";
     const startCpuMs = work.measuredCpuMs;
     let wait = this.#parked.waitBefore(write) ?? this.#waitForRoom(write) ?? this.#waitForClients(write);
@@ -648,6 +650,7 @@ export class WriteQueue {
   #mayRun(write: QueuedWrite | undefined): boolean {
     const { time, pacer } = this.#deps;
     if (write === undefined || (pacer?.holds(write.startedMs) && !write.isUrgent)) return false;
+    if (this.#deps.executor!.waitsAt(write.bytes)) return false;
     return write.request.kind !== "call" || time.hasTime(WORK.writes);
   }
 

@@ -1,9 +1,9 @@
 import type { WrittenRecord } from "../../../protocol/client/call-codec.ts";
 import type { KeyPlace } from "../../../protocol/client/count-messages.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
-import { CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Mutation, Splice } from "../../../protocol/log/mutations.ts";
 import type { WriteRequest } from "../../../protocol/messages.ts";
+import { HIGHEST_LIMITS, LOWEST_LIMITS, remedyFor, type StepLimits } from "../../../protocol/step-limits.ts";
 import { pageBytesOf, usageOf } from "../../data/collection-header.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import type { DecodedCollection } from "../../data/decoded-collection.ts";
@@ -56,6 +56,8 @@ export const FULL_EDITED_BYTES = 16 * 1024 * 1024;
  * pages without yielding to the event loop.
  */
 const REWRITTEN_PAGE_BYTES_MAX = 128 * 1024 * 1024;
+/** For writes whose size was checked when they were admitted. */
+export const UNLIMITED: StepLimits = { ...HIGHEST_LIMITS, stepBytesMax: Number.POSITIVE_INFINITY };
 const DELETED = "del";
 const ANY_ID = -1;
 /** The earliest possible deadline. Commands give a key this deadline in order to delete it. */
@@ -80,7 +82,7 @@ export class WriteTransaction implements Transaction {
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
-  bytesMax = 0;
+  limits = LOWEST_LIMITS;
   /**
    * The caller sets this callback after `begin` if the keyspace has reached its size limit. The transaction
    * then refuses commands that may add data, and reports each refusal through the callback.
@@ -101,6 +103,8 @@ export class WriteTransaction implements Transaction {
    */
   isReadOnlyCopy = false;
   pendingBytesOfNode: (() => number) | undefined;
+  /** Whether a step of this size must wait for another one. The coordinator leaves it unset. */
+  waitsAt: ((bytes: number) => boolean) | undefined;
   #hasChangedMark = false;
   readonly #data: StoredKeys;
   readonly #overlay: Overlay;
@@ -150,13 +154,13 @@ export class WriteTransaction implements Transaction {
     { kind, keyspace }: Exclude<WriteRequest, { kind: "openSession" }>,
     revision: number,
     layout: KeyLayout,
-    stepBytesMax = CALL_BYTES_MAX,
+    limits = LOWEST_LIMITS,
   ): void {
     // A `call` (Redis commands) or a `transaction` can write far more than it sends, so it needs a size
     // limit. Any other write is already bounded by the maximum size of a request.
     const isLimited = kind === "call" || kind === "transaction";
-    const bytesMax = kind === "call" ? stepBytesMax : isLimited ? CALL_BYTES_MAX : Number.POSITIVE_INFINITY;
-    this.begin(home, keyspace, revision, isLimited || kind === "batch" ? layout : undefined, bytesMax);
+    const own = kind === "call" ? limits : isLimited ? LOWEST_LIMITS : UNLIMITED;
+    this.begin(home, keyspace, revision, isLimited || kind === "batch" ? layout : undefined, own);
   }
 
   /**
@@ -168,7 +172,7 @@ export class WriteTransaction implements Transaction {
     keyspace: KeyspaceId | undefined,
     revision: number,
     layout: KeyLayout | undefined,
-    bytesMax: number,
+    limits: StepLimits,
   ): void {
     this.keyspace = keyspace;
     this.#revision = revision;
@@ -179,7 +183,7 @@ export class WriteTransaction implements Transaction {
     this.#newIds = 0;
     this.#writtenPages = undefined;
     this.scope.begin(home, keyspace, layout);
-    this.bytesMax = bytesMax;
+    this.limits = limits;
     this.savepoint();
     this.#start = this.#savepoint;
     this.#savedLoggedBytes = 0;
@@ -225,7 +229,17 @@ export class WriteTransaction implements Transaction {
 
   /** An approximate upper bound on the bytes that the transaction adds to its keyspace. */
   get addedBytes(): number {
-    return this.#savedLoggedBytes + this.#loggedBytes + this.#replyBytes + this.editedBytes;
+    return this.loggedBytes + this.editedBytes;
+  }
+
+  /** About the size of the writes and replies in the log. */
+  get loggedBytes(): number {
+    return this.#savedLoggedBytes + this.#loggedBytes + this.#replyBytes;
+  }
+
+  /** A long step does not wait, because it would have to run again. */
+  get mustWait(): boolean {
+    return this.waitsAt?.(this.#loggedBytes + this.#replyBytes) === true && !this.work.isLong;
   }
 
   get lacksRoom(): boolean {
@@ -235,10 +249,7 @@ export class WriteTransaction implements Transaction {
   }
 
   get isFull(): boolean {
-    return (
-      this.#savedLoggedBytes + this.#loggedBytes + this.#replyBytes >= FULL_LOGGED_BYTES ||
-      this.editedBytes >= FULL_EDITED_BYTES
-    );
+    return this.loggedBytes >= FULL_LOGGED_BYTES || this.editedBytes >= FULL_EDITED_BYTES;
   }
 
   get(key: Uint8Array): KeyEntry | undefined {
@@ -334,7 +345,7 @@ export class WriteTransaction implements Transaction {
     const shard = this.scope.useKey(key);
     const entry = this.get(key);
     const after = lengthAfterSplice(entry?.value.length ?? 0, offset, length, value.length);
-    validateLength(after);
+    validateLength(after, this.limits);
     this.#countEdit(entry, after);
     // Write an empty value first if the key is missing. An expired key counts as missing but may still be
     // stored, and replicas would otherwise apply the splice to the expired value.
@@ -500,7 +511,7 @@ export class WriteTransaction implements Transaction {
   reserve(replyBytes: number): void {
     if (this.#needsRoom) this.expectRoom();
     this.#replyBytes += replyBytes;
-    if (this.#loggedBytes + this.#replyBytes > this.bytesMax) this.#compact();
+    if (this.#loggedBytes + this.#replyBytes > this.limits.stepBytesMax) this.#compact();
   }
 
   /**
@@ -531,7 +542,7 @@ export class WriteTransaction implements Transaction {
   #put(key: Uint8Array, value: Uint8Array, deadline: number, event: EventName, isCollection: boolean): void {
     const { keyspace } = this;
     const shard = this.scope.useKey(key);
-    validateLength(value.length);
+    validateLength(value.length, this.limits);
     const indexedDeadline = this.#release(shard, key, isCollection ? usageOf(value).id : 0, event);
     this.add({ kind: "put", shard, keyspace, key, event, value, deadline, isCollection, indexedDeadline });
   }
@@ -601,10 +612,10 @@ export class WriteTransaction implements Transaction {
     // Overwritten mutations do not count toward the size limit, so `#compact` removes them. Wait until twice
     // the limit, or a transaction near the limit would compact after every write. `reserve` enforces the
     // exact limit after the command.
-    if (this.#loggedBytes > 2 * this.bytesMax) this.#compact();
-    const { mutationsMax } = this.work;
-    if (mutationsMax !== undefined && this.#overlay.mutations.length - this.#savepoint > mutationsMax)
-      throw tooManyMutations(mutationsMax);
+    if (this.#loggedBytes > 2 * this.limits.stepBytesMax) this.#compact();
+    // Each mutation takes memory, which the usual CPU limits bound implicitly.
+    if (this.#overlay.mutations.length - this.#savepoint > this.limits.mutationsMax && this.work.isLong)
+      throw tooManyMutations(this.limits);
   }
 
   #countEdit(entry: KeyEntry | undefined, lengthAfter: number): void {
@@ -614,10 +625,11 @@ export class WriteTransaction implements Transaction {
 
   #countEdited(bytes: number): void {
     this.#editedBytes += bytes;
-    if (this.#editedBytes <= this.bytesMax) return;
+    const { stepBytesMax, remedy } = this.limits;
+    if (this.#editedBytes <= stepBytesMax) return;
     throw new TransactionAborted(
       "TOO_LARGE",
-      `the edited values of a transaction may have at most ${this.bytesMax} bytes, and each counts with its full length; nothing was changed`,
+      `the edited values of a transaction may have at most ${stepBytesMax} bytes, and each counts with its full length; nothing was changed${remedy}`,
     );
   }
 
@@ -631,9 +643,9 @@ export class WriteTransaction implements Transaction {
     overlay.truncate(this.#savepoint);
     for (const mutation of kept) overlay.add(mutation, this.#revision);
     this.#loggedBytes = kept.reduce((sum, mutation) => sum + loggedBytesOf(mutation), 0);
-    if (this.#loggedBytes + this.#replyBytes <= this.bytesMax) return;
+    if (this.#loggedBytes + this.#replyBytes <= this.limits.stepBytesMax) return;
     throw transactionTooLarge(
-      this.bytesMax,
+      this.limits,
       this.#replyBytes > this.#loggedBytes ? this.#replyBytes : undefined,
     );
   }
@@ -651,14 +663,17 @@ function bytesOf(entry: KeyEntry | undefined): number {
   return entry === undefined || entry.lacksValue ? 0 : entry.value.length;
 }
 
-function tooManyMutations(countMax: number): TransactionAborted {
+function tooManyMutations({ mutationsMax, remedy }: StepLimits): TransactionAborted {
   return new TransactionAborted(
     "TOO_LARGE",
-    `a long command, transaction or script may make at most ${countMax} changes; nothing was changed. Divide the work, or raise --memory-mib`,
+    `a long command, transaction or script may make at most ${mutationsMax} changes; nothing was changed. Divide the work${remedy}`,
   );
 }
 
-function validateLength(bytes: number): void {
-  if (bytes > VALUE_BYTES_MAX)
-    throw new DataError("TOO_LARGE", "string exceeds maximum allowed size (proto-max-bulk-len)");
+function validateLength(bytes: number, limits: StepLimits): void {
+  if (bytes > limits.bulkBytesMax)
+    throw new DataError(
+      "TOO_LARGE",
+      `string exceeds maximum allowed size (proto-max-bulk-len)${remedyFor(bytes, limits)}`,
+    );
 }

@@ -10,12 +10,13 @@ import { setCaller } from "../../../protocol/client/caller.ts";
 import { inFirstVersion } from "../../../protocol/client/first-version.ts";
 import { decodeRequest } from "../../../protocol/client/request-codec.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../../protocol/client/request-handler.ts";
-import { isRead, isWrite, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
+import { isRead, isWrite, kindOfType, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
 import { bytesOfRequest, isDeferrable } from "../../../protocol/client/request-memory.ts";
 import { encodeResponse } from "../../../protocol/client/response-codec.ts";
+import { inSmallFrame } from "../../../protocol/client/small-frames.ts";
 import { itemsOf, writesOf } from "../../../protocol/client/transaction-messages.ts";
 import { type ErrorName, errorForClients, errorResponse, ProtocolError } from "../../../protocol/errors.ts";
-import { type Frame, FrameReader } from "../../../protocol/frame.ts";
+import { type Frame, FrameReader, LENGTH_BYTES } from "../../../protocol/frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type {
   Authenticate,
@@ -23,6 +24,7 @@ import type {
   ClientResponse,
   ErrorResponse,
 } from "../../../protocol/messages.ts";
+import { LARGE_FRAMES_VERSION, MODULE_TYPES_VERSION } from "../../../protocol/preamble.ts";
 import type { Connection } from "../../env/env.ts";
 import { USE, type Use } from "../../memory/uses.ts";
 import { type Access, UNKNOWN_USERS } from "../../net/access.ts";
@@ -92,7 +94,7 @@ const ANSWERED = -1;
 class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscriber {
   readonly protocolName = "binary";
   readonly defersReads = true;
-  readonly input = new FrameReader(CLIENT_FRAME_BYTES_MAX);
+  readonly input: FrameReader;
   readonly connection: BufferedConnection;
   /** The version of the protocol. */
   readonly #version: number;
@@ -112,6 +114,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
    */
   readonly #ids: number[] = [];
   readonly #reads: (ClientRequest | undefined)[] = [];
+  /** By request slot: the request, if the client's version has no large frames. */
+  readonly #oldRequests: (ClientRequest | undefined)[] = [];
   /** By request slot: the request's record in the activity statistics, which sample only some requests. */
   readonly #samples: (Sample | undefined)[] = [];
   /**
@@ -142,6 +146,9 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
 
   constructor(connection: Connection, version: number, parts: ClientConnectionParts, flushQueue: FlushQueue) {
     this.#version = version;
+    this.input = new FrameReader(
+      version < LARGE_FRAMES_VERSION ? CLIENT_FRAME_BYTES_MAX : parts.limits.writeFrameBytesMax,
+    );
     this.#parts = parts;
     this.connection = new BufferedConnection(connection, this, parts, flushQueue);
     this.#deferred = new DeferredReads(this.connection.memory, this.connection.resume);
@@ -187,7 +194,15 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   trim(): void {
     if (this.#ids.length <= 1 || this.#freeSlots.length < this.#ids.length) return;
     const sizes = [this.#writeBytes, this.#windowKeys, this.#chargedBytes];
-    for (const table of [this.#ids, this.#reads, this.#samples, this.#admittedMs, this.#freeSlots, ...sizes])
+    for (const table of [
+      this.#ids,
+      this.#reads,
+      this.#oldRequests,
+      this.#samples,
+      this.#admittedMs,
+      this.#freeSlots,
+      ...sizes,
+    ])
       table.length = 0;
   }
 
@@ -225,7 +240,10 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     }
     if (response.kind === "topology") this.#knownView = response.topology.view;
     this.#freeSlots.push(slot);
-    this.#answer(slot, read !== undefined && this.#version === 1 ? inFirstVersion(read, response) : response);
+    this.#answer(
+      slot,
+      read !== undefined && this.#version < MODULE_TYPES_VERSION ? inFirstVersion(read, response) : response,
+    );
   }
 
   withdraws(_slot: number, isDelayed: boolean): boolean {
@@ -247,7 +265,9 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       this.connection.releaseWrite(this.#writeBytes[slot]!, admittedMs, response.kind !== "error");
     const sample = this.#samples[slot];
     if (sample !== undefined && isRedirected(response)) sample.weight = 0;
-    this.#respond(requestId, response);
+    const oldRequest = this.#oldRequests[slot];
+    this.#oldRequests[slot] = undefined;
+    this.#respond(requestId, response, oldRequest);
   }
 
   #leaveWindow(slot: number, hasSucceeded: boolean): void {
@@ -323,6 +343,11 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   #execute(frame: Frame): void {
     let request: ClientRequest;
     try {
+      if (frame.body.length > CLIENT_FRAME_BYTES_MAX && kindOfType(frame.type)?.access !== "write")
+        throw new ProtocolError(
+          "TOO_LARGE",
+          `such a request may have at most ${CLIENT_FRAME_BYTES_MAX} bytes`,
+        );
       request = decodeRequest(frame);
     } catch (error) {
       if (error instanceof ProtocolError) this.#respondError(frame.requestId, error.error, error.message);
@@ -379,6 +404,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#chargedBytes[slot] = IN_FLIGHT_BYTES + frame.body.length;
     this.connection.memory.add(useOf(request), this.#chargedBytes[slot]);
     this.#reads[slot] = isDeferrable(request) ? request : undefined;
+    this.#oldRequests[slot] = this.#version < LARGE_FRAMES_VERSION ? request : undefined;
     const { sampler } = this.#parts;
     const isSampled = sampler.isDue() && isDataRequest(request);
     this.#samples[slot] = isSampled ? recordRequest(sampler, "binary", request) : undefined;
@@ -430,7 +456,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     return result === "busy" ? LATER : WRONG;
   }
 
-  #respond(requestId: number, found: ClientResponse): void {
+  #respond(requestId: number, found: ClientResponse, oldRequest?: ClientRequest): void {
     const response = found.kind === "error" ? errorForClients(found) : found;
     if (response.kind === "error") this.#parts.handler.countError?.(response.error);
     if (this.connection.isClosed) return;
@@ -438,6 +464,10 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     const start = output.length;
     try {
       encodeResponse(output, response, requestId);
+      if (oldRequest !== undefined && output.length - start > LENGTH_BYTES + CLIENT_FRAME_BYTES_MAX) {
+        output.truncate(start);
+        encodeResponse(output, inSmallFrame(oldRequest, response), requestId);
+      }
     } catch (error) {
       output.truncate(start);
       encodeResponse(output, failureResponse(error, this.#parts.log), requestId);

@@ -37,11 +37,11 @@ export class Bodies {
   }
 
   /** The body of the request. Rejects with `Problem`. */
-  async receive(bytesMax: number): Promise<Uint8Array> {
+  async receive(bytesMax: number, remedy = ""): Promise<Uint8Array> {
     const request = this.#request;
     requirePlainBody(request.headers);
     const declared = request.headers.get("content-length");
-    if (Number(declared) > bytesMax) throw tooLarge(bytesMax);
+    if (Number(declared) > bytesMax) throw tooLarge(bytesMax, remedy);
     // One growing buffer, because a list of tiny chunks would take far more memory than their bytes.
     let body = EMPTY;
     let length = 0;
@@ -54,7 +54,7 @@ export class Bodies {
       return true;
     };
     while (!(await request.readBody(append))) {
-      if (needed > bytesMax) throw tooLarge(bytesMax);
+      if (needed > bytesMax) throw tooLarge(bytesMax, remedy);
       const capacity = declared === undefined ? Math.min(bytesMax, 2 * needed) : Number(declared);
       await this.#reserve(USE.requests, capacity - body.length);
       countGarbage(capacity);
@@ -78,7 +78,7 @@ export class Bodies {
     let reserved = 0;
     const accept = (borrowed: ClientResponse): ClientResponse | undefined => {
       this.#memory.add(USE.replies, -reserved);
-      bytes = droppedBytes(borrowed, this.#memory, reserved > 0);
+      bytes = droppedBytes(borrowed, this.#memory, reserved);
       return bytes === 0 ? this.keep(borrowed) : undefined;
     };
     for (;;) {
@@ -176,6 +176,6 @@ function* chunksOf(part: Part): Generator<Uint8Array> {
   else for (let at = 0; at < part.length; at += CHUNK_BYTES) yield part.subarray(at, at + CHUNK_BYTES);
 }
 
-function tooLarge(bytesMax: number): Problem {
-  return new Problem("TOO_LARGE", `the request body exceeds the limit of ${bytesMax} bytes`);
+function tooLarge(bytesMax: number, remedy: string): Problem {
+  return new Problem("TOO_LARGE", `the request body exceeds the limit of ${bytesMax} bytes${remedy}`);
 }

@@ -3,12 +3,13 @@
  */
 
 import { ProtocolError } from "../../../protocol/errors.ts";
-import { RESP_LIMITS } from "../../../protocol/resp/resp-limits.ts";
+import type { RespLimits } from "../../../protocol/resp/resp-limits.ts";
 import { type RespReply, RespReplyReader, replyAsJson } from "../../../protocol/resp/resp-reply.ts";
 import { encodeSingleCommand, errorCodeOf, isWritingScript } from "../../../protocol/resp/single-command.ts";
 import type { Connection } from "../../env/env.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
+import { DEFAULT_SERVER_LIMITS } from "../../net/limits.ts";
 import { DEFAULT_USER_NAME } from "../../security/user.ts";
 import type { RedisPreset } from "../redis/connection/redis-connection.ts";
 import { parseCommand } from "./command-json.ts";
@@ -46,8 +47,8 @@ export const COMMAND_ROUTE: Route = {
 };
 
 const ERROR_LENGTH_MAX = 4096;
-/** The node holds the whole reply in memory. The reply of a write is always shorter. */
-const REPLY_BYTES_MAX = 64 * 1024 * 1024;
+/** The node holds the whole reply in memory. If a step may be larger, its limit applies instead. */
+const REPLY_BYTES_MAX = DEFAULT_SERVER_LIMITS.gatherBytesMax;
 /** The errors of a Redis connection whose reply would exceed its own limit. */
 const REPLY_TOO_LARGE = /^ERR the replies (of this connection would be|are) larger than \d+ bytes/;
 /**
@@ -70,17 +71,19 @@ async function runCommand(exchange: Exchange): Promise<HttpResponse> {
     throw new Problem("BAD_REQUEST", "the consistency of a command must be linearizable or stale");
   }
   const database = await exchange.keyspace();
-  const args = parseCommand(await bodies.receive(RESP_LIMITS.commandBytesMax));
-  const command = encodeOrRefuse(args);
+  const { limits } = node.features;
+  const args = parseCommand(await bodies.receive(limits.commandBytesMax, limits.remedy));
+  const command = encodeOrRefuse(args, limits);
+  const replyBytesMax = Math.max(REPLY_BYTES_MAX, limits.stepBytesMax);
   if (args.length >= MANY_ARGUMENTS)
     await new Promise<void>((resolve) => node.clock.timer(PAUSE_MS, resolve));
   // The cluster may have got its first user while the body arrived.
   if (caller === undefined && !node.access.isOpen) throw new Problem("UNAUTHENTICATED", "authenticate first");
   const user = caller?.user ?? DEFAULT_USER_NAME;
   const preset = { user, database, readsStale: consistency === "stale", memory };
-  const { reply: result, bytes } = await roundTrip(exchange, command, preset);
-  if (bytes > REPLY_BYTES_MAX) {
-    const detail = `a reply may have ${REPLY_BYTES_MAX} bytes; read the data in parts, or use a Redis client`;
+  const { reply: result, bytes } = await roundTrip(exchange, command, preset, replyBytesMax);
+  if (bytes > replyBytesMax) {
+    const detail = `a reply may have ${replyBytesMax} bytes; read the data in parts, or use a Redis client`;
     return problemResponse("TOO_LARGE", detail, isWritingScript(args));
   }
   if (result === undefined)
@@ -97,9 +100,9 @@ function errorResponse(error: string, isScript: boolean): HttpResponse {
   return problemResponse(code, shorten(error, ERROR_LENGTH_MAX), mayBeApplied);
 }
 
-function encodeOrRefuse(args: readonly Uint8Array[]): Uint8Array {
+function encodeOrRefuse(args: readonly Uint8Array[], limits: RespLimits): Uint8Array {
   try {
-    return encodeSingleCommand(args);
+    return encodeSingleCommand(args, limits);
   } catch (error) {
     throw error instanceof ProtocolError ? new Problem(error.error, error.message) : error;
   }
@@ -113,6 +116,7 @@ async function roundTrip(
   { node, request, client, bodies }: Exchange,
   command: Uint8Array,
   preset: RedisPreset,
+  replyBytesMax: number,
 ): Promise<Received> {
   const reader = new RespReplyReader(bytesAsJson);
   const { promise, resolve } = Promise.withResolvers<Received["reply"]>();
@@ -132,7 +136,7 @@ async function roundTrip(
     },
     send: (part) => {
       if (!isOver) bytes += part.length;
-      if (isOver || bytes > REPLY_BYTES_MAX) {
+      if (isOver || bytes > replyBytesMax) {
         droppedBytes += part.length;
         end();
         return;

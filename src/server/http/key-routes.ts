@@ -3,7 +3,6 @@
 import { decodeTransactionResult } from "../../../protocol/client/transaction-codec.ts";
 import { type KeyOperation, transactionRequest } from "../../../protocol/client/transaction-messages.ts";
 import { levelOf } from "../../../protocol/features.ts";
-import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import {
   type Delete,
   type Keyspace,
@@ -12,6 +11,7 @@ import {
   type QuorumWrite,
   type WriteRequest,
 } from "../../../protocol/messages.ts";
+import { remedyFor } from "../../../protocol/step-limits.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";
@@ -137,7 +137,8 @@ async function putKey(exchange: Exchange): Promise<HttpResponse> {
   const keyspace = await exchange.keyspace();
   const condition = conditionOf(exchange, keyspace);
   const target = targetOf(query, keyspace);
-  const value = await bodies.receive(VALUE_BYTES_MAX);
+  const { limits } = exchange.node.features;
+  const value = await bodies.receive(limits.bulkBytesMax, remedyFor(limits.bulkBytesMax + 1, limits));
   const ttlMs = query.ttl ?? 0;
   const expiry = ttlMs === 0 ? "clear" : "after";
   if (typeof condition !== "string")

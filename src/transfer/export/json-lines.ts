@@ -1,6 +1,8 @@
 /** Writes JSON Lines. `docs/reference/file-formats.md` describes the records. */
+
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { isModuleType } from "../../../protocol/key-types.ts";
+import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { formatId } from "../../data/stream/id.ts";
 import type { FileHandle } from "../../env/env.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
@@ -37,7 +39,7 @@ export function jsonLinesOutput(file: FileHandle): Output {
         });
       }
       const { keyspace, key, expiresAtMs } = headOf(item);
-      const value = bytesAsJson(item.value.bytes);
+      const value = valueAsJson(item.value.bytes);
       return lines.add({ keyspace, key, value, expiresAtMs, siblings: item.siblings?.map(bytesAsJson) });
     },
     finish: () => {
@@ -81,15 +83,20 @@ async function writeCollection(lines: LineWriter, item: KeyItem): Promise<number
   }
 }
 
+/** Escaping could make a large text six times as long, and so too long for an import. */
+function valueAsJson(bytes: Uint8Array): unknown {
+  return bytes.length > VALUE_BYTES_MAX ? { base64: bytes.toBase64() } : bytesAsJson(bytes);
+}
+
 function elementsAsJson(chunk: Exclude<Chunk, { type: "json" }>): unknown[] {
   switch (chunk.type) {
     case "list":
     case "set":
-      return chunk.elements.map(bytesAsJson);
+      return chunk.elements.map(valueAsJson);
     case "hash":
       return chunk.elements.map(([field, value, ...deadline]) => [
         bytesAsJson(field),
-        bytesAsJson(value),
+        valueAsJson(value),
         ...deadline,
       ]);
     case "zset":

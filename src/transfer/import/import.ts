@@ -3,9 +3,11 @@
  * collection is built under another name and then renamed, so every key appears whole, and an import that was
  * interrupted can simply run again.
  */
+
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { type KeyType, refusalOfType } from "../../../protocol/key-types.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import type { StepLimits } from "../../../protocol/step-limits.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { bytesOf, decodeLayout } from "../../data/bloom/layout.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
@@ -91,6 +93,10 @@ class Importer {
     }
   }
 
+  get #limits(): StepLimits {
+    return Client.runnerOf(this.#client).features.limits;
+  }
+
   #take(item: Item): Promise<unknown> | undefined {
     switch (item.kind) {
       case "key":
@@ -130,7 +136,7 @@ class Importer {
       let { value } = item;
       if (value.type === "payload" && value.payload[0] === RDB_TYPE.string) value = unpack(value);
       if (value.type !== "string") return this.#takeCollection(destination, item, value).catch(refuse);
-      checkedSize(value.bytes, "the value");
+      checkedSize(value.bytes, "the value", destination.conflicts === undefined ? this.#limits : undefined);
       if (item.siblings !== undefined && destination.conflicts !== "siblings")
         throw new Refusal("the key has concurrent values, but the keyspace does not keep siblings");
       return this.#queue.add(destination, { item, type: "string", value: value.bytes });
@@ -145,11 +151,14 @@ class Importer {
       return this.#queue.add(destination, { item, type: this.#storable(typeOfPayload(value)), value });
     const { hasFieldExpiry } = Client.runnerOf(this.#client);
     const parts = withLiveFields(value, this.#job.env.clock.wallMs(), hasFieldExpiry);
-    const chunks = chunksOf({ type: "parts", parts });
+    const chunks = chunksOf({ type: "parts", parts }, this.#limits);
     try {
       const first = (await chunks.next()).value as Chunk;
       this.#storable(first.type);
-      const payload = first.isLast && !isLargeFilter(first) ? resultOf(encodePayload(first, 11)) : undefined;
+      const payload =
+        first.isLast && first.bytes <= VALUE_BYTES_MAX && !isLargeFilter(first)
+          ? resultOf(encodePayload(first, 11))
+          : undefined;
       // A single element of the largest size does not fit into the argument of RESTORE.
       if (payload === undefined || payload.length > VALUE_BYTES_MAX)
         return await this.#takeLarge(destination, item, first, chunks);

@@ -1,7 +1,7 @@
 /** Writes strings and small collections, many at a time. */
 
 import type { KeyComparison, KeyOperation } from "../../../protocol/client/transaction-messages.ts";
-import { TRANSACTION_ITEMS_MAX } from "../../../protocol/limits.ts";
+import { TRANSACTION_ITEMS_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";
 import { Client } from "../../client/cluster-client.ts";
 import type { KeyRunner } from "../../client/keyspace-runner.ts";
@@ -57,7 +57,8 @@ export async function writeAll(
     return;
   }
   const putAll = async (batch: SmallWrite[]): Promise<void> => {
-    if (await writeBatch(settings, keys, batch))
+    const fits = batch.every(({ value }) => (value as Uint8Array).length <= VALUE_BYTES_MAX);
+    if (fits && (await writeBatch(settings, keys, batch)))
       for (const write of batch) settings.done(destination, write, true);
     else await settled(batch.map(one));
   };

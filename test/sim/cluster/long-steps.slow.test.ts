@@ -182,13 +182,13 @@ test("below feature level 8, the usual limit applies", async () => {
 });
 
 test("a long step may make only as many changes as the memory allows", async () => {
-  const busy = await start("changes", { isSingle: true, sizes: { server: { mutationsMax: 100 } } });
+  const busy = await start("changes", { isSingle: true });
   const writing = (count: number): Words => {
     const text = `${loop(3)} for i = 1, ${count} do redis.call('incr', KEYS[1]) end`;
     return ["EVAL", text, "1", KEY];
   };
-  expect((await call(busy, writing(101))).reply).toMatch(/at most 100 changes; nothing was changed/);
-  expect((await call(busy, writing(100), ["GET", KEY])).reply).toBe("100");
+  expect((await call(busy, writing(131_073))).reply).toMatch(/at most 131072 changes; nothing was changed/);
+  expect((await call(busy, writing(1000), ["GET", KEY])).reply).toBe("1000");
 });
 
 test("the other nodes stay ready, and keep their view of the blocked one", async () => {

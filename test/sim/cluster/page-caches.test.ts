@@ -151,7 +151,7 @@ describe.each([
     const { send, edit, verify } = await start(sizes);
     const tooLarge = ["{a}1", "{a}2", "{a}3"].map((key) => ["SETRANGE", key, "8000000", "x"]);
     const block = [["MULTI"], ["LTRIM", KEY, "20", "40"], ...tooLarge, ["EXEC"]];
-    expect(String((await send(block)).at(-1))).toEndWith("nothing was changed");
+    expect(String((await send(block)).at(-1))).toContain("nothing was changed");
     await edit();
     await verify();
   });

@@ -1,6 +1,7 @@
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { Log } from "../../../env/env.ts";
 import { utf8 } from "../../../lib/bytes.ts";
+import { DEFAULT_SERVER_LIMITS } from "../../../net/limits.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 import type { Execute } from "../../../redis/command.ts";
 import { findCopyCommand } from "../../../redis/commands/copy-steps.ts";
@@ -36,9 +37,14 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
     pauses: server.time.pauses,
     cursors,
     features: server.features,
-    scriptLimits: { ...SCRIPT_LIMITS, resetsVariables },
+    scriptLimits: { ...SCRIPT_LIMITS, resetsVariables, memory: () => server.features.limits },
     random: server.random,
-    replyBytesMax: server.limits.gatherBytesMax,
+    // The reply may go to the cluster's smallest node.
+    replyBytesMax: () =>
+      Math.min(
+        server.limits.gatherBytesMax,
+        Math.max(DEFAULT_SERVER_LIMITS.gatherBytesMax, server.features.limits.stepBytesMax),
+      ),
     memory: server.memory,
     partBytes: server.limits.replyBytesPause / 4,
     wake: ({ node, client }, done) => {

@@ -1,5 +1,6 @@
 import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { PARSED_ARGUMENT_BYTES } from "../../../../protocol/client/request-memory.ts";
+import type { StepLimits } from "../../../../protocol/step-limits.ts";
 import { ownedPart } from "../../../../protocol/uint8-array.ts";
 import type { Holding } from "../../../memory/memory-account.ts";
 import { USE } from "../../../memory/uses.ts";
@@ -35,10 +36,15 @@ export class QueuedCommands {
   }
 
   /** Returns the error if the command does not fit. */
-  add(command: Command, received: Arguments, bytesMax: number, memory: Holding): string | undefined {
+  add(
+    command: Command,
+    received: Arguments,
+    { stepBytesMax, remedy }: StepLimits,
+    memory: Holding,
+  ): string | undefined {
     const bytes = this.bytes + sizeOfStep(received);
-    if (bytes > bytesMax)
-      return `ERR a transaction may have at most ${bytesMax} bytes, and would have ${bytes} with this command`;
+    if (bytes > stepBytesMax)
+      return `ERR a transaction may have at most ${stepBytesMax} bytes, and would have ${bytes} with this command${remedy}`;
     const heldBytes = this.heldBytes + bytes - this.bytes + PARSED_ARGUMENT_BYTES * received.length;
     if (!this.#isAborted && !memory.keep(USE.transactions, heldBytes)) return OUT_OF_MEMORY;
     this.bytes = bytes;

@@ -113,7 +113,8 @@ test.each([
 test("an argument above the limit fails its command or transaction, and the connection stays open", async () => {
   using client = await RespClient.connect((await start()).port);
   const large = ["SET", "k", Buffer.alloc(VALUE_BYTES_MAX + 1)];
-  const error = "-ERR an argument has 8388609 bytes, at most 8388608 are allowed";
+  const error =
+    "-ERR an argument has 8388609 bytes, at most 8388608 are allowed. To allow more, raise --step-mib, which is 17 on n1";
   const block = [["MULTI"], ["INCR", "k"], large, ["EXEC"]];
   expect(await client.pipeline([["SET", "k", "1"], large, ...block, ["GET", "k"]])).toEqual([
     ...["+OK", error, "+OK", "+QUEUED", error],
@@ -234,7 +235,7 @@ test("a client that reads late gets all replies, in order", async () => {
 test("large values whose responses come in any order are sent completely and in order", async () => {
   const seed = testSeed("values in random order");
   const random = seededRandom(seed);
-  const server = await start({ replyBytesPause: 64 * 1024, replyBytesMax: 65 * 1024 * 1024 }, { shards: 8 });
+  const server = await start({ replyBytesPause: 64 * 1024, replyBytesMax: 66 * 1024 * 1024 }, { shards: 8 });
   const { handler } = server;
   const bytes = 512 * 1024;
   await handler.putAll(7, (i) => [`k${i}`, new Uint8Array(bytes).fill(i)]);

@@ -2,7 +2,9 @@
 
 import { ByteWriter } from "../../../../protocol/cbor.ts";
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
+import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { RedisClients } from "../../../../protocol/messages.ts";
+import { FIXED_LIMITS } from "../../../../protocol/step-limits.ts";
 import { CpuLimitExceeded, type Work, type WorkMeter } from "../../../data/work-meter.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { escapeByte } from "../../../lib/escape-byte.ts";
@@ -158,6 +160,8 @@ function isShown(
   return MATCH === undefined || keysIn(command, args).some((key) => globMatches(MATCH, key, work));
 }
 
+/** Only the beginning of a large command is shown, because its line would disconnect the monitor. */
+const SHOWN_BYTES = 1024;
 const ESCAPES = Array.from({ length: 256 }, (_, byte) => escapeByte(byte));
 
 /** `+1700000000.123456 [0 127.0.0.1:50000] "set" "a" "1"`, as Redis writes it. */
@@ -167,11 +171,18 @@ function lineOf(wallMs: number, command: Command, args: Arguments, client: Monit
   line.append(
     utf8(`+${Math.floor(wallMs / 1000)}.${micros} [${client.database?.name ?? 0} ${client.remote}]`),
   );
-  for (const word of withoutSecrets(command, args)) {
+  const words = withoutSecrets(command, args);
+  const bytes = words.reduce((sum, { length }) => sum + length, 0);
+  const isLarge =
+    bytes > FIXED_LIMITS.commandBytesMax || words.some(({ length }) => length > VALUE_BYTES_MAX);
+  let left = isLarge ? SHOWN_BYTES : Number.POSITIVE_INFINITY;
+  for (const word of words) {
     line.ascii(' "');
-    for (let i = 0; i < word.length; i++) line.ascii(ESCAPES[word[i]!]!);
+    for (let i = 0; i < word.length && left > 0; i++, left--) line.ascii(ESCAPES[word[i]!]!);
     line.ascii('"');
+    if (left === 0) break;
   }
+  if (isLarge) line.ascii(` "... (${bytes - SHOWN_BYTES} more bytes)"`);
   line.ascii("\r\n");
   return line.copy();
 }

@@ -4,7 +4,7 @@
  * can't be changed.
  */
 
-import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
+import type { Features } from "../../../../protocol/features.ts";
 import type { Log } from "../../../env/env.ts";
 import { SIZE_UNITS } from "../../../lib/size-units.ts";
 import type { ServerLimits } from "../../../net/limits.ts";
@@ -22,6 +22,7 @@ interface Setting {
 }
 
 export interface SettingsDependencies {
+  readonly features: Features;
   readonly info: Pick<NodeInfo, "zone">;
   readonly limits: ServerLimits;
   readonly log: Pick<Log, "warn">;
@@ -124,7 +125,7 @@ export class Settings {
   }
 
   #settings(): ReadonlyMap<string, Setting> {
-    const { info, limits, port, redirect } = this.#server;
+    const { features, info, limits, port, redirect } = this.#server;
     const fixed = (value: string | number): Setting => ({
       form: "text",
       value: String(value),
@@ -140,7 +141,7 @@ export class Settings {
       ["maxclients", fixed(limits.connectionsMax)],
       ["notify-keyspace-events", { form: "events", value: this.keyEvents }],
       ["port", fixed(port)],
-      ["proto-max-bulk-len", fixed(VALUE_BYTES_MAX)],
+      ["proto-max-bulk-len", fixed(features.limits.bulkBytesMax)],
       ["requirepass", fixed("")],
       ["slowlog-log-slower-than", integer(this.slowerThanUs)],
       ["slowlog-max-len", integer(this.slowCommandsMax)],

@@ -229,7 +229,7 @@ export class Target {
 
   /** Applies a block after the earlier ones of its shard. Throws if another run has taken over. */
   async apply(block: Block): Promise<Exclude<Outcome, { kind: "overtaken" }>> {
-    const at = block.commands.findIndex((args) => !fitsRespLimits(args));
+    const at = block.commands.findIndex((args) => !fitsRespLimits(args, this.#runner.features.limits));
     if (at >= 0) return { kind: "refused", error: OVERSIZED, at };
     const mark = this.#marks[block.database.shardOf(block.key)]!;
     const result = mark.lastWrite.then(async () => {
