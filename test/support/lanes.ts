@@ -26,6 +26,7 @@ export const TIMING_LANE: readonly string[] = [
   "test/e2e/faults.slow.test.ts",
   "test/e2e/hostile-clients.slow.test.ts",
   "test/e2e/import-export-faults.slow.test.ts",
+  "test/e2e/large-values.slow.test.ts",
   "test/e2e/leaderless-faults.slow.test.ts",
   "test/e2e/long-steps.slow.test.ts",
   "test/e2e/members.slow.test.ts",

@@ -273,6 +273,10 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "test/sim/cluster/busy-subscribers.slow.test.ts": {
     "deliveries-ignore-the-budget": "through a follower a flood from MULTI loses",
   },
+  "test/sim/cluster/large-steps.slow.test.ts": {
+    "large-data-announces-no-pause": "a large step blocks for 5 s",
+    "large-steps-run-together": "one large step at a time",
+  },
   "test/sim/cluster/long-steps.slow.test.ts": {
     "timeouts-run-during-a-pause": "through a follower a script of 25 s",
     "excuse-never-ends": "in its pause is replaced after 10 s",

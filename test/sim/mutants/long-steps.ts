@@ -1,4 +1,4 @@
-/** Bugs of long steps and their pauses. */
+/** Bugs of long and large steps, and their pauses. */
 import { type Mutant, mutant } from "./mutant.ts";
 
 const PAUSES = "src/time/pauses.ts";
@@ -20,5 +20,12 @@ export const LONG_STEP_MUTANTS: readonly Mutant[] = [
     "src/redis/runner/runner.ts",
     "this.#longSteps.penalize(nameOfStep(step, this.#node));",
     ";",
+  ),
+  mutant("large-data-announces-no-pause", PAUSES, "if (bytes <= this.largeBytes) return;", "return;"),
+  mutant(
+    "large-steps-run-together",
+    "src/replica/write/executor.ts",
+    "large.longestPendingBytes() > large.bytesMin",
+    "false",
   ),
 ];

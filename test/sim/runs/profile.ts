@@ -149,7 +149,7 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
   // A small memtable is sealed with nearly every write of a page, so that no page stays resident.
   const isRoomy = scenario === "any" && random.below(4) === 0;
   const engine = { ...changed.sizes.engine, ...(isRoomy && { memtableBytes: 1 << 16 }) };
-  return {
+  const profile = {
     ...changed,
     ...(options.scenario === undefined && drawGroups(scenarioRandom, changed)),
     ...(WITH_FEW_WATCHERS.includes(scenario) && scenarioRandom.below(3) === 0 && { watch: FEW_WATCHERS }),
@@ -167,6 +167,10 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
     ...(changed.groups === "auto" && (options.faults !== undefined || options.nodes > 0) && { groups: 1 }),
     isLeaderless: options.isLeaderless ?? changed.isLeaderless,
   };
+  if (scenarioRandom.below(4) !== 0) return profile;
+  // Many ordinary steps then count as large, and make their nodes pause.
+  const largeBytes = 512 << scenarioRandom.below(4);
+  return { ...profile, sizes: { ...profile.sizes, server: { ...server, largeBytes } } };
 }
 
 /**

@@ -58,8 +58,11 @@ export class QuiescedLeader {
 
   /** May run once, while nothing else is going on. */
   async run(): Promise<void> {
-    const { random, shards } = this.#options;
-    await this.#sleep(ASLEEP_MS);
+    const { random, shards, machines } = this.#options;
+    // A leader excuses the silence of a follower that has announced a pause.
+    const isPausing = () => machines.some(({ components }) => components?.host.time.pauses.isPausing);
+    do await this.#sleep(ASLEEP_MS);
+    while (isPausing());
     const first = random.below(shards);
     for (let number = 0; number < shards; number++) {
       const shard = shardId((first + number) % shards);

@@ -2,6 +2,7 @@
  * A small cluster with several groups, for tests that hold a transaction across groups at one of its steps.
  * `n1` is the coordinator. The invariants of `BatchChecks` apply throughout.
  */
+
 import { expect } from "bun:test";
 import { type GroupId, nodeId, shardId } from "../../../protocol/ids.ts";
 import type { ClientRequest } from "../../../protocol/messages.ts";
@@ -15,11 +16,12 @@ import { ErrorReply, type Reply } from "../clients/redis-replies.ts";
 import { bootFounders, type Choices } from "./boot-founders.ts";
 import type { Answer, SimulatedMachine } from "./machine.ts";
 import { MemoryNetwork, type MessageFilter } from "./network.ts";
+import type { LinkShape } from "./slow-link.ts";
 
 export type Words = readonly string[];
 
 /** A single node takes all three places in `machines`. */
-export type Variation = Partial<Choices> & { readonly isSingle?: boolean };
+export type Variation = Partial<Choices> & { readonly isSingle?: boolean; readonly links?: LinkShape };
 
 const SHARDS = 4;
 const LIMIT_MS = 20_000;
@@ -59,6 +61,7 @@ export class SeveralGroups {
     const random = seededRandom(seed);
     const network = new MemoryNetwork(this.clock, random);
     const names = variation.isSingle ? ["n1"] : ["n1", "n2", "n3"];
+    if (variation.links !== undefined) network.slowDown(names, variation.links);
     const [n1, n2 = n1, n3 = n1] = bootFounders(names, {
       network,
       random,
