@@ -6,14 +6,16 @@
  * The exit code is 1 if a node has exceeded its memory, or a client that did its part has got no reply. The
  * kernel does not enforce the limit. It needs Linux.
  */
+
 import { Option } from "commander";
+import { FIXED_LIMITS, stepLimitsOf, stepMibFor } from "../protocol/step-limits.ts";
 import { baselineOption, checkoutOf } from "./harness/baseline.ts";
 import { workloadCommand } from "./harness/command-line.ts";
 import { startFlotilla } from "./harness/nodes.ts";
 import { pattern, whole } from "./harness/options.ts";
 import { type Cell, report, tableOf, tell } from "./harness/output.ts";
 import { latenciesUntil, secondsSince } from "./harness/timing.ts";
-import { peakMibOf } from "./harness/usage.ts";
+import { MIB, peakMibOf } from "./harness/usage.ts";
 import {
   type CountingClient,
   command,
@@ -74,7 +76,12 @@ async function measure(load: Load, protocol: Protocol, place: Place): Promise<Re
   const { memoryMib } = options;
   // An earlier release has no flag for its memory.
   const size = checkout ? { machineMib: memoryMib } : { flags: [`--memory-mib=${memoryMib}`] };
-  await using servers = await startFlotilla(place === "single" ? 1 : 3, { checkout, http: true, ...size });
+  await using servers = await startFlotilla(place === "single" ? 1 : 3, {
+    checkout,
+    http: true,
+    shards: load.groups,
+    ...size,
+  });
   const nodes = servers.processes;
   using admin = await servers.connect();
   await admin.put("large", LARGE_VALUE);
@@ -88,7 +95,15 @@ async function measure(load: Load, protocol: Protocol, place: Place): Promise<Re
   const [other, prober] = [await open(PROTOCOLS.Redis), await open(PROTOCOLS.Redis)];
   const clients = await Array.fromAsync({ length: options.clients }, () => open(protocol));
   const startMs = performance.now();
-  const running = load.run({ admin, clients, protocol, other, pauseThirdNode: () => followers[1]?.pause() });
+  const limits = checkout ? FIXED_LIMITS : stepLimitsOf(stepMibFor(memoryMib * MIB));
+  const running = load.run({
+    admin,
+    limits,
+    clients,
+    protocol,
+    other,
+    pauseThirdNode: () => followers[1]?.pause(),
+  });
   const probesMs = await latenciesUntil(running, () => prober.ask(command("GET", "small")), PROBE_MS);
   const peakMib = peakMibOf(...nodes);
   if (Number.isNaN(peakMib)) throw new Error("a node has ended under the load");

@@ -57,6 +57,11 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
   "idle-groups": ["--shards 2 --seconds 0.1 --settle-seconds 0.1", '"residentMib":#'],
   "import-follow": ["--mib 0.1 --seconds 1 --rate 100", "longest lag, ms #", "peak memory, MiB #"],
   large: ["--dir . --keys 1000 --seconds 0.1 --parts reads,join", "HSETs a second # #", "voters, s #"],
+  "large-steps": [
+    "--memory-mib 512 --rows MSET --places redis single",
+    "MSET.* redis # #",
+    "MSET.* single # #",
+  ],
   leaderless: [
     "--rounds 1 --seconds 0.1 --kills 1 --mib 1",
     `all raft: get ${RATES}`,

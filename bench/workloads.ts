@@ -26,6 +26,10 @@ export const WORKLOADS: readonly Workload[] = [
   { name: "idle-groups", file: "idle.ts", summary: "CPU time and memory of idle Raft groups" },
   { name: "import-follow", file: "follow.ts", summary: "lag and memory of import --follow" },
   { name: "large", summary: "data larger than memory, beside Kvrocks" },
+  {
+    name: "large-steps",
+    summary: "time and memory of the largest commands, transactions and scripts, beside Redis",
+  },
   { name: "leaderless", summary: "requests, node failures and repairs in leaderless keyspaces" },
   { name: "load", summary: "the load of flotilla bench on a running Flotilla, Redis or etcd" },
   { name: "memory", summary: "peak memory of nodes while many clients use as much as they can" },

@@ -1,6 +1,6 @@
 /** Runs one benchmark on an open engine: warm-up, measurement, and a check of the result. */
 
-import { directoryBytes, MIB, ownWrittenBytes, peakMibOf, resetOwnPeakMemory } from "../harness/usage.ts";
+import { directoryBytes, MIB, ownWrittenBytes, peakMibOf, resetPeakMemory } from "../harness/usage.ts";
 import type { EngineName, Figure, Op } from "./benchmarks.ts";
 import { type Contender, type ContenderLoop, turn } from "./contender.ts";
 import { KEY_BYTES, KeySequence, type KeySet, newKey, seedOf, VALUE_BYTES, Values } from "./data.ts";
@@ -167,7 +167,7 @@ async function time(
   run: () => Promise<void>,
 ): Promise<Figure> {
   Bun.gc(true);
-  resetOwnPeakMemory();
+  resetPeakMemory(process);
   const threadBefore = threadCpuMs();
   const processBefore = processCpuMs();
   const began = performance.now();

@@ -43,9 +43,9 @@ export function peakMibOf(...processes: readonly Process[]): number {
   return Math.max(...processes.map(({ pid }) => fieldOf(`${pid}/status`, "VmHWM"))) / 1024;
 }
 
-export function resetOwnPeakMemory(): void {
+export function resetPeakMemory({ pid }: Process): void {
   try {
-    writeFileSync("/proc/self/clear_refs", "5");
+    writeFileSync(`/proc/${pid}/clear_refs`, "5");
   } catch {
     // Without a reset, the peak is that of the whole process.
   }

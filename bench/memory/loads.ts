@@ -1,4 +1,6 @@
 /** The ways in which clients can make a node use memory. */
+
+import type { StepLimits } from "../../protocol/step-limits.ts";
 import type { Client } from "../../src/client/client.ts";
 import { concatBytes } from "../../src/lib/bytes.ts";
 import { createLeaderless, LEADERLESS } from "../load/leaderless-keyspace.ts";
@@ -10,6 +12,7 @@ import {
   type PROTOCOLS,
   type Protocol,
 } from "./crowd.ts";
+import { LARGE_STEPS } from "./large-steps.ts";
 
 const MB = 1_000_000;
 export const LARGE_VALUE = new Uint8Array(8 * MB).fill(120);
@@ -22,6 +25,7 @@ export interface Crowd {
   readonly clients: readonly CountingClient[];
   readonly protocol: Protocol;
   readonly admin: Client;
+  readonly limits: StepLimits;
   /** One more Redis client. */
   readonly other: CountingClient;
   /** Freezes a node that neither leads nor has the clients. Does nothing on a single node. */
@@ -32,6 +36,8 @@ export interface Load {
   readonly protocols: readonly (keyof typeof PROTOCOLS)[];
   /** Whether the clients do their part, so that each must get its reply. */
   readonly isNormal?: true;
+  /** The number of Raft groups, if there are several. */
+  readonly groups?: number;
   run(crowd: Crowd): Promise<readonly Outcome[]>;
 }
 
@@ -60,6 +66,27 @@ export const LOADS: Readonly<Record<string, Load>> = {
       await createLeaderless(crowd.admin);
       for (const client of crowd.clients) await client.ask(command("SELECT", LEADERLESS));
       return writeLarge(crowd);
+    },
+  },
+  "large steps in several groups": {
+    protocols: REDIS,
+    isNormal: true,
+    groups: 8,
+    run: async ({ clients, limits }) => {
+      const kinds = Object.values(LARGE_STEPS);
+      const senders = clients.slice(0, 2 * kinds.length);
+      const steps = await Array.fromAsync(senders, (client, i) =>
+        kinds[i % kinds.length]!(client, `${i}`, limits),
+      );
+      return Promise.all(steps.map(({ request, replyBytes }, i) => senders[i]!.ask(request, replyBytes)));
+    },
+  },
+  "reads of the largest value": {
+    protocols: ALL,
+    isNormal: true,
+    run: async ({ clients, protocol, admin, limits }) => {
+      await admin.put("largest", new Uint8Array(limits.bulkBytesMax));
+      return late(clients.slice(0, 40), protocol.get("largest"), limits.bulkBytesMax);
     },
   },
   "a million arguments": {
