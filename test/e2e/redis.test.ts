@@ -1,4 +1,5 @@
 /** Redis clients on any node of a cluster, with any command, without knowledge of the cluster. */
+
 import { expect, test } from "bun:test";
 import { RedisClient } from "bun";
 import { Redis } from "ioredis";
@@ -9,6 +10,7 @@ import { eventually } from "../support/eventually.ts";
 import { HANGING_WAIT_MS } from "../support/hang-limit.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 import { RawConnection } from "../support/raw-connection.ts";
+import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const SHARDS = 8;
@@ -153,6 +155,16 @@ test("MONITOR shows the commands of clients on all nodes", async () => {
   } finally {
     monitor.disconnect();
     for (const client of clients) client.disconnect();
+  }
+});
+
+test("MONITOR shows no command before its reply", async () => {
+  const { port } = cluster().nodes[0]!;
+  using other = await RespClient.connect(port);
+  for (let attempt = 0; attempt < 10; attempt++) {
+    using monitor = await RespClient.connect(port);
+    const [reply] = await Promise.all([monitor.call("MONITOR"), other.call("GET", "k")]);
+    expect(reply).toBe("+OK");
   }
 });
 

@@ -52,6 +52,8 @@ export function filterOf(options: Arguments): Filter | undefined {
 interface Monitor {
   readonly filter: Filter;
   readonly others: FeedReader;
+  /** No line may precede the reply to MONITOR. */
+  isAnswered: boolean;
 }
 
 interface MonitoredServer extends FeedServer {
@@ -92,10 +94,15 @@ export class Monitors {
     const others = new FeedReader(this.#server, "commands", id, options, (lines) =>
       this.#push(subscriber, lines),
     );
-    this.#own.set(subscriber, { filter, others });
+    const monitor = { filter, others, isAnswered: false };
+    this.#own.set(subscriber, monitor);
+    const answer = (): void => {
+      monitor.isAnswered = true;
+      ready();
+    };
     // A Redis Cluster client sends MONITOR to each node itself, so it gets only this node's commands.
-    if (this.#server.redirect === "moved") ready();
-    else others.start(ready);
+    if (this.#server.redirect === "moved") answer();
+    else others.start(answer);
   }
 
   remove(subscriber: Subscriber): void {
@@ -134,6 +141,7 @@ export class Monitors {
 
   /** Sends lines to a monitor, unless its user has lost the permission since it sent MONITOR. */
   #push(subscriber: Subscriber, lines: Uint8Array): void {
+    if (!this.#own.get(subscriber)?.isAnswered) return;
     const { access } = this.#server;
     const { user } = subscriber.identity;
     const permissions = user === undefined ? undefined : access.permissionsOf(user);
