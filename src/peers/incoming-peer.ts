@@ -2,7 +2,7 @@ import type { ByteWriter } from "../../protocol/cbor.ts";
 import { decodeForwarded } from "../../protocol/client/request-codec.ts";
 import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
-import { bytesOfResponse, isDeferrable } from "../../protocol/client/request-memory.ts";
+import { isDeferrable } from "../../protocol/client/request-memory.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../protocol/frame.ts";
@@ -166,7 +166,6 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#inFlight--;
     this.#largeRequests.delete(requestId);
     if (this.#closed) return;
-    this.#deps.time.pauses.expect(bytesOfResponse(response));
     const start = this.#writer.length;
     const bytesMax = frameBytesMaxOf(this.#hello?.program);
     encodeResponse(this.#writer, response, requestId);

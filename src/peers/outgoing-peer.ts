@@ -52,6 +52,8 @@ import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeerAddress, PeersDependencies } from "./peers-dependencies.ts";
 import { RoundTrips } from "./round-trips.ts";
 
+const SLOW_RESPONSE_MS = 1000;
+
 /** How long this node pings the peer more often after a caller has read `OutgoingPeer.silentMs`. */
 const WATCHED_MS = 1_000;
 /**
@@ -82,6 +84,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #phase: "idle" | "waiting" | "connecting" | "preamble" | "hello" | "ready" | "stopped" = "idle";
   #connection: Connection | undefined;
   #reader = new FrameReader(LARGE_FRAME_BYTES_MAX);
+  /** When the large response that is arriving began. */
+  #largeSinceMs: number | undefined;
   /** The bytes received so far of the peer's reply to the preamble, which opens every connection. */
   #preambleReply: Uint8Array = new Uint8Array(0);
   #parts = new FrameParts();
@@ -472,6 +476,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#startedMs = this.#deps.env.clock.nowMs();
     this.#queuedBytes = 0;
     this.#reader = new FrameReader(LARGE_FRAME_BYTES_MAX);
+    this.#largeSinceMs = undefined;
     this.#preambleReply = new Uint8Array(0);
     const { host, port } = this.#address;
     const isEncrypted = this.#deps.requiresTls?.() === true || this.#takesTls;
@@ -592,10 +597,19 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#deps.listener.connected(this.#node);
   }
 
+  /** On a slow link, a large response outlasts the timeouts, so this node pauses until it has arrived. */
+  #receiveLarge(bytes: number, isComplete: boolean): void {
+    const nowMs = this.#deps.env.clock.nowMs();
+    const sinceMs = this.#largeSinceMs ?? nowMs;
+    this.#largeSinceMs = isComplete ? undefined : sinceMs;
+    if (nowMs > sinceMs + SLOW_RESPONSE_MS) this.#deps.time.pauses.expect(bytes);
+  }
+
   #read(frame: Frame): void {
     if (frame.type === PEER_TYPES.part) {
-      this.#deps.time.pauses.expect(this.#parts.lengthOf(frame));
+      const bytes = this.#parts.lengthOf(frame);
       const whole = this.#parts.add(frame);
+      if (bytes > this.#deps.time.pauses.largeBytes) this.#receiveLarge(bytes, whole !== undefined);
       if (whole !== undefined) this.#read(whole);
       return;
     }
