@@ -27,8 +27,8 @@ export class MustRest extends TransactionAborted {
 export class LongSteps {
   readonly #clock: Pick<Clock, "nowMs">;
   readonly #pauses: Pick<Pauses, "begin" | "restMs">;
-  /** When each penalty ends, by the name of the step. */
-  readonly #penalties = new Map<string, number>();
+  /** By the name of the step: when its penalty ends, and the error of its long attempt. */
+  readonly #penalties = new Map<string, { endMs: number; readonly cause: string | undefined }>();
   /** The size limit under which the penalties were given. Another one may let the steps succeed. */
   #stepBytesMax = 0;
 
@@ -42,14 +42,21 @@ export class LongSteps {
     if (stepBytesMax !== this.#stepBytesMax) this.#penalties.clear();
     this.#stepBytesMax = stepBytesMax;
     const nowMs = this.#clock.nowMs();
-    for (const [other, endMs] of this.#penalties) if (endMs <= nowMs) this.#penalties.delete(other);
-    if (this.#penalties.has(name)) this.penalize(name);
-    if (this.#penalties.has(name) || this.#penalties.size >= PENALTIES_MAX) {
-      const cause = this.#penalties.has(name) ? "an earlier attempt has" : "several other steps have";
+    for (const [other, { endMs }] of this.#penalties) if (endMs <= nowMs) this.#penalties.delete(other);
+    const penalty = this.#penalties.get(name);
+    if (penalty !== undefined) penalty.endMs = nowMs + PENALTY_MS;
+    if (penalty !== undefined || this.#penalties.size >= PENALTIES_MAX) {
       const { error, message } = exceeded.response;
+      // A higher CPU limit would only lead to the earlier error again.
+      if (penalty?.cause !== undefined)
+        throw new LimitExceeded(
+          error,
+          `the step was stopped early, because an earlier attempt has run long and failed: ${penalty.cause}`,
+        );
+      const subject = penalty === undefined ? "several other steps have" : "an earlier attempt has";
       throw new LimitExceeded(
         error,
-        `${message}. This lower limit applies for ${PENALTY_MS / 60_000} minutes, because ${cause} run long and failed`,
+        `${message}. This lower limit applies for ${PENALTY_MS / 60_000} minutes, because ${subject} run long and failed`,
       );
     }
     const restMs = this.#pauses.restMs(startMs);
@@ -57,8 +64,10 @@ export class LongSteps {
     this.#pauses.begin();
   }
 
-  /** To be called when a long step has reached a limit. */
-  penalize(name: string): void {
-    this.#penalties.set(name, this.#clock.nowMs() + PENALTY_MS);
+  /**
+   * To be called when a long step has reached a limit. Pass its error as `cause`, unless that is about time.
+   */
+  penalize(name: string, cause: string | undefined): void {
+    this.#penalties.set(name, { endMs: this.#clock.nowMs() + PENALTY_MS, cause });
   }
 }

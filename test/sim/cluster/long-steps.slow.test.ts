@@ -182,12 +182,13 @@ test("below feature level 8, the usual limit applies", async () => {
 });
 
 test("a long step may make only as many changes as the memory allows", async () => {
-  const busy = await start("changes", { isSingle: true });
+  const busy = await startBusy("changes", { isSingle: true });
   const writing = (count: number): Words => {
-    const text = `${loop(3)} for i = 1, ${count} do redis.call('incr', KEYS[1]) end`;
+    const text = `${loop(30)} for i = 1, ${count} do redis.call('incr', KEYS[1]) end`;
     return ["EVAL", text, "1", KEY];
   };
   expect((await call(busy, writing(131_073))).reply).toMatch(/at most 131072 changes; nothing was changed/);
+  expect((await call(busy, writing(131_073))).reply).toMatch(/stopped early, .* raise --step-mib/);
   expect((await call(busy, writing(1000), ["GET", KEY])).reply).toBe("1000");
 });
 
