@@ -50,7 +50,8 @@ export interface Pipeline {
   readonly seed?: number | undefined;
   /**
    * How long ago the first step reached the client's node. If this is set, the steps leave new elements to
-   * the clients that were blocked by then. Needs `seed`, and feature level 8.
+   * the clients that were blocked by then. A step that the leader has undone always has it, and then keeps
+   * its place behind a large step. Needs `seed`, and feature level 8.
    */
   readonly ageMs?: number | undefined;
   /** The size of the replies at which a leader on another node ends this query. Needs feature level 8. */

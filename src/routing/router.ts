@@ -24,7 +24,7 @@ import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordin
 import type { LocalCall } from "../../protocol/client/local-pipeline.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
 import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/client/request-kinds.ts";
-import { bytesOfRequest, REQUEST_BYTES } from "../../protocol/client/request-memory.ts";
+import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
 import { longestValueOf, refusalOfSize } from "../../protocol/client/request-size.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { type FeatureName, type Features, levelOf } from "../../protocol/features.ts";
@@ -107,10 +107,8 @@ const BATCH_ACROSS_SHARDS = errorResponse(
   "CROSS_SHARD",
   "the keys of a batch must lie in one shard; give them the same {hash tag}",
 );
-const LARGE_LEADERLESS_BATCH = errorResponse(
-  "TOO_LARGE",
-  `in a leaderless keyspace, the keys of one shard may be written with at most ${FIXED_LIMITS.commandBytesMax} bytes at a time`,
-);
+/** `bytesOfRequest` counts each key with some bytes more than a frame does. */
+const BATCH_MARGIN_BYTES = 1024 * 1024;
 const SNAPSHOT_WITHOUT_SHARD = errorResponse(
   "BAD_REQUEST",
   "a scan of a snapshot must name the snapshot's shard",
@@ -236,10 +234,15 @@ export class Router implements RequestHandler {
   /** Leaderless keyspaces keep the fixed limits. */
   #refusalOfSize(request: ClientRequest): ClientResponse | undefined {
     if (request.kind !== "batch" && longestValueOf(request) <= VALUE_BYTES_MAX) return undefined;
-    if (!this.#isLeaderless((request as InKeyspace).keyspace))
-      return refusalOfSize(request, this.#deps.features.limits);
-    const isTooLong = bytesOfRequest(request) > REQUEST_BYTES + FIXED_LIMITS.commandBytesMax;
-    return refusalOfSize(request, FIXED_LIMITS) ?? (isTooLong ? LARGE_LEADERLESS_BATCH : undefined);
+    const isLeaderless = this.#isLeaderless((request as InKeyspace).keyspace);
+    const limits = isLeaderless ? FIXED_LIMITS : this.#deps.features.limits;
+    const refusal = refusalOfSize(request, limits);
+    if (refusal !== undefined || bytesOfRequest(request) <= limits.commandBytesMax + BATCH_MARGIN_BYTES)
+      return refusal;
+    return errorResponse(
+      "TOO_LARGE",
+      `the keys and values of a batch may have at most ${limits.commandBytesMax} bytes${limits.remedy}`,
+    );
   }
 
   #isBootstrapping(request: ClientRequest): boolean {

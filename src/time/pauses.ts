@@ -23,6 +23,8 @@ const BLOCKED_MS = 5000;
 const REST_MS = 10_000;
 /** Copying and checking more than this many bytes at once could outlast an election timeout. */
 export const LARGE_BYTES = 16 * 1024 * 1024;
+/** About the time that a large step takes to be replicated and applied. */
+export const LARGE_STEP_MS = 1000;
 
 export interface PauseOptions {
   /** Pings all peers at once. */

@@ -12,7 +12,7 @@ import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const WAIT_MS = 20_000;
-const cluster = sharedCluster({ nodes: 1, shards: 4, groups: 2 });
+const cluster = sharedCluster({ nodes: 1, shards: 4, groups: 2, flags: ["--step-mib", "17"] });
 const start = (...options: string[]): Promise<Peer> => startPeer(usualPeer!, ...SOURCE_OPTIONS, ...options);
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => `${i}`);
 

@@ -35,6 +35,7 @@ import type { ApplyBuffer } from "../../replica/state/apply-buffer.ts";
 import { EngineKeys } from "../../replica/state/engine-keys.ts";
 import { KeyValueMachine } from "../../replica/state/key-value-machine.ts";
 import { Executor } from "../../replica/write/executor.ts";
+import { LargeStepGate } from "../../replica/write/large-step-gate.ts";
 import { DEFAULT_LIMITS, type ReplicationLimits } from "../../settings/config.ts";
 import type { NodeTimings } from "../../settings/timings.ts";
 import type { Engine } from "../../storage/engine.ts";
@@ -98,6 +99,7 @@ export class ReplicaFactory {
   /** The engine snapshots that clients are scanning page by page. */
   readonly readings: ScanSnapshots;
   readonly expiring: ExpiringKeys;
+  readonly #largeSteps: LargeStepGate;
   readonly #deps: ReplicasDependencies;
   readonly #addChild: (child: ChildState) => Replica;
   readonly #keys = new EngineKeys();
@@ -108,6 +110,9 @@ export class ReplicaFactory {
   constructor(deps: ReplicasDependencies, addChild: (child: ChildState) => Replica) {
     this.#addChild = addChild;
     this.#deps = deps;
+    this.#largeSteps = new LargeStepGate(deps.env.clock, deps.host.time.pauses.largeBytes, () =>
+      Math.max(...deps.host.replicas.map(({ longestPendingBytes }) => longestPendingBytes)),
+    );
     const { keyEvents } = deps;
     this.expiring = new ExpiringKeys({
       clock: deps.env.clock,
@@ -228,11 +233,7 @@ export class ReplicaFactory {
       pendingBytesMax: this.#deps.backlog.pendingBytesMax,
       pendingBytesOfNode: (): number =>
         host.replicas.reduce((sum, { pendingBytes }) => sum + pendingBytes, 0),
-      large: {
-        bytesMin: host.time.pauses.largeBytes,
-        longestPendingBytes: (): number =>
-          Math.max(...host.replicas.map(({ longestPendingBytes }) => longestPendingBytes)),
-      },
+      largeSteps: this.#largeSteps,
       extensionMs: host.time.pauses.extensionMs,
       returnStats: this.#deps.stats.returns,
       log: env.log,

@@ -62,6 +62,7 @@ import {
   nativeKeysOf,
   needsRoom,
 } from "./group-write.ts";
+import type { LargeStepGate } from "./large-step-gate.ts";
 import { Overlay } from "./overlay.ts";
 import { PendingCompletions } from "./pending-completions.ts";
 import { ReceiptReturns, type ReturnStats, type ReturnsDependencies } from "./receipt-returns.ts";
@@ -83,8 +84,7 @@ export interface ExecutorDependencies {
   /** New writes wait while the executed but unapplied writes take this much memory. */
   readonly pendingBytesMax: number;
   readonly pendingBytesOfNode: () => number;
-  /** What counts as a large step, and the largest pending record in the groups that this node leads. */
-  readonly large?: { readonly bytesMin: number; longestPendingBytes(): number };
+  readonly largeSteps?: LargeStepGate;
   readonly returnStats: ReturnStats;
   readonly extensionMs?: ReturnsDependencies["extensionMs"];
   readonly log: Pick<Log, "error" | "warn">;
@@ -153,7 +153,8 @@ export class Executor implements EntryBuilder {
     this.#overlay = new Overlay(deps.machine.data, deps.work.chargeTime);
     this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.work);
     this.#transaction.pendingBytesOfNode = deps.pendingBytesOfNode;
-    this.#transaction.waitsAt = this.waitsAt;
+    this.#transaction.waitsAt = (bytes) =>
+      bytes > (deps.largeSteps?.bytesMin ?? bytes) && this.#gate?.isOccupied === true;
     this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore, deps.features);
     const returns = { stats: deps.returnStats, log: deps.log, extensionMs: deps.extensionMs };
     this.#returns = new ReceiptReturns(returns, deps.machine.data.receipts, this.#overlay);
@@ -172,12 +173,14 @@ export class Executor implements EntryBuilder {
     return this.#entries.reduce((bytes, { loggedBytes }) => Math.max(bytes, loggedBytes), 0);
   }
 
-  /** Whether a step of this size must wait. A node leads one large step at a time, to bound its memory. */
-  readonly waitsAt = (bytes: number): boolean => {
-    const { large, features } = this.#deps;
-    if (large === undefined || bytes <= large.bytesMin) return false;
-    return features.isActive("largeValues") && large.longestPendingBytes() > large.bytesMin;
-  };
+  /** Returns whether a large step may be executed now. If not, the caller must ask again with each tick. */
+  admitsLargeStep(): boolean {
+    return this.#gate?.admits(this) ?? true;
+  }
+
+  get #gate(): LargeStepGate | undefined {
+    return this.#deps.features.isActive("largeValues") ? this.#deps.largeSteps : undefined;
+  }
 
   /** Whether any entry of this executor is not applied yet. */
   get hasPending(): boolean {

@@ -9,6 +9,7 @@ import type { Call, WriteRequest } from "../../../protocol/messages.ts";
 import type { CommandRunner, Hold } from "../../data/command-runner.ts";
 import { type DataWrite, mayAddData } from "../../data/requests.ts";
 import { UNMETERED } from "../../data/work-meter.ts";
+import { LARGE_STEP_MS } from "../../time/pauses.ts";
 
 export type GroupWrite = WriteRequest | CrossGroupWrite;
 
@@ -102,4 +103,16 @@ export function isCrossGroupWrite(write: { readonly kind: string }): write is Cr
 export function earliestTimeOf(write: CrossGroupWrite): number {
   if (write.kind === "lockKeys") return 0;
   return write.kind === "finishBatch" ? write.commitMs : (write.commit?.timeMs ?? 0);
+}
+
+/** A step that has grown large beside another one comes back with an age. It must not be undone again. */
+export function mayHaveBeenUndone(write: GroupWrite): boolean {
+  try {
+    return (
+      write.kind === "call" && write.isPipeline === true && (pipelineOf(write).ageMs ?? 0) >= LARGE_STEP_MS
+    );
+  } catch {
+    // The executor reports that the call is malformed.
+    return false;
+  }
 }

@@ -33,7 +33,6 @@ function leaderQueue(
       endEntry: () => {},
       lackingRoomFor: () => undefined,
       holdOf: () => undefined,
-      waitsAt: () => false,
       execute,
     },
     work: { measuredCpuMs: 0 },

@@ -37,7 +37,13 @@ import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { EntryEncoder } from "../state/entry-codec.ts";
 import { EntryClock } from "./entry-clock.ts";
 import { type EntryBuilder, mustRunAgain } from "./executor.ts";
-import { earliestTimeOf, type GroupWrite, isCrossGroupWrite, isUrgent } from "./group-write.ts";
+import {
+  earliestTimeOf,
+  type GroupWrite,
+  isCrossGroupWrite,
+  isUrgent,
+  mayHaveBeenUndone,
+} from "./group-write.ts";
 import { countLimited, Proposal, ProposalQueue, type WaitingWrite } from "./proposals.ts";
 
 type Dependencies = Pick<
@@ -650,8 +656,10 @@ export class WriteQueue {
   #mayRun(write: QueuedWrite | undefined): boolean {
     const { time, pacer } = this.#deps;
     if (write === undefined || (pacer?.holds(write.startedMs) && !write.isUrgent)) return false;
-    if (this.#deps.executor!.waitsAt(write.bytes)) return false;
-    return write.request.kind !== "call" || time.hasTime(WORK.writes);
+    if (write.request.kind === "call" && !time.hasTime(WORK.writes)) return false;
+    const { largeBytes, isPausing } = time.pauses;
+    const mayBeLarge = write.bytes > largeBytes || (isPausing && mayHaveBeenUndone(write.request));
+    return !mayBeLarge || this.#deps.executor!.admitsLargeStep();
   }
 
   #proposeEntry(

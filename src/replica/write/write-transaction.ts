@@ -239,7 +239,7 @@ export class WriteTransaction implements Transaction {
 
   /** A long step does not wait, because it would have to run again. */
   get mustWait(): boolean {
-    return this.waitsAt?.(this.#loggedBytes + this.#replyBytes) === true && !this.work.isLong;
+    return !this.work.isLong && this.waitsAt?.(this.#loggedBytes + this.#replyBytes) === true;
   }
 
   get lacksRoom(): boolean {

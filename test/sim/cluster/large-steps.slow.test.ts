@@ -35,6 +35,7 @@ describe.each([
     expect(await busy.finish(send(busy, push()))).toBe("1");
     expect(busy.clock.nowMs() - startMs).toBeGreaterThan(16_000);
     expect((await busy.finish(send(busy, ["LINDEX", keyIn(0, "list"), "0"]))) === VALUE).toBe(true);
+    expect((await busy.finish(send(busy, ["LPOP", keyIn(0, "list")]))) === VALUE).toBe(true);
     await stop(45_000);
     busy.expectNoElection();
   });
@@ -81,11 +82,26 @@ test("a leader that a large step blocks for 5 s stays the leader", async () => {
   busy.expectNoElection();
 });
 
-test("soon after a large step, failover is as fast as usual", async () => {
+test("a pop of a large element gets its turn between large writes", async () => {
+  const busy = await start("turns", LEADER, 50);
+  await busy.finish(send(busy, push()));
+  let [writes, isDone] = [0, false];
+  const writers = [1, 2, 3].map(async () => {
+    for (; !isDone && writes < 30; writes++) await send(busy, ["SET", keyIn(0, "k"), VALUE]);
+  });
+  await busy.cluster.wait(200);
+  expect((await busy.finish(send(busy, ["LPOP", keyIn(0, "list")]))) === VALUE).toBe(true);
+  isDone = true;
+  expect(writes).toBeLessThan(15);
+  await busy.finish(Promise.all(writers));
+});
+
+test("soon after a large step, failover is as fast as usual, also after a large read", async () => {
   const busy = await start("later silence", FOLLOWER, 100);
   const [leader] = busy.cluster.machines;
   await busy.finish(send(busy, push()));
   await busy.cluster.wait(1500);
+  await busy.finish(send(busy, ["LINDEX", keyIn(0, "list"), "0"]));
   leader.process!.run(() => leader.pause());
   const startMs = busy.clock.nowMs();
   expect(await busy.finish(send(busy, ["INCR", keyIn(0, "count")]))).toBe("1");

@@ -275,6 +275,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   },
   "test/sim/cluster/large-steps.slow.test.ts": {
     "large-data-announces-no-pause": "a large step blocks for 5 s",
+    "undone-step-takes-no-turn": "gets its turn between large writes",
     "large-steps-run-together": "one large step at a time",
   },
   "test/sim/cluster/long-steps.slow.test.ts": {

@@ -1,6 +1,7 @@
 /** Bugs of long and large steps, and their pauses. */
 import { type Mutant, mutant } from "./mutant.ts";
 
+const GATE = "src/replica/write/large-step-gate.ts";
 const PAUSES = "src/time/pauses.ts";
 
 export const LONG_STEP_MUTANTS: readonly Mutant[] = [
@@ -18,14 +19,15 @@ export const LONG_STEP_MUTANTS: readonly Mutant[] = [
   mutant(
     "runaway-gets-no-penalty",
     "src/redis/runner/runner.ts",
-    "this.#longSteps.penalize(nameOfStep(step, this.#node));",
+    "this.#longSteps.penalize(nameOfStep(step, this.#node), sizeError);",
     ";",
   ),
   mutant("large-data-announces-no-pause", PAUSES, "if (bytes <= this.largeBytes) return;", "return;"),
+  mutant("large-steps-run-together", GATE, "this.#longestPendingBytes() > this.bytesMin", "false"),
   mutant(
-    "large-steps-run-together",
-    "src/replica/write/executor.ts",
-    "large.longestPendingBytes() > large.bytesMin",
-    "false",
+    "undone-step-takes-no-turn",
+    "src/server/redis/connection/dispatcher.ts",
+    "first.hasRested = true;",
+    ";",
   ),
 ];

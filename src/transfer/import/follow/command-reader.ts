@@ -2,6 +2,7 @@
  * Reads the commands in the replication stream of a Redis server. The cost is linear in their length, however
  * the bytes are divided.
  */
+import { LARGE_VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { quoteKey } from "../../../../protocol/quote-key.ts";
 import { concatBytes } from "../../../lib/bytes.ts";
 import { JobError } from "../../job.ts";
@@ -18,7 +19,7 @@ export interface StreamCommand {
  * Far above the limit of a value, because the import leaves out published messages, and divides the payload
  * of RESTORE.
  */
-export const ARGUMENT_BYTES_MAX = 64 * 1024 * 1024;
+export const ARGUMENT_BYTES_MAX = 2 * LARGE_VALUE_BYTES_MAX;
 const DIGITS_MAX = 10;
 const [STAR, DOLLAR, CR, LF, ZERO] = [0x2a, 0x24, 0x0d, 0x0a, 0x30];
 
