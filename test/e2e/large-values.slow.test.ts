@@ -49,7 +49,7 @@ async function expectEachType(client: Client): Promise<void> {
 test("every protocol writes and reads the largest value through a follower, without an election", () =>
   withNodes({ http: true }, async (cluster, client) => {
     const follower = await followerOf(cluster);
-    const terms = async () => (await cluster.status()).shards.map(({ term }) => term);
+    const terms = async () => (await client.status()).shards.map(({ term }) => term);
     const before = await terms();
     using redis = await RespClient.connect(follower.port);
     using watcher = client.watch({ key: "string" });

@@ -95,19 +95,31 @@ test(
 );
 
 test.each([
-  ["writes", "redis.call('set', KEYS[1] .. i, 1)", /at most \d+ changes/],
-  ["reads", "redis.call('get', KEYS[1] .. i)", /more than (30000 ms of CPU|45000 ms of real) time/],
-])("a script that %s forever is undone within the node's memory, and doctor names it", (_, body, error) =>
-  withCluster({ nodes: 1, shards: 4, flags: ["--memory-mib", "512"] }, async (cluster) => {
-    const script = `for i = 1, 1e12 do ${body} end`;
-    const { reply, growthBytes } = await costOf(cluster.nodes, ["EVAL", script, "1", "{k}"], "untilReply");
-    expect(reply).toMatch(error);
-    expect(growthBytes).toBeLessThan(400 * MIB);
-    using client = await RespClient.connect(cluster.nodes[0]!.port);
-    for (const _ of [1, 2]) expect(await client.call("EVAL", script, "1", "{k}")).toContain("2000 ms");
-    expect(await client.call("DBSIZE")).toBe(":0");
-    const { output } = await cli(cluster.addresses(), "doctor");
-    expect(output).toMatch(/the script [0-9a-f]{40} has reached a limit 3 times/);
-    expect(cluster.nodes[0]!.lines.join()).toContain("a step keeps reaching a limit");
-  }),
+  [
+    "writes",
+    "redis.call('set', KEYS[1] .. i, 1)",
+    /at most \d+ changes/,
+    /stopped early.* at most \d+ changes/,
+  ],
+  [
+    "reads",
+    "redis.call('get', KEYS[1] .. i)",
+    /more than (30000 ms of CPU|45000 ms of real) time/,
+    /2000 ms/,
+  ],
+])(
+  "a script that %s forever is undone within the node's memory, and doctor names it",
+  (_, body, error, again) =>
+    withCluster({ nodes: 1, shards: 4, flags: ["--memory-mib", "512"] }, async (cluster) => {
+      const script = `for i = 1, 1e12 do ${body} end`;
+      const { reply, growthBytes } = await costOf(cluster.nodes, ["EVAL", script, "1", "{k}"], "untilReply");
+      expect(reply).toMatch(error);
+      expect(growthBytes).toBeLessThan(400 * MIB);
+      using client = await RespClient.connect(cluster.nodes[0]!.port);
+      for (const _ of [1, 2]) expect(await client.call("EVAL", script, "1", "{k}")).toMatch(again);
+      expect(await client.call("DBSIZE")).toBe(":0");
+      const { output } = await cli(cluster.addresses(), "doctor");
+      expect(output).toMatch(/the script [0-9a-f]{40} has reached a limit 3 times/);
+      expect(cluster.nodes[0]!.lines.join()).toContain("a step keeps reaching a limit");
+    }),
 );
