@@ -20,6 +20,7 @@ export type WorkerMessage =
       readonly name: string;
       readonly code: string;
       readonly message: string;
+      readonly damage?: unknown;
     };
 
 interface WaitingJob {
@@ -151,7 +152,7 @@ function checkDescriptors(): void {
   }
 }
 
-function errorOf({ name, code, message }: { name: string; code: string; message: string }): Error {
-  if (name === "FileError") return new FileError(code, message);
-  return Object.assign(new Error(message), { name, code });
+function errorOf({ name, code, message, damage }: Extract<WorkerMessage, { kind: "failed" }>): Error {
+  if (name === "FileError") return Object.assign(new FileError(code, message), { damage });
+  return Object.assign(new Error(message), { name, code, damage });
 }

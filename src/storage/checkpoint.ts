@@ -29,10 +29,11 @@ export async function writeCheckpoint(
   source: string,
   directory: string,
   state: ManifestState,
+  mayLackTables = false,
 ): Promise<void> {
   const target = resolve(directory);
   try {
-    await write(env, source, target, state);
+    await write(env, source, target, state, mayLackTables);
   } catch (error) {
     if (error instanceof StorageError && error.code === "LOCKED") throw error;
     const code = codeOf(error);
@@ -47,6 +48,7 @@ async function write(
   source: string,
   target: string,
   state: ManifestState,
+  mayLackTables: boolean,
 ): Promise<void> {
   const { fs, clock } = env;
   if (fs.exists(target)) throw new FileError("EEXIST", "the directory exists");
@@ -60,7 +62,8 @@ async function write(
   try {
     for (const [index, { number }] of state.tables.entries()) {
       if (index % LINKS_PER_TURN === LINKS_PER_TURN - 1) await nextTurn(clock);
-      fs.link(filePath(source, number, "table"), filePath(temporary, number, "table"));
+      const path = filePath(source, number, "table");
+      if (!mayLackTables || fs.exists(path)) fs.link(path, filePath(temporary, number, "table"));
     }
     const number = state.nextFileNumber;
     const manifest = await ManifestWriter.create(fs, temporary, number, {

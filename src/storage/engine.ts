@@ -238,9 +238,18 @@ export interface DurableEngine extends Engine {
    * table files by hard links, so `directory` must be on the store's file system; it must not exist.
    * Leftovers of an interrupted checkpoint in `directory.tmp` are replaced. Writes continue meanwhile. All or
    * nothing: rejects with a `FileError` (`EEXIST`, `EXDEV`, `ENOSPC`), with `LOCKED` if the same checkpoint
-   * is already being made, or as `flush` does.
+   * is already being made, or as `flush` does. With `mayLackTables`, a lost table is missing from both
+   * stores.
    */
-  checkpoint(directory: string): Promise<void>;
+  checkpoint(directory: string, options?: { readonly mayLackTables: boolean }): Promise<void>;
+  /**
+   * Removes everything that has been written so far, without reading it, and releases all snapshots. What
+   * `SealListener.beforeSeal` adds is stored first, and stays; so do later writes. Reads may find the old
+   * data until this resolves. After a crash, the store has all of its old tables or none.
+   */
+  clear(): Promise<void>;
+  /** Whether the store is read-only because damage blocks its compactions. */
+  readonly isBlockedByDamage: boolean;
 }
 
 export interface Engine {

@@ -261,6 +261,11 @@ export class Levels {
     return () => version.release();
   }
 
+  /** Forgets the cached values, because tables with live keys were removed. */
+  forgetValues(): void {
+    this.#values.clear();
+  }
+
   close(): void {
     this.#replace(new Version(NO_TABLES));
   }

@@ -4,6 +4,7 @@ import type { GarbageLimits } from "./compaction/garbage-timer.ts";
 import { LOG_FILE_BYTES_MAX } from "./log/record-format.ts";
 import { GROUP_BYTES_MAX } from "./log/wal.ts";
 import { ARENA_BYTES_MAX } from "./memtable/memtable.ts";
+import type { Damage } from "./storage-error.ts";
 import { invalid } from "./storage-error.ts";
 import type { Compression } from "./table/table-format.ts";
 import type { TableOptions } from "./table/table-writer.ts";
@@ -43,6 +44,11 @@ export interface LsmOptions
    * Called once, after a disk fault that the store can't survive. The process should log the error and exit.
    */
   readonly onFatal: (error: Error) => void;
+  /**
+   * Called each time that a read or a compaction meets damage in a table. The read still throws. With this
+   * option, compactions leave damaged tables alone. Without it, such a compaction makes the store fail.
+   */
+  readonly onDamage: ((damage: Damage) => void) | undefined;
 }
 
 const MIB = 1024 * 1024;
@@ -78,6 +84,7 @@ export const LSM_DEFAULTS: LsmOptions = {
   compactionDebtStop: 32 * 1024 * 1024 * 1024,
   retryMs: 1000,
   onFatal: () => {},
+  onDamage: undefined,
 };
 
 /**

@@ -22,7 +22,7 @@
  *
  * **Faults.** A full disk makes the store read-only until there is space. A store that can open no more files
  * closes cached tables; if that is not enough, it is read-only as well. A failed sync is final: nothing works
- * after it.
+ * after it. A damaged table fails the reads that need its block, and `onDamage` hears of it.
  *
  * **Where to look.** `memtable/`, `table/`, `log/` and `manifest/` have the parts above, `compaction/` the
  * background work, `levels.ts` reads from tables, `iterator/` scans, `range-tombstones/` range deletions,
@@ -56,6 +56,7 @@ import type {
 } from "./engine.ts";
 import { NO_BYTES, SEQUENCE_MAX } from "./entry.ts";
 import { closingFiles } from "./files/closing-files.ts";
+import { filePath } from "./files/file-names.ts";
 import { FileRemovals } from "./files/file-removals.ts";
 import { orderedSyncs } from "./files/ordered-syncs.ts";
 import type { Cursor } from "./iterator/cursor.ts";
@@ -70,7 +71,7 @@ import { Wal } from "./log/wal.ts";
 import type { WalOptions } from "./log/wal-files.ts";
 import { type LsmOptions, lsmOptions, tableOptions } from "./lsm-options.ts";
 import { Catalog } from "./manifest/catalog.ts";
-import { bytesOf, metaOf } from "./manifest/manifest.ts";
+import { bytesOf, metaOf, type TableMeta } from "./manifest/manifest.ts";
 import type { Memtable } from "./memtable/memtable.ts";
 import { MemtablePool } from "./memtable/memtable-pool.ts";
 import { emptyEstimate, type RangeEstimate } from "./range-estimate.ts";
@@ -80,7 +81,7 @@ import {
   type TombstoneSource,
 } from "./range-tombstones/tombstone-aggregator.ts";
 import { type OpenStore, recoverStore } from "./recovery.ts";
-import { invalid, isShortage, StorageError } from "./storage-error.ts";
+import { damageOf, invalid, isShortage, StorageError } from "./storage-error.ts";
 import { StoreHealth } from "./store-health.ts";
 import { tableStats, writeStats } from "./store-stats.ts";
 import { BlockCache } from "./table/block-cache.ts";
@@ -202,8 +203,8 @@ class LsmEngine implements DurableEngine {
   /** The result of `getEntry`, reused to avoid an allocation. The next successful read overwrites it. */
   readonly #found = { value: NO_BYTES as Uint8Array, expiresAt: 0, revision: 0, isCollection: false };
 
-  /** The checkpoints in progress. `close` waits for them. */
-  readonly #checkpoints = new Set<Promise<void>>();
+  /** The calls of `checkpoint` and `clear` in progress. */
+  readonly #tracked = new Set<Promise<void>>();
   #closed: Promise<void> | undefined;
 
   readonly #memtables: MemtablePool;
@@ -265,7 +266,11 @@ class LsmEngine implements DurableEngine {
     // `env.disk`) must keep the configured block size, so pretend that such a store is empty.
     const storeBytes = (): number => (env.disk === undefined ? 0 : bytesOf(store.levels.metas.flat()));
     this.#compactor = new Compactor(
-      { ...parts, table: (level) => tableOptions(options, level, storeBytes()) },
+      {
+        ...parts,
+        table: (level) => tableOptions(options, level, storeBytes()),
+        survives: this.#noticeDamage,
+      },
       options,
     );
     this.#garbage = new GarbageTimer(
@@ -279,7 +284,7 @@ class LsmEngine implements DurableEngine {
         // operation on the store reports.
         flush: () => this.flush().catch(() => {}),
         removeGarbage: (byTable) => this.#compactor.removeGarbage(byTable),
-        fail: (error) => void this.#health.fail(error),
+        fail: (error) => void (this.#noticeDamage(error) || this.#health.fail(error)),
       },
       options,
     );
@@ -356,7 +361,12 @@ class LsmEngine implements DurableEngine {
       const found = this.#flusher.sealed[i]!.memtable.get(key, sequence, time, hash, this.#found);
       if (found !== undefined) return found ?? undefined;
     }
-    return this.#levels.get(key, sequence, time, hash, this.#found);
+    try {
+      return this.#levels.get(key, sequence, time, hash, this.#found);
+    } catch (error) {
+      this.#noticeDamage(error);
+      throw error;
+    }
   }
 
   getEntry(key: Uint8Array, snapshot?: Snapshot, now = 0): StoredEntry | undefined {
@@ -396,7 +406,10 @@ class LsmEngine implements DurableEngine {
       steps.push({ place: i === 0 ? "memtable" : "sealed memtable", verdict });
       if (settles(verdict)) return traceOf(steps, entry);
     }
-    return traceOf(steps, this.#levels.trace(key, time, steps));
+    return traceOf(
+      steps,
+      this.#readTables(() => this.#levels.trace(key, time, steps)),
+    );
   }
 
   prepareScan(entriesMax: number): boolean {
@@ -419,7 +432,7 @@ class LsmEngine implements DurableEngine {
       coveringSequence = Math.max(coveringSequence, memtable.newestCovering(gte, SEQUENCE_MAX));
       memtable.estimate(gte, lt, coveringSequence, sum);
     }
-    if (coveringSequence === 0) this.#levels.estimate(gte, lt, sum);
+    if (coveringSequence === 0) this.#readTables(() => this.#levels.estimate(gte, lt, sum));
     return sum;
   }
 
@@ -427,7 +440,7 @@ class LsmEngine implements DurableEngine {
     if (this.#health.refusal !== undefined) throw this.#health.refusal;
     for (const { memtable } of [{ memtable: this.#memtable }, ...this.#flusher.sealed])
       memtable.offerKeys(lottery);
-    this.#levels.offerKeys(lottery);
+    this.#readTables(() => this.#levels.offerKeys(lottery));
   }
 
   iterate(range: ScanRange): EngineIterator {
@@ -452,6 +465,7 @@ class LsmEngine implements DurableEngine {
           : new TombstoneAggregator(merged, rangeTombstones, pin.sequence, range.reverse === true),
       emptySpans: this.#emptySpans,
       disk: this.#env.disk,
+      onError: this.#noticeDamage,
     };
     // A single cursor needs no merge, unless there are range tombstones: only `MergeCursor` can skip the
     // ranges that they delete.
@@ -496,18 +510,50 @@ class LsmEngine implements DurableEngine {
     await this.#compactor.compact(span);
   }
 
-  async checkpoint(directory: string): Promise<void> {
+  async checkpoint(directory: string, options?: { readonly mayLackTables: boolean }): Promise<void> {
     await this.flush();
     if (this.#health.refusal !== undefined) throw this.#health.refusal;
     const release = this.#levels.hold();
-    const written = writeCheckpoint(this.#env, this.#directory, directory, this.#catalog.state);
-    const settled = written.catch(() => {}).then(() => void this.#checkpoints.delete(settled));
-    this.#checkpoints.add(settled);
+    const { state } = this.#catalog;
+    const written = writeCheckpoint(this.#env, this.#directory, directory, state, options?.mayLackTables);
+    this.#track(written);
     try {
       await written;
     } finally {
       release();
     }
+  }
+
+  clear(): Promise<void> {
+    if (this.#health.refusal !== undefined) return Promise.reject(this.#health.refusal);
+    for (const snapshot of [...this.#snapshots]) snapshot.release();
+    this.#seal();
+    const lastSequence = this.#sequence;
+    const flushed = this.#flush();
+    // The failure is reported below, where the promise is awaited.
+    flushed.catch(() => {});
+    const cleared = this.#compactor.replaceTables(async () => {
+      await flushed;
+      const old = this.#levels.metas.flat().filter((table) => table.largestSequence <= lastSequence);
+      await this.#catalog.change(
+        [],
+        old.map(({ number }) => number),
+      );
+      this.#levels.forgetValues();
+      this.#health.wake();
+    });
+    this.#track(cleared);
+    return cleared;
+  }
+
+  /** Makes `close` wait for the work. */
+  #track(work: Promise<void>): void {
+    const settled = work.catch(() => {}).then(() => void this.#tracked.delete(settled));
+    this.#tracked.add(settled);
+  }
+
+  get isBlockedByDamage(): boolean {
+    return this.#compactor.isBlocked && this.strain >= STUCK_STRAIN;
   }
 
   get pressure(): WritePressure {
@@ -519,7 +565,8 @@ class LsmEngine implements DurableEngine {
   }
 
   get readOnlyReason(): string | undefined {
-    const { shortage } = this.#compactor;
+    const shortage =
+      this.#compactor.shortage ?? (this.#compactor.isBlocked ? "a table is damaged" : undefined);
     // Writers are throttled until a compaction catches up. If compactions lack disk space, writers would wait
     // in vain, so refuse their writes instead.
     const isStuck = shortage !== undefined && this.strain >= STUCK_STRAIN;
@@ -557,7 +604,7 @@ class LsmEngine implements DurableEngine {
     try {
       await Promise.all([this.#garbage.stop(), this.#compactor.stop()]);
       await this.#flusher.settled();
-      await Promise.all(this.#checkpoints);
+      await Promise.all(this.#tracked);
       await this.#health.settled();
       if (this.#health.failure === undefined) {
         await this.#wal.close();
@@ -631,6 +678,26 @@ class LsmEngine implements DurableEngine {
   }
 
   // --- Faults and write stalls.
+
+  #readTables<Result>(read: () => Result): Result {
+    try {
+      return read();
+    } catch (error) {
+      this.#noticeDamage(error);
+      throw error;
+    }
+  }
+
+  /** Tells `onDamage`, unless the table has left the store. Returns whether the store survives the error. */
+  readonly #noticeDamage = (error: unknown): boolean => {
+    const damage = damageOf(error);
+    const { onDamage } = this.#options;
+    if (damage === undefined || onDamage === undefined) return false;
+    const isDamaged = ({ number }: TableMeta): boolean =>
+      filePath(this.#directory, number, "table") === damage.path;
+    if (this.#levels.metas.some((tables) => tables.some(isDamaged))) onDamage(damage);
+    return true;
+  };
 
   /**
    * Handles a manifest write that ran out of disk space: makes the store read-only, and resolves when it is

@@ -1,3 +1,4 @@
+import { FileError } from "../env/env.ts";
 import { FatalError } from "../lib/fatal-error.ts";
 
 /**
@@ -43,6 +44,20 @@ export interface Damage {
 export function corrupt(path: string, offset: number, what: string): StorageError {
   const message = `${path}: damaged at offset ${offset}: ${what}`;
   return new StorageError("CORRUPT", message, undefined, { path, offset, what });
+}
+
+/** The codes of a bad sector, of a file system's own failed checks, and of a lost file. */
+const UNREADABLE_CODES = ["EIO", "EBADMSG", "EUCLEAN", "ENOENT"];
+
+/** Marks the error of a read as damage, if it means that the stored bytes are gone. Returns the error. */
+export function markUnreadable(error: unknown, path: string, offset: number): unknown {
+  if (!(error instanceof FileError) || !UNREADABLE_CODES.includes(error.code)) return error;
+  return Object.assign(error, { damage: { path, offset, what: error.message } });
+}
+
+/** The damaged or unreadable bytes that have caused an error, also on the background thread. */
+export function damageOf(error: unknown): Damage | undefined {
+  return error instanceof Error ? (error as { readonly damage?: Damage }).damage : undefined;
 }
 
 /** Makes a `NEWER` error, for an undamaged file whose format version this program does not know. */

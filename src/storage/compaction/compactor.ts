@@ -47,6 +47,10 @@ export interface CompactorHost {
   snapshots(): number[];
   /** The store's time. No read uses an earlier time, so values that have expired by then can be dropped. */
   now(): number;
+  /**
+   * Reports the damage that has caused `error`. Returns `false` for other errors, and if the store must fail.
+   */
+  survives(error: unknown): boolean;
 }
 
 /** A call of `compact` that waits until its key range is compacted. */
@@ -74,6 +78,9 @@ export class Compactor {
   readonly #stop = new Int32Array(new SharedArrayBuffer(4));
   readonly #spans: SpanRequest[] = [];
   #running: Promise<void> | undefined;
+  /** The plans that have met damage. They count as running, so that no later plan repeats them. */
+  #blocked: readonly CompactionPlan[] = [];
+  #isPaused = false;
   #garbage: ReadonlyMap<number, number> | undefined;
   /** Resolves the last call of `removeGarbage`. */
   #endRemoval: ((isDone: boolean) => void) | undefined;
@@ -119,9 +126,14 @@ export class Compactor {
     return this.#debt;
   }
 
+  /** Whether damage prevents some compactions. */
+  get isBlocked(): boolean {
+    return this.#blocked.length > 0;
+  }
+
   /** Starts compactions if any are needed and none run. Called when the tables have changed. */
   start(): void {
-    if (this.#running !== undefined || this.#host.health.refusal !== undefined) return;
+    if (this.#running !== undefined || this.#isPaused || this.#host.health.refusal !== undefined) return;
     if (this.#spans.length > 0 || pickCompaction(this.#view(), this.#limits) !== undefined) {
       this.#running = this.#run();
     } else this.#watchReads();
@@ -203,6 +215,18 @@ export class Compactor {
     this.#rejectSpans();
   }
 
+  /** Runs `replace`, which removes the damaged tables, while no compaction runs. */
+  async replaceTables(replace: () => Promise<void>): Promise<void> {
+    this.#isPaused = true;
+    requestStop(this.#stop);
+    await this.#running;
+    await replace();
+    this.#blocked = [];
+    this.#isPaused = false;
+    Atomics.store(this.#stop, 0, 0);
+    this.start();
+  }
+
   async #run(): Promise<void> {
     const { health, log, directory } = this.#host;
     // Yield first, so that `start` assigns `#running` before the `finally` block below clears it.
@@ -210,7 +234,7 @@ export class Compactor {
     try {
       for (;;) {
         const next = this.#next();
-        if (next?.plan === undefined || health.refusal !== undefined) break;
+        if (next?.plan === undefined || this.#isPaused || health.refusal !== undefined) break;
         try {
           await this.#carryOut(next.plan);
           if (next.request !== undefined) next.request.progress = next.progress;
@@ -219,6 +243,10 @@ export class Compactor {
           this.shortage = undefined;
         } catch (error) {
           if (isStopped(error)) break;
+          if (this.#host.survives(error)) {
+            this.#blocked = [...this.#blocked, next.plan];
+            continue;
+          }
           if (!isShortage(error)) throw error;
           if (health.hasFreedFiles(error)) continue;
           // Warn only on the first failed attempt, because a disk may stay full for days.
@@ -274,7 +302,7 @@ export class Compactor {
       oldestSnapshot,
       readUpTo: this.#readUpTo,
       garbage: this.#garbage,
-      running: [],
+      running: this.#blocked,
     };
   }
 

@@ -62,6 +62,8 @@ export interface ReadView {
   /** Where earlier scans have found no key. */
   readonly emptySpans: EmptySpans;
   readonly disk?: { readonly shouldYield: boolean } | undefined;
+  /** Sees each error before the iterator throws it. */
+  readonly onError?: (error: unknown) => void;
 }
 
 /**
@@ -78,6 +80,7 @@ export class RangeIterator implements EngineIterator {
   readonly #rangeTombstones: TombstoneAggregator | undefined;
   readonly #emptySpans: EmptySpans;
   readonly #disk: ReadView["disk"];
+  readonly #onError: ReadView["onError"];
   readonly #release: () => void;
   readonly #limit: number;
   readonly #deletedKeysMax: number;
@@ -121,6 +124,7 @@ export class RangeIterator implements EngineIterator {
     this.#left = this.#limit;
     this.#deletedKeysMax = range.deletedKeysMax ?? Number.POSITIVE_INFINITY;
     this.#disk = view.disk;
+    this.#onError = view.onError;
     this.#release = release;
   }
 
@@ -144,6 +148,9 @@ export class RangeIterator implements EngineIterator {
       found = this.#left > 0 && (this.#reverse ? this.#backward() : this.#forward());
       if (this.#gone > 0) this.#endRun();
       failed = false;
+    } catch (error) {
+      this.#onError?.(error);
+      throw error;
     } finally {
       // After an error the iterator is closed.
       if (!found) this.#end(failed);
@@ -162,13 +169,13 @@ export class RangeIterator implements EngineIterator {
     this.#forgetRun();
     this.#rangeTombstones?.forget();
     this.#place = SOUGHT;
-    let placed = false;
     try {
       if (this.#reverse) this.#seekDownFrom(key);
       else this.#seekUpFrom(key);
-      placed = true;
-    } finally {
-      if (!placed) this.close();
+    } catch (error) {
+      this.#onError?.(error);
+      this.close();
+      throw error;
     }
   }
 
