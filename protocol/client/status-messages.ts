@@ -23,6 +23,7 @@ import {
   whole,
 } from "../schema.ts";
 import type { ShardRange } from "../shard-range.ts";
+import { damageStatusSchema } from "./damage-status.ts";
 import { nodeKeyspacesSchema } from "./keyspace-usage.ts";
 import { NODE_STANDINGS } from "./topology.ts";
 
@@ -353,6 +354,8 @@ const nodeStatus = {
   eventLoop: optional(record<EventLoopLoad>(eventLoopLoad)),
   /** Missing if there are none. */
   failingSteps: optional(list(record<FailingStep>(failingStep))),
+  /** Missing if the node knows of none. */
+  damage: optional(damageStatusSchema),
   storage: record<StorageStatus>(storageStatus),
   /** Missing before 0.3.0. */
   engines: optional(list(record<EngineStatus>(engineStatus))),

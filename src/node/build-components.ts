@@ -5,6 +5,7 @@ import { requiredIn } from "../../protocol/requirements.ts";
 import { widthOf } from "../../protocol/shard-range.ts";
 import { Administrators } from "../cluster/access/administrators.ts";
 import { Requirements } from "../cluster/access/requirements.ts";
+import { DamageRecord } from "../cluster/damage/damage-record.ts";
 import { Keyspaces } from "../cluster/keyspaces.ts";
 import { Bootstrap } from "../cluster/membership/bootstrap.ts";
 import { Discovery } from "../cluster/membership/discovery.ts";
@@ -40,6 +41,7 @@ import { ENGINE_LIMITS } from "../replica/state/engine-keys.ts";
 import type { KeyStore } from "../server/redis/pubsub/event-source.ts";
 import { addressOf, DEFAULT_LIMITS, logBytesOf, moveLimitsOf } from "../settings/config.ts";
 import { openLsm } from "../storage/lsm.ts";
+import type { Damage } from "../storage/storage-error.ts";
 import { DiskReads } from "../storage/table/disk-reads.ts";
 import { BackgroundWork } from "../time/background-work.ts";
 import { buildRouter, validatePeers } from "./build-router.ts";
@@ -67,7 +69,14 @@ export async function buildComponents(
   const seals = new SealTracker();
   const { compression } = services.settings;
   const engineOptions = { ...ENGINE_LIMITS, compression, ...services.options.engine, onFatal };
-  const engine = await openLsm({ ...env, disk }, `${dataDirectory}/engine`, engineOptions, seals);
+  const damage = new DamageRecord(env, dataDirectory);
+  const onDamage = (found: Damage): void => damage.found("engine", found);
+  const engine = await openLsm(
+    { ...env, disk },
+    `${dataDirectory}/engine`,
+    { ...engineOptions, onDamage },
+    seals,
+  );
   const logStore = LogStore.open(env, `${dataDirectory}/raft-log`, services.options.log);
   const buffer = new ApplyBuffer(engine, services.options.pageCacheBytes);
   const starts = new StartHistory(env, dataDirectory, services.runId, services.config.supersedeStart);
@@ -305,6 +314,7 @@ export async function buildComponents(
     readiness,
     administrators,
     requirements,
+    damage,
     diskLoad,
     eventLoop,
     keyspaceMeter,
@@ -344,6 +354,7 @@ export async function buildComponents(
   return {
     lock,
     engine,
+    damage,
     logStore,
     host,
     bootstrap,

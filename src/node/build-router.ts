@@ -30,6 +30,7 @@ import { collectClusterStatus, readNodeStatus } from "./status-sources.ts";
 interface RouterDependencies
   extends Pick<
     Components,
+    | "damage"
     | "diskLoad"
     | "eventLoop"
     | "keyspaceMeter"

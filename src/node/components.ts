@@ -1,5 +1,6 @@
 import type { NodeStatus } from "../../protocol/messages.ts";
 import type { BackupService } from "../cluster/backup/backup-service.ts";
+import type { DamageRecord } from "../cluster/damage/damage-record.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
 import type { Bootstrap } from "../cluster/membership/bootstrap.ts";
 import type { Discovery } from "../cluster/membership/discovery.ts";
@@ -18,13 +19,14 @@ import type { LeaderlessService } from "../leaderless/leaderless-service.ts";
 import type { LogStore } from "../replica/log/log-store.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
 import type { Router } from "../routing/router.ts";
-import type { Engine } from "../storage/engine.ts";
+import type { DurableEngine } from "../storage/engine.ts";
 import type { EventLoopMonitor } from "./metrics/event-loop-monitor.ts";
 
 /** The components of a node that exist once it has recovered its data directory. */
 export interface Components {
   readonly lock: FileLock;
-  readonly engine: Engine;
+  readonly engine: DurableEngine;
+  readonly damage: DamageRecord;
   readonly logStore: LogStore;
   readonly host: ReplicaHost;
   readonly bootstrap: Bootstrap;

@@ -18,6 +18,7 @@ export function readNodeStatus(
   services: Services,
   {
     coordinator,
+    damage,
     diskLoad,
     eventLoop,
     keyspaceMeter,
@@ -32,6 +33,7 @@ export function readNodeStatus(
   }: Pick<
     Components,
     | "coordinator"
+    | "damage"
     | "diskLoad"
     | "eventLoop"
     | "keyspaceMeter"
@@ -50,6 +52,7 @@ export function readNodeStatus(
   const { id } = services.config;
   const { clock } = services.env;
   const { view } = services.gossip;
+  const { findings, failure } = damage.stored;
   return nodeStatus({
     self: { id, address: addressOf(services.config) },
     version: services.program.version,
@@ -78,6 +81,8 @@ export function readNodeStatus(
     diskLoad: diskLoad.status(clock.nowMs()),
     eventLoop: eventLoop.status(),
     failingSteps: services.server.commandRunner.failingSteps.repeated,
+    damage:
+      findings.length > 0 || failure !== undefined ? { findings, ...(failure && { failure }) } : undefined,
     keyspaces: keyspaceMeter.status(),
     ignoresMaxmemory: services.server.ignoresMaxmemory,
     memoryUse: () => {

@@ -48,6 +48,7 @@ export interface StatusSources {
   readonly diskLoad: DiskLoad;
   readonly eventLoop?: NodeStatus["eventLoop"];
   readonly failingSteps?: NodeStatus["failingSteps"];
+  readonly damage?: NodeStatus["damage"];
   readonly keyspaces?: NodeStatus["keyspaces"];
   readonly ignoresMaxmemory?: boolean;
   /** One row per replica, if the caller has read it already. */
@@ -100,6 +101,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     },
     ...(sources.eventLoop && { eventLoop: sources.eventLoop }),
     ...(sources.failingSteps?.[0] && { failingSteps: sources.failingSteps }),
+    ...(sources.damage && { damage: sources.damage }),
     storage: {
       memtableBytes: engine.memtableBytes,
       tables: engine.tables,

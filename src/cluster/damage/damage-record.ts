@@ -1,0 +1,134 @@
+/**
+ * The damage that a node has found on its disk. It is stored in `damage.json`, so that a restart does not
+ * hide it.
+ */
+import { basename } from "node:path";
+import type { DamageFinding, DiskFailure } from "../../../protocol/client/damage-status.ts";
+import { type Env, FileError, type FileSystem } from "../../env/env.ts";
+import type { Damage } from "../../storage/storage-error.ts";
+import { readJson, writeJson } from "../membership/checked-json.ts";
+
+/** The folders of a data directory: the engines of Raft keyspaces and of leaderless ones, and the log. */
+export type StoreName = "engine" | "quorum" | "raft-log";
+
+const FILE = "damage.json";
+const FORMAT = 1;
+/** Per store. A failing disk may have thousands of damaged files. */
+const FINDINGS_MAX = 16;
+
+export interface StoredDamage {
+  readonly findings: readonly DamageFinding[];
+  /** The stores whose files are set aside, and whose data has not been copied completely yet. */
+  readonly rebuilding: readonly StoreName[];
+  readonly failure?: DiskFailure | undefined;
+}
+
+/** Throws `StartError` if the file itself is damaged. */
+export function readDamage(fs: FileSystem, directory: string): StoredDamage {
+  const path = `${directory}/${FILE}`;
+  if (!fs.exists(path)) return { findings: [], rebuilding: [] };
+  const { format: _, ...stored } = readJson<StoredDamage & { format: number }>(fs, path, ({ format }) => {
+    if (format !== FORMAT) throw new Error(`its format is ${format ?? "missing"}, expected ${FORMAT}`);
+  });
+  return stored;
+}
+
+/** Replaces the file durably, or removes it if there is nothing to record. Throws `FileError`. */
+export function writeDamage(fs: FileSystem, directory: string, stored: StoredDamage): void {
+  if (stored.findings.length + stored.rebuilding.length > 0 || stored.failure !== undefined) {
+    writeJson(fs, directory, FILE, { format: FORMAT, ...stored });
+  } else {
+    fs.remove(`${directory}/${FILE}`);
+    fs.syncDirectorySync(directory);
+  }
+}
+
+/** The record of a running node. A change takes effect even if the disk refuses it; `save` tries again. */
+export class DamageRecord {
+  readonly #env: Pick<Env, "fs" | "log" | "clock">;
+  readonly #directory: string;
+  #stored: StoredDamage;
+  #isSaved = true;
+
+  constructor(env: Pick<Env, "fs" | "log" | "clock">, directory: string) {
+    this.#env = env;
+    this.#directory = directory;
+    this.#stored = readDamage(env.fs, directory);
+  }
+
+  get stored(): StoredDamage {
+    return this.#stored;
+  }
+
+  hasFindings(store: StoreName): boolean {
+    return this.#stored.findings.some((finding) => finding.store === store);
+  }
+
+  isRebuilding(store: StoreName): boolean {
+    return this.#stored.rebuilding.includes(store);
+  }
+
+  /** Whether the store is no complete copy of its data. */
+  isDamaged(store: StoreName): boolean {
+    return this.hasFindings(store) || this.isRebuilding(store);
+  }
+
+  /** Records and logs the first damage of each file. */
+  found(store: StoreName, { path, offset, what }: Damage): void {
+    const name = basename(path);
+    if (name === store) this.add(store, "", what);
+    else this.add(store, name, `offset ${offset}: ${what}`);
+  }
+
+  /** Like `found`. `file` is empty if the finding concerns no single file. */
+  add(store: StoreName, file: string, what: string): void {
+    const { findings } = this.#stored;
+    const known = findings.filter((finding) => finding.store === store);
+    if (known.length >= FINDINGS_MAX || known.some((finding) => finding.file === file)) return;
+    this.#env.log.error("found damage on the disk", { path: `${this.#directory}/${store}/${file}`, what });
+    const timeMs = Math.round(this.#env.clock.wallMs());
+    this.#change({ findings: [...findings, { store, file, what, timeMs }] });
+  }
+
+  /** Forgets the findings of a store, or of one of its files, because the damaged bytes are gone. */
+  resolve(store: StoreName, file?: string): void {
+    const { findings } = this.#stored;
+    const left = findings.filter((found) => found.store !== store || (file ?? found.file) !== found.file);
+    if (left.length < findings.length) this.#change({ findings: left });
+  }
+
+  /** Returns whether the record is durable. */
+  setRebuilding(store: StoreName, isRebuilding: boolean): boolean {
+    const others = this.#stored.rebuilding.filter((name) => name !== store);
+    if (isRebuilding !== this.isRebuilding(store))
+      this.#change({ rebuilding: isRebuilding ? [...others, store] : others });
+    return this.save();
+  }
+
+  clearFailure(): void {
+    if (this.#stored.failure !== undefined) this.#change({ failure: undefined });
+  }
+
+  /** Writes the changes that the disk has refused so far. Returns whether the record is durable. */
+  save(): boolean {
+    return this.#isSaved || this.#write() === undefined;
+  }
+
+  #change(change: Partial<StoredDamage>): void {
+    this.#stored = { ...this.#stored, ...change };
+    const error = this.#write();
+    if (error !== undefined) this.#env.log.warn(`cannot save ${FILE} now`, { error });
+  }
+
+  #write(): unknown {
+    this.#isSaved = false;
+    try {
+      writeDamage(this.#env.fs, this.#directory, this.#stored);
+      this.#isSaved = true;
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof FileError)) throw error;
+      return error;
+    }
+  }
+}
