@@ -5,6 +5,7 @@ import { MemoryLog } from "../../test/support/raft/memory-log.ts";
 import { AssertionError } from "../lib/assert.ts";
 import { initialConfiguration } from "./configuration.ts";
 import { RaftLog } from "./log.ts";
+import { PeersLostEntriesError } from "./lost-entries.ts";
 
 const at = logIndex;
 const t = term;
@@ -104,10 +105,11 @@ describe("accepting an append", () => {
     expect(indexes(log.takeTail())).toEqual([5] as LogIndex[]);
   });
 
-  test("asserts that committed entries are not overwritten", () => {
+  test("an append that would overwrite a committed entry means that the peers have lost it", () => {
     const { log } = setUp([1, 1], 2);
     expect(() => log.accept(append(2, 1, [2], 3))).not.toThrow();
-    expect(() => log.accept(append(2, 1, [3]))).toThrow(AssertionError);
+    expect(() => log.accept(append(2, 1, [3]))).toThrow(PeersLostEntriesError);
+    expect(log.term(at(3))).toBe(t(2));
   });
 
   test("asserts that entries are in order", () => {

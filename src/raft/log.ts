@@ -10,7 +10,7 @@ import {
 import type { AppendRequest, Entry } from "../../protocol/peer/peer-messages.ts";
 import { assert, broken } from "../lib/assert.ts";
 import { ConfigurationHistory, type Membership } from "./configuration.ts";
-import { LostEntriesError } from "./lost-entries.ts";
+import { LostEntriesError, PeersLostEntriesError } from "./lost-entries.ts";
 import { NOTHING } from "./outbox.ts";
 import type { Install, LogReader, ReceivedSnapshot } from "./types.ts";
 
@@ -314,7 +314,11 @@ export class RaftLog {
   /** Puts `entries[at...]` at `index` and after, truncating what was there. */
   #replaceFrom(entries: readonly Entry[], at: number, index: LogIndex): void {
     if (index <= this.#last) {
-      assert(index > this.#commit, `raft log: an append would overwrite entry ${index}, which is committed`);
+      if (index <= this.#commit) {
+        throw new PeersLostEntriesError(
+          `raft log: the leader would overwrite entry ${index}, which is committed: other nodes have lost committed writes`,
+        );
+      }
       this.#tail = this.#tail.slice(0, Math.max(0, index - this.#tailFirst()));
       this.#tailBytes = 0;
       for (const entry of this.#tail) this.#tailBytes += entry.data.length;
