@@ -73,7 +73,7 @@ export function bunFileSystem(calls: ShortCalls = nodeFs, permissions = 0o666): 
 const FLAGS = { create: "wx+", write: "r+", read: "r" } as const;
 
 class BunFileHandle implements FileHandle {
-  readonly path: string;
+  path: string;
   readonly #fd: number;
   readonly #calls: ShortCalls;
   #open = true;

@@ -64,6 +64,17 @@ describe("log store", () => {
     again.close();
   });
 
+  test("an error names the segment, not the spare file that it was made from", async () => {
+    const store = open(bunFileSystem(), 4096);
+    for (let i = 1; store.segments.at(-1)!.allocatedBytes === 0; i++) {
+      store.append(G1, undefined, [entry(i, 1, "x".repeat(200))]);
+      await store.flush();
+    }
+    const { file, path } = store.segments.at(-1)!;
+    store.close();
+    expect(() => file.syncNow()).toThrow(`cannot sync ${path}`);
+  });
+
   test("entries replace the log from their first index on, also after a restart", async () => {
     const store = open();
     store.append(G1, undefined, [entry(1, 1), entry(2, 1), entry(3, 1)]);
