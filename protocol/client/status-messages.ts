@@ -25,6 +25,7 @@ import {
 import type { ShardRange } from "../shard-range.ts";
 import { damageStatusSchema } from "./damage-status.ts";
 import { nodeKeyspacesSchema } from "./keyspace-usage.ts";
+import { scrubStatusSchema } from "./scrub-status.ts";
 import { NODE_STANDINGS } from "./topology.ts";
 
 const shardBound: Schema<ShardId> = (value, path) => shardId(whole(0, SHARDS_MAX)(value, path));
@@ -356,6 +357,8 @@ const nodeStatus = {
   failingSteps: optional(list(record<FailingStep>(failingStep))),
   /** Missing if the node knows of none. */
   damage: optional(damageStatusSchema),
+  /** Missing before 0.8.0. */
+  scrub: optional(scrubStatusSchema),
   storage: record<StorageStatus>(storageStatus),
   /** Missing before 0.3.0. */
   engines: optional(list(record<EngineStatus>(engineStatus))),

@@ -187,3 +187,27 @@ test("another process respects the lock, and releases it when killed", async () 
   expect(fs.lockHolder(path("LOCK"))).toBeUndefined();
   expect(fs.lockHolder(path("not there"))).toBeUndefined();
 });
+
+test("direct reads work at any position, and go to the disk although the file is in the page cache", () => {
+  const TMPFS = 0x0102_1994;
+  const isOnDisk = process.platform === "linux" && nodeFs.statfsSync(directory).type !== TMPFS;
+  const diskBytes = (): number =>
+    Number(/^read_bytes: (\d+)/m.exec(nodeFs.readFileSync("/proc/self/io", "latin1"))![1]);
+  const bytes = Uint8Array.from({ length: 3_000_001 }, (_, at) => at % 251);
+  nodeFs.writeFileSync(path("direct"), bytes);
+  const handle = fs.open(path("direct"), "direct");
+  const before = isOnDisk ? diskBytes() : 0;
+  for (const [position, length] of [
+    [0, 4096],
+    [4095, 2],
+    [77, 2_500_000],
+    [2_999_990, 100],
+    [3_000_001, 5],
+  ] as const) {
+    const target = new Uint8Array(3 + length);
+    const found = target.subarray(3, 3 + handle.read(target, 3, length, position));
+    expect(Buffer.compare(found, bytes.subarray(position, position + length))).toBe(0);
+  }
+  handle.close();
+  if (isOnDisk) expect(diskBytes() - before).toBeGreaterThan(2_500_000);
+});

@@ -4,6 +4,7 @@
  */
 import * as nodeFs from "node:fs";
 import { LinuxCachedReads } from "./cached-reads.ts";
+import { alignedReads, openDirect } from "./direct-reads.ts";
 import { type CachedReads, FileError, type FileHandle, type FileSystem } from "./env.ts";
 import { attempt, fileError, refuseOtherNames } from "./file-errors.ts";
 import { lockFile, lockHolder } from "./file-lock.ts";
@@ -11,6 +12,7 @@ import { pageCacheCalls } from "./system-calls.ts";
 
 /** The calls that may transfer less than requested. */
 export type ShortCalls = Pick<typeof nodeFs, "readSync" | "writeSync">;
+type Transfers = Pick<ShortCalls, "writeSync"> & { readonly readSync: ReturnType<typeof alignedReads> };
 
 /**
  * `calls` lets tests shorten reads and writes. `permissions`: the mode of new files, which the umask may
@@ -20,6 +22,10 @@ export function bunFileSystem(calls: ShortCalls = nodeFs, permissions = 0o666): 
   const held = new HeldDirectories();
   return {
     open: (path, mode) => {
+      if (mode === "direct") {
+        const direct = attempt(`cannot open ${path}`, () => openDirect(path));
+        return new BunFileHandle(path, direct, { writeSync: calls.writeSync, readSync: alignedReads() });
+      }
       const fd = attempt(`cannot open ${path}`, () => nodeFs.openSync(path, FLAGS[mode], permissions));
       if (mode === "write") {
         try {
@@ -75,11 +81,11 @@ const FLAGS = { create: "wx+", write: "r+", read: "r" } as const;
 class BunFileHandle implements FileHandle {
   path: string;
   readonly #fd: number;
-  readonly #calls: ShortCalls;
+  readonly #calls: Transfers;
   #open = true;
   #cached: LinuxCachedReads | undefined;
 
-  constructor(path: string, fd: number, calls: ShortCalls) {
+  constructor(path: string, fd: number, calls: Transfers) {
     this.path = path;
     this.#fd = fd;
     this.#calls = calls;

@@ -6,6 +6,7 @@ import { widthOf } from "../../protocol/shard-range.ts";
 import { Administrators } from "../cluster/access/administrators.ts";
 import { Requirements } from "../cluster/access/requirements.ts";
 import { DamageRecord } from "../cluster/damage/damage-record.ts";
+import { Scrubber } from "../cluster/damage/scrubber.ts";
 import { Keyspaces } from "../cluster/keyspaces.ts";
 import { Bootstrap } from "../cluster/membership/bootstrap.ts";
 import { Discovery } from "../cluster/membership/discovery.ts";
@@ -78,6 +79,15 @@ export async function buildComponents(
     seals,
   );
   const logStore = LogStore.open(env, `${dataDirectory}/raft-log`, services.options.log);
+  const scrubber = new Scrubber({
+    env,
+    directory: dataDirectory,
+    damage,
+    logStore,
+    engine,
+    intervalMs: services.settings.scrubIntervalMs,
+    bytesPerSecond: services.settings.scrubMibPerSecond * 1024 * 1024,
+  });
   const buffer = new ApplyBuffer(engine, services.options.pageCacheBytes);
   const starts = new StartHistory(env, dataDirectory, services.runId, services.config.supersedeStart);
 
@@ -169,6 +179,7 @@ export async function buildComponents(
     onMaintenance: () => {
       reconciler.maintain();
       readiness.observe();
+      scrubber.maintain();
     },
   });
   const diskLoad = new DiskLoadMonitor(disk, host.pacer, env.clock.nowMs());
@@ -192,6 +203,7 @@ export async function buildComponents(
     incarnation: identity.incarnation,
     directory: `${dataDirectory}/quorum`,
     engineOptions: { ...engineOptions, ...services.options.leaderlessEngine },
+    onOpening: (opening) => scrubber.addLeaderless(opening),
     stats: services.stats,
     repair: services.options.repair ?? DEFAULT_REPAIR,
     features: membership.features,
@@ -315,6 +327,7 @@ export async function buildComponents(
     administrators,
     requirements,
     damage,
+    scrubber,
     diskLoad,
     eventLoop,
     keyspaceMeter,
@@ -351,10 +364,12 @@ export async function buildComponents(
   services.server.keyEvents.store = keyStoreOf(services, { host, replicas, keyspaces }, silentMs);
   replicas.recover();
   host.start();
+  scrubber.start();
   return {
     lock,
     engine,
     damage,
+    scrubber,
     logStore,
     host,
     bootstrap,

@@ -43,6 +43,7 @@ interface RouterDependencies
     | "readiness"
     | "replicas"
     | "restores"
+    | "scrubber"
   > {
   readonly feed: ChangeFeed;
   readonly placement: Placement;

@@ -1,6 +1,7 @@
 import type { NodeStatus } from "../../protocol/messages.ts";
 import type { BackupService } from "../cluster/backup/backup-service.ts";
 import type { DamageRecord } from "../cluster/damage/damage-record.ts";
+import type { Scrubber } from "../cluster/damage/scrubber.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
 import type { Bootstrap } from "../cluster/membership/bootstrap.ts";
 import type { Discovery } from "../cluster/membership/discovery.ts";
@@ -27,6 +28,7 @@ export interface Components {
   readonly lock: FileLock;
   readonly engine: DurableEngine;
   readonly damage: DamageRecord;
+  readonly scrubber: Scrubber;
   readonly logStore: LogStore;
   readonly host: ReplicaHost;
   readonly bootstrap: Bootstrap;

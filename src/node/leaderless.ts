@@ -20,6 +20,7 @@ import type { ReplicaHost } from "../replica/replica-host.ts";
 import type { RequestStats } from "../replica/request-stats.ts";
 import { keyspaceMetadataSchema } from "../replica/state/keyspaces.ts";
 import { LeaderlessMode, type LeaderlessModeDependencies } from "../routing/leaderless-mode.ts";
+import type { DurableEngine } from "../storage/engine.ts";
 import { type LsmEnv, openLsm } from "../storage/lsm.ts";
 import type { LsmOptions } from "../storage/lsm-options.ts";
 
@@ -31,6 +32,7 @@ export interface LeaderlessDependencies {
   /** Where its data lies, apart from that of the Raft keyspaces. */
   readonly directory: string;
   readonly engineOptions: Partial<LsmOptions>;
+  readonly onOpening: (engine: Promise<DurableEngine>) => void;
   readonly repair: RepairSettings;
   readonly features: Features;
   readonly host: ReplicaHost;
@@ -52,8 +54,15 @@ export function createLeaderlessService(deps: LeaderlessDependencies): Leaderles
   const setsOf = replicaSetsOf(host, self);
   return new LeaderlessService({
     hasData: env.fs.exists(directory),
-    openEngine: () =>
-      openLsm(env, directory, { ...deps.engineOptions, keyBytesMax: ENGINE_KEY_BYTES_MAX, onFatal }),
+    openEngine: () => {
+      const engine = openLsm(env, directory, {
+        ...deps.engineOptions,
+        keyBytesMax: ENGINE_KEY_BYTES_MAX,
+        onFatal,
+      });
+      deps.onOpening(engine);
+      return engine;
+    },
     createHost: (engine) =>
       new LeaderlessHost({
         self,

@@ -158,6 +158,7 @@ class Node implements FlotillaNode {
     const components = this.#services.components;
     if (components === undefined) return;
     components.readiness.stop();
+    components.scrubber.stop();
     this.#services.peers.setServing(false);
     await components.host.handover.beforeShutdown();
     this.#http?.close();

@@ -30,6 +30,7 @@ export function readNodeStatus(
     readiness,
     replicas,
     restores,
+    scrubber,
   }: Pick<
     Components,
     | "coordinator"
@@ -39,6 +40,7 @@ export function readNodeStatus(
     | "keyspaceMeter"
     | "replicas"
     | "restores"
+    | "scrubber"
     | "engine"
     | "host"
     | "leaderless"
@@ -83,6 +85,7 @@ export function readNodeStatus(
     failingSteps: services.server.commandRunner.failingSteps.repeated,
     damage:
       findings.length > 0 || failure !== undefined ? { findings, ...(failure && { failure }) } : undefined,
+    scrub: scrubber.status,
     keyspaces: keyspaceMeter.status(),
     ignoresMaxmemory: services.server.ignoresMaxmemory,
     memoryUse: () => {

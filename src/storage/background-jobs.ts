@@ -5,6 +5,7 @@ import type { Pause } from "./compaction/job-control.ts";
 import { lookUpKeys, sampleTables, type TablesArgument } from "./compaction/sample-jobs.ts";
 import { REMOVE_JOB, removeFiles } from "./files/file-removals.ts";
 import { ALLOCATE_JOB, type AllocateArgument, allocateFile } from "./log/spare-files.ts";
+import { SCRUB_JOB, type ScrubArgument, scrubFile } from "./scrub-job.ts";
 
 export const FLUSH_JOB = "storage.flush";
 export const COMPACT_JOB = "storage.compact";
@@ -22,4 +23,5 @@ export const storageJobs: ReadonlyMap<string, Job> = new Map<string, Job>([
   [LOOK_UP_JOB, (fs, argument, pause) => lookUpKeys(fs, argument as TablesArgument<Uint8Array>, pause)],
   [REMOVE_JOB, (fs, argument, pause) => removeFiles(fs, argument as string[], pause)],
   [ALLOCATE_JOB, (fs, argument, pause) => allocateFile(fs, argument as AllocateArgument, pause)],
+  [SCRUB_JOB, (fs, argument, pause) => scrubFile(fs, argument as ScrubArgument, pause)],
 ]);

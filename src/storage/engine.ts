@@ -5,6 +5,7 @@
  */
 
 import type { Attributes } from "./attributes.ts";
+import type { StoredFile } from "./files/stored-file.ts";
 import type { KeyLottery } from "./key-lottery.ts";
 import type { KeyTrace } from "./key-trace.ts";
 import type { RangeEstimate } from "./range-estimate.ts";
@@ -248,6 +249,13 @@ export interface DurableEngine extends Engine {
    * data until this resolves. After a crash, the store has all of its old tables or none.
    */
   clear(): Promise<void>;
+  /** The tables and the manifest that are in use now. A closed or failed store has none. */
+  files(): readonly StoredFile[];
+  /**
+   * Writes a new manifest from memory, because the current one is damaged. If the disk is full, the next
+   * change of the tables does that. Never rejects: any other error fails the store, as in a flush.
+   */
+  replaceManifest(): Promise<void>;
   /** Whether the store is read-only because damage blocks its compactions. */
   readonly isBlockedByDamage: boolean;
 }

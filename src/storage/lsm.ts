@@ -59,6 +59,7 @@ import { closingFiles } from "./files/closing-files.ts";
 import { filePath } from "./files/file-names.ts";
 import { FileRemovals } from "./files/file-removals.ts";
 import { orderedSyncs } from "./files/ordered-syncs.ts";
+import type { StoredFile } from "./files/stored-file.ts";
 import type { Cursor } from "./iterator/cursor.ts";
 import { EmptySpans } from "./iterator/empty-spans.ts";
 import { MergeCursor } from "./iterator/merge-cursor.ts";
@@ -203,7 +204,7 @@ class LsmEngine implements DurableEngine {
   /** The result of `getEntry`, reused to avoid an allocation. The next successful read overwrites it. */
   readonly #found = { value: NO_BYTES as Uint8Array, expiresAt: 0, revision: 0, isCollection: false };
 
-  /** The calls of `checkpoint` and `clear` in progress. */
+  /** The calls of `checkpoint`, `clear` and `replaceManifest` in progress. */
   readonly #tracked = new Set<Promise<void>>();
   #closed: Promise<void> | undefined;
 
@@ -544,6 +545,21 @@ class LsmEngine implements DurableEngine {
     });
     this.#track(cleared);
     return cleared;
+  }
+
+  files(): readonly StoredFile[] {
+    if (this.#health.refusal !== undefined) return [];
+    const tables = this.#levels.metas.flat().map(({ number, bytes }): StoredFile => {
+      return { kind: "table", path: filePath(this.#directory, number, "table"), number, bytes };
+    });
+    return [...tables, ...this.#catalog.manifestFiles];
+  }
+
+  async replaceManifest(): Promise<void> {
+    if (this.#health.refusal !== undefined) return;
+    const replaced = this.#catalog.replaceManifest().catch((error: unknown) => void this.#health.fail(error));
+    this.#track(replaced);
+    await replaced;
   }
 
   /** Makes `close` wait for the work. */

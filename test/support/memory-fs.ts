@@ -148,7 +148,7 @@ export class MemoryFileSystem implements FileSystem {
     return copy;
   }
 
-  open(path: string, mode: "create" | "write" | "read"): FileHandle {
+  open(path: string, mode: Parameters<FileSystem["open"]>[1]): FileHandle {
     this.#assertAlive(path);
     if (mode === "create") {
       const { directory, name } = this.#place(path);

@@ -49,6 +49,7 @@ export interface StatusSources {
   readonly eventLoop?: NodeStatus["eventLoop"];
   readonly failingSteps?: NodeStatus["failingSteps"];
   readonly damage?: NodeStatus["damage"];
+  readonly scrub?: NodeStatus["scrub"];
   readonly keyspaces?: NodeStatus["keyspaces"];
   readonly ignoresMaxmemory?: boolean;
   /** One row per replica, if the caller has read it already. */
@@ -102,6 +103,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     ...(sources.eventLoop && { eventLoop: sources.eventLoop }),
     ...(sources.failingSteps?.[0] && { failingSteps: sources.failingSteps }),
     ...(sources.damage && { damage: sources.damage }),
+    ...(sources.scrub && { scrub: sources.scrub }),
     storage: {
       memtableBytes: engine.memtableBytes,
       tables: engine.tables,

@@ -72,7 +72,13 @@ export class RecordReader {
    * Opens the file with this number. Throws `FileError`, `NEWER`, and the error of `damaged` for a complete
    * header that does not belong to this file: that can't be a torn tail.
    */
-  constructor(fs: FileSystem, path: string, magic: string, number: number, damaged: Damaged = corrupt) {
+  constructor(
+    fs: Pick<FileSystem, "open">,
+    path: string,
+    magic: string,
+    number: number,
+    damaged: Damaged = corrupt,
+  ) {
     this.path = path;
     this.#damaged = damaged;
     this.#salt = recordSalt(number);

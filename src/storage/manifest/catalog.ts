@@ -1,3 +1,4 @@
+import type { StoredFile } from "../files/stored-file.ts";
 import type { Levels } from "../levels.ts";
 import { isShortage } from "../storage-error.ts";
 import type { ManifestState, ManifestWriter, TableMeta } from "./manifest.ts";
@@ -37,6 +38,7 @@ export class Catalog {
    * `CURRENT` may name either manifest, so an edit of the old one could remove tables that the new one needs.
    */
   #failure: { readonly error: unknown } | undefined;
+  #isManifestDamaged = false;
 
   /** `manifestBytes`: length at which the manifest is replaced by a new one. */
   constructor(
@@ -75,7 +77,29 @@ export class Catalog {
    * the disk is full it waits. Rejects with `FAILED` after a failed sync, as do all later changes.
    */
   change(added: readonly TableMeta[], removed: readonly number[], flushed?: Flushed): Promise<void> {
-    const change = this.#lastChange.then(() => this.#change(added, removed, flushed));
+    return this.#enqueue(() => this.#change(added, removed, flushed));
+  }
+
+  get manifestFiles(): StoredFile[] {
+    return this.#manifest.files;
+  }
+
+  /**
+   * Replaces a damaged manifest. If the disk is full, the next change does that. Rejects as `change` does.
+   */
+  replaceManifest(): Promise<void> {
+    return this.#enqueue(() => {
+      this.#host.checkAlive();
+      this.#isManifestDamaged = true;
+      return this.#replaceManifest();
+    });
+  }
+
+  #enqueue(work: () => Promise<void>): Promise<void> {
+    const change = this.#lastChange.then(() => {
+      if (this.#failure !== undefined) throw this.#failure.error;
+      return work();
+    });
     this.#lastChange = change.catch((error: unknown) => {
       if (!isShortage(error)) this.#failure ??= { error };
     });
@@ -100,7 +124,6 @@ export class Catalog {
     removed: readonly number[],
     flushed: Flushed = this.#flushed,
   ): Promise<void> {
-    if (this.#failure !== undefined) throw this.#failure.error;
     for (;;) {
       this.#host.checkAlive();
       try {
@@ -116,13 +139,14 @@ export class Catalog {
     }
     this.#flushed = flushed;
     this.#levels.change(added, removed);
-    if (this.#manifest.size >= this.#manifestBytes) await this.#replaceManifest();
+    if (this.#isManifestDamaged || this.#manifest.size >= this.#manifestBytes) await this.#replaceManifest();
   }
 
   async #replaceManifest(): Promise<void> {
     const number = this.newFileNumber();
     try {
       await this.#manifest.replace(number, this.state);
+      this.#isManifestDamaged = false;
     } catch (error) {
       // The old manifest still counts, and the next change tries again.
       if (!isShortage(error)) throw error;

@@ -17,6 +17,7 @@ import { assert } from "../../lib/assert.ts";
 import { xxh64 } from "../../lib/hash.ts";
 import { type GrowingBytes, readU32, readU64 } from "../encoding.ts";
 import { CURRENT, fileName, filePath, parseFileName, TEMPORARY_SUFFIX } from "../files/file-names.ts";
+import type { StoredFile } from "../files/stored-file.ts";
 import { newRecord, RecordLogWriter, removeQuietly, syncOrFail } from "../log/record-log.ts";
 import { RecordReader } from "../log/record-reader.ts";
 import { corrupt } from "../storage-error.ts";
@@ -122,7 +123,7 @@ export function readManifest(fs: FileSystem, directory: string): ManifestState |
 function currentManifest(fs: FileSystem, directory: string): string | undefined {
   const currentPath = `${directory}/${CURRENT}`;
   if (!fs.exists(currentPath)) return undefined;
-  const name = decodeCurrent(readStart(fs, currentPath, CURRENT_BYTES_MAX), currentPath);
+  const name = readCurrent(fs, currentPath);
   if (!fs.exists(`${directory}/${name}`))
     throw corrupt(currentPath, 0, `it names ${name}, which does not exist`);
   return name;
@@ -206,6 +207,17 @@ export class ManifestWriter {
   /** Length of the manifest in bytes. */
   get size(): number {
     return this.#log.size;
+  }
+
+  /** The current manifest, as far as it is durable, and `CURRENT`. */
+  get files(): StoredFile[] {
+    const { number, durable } = this.#log;
+    const path = filePath(this.#directory, number, "manifest");
+    const currentBytes = encodeCurrent(fileName(number, "manifest")).length;
+    return [
+      { kind: "records", magic: MANIFEST_MAGIC, path, number, bytes: durable },
+      { kind: "current", path: `${this.#directory}/${CURRENT}`, number, bytes: currentBytes },
+    ];
   }
 
   /** An edit could not be appended, so only a new manifest can take further ones. */
@@ -383,12 +395,12 @@ export function encodeCurrent(name: string): Uint8Array {
   return new TextEncoder().encode(`${name} ${checksum}\n`);
 }
 
-/** The first `bytesMax` bytes of a file, owned by the caller. Throws `FileError`. */
-function readStart(fs: FileSystem, path: string, bytesMax: number): Uint8Array {
+/** The name of the manifest in the file `CURRENT` at `path`. Throws `CORRUPT` or `FileError`. */
+export function readCurrent(fs: Pick<FileSystem, "open">, path: string): string {
   const handle = fs.open(path, "read");
   try {
-    const bytes = new Uint8Array(bytesMax);
-    return bytes.subarray(0, handle.read(bytes, 0, bytesMax, 0));
+    const bytes = new Uint8Array(CURRENT_BYTES_MAX);
+    return decodeCurrent(bytes.subarray(0, handle.read(bytes, 0, bytes.length, 0)), path);
   } finally {
     handle.close();
   }
