@@ -327,6 +327,7 @@ const requests: Record<string, ClientRequest> = {
   createToken: { kind: "createToken", forwarded: false },
   splitGroup: { kind: "splitGroup", at: shardId(32), isForced: false, forwarded: false },
   activity: { kind: "activity", subject: "busiest", user: "ada" },
+  "maintainDisk: scrub n2": { kind: "maintainDisk", node: N2, action: "scrub" },
   setReplicas: { kind: "setReplicas", replicas: 5, dryRun: false, forwarded: false },
   setAutoSplit: { kind: "setAutoSplit", isOn: false, forwarded: false },
   changeRestore: { kind: "changeRestore", action: "abandon", token: 0, catalog: undefined, forwarded: false },

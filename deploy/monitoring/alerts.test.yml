@@ -332,3 +332,59 @@ tests:
             exp_annotations:
               summary: The last backup is more than 26 hours old.
               runbook: docs/monitoring.md#flotillabackupoverdue
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_damage_findings{job="flotilla", instance="a", store="engine"}'
+        values: 0+0x29 1+0x70
+    alert_rule_test:
+      - { alertname: FlotillaDataDamaged, eval_time: 30m, exp_alerts: [] }
+      - alertname: FlotillaDataDamaged
+        eval_time: 32m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: a has found damage on its disk.
+              runbook: docs/monitoring.md#flotilladatadamaged
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_damage_needs_operator{job="flotilla", instance="a"}'
+        values: 0+0x29 1+0x70
+    alert_rule_test:
+      - { alertname: FlotillaDamageNeedsOperator, eval_time: 34m, exp_alerts: [] }
+      - alertname: FlotillaDamageNeedsOperator
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: flotilla, instance: a }
+            exp_annotations:
+              summary: a cannot repair its damage by itself.
+              runbook: docs/monitoring.md#flotilladamageneedsoperator
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_disk_failed{job="flotilla", instance="a"}'
+        values: 0+0x29 1+0x70
+    alert_rule_test:
+      - { alertname: FlotillaDiskFailed, eval_time: 30m, exp_alerts: [] }
+      - alertname: FlotillaDiskFailed
+        eval_time: 32m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: A disk error has ended the process of a.
+              runbook: docs/monitoring.md#flotilladiskfailed
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_scrub_overdue_seconds{job="flotilla", instance="a"}'
+        values: 603060+60x100
+    alert_rule_test:
+      - { alertname: FlotillaScrubOverdue, eval_time: 34m, exp_alerts: [] }
+      - alertname: FlotillaScrubOverdue
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: The scrub of a is more than a week late.
+              runbook: docs/monitoring.md#flotillascruboverdue

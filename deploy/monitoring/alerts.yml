@@ -119,6 +119,42 @@ groups:
           summary: "The disk of {{ $labels.instance }} is too slow for a leader."
           runbook: docs/monitoring.md#flotilladiskslow
 
+      - alert: FlotillaDataDamaged
+        expr: sum by (job, instance) (flotilla_damage_findings) > 0 or max by (job, instance) (flotilla_rebuilding) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has found damage on its disk."
+          runbook: docs/monitoring.md#flotilladatadamaged
+
+      - alert: FlotillaDamageNeedsOperator
+        expr: flotilla_damage_needs_operator == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot repair its damage by itself."
+          runbook: docs/monitoring.md#flotilladamageneedsoperator
+
+      - alert: FlotillaDiskFailed
+        expr: flotilla_disk_failed == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A disk error has ended the process of {{ $labels.instance }}."
+          runbook: docs/monitoring.md#flotilladiskfailed
+
+      - alert: FlotillaScrubOverdue
+        expr: flotilla_scrub_overdue_seconds > 7 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The scrub of {{ $labels.instance }} is more than a week late."
+          runbook: docs/monitoring.md#flotillascruboverdue
+
       - alert: FlotillaEventLoopDelayed
         expr: histogram_quantile(0.99, rate(flotilla_event_loop_delay_seconds_bucket[5m])) > 0.1
         for: 10m

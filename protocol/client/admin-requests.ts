@@ -2,6 +2,7 @@
 
 import { ACCESS_REQUESTS } from "./access-requests.ts";
 import { BACKUP_REQUESTS } from "./backup-requests.ts";
+import { DAMAGE_REQUESTS } from "./damage-requests.ts";
 import type { RequestOf } from "./declare-request.ts";
 import { FUNCTION_REQUESTS } from "./function-requests.ts";
 import { KEYSPACE_REQUESTS } from "./keyspace-requests.ts";
@@ -17,6 +18,7 @@ export const ADMIN_REQUESTS = {
   ...ACCESS_REQUESTS,
   ...FUNCTION_REQUESTS,
   ...BACKUP_REQUESTS,
+  ...DAMAGE_REQUESTS,
   ...PARTICIPANT_REQUESTS,
   changeRestore: CHANGE_RESTORE,
 };

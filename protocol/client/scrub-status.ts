@@ -7,6 +7,8 @@ const completed = {
   number,
   /** In milliseconds since the epoch. */
   endedMs: number,
+  /** Includes the files that the node has replaced since. */
+  damagedFiles: number,
   /** The files that the pass skipped after an error that does not mean damage, such as a denied access. */
   uncheckedFiles: number,
 };

@@ -7,6 +7,7 @@ import { EXPIRY_COMMANDS } from "./commands/expiry.ts";
 import { JOB_COMMANDS } from "./commands/jobs.ts";
 import { KEY_COMMANDS } from "./commands/keys.ts";
 import { KEYSPACE_COMMANDS } from "./commands/keyspaces.ts";
+import { CLEAR_FAILURE_COMMAND } from "./commands/maintain-disk.ts";
 import { MEMBER_COMMANDS } from "./commands/members.ts";
 import { PLACE_COMMANDS } from "./commands/places.ts";
 import { RECOVER_COMMAND } from "./commands/recover.ts";
@@ -17,6 +18,7 @@ import { REQUIRE_COMMAND } from "./commands/require.ts";
 import { SPLIT_COMMAND } from "./commands/split.ts";
 import { STATUS_COMMANDS } from "./commands/status.ts";
 import { USER_COMMANDS } from "./commands/users.ts";
+import { VERIFY_COMMAND } from "./commands/verify.ts";
 import { REDIS_COMMAND } from "./redis/redis-command.ts";
 
 export interface CommandGroup {
@@ -29,7 +31,10 @@ export const COMMAND_GROUPS: readonly CommandGroup[] = [
     heading: "Keys",
     commands: [...KEY_COMMANDS, ...EXPIRY_COMMANDS, ...KEYSPACE_COMMANDS, REDIS_COMMAND],
   },
-  { heading: "Looking at the cluster", commands: [...STATUS_COMMANDS, DOCTOR_COMMAND, ...PLACE_COMMANDS] },
+  {
+    heading: "Looking at the cluster",
+    commands: [...STATUS_COMMANDS, DOCTOR_COMMAND, VERIFY_COMMAND, ...PLACE_COMMANDS],
+  },
   {
     heading: "Changing the cluster",
     commands: [
@@ -41,6 +46,7 @@ export const COMMAND_GROUPS: readonly CommandGroup[] = [
       SPLIT_COMMAND,
       AUTO_SPLIT_COMMAND,
       REPAIR_COMMAND,
+      CLEAR_FAILURE_COMMAND,
       RECOVER_COMMAND,
     ],
   },

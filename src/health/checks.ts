@@ -7,6 +7,7 @@ import { onePerGroup } from "../../protocol/client/shard-rows.ts";
 import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
 import { counted } from "../lib/counted.ts";
 import { expiryWarning } from "./certificates.ts";
+import { checkDamage, checkScrubs, isDamaged } from "./damage.ts";
 import { checkDiskLimits } from "./disk-limits.ts";
 import { checkDistantLeaders } from "./distant-leaders.ts";
 import { checkFailingSteps } from "./failing-steps.ts";
@@ -47,7 +48,11 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   redundancy: (status) => [...checkRedundancy(status), ...checkSpares(status)],
   groups: (status) => [...checkGroups(status), ...checkTransactions(status), ...checkDistantLeaders(status)],
   scaling: (status, nowMs) => [...onEachNode(checkSaturation)(status, nowMs), ...checkScaling(status)],
-  disks: checkDisks,
+  disks: (status, nowMs) => [
+    ...onEachNode(checkDamage)(status, nowMs),
+    ...checkDisks(status),
+    ...checkScrubs(status, nowMs),
+  ],
   keyspaces: (status, nowMs) => [
     ...checkKeyspaces(status),
     ...onEachNode(checkRedelivery)(status, nowMs),
@@ -188,8 +193,11 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
     const staying = withoutReplaced(members.filter(({ standing }) => standing === "member")).length;
     const lacking = replicas - staying;
     const lower = canChangeReplicas(cluster.featureLevel) ? lowerReplicaCount(staying, replicas) : undefined;
+    const damaged = members.filter(({ status }) => status !== null && isDamaged(status)).map(({ id }) => id);
     let remedy = "Fix any full disk, then wait for the replicas to catch up: flotilla status --watch";
     if (down !== "") remedy = `Start or replace ${down}, and stop no other node until then.`;
+    else if (damaged.length > 0)
+      remedy = `A damaged node is no copy: see the findings on ${damaged.join(", ")} under disks.`;
     else if (lacking > 0 && draining.length > 0)
       remedy = `Add ${counted(lacking, "node")}, or end the drain with: flotilla drain ${draining[0]!.id} --undo`;
     else if (lower !== undefined)

@@ -24,6 +24,7 @@ import { DEFAULT_LIMITS } from "../settings/config.ts";
 import { answerActivity, recentLoad, withVisiblePrefixes } from "./activity.ts";
 import type { Components } from "./components.ts";
 import { createLeaderlessMode } from "./leaderless.ts";
+import { maintainDisk } from "./maintain-disk.ts";
 import type { Services } from "./services.ts";
 import { collectClusterStatus, readNodeStatus } from "./status-sources.ts";
 
@@ -216,6 +217,7 @@ export function buildRouter(
       if (request.node === id) services.server.askRedisClients(request, sink, requestId);
       else services.peers.forward(request.node, request, sink, requestId);
     },
+    maintainDisk: (request, sink, requestId) => maintainDisk(services, request, sink, requestId),
     features,
     activity: (request) => answerActivity(services, keyspaces, request),
     nodeStatus: () => ({ kind: "nodeStatus", status: status() }),

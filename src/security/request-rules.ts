@@ -93,6 +93,7 @@ export const REQUEST_RULES: {
   limitKeyspace: { command: "manage|keyspaces", manages: ({ id }) => id ?? DEFAULT_KEYSPACE },
   setRedelivery: { command: "manage|keyspaces", manages: ({ id }) => id ?? DEFAULT_KEYSPACE },
   repair: { command: "manage|replicas" },
+  maintainDisk: { command: "manage|replicas" },
   changeMember: { command: "manage|members" },
   join: { command: "manage|join" },
   changeReplica: { command: "manage|replicas" },

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { doctorReply } from "../../src/cli/commands/doctor.ts";
 import { diagnose } from "../../src/health/health.ts";
+import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { unpackReleased } from "./released-data.ts";
@@ -52,4 +53,19 @@ test("doctor warns about upgraded nodes that have users but require no login", a
     });
   await client.deleteUser("shop");
   await eventually("the warning ends", async () => (await access()).health === "ok");
+});
+
+test("verify checks an upgraded node, and names those that are too old", async () => {
+  const { commit, main } = (await releasedNodes()).at(-1)!;
+  using data = await unpackReleased(commit, "three");
+  await using nodes = new ReleasedCluster(data.path, { hasSecret: true });
+  await nodes.start(main);
+  await nodes.upgrade(0);
+  const client = await nodes.connect();
+  await eventually("all nodes respond", async () =>
+    (await client.status({ address: "127.0.0.1:17412" })).nodes.every(({ status }) => status !== null),
+  );
+  const { code, output } = await cli(["127.0.0.1:17412"], "verify");
+  expect(output).toMatch(/^n1: intact\nn2: unchecked\n {2}its version \S+ is too old\n/);
+  expect(code).toBe(1);
 });

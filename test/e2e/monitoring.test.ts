@@ -3,6 +3,8 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { RebuildStatus } from "../../protocol/client/damage-status.ts";
+import type { CompletedScrub } from "../../protocol/client/scrub-status.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
 import { doctorReply } from "../../src/cli/commands/doctor.ts";
@@ -159,6 +161,17 @@ describe("doctor", () => {
     tls: { isRequired: true, expiresAtMs: days * DAY_MS, authorityExpiresAtMs: authorityDays * DAY_MS },
   });
 
+  const damage = (store: string, rebuild?: RebuildStatus) => ({
+    damage: { findings: [{ store, file: "7", what: "\u001b", timeMs: 0 }], ...(rebuild && { rebuild }) },
+  });
+  const scrub = (last: Partial<CompletedScrub>) => ({
+    scrub: {
+      intervalMs: 0,
+      last: { number: 1, endedMs: -DAY_MS, damagedFiles: 0, uncheckedFiles: 0, ...last },
+    },
+  });
+  const NO_ROOM = { isRunning: false, groupsLeft: 0, obstacle: "no room", needsOperator: true };
+
   test.each<[string, number, Partial<NodeStatus>, Partial<NodeStatus["storage"]>]>([
     ["a single node has no redundancy", 0, tls(31, 31), {}],
     ["its certificate expires in 20 days", 1, tls(20, 99), {}],
@@ -176,6 +189,13 @@ describe("doctor", () => {
     ["the cluster has users", 1, { access: { users: 2, isOpen: true, isExposed: true } }, {}],
     ["has no users", 1, { access: { users: 0, isOpen: false, isExposed: true, requires: ["auth"] } }, {}],
     ["unencrypted", 0, { access: { users: 1, isOpen: false, isExposed: true } }, {}],
+    ["has damaged data: quorum/7: \\u001b", 1, damage("quorum", { isRunning: false, groupsLeft: 0 }), {}],
+    ["from the other nodes, 2 groups left", 1, damage("engine", { isRunning: true, groupsLeft: 2 }), {}],
+    ["The rebuild waits: no room", 2, damage("engine", NO_ROOM), {}],
+    ["Do not restart n1", 2, damage("raft-log"), {}],
+    ["the oldest scrub of a node ended 1 d 0 h ago", 0, scrub({}), {}],
+    ["found 2 damaged files", 0, scrub({ damagedFiles: 2 }), {}],
+    ["could not read 1 file", 1, scrub({ uncheckedFiles: 1 }), {}],
     ["not ready: \\u001b", 1, { readiness: { isReady: false, reason: "\u001b" } }, {}],
   ])("reports %p with exit code %d", async (cause, exitCode, change, storage) => {
     await monitor.untilReadiness("200");

@@ -154,6 +154,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     setRedelivery: [{ request: { id: keyspace, isOn: false, forwarded }, command: "manage|keyspaces" }],
     dropKeyspace: [{ request: { id: managed.id, forwarded }, command: "manage|keyspaces" }],
     repair: [{ request: { shard, sinceMs: undefined }, command: "manage|replicas" }],
+    maintainDisk: [{ request: { node, action: "clearFailure" }, command: "manage|replicas" }],
     changeMember: [
       { request: { action: "drain", node, successor: "", forwarded }, command: "manage|members" },
     ],

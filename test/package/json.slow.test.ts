@@ -57,6 +57,8 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   "user delete": ["user delete app"],
   token: ["token create"],
   require: ["require auth off"],
+  verify: ["verify"],
+  "clear-failure": ["clear-failure n1", "clear-failure none"],
   repair: ["repair"],
   recover: ["recover --dry-run"],
 };

@@ -3,6 +3,7 @@ import pc from "picocolors";
 import { onePerGroup, shardsHeading, shardsLabel } from "../../../protocol/client/shard-rows.ts";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
 import { dayOf } from "../../health/certificates.ts";
+import { checkDamage, scrubText } from "../../health/damage.ts";
 import {
   ago,
   bytes,
@@ -16,6 +17,7 @@ import {
   roundTrip,
 } from "../../health/figures.ts";
 import { counted } from "../../lib/counted.ts";
+import { escapeControls } from "../../lib/printable-text.ts";
 import type { Look } from "../look.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
@@ -72,6 +74,7 @@ function facts(status: NodeStatus): string {
         `slow ${counted(storage.slowDiskSpells, "time")} since the start`,
     ],
     ...diskLoadFacts(status),
+    ...damageFacts(status, Date.now()),
     ["memory", `${bytes(memory.residentBytes)} resident, ${bytes(memory.heapBytes)} heap`],
     ...clockFacts(status),
     ...tlsFacts(status),
@@ -87,6 +90,14 @@ function diskLoadFacts({ storage: { diskLoad } }: NodeStatus): [string, string][
   const mean = readMs === null ? "" : `, mean ${readMs.toFixed(2)} ms`;
   const shares = `reads blocked ${percent(blockedShare)} and writes were held back ${percent(heldShare)} of the last minute`;
   return [["disk load", `${counted(readsInFlight, "read")} in flight${mean}; ${shares}`]];
+}
+
+function damageFacts(status: NodeStatus, nowMs: number): [string, string][] {
+  const damage = Array.from(checkDamage(status, nowMs), ({ cause }): [string, string] => [
+    "damage",
+    escapeControls(cause),
+  ]);
+  return status.scrub === undefined ? damage : [["scrub", scrubText(status.scrub, nowMs)], ...damage];
 }
 
 function clockFacts({ clock }: NodeStatus): [string, string][] {

@@ -12,6 +12,7 @@ import {
 import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import { expiryWarning } from "../../health/certificates.ts";
+import { checkDamage, isDamaged, oldestScrubText } from "../../health/damage.ts";
 import {
   ago,
   bytes,
@@ -35,6 +36,7 @@ import {
 import { coordinatorText } from "../../health/transactions.ts";
 import { levelOf, upgradeText } from "../../health/upgrade.ts";
 import { counted } from "../../lib/counted.ts";
+import { escapeControls } from "../../lib/printable-text.ts";
 import type { Look } from "../look.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
@@ -61,6 +63,7 @@ export function statusReply(status: ClusterStatus): Reply {
           ...splittingText(status),
           ...coordinatorText(status),
           ...leaderlessText(status),
+          ...[oldestScrubText(status.nodes, Date.now()) ?? []].flat(),
           ...requirementsText(status, look),
         ].join("\n"),
         [nodesTable(status, look), ...upgradeText(status)].join("\n"),
@@ -82,8 +85,9 @@ function summary(status: ClusterStatus, look: Look): string {
   const led = status.shards.filter(({ leader }) => leader !== null).length;
   const moving = status.moves.length;
   const full = status.nodes.filter((node) => node.status?.readOnly === true).length;
+  const damaged = status.nodes.filter((node) => node.status !== null && isDamaged(node.status)).length;
   const whole =
-    alive === nodes.length && led === status.shards.length && status.available === 1 && full === 0;
+    alive === nodes.length && led === status.shards.length && status.available === 1 && full + damaged === 0;
   const paint = whole ? colors.green : status.available === 1 ? colors.yellow : colors.red;
   const name = `${clusterName(status.clusterId)} (feature level ${levelOf(status)}):`;
   const service = isRestoring(status)
@@ -93,7 +97,8 @@ function summary(status: ClusterStatus, look: Look): string {
     `${alive} of ${nodes.length} nodes alive, ` +
     `${led} of ${status.shards.length} shards led, ${service}` +
     (moving === 0 ? "" : `, ${moving} moving`) +
-    (full === 0 ? "" : `, ${colors.yellow(`${full} read-only (disk full)`)}`);
+    (full === 0 ? "" : `, ${colors.yellow(`${full} read-only (disk full)`)}`) +
+    (damaged === 0 ? "" : `, ${colors.yellow(`${damaged} damaged`)}`);
   return name.length + 1 + Bun.stringWidth(state) > (look.columns ?? Number.POSITIVE_INFINITY)
     ? `${name}\n${state}`
     : `${name} ${state}`;
@@ -235,7 +240,8 @@ function notesOn(
 
 /** What is wrong with a node that answers. */
 function troubleOf(status: NodeStatus | null, lackOfSpace: string | undefined): string | undefined {
-  const troubles: string[] = [];
+  const damage = status === null ? [] : checkDamage(status, Date.now());
+  const troubles = Array.from(damage, ({ cause }) => escapeControls(cause));
   if (status?.readOnly === true) troubles.push("read-only: disk full");
   else if (status?.storage.slowDisk === true) troubles.push("slow disk, gives up its leaderships");
   if (lackOfSpace !== undefined) troubles.push(lackOfSpace);

@@ -44,6 +44,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   join: true,
   listKeyspaces: false,
   listUsers: false,
+  maintainDisk: true,
   openBackup: true,
   ping: false,
   readBackup: false,

@@ -8,13 +8,11 @@ import type { StoreName } from "./damage-record.ts";
 const FILE = "scrub.json";
 const FORMAT = 1;
 
-export interface ScrubPosition {
-  /** The number of the pass. */
-  readonly number: number;
+/** Also has the results of the pass so far. */
+export interface ScrubPosition extends Omit<CompletedScrub, "endedMs"> {
   /** The pass has checked the earlier stores, and the files of this store that have lower numbers. */
   readonly store: StoreName;
   readonly file: number;
-  readonly uncheckedFiles: number;
 }
 
 export interface ScrubState {

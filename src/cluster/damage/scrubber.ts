@@ -33,7 +33,7 @@ export interface ScrubberDependencies {
 }
 
 /** The log comes first, because its segments are replaced soonest. */
-const STORES: readonly StoreName[] = ["raft-log", "engine", "quorum"];
+export const STORES: readonly StoreName[] = ["raft-log", "engine", "quorum"];
 /** A node that has never completed a pass waits this long after its start, so that it catches up first. */
 const FIRST_PASS_MS = 3_600_000;
 /** Timers cannot wait for more than 24 days. */
@@ -87,7 +87,7 @@ export class Scrubber {
   /** Begins a pass now, in place of a running one. Returns its number. */
   begin(): number {
     const number = ((this.#pass?.position ?? this.#last)?.number ?? 0) + 1;
-    void this.#run({ number, store: STORES[0]!, file: 0, uncheckedFiles: 0 });
+    void this.#run({ number, store: STORES[0]!, file: 0, damagedFiles: 0, uncheckedFiles: 0 });
     this.#save();
     return number;
   }
@@ -154,8 +154,8 @@ export class Scrubber {
       pass.checkedBytes = checkedBytes;
     }
     if (this.#pass !== pass) return;
-    const { number, uncheckedFiles } = pass.position;
-    this.#last = { number, endedMs: Math.round(clock.wallMs()), uncheckedFiles };
+    const { store: _store, file: _file, ...results } = pass.position;
+    this.#last = { ...results, endedMs: Math.round(clock.wallMs()) };
     this.#pass = undefined;
     this.#save();
     log.info("completed a scrub", { bytes: pass.totalBytes });
@@ -215,7 +215,10 @@ export class Scrubber {
     if (found === undefined) {
       env.log.warn("the scrub cannot check a file", { path: file.path, error });
       pass.position = { ...pass.position, uncheckedFiles: pass.position.uncheckedFiles + 1 };
-    } else if (engine === undefined || file.kind === "table") damage.found(store, found);
+      return;
+    }
+    pass.position = { ...pass.position, damagedFiles: pass.position.damagedFiles + 1 };
+    if (engine === undefined || file.kind === "table") damage.found(store, found);
     else {
       env.log.warn("found damage in a manifest, and writes a new one", { path: file.path, what: found.what });
       await engine.replaceManifest();

@@ -13,6 +13,7 @@ import type { MemberState, NodeLoad } from "../../../protocol/peer/gossip-messag
 import type { PeerNetwork } from "../../../protocol/peer/peer-network.ts";
 import type { ClusterRequirements } from "../../../protocol/requirements.ts";
 import type { Clock, Timer } from "../../env/env.ts";
+import { isDamaged } from "../../health/damage.ts";
 import { runningTimeout } from "../../lib/running-time.ts";
 import type { GroupReplicas } from "../../placement/plan.ts";
 import type { KnownNode, Membership } from "../membership/membership.ts";
@@ -213,6 +214,7 @@ export function clusterStatus(
       groups,
       groupView(SYSTEM_SHARD, rows),
       answered.filter(({ readOnly }) => readOnly).map(({ id }) => id),
+      answered.filter(isDamaged).map(({ id }) => id),
     ),
     available: shards.length === 0 ? 0 : served / shards.length,
   };

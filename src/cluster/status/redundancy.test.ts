@@ -56,6 +56,15 @@ test.each([
   expect(redundancyOf(replicas, [one], group(5, [0, 0, 0, 0]), [])).toEqual({ replicas, ...expected });
 });
 
+test.each([
+  ["n2", group(3, [0, 0]), { missing: 1, toleratedFailures: 1, toleratedLosses: 1 }],
+  ["n2 n3", group(3, [0, 0]), { missing: 2, toleratedFailures: 0, toleratedLosses: 0 }],
+  ["n2", group(3, [0, undefined]), { missing: 2, toleratedFailures: 0, toleratedLosses: 0 }],
+])("the damaged replicas of %s vote, but are no copies", (damaged, one, expected) => {
+  const found = redundancyOf(3, [one], group(3, [0, 0]), [], damaged.split(" ").map(nodeId));
+  expect(found).toEqual({ replicas: 3, ...expected });
+});
+
 test("a replica on a full disk takes no writes", () => {
   const whole = group(3, [0, 0]);
   const expected = { missing: 1, toleratedFailures: 0, toleratedLosses: 1 };

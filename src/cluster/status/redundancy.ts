@@ -17,25 +17,33 @@ export interface GroupView {
 /**
  * `shards`: by shard; the shards of a group share one object. `system`: the system group, which has a number
  * of voters of its own. `full`: the nodes whose disks are full, so that their replicas take no writes.
+ * `damaged`: the nodes whose replicas vote, but are no copy of the data.
  */
 export function redundancyOf(
   replicas: number,
   shards: readonly GroupView[],
   system: GroupView,
   full: readonly NodeId[],
+  damaged: readonly NodeId[] = [],
 ): Redundancy {
   const working = (group: GroupView) => workingVoters(group).filter((node) => !full.includes(node));
-  const groups = [...shards, system];
+  const intact = (nodes: readonly NodeId[]): number => nodes.filter((node) => !damaged.includes(node)).length;
+  // Each group needs a majority of its voters. A group with data also needs one intact copy.
+  const fewest = (tolerated: (group: GroupView) => number, copies: (group: GroupView) => readonly NodeId[]) =>
+    Math.min(
+      tolerated(system),
+      ...shards.map((group) => Math.min(tolerated(group), Math.max(0, intact(copies(group)) - 1))),
+    );
   const missingIn = (views: readonly GroupView[]): number =>
-    views.reduce((sum, group) => sum + Math.max(0, replicas - working(group).length), 0);
+    views.reduce((sum, group) => sum + Math.max(0, replicas - intact(working(group))), 0);
   const missing = missingIn(shards);
   const missingInGroups = missingIn([...new Set(shards)]);
   return {
     replicas,
     missing,
     ...(missingInGroups !== missing && { missingInGroups }),
-    toleratedFailures: Math.min(...groups.map((group) => toleratedFailures(group, working(group)))),
-    toleratedLosses: Math.min(...groups.map(toleratedLosses)),
+    toleratedFailures: fewest((group) => toleratedFailures(group, working(group)), working),
+    toleratedLosses: fewest(toleratedLosses, copiesOf),
   };
 }
 
@@ -83,6 +91,14 @@ function toleratedLosses(group: GroupView): number {
   const { view, leader, holders } = group;
   if (view === undefined) return 0;
   const copies = leader === undefined ? holders.size : workingVoters(group).length;
-  const learners = leader === undefined ? [] : view.learners.filter((node) => works(group, node));
-  return Math.max(0, Math.min(copies, majority(view.voters.length)) + learners.length - 1);
+  return Math.max(0, Math.min(copies, majority(view.voters.length)) + workingLearners(group).length - 1);
+}
+
+function workingLearners(group: GroupView): readonly NodeId[] {
+  return group.leader === undefined ? [] : group.view!.learners.filter((node) => works(group, node));
+}
+
+function copiesOf(group: GroupView): readonly NodeId[] {
+  if (group.leader === undefined) return [...group.holders.keys()];
+  return [...workingVoters(group), ...workingLearners(group)];
 }

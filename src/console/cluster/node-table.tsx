@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
+import { isDamaged } from "../../health/damage.ts";
 import { ago, bytes, duration, NONE } from "../../health/figures.ts";
 import { Badge, Card, type Column, Table } from "../controls.tsx";
 import { count, milliseconds } from "../format.ts";
@@ -58,6 +59,8 @@ export function NodeTable({ status: { nodes, shards } }: { readonly status: Clus
 export function NodeState({ node: { standing, state, status } }: { readonly node: Member }): JSX.Element {
   if (standing === "removed") return <Badge tone="neutral">removed</Badge>;
   if (status === null) return <Badge tone="critical">{state === "left" ? "stopped" : "down"}</Badge>;
+  if (status.damage?.rebuild?.isRunning) return <Badge tone="warning">rebuilding</Badge>;
+  if (isDamaged(status)) return <Badge tone="critical">damaged</Badge>;
   if (status.readOnly) return <Badge tone="critical">read-only</Badge>;
   if (standing === "draining") return <Badge tone="warning">draining</Badge>;
   if (status.readiness?.isReady === false) return <Badge tone="warning">not ready</Badge>;

@@ -8,6 +8,7 @@ import { NodeState } from "../cluster/node-table.tsx";
 import { Bar, Card, Empty, Stat, Table } from "../controls.tsx";
 import { count, milliseconds } from "../format.ts";
 import { linkTo, type Place } from "../location.ts";
+import { Damage } from "./damage.tsx";
 import { Disk } from "./disk.tsx";
 import { Engine } from "./engine.tsx";
 import { EventLoop } from "./event-loop.tsx";
@@ -59,6 +60,7 @@ export function NodeView(props: {
           <Vitals status={status} />
           {status.eventLoop && <EventLoop load={status.eventLoop} />}
           {status.storage.diskLoad && <Disk load={status.storage.diskLoad} />}
+          {status.scrub && <Damage status={status} scrub={status.scrub} />}
           {status.engines?.map((engine) => (
             <Engine key={engine.name} engine={engine} />
           ))}

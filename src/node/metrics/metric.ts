@@ -26,6 +26,7 @@ export const LABELS = {
   reason: "Why an element was not delivered or not put back. The metric's description has the values.",
   share: "A share of the node's memory, such as `blockCache`.",
   step: "`script` with its SHA-1 hash, `function` or `command` with its name, or `transaction`.",
+  store: "A folder of the data directory: `engine`, `quorum` for leaderless keyspaces, or `raft-log`.",
   use: "What clients hold memory for, such as `output` or `transactions`.",
   version: "The version of Flotilla that the node runs.",
   when_full: "What the keyspace does at its size limit: `refuse`, `evict` or `evict-expiring`.",

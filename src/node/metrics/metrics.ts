@@ -12,6 +12,7 @@ import { BackgroundWork, type Job } from "../../time/background-work.ts";
 import type { Components } from "../components.ts";
 import type { Services } from "../services.ts";
 import { CLUSTER_METRICS } from "./cluster-metrics.ts";
+import { DAMAGE_METRICS } from "./damage-metrics.ts";
 import { DISK_METRICS } from "./disk-metrics.ts";
 import { ENGINE_METRICS } from "./engine-metrics.ts";
 import { KEYSPACE_METRICS } from "./keyspace-metrics.ts";
@@ -32,6 +33,7 @@ export const METRICS: Readonly<Record<string, readonly Metric<RaftSources>[]>> =
   Raft: RAFT_METRICS,
   Keyspaces: KEYSPACE_METRICS,
   "The disk": DISK_METRICS,
+  Damage: DAMAGE_METRICS,
   "The storage engine": ENGINE_METRICS,
   "Transactions across groups": TRANSACTION_METRICS,
   Redelivery: RECEIPT_METRICS,

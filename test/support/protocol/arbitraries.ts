@@ -359,6 +359,11 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     isOn: fc.boolean(),
     forwarded: fc.boolean(),
   }),
+  fc.record({
+    kind: fc.constant("maintainDisk" as const),
+    node,
+    action: fc.constantFrom("scrub" as const, "clearFailure" as const),
+  }),
   fc.record({ kind: fc.constant("repair" as const), shard, sinceMs: optional(wholeNumber) }),
   fc.record({ kind: fc.constant("listKeyspaces" as const), consistency, forwarded: fc.boolean() }),
   fc.record({ kind: fc.constant("authenticate" as const), user: fc.string(), password: key }),

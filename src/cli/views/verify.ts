@@ -1,0 +1,67 @@
+/** The reply to `verify`. */
+
+import pc from "picocolors";
+import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
+import { checkFiles } from "../../health/damage.ts";
+import { counted } from "../../lib/counted.ts";
+import { escapeControls } from "../../lib/printable-text.ts";
+import type { Reply } from "../reply.ts";
+
+/** The number of the pass that a node has begun, or why it has begun none. */
+export type Attempt =
+  | { readonly pass: number; readonly obstacle?: undefined }
+  | { readonly pass?: undefined; readonly obstacle: string };
+
+interface Verdict {
+  readonly result: keyof typeof COLORS;
+  readonly details: readonly string[];
+}
+
+const COLORS = { intact: "green", damaged: "red", unchecked: "yellow" } as const;
+
+export function verifyReply(cluster: ClusterStatus, attempts: ReadonlyMap<string, Attempt>): Reply {
+  const nodes = Array.from(attempts, ([id, attempt]) => {
+    const status = cluster.nodes.find((node) => node.id === id)?.status ?? null;
+    return { id, ...verdictOf(status, attempt) };
+  });
+  const named = (result: Verdict["result"]): string[] => {
+    const ids = nodes.filter((node) => node.result === result).map(({ id }) => id);
+    return ids.length === 0 ? [] : [`${result}: ${ids.join(", ")}`];
+  };
+  const problems = [...named("damaged"), ...named("unchecked")];
+  return {
+    ok: problems.length === 0,
+    text: (look) => {
+      const colors = pc.createColors(look.colors);
+      const lines = nodes.flatMap(({ id, result, details }) => [
+        `${id}: ${colors[COLORS[result]](result)}`,
+        ...details.map((line) => `  ${escapeControls(line)}`),
+      ]);
+      return [...lines, "", problems.join("; ") || `no damage on ${counted(nodes.length, "node")}`].join(
+        "\n",
+      );
+    },
+    json: () => ({ nodes }),
+  };
+}
+
+function verdictOf(status: NodeStatus | null, { pass, obstacle }: Attempt): Verdict {
+  const unchecked = (reason: string): Verdict => ({ result: "unchecked", details: [reason] });
+  if (status === null) return unchecked(obstacle ?? "it stopped responding during its scrub");
+  const { scrub } = status;
+  const findings = [...checkFiles(status)];
+  if (findings.length > 0)
+    return { result: "damaged", details: findings.flatMap(({ cause, remedy }) => [cause, remedy]) };
+  if (pass === undefined) return unchecked(obstacle);
+  if (scrub?.last === undefined || scrub.last.number < pass)
+    return unchecked("a restart interrupted its scrub");
+  const { damagedFiles, uncheckedFiles } = scrub.last;
+  if (damagedFiles > 0)
+    return {
+      result: "damaged",
+      details: [`had ${counted(damagedFiles, "damaged file")}, and has repaired itself`],
+    };
+  if (uncheckedFiles > 0)
+    return unchecked(`it could not read ${counted(uncheckedFiles, "file")}; its log says why`);
+  return { result: "intact", details: [] };
+}

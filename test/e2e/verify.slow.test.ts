@@ -1,0 +1,82 @@
+/** `flotilla verify` and the reports of damage, on real nodes. */
+import { expect, test } from "bun:test";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { writeDamage } from "../../src/cluster/damage/damage-record.ts";
+import { bunFileSystem } from "../../src/env/bun-fs.ts";
+import { cli } from "../support/cli.ts";
+import type { TestCluster } from "../support/cluster.ts";
+import { withMonitoredCluster } from "../support/monitored-cluster.ts";
+import type { NodeProcess } from "../support/node-process.ts";
+
+/** Writes 2 MB. `node` writes them to a table when it stops. */
+async function fillTable(cluster: TestCluster, node: NodeProcess): Promise<string> {
+  const client = await cluster.connect();
+  await Promise.all(Array.from({ length: 200 }, (_, n) => client.put(`key${n}`, "v".repeat(10_000))));
+  await cluster.untilCaughtUp(node);
+  await node.kill("SIGTERM");
+  await node.start();
+  await cluster.untilCaughtUp(node);
+  const folder = join(node.dataDirectory, "engine");
+  return join(folder, readdirSync(folder).find((name) => name.endsWith(".table"))!);
+}
+
+test("verify names a damaged node and one that is down, and all reports show the damage", async () => {
+  const spec = { groups: 1, flags: ["--scrub-mib-per-second", "2"] };
+  await withMonitoredCluster(spec, async (cluster, [, monitor]) => {
+    const run = (...words: string[]) => cli([cluster.node("n1").address], ...words);
+    const table = await fillTable(cluster, cluster.node("n2"));
+    const intact = await run("verify");
+    expect(intact).toMatchObject({
+      code: 0,
+      output: "n1: intact\nn2: intact\nn3: intact\n\nno damage on 3 nodes\n",
+    });
+    expect(intact.errors).toMatch(/^waiting for .*n2 \(.* of \d\.\d MiB checked\)/);
+    expect((await run("info", "n2")).output).toMatch(/^scrub +the last one ended .* ago$/m);
+
+    const bytes = readFileSync(table);
+    bytes[1_000_000]! ^= 1;
+    writeFileSync(table, bytes, { flag: "r+" });
+    const damaged = await run("verify");
+    expect(damaged.code).toBe(1);
+    expect(damaged.output).toMatch(
+      /^n2: damaged\n {2}has damaged data: engine\/\d+\.table: offset 9\d{5}: /m,
+    );
+    expect(damaged.output).toEndWith("n3: intact\n\ndamaged: n2\n");
+    const { output: status } = await run("status");
+    expect(status).toContain(", 1 damaged\nredundancy: 1 of 3 replicas missing; 1 more node may fail");
+    expect(status).toContain("n2: has damaged data");
+    expect((await run("doctor")).output).toContain("see the findings on n2 under disks");
+    const samples = await monitor.samples();
+    expect(samples).toMatchObject({ 'damage_findings{store="engine"}': 1, scrub_damaged_files: 1 });
+    expect(samples.scrub_time_seconds).toBeGreaterThan(1e9);
+
+    await cluster.node("n3").kill("SIGTERM");
+    expect((await run("verify")).output).toEndWith("  it does not respond\n\ndamaged: n2; unchecked: n3\n");
+  });
+});
+
+test("a disk error is reported after the restart, until it is cleared", async () => {
+  await withMonitoredCluster({ groups: 1 }, async (cluster, [, monitor]) => {
+    const run = (...words: string[]) => cli([cluster.node("n1").address], ...words);
+    const node = cluster.node("n2");
+    await node.kill("SIGTERM");
+    const failure = { message: "cannot sync the log", timeMs: Date.now() };
+    writeDamage(bunFileSystem(), node.dataDirectory, { findings: [], rebuilding: [], failure });
+    await node.start();
+    await cluster.untilCaughtUp(node);
+    await monitor.untilReadiness("200");
+    const doctor = await run("doctor");
+    expect(doctor.output).toMatch(/n2: a disk error ended its process .* ago: cannot sync the log\n/);
+    expect(doctor.code).toBe(1);
+    expect((await monitor.samples()).disk_failed).toBe(1);
+    expect(await run("verify")).toMatchObject({ code: 0 });
+    expect(await run("clear-failure", "n2")).toMatchObject({
+      code: 0,
+      output: "cleared the disk error of n2\n",
+    });
+    expect((await monitor.samples()).disk_failed).toBe(0);
+    expect(readdirSync(node.dataDirectory)).not.toContain("damage.json");
+    expect(await run("clear-failure", "n9")).toMatchObject({ code: 1, output: "there is no node n9\n" });
+  });
+});
