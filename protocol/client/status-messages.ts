@@ -48,6 +48,8 @@ const shardStatus = {
    */
   lastTerm: optional(number),
   logTimeMs: optional(number),
+  /** Present while the replica has its log, but has lost its data. */
+  lacksData: optional(boolean),
   /** The members, according to the replica's log. `outgoing`: the voters that are being replaced. */
   voters: list(node),
   outgoing: list(node),

@@ -52,7 +52,7 @@ test("a malformed message ends the bundle, after the messages before it were vis
     ["80", /a bundle with a length/],
     ["9f", /end of the input inside of an array/],
     ["9f9fff", /byte 0xff instead of an unsigned integer/],
-    ["9f83000a01ff", /Raft message type 10/],
+    ["9f83000b01ff", /Raft message type 11/],
     ["9f84000701" + "00ff", /4 items instead of 3/],
     ["9f8319ffff0701ff", /group 65535/],
     ["9f870003010101018201" + "00ff", /2 items of log entries/],

@@ -56,6 +56,7 @@ const MESSAGE_TYPES = {
   timeoutNow: 7,
   snapshotPart: 8,
   snapshotAck: 9,
+  snapshotWanted: 10,
 } as const satisfies Record<GroupMessage["kind"], number>;
 
 const ENTRY_KINDS = ["noop", "commands", "config"] as const satisfies readonly Entry["kind"][];
@@ -98,6 +99,12 @@ export const FLAG_DECLINES = 1;
 export const FLAG_SERVING = 2;
 /** A flag of pings: the sender may fall silent for a while. It belongs to the feature `longSteps`. */
 export const FLAG_PAUSING = 4;
+/**
+ * Flags of pings and bundles: the sender's tables are damaged or incomplete; it wants to rebuild itself, or
+ * is doing so. They belong to the feature `rebuilds`.
+ */
+export const FLAG_DAMAGED = 8;
+export const FLAG_WANTS_REBUILD = 16;
 
 /** Writes a frame that reports the members of Raft groups. The receiver does not respond. */
 export function encodeReports(writer: ByteWriter, reports: readonly ConfigurationReport[]): void {
@@ -248,6 +255,10 @@ export function appendMessage(
       writer.uint(message.next);
       writer.bool(message.refused);
       return;
+    case "snapshotWanted":
+      begin(writer, 4, group, message);
+      writer.uint(message.index);
+      return;
     default:
       unreachable(message, "cannot encode a Raft message");
   }
@@ -357,6 +368,9 @@ function decodeMessage(reader: CborReader, items: number, from: NodeId, to: Node
       const refused = reader.bool();
       return { kind: "snapshotAck", from, to, term: messageTerm, stream, next, refused };
     }
+    case MESSAGE_TYPES.snapshotWanted:
+      expect(reader, items, 4);
+      return { kind: "snapshotWanted", from, to, term: messageTerm, index: readIndex(reader) };
     default:
       return reader.refuse(`the Raft message type ${type}`);
   }

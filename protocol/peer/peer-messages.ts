@@ -157,8 +157,14 @@ export interface SnapshotAck extends Envelope {
   readonly refused: boolean;
 }
 
+/** The sender has lost its data, and asks its leader for a snapshot that includes the entry `index`. */
+export interface SnapshotWanted extends Envelope {
+  readonly kind: "snapshotWanted";
+  readonly index: LogIndex;
+}
+
 /** All messages between the replicas of a group. The Raft core handles only `RaftMessage`. */
-export type GroupMessage = RaftMessage | SnapshotPart | SnapshotAck;
+export type GroupMessage = RaftMessage | SnapshotPart | SnapshotAck | SnapshotWanted;
 
 export const clusterSettingsSchema = record({
   shards: number,

@@ -121,6 +121,12 @@ export function planRecovery(
     // An interrupted recovery may have left a replica that leads alone, but has not repeated its splits.
     const isUnfinished = hasMissedSplit && members.join() === from;
     if (!hasLostMajority && !isUnfinished) continue;
+    if (replica.lacksData) {
+      return (
+        `${from} has the newest log of ${nameOf(shard)}, but has set its damaged data aside. Stop ${from}. Then either salvage ` +
+        `that data with flotilla engine repair --last-copy and start ${from} again, or name ${from} as lost too.`
+      );
+    }
     if (mustWait(newest, sources, shards)) {
       deferred.push(shard);
       continue;
@@ -220,7 +226,12 @@ function isMajority(some: readonly NodeId[], voters: readonly NodeId[]): boolean
  */
 function byLog(a: Survivor, b: Survivor): number {
   const [one, other] = [a.replica, b.replica];
-  return other.lastTerm! - one.lastTerm! || other.lastIndex - one.lastIndex || (a.id < b.id ? -1 : 1);
+  return (
+    other.lastTerm! - one.lastTerm! ||
+    other.lastIndex - one.lastIndex ||
+    Number(one.lacksData === true) - Number(other.lacksData === true) ||
+    (a.id < b.id ? -1 : 1)
+  );
 }
 
 export const nameOf = (shard: number): string =>

@@ -41,7 +41,10 @@ export class Restores {
     const { host, metadata } = this.#deps;
     const { restore } = metadata();
     if (restore === undefined) return false;
-    return restore.isRunning || host.replicas.some(({ machine }) => machine?.activeRestore !== undefined);
+    return (
+      restore.isRunning ||
+      host.replicas.some(({ machine, hasData }) => hasData && machine?.activeRestore !== undefined)
+    );
   }
 
   /**

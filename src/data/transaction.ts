@@ -308,6 +308,10 @@ export interface ShardScope {
    * caught the error. The step then runs again later, or at the coordinator.
    */
   takeObstacle(): ErrorResponse | undefined;
+  /**
+   * To be called when a step has thrown. Damage on the disk is an obstacle if another node can run the step.
+   */
+  failed(error: unknown): void;
 }
 
 export interface ReadSnapshot {

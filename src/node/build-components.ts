@@ -6,6 +6,10 @@ import { widthOf } from "../../protocol/shard-range.ts";
 import { Administrators } from "../cluster/access/administrators.ts";
 import { Requirements } from "../cluster/access/requirements.ts";
 import { DamageRecord } from "../cluster/damage/damage-record.ts";
+import { DamagedNodes } from "../cluster/damage/damaged-nodes.ts";
+import { KeptFiles } from "../cluster/damage/kept-files.ts";
+import { openEngine } from "../cluster/damage/open-engine.ts";
+import type { Rebuild } from "../cluster/damage/rebuild.ts";
 import { Scrubber } from "../cluster/damage/scrubber.ts";
 import { Keyspaces } from "../cluster/keyspaces.ts";
 import { Bootstrap } from "../cluster/membership/bootstrap.ts";
@@ -45,6 +49,7 @@ import { openLsm } from "../storage/lsm.ts";
 import type { Damage } from "../storage/storage-error.ts";
 import { DiskReads } from "../storage/table/disk-reads.ts";
 import { BackgroundWork } from "../time/background-work.ts";
+import { buildRebuild } from "./build-rebuild.ts";
 import { buildRouter, validatePeers } from "./build-router.ts";
 import type { Components } from "./components.ts";
 import { createLeaderlessService } from "./leaderless.ts";
@@ -72,13 +77,24 @@ export async function buildComponents(
   const engineOptions = { ...ENGINE_LIMITS, compression, ...services.options.engine, onFatal };
   const damage = new DamageRecord(env, dataDirectory);
   const onDamage = (found: Damage): void => damage.found("engine", found);
-  const engine = await openLsm(
-    { ...env, disk },
-    `${dataDirectory}/engine`,
-    { ...engineOptions, onDamage },
-    seals,
-  );
-  const logStore = LogStore.open(env, `${dataDirectory}/raft-log`, services.options.log);
+  const kept = new KeptFiles(env, dataDirectory, "damaged");
+  let openedLog: LogStore | undefined;
+  // If it can, the engine opens first. It removes leftover files, whose space a full disk may need for the
+  // log.
+  const openLog = (): LogStore =>
+    (openedLog ??= LogStore.open(env, `${dataDirectory}/raft-log`, services.options.log));
+  const directory = `${dataDirectory}/engine`;
+  const { engine, isEmptied } = await openEngine({
+    env,
+    self: id,
+    directory,
+    shards: identity.metadata.initialVoters.length,
+    openLog,
+    record: damage,
+    kept,
+    open: () => openLsm({ ...env, disk }, directory, { ...engineOptions, onDamage }, seals),
+  });
+  const logStore = openLog();
   const scrubber = new Scrubber({
     env,
     directory: dataDirectory,
@@ -115,6 +131,7 @@ export async function buildComponents(
     program: services.program,
   });
   services.access.learn(membership.metadata.users, membership.knowsUsers);
+  const damagedNodes: DamagedNodes = new DamagedNodes(id, membership, () => rebuild.flags);
   const systemMachine = new SystemMachine((metadata) => {
     keyspaces.learn(metadata.keyspaces);
     // FUNCTION LOAD replies once the router has seen the new functions. Tell the router in this turn, so that
@@ -146,6 +163,7 @@ export async function buildComponents(
     leaderPreference: (group) => membership.leaderPreference(group),
     leaderPriority: (node) => leaderPriorityOf(membership.metadata, node),
     mayTakePart: () => membership.mayTakePart,
+    isDamaged: () => damage.isDamaged("engine"),
     isTimeSettled: () => services.clock.isSettled,
     // The only group of a cluster has large entries anyway.
     entrySpacingMs: (shards) =>
@@ -173,11 +191,16 @@ export async function buildComponents(
       services.history.tick(nowMs);
       services.clock.check();
       reconciler.tick();
+      rebuild.tick();
       feed.tick();
       coordinator.tick();
     },
     onMaintenance: () => {
       reconciler.maintain();
+      // A full disk may have refused the record before a restart.
+      if (!damage.isDamaged("engine") && host.replicas.some(({ hasData }) => !hasData))
+        damage.add("engine", "", "a replica has lost its data");
+      damage.save();
       readiness.observe();
       scrubber.maintain();
     },
@@ -252,8 +275,19 @@ export async function buildComponents(
     program: services.program,
     send: (group, message) => services.peers.send(group, message),
     links: services.peers,
+    damage: {
+      isSupported: () => membership.features.isActive("rebuilds"),
+      isDamaged: damagedNodes.isDamaged,
+      mayCopyData: () => rebuild.isGranted && !damage.hasFindings("engine"),
+      hasSuccessor: (group) => host.handover.hasSuccessor(host.group(group)!),
+    },
     fail: onFatal,
   });
+  const rebuild: Rebuild = buildRebuild(
+    services,
+    { engine, host, membership, damage, damagedNodes, replicas },
+    kept,
+  );
   const keyspaces: Keyspaces = new Keyspaces({
     host,
     onLeaderlessChange: (live, next) =>
@@ -327,6 +361,7 @@ export async function buildComponents(
     administrators,
     requirements,
     damage,
+    rebuild,
     scrubber,
     diskLoad,
     eventLoop,
@@ -355,6 +390,7 @@ export async function buildComponents(
     placement,
     discovery,
     requirements,
+    damagedNodes,
     directory: services.directory,
     peers: services.peers,
     gossip: services.gossip,
@@ -362,13 +398,16 @@ export async function buildComponents(
   });
 
   services.server.keyEvents.store = keyStoreOf(services, { host, replicas, keyspaces }, silentMs);
-  replicas.recover();
+  if (isEmptied) replicas.recoverFromLogs();
+  else replicas.recover();
   host.start();
   scrubber.start();
   return {
     lock,
     engine,
     damage,
+    damagedNodes,
+    rebuild,
     scrubber,
     logStore,
     host,
@@ -404,7 +443,7 @@ function keyStoreOf(
     progress: () =>
       host.replicas.flatMap((replica) => {
         const { machine } = replica;
-        if (machine === undefined) return [];
+        if (machine === undefined || !replica.hasData) return [];
         const { shards, revision } = machine.data;
         return { shards, revision, ageMs: leaderAgeMs(replica, env.clock.nowMs(), silentMs) };
       }),

@@ -32,6 +32,7 @@ interface RouterDependencies
   extends Pick<
     Components,
     | "damage"
+    | "rebuild"
     | "diskLoad"
     | "eventLoop"
     | "keyspaceMeter"

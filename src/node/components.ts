@@ -1,6 +1,8 @@
 import type { NodeStatus } from "../../protocol/messages.ts";
 import type { BackupService } from "../cluster/backup/backup-service.ts";
 import type { DamageRecord } from "../cluster/damage/damage-record.ts";
+import type { DamagedNodes } from "../cluster/damage/damaged-nodes.ts";
+import type { Rebuild } from "../cluster/damage/rebuild.ts";
 import type { Scrubber } from "../cluster/damage/scrubber.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
 import type { Bootstrap } from "../cluster/membership/bootstrap.ts";
@@ -29,6 +31,8 @@ export interface Components {
   readonly engine: DurableEngine;
   readonly damage: DamageRecord;
   readonly scrubber: Scrubber;
+  readonly damagedNodes: DamagedNodes;
+  readonly rebuild: Rebuild;
   readonly logStore: LogStore;
   readonly host: ReplicaHost;
   readonly bootstrap: Bootstrap;

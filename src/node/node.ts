@@ -167,10 +167,11 @@ class Node implements FlotillaNode {
     this.#services.peers.stop();
     this.#isDisconnected = true;
     await components.host.stop();
+    components.rebuild.stop();
     components.coordinator.stop();
     await components.leaderless.stop();
     components.replicas.readings.closeAll();
-    components.backups.stop();
+    components.backups.closeSnapshots();
     // Flush the memtable, so that the next start has no log to replay. Skip this if the disk is full, because
     // the flush would never end.
     if (components.host.disk.readOnlyReason === undefined) await components.engine.flush();

@@ -80,6 +80,7 @@ export class PeerEvents implements PeerListener {
     this.#connected.delete(node);
     this.#node.components?.leaderless.host?.disconnected(node);
     this.#node.components?.host.disconnected(node);
+    this.#node.components?.damagedNodes.disconnected(node);
     this.#node.gossip.connectionChanged(node);
   }
 

@@ -19,6 +19,7 @@ export function readNodeStatus(
   {
     coordinator,
     damage,
+    rebuild,
     diskLoad,
     eventLoop,
     keyspaceMeter,
@@ -35,6 +36,7 @@ export function readNodeStatus(
     Components,
     | "coordinator"
     | "damage"
+    | "rebuild"
     | "diskLoad"
     | "eventLoop"
     | "keyspaceMeter"
@@ -55,6 +57,7 @@ export function readNodeStatus(
   const { clock } = services.env;
   const { view } = services.gossip;
   const { findings, failure } = damage.stored;
+  const rebuilding = rebuild.status;
   return nodeStatus({
     self: { id, address: addressOf(services.config) },
     version: services.program.version,
@@ -84,7 +87,9 @@ export function readNodeStatus(
     eventLoop: eventLoop.status(),
     failingSteps: services.server.commandRunner.failingSteps.repeated,
     damage:
-      findings.length > 0 || failure !== undefined ? { findings, ...(failure && { failure }) } : undefined,
+      findings.length > 0 || failure !== undefined || rebuilding !== undefined
+        ? { findings, ...(failure && { failure }), ...(rebuilding && { rebuild: rebuilding }) }
+        : undefined,
     scrub: scrubber.status,
     keyspaces: keyspaceMeter.status(),
     ignoresMaxmemory: services.server.ignoresMaxmemory,

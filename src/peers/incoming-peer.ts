@@ -328,10 +328,15 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     return true;
   }
 
+  #heardFlags(node: NodeId, flags: number): void {
+    this.#deps.leading?.heard(node, (flags & FLAG_DECLINES) !== 0);
+    this.#deps.damage?.heard(node, flags);
+  }
+
   #read(frame: Frame, node: NodeId): void {
     switch (frame.type) {
       case PEER_TYPES.raft:
-        this.#deps.leading?.heard(node, (frame.flags & FLAG_DECLINES) !== 0);
+        this.#heardFlags(node, frame.flags);
         this.#dateMs = this.#events.dateOf(node, frame.requestId);
         decodeBundle(frame, node, this.#deps.self, this.#deliver);
         return;
@@ -339,7 +344,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
         this.#deps.heardGossip(decodeGossip(frame, node, this.#deps.self));
         return;
       case PEER_TYPES.ping:
-        this.#deps.leading?.heard(node, (frame.flags & FLAG_DECLINES) !== 0);
+        this.#heardFlags(node, frame.flags);
         this.#deps.time.pauses.heard(node, (frame.flags & FLAG_PAUSING) !== 0);
         this.isServing = (frame.flags & FLAG_SERVING) !== 0;
         encodePeerPong(this.#writer, frame.requestId, this.#deps.env.clock.wallMs());

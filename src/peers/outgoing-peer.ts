@@ -739,7 +739,12 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   }
 
   #flags(): number {
-    return this.#deps.leading?.declines() === true ? FLAG_DECLINES : 0;
+    const { leading, damage } = this.#deps;
+    const flags = damage?.flags() ?? 0;
+    return (
+      (leading?.declines() === true ? FLAG_DECLINES : 0) |
+      (flags !== 0 && this.#supports("rebuilds") ? flags : 0)
+    );
   }
 
   #endBundle(): void {

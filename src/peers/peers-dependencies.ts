@@ -44,6 +44,11 @@ export interface PeersDependencies {
     readonly declines: () => boolean;
     readonly heard: (node: NodeId, declines: boolean) => void;
   };
+  /** The same for `FLAG_DAMAGED` and `FLAG_WANTS_REBUILD`. `heard` gets all flags of a frame. */
+  readonly damage?: {
+    readonly flags: () => number;
+    readonly heard: (node: NodeId, flags: number) => void;
+  };
   /** Connect only with TLS. Without it, nodes connect with TLS if both take it. */
   readonly requiresTls?: () => boolean;
   /**

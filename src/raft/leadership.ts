@@ -236,7 +236,7 @@ export class Leadership {
   transferTo(node: NodeId): void {
     const to = this.#find(node);
     if (to === undefined || this.#transfer?.to === to) return;
-    if (!this.#log.membership.configuration.voters.includes(node)) return;
+    if (!isVoter(this.#log.membership.configuration, node)) return;
     // Two candidates would split the vote, or one would depose the other.
     if (this.#transfer?.sent === true && this.#responds(this.#transfer.to)) return;
     this.#transfer = { to, since: this.#now, sent: false };

@@ -283,6 +283,15 @@ export class RaftLog {
     return entries;
   }
 
+  /** Makes `takeCommitted` continue after `index`, which it has passed already. */
+  redeliver(index: LogIndex): void {
+    assert(
+      index <= this.#delivered && index >= this.firstIndex - 1,
+      `raft log: cannot go back to entry ${index}: entries ${this.firstIndex} to ${this.#delivered} are left`,
+    );
+    this.#delivered = index;
+  }
+
   /**
    * The index of the next entry to apply. Compacted entries are applied already, so the result is at least
    * `firstIndex`.

@@ -94,6 +94,7 @@ export function createRaft(
 }
 
 class Raft implements RaftCore {
+  isSuspended = false;
   readonly #config: RaftConfig;
   readonly #log: RaftLog;
   readonly #election: Election;
@@ -273,7 +274,7 @@ class Raft implements RaftCore {
   }
 
   get acceptsProposals(): boolean {
-    return this.#leadership?.isTransferring === false;
+    return this.#leadership?.isTransferring === false && !this.isSuspended;
   }
 
   keepAlive(): readonly RaftMessage[] {
@@ -285,15 +286,15 @@ class Raft implements RaftCore {
   }
 
   propose(data: Uint8Array): LogIndex | undefined {
-    if (this.#leadership === undefined || this.#leadership.isTransferring) return undefined;
+    if (!this.acceptsProposals) return undefined;
     this.#wakeSelf();
-    return this.#leadership.propose(data);
+    return this.#leadership!.propose(data);
   }
 
   changeMembers(members: Members): LogIndex | MembershipRefusal {
-    if (this.#leadership === undefined || this.#leadership.isTransferring) return "notLeader";
+    if (!this.acceptsProposals) return "notLeader";
     this.#wakeSelf();
-    return this.#leadership.changeMembers(members);
+    return this.#leadership!.changeMembers(members);
   }
 
   mayVote(node: NodeId): boolean {
@@ -301,7 +302,7 @@ class Raft implements RaftCore {
   }
 
   readIndex(now = 0, byLease = false): number | undefined {
-    if (this.#leadership === undefined) return undefined;
+    if (this.#leadership === undefined || this.isSuspended) return undefined;
     const round = this.#leadership.readIndex(now, byLease);
     // Wake an idle group only if the followers must confirm the read. A read under a lease needs no messages.
     if (this.#leadership.hasOpenRead) this.#wakeSelf();
@@ -362,6 +363,10 @@ class Raft implements RaftCore {
     if (this.#leadership === undefined) return;
     this.wake();
     this.#leadership.forgetProgress(node);
+  }
+
+  redeliver(index: LogIndex): void {
+    this.#log.redeliver(index);
   }
 
   snapshotReceived(snapshot: ReceivedSnapshot): void {

@@ -305,6 +305,14 @@ export interface RaftCore {
    */
   forgetProgress(node: NodeId): void;
 
+  /**
+   * While suspended, a leader accepts no proposals, changes of members or reads. It still replicates its log,
+   * and can transfer leadership. For an owner that has lost its data.
+   */
+  isSuspended: boolean;
+  /** Hands out the entries after `index` once more. They must still be in the log. */
+  redeliver(index: LogIndex): void;
+
   /** A leader's snapshot arrived whole. If it is needed, the next Output says to install it. */
   snapshotReceived(snapshot: ReceivedSnapshot): void;
   /** `to` has installed the snapshot that it was sent, and has everything up to `index`. */

@@ -23,6 +23,7 @@ export class AppliedState {
   #membership: Membership;
   /** The index and term at which the last installed snapshot ended. */
   #base: GroupMeta["base"];
+  #lostAfter: LogIndex | undefined;
 
   /** Restores the state machine from `meta`, the group's metadata as stored in the engine. */
   constructor(deps: Dependencies, meta: GroupMeta) {
@@ -32,11 +33,28 @@ export class AppliedState {
     this.#replicatedIndex = meta.replicatedIndex;
     this.#membership = meta.membership;
     this.#base = meta.base;
+    this.#lostAfter = meta.lostAfter;
     if (meta.dump !== null) deps.machine.restore(meta.dump);
   }
 
   get index(): LogIndex {
     return this.#index;
+  }
+
+  /** See `GroupMeta.lostAfter`. */
+  get lostAfter(): LogIndex | undefined {
+    return this.#lostAfter;
+  }
+
+  get hasData(): boolean {
+    return this.#lostAfter === undefined;
+  }
+
+  /**
+   * From now until the next `install`, `apply` skips the commands of entries, and the log time stands still.
+   */
+  loseData(): void {
+    this.#lostAfter ??= this.#index;
   }
 
   /** The latest time of an applied entry, in milliseconds since the Unix epoch. */
@@ -77,12 +95,14 @@ export class AppliedState {
     if (entry.kind === "commands") {
       const { reader } = buffers;
       reader.open(entry.data, commands);
-      // Log time must never go back. An entry's timestamp can: a new leader whose clock is behind may create
-      // entries before it has applied, and so seen the time of, its predecessor's last entries.
-      this.#logTimeMs = Math.max(this.#logTimeMs, reader.timeMs);
-      reader.timeMs = this.#logTimeMs;
       if (reader.replicatedIndex > this.#replicatedIndex) this.#replicatedIndex = reader.replicatedIndex;
-      machine.apply(reader, proposal);
+      if (this.hasData) {
+        // Log time must never go back. An entry's timestamp can: a new leader whose clock is behind may
+        // create entries before it has applied, and so seen the time of, its predecessor's last entries.
+        this.#logTimeMs = Math.max(this.#logTimeMs, reader.timeMs);
+        reader.timeMs = this.#logTimeMs;
+        machine.apply(reader, proposal);
+      }
     } else if (entry.kind === "config") {
       this.#membership = { index: entry.index, configuration: decodeConfiguration(entry.data) };
     }
@@ -97,6 +117,7 @@ export class AppliedState {
     this.#replicatedIndex = head.replicatedIndex;
     this.#membership = head.membership;
     this.#base = { index: head.index, term: head.term };
+    this.#lostAfter = undefined;
     this.#deps.machine.restore(head.dump);
   }
 
@@ -124,6 +145,7 @@ export class AppliedState {
       bank: this.#deps.space?.bank ?? 0,
       membership: this.#membership,
       base: this.#base,
+      lostAfter: this.#lostAfter,
     });
   }
 }

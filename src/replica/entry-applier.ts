@@ -1,21 +1,24 @@
 import type { LogCommand } from "../../protocol/log/log-command.ts";
 import type { Entry } from "../../protocol/peer/peer-messages.ts";
 import { isMember } from "../raft/configuration.ts";
+import { damageOf } from "../storage/storage-error.ts";
 import { WORK } from "../time/kinds.ts";
 import type { AppliedState } from "./applied-state.ts";
 import { ApplyLookAhead } from "./disk/apply-look-ahead.ts";
 import type { ReplicaDependencies } from "./replica-dependencies.ts";
 import type { Splitter } from "./split/splitter.ts";
 import type { KeyValueMachine } from "./state/key-value-machine.ts";
-import type { WriteQueue } from "./write/write-queue.ts";
+import { LEADERSHIP_LOST, type WriteQueue } from "./write/write-queue.ts";
 
 type Dependencies = Pick<ReplicaDependencies, "self" | "machine" | "space" | "buffers" | "time">;
 
 interface Parts {
-  readonly state: Pick<AppliedState, "apply" | "membership">;
+  readonly state: Pick<AppliedState, "apply" | "membership" | "hasData">;
   readonly writes: Pick<WriteQueue, "commandsOf" | "proposalOf" | "leadershipLost">;
   readonly splits: Pick<Splitter, "apply">;
   readonly wake: () => void;
+  /** Gives up the replica's data. Returns `false` if the node must stop instead. */
+  readonly loseData: () => boolean;
 }
 
 const NO_ENTRIES: readonly Entry[] = [];
@@ -81,13 +84,14 @@ export class EntryApplier {
     const committed = this.#unapplied;
     if (committed.length === 0 || this.#lookAhead?.isWaiting) return false;
     const { machine, space, time } = this.#deps;
-    if (this.#hasBacklog && space?.isFull === true) return false;
+    const { state } = this.#parts;
+    if (this.#hasBacklog && space?.isFull === true && state.hasData) return false;
     let count = 0;
     for (; count < committed.length && (count === 0 || time.hasTime(WORK.applying)); count++) {
       const entry = committed[count]!;
       time.pauses.expect(entry.data.length);
       const proposed = this.#parts.writes.commandsOf(entry.index, entry.term);
-      if (this.#lookAhead?.isReady(committed, count, proposed) === false) break;
+      if (state.hasData && this.#lookAhead?.isReady(committed, count, proposed) === false) break;
       const before = machine.rewrittenBytes ?? 0;
       this.#apply(entry, nowMs, this.#lookAhead?.takeCommands());
       time.charge(((machine.rewrittenBytes ?? 0) - before) / REWRITTEN_BYTES_PER_US);
@@ -98,8 +102,15 @@ export class EntryApplier {
   }
 
   #apply(entry: Entry, nowMs: number, commands: readonly LogCommand[] | undefined): void {
-    const { state, writes, splits } = this.#parts;
-    state.apply(entry, writes.proposalOf(entry.index, entry.term), nowMs, commands);
+    const { state, writes, splits, loseData } = this.#parts;
+    const proposal = writes.proposalOf(entry.index, entry.term);
+    try {
+      state.apply(entry, proposal, nowMs, commands);
+    } catch (error) {
+      if (damageOf(error) === undefined || !loseData()) throw error;
+      proposal?.fail(LEADERSHIP_LOST);
+      state.apply(entry, undefined, nowMs);
+    }
     // This node has been removed, and gets no further entries. It will never learn whether its later
     // proposals were committed, so fail those writes now.
     if (entry.kind === "config" && !isMember(state.membership.configuration, this.#deps.self)) {

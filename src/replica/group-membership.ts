@@ -13,11 +13,14 @@ import type { ReplicaDependencies } from "./replica-dependencies.ts";
 import type { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
 import type { Splitter } from "./split/splitter.ts";
 
-type Dependencies = Pick<ReplicaDependencies, "self" | "group" | "log" | "limits" | "hasLeaderlessData">;
+type Dependencies = Pick<
+  ReplicaDependencies,
+  "self" | "group" | "log" | "limits" | "hasLeaderlessData" | "damage"
+>;
 
 interface Parts {
   readonly core: RaftCore;
-  readonly state: Pick<AppliedState, "index" | "membership">;
+  readonly state: Pick<AppliedState, "index" | "membership" | "hasData">;
   readonly installer: Pick<SnapshotInstaller, "isInProgress">;
   readonly splits: Pick<Splitter, "allowsMemberChanges">;
   readonly termOf: (index: LogIndex) => Term | undefined;
@@ -74,7 +77,8 @@ export class GroupMembership {
    * of the data.
    */
   get hasJoined(): boolean {
-    return this.#state.index > 0 && isMember(this.#state.membership.configuration, this.#deps.self);
+    const { index, hasData, membership } = this.#state;
+    return index > 0 && hasData && isMember(membership.configuration, this.#deps.self);
   }
 
   /** Whether `node` is a member by the latest configuration or by the applied one. */
@@ -119,6 +123,7 @@ export class GroupMembership {
       : membersTowards(members, desired, (node) => this.#mayVote(node));
     if (
       next !== undefined &&
+      !this.#dropsLastIntactVoter(members.voters, next.voters) &&
       !this.#yieldsTo(next.voters, declining) &&
       typeof this.#core.changeMembers(next) === "number"
     )
@@ -173,12 +178,18 @@ export class GroupMembership {
     return true;
   }
 
+  #dropsLastIntactVoter(before: readonly NodeId[], after: readonly NodeId[]): boolean {
+    const isIntact = (node: NodeId): boolean => this.#deps.damage?.isDamaged(node) !== true;
+    return before.some(isIntact) && !after.some(isIntact);
+  }
+
   /**
    * Whether a node has caught up enough to be a voter. Besides the Raft log, a learner must have received the
    * group's data of leaderless keyspaces, which the log does not carry.
    */
   #mayVote(node: NodeId): boolean {
     const isNew = this.#core.membership.configuration.learners.includes(node);
+    if (isNew && this.#deps.damage?.isDamaged(node)) return false;
     return this.#core.mayVote(node) && (!isNew || this.#deps.hasLeaderlessData(node));
   }
 }

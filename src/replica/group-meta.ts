@@ -40,6 +40,11 @@ export interface GroupMeta {
    * none.
    */
   readonly base: { readonly index: LogIndex; readonly term: Term };
+  /**
+   * Set if the replica has no usable data (`missing-data.ts`). It has skipped the commands of the entries
+   * after this index. `applied`, `membership` and the number of shards in `dump` are still right.
+   */
+  readonly lostAfter?: LogIndex | undefined;
 }
 
 type Nodes = readonly NodeId[];
@@ -53,6 +58,7 @@ type PlainMeta = [
   bank: Bank,
   members: PlainMembership,
   base: [index: number, term: number],
+  lostAfter?: number,
 ];
 
 export function plainMembership({ index, configuration }: Membership): PlainMembership {
@@ -70,6 +76,7 @@ export function encodeMeta(meta: GroupMeta): Uint8Array {
     plainMembership(meta.membership),
     [meta.base.index, meta.base.term],
   ];
+  if (meta.lostAfter !== undefined) plain.push(meta.lostAfter);
   return encodeObject(plain);
 }
 
@@ -99,7 +106,9 @@ export function shardsInMeta(group: GroupId, { dump }: Pick<GroupMeta, "dump">):
 }
 
 export function decodeMeta(bytes: Uint8Array): GroupMeta {
-  const [applied, logTimeMs, replicatedIndex, dump, bank, members, base] = decodeObject(bytes) as PlainMeta;
+  const [applied, logTimeMs, replicatedIndex, dump, bank, members, base, lostAfter] = decodeObject(
+    bytes,
+  ) as PlainMeta;
   const [at, voters, outgoing, learners] = members;
   return {
     applied: logIndex(applied),
@@ -109,5 +118,6 @@ export function decodeMeta(bytes: Uint8Array): GroupMeta {
     bank,
     membership: { index: logIndex(at), configuration: { voters, outgoing, learners } },
     base: { index: logIndex(base[0]), term: term(base[1]) },
+    ...(lostAfter !== undefined && { lostAfter: logIndex(lostAfter) }),
   };
 }

@@ -6,6 +6,7 @@ import { hasShard, type ShardRange, shardsIn, widthOf } from "../../protocol/sha
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import { DataError, TransactionAborted } from "../data/errors.ts";
 import type { ShardScope } from "../data/transaction.ts";
+import { damageOf } from "../storage/storage-error.ts";
 import type { DiskReads } from "../storage/table/disk-reads.ts";
 import { ON_DISK } from "./disk/parked.ts";
 import { LOCKED, type LockTable } from "./locks/lock-table.ts";
@@ -17,6 +18,8 @@ export interface KeyLayout {
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
   /** Whether the cluster is at the feature level from which a coordinator runs the steps that span groups. */
   readonly hasCoordinator: () => boolean;
+  /** See `Handover.hasSuccessor`. */
+  readonly hasSuccessor?: () => boolean;
 }
 
 interface Group {
@@ -35,6 +38,12 @@ interface Group {
 export const SHARD_MOVED = errorResponse(
   "UNAVAILABLE",
   "the shard has just moved to another group; nothing was done, try again",
+);
+
+/** The response to a request that has met damage, if the next leader can serve it. */
+export const TRY_SUCCESSOR = errorResponse(
+  "UNAVAILABLE",
+  "this node has found damage on its disk, and is handing the shard over to another node; nothing was done",
 );
 
 const SEVERAL_GROUPS = errorResponse(
@@ -139,6 +148,10 @@ export class GroupScope implements ShardScope {
 
   get hasObstacle(): boolean {
     return this.#obstacle !== undefined;
+  }
+
+  failed(error: unknown): void {
+    if (damageOf(error) !== undefined && this.#layout?.hasSuccessor?.()) this.#obstacle ??= TRY_SUCCESSOR;
   }
 
   takeObstacle(): ErrorResponse | undefined {

@@ -9,14 +9,20 @@ interface Dependencies {
   readonly timings: { readonly tickMs: number; readonly handoverMs: number };
   readonly disk: Pick<DiskHealth, "syncs" | "readOnlyReason">;
   readonly pauses: { readonly isPausing: boolean };
-  readonly balancer: Pick<LeaderBalancer, "successor" | "hasMajorityWithoutSelf" | "heardWhetherDeclines">;
+  readonly balancer: Pick<
+    LeaderBalancer,
+    "successor" | "hasMajorityWithoutSelf" | "heardWhetherDeclines" | "isWilling"
+  >;
+  readonly isDamaged: () => boolean;
   readonly replicas: () => readonly Replica[];
 }
 
 /** How often a node with a full or slow disk tries to hand over the groups that it still leads. */
 const HANDOVER_RETRY_MS = 200;
 
-/** Gives this node's leaderships to other nodes while its disk is slow or full, and before it stops. */
+/**
+ * Gives this node's leaderships to other nodes while its disk is slow, full or damaged, and before it stops.
+ */
 export class Handover {
   readonly #deps: Dependencies;
   #isStopping = false;
@@ -35,10 +41,23 @@ export class Handover {
     return this.#deps.disk.syncs.isSuspect || this.isWanted || this.#deps.pauses.isPausing;
   }
 
-  /** Whether this node gives up its leaderships, because its disk is slow or full or it is stopping. */
+  /**
+   * Whether this node gives up its leaderships, because its disk is slow, full or damaged, or it is stopping.
+   */
   get isWanted(): boolean {
-    const { disk } = this.#deps;
-    return disk.syncs.isDelaying || this.#isStopping || disk.readOnlyReason !== undefined;
+    return this.#deps.disk.syncs.isDelaying || this.#cannotLead;
+  }
+
+  get #cannotLead(): boolean {
+    const { disk, isDamaged } = this.#deps;
+    return this.#isStopping || disk.readOnlyReason !== undefined || isDamaged();
+  }
+
+  /**
+   * Whether another voter is willing to lead. A request that meets damage here can then be repeated there.
+   */
+  hasSuccessor(replica: Replica): boolean {
+    return replica.members.voters.some((node) => this.#deps.balancer.isWilling(node));
   }
 
   /**
@@ -71,8 +90,8 @@ export class Handover {
 
   /** Begins to transfer every leadership that another node can take. Returns the number of transfers. */
   transferAll(): number {
-    const { disk, balancer, replicas } = this.#deps;
-    const isOnlySlow = !this.#isStopping && disk.readOnlyReason === undefined;
+    const { balancer, replicas } = this.#deps;
+    const isOnlySlow = !this.#cannotLead;
     let count = 0;
     for (const replica of replicas()) {
       const to = balancer.successor(replica);

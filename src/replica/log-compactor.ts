@@ -2,18 +2,19 @@ import { type LogIndex, logIndex } from "../../protocol/ids.ts";
 import type { RaftCore, RaftStatus } from "../raft/types.ts";
 import type { AppliedState } from "./applied-state.ts";
 import type { GroupLog } from "./log/group-log.ts";
+import type { MissingData } from "./missing-data.ts";
 import type { ReplicaDependencies } from "./replica-dependencies.ts";
 import type { SnapshotExchange } from "./snapshot/snapshot-exchange.ts";
 import type { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
 import type { Splitter } from "./split/splitter.ts";
 import type { WriteQueue } from "./write/write-queue.ts";
 
-type Dependencies = Pick<ReplicaDependencies, "group" | "logStore" | "legacy">;
+type Dependencies = Pick<ReplicaDependencies, "group" | "logStore" | "legacy" | "flushEngine" | "fail">;
 
 interface Parts {
   readonly core: Pick<RaftCore, "role" | "lastIndex" | "status">;
   readonly log: Pick<GroupLog, "compacted" | "oldestSegment" | "lastIndexBefore">;
-  readonly state: Pick<AppliedState, "index" | "replicatedIndex">;
+  readonly state: Pick<AppliedState, "index" | "replicatedIndex" | "hasData">;
   readonly writes: Pick<
     WriteQueue,
     "followLogTime" | "replicatedIndex" | "isTimeDue" | "hasQueued" | "proposeAlone"
@@ -21,6 +22,7 @@ interface Parts {
   readonly snapshots: Pick<SnapshotExchange, "oldestNeeded">;
   readonly installer: Pick<SnapshotInstaller, "isInProgress">;
   readonly splits: Pick<Splitter, "isRecorded">;
+  readonly missing: Pick<MissingData, "wantsSnapshot" | "storeBase">;
   readonly wake: () => void;
 }
 
@@ -43,8 +45,14 @@ export class LogCompactor {
    *   That member then needs a snapshot.
    */
   compact(flushedIndex: LogIndex, oldestSegmentMax: number, mayForget: boolean): void {
-    const { core, log, state, writes, snapshots, installer, splits } = this.#parts;
+    const { core, log, state, writes, snapshots, installer, splits, missing } = this.#parts;
     if (installer.isInProgress) return;
+    missing.storeBase();
+    if (!state.hasData) {
+      // The snapshot may end at any entry that is in the log now.
+      if (mayForget && !missing.wantsSnapshot) this.#compactWithoutData(flushedIndex);
+      return;
+    }
     const { replicas } = core.status();
     writes.followLogTime();
     if (core.role === "leader") this.#advanceIdleLog(replicas, flushedIndex, oldestSegmentMax);
@@ -56,6 +64,16 @@ export class LogCompactor {
     const unwatched = log.lastIndexBefore(oldestSegmentMax);
     const compactTo = logIndex(Math.min(flushedIndex, needed, state.index, unwatched));
     if (compactTo > log.compacted.index) this.#deps.logStore.compact(this.#deps.group, compactTo);
+  }
+
+  /** A replica without data can send no snapshot, so it keeps every entry that some member may lack. */
+  #compactWithoutData(flushedIndex: LogIndex): void {
+    const { group, logStore, flushEngine, fail } = this.#deps;
+    const { replicatedIndex, index } = this.#parts.state;
+    const needed = Math.min(replicatedIndex, index);
+    logStore.compact(group, logIndex(Math.min(flushedIndex, needed)));
+    // Skipped entries do not fill the memtable.
+    if (flushedIndex < needed) flushEngine().catch(fail);
   }
 
   /**

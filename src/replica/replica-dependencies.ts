@@ -68,6 +68,20 @@ export interface ReplicaDependencies {
   /** Queues a message to another member. */
   readonly send: (group: GroupId, message: GroupMessage) => void;
   readonly links: PeerLinks;
+  /** Without it, a replica never gives up its data. */
+  readonly damage?: DamagePolicy | undefined;
+}
+
+/** What replicas need to know about damaged disks (`docs/internals/decisions/damaged-tables.md`). */
+export interface DamagePolicy {
+  /** Whether the cluster's feature level allows a replica without data. */
+  readonly isSupported: () => boolean;
+  /** Whether the tables of a node, which may be this one, are known to be damaged or incomplete. */
+  readonly isDamaged: (node: NodeId) => boolean;
+  /** Whether the replicas without data may ask for snapshots now. */
+  readonly mayCopyData: () => boolean;
+  /** See `Handover.hasSuccessor`. */
+  readonly hasSuccessor: (group: GroupId) => boolean;
 }
 
 export interface ReplicaLimits {

@@ -65,6 +65,8 @@ export interface HostDependencies extends TurnDependencies {
   readonly leaderPriority: (node: NodeId) => number;
   /** Whether this node may vote, acknowledge entries and campaign. Once true, it stays true. */
   readonly mayTakePart: () => boolean;
+  /** Whether this node's tables are damaged or incomplete. */
+  readonly isDamaged?: () => boolean;
   readonly timings: HostTimings;
   readonly workLimits: WorkLimits;
   /** Called each time that the host sends heartbeats from within work that blocks the event loop. */
@@ -190,6 +192,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       disk: this.disk,
       pauses: this.time.pauses,
       balancer: this.#balancer,
+      isDamaged: deps.isDamaged ?? (() => false),
       replicas: () => this.#replicas,
     });
   }
@@ -340,6 +343,16 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     if (hasEntries && !this.disk.takesEntries) {
       replica.refuse(message, sentMs);
     } else replica.receive(message, sentMs);
+  }
+
+  /** See `SealTracker.rewind`. */
+  rewound(replica: Replica): void {
+    this.#deps.seals.rewind(replica);
+  }
+
+  /** Whether this node should leave its stale reads to a leader, because they could meet damage here. */
+  get isDamaged(): boolean {
+    return this.#deps.isDamaged?.() === true;
   }
 
   /** Keeps the group's leadership here for a while, although the balancer would move it. */

@@ -1,4 +1,4 @@
-import { type GroupId, INDEX_ZERO, type LogIndex, SYSTEM_GROUP } from "../../protocol/ids.ts";
+import { type GroupId, INDEX_ZERO, type LogIndex, logIndex, SYSTEM_GROUP } from "../../protocol/ids.ts";
 import { assert } from "../lib/assert.ts";
 import type { SealListener, WriteBatch } from "../storage/engine.ts";
 import type { Replica } from "./replica.ts";
@@ -23,7 +23,7 @@ export class SealTracker implements SealListener {
   readonly #replicas = new Set<Replica>();
   /** The state of each attached replica that is in durable tables. */
   readonly #flushed = new Map<GroupId, Applied>();
-  readonly #sealed: { readonly seal: number; readonly applied: ReadonlyMap<Replica, Applied> }[] = [];
+  readonly #sealed: { readonly seal: number; readonly applied: Map<Replica, Applied> }[] = [];
 
   /** To be called once the replica has restored its state from the engine. */
   attach(replica: Replica): void {
@@ -35,6 +35,18 @@ export class SealTracker implements SealListener {
   detach(replica: Replica): void {
     this.#replicas.delete(replica);
     this.#flushed.delete(replica.group);
+  }
+
+  /**
+   * A snapshot has taken the replica back to an earlier index. A restart may need all entries after that one.
+   */
+  rewind(replica: Replica): void {
+    const flushed = this.#flushed.get(replica.group)!;
+    this.#flushed.set(replica.group, {
+      ...flushed,
+      index: logIndex(Math.min(flushed.index, replica.appliedIndex)),
+    });
+    for (const { applied } of this.#sealed) applied.delete(replica);
   }
 
   /** The engine's durable tables include a group's entries up to this index. */

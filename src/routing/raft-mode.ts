@@ -162,7 +162,7 @@ export class RaftMode implements Mode {
 
   canAnswerHere(shard: ShardId, request: ShardRequest): boolean {
     const replica = this.#deps.host.replicaOf(shard);
-    return leadsAlone(replica, this.#deps.self) || canReadStale(replica, request);
+    return leadsAlone(replica, this.#deps.self) || this.#readsStale(replica, request);
   }
 
   execute(shard: ShardId, request: ShardRequest, sink: ReplySink, requestId: number): void {
@@ -173,7 +173,7 @@ export class RaftMode implements Mode {
     const { host, clock, leaders } = this.#deps;
     const replica = host.replicaOf(shard);
     const reads = isRead(request);
-    if (reads && canReadStale(replica, request)) {
+    if (reads && this.#readsStale(replica, request)) {
       replica.reads.readStale(shard, request, sink, requestId, clock.nowMs());
     } else if (replica === undefined || !replica.isLeader) {
       sink.reply(requestId, this.redirect(shard, leaders.leaderOf(shard)));
@@ -184,6 +184,12 @@ export class RaftMode implements Mode {
     } else {
       replica.reads.add(shard, request, sink, requestId, this.#turn.nowMs());
     }
+  }
+
+  /** A damaged node leaves stale reads to another leader, if there is one. */
+  #readsStale(replica: Replica | undefined, request: ShardRequest): replica is Replica {
+    const { host, self } = this.#deps;
+    return canReadStale(replica, request) && !(host.isDamaged && (replica.leader ?? self) !== self);
   }
 
   #write(

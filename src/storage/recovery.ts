@@ -21,7 +21,7 @@ import {
   type TableMeta,
 } from "./manifest/manifest.ts";
 import type { Memtable } from "./memtable/memtable.ts";
-import { corrupt, StorageError } from "./storage-error.ts";
+import { corrupt, markUnreadable, StorageError } from "./storage-error.ts";
 import type { TableCache } from "./table/table-cache.ts";
 import { decodeFooter, FOOTER_BYTES } from "./table/table-format.ts";
 import type { ValueCache } from "./value-cache.ts";
@@ -101,6 +101,8 @@ function checkTable(fs: FileSystem, directory: string, { number, bytes }: TableM
     const footer = new Uint8Array(FOOTER_BYTES);
     file.read(footer, 0, FOOTER_BYTES, size - FOOTER_BYTES);
     decodeFooter(footer, file.path, size);
+  } catch (error) {
+    throw markUnreadable(error, file.path, Math.max(0, bytes - FOOTER_BYTES));
   } finally {
     file.close();
   }

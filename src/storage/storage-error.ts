@@ -60,6 +60,16 @@ export function damageOf(error: unknown): Damage | undefined {
   return error instanceof Error ? (error as { readonly damage?: Damage }).damage : undefined;
 }
 
+/** Returns the result of `read`, or `undefined` if it meets damage. The engine has reported that damage. */
+export function unlessDamaged<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (damageOf(error) === undefined) throw error;
+    return undefined;
+  }
+}
+
 /** Makes a `NEWER` error, for an undamaged file whose format version this program does not know. */
 export function newerFormat(path: string, version: number, known: number): StorageError {
   return new StorageError(

@@ -36,7 +36,7 @@ export interface BackupServiceDependencies extends BackupStreamsDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer" | "endOfTurn">;
   readonly self: NodeId;
   readonly features: Features;
-  readonly host: Pick<ReplicaHost, "replicaOf">;
+  readonly host: Pick<ReplicaHost, "replicaOf" | "handover">;
   readonly leaders: Pick<LeaderHints, "leaderOf" | "refused">;
   readonly membership: Pick<Membership, "metadata">;
   readonly network: Pick<PeerNetwork, "forward">;
@@ -78,7 +78,7 @@ export class BackupService {
     else this.#readRecords(request, reply);
   }
 
-  stop(): void {
+  closeSnapshots(): void {
     this.#streams.closeAll();
   }
 
@@ -135,6 +135,7 @@ export class BackupService {
       return {
         opened: { kind: "value", value: new Uint8Array(encodeObject(fields)), ageMs: 0 },
         cursor: new RowCursor(replica.space!, logTimeMs),
+        hasSuccessor: () => host.handover.hasSuccessor(replica),
       };
     });
   }

@@ -7,6 +7,7 @@ import type { MemoryAccount } from "../../memory/memory-account.ts";
 import { USE } from "../../memory/uses.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import type { RowCursor } from "../../replica/snapshot/row-cursor.ts";
+import { damageOf } from "../../storage/storage-error.ts";
 import { WORK } from "../../time/kinds.ts";
 import type { TimeBudget } from "../../time/time-budget.ts";
 
@@ -20,6 +21,8 @@ export interface BackupStreamsDependencies {
 type Reply = (response: ClientResponse) => void;
 
 interface Stream {
+  /** See `Handover.hasSuccessor`. */
+  readonly hasSuccessor?: () => boolean;
   /** The response to `openBackup`. */
   readonly opened: ClientResponse;
   readonly cursor: Pick<RowCursor, "read" | "close">;
@@ -65,7 +68,7 @@ export class BackupStreams {
   }
 
   /** Calls `take` only if the stream is new and there is room for it. */
-  open(id: number, take: () => Pick<Stream, "opened" | "cursor">): ClientResponse {
+  open(id: number, take: () => Pick<Stream, "opened" | "cursor" | "hasSuccessor">): ClientResponse {
     const known = this.#streams.get(id);
     if (known !== undefined) return known.opened;
     if ([...this.#streams.values()].filter(({ isAtEnd }) => !isAtEnd).length >= STREAMS_MAX) return TOO_MANY;
@@ -104,7 +107,6 @@ export class BackupStreams {
     }
   }
 
-  /** The node is stopping. */
   closeAll(): void {
     for (const id of [...this.#streams.keys()]) this.#close(id, GONE);
   }
@@ -130,7 +132,9 @@ export class BackupStreams {
         cursor.close();
       }
     } catch (error) {
-      this.#close(id, failureResponse(error, this.#deps.log));
+      // After GONE, the backup asks the next leader for a new snapshot.
+      const mayRetry = damageOf(error) !== undefined && stream.hasSuccessor?.() === true;
+      this.#close(id, mayRetry ? GONE : failureResponse(error, this.#deps.log));
       return;
     }
     if (!stream.isAtEnd && writer.byteLength < PART_BYTES) {

@@ -35,6 +35,7 @@ function setUp() {
     const replica = {
       members: { voters: [n1, n2, n3], outgoing: [], learners: [] } as Configuration,
       isLeader: false,
+      hasData: true,
       status: () => ({ lastIndex: 0 }),
       membership: { committed: undefined as object | undefined, hasFormerLog: false },
       continueAlone: (index: LogIndex) => {

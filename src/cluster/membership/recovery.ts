@@ -198,6 +198,8 @@ export class Recovery {
     } else if (!hasLostMajority(replica.members, membership.lost) && !isEmptyVoter(replica)) {
       return errorResponse("BAD_REQUEST", `a majority of ${name} is not lost`);
     }
+    if (!replica.hasData)
+      return errorResponse("BAD_REQUEST", `the replica of ${name} on ${self} has lost its data`);
     // The caller tries again while it waits for its answer.
     if (replica.appliedIndex === 0 && !this.#deps.storeRange(replica)) return undefined;
     // The metadata may know a later change of members than this replica. The leader's reports only count if

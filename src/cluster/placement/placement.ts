@@ -104,7 +104,7 @@ export function createPlacement(
       clock,
       log,
       propose,
-      isResponsive,
+      isResponsive: (node) => isResponsive(node) && !membership.metadata.damagedNodes?.includes(node),
       metadata: () => (isLeading() ? membership.metadata : undefined),
       isApplied: () => host.systemReplica.appliedIndex === host.systemReplica.status().lastIndex,
     }),

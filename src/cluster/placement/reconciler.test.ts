@@ -55,6 +55,7 @@ function setUp(clusterId: string) {
     keyspaces: { propagateDrops: note("drops") },
     placement: { driver: { tick: note("placement") }, splits: { tick: note("splits") } },
     requirements: { commands: () => [] },
+    damagedNodes: { commands: () => [] },
     discovery: { tick: note("discovery") },
     directory: { update: note("addresses") },
     peers: {

@@ -6,6 +6,7 @@ import type { Peers } from "../../peers/peers.ts";
 import type { ReplicaHost } from "../../replica/replica-host.ts";
 import type { Requirements } from "../access/requirements.ts";
 import type { ClusterGossip } from "../cluster-gossip.ts";
+import type { DamagedNodes } from "../damage/damaged-nodes.ts";
 import type { Keyspaces } from "../keyspaces.ts";
 import type { Bootstrap } from "../membership/bootstrap.ts";
 import type { Discovery } from "../membership/discovery.ts";
@@ -32,6 +33,7 @@ export interface ReconcilerDependencies {
   readonly placement: Pick<Placement, "driver" | "splits">;
   readonly discovery: Pick<Discovery, "tick">;
   readonly requirements: Pick<Requirements, "commands">;
+  readonly damagedNodes: Pick<DamagedNodes, "commands">;
   readonly directory: PeerDirectory;
   readonly peers: Pick<Peers, "membersChanged" | "report">;
   readonly gossip: Pick<ClusterGossip, "membersChanged">;
@@ -142,6 +144,7 @@ export class Reconciler {
     if (lost.length > 0 && featureLevel.level >= levelOf("restore").level)
       this.#propose({ kind: "noteRecovery", lost, timeMs: Math.round(env.clock.wallMs()) });
     for (const command of membership.missingMetadata(() => randomId(env.random))) this.#propose(command);
+    for (const command of this.#deps.damagedNodes.commands()) this.#propose(command);
   }
 
   #propose(command: SystemCommand): void {

@@ -43,7 +43,15 @@ export function decideSplit(
       : errorResponse("UNAVAILABLE", "the request expired, or another split came first; try again");
   const split = { at, isForced, isAutomatic: false, deadlineMs };
   const command = { kind: "requestSplit", shards: set.shards, split } as const;
-  return answer() ?? obstacleTo(set, at, isResponsive) ?? { kind: "proposal", command, answer, fault };
+  return (
+    answer() ??
+    obstacleTo(set, at, isResponsive, membership.metadata.damagedNodes) ?? {
+      kind: "proposal",
+      command,
+      answer,
+      fault,
+    }
+  );
 }
 
 /** Decides on an operator's request to turn automatic splits on or off. */
@@ -62,12 +70,15 @@ function obstacleTo(
   set: ReplicaSet,
   at: number,
   isResponsive: (node: NodeId) => boolean,
+  damagedNodes: readonly NodeId[] = [],
 ): ErrorResponse | undefined {
   const notNow = (reason: string) =>
     errorResponse("UNAVAILABLE", `cannot split the group of ${formatRange(set.shards)} now: ${reason}`);
   const down = replicaNodesOf(set).find((node) => !isResponsive(node));
   if (down !== undefined)
     return notNow(`its member ${down} is down; start or replace ${down}, then try again`);
+  const damaged = replicaNodesOf(set).find((node) => damagedNodes.includes(node));
+  if (damaged !== undefined) return notNow(`its member ${damaged} is damaged; try again after its rebuild`);
   if (isMoving(set)) return notNow("it is moving to other nodes; try again when that is done");
   if (set.split !== undefined && set.split.at !== at)
     return notNow("another split is in progress; try again");

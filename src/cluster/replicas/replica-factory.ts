@@ -1,6 +1,12 @@
 import { historyOf } from "../../../protocol/client/feed-history.ts";
 import type { Program } from "../../../protocol/features.ts";
-import type { GroupId, KeyspaceId, NodeId, ShardId } from "../../../protocol/ids.ts";
+import {
+  type GroupId,
+  groupOfShard,
+  type KeyspaceId,
+  type NodeId,
+  type ShardId,
+} from "../../../protocol/ids.ts";
 import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import type { PeerLinks } from "../../../protocol/peer/peer-network.ts";
 import { type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
@@ -25,6 +31,7 @@ import { GroupReader } from "../../replica/read/group-reader.ts";
 import type { PauseDetector } from "../../replica/read/pause-detector.ts";
 import { ScanSnapshots } from "../../replica/read/scan-snapshots.ts";
 import { type HostedReplicaDependencies, Replica } from "../../replica/replica.ts";
+import type { DamagePolicy } from "../../replica/replica-dependencies.ts";
 import type { ReplicaHost } from "../../replica/replica-host.ts";
 import type { RequestStats } from "../../replica/request-stats.ts";
 import { GroupSpace } from "../../replica/snapshot/group-space.ts";
@@ -87,6 +94,7 @@ export interface ReplicasDependencies {
   readonly program: Program;
   readonly send: (group: GroupId, message: GroupMessage) => void;
   readonly links: PeerLinks;
+  readonly damage: DamagePolicy;
   readonly fail: (error: Error) => void;
 }
 
@@ -156,6 +164,10 @@ export class ReplicaFactory {
   /** Builds the replica of a group. `machine` is `undefined` for the system group. */
   build(group: GroupId, machine: KeyValueMachine | undefined, meta: GroupMeta, floor: LogFloor): Replica {
     const { engine, logStore, systemMachine, host, env, self, timings, stats, fail, leaderless } = this.#deps;
+    const { damage } = this.#deps;
+    // The outgoing voters may have the only intact data. The system group keeps its state in memory.
+    const hasIntactVoter = (): boolean =>
+      machine === undefined || host.group(group)?.members.voters.every(damage.isDamaged) !== true;
     return Replica.recover(
       {
         self,
@@ -189,7 +201,9 @@ export class ReplicaFactory {
         },
         send: this.#deps.send,
         links: this.#deps.links,
+        damage,
         wake: (replica) => host.turns.wake(replica),
+        rewound: (replica) => host.rewound(replica),
       },
       meta,
       (log, hardState, applied, membership) =>
@@ -204,7 +218,8 @@ export class ReplicaFactory {
             random: env.random,
             priorityOf: (node) => host.electionPriority(node),
             isExcused: host.time.pauses.excuses,
-            mayLeaveJoint: () => holdsForAll(machine, (shard) => leaderless.hasMerged(shard)),
+            mayLeaveJoint: () =>
+              holdsForAll(machine, (shard) => leaderless.hasMerged(shard)) && hasIntactVoter(),
             ...this.#deps.replication,
           },
           log,
@@ -223,7 +238,12 @@ export class ReplicaFactory {
     const { engine, host, env, membership, slotOfKeyspace } = this.#deps;
     const { features } = membership;
     const hasCoordinator = (): boolean => features.isActive("coordinator");
-    const layout = { shards: membership.savedMetadata.settings.shards, slotOfKeyspace, hasCoordinator };
+    const layout = {
+      shards: membership.savedMetadata.settings.shards,
+      slotOfKeyspace,
+      hasCoordinator,
+      hasSuccessor: (): boolean => this.#deps.damage.hasSuccessor(groupOfShard(machine.data.shards.first)),
+    };
     const commands = { machine, layout, runner: this.#deps.calls, work: host.work };
     const sizeLimits = new GroupLimits(machine.data, layout, this.#deps.limits);
     const writes = {

@@ -32,6 +32,7 @@ import { Replicas } from "./replicas.ts";
 
 const [N1, N2, N3] = ["n1", "n2", "n3"].map(nodeId) as [NodeId, NodeId, NodeId];
 const G1 = groupId(1);
+const IDLE_HOST = { time: { pauses: { largeBytes: 1 } } };
 const NO_LEADERLESS_DATA = { hasMerged: () => true, isSynced: () => true, prepareShard: () => true };
 
 /**
@@ -41,7 +42,7 @@ const NO_LEADERLESS_DATA = { hasMerged: () => true, isSynced: () => true, prepar
 function destroys(
   desiredVoters: readonly NodeId[],
   current: Partial<CommittedMembers>,
-  { isLeftBehind = true, isMetadataSaved = true } = {},
+  { isLeftBehind = true, isMetadataSaved = true, damaged = [] as readonly NodeId[] } = {},
 ): boolean {
   const NO_VOTERS = { voters: [], outgoing: [], learners: [] };
   const set: ReplicaSet = {
@@ -57,6 +58,7 @@ function destroys(
   const replica = {
     group: G1,
     shards: shardRange(0),
+    hasData: true,
     canBeRemoved(by: CommittedMembers): boolean {
       asked.push(by);
       return isLeftBehind;
@@ -72,7 +74,9 @@ function destroys(
     engine: {},
     timings: timingsOf(DEFAULT_TIMING_OPTIONS),
     membership: { appliedMetadata: { shards: [set] } },
+    damage: { isDamaged: (node: NodeId) => damaged.includes(node) },
     host: {
+      ...IDLE_HOST,
       group: (group: number) => (group === G1 ? replica : undefined),
       canTake: () => false,
       remove: (gone: unknown) => void removed.push(gone),
@@ -88,6 +92,8 @@ test("a replica is destroyed once the metadata no longer names its node and its 
   expect(destroys([N2, N3], others)).toBe(true);
   expect(destroys([N2, N3], others, { isLeftBehind: false })).toBe(false);
   expect(destroys([N2, N3], others, { isMetadataSaved: false })).toBe(false);
+  expect(destroys([N2, N3], others, { damaged: [N2] })).toBe(true);
+  expect(destroys([N2, N3], others, { damaged: [N2, N3] })).toBe(false);
   expect(destroys([N1, N2], others)).toBe(false);
   expect(destroys([N2, N3], { voters: [N1, N2] })).toBe(false);
   expect(destroys([N2, N3], { ...others, outgoing: [N1] })).toBe(false);
@@ -114,7 +120,12 @@ test("an initial voter that has begun to erase a shard's leaderless records wait
     logStore: { group: () => ({ floor: NO_FLOOR }) },
     timings: timingsOf(DEFAULT_TIMING_OPTIONS),
     membership: { appliedMetadata: { shards: [set] }, savedMetadata },
-    host: { group: () => undefined, canTake: () => true, add: (replica: unknown) => added.push(replica) },
+    host: {
+      ...IDLE_HOST,
+      group: () => undefined,
+      canTake: () => true,
+      add: (replica: unknown) => added.push(replica),
+    },
   } as unknown as ReplicasDependencies);
   replicas.follow();
   set.desiredVoters = [N1];
@@ -245,7 +256,7 @@ test("a leader reports changed members at once, and others once per term", () =>
     timings: timingsOf(DEFAULT_TIMING_OPTIONS),
     membership: { metadata: { shards: [known] } },
     // A quiescent group is checked once a second.
-    host: { replicas: [replica], active: [] as unknown[] },
+    host: { ...IDLE_HOST, replicas: [replica], active: [] as unknown[] },
   };
   const replicas = new Replicas(parts as unknown as ReplicasDependencies);
   const told = (atMs: number) => replicas.reports.take(atMs).map(({ index, term }) => [index, Number(term)]);

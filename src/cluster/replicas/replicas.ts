@@ -1,4 +1,13 @@
-import { groupOfShard, logIndex, type ShardId, SYSTEM_GROUP, shardId, term } from "../../../protocol/ids.ts";
+import {
+  groupOfShard,
+  INDEX_ZERO,
+  logIndex,
+  type ShardId,
+  SYSTEM_GROUP,
+  shardId,
+  shardOfGroup,
+  term,
+} from "../../../protocol/ids.ts";
 import { type ShardRange, shardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import { initialConfiguration, NO_MEMBERS } from "../../raft/configuration.ts";
 import { type LogFloor, NO_FLOOR } from "../../raft/types.ts";
@@ -85,6 +94,21 @@ export class Replicas {
     }
   }
 
+  /** Like `recover`, after the engine has lost everything. The replicas have their logs, but no data. */
+  recoverFromLogs(): void {
+    const { host, logStore } = this.#deps;
+    for (const group of logStore.known) {
+      const { base, compacted, mustClear } = logStore.group(group);
+      if (mustClear) continue;
+      const { index, width, membership } = base!;
+      const applied = logIndex(Math.max(index, compacted.index));
+      const meta = { ...emptyMeta(NO_MEMBERS), applied, membership, lostAfter: INDEX_ZERO };
+      const first = shardOfGroup(group);
+      if (group === SYSTEM_GROUP) host.add(this.#factory.build(group, undefined, meta, NO_FLOOR));
+      else this.#add(this.#factory.newMachine(shardRange(first, first + width)), meta);
+    }
+  }
+
   /** To be called when a client wants to know what happens to keys. */
   watchKeys(): void {
     this.#factory.expiring.start();
@@ -119,7 +143,9 @@ export class Replicas {
       if (replica !== undefined) {
         if (widthOf(initialRangeOf(metadata, set.shards.first)) > 1) compactFirstEntry(this.#deps, replica);
         if (set.split !== undefined && !this.#hasExpired(set.split)) replica.splits.request(set.split);
-        if (!isOurs && replica.canBeRemoved(set.current) && this.#areSplitsFlushed())
+        const mayBeLastCopy = (): boolean =>
+          replica.hasData && set.current.voters.every(this.#deps.damage.isDamaged);
+        if (!isOurs && replica.canBeRemoved(set.current) && !mayBeLastCopy() && this.#areSplitsFlushed())
           this.#destroy(replica, set);
       } else if (host.canTake(set.shards)) {
         if (isOurs && this.#mayHold(set)) this.#create(set);

@@ -5,7 +5,7 @@ import type { Clock } from "../../env/env.ts";
 import { shareOf } from "../../replica/limits/group-limits.ts";
 import { SECTIONS } from "../../replica/state/engine-keys.ts";
 import type { GroupData } from "../../replica/state/group-data.ts";
-import { StorageError } from "../../storage/storage-error.ts";
+import { damageOf, StorageError } from "../../storage/storage-error.ts";
 import { type BackgroundWork, BLOCKED, type Job } from "../../time/background-work.ts";
 import type { Keyspaces } from "../keyspaces.ts";
 
@@ -122,7 +122,7 @@ export class KeyspaceMeter {
       yield* this.#estimateAll(led);
     } catch (error) {
       // The node is stopping, or a request will report the damaged table.
-      if (!(error instanceof StorageError)) throw error;
+      if (!(error instanceof StorageError) && damageOf(error) === undefined) throw error;
     }
     this.#isInPass = false;
   }

@@ -141,7 +141,7 @@ function transactionStatus({ host, coordinator }: StatusSources): TransactionSta
   )
     return undefined;
   const locks = host.replicas.flatMap((replica) => {
-    if (replica.locks.held === undefined) return [];
+    if (replica.locks.held === undefined || !replica.hasData) return [];
     const { count, sinceMs, waiting } = replica.locks.held;
     return { shard: replica.shards.first, count, ageMs: replica.currentTime().clockMs - sinceMs, waiting };
   });

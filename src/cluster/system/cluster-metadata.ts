@@ -129,6 +129,10 @@ export interface ClusterMetadata extends RestorableMetadata {
   readonly functions: StoredFunctions;
   /** The latest time that a complete backup covers, in milliseconds since the epoch. */
   readonly backupMs?: number;
+  /** The nodes whose tables are damaged or incomplete. Missing if there are none. */
+  readonly damagedNodes?: readonly NodeId[];
+  /** The only node that may rebuild itself now. */
+  readonly rebuildingNode?: NodeId;
 }
 
 export type Programs = Readonly<Record<string, Program>>;
@@ -213,6 +217,13 @@ export type SystemCommand =
     }
   | { readonly kind: "changeFunctions"; readonly change: FunctionChange }
   | { readonly kind: "recordBackup"; readonly timeMs: number }
+  /** Records what a node reports about its disk, and grants or ends its rebuild. */
+  | {
+      readonly kind: "noteDamage";
+      readonly node: NodeId;
+      readonly isDamaged: boolean;
+      readonly wantsRebuild: boolean;
+    }
   | KeyspaceCommand
   | RestoreCommand
   | UserCommand;
@@ -286,6 +297,8 @@ export function faultOf(metadata: ClusterMetadata, command: SystemCommand): stri
       return faultOfLevel(metadata, command);
     case "changeUser":
       return faultOfUser(metadata.users, command.user, command.rules);
+    case "noteDamage":
+      return faultOfNames(metadata, [command.node]);
     case "setAutoSplit":
     case "notePrograms":
     case "addToken":

@@ -66,6 +66,7 @@ type StoredCommand =
   | Command<"changeFunctions">
   | RestoreCommand
   | Command<"recordBackup">
+  | Command<"noteDamage">
   | UserCommand
   | KeyspaceCommand;
 
@@ -88,6 +89,7 @@ const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
   recordBackup: "backups",
   setReplicas: "replicaCount",
   setAutoSplit: "replacements",
+  noteDamage: "rebuilds",
 };
 
 interface StoredChange {
@@ -362,4 +364,6 @@ export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadat
   lostNodes: optional(nodes),
   restore: optional(clusterRestoreSchema),
   backupMs: optional(count),
+  damagedNodes: optional(nodes),
+  rebuildingNode: optional(node),
 });

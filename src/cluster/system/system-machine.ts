@@ -21,6 +21,7 @@ import {
   type ReplicaSet,
   type SystemCommand,
 } from "./cluster-metadata.ts";
+import { afterDamageNote } from "./damage-commands.ts";
 import { afterRestoreCommand } from "./restore-commands.ts";
 import { afterFunctionChange } from "./stored-functions.ts";
 import {
@@ -178,6 +179,8 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
       return afterRestoreCommand(metadata, command);
     case "recordBackup":
       return command.timeMs > (metadata.backupMs ?? 0) ? { ...metadata, backupMs: command.timeMs } : metadata;
+    case "noteDamage":
+      return afterDamageNote(metadata, command);
     case "addToken":
       return { ...metadata, tokens: afterToken(metadata.tokens, command) };
     case "createKeyspace":

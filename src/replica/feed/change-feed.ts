@@ -171,7 +171,7 @@ export class ChangeFeed {
     const error = validateHistory(request.history, this.#deps.history());
     if (error !== undefined) return error;
     const mayServe = replica.isLeader || request.isFallback;
-    if (!mayServe || replica.isInstalling) return NOT_CURRENT;
+    if (!mayServe || replica.isInstalling || !replica.hasData) return NOT_CURRENT;
     if (request.filters === undefined && !request.knowsBatches && replica.machine?.hadStrictBatch)
       return OLD_BACKUP_PROGRAM;
     const log = this.#deps.logStore.group(replica.group);

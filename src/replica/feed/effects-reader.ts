@@ -3,6 +3,7 @@ import { hasExpired } from "../../data/deadlines.ts";
 import { endOf } from "../../data/field-expiry.ts";
 import { EVICTED, FLUSH_EVENT, type KeyEvent, type KeyObserver } from "../../data/key-events.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
+import { unlessDamaged } from "../../storage/storage-error.ts";
 import type { GroupData } from "../state/group-data.ts";
 import { isHidden } from "../state/hidden-keyspaces.ts";
 import type { ExpiringKeys } from "./expiring-keys.ts";
@@ -72,7 +73,10 @@ function newKeyDetector(data: Pick<GroupData, "get">, timeMs: number): (mutation
     exists.set(name, kind === "put");
     if (kind === "delete") return false;
     if (existed !== undefined) return !existed;
-    const entry = data.get(shard, keyspace, key);
-    return entry === undefined || hasExpired(endOf(entry), timeMs);
+    const isNew = (): boolean => {
+      const entry = data.get(shard, keyspace, key);
+      return entry === undefined || hasExpired(endOf(entry), timeMs);
+    };
+    return unlessDamaged(isNew) === true;
   };
 }

@@ -13,6 +13,7 @@ import type { Clock } from "../../env/env.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import { Heap } from "../../lib/heap.ts";
 import type { Engine } from "../../storage/engine.ts";
+import { unlessDamaged } from "../../storage/storage-error.ts";
 import type { EngineKeys } from "../state/engine-keys.ts";
 import { partsOf } from "../state/engine-keys.ts";
 
@@ -127,7 +128,7 @@ class ExpiringShard {
   look(): void {
     const { expired, logTimeMs } = this.#deps;
     const nowMs = logTimeMs();
-    this.#find(nowMs);
+    unlessDamaged(() => this.#find(nowMs));
     for (let next = this.#next.top; next !== undefined && next.atMs <= nowMs; next = this.#next.top) {
       this.#next.takeTop();
       if (this.#deadlines.get(next.name) !== next.atMs) continue;

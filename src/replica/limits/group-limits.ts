@@ -10,12 +10,14 @@
  *    `recent-reads.ts`).
  * 3. It logs their deletion. Meanwhile, further writes may add a little more, and then wait.
  */
+
 import type { SizeLimits } from "../../../protocol/client/keyspaces.ts";
 import type { Features } from "../../../protocol/features.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";
 import type { Random } from "../../lib/prng.ts";
+import { unlessDamaged } from "../../storage/storage-error.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import { COUNTED_ENTRIES_PER_SLICE } from "../read/count-keys.ts";
 import type { GroupData } from "../state/group-data.ts";
@@ -86,7 +88,7 @@ export class GroupLimits {
    */
   count(): boolean {
     const budget = { entries: COUNTED_ENTRIES_PER_SLICE };
-    for (const limited of this.all) if (!limited.count(budget)) return true;
+    for (const limited of this.all) if (unlessDamaged(() => limited.count(budget)) === false) return true;
     return false;
   }
 

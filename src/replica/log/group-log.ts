@@ -3,6 +3,7 @@ import { INDEX_ZERO, indexPlus, TERM_ZERO } from "../../../protocol/ids.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { assert, broken } from "../../lib/assert.ts";
 import { xxh32 } from "../../lib/hash.ts";
+import type { Membership } from "../../raft/configuration.ts";
 import type { HardState, LogFloor, LogReader } from "../../raft/types.ts";
 import { NO_FLOOR } from "../../raft/types.ts";
 import { LogDamageError } from "./log-errors.ts";
@@ -23,6 +24,17 @@ export interface EntryLocation {
 }
 
 /**
+ * The members and the number of shards of a replica at an applied index. All later changes of either are
+ * still in the log. So the replica can vote and campaign even if the engine has lost its state.
+ */
+export interface LogBase {
+  readonly index: LogIndex;
+  /** 0 for the system group. */
+  readonly width: number;
+  readonly membership: Membership;
+}
+
+/**
  * The log of one group, as its Raft core reads it: which entries it has and where they are. Only the log
  * store changes it. Compaction drops entries from the front, truncation from the back.
  */
@@ -36,6 +48,8 @@ export class GroupLog implements LogReader {
   floor: LogFloor = NO_FLOOR;
   /** Whether the engine may still hold the data of a removed replica of this group. */
   mustClear = false;
+  /** Missing below feature level 8. */
+  base: LogBase | undefined;
   #locations: EntryLocation[] = [];
   /**
    * The array index of the first entry in `#locations` that is not compacted. `compact` advances this index,
@@ -165,6 +179,7 @@ export class GroupLog implements LogReader {
     this.hardState = { ...this.hardState, commit: INDEX_ZERO };
     this.floor = floor;
     this.mustClear = true;
+    this.base = undefined;
   }
 
   /**

@@ -1,23 +1,29 @@
 /** The items in the payload of a log record (`docs/internals/formats/raft-log.md`). */
 import type { ByteWriter } from "../../../protocol/cbor.ts";
+import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
 import {
   type GroupId,
   groupId,
   type LogIndex,
   logIndex,
+  type NodeId,
   nodeId,
   type Term,
   term,
 } from "../../../protocol/ids.ts";
-import type { Entry } from "../../../protocol/peer/peer-messages.ts";
+import type { Configuration, Entry } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../lib/assert.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import type { HardState, LogFloor } from "../../raft/types.ts";
+import type { LogBase } from "./group-log.ts";
 import { readU64, writeU64 } from "./log-segment.ts";
 
-const ITEM = { entries: 1, hardState: 2, compacted: 3, dropped: 4, restarted: 5 } as const;
+const ITEM = { entries: 1, hardState: 2, compacted: 3, dropped: 4, restarted: 5, base: 6 } as const;
 const ENTRY_KINDS = ["noop", "commands", "config"] as const;
 const ENTRY_HEADER_BYTES = 17;
+
+type Nodes = readonly NodeId[];
+type PlainMembers = readonly [voters: Nodes, outgoing: Nodes, learners: Nodes];
 
 /** Begins an item of `count` entries. Call `writeEntry` that many times. */
 export function beginEntries(writer: ByteWriter, group: GroupId, first: LogIndex, count: number): void {
@@ -77,6 +83,21 @@ export function writeDropped(writer: ByteWriter, group: GroupId, floor: LogFloor
   writer.u8(cleared ? 1 : 0);
 }
 
+export function writeBase(writer: ByteWriter, group: GroupId, { index, width, membership }: LogBase): void {
+  writer.u8(ITEM.base);
+  writer.u16(group);
+  writeU64(writer, index);
+  writer.u16(width);
+  writeU64(writer, membership.index);
+  const members = encodeObject(plainMembers(membership.configuration));
+  writer.u32(members.length);
+  writer.append(members);
+}
+
+function plainMembers({ voters, outgoing, learners }: Configuration): PlainMembers {
+  return [voters, outgoing, learners];
+}
+
 function writePosition(writer: ByteWriter, item: number, group: GroupId, index: LogIndex, of: Term): void {
   writer.u8(item);
   writer.u16(group);
@@ -91,6 +112,7 @@ export interface ItemVisitor {
   compacted(group: GroupId, index: LogIndex, compactedTerm: Term): void;
   dropped(group: GroupId, floor: LogFloor, cleared: boolean): void;
   restarted(group: GroupId, index: LogIndex, lastTerm: Term): void;
+  base(group: GroupId, base: LogBase): void;
 }
 
 /** The description of an entry. The entry's data is at `offset` in the segment. */
@@ -125,6 +147,18 @@ export function readItems(payload: Uint8Array, offset: number, visitor: ItemVisi
       const floor = { index: logIndex(readU64(payload, at)), term: term(readU64(payload, at + 8)) };
       visitor.dropped(group, floor, view.getUint8(at + 16) === 1);
       at += 17;
+    } else if (item === ITEM.base) {
+      const end = at + 22 + view.getUint32(at + 18);
+      const [voters, outgoing, learners] = decodeObject(payload.slice(at + 22, end)) as PlainMembers;
+      visitor.base(group, {
+        index: logIndex(readU64(payload, at)),
+        width: view.getUint16(at + 8),
+        membership: {
+          index: logIndex(readU64(payload, at + 10)),
+          configuration: { voters, outgoing, learners },
+        },
+      });
+      at = end;
     } else {
       assert(
         item === ITEM.compacted || item === ITEM.restarted,

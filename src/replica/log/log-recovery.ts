@@ -191,6 +191,11 @@ class LogRecovery {
         this.#marks.set(group, { index, term: lastTerm });
         this.#logOf(group).restart(index, lastTerm);
       },
+      base: (group, base) => {
+        const log = this.#logOf(group);
+        // The first record of a segment may be newer than the record after it.
+        if (base.index >= (log.base?.index ?? 0)) log.base = base;
+      },
       dropped: (group, floor, cleared) => {
         const log = this.#logOf(group);
         if (!cleared) {

@@ -20,11 +20,11 @@ import type { AppliedState } from "../applied-state.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { Staleness } from "./staleness.ts";
 
-type Dependencies = Pick<ReplicaDependencies, "self" | "clock" | "pauses">;
+type Dependencies = Pick<ReplicaDependencies, "self" | "clock" | "pauses" | "space">;
 
 interface Parts {
   readonly core: RaftCore;
-  readonly state: Pick<AppliedState, "index">;
+  readonly state: Pick<AppliedState, "index" | "hasData">;
   readonly termOf: (index: LogIndex) => Term | undefined;
   readonly wake: () => void;
 }
@@ -62,6 +62,8 @@ export class DataAge {
    * ago. A quiescent group commits nothing, so its data does not age.
    */
   currentMs(nowMs: number): number {
+    // Other nodes can serve the keys of a replica without data, but the cluster metadata must be here.
+    if (!this.#state.hasData && this.#deps.space === undefined) return Number.POSITIVE_INFINITY;
     const isCurrent = this.#core.quiescent && this.#state.index === this.#core.commitIndex;
     return isCurrent ? 0 : this.#ageMs(nowMs);
   }
@@ -81,6 +83,11 @@ export class DataAge {
     }
     if (!this.#hasStaleReaders(nowMs)) this.#core.askForCommit();
     this.#lastStaleReadMs = nowMs;
+  }
+
+  /** To be called when a snapshot has taken the replica back to an earlier index. */
+  forget(): void {
+    this.#staleness.forget();
   }
 
   /** To be called when new entries have become durable. */

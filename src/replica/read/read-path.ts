@@ -19,11 +19,13 @@ import { widthOf } from "../../../protocol/shard-range.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import { isOnlyMember, type Membership } from "../../raft/configuration.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
+import { damageOf } from "../../storage/storage-error.ts";
 import type { DiskWait } from "../../storage/table/disk-wait.ts";
 import { WORK } from "../../time/kinds.ts";
 import { LATE_MS } from "../../time/time-budget.ts";
 import type { AppliedState } from "../applied-state.ts";
 import { MISSED_RUNS_MAX, ON_DISK, Parked, type ParkedRequest } from "../disk/parked.ts";
+import { TRY_SUCCESSOR } from "../group-scope.ts";
 import { LOCKED } from "../locks/lock-table.ts";
 import { type LockTimeouts, LockWaits, type WaitingRequest } from "../locks/lock-waits.ts";
 import type { ReplicaDependencies, ReplicaLimits } from "../replica-dependencies.ts";
@@ -38,7 +40,18 @@ import { continuationOf, SKIPPED_KEYS_PER_STEP } from "./scan-page.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
-  "self" | "group" | "space" | "clock" | "reader" | "stats" | "log" | "time" | "work" | "machine" | "disk"
+  | "self"
+  | "group"
+  | "space"
+  | "clock"
+  | "reader"
+  | "stats"
+  | "log"
+  | "time"
+  | "work"
+  | "machine"
+  | "disk"
+  | "damage"
 > & { readonly limits: Pick<ReplicaLimits, "waitingRequestsMax" | "backlog"> };
 
 interface Parts {
@@ -296,6 +309,8 @@ export class ReadPath {
       const mayMiss = disk !== undefined && missedRuns < MISSED_RUNS_MAX;
       return reader.read(home, request, ageMs, time, deletedKeysMax, mayMiss);
     } catch (error) {
+      if (damageOf(error) !== undefined && this.#deps.damage?.hasSuccessor(this.#deps.group))
+        return TRY_SUCCESSOR;
       return failureResponse(error, this.#deps.log);
     } finally {
       this.#lastWait = disk?.takeWait();

@@ -4,6 +4,7 @@ import type { KeyspaceId, NodeId, ShardId } from "../../../protocol/ids.ts";
 import type { ClientResponse, QueueStatus, Scan } from "../../../protocol/messages.ts";
 import type { Clock, Random, Timer } from "../../env/env.ts";
 import type { Snapshot } from "../../storage/engine.ts";
+import { unlessDamaged } from "../../storage/storage-error.ts";
 import { WORK } from "../../time/kinds.ts";
 import type { TimeBudget } from "../../time/time-budget.ts";
 import type { ApplyBuffer } from "../state/apply-buffer.ts";
@@ -43,6 +44,10 @@ const IDS = 2 ** 32;
 const GONE = errorResponse(
   "SNAPSHOT_GONE",
   "there is no such snapshot here: its lease has ended, or the node has restarted",
+);
+const DAMAGED = errorResponse(
+  "SNAPSHOT_GONE",
+  "the snapshot has data that is damaged on the node's disk; scan again, and run: flotilla doctor",
 );
 
 /**
@@ -110,7 +115,10 @@ export class ScanSnapshots {
     if (leased === undefined) return GONE;
     const { gte, lt, snapshot, logMs } = leased;
     const as = { snapshot, now: logMs, deletedKeysMax: SKIPPED_KEYS_PER_STEP };
-    return readScanPage(this.#deps.buffer.reader(), gte, lt, request, as, NEVER_PAST)!;
+    return (
+      unlessDamaged(() => readScanPage(this.#deps.buffer.reader(), gte, lt, request, as, NEVER_PAST)!) ??
+      DAMAGED
+    );
   }
 
   /**
@@ -138,7 +146,6 @@ export class ScanSnapshots {
     return true;
   }
 
-  /** Closes all snapshots: the node is stopping. */
   closeAll(): void {
     this.#timer?.cancel();
     this.#timer = undefined;

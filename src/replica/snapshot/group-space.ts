@@ -1,6 +1,7 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import { type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
 import type { Engine, EngineIterator, Snapshot, StoredEntry, WriteBatch } from "../../storage/engine.ts";
+import { unlessDamaged } from "../../storage/storage-error.ts";
 import type { Bank, EngineKeys } from "../state/engine-keys.ts";
 
 interface Group {
@@ -63,7 +64,7 @@ export class GroupSpace {
     for (const shard of shardsIn(this.shards)) {
       const [gte, lt] = this.#keys.span(shard, this.#inactive);
       using found = this.#engine.iterate({ gte, lt, limit: 1, keysOnly: true });
-      if (!found.next()) continue;
+      if (unlessDamaged(() => found.next()) === false) continue;
       batch ??= this.#engine.newBatch();
       batch.deleteRange(gte, lt);
     }

@@ -86,6 +86,11 @@ export class SnapshotExchange {
     sender.fill();
   }
 
+  /** Like `begin`, for a member that repeats its request until it has the whole snapshot. */
+  offer(to: NodeId, term: Term): void {
+    if (this.#deps.budget.hasRoom && !this.#senders.some((sender) => sender.to === to)) this.begin(to, term);
+  }
+
   /**
    * Handles an acknowledgement. Returns the snapshot's index if the transfer is complete, "failed" if the
    * receiver refused it, and otherwise `undefined`.

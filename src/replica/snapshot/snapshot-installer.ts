@@ -1,4 +1,4 @@
-import type { ShardId } from "../../../protocol/ids.ts";
+import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import type { GroupMessage, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
@@ -24,7 +24,10 @@ export class SnapshotInstaller {
   readonly #deps: Dependencies;
   readonly #core: RaftCore;
   readonly #exchange: SnapshotExchange;
-  /** The received snapshot, until the Raft core has decided whether to install it. */
+  /**
+   * The received snapshot, until the Raft core has decided whether to install it. A replica without data
+   * keeps it until it has skipped the entries that the snapshot includes.
+   */
   #arrived: WholeSnapshot | undefined;
   /**
    * The installation in progress. `output` is the work that the Raft core returned along with the snapshot.
@@ -40,6 +43,11 @@ export class SnapshotInstaller {
 
   get isInProgress(): boolean {
     return this.#installing !== undefined;
+  }
+
+  /** The last entry of the received snapshot that is not installed yet. */
+  get arrivedIndex(): LogIndex | undefined {
+    return this.#arrived?.head.index;
   }
 
   /**
@@ -89,6 +97,21 @@ export class SnapshotInstaller {
   }
 
   /**
+   * Replaces the data with the received snapshot, and keeps the log, which has the snapshot's last entry. A
+   * crash before the next flush brings back the state without data, so the replica need not wait for that
+   * flush.
+   */
+  replaceData(state: AppliedState): void {
+    const { group, log, space } = this.#deps;
+    const { head } = this.#arrived!;
+    this.#arrived = undefined;
+    space?.switchBank();
+    state.install(head);
+    space?.clearInactive();
+    log.info("installed a snapshot", { group, index: head.index });
+  }
+
+  /**
    * Answers a message during an installation. Only heartbeats of the current leader get a reply. That reply
    * is safe, because it says only that this replica follows no newer leader.
    */
@@ -111,6 +134,12 @@ export class SnapshotInstaller {
     logStore.restart(group, output.install!.index, output.install!.term);
     space?.clearInactive();
     return output;
+  }
+
+  /** Drops the snapshot that is arriving or has arrived. */
+  cancel(): void {
+    this.#arrived = undefined;
+    this.#exchange.stopReceiving();
   }
 
   /** Drops a received snapshot that the Raft core has decided not to install. */

@@ -3,6 +3,7 @@ import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-mess
 import { assert } from "../../lib/assert.ts";
 import { xxh32 } from "../../lib/hash.ts";
 import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
+import { unlessDamaged } from "../../storage/storage-error.ts";
 import { DATA_PREFIX_BYTES } from "../state/engine-keys.ts";
 import type { GroupSpace } from "./group-space.ts";
 import { EntriesPart, encodeHeadSlice, type SnapshotSizes } from "./snapshot-format.ts";
@@ -70,6 +71,8 @@ export class SnapshotSender {
   #tickedMs: number;
   /** Grows while the receiver takes nothing, so that it does not use up the budget of the others. */
   #resendMs = RESEND_MS;
+  /** When the stream met a damaged block. */
+  #damagedMs: number | undefined;
 
   constructor(deps: SenderDependencies) {
     assert(deps.sizes.giveUpMs > RESEND_MS, "giveUpMs must exceed the time after which parts are sent again");
@@ -101,7 +104,11 @@ export class SnapshotSender {
     const { sizes, budget, roundTripMs } = this.#deps;
     const times = Math.min(Math.max(1, roundTripMs() / WINDOW_ROUND_TRIP_MS), WINDOW_TIMES_MAX);
     while (!this.#ended && this.#windowBytes < times * sizes.windowBytes && budget.maySend) {
-      const data = this.#read();
+      const data = this.#damagedMs === undefined ? unlessDamaged(() => this.#read()) : undefined;
+      if (data === undefined) {
+        this.#damagedMs ??= this.#deps.nowMs();
+        return;
+      }
       this.#digest = xxh32(data, this.#digest);
       const { self, to, term, stream } = this.#deps;
       const part: SnapshotPart = {
@@ -141,6 +148,8 @@ export class SnapshotSender {
    */
   tick(): boolean {
     const nowMs = this.#deps.nowMs();
+    // The next stream will meet the same block, unless another node leads by then. So do not fail at once.
+    if (this.#damagedMs !== undefined) return nowMs - this.#damagedMs < this.#deps.sizes.giveUpMs;
     // The time that parts wait for a slow link counts neither toward a resend nor toward giving up.
     if (this.#deps.isQueued()) {
       this.#sentMs = nowMs;

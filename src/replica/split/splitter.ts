@@ -22,7 +22,6 @@ import type { RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";
 import type { GroupMeta } from "../group-meta.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
-import type { SnapshotExchange } from "../snapshot/snapshot-exchange.ts";
 import type { SnapshotInstaller } from "../snapshot/snapshot-installer.ts";
 import { splitIn } from "../state/entry-codec.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
@@ -61,7 +60,6 @@ interface Parts {
   readonly core: RaftCore;
   readonly state: AppliedState;
   readonly writes: WriteQueue;
-  readonly snapshots: SnapshotExchange;
   readonly installer: SnapshotInstaller;
   readonly wake: () => void;
 }
@@ -137,8 +135,8 @@ export class Splitter {
   apply(entry: Entry): void {
     const split = this.pending && splitIn(entry);
     if (split === undefined) return;
-    const { replica, core, writes, snapshots } = this.#parts;
-    snapshots.stopReceiving();
+    const { replica, core, writes, installer } = this.#parts;
+    installer.cancel();
     const state = this.#shrink(split, entry);
     const child = state && this.#deps.splits!.addChild(state);
     writes.splitOff(split.at, child === undefined ? undefined : child.splits.#parts.writes);
@@ -168,7 +166,7 @@ export class Splitter {
       machine.data.deleteAll();
       return undefined;
     }
-    const { logTimeMs, replicatedIndex, membership } = this.#parts.state;
+    const { logTimeMs, replicatedIndex, membership, lostAfter } = this.#parts.state;
     const { bank } = space!;
     return {
       machine,
@@ -180,6 +178,7 @@ export class Splitter {
         membership,
         bank,
         dump: null,
+        lostAfter,
       },
     };
   }

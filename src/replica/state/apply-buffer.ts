@@ -2,6 +2,7 @@ import { BufferPool } from "../../data/buffer-pool.ts";
 import { TREE_PAGE_BYTES } from "../../data/tree/balance.ts";
 import { KeptPages } from "../../data/tree/kept-pages.ts";
 import type { Engine, ScanRange, WriteBatch } from "../../storage/engine.ts";
+import { unlessDamaged } from "../../storage/storage-error.ts";
 import type { DiskReads } from "../../storage/table/disk-reads.ts";
 import { ResidentPages } from "./resident-pages.ts";
 import { ResidentValues } from "./resident-values.ts";
@@ -95,7 +96,7 @@ export class ApplyBuffer {
       return;
     }
     using found = this.reader().iterate({ gte, lt, limit: 1, keysOnly: true });
-    if (found.next()) this.#batch.deleteRange(gte, lt);
+    if (unlessDamaged(() => found.next()) !== false) this.#batch.deleteRange(gte, lt);
   }
 
   /**

@@ -147,6 +147,8 @@ export class GroupData {
   restored(counters: CountersDump | undefined): void {
     // Empty the cache of edited pages, which belong to the old data.
     this.writeBack();
+    // An entry that has met damage leaves its edits behind.
+    this.#edited.clear();
     this.counters.restore(counters);
     this.#importKind = undefined;
   }

@@ -38,9 +38,10 @@ import { UNMETERED, type WorkMeter } from "../../data/work-meter.ts";
 import type { Log } from "../../env/env.ts";
 import { broken } from "../../lib/assert.ts";
 import { failureResponse } from "../../net/request-failure.ts";
+import { damageOf } from "../../storage/storage-error.ts";
 import { ON_DISK } from "../disk/parked.ts";
 import { prefetch, prefetchKeys, prefetchNeeds } from "../disk/prefetch.ts";
-import type { KeyLayout } from "../group-scope.ts";
+import { type KeyLayout, TRY_SUCCESSOR } from "../group-scope.ts";
 import type { Choice } from "../limits/eviction.ts";
 import type { GroupLimits } from "../limits/group-limits.ts";
 import type { LimitedKeyspace } from "../limits/limited-keyspace.ts";
@@ -255,8 +256,9 @@ export class Executor implements EntryBuilder {
     } catch (error) {
       transaction.abort();
       response = failureResponse(error, this.#deps.log);
+      transaction.scope.failed(error);
       const obstacle = transaction.scope.takeObstacle();
-      if (mustRunAgain(obstacle)) response = obstacle!;
+      if (mustRunAgain(obstacle) || obstacle === TRY_SUCCESSOR) response = obstacle!;
       this.#log(stamp, response, encoder);
     }
     if (usesCredit) limited!.spendCredit(transaction.addedBytes);
@@ -297,7 +299,7 @@ export class Executor implements EntryBuilder {
       this.#deps.machine.data.disk!.takeWait();
       return undefined;
     } catch (error) {
-      return failureResponse(error, this.#deps.log);
+      return damageOf(error) === undefined ? failureResponse(error, this.#deps.log) : undefined;
     }
   }
 
@@ -505,6 +507,7 @@ export class Executor implements EntryBuilder {
     try {
       return this.#participant.lock(request, entry);
     } catch (error) {
+      if (damageOf(error) !== undefined && this.#deps.layout.hasSuccessor?.()) throw error;
       return failureResponse(error, log);
     }
   }
@@ -558,7 +561,7 @@ export class Executor implements EntryBuilder {
   #log(stamp: SessionStamp, response: WriteResponse, encoder: EntryEncoder, restoredRevision?: number): void {
     const transaction = this.#transaction;
     const mutations = transaction.mutations();
-    const isRemembered = stamp.session !== 0 && !mustRunAgain(response);
+    const isRemembered = stamp.session !== 0 && !mustRunAgain(response) && response !== TRY_SUCCESSOR;
     const completion = isRemembered ? { shard: transaction.scope.home, stamp, response } : undefined;
     const revision =
       restoredRevision ?? (mutations.length === 0 ? this.#revision : transaction.finalRevision);

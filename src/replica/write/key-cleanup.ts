@@ -16,6 +16,7 @@ interface Parts {
 }
 
 const COUNTED_SLICE_US = 500;
+const DAMAGE_PAUSE_TICKS = 200;
 
 /**
  * Decides when a leader deletes keys without a request: those that have expired, and those that it must evict
@@ -30,6 +31,7 @@ export class KeyCleanup {
   #isExpiring = false;
   /** Whether the keys of a keyspace with a size limit are being counted. */
   #isCounting = false;
+  #pausedTicks = 0;
 
   constructor(limits: GroupLimits | undefined, time: TimeBudget, parts: Parts) {
     this.#limits = limits;
@@ -48,13 +50,20 @@ export class KeyCleanup {
   }
 
   get #mustEvict(): boolean {
-    return this.#parts.core.role === "leader" && this.#parts.writes.mustEvict;
+    return this.#parts.core.role === "leader" && this.#pausedTicks === 0 && this.#parts.writes.mustEvict;
+  }
+
+  /** Stops deleting for a while, because the next attempt would probably meet the same damaged block. */
+  pause(): void {
+    this.#isExpiring = false;
+    this.#pausedTicks = DAMAGE_PAUSE_TICKS;
   }
 
   /** To be called with every tick, also while the replica is idle. */
   tick(): void {
     const { core, writes, installer, wake } = this.#parts;
-    if (core.role === "leader" && writes.hasDueKeys) {
+    if (this.#pausedTicks > 0) this.#pausedTicks--;
+    else if (core.role === "leader" && writes.hasDueKeys) {
       this.#isExpiring = true;
       wake();
     }

@@ -109,7 +109,11 @@ const HELD_TOO_LONG = errorResponse(
   "UNAVAILABLE",
   "the leader's disk is behind with its compactions, and did not take the write in time; nothing was done",
 );
-const LEADERSHIP_LOST = errorResponse(
+const MET_DAMAGE = errorResponse(
+  "UNAVAILABLE",
+  "the leader has met damage on its disk, and has dropped the write; nothing was done",
+);
+export const LEADERSHIP_LOST = errorResponse(
   "TIMEOUT",
   "the leader lost its leadership before a majority confirmed this write; it may have happened or may still happen",
 );
@@ -516,6 +520,19 @@ export class WriteQueue {
     this.#resumeLocked(0);
     this.#unparkAll();
     this.#refuse(this.#queue.length, notLeader());
+  }
+
+  /**
+   * Drops the entry that is being built, because it has met damage where nothing can be rolled back, for
+   * example in an expiry. Like a new leader, the queue then waits until its earlier entries are applied.
+   */
+  abandonEntry(): void {
+    this.#encoder.clear();
+    const writes = withoutWaiting(this.#take(this.#executed));
+    this.#executed = 0;
+    this.#term = undefined;
+    this.#followTerm();
+    this.#reply(writes, MET_DAMAGE);
   }
 
   /** Fails all proposals, because this node will not learn their outcome soon. They may still be applied. */

@@ -23,6 +23,7 @@ const SEGMENT = /^(\d{12})\.log$/;
 export class DurableGroup {
   term = 0;
   votedFor: string | undefined;
+  hasBase = false;
   /** The last entry of earlier replicas of the group on this disk. */
   floor: { readonly index: number; readonly term: number } = { index: 0, term: 0 };
   /** The last compacted entry, and its term if it is known. */
@@ -93,6 +94,14 @@ export class DurableLog {
     return this.#groupOf(group);
   }
 
+  /** Whether the log stores the members of all its groups. */
+  get hasBases(): boolean {
+    return (
+      this.group(0).hasBase &&
+      this.#groups.values().every(({ hasBase, lastIndex }) => hasBase || lastIndex === 0)
+    );
+  }
+
   #groupOf(group: number): DurableGroup {
     let found = this.#groups.get(group);
     if (found === undefined) {
@@ -139,6 +148,9 @@ export class DurableLog {
         },
         compacted: (group, index, term: Term) => this.#groupOf(group).compact(index, term),
         restarted: (group, index, term: Term) => this.#groupOf(group).restart(index, term),
+        base: (group) => {
+          this.#groupOf(group).hasBase = true;
+        },
         dropped: (group, floor, cleared) => {
           const log = this.#groupOf(group);
           log.floor = floor;

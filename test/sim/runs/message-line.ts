@@ -13,6 +13,7 @@ export function messageLine(group: GroupId, message: GroupMessage): string {
 
 function contentOf(message: GroupMessage): string {
   if (message.kind === "snapshotPart") return `snapshot ${message.stream}, part ${message.part}`;
+  if (message.kind === "snapshotWanted") return `wants a snapshot from ${message.index} on`;
   if (message.kind !== "snapshotAck") return messageText(message, positionsOf);
   return `snapshot ${message.stream} ${message.refused ? "refused" : `needs part ${message.next}`}`;
 }

@@ -846,4 +846,5 @@ export const anyGroupMessage: fc.Arbitrary<GroupMessage> = fc.oneof(
     next: wholeNumber,
     refused: fc.boolean(),
   }),
+  fc.record({ kind: fc.constant("snapshotWanted" as const), ...envelope, index: wholeNumber.map(logIndex) }),
 );

@@ -40,6 +40,7 @@ export class ScriptedCore implements RaftCore {
   membership: Membership = { index: INDEX_ZERO, configuration: NO_MEMBERS };
   readonly hasFormerLog = true;
   readonly memberSince = INDEX_ZERO;
+  isSuspended = false;
   ticks = 0;
   #round = 0;
 
@@ -104,6 +105,7 @@ export class ScriptedCore implements RaftCore {
   snapshotReceived(): void {}
   snapshotDone(): void {}
   snapshotFailed(): void {}
+  redeliver(): void {}
   get hasOutput(): boolean {
     return this.outputs.length > 0;
   }

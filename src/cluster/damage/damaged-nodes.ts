@@ -1,0 +1,48 @@
+/** Which nodes have damaged tables, according to their own messages and to the cluster metadata. */
+import type { NodeId } from "../../../protocol/ids.ts";
+import { FLAG_DAMAGED, FLAG_WANTS_REBUILD } from "../../../protocol/peer/peer-codec.ts";
+import type { Membership } from "../membership/membership.ts";
+import { afterDamageNote, type NoteDamage } from "../system/damage-commands.ts";
+
+export class DamagedNodes {
+  readonly #self: NodeId;
+  readonly #membership: Pick<Membership, "metadata" | "features">;
+  readonly #ownFlags: () => number;
+  /** The flags of the last frame of each connected peer. */
+  readonly #heard = new Map<NodeId, number>();
+
+  constructor(self: NodeId, membership: Pick<Membership, "metadata" | "features">, ownFlags: () => number) {
+    this.#self = self;
+    this.#membership = membership;
+    this.#ownFlags = ownFlags;
+  }
+
+  heard(node: NodeId, flags: number): void {
+    this.#heard.set(node, flags);
+  }
+
+  disconnected(node: NodeId): void {
+    this.#heard.delete(node);
+  }
+
+  /** A node's own word counts, because the metadata follows only a moment later. */
+  readonly isDamaged = (node: NodeId): boolean => {
+    const flags = node === this.#self ? this.#ownFlags() : this.#heard.get(node);
+    if (flags === undefined) return this.#membership.metadata.damagedNodes?.includes(node) === true;
+    return (flags & FLAG_DAMAGED) !== 0;
+  };
+
+  /** The commands with which the leader of the system group brings the metadata up to date. */
+  commands(): readonly NoteDamage[] {
+    const { metadata, features } = this.#membership;
+    if (!features.isActive("rebuilds")) return [];
+    return [...this.#heard, [this.#self, this.#ownFlags()] as const]
+      .map(([node, flags]): NoteDamage => {
+        const [isDamaged, wantsRebuild] = [(flags & FLAG_DAMAGED) !== 0, (flags & FLAG_WANTS_REBUILD) !== 0];
+        return { kind: "noteDamage", node, isDamaged, wantsRebuild };
+      })
+      .filter(
+        (note) => Object.hasOwn(metadata.nodes, note.node) && afterDamageNote(metadata, note) !== metadata,
+      );
+  }
+}

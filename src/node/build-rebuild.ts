@@ -1,0 +1,36 @@
+/** Puts together the parts with which a damaged node rebuilds itself. */
+import { EngineRebuild } from "../cluster/damage/engine-rebuild.ts";
+import type { KeptFiles } from "../cluster/damage/kept-files.ts";
+import { Rebuild } from "../cluster/damage/rebuild.ts";
+import type { Components } from "./components.ts";
+import type { Services } from "./services.ts";
+
+export function buildRebuild(
+  services: Services,
+  parts: Pick<Components, "engine" | "host" | "membership" | "damage" | "damagedNodes" | "replicas">,
+  kept: KeptFiles,
+): Rebuild {
+  const { engine, host, membership, damage: record, damagedNodes, replicas } = parts;
+  const { env, config } = services;
+  const common = { self: config.id, log: env.log, record, membership };
+  const tables = new EngineRebuild({
+    ...common,
+    engine,
+    host,
+    kept,
+    isDamaged: damagedNodes.isDamaged,
+    isConnected: (node) => services.peers.isConnected(node),
+    closeSnapshots: () => {
+      replicas.readings.closeAll();
+      services.components!.backups.closeSnapshots();
+    },
+  });
+  return new Rebuild({
+    ...common,
+    stores: [tables],
+    isMetadataCurrent: () => services.isMetadataCurrent,
+    isAutomatic: services.settings.autoRebuild === "on",
+    freeDiskBytes: () => env.usage?.diskSpace(config.dataDirectory)?.freeBytes ?? Number.POSITIVE_INFINITY,
+    fail: services.options.onFatal,
+  });
+}
