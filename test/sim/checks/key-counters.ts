@@ -22,7 +22,7 @@ const KEYS = new EngineKeys();
  * problems.
  */
 export function checkKeyCounters(machine: SimulatedMachine, shard: ShardId, entries: number): string[] {
-  if (machine.hasBadDisk || machine.describe(shard, 0) === undefined) return [];
+  if (!machine.hasIntactData || machine.describe(shard, 0) === undefined) return [];
   const { host, engine } = machine.components!;
   const replica = host.replicaOf(shard);
   if (replica === undefined) return [];

@@ -131,7 +131,7 @@ export class SplitChecks {
     if (end === undefined) this.#checkNew(machine, replica, fail);
     else if (shards.end < end) {
       if (this.#withData.has(replica)) this.counts.skips++;
-      if (!machine.hasBadDisk && storesKeys(machine, shardRange(shards.end, end)))
+      if (machine.hasIntactData && storesKeys(machine, shardRange(shards.end, end)))
         fail("keeps keys of the upper shards after a narrower snapshot");
     }
     this.#ends.set(replica, shards.end);
@@ -143,7 +143,7 @@ export class SplitChecks {
         this.#checkUnrecorded(log, split, fail);
       if (split.parent === group) this.#checkParent(machine, replica, log, split, fail);
     }
-    if (log.appliedIndex === 0) return;
+    if (log.appliedIndex === 0 || !replica.hasData) return;
     this.#withData.add(replica);
     this.#checkProgress(machine, replica, fail);
   }
@@ -170,7 +170,7 @@ export class SplitChecks {
       fail(`${what} in a joint configuration`);
     if (this.counts.pins > 0 && !this.isForced) fail(`${what} although it is pinned`);
     history(child).inherit(history(parent), index);
-    this.#progress.set(child, progressOf(machine, replica));
+    if (replica.hasData) this.#progress.set(child, progressOf(machine, replica));
     this.counts.splits++;
     this.#boundaries.add(at);
     this.#splits.push({ parent, index, at, appliedBy: new Set(), isRecorded: false });

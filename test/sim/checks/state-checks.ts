@@ -199,7 +199,7 @@ export class StateChecks {
    * has yet to delete.
    */
   checkKeys(machine: SimulatedMachine, shard: ShardId): boolean {
-    if (machine.hasBadDisk || machine.describe(shard, 0) === undefined) return false;
+    if (!machine.hasIntactData || machine.describe(shard, 0) === undefined) return false;
     const stored = checkStoredKeys(machine.components!, shard);
     if (stored?.problem !== undefined)
       this.problems.push(`${machine.name}: shard ${shard}, ${stored.problem}`);
@@ -289,7 +289,8 @@ export class StateChecks {
     if (term < before.term) fail(`the term goes back from ${before.term} to ${term}`);
     if (commitIndex < before.commitIndex)
       fail(`the commit index goes back from ${before.commitIndex} to ${commitIndex}`);
-    if (appliedIndex < before.appliedIndex)
+    // A snapshot takes a replica without data back to its index.
+    if (appliedIndex < before.appliedIndex && !before.lacksData)
       fail(`the applied index goes back from ${before.appliedIndex} to ${appliedIndex}`);
   }
 
@@ -439,6 +440,7 @@ function isSame(one: GroupLogStatus, other: GroupLogStatus): boolean {
     one.lastIndex === other.lastIndex &&
     one.commitIndex === other.commitIndex &&
     one.appliedIndex === other.appliedIndex &&
+    one.lacksData === other.lacksData &&
     one.membersIndex === other.membersIndex
   );
 }

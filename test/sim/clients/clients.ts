@@ -35,6 +35,7 @@ import {
 import type { SimulatedKeyspaces } from "./keyspaces.ts";
 import type { LibraryClient } from "./library-client.ts";
 import { RedisClient } from "./redis-client.ts";
+import { DAMAGE_ERROR } from "./redis-replies.ts";
 
 export interface ClientsOptions {
   readonly clock: VirtualClock;
@@ -446,7 +447,9 @@ export class SimulatedClients {
 
   #noteError(action: Action, error: ErrorName, message: string): void {
     // A node may forward an answer of a damaged node.
-    const isExplained = this.#options.machines.some(({ hasBadDisk }) => hasBadDisk);
+    const isExplained = this.#options.machines.some(
+      ({ hasBadDisk, wasHarmed }) => hasBadDisk || (wasHarmed && message.includes(DAMAGE_ERROR)),
+    );
     if (!UNEXPECTED.has(error) || isExplained) return;
     this.failures.push(`a ${action.kind} was answered with ${error}: ${message}`);
   }

@@ -13,12 +13,16 @@ const WORDS: Readonly<Record<string, ErrorName>> = {
   TIMEOUT: "TIMEOUT",
 };
 
+export const DAMAGE_ERROR = "damaged on the node's disk";
+
 export type Reply = string | undefined | ErrorReply | readonly Reply[];
 
 /** An error that a node replied. It is returned within lists, and thrown by `resultOf`. */
 export class ErrorReply extends Error {
   /** `INTERNAL` for errors that no fault explains. */
   get code(): ErrorName {
+    // Without a successor, a damaged leader fails the steps that need the damaged block.
+    if (this.message.includes(DAMAGE_ERROR)) return "UNAVAILABLE";
     return WORDS[this.message.split(" ")[0]!] ?? "INTERNAL";
   }
 }

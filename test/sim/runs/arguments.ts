@@ -50,6 +50,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     .option("--no-priorities", "without them")
     .option("--evict", "with an evicting keyspace beside the others")
     .option("--documents", "with a JSON document and a Bloom filter beside the other keys")
+    .option("--damage", "with damage to the tables of one or two nodes, which must repair themselves")
     .addOption(
       new Option("--library <version>", "use a released client library (default: the current one)").choices(
         RELEASES.map(({ version }) => version),
@@ -77,6 +78,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     hasPriorities: given.priorities,
     evicts: given.evict,
     hasDocuments: given.documents,
+    damagesTables: given.damage,
     library: given.library,
     minutes: given.minutes ?? DEFAULT_OPTIONS.minutes,
     clients: given.clients ?? DEFAULT_OPTIONS.clients,

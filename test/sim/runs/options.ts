@@ -28,6 +28,8 @@ export interface SimulationOptions {
   readonly evicts?: boolean | undefined;
   /** Whether clients use a JSON document and a Bloom filter beside the other keys. */
   readonly hasDocuments?: boolean | undefined;
+  /** Whether the tables of one or two nodes are damaged again and again. Other disks then stay intact. */
+  readonly damagesTables?: boolean | undefined;
   /** The released version of the client library to use, instead of the current one. */
   readonly library?: string | undefined;
   /** How long faults happen, in simulated minutes. With 0 the seed decides on some seconds. */
@@ -71,6 +73,7 @@ export function flagsOf(options: SimulationOptions): string {
     flags.push(options.hasPriorities ? "--priorities" : "--no-priorities");
   if (options.evicts) flags.push("--evict");
   if (options.hasDocuments) flags.push("--documents");
+  if (options.damagesTables) flags.push("--damage");
   if (options.library !== undefined) flags.push(`--library ${options.library}`);
   if (options.minutes !== DEFAULT_OPTIONS.minutes) flags.push(`--minutes ${options.minutes}`);
   if (options.clients !== DEFAULT_OPTIONS.clients) flags.push(`--clients ${options.clients}`);

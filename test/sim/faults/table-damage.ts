@@ -1,0 +1,89 @@
+/** Damage to the tables of running and stopped nodes. The cluster must repair it without an operator. */
+import { FileError } from "../../../src/env/env.ts";
+import type { Random } from "../../../src/lib/prng.ts";
+import type { MemoryFileSystem } from "../../support/memory-fs.ts";
+import type { VirtualClock } from "../../support/virtual-clock.ts";
+import type { SimulatedMachine } from "../world/machine.ts";
+
+const ENGINE = "/data/engine";
+const ZEROED_BYTES = 512;
+
+/**
+ * What can happen to a file of the engine. The first three leave its length and its footer intact, mostly.
+ */
+const HARMS = {
+  "flips a bit of": (disk, path, random) =>
+    disk.flip(path, random.below(disk.readFile(path).length), 1 << random.below(8)),
+  "zeroes a block of": (disk, path, random) => {
+    const bytes = disk.readFile(path);
+    const start = random.below(bytes.length);
+    for (let at = start; at < Math.min(bytes.length, start + ZEROED_BYTES); at++)
+      disk.flip(path, at, bytes[at]!);
+  },
+  "cannot read": () => {},
+  loses: (disk, path) => disk.remove(path),
+} satisfies Record<string, (disk: MemoryFileSystem, path: string, random: Random) => void>;
+
+export type Harm = keyof typeof HARMS;
+
+/** The damaged files of one machine's engine. */
+export class DamagedTables {
+  /** By path: whether reads fail. */
+  readonly #paths = new Map<string, boolean>();
+
+  has(path: string): boolean {
+    return this.#paths.has(path);
+  }
+
+  get isEmpty(): boolean {
+    return this.#paths.size === 0;
+  }
+
+  add(disk: MemoryFileSystem, path: string, harm: Harm, random: Random): void {
+    HARMS[harm](disk, path, random);
+    this.#paths.set(path, harm === "cannot read" || this.#paths.get(path) === true);
+  }
+
+  /** A new engine uses the names of the old one again. */
+  created(path: string): void {
+    this.#paths.delete(path);
+  }
+
+  beforeRead(path: string): void {
+    if (this.#paths.get(path)) throw new FileError("EIO", `${path}: input/output error`);
+  }
+}
+
+interface Options {
+  readonly clock: VirtualClock;
+  readonly random: Random;
+  readonly victims: readonly SimulatedMachine[];
+  readonly untilMs: number;
+}
+
+/** Harms the victims now and then, so that later damage also meets their rebuilds. Returns the counts. */
+export function damageTables({ clock, random, victims, untilMs }: Options): { damagedFiles: number } {
+  const counts = { damagedFiles: 0 };
+  const harms = Object.keys(HARMS) as Harm[];
+  const harmNext = (): void => {
+    if (clock.nowMs() >= untilMs) return;
+    clock.timer(50 + random.below(random.below(2) === 0 ? 300 : 3000), harmNext);
+    const victim = victims[random.below(victims.length)]!;
+    // Below the newest feature level, a node that cannot open its engine must exit.
+    if (!victim.hasLogBases) return;
+    const files = victim.filesIn(ENGINE);
+    const choice = random.below(12);
+    const kind = choice === 0 ? ".manifest" : ".table";
+    const chosen = files.filter((path) => path.endsWith(kind));
+    if (chosen.length === 0) return;
+    if (choice === 1) victim.end("killed");
+    const paths = choice === 1 ? files : choice === 2 ? chosen : [chosen[random.below(chosen.length)]!];
+    const harm =
+      choice === 0 ? "flips a bit of" : choice === 1 ? "loses" : harms[random.below(harms.length)]!;
+    for (const path of paths) victim.harm(path, harm, random);
+    counts.damagedFiles += paths.length;
+    if (choice === 1) victim.boot();
+  };
+  clock.timer(random.below(1500), harmNext);
+  return counts;
+}
