@@ -9,7 +9,9 @@ import type { MachineOptions, SimulatedMachine } from "../world/machine.ts";
 import { MemoryNetwork } from "../world/network.ts";
 import { SimulatedProcess } from "../world/process.ts";
 
-export interface Layout extends Pick<MachineOptions, "timings"> {
+export interface Layout
+  extends Pick<MachineOptions, "timings" | "autoRebuild" | "replicas">,
+    Partial<Pick<MachineOptions, "sizes">> {
   readonly nodes: number;
   readonly groups: number;
 }

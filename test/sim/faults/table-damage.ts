@@ -8,9 +8,7 @@ import type { SimulatedMachine } from "../world/machine.ts";
 const ENGINE = "/data/engine";
 const ZEROED_BYTES = 512;
 
-/**
- * What can happen to a file of the engine. The first three leave its length and its footer intact, mostly.
- */
+/** What can happen to a file of the engine. */
 const HARMS = {
   "flips a bit of": (disk, path, random) =>
     disk.flip(path, random.below(disk.readFile(path).length), 1 << random.below(8)),
@@ -33,10 +31,6 @@ export class DamagedTables {
 
   has(path: string): boolean {
     return this.#paths.has(path);
-  }
-
-  get isEmpty(): boolean {
-    return this.#paths.size === 0;
   }
 
   add(disk: MemoryFileSystem, path: string, harm: Harm, random: Random): void {

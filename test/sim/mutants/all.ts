@@ -24,6 +24,7 @@ import { PAGE_CACHE_MUTANTS } from "./page-caches.ts";
 import { PIPELINE_MUTANTS } from "./pipelines.ts";
 import { PLACEMENT_MUTANTS } from "./placement.ts";
 import { READ_MUTANTS } from "./reads.ts";
+import { REBUILD_MUTANTS } from "./rebuilds.ts";
 import { RECOVERY_MUTANTS } from "./recovery.ts";
 import { FOUND_MUTANTS } from "./regressions.ts";
 import { REPLICA_MUTANTS } from "./replicas.ts";
@@ -67,6 +68,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...WAITING_MUTANTS,
   ...OVERLOAD_MUTANTS,
   ...LONG_STEP_MUTANTS,
+  ...REBUILD_MUTANTS,
   ...AVAILABILITY_MUTANTS,
   ...FEATURE_LEVEL_MUTANTS,
   ...WATCH_MUTANTS,

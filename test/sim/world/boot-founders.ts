@@ -7,7 +7,7 @@ export type Choices = Pick<
   MachineOptions,
   "network" | "random" | "shards" | "groups" | "replicas" | "leaseDriftPercent" | "timings" | "coldDisk"
 > &
-  Partial<Pick<MachineOptions, "sizes" | "redisReads" | "pipelineOrder" | "costFactor">> &
+  Partial<Pick<MachineOptions, "sizes" | "redisReads" | "pipelineOrder" | "costFactor" | "autoRebuild">> &
   Partial<Pick<SimulatedMachine, "program">>;
 
 /** Boots machines with these names. All of them are founders. */

@@ -1,0 +1,267 @@
+/** What nodes do about damaged tables: `docs/internals/decisions/damaged-tables.md`. */
+import { describe, expect, test } from "bun:test";
+import { shardId } from "../../../protocol/ids.ts";
+import { DEFAULT_SNAPSHOT_SIZES } from "../../../src/replica/snapshot/snapshot-format.ts";
+import { testSeed } from "../../support/seed.ts";
+import type { SimulatedMachine } from "../world/machine.ts";
+import { DamagedCluster, KEYS, storedValue } from "./damaged-cluster.ts";
+
+const SEED = testSeed("damage");
+const LOAD = [
+  "INCR a; APPEND log x",
+  "MULTI; INCR c; INCR d; EXEC",
+  "RPUSH jobs 1; BLPOP jobs 1",
+  "HINCRBY h f 1",
+];
+/** A snapshot of the keys then takes hundreds of round trips. */
+const SLOW_SNAPSHOTS = { snapshots: { ...DEFAULT_SNAPSHOT_SIZES, partBytes: 256, windowBytes: 256 } };
+
+const rebuildOf = (machine: SimulatedMachine) => machine.status()?.damage?.rebuild;
+const keptFilesOf = (machine: SimulatedMachine) => machine.filesIn("/data/damaged/1");
+const forAllKeys = (command: (key: string) => string): string => KEYS.map(command).join("; ");
+
+describe.each([1, 4])("with %d groups", (groups) => {
+  test.each([
+    ["reads", forAllKeys((key) => `GET ${key}`)],
+    ["writes", forAllKeys((key) => `SETRANGE ${key} 0 k`)],
+    ["a transaction", `MULTI; ${forAllKeys((key) => `SETRANGE ${key} 0 k`)}; EXEC`],
+    ["a scan", "KEYS *"],
+    ["single writes", KEYS.map((key) => `SETRANGE ${key} 0 k`).join("\n")],
+  ])("a leader that meets damage in %s is rebuilt, and no client gets an error", async (_, pipeline) => {
+    const cluster = await DamagedCluster.start(SEED, { groups });
+    const { leader } = cluster;
+    await cluster.startRedisClients(cluster.machines, LOAD);
+    cluster.flip(leader);
+    // With several groups, the damaged block may belong to a group that another node leads.
+    for (const { components } of cluster.machines)
+      for (const replica of components!.host.replicas) {
+        components!.host.hold(replica);
+        replica.transferLeadership(leader.status()!.id);
+      }
+    await cluster.pass(200);
+    const send = await cluster.connect(cluster.followers[0]!);
+    for (const line of pipeline.split("\n")) {
+      const startMs = cluster.clock.nowMs();
+      if (!leader.status()!.damage) await cluster.run(send(line));
+      expect(cluster.clock.nowMs() - startMs).toBeLessThan(1000);
+    }
+    expect(leader.status()!.damage!.findings).toMatchObject([
+      { store: "engine", what: expect.stringMatching(/checksum/) },
+    ]);
+    await cluster.untilRepaired([leader]);
+    await cluster.expectAllKeys(leader);
+    await cluster.expectEqualEnd();
+  });
+});
+
+test("expiry that meets damage on the leader stops no node", async () => {
+  const cluster = await DamagedCluster.start(SEED);
+  const { leader } = cluster;
+  const send = await cluster.connect(leader);
+  await cluster.run(send(forAllKeys((key) => `SET ${key} ${storedValue(key)}${storedValue(key)} PX 3000`)));
+  await cluster.flush();
+  await cluster.startRedisClients(cluster.machines, LOAD);
+  cluster.flip(leader);
+  await cluster.untilRepaired([leader]);
+  expect(await cluster.run(send(`EXISTS ${KEYS.join(" ")}`))).toEqual(["0"]);
+  await cluster.expectEqualEnd();
+});
+
+test("a follower that cannot apply an entry stays without data across a restart, and keeps logging", async () => {
+  const cluster = await DamagedCluster.start(SEED, { autoRebuild: "off" });
+  const [follower, other] = cluster.followers as [SimulatedMachine, SimulatedMachine];
+  const send = await cluster.connect(cluster.leader);
+  cluster.flip(follower);
+  await cluster.run(send(forAllKeys((key) => `APPEND ${key} +`)));
+  await cluster.flush();
+  follower.end("powerLost");
+  follower.boot();
+  other.end("killed");
+  await cluster.until("the follower runs", () => cluster.replicaOn(follower)?.leader !== undefined);
+  expect(cluster.replicaOn(follower)!.hasData).toBe(false);
+  const stale = await cluster.connect(follower);
+  const replies = await cluster.run(stale(`SET new 1; READONLY; ${forAllKeys((key) => `GET ${key}`)}`));
+  expect(replies.slice(2)).toEqual(KEYS.map((key) => `${storedValue(key)}+`));
+  await cluster.pass(5000);
+  expect(rebuildOf(follower)).toMatchObject({
+    isRunning: false,
+    needsOperator: true,
+    obstacle: expect.stringMatching(/--auto-rebuild/),
+  });
+
+  follower.components!.rebuild.request();
+  await cluster.untilRepaired([follower]);
+  await cluster.expectEqualEnd();
+});
+
+test("an entry that only a node without data and the dead leader hold survives", async () => {
+  const cluster = await DamagedCluster.start(SEED, { autoRebuild: "off" });
+  const { leader } = cluster;
+  const [emptied, lagging] = cluster.followers as [SimulatedMachine, SimulatedMachine];
+  lagging.end("killed");
+  const send = await cluster.connect(leader);
+  await cluster.run(send("SET before 1"));
+  cluster.loseEngine(emptied);
+  await cluster.until("the node runs again", () => cluster.replicaOn(emptied)?.leader !== undefined);
+  await cluster.run(send("SET after 2"));
+  leader.end("powerLost");
+  lagging.boot();
+  await cluster.until("the intact node leads", () => cluster.replicaOn(lagging)?.isLeader === true);
+  expect(await cluster.run((await cluster.connect(emptied))("MGET before after"))).toEqual([["1", "2"]]);
+  await cluster.expectAllKeys(emptied);
+});
+
+test("a majority without data serves nothing, and recovers once the intact node returns", async () => {
+  const cluster = await DamagedCluster.start(SEED);
+  const { leader, followers } = cluster;
+  leader.end("killed");
+  for (const machine of followers) cluster.loseEngine(machine);
+  await cluster.pass(5000);
+  for (const machine of followers) {
+    for (const pipeline of ["GET key:1", "READONLY; GET key:1", "SET new 1"]) {
+      const send = await cluster.connect(machine);
+      expect(await cluster.run(send(pipeline)).catch(String)).toContain("CLUSTERDOWN");
+    }
+  }
+  leader.boot();
+  await cluster.untilRepaired(followers);
+  await cluster.expectAllKeys(followers[0]!);
+  await cluster.expectEqualEnd();
+});
+
+test("a node without its engine knows the members and splits that its log has dropped", async () => {
+  const cluster = await DamagedCluster.start(SEED, { autoRebuild: "off" });
+  const { leader } = cluster;
+  const [emptied, other] = cluster.followers as [SimulatedMachine, SimulatedMachine];
+  const split = { kind: "splitGroup", at: shardId(2), isForced: true, forwarded: false } as const;
+  expect(await cluster.run(leader.execute(split, "forward"))).toEqual({ kind: "boolean", value: true });
+  await cluster.run((await cluster.connect(leader))("MSET a 1 b 1 c 1 d 1"));
+  await cluster.flush();
+  const describe = () =>
+    emptied.components?.host.replicas.map(({ space, members }) => [space?.shards, members]);
+  const before = describe();
+  expect(before).toHaveLength(3);
+  leader.end("killed");
+  other.end("killed");
+  cluster.loseEngine(emptied);
+  await cluster.until("the node runs again", () => describe() !== undefined);
+  expect(describe()).toEqual(before);
+
+  other.boot();
+  emptied.components!.rebuild.request();
+  await cluster.untilRepaired([emptied]);
+  await cluster.expectAllKeys(emptied);
+});
+
+test("the groups of a damaged node do not split", async () => {
+  const cluster = await DamagedCluster.start(SEED, { autoRebuild: "off" });
+  cluster.damage(cluster.followers[0]!);
+  await cluster.pass(3000);
+  const split = { kind: "splitGroup", at: shardId(2), isForced: true, forwarded: false } as const;
+  expect(await cluster.run(cluster.leader.execute(split, "forward"))).toMatchObject({
+    error: "UNAVAILABLE",
+    message: expect.stringContaining("is damaged"),
+  });
+});
+
+test("two damaged nodes are rebuilt one after the other, and keep their files until then", async () => {
+  const cluster = await DamagedCluster.start(SEED, { groups: 4, sizes: SLOW_SNAPSHOTS });
+  const damaged = cluster.followers;
+  await cluster.startRedisClients(cluster.machines, LOAD);
+  for (const machine of damaged) cluster.damage(machine);
+  let checks = 0;
+  await cluster.untilRepaired(damaged, () => {
+    const emptied = damaged.filter(({ components }) =>
+      components!.host.replicas.some(({ hasData }) => !hasData),
+    );
+    expect(emptied.length).toBeLessThan(2);
+    for (const machine of emptied)
+      expect(keptFilesOf(machine).length, `check ${++checks}`).toBeGreaterThan(2);
+  });
+  expect(checks).toBeGreaterThan(10);
+  await cluster.expectEqualEnd();
+});
+
+test("if all copies are damaged, every node keeps its tables, and serves what it can read", async () => {
+  const cluster = await DamagedCluster.start(SEED);
+  for (const machine of cluster.machines) cluster.damage(machine);
+  await cluster.startRedisClients(cluster.machines, LOAD);
+  await cluster.pass(10_000);
+  for (const machine of cluster.machines) {
+    expect(rebuildOf(machine)).toMatchObject({
+      isRunning: false,
+      needsOperator: true,
+      obstacle: expect.stringMatching(/--last-copy/),
+    });
+    expect(cluster.replicaOn(machine)!.hasData).toBe(true);
+  }
+  expect(await cluster.stop()).toEqual([]);
+});
+
+test("a damaged node keeps its tables while the intact nodes are down", async () => {
+  const cluster = await DamagedCluster.start(SEED, { nodes: 5, replicas: 3 });
+  const holders = cluster.machines.filter((machine) => cluster.replicaOn(machine) !== undefined);
+  const [intact, ...damaged] = holders as [SimulatedMachine, ...SimulatedMachine[]];
+  intact.end("killed");
+  for (const machine of damaged) cluster.damage(machine);
+  await cluster.pass(10_000);
+  for (const machine of damaged) expect(cluster.replicaOn(machine)!.hasData).toBe(true);
+  await cluster.run((await cluster.connect(damaged[0]!))("SET new 1"));
+  intact.boot();
+  await cluster.untilRepaired(damaged);
+  await cluster.expectAllKeys(damaged[0]!);
+});
+
+test("new damage in the middle of a snapshot starts that snapshot again", async () => {
+  const cluster = await DamagedCluster.start(SEED, { sizes: SLOW_SNAPSHOTS });
+  const [follower] = cluster.followers as [SimulatedMachine];
+  cluster.damage(follower);
+  const { engine, damage } = follower.components!;
+  const hasPart = () => !damage.hasFindings("engine") && engine.stats().memtableBytes > 10_000;
+  await cluster.until("a part of the snapshot has arrived", hasPart);
+  damage.add("engine", "", "more damage");
+  await cluster.untilRepaired([follower]);
+  await cluster.expectEqualEnd();
+});
+
+test("a rebuild survives a power loss at any of its disk operations", async () => {
+  const cluster = await DamagedCluster.start(SEED, { groups: 4 });
+  const [follower] = cluster.followers as [SimulatedMachine];
+  let crashes = 0;
+  for (let operations = 0; crashes === operations / 7; operations += 7) {
+    await cluster.run((await cluster.connect(cluster.leader))(`APPEND log ${operations}`));
+    follower.components!.rebuild.request();
+    await cluster.until("the rebuild is granted", () => follower.components!.rebuild.isGranted);
+    follower.endAtOperation(operations, "powerLost");
+    await cluster.untilRepaired([follower], () => {
+      if (!follower.isRunning) crashes++;
+      follower.boot();
+    });
+    follower.endAtOperation(Number.POSITIVE_INFINITY, "powerLost");
+    await cluster.expectEqualEnd();
+  }
+  expect(crashes).toBeGreaterThan(5);
+});
+
+test("a single node fails only the commands that need the damaged block, and remembers it", async () => {
+  const cluster = await DamagedCluster.start(SEED, { nodes: 1 });
+  const [node] = cluster.machines as [SimulatedMachine];
+  cluster.flip(node);
+  const send = await cluster.connect(node);
+  const failing: string[] = [];
+  for (const key of KEYS) await cluster.run(send(`GET ${key}`)).catch(() => failing.push(key));
+  expect(failing.length).toBeWithin(1, 40);
+  const pipeline = send(`INCR n; APPEND ${failing[0]} x; INCR n`);
+  expect(await cluster.run(pipeline).catch(String)).toContain("damaged on the node's disk");
+  expect(await cluster.run(send("GET n"))).toEqual(["2"]);
+
+  await cluster.flush();
+  node.end("powerLost");
+  node.boot();
+  await cluster.until("the node runs again", () => rebuildOf(node)?.obstacle !== undefined);
+  expect(rebuildOf(node)).toMatchObject({
+    needsOperator: true,
+    obstacle: expect.stringMatching(/no other voter.*engine repair/),
+  });
+  expect(await cluster.stop()).toEqual([]);
+});

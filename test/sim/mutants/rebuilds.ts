@@ -1,0 +1,56 @@
+/** Bugs in what a node does about damaged tables. */
+import { type Mutant, mutant } from "./mutant.ts";
+
+const MISSING = "src/replica/missing-data.ts";
+const STEPS = "src/cluster/damage/engine-rebuild.ts";
+
+export const REBUILD_MUTANTS: readonly Mutant[] = [
+  mutant(
+    "missing-data-is-forgotten-in-a-restart",
+    "src/replica/group-meta.ts",
+    "plain.push(meta.lostAfter);",
+    ";",
+  ),
+  mutant(
+    "replica-without-data-serves-stale-reads",
+    "src/replica/group-membership.ts",
+    "index > 0 && hasData &&",
+    "index > 0 &&",
+  ),
+  mutant("leader-without-data-never-hands-over", MISSING, "core.transferLeadership(to);", ""),
+  mutant(
+    "replica-without-data-wins-no-election",
+    "src/raft/raft.ts",
+    'case "voteReply":',
+    'case "voteReply": if (this.isSuspended) break;',
+  ),
+  mutant("skipped-entries-are-not-applied-after-the-snapshot", MISSING, "core.redeliver(index);", ""),
+  mutant("snapshot-continues-after-its-parts-were-dropped", MISSING, "installer.cancel();", ""),
+  mutant("log-base-is-not-updated", MISSING, ": index > base.index &&", ": false &&"),
+  mutant(
+    "rebuilds-overlap",
+    "src/cluster/damage/rebuild.ts",
+    "this.#isWanted && this.#deps.membership.metadata.rebuildingNode === this.#deps.self",
+    "this.#isWanted",
+  ),
+  mutant(
+    "rebuild-begins-without-an-intact-leader",
+    STEPS,
+    "if (leader !== undefined && leader !== self && isConnected(leader) && !isDamaged(leader))",
+    "if (true)",
+  ),
+  mutant("old-files-are-not-kept", STEPS, "if (!this.#isKept) return this.#keepFiles();", ""),
+  mutant(
+    "old-files-are-deleted-early",
+    STEPS,
+    "return this.groupsLeft === 0 ? this.#finish() : undefined;",
+    "return this.groupsLeft === 0 ? this.#finish() : this.#deps.kept.remove();",
+  ),
+  mutant(
+    "session-stores-the-response-to-damage",
+    "src/replica/write/executor.ts",
+    " && response !== TRY_SUCCESSOR;",
+    ";",
+  ),
+  mutant("damaged-leader-stays", "src/replica/handover.ts", " || isDamaged();", ";"),
+];
