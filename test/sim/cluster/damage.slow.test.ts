@@ -1,6 +1,6 @@
 /** What nodes do about damaged tables: `docs/internals/decisions/damaged-tables.md`. */
 import { describe, expect, test } from "bun:test";
-import { shardId } from "../../../protocol/ids.ts";
+import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "../../../src/replica/snapshot/snapshot-format.ts";
 import { testSeed } from "../../support/seed.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
@@ -36,13 +36,15 @@ describe.each([1, 4])("with %d groups", (groups) => {
     for (const { components } of cluster.machines)
       for (const replica of components!.host.replicas) {
         components!.host.hold(replica);
-        replica.transferLeadership(leader.status()!.id);
+        replica.transferLeadership(nodeId(leader.name));
       }
     await cluster.pass(200);
     const send = await cluster.connect(cluster.followers[0]!);
+    const { damage } = leader.components!;
+    expect(damage.hasFindings("engine")).toBe(false);
     for (const line of pipeline.split("\n")) {
       const startMs = cluster.clock.nowMs();
-      if (!leader.status()!.damage) await cluster.run(send(line));
+      if (!damage.hasFindings("engine")) await cluster.run(send(line));
       expect(cluster.clock.nowMs() - startMs).toBeLessThan(1000);
     }
     expect(leader.status()!.damage!.findings).toMatchObject([
