@@ -13,6 +13,7 @@ export const WORKLOADS: readonly Workload[] = [
   { name: "cpu", summary: "CPU time of pipelined GET and SET, with a user and in another database" },
   { name: "compare", summary: "rates and CPU times beside Redis, Kvrocks, etcd and embedded engines" },
   { name: "latency", summary: "latency at a fixed rate, beside Kvrocks and Redis" },
+  { name: "rebuild", summary: "a leader with a damaged table finds it and rebuilds itself, under load" },
   { name: "backup", summary: "backup, restore, export and import" },
   { name: "cache", summary: "hit ratio, writes and disk space of a keyspace with a size limit" },
   { name: "client", summary: "CPU time of the client library, beside ioredis" },
