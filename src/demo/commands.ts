@@ -21,6 +21,7 @@ const SUMMARIES: Readonly<Record<NodeAction, string>> = {
   pause: "freeze a node with SIGSTOP",
   resume: "let a paused node continue",
   start: "start a stopped node with the data that it had",
+  damage: "damage a node's disk, and watch the node repair itself",
 };
 
 const NODE = { syntax: "<node>", summary: "the node's id, or leader" };

@@ -3,6 +3,7 @@
 import { type Client, type ClientOptions, FlotillaError } from "../client/client.ts";
 import type { Clock } from "../env/env.ts";
 import { pause } from "../transfer/job.ts";
+import { damageLargestTable, followRepair } from "./damage.ts";
 import type { DemoEvent, DemoState } from "./demo-state.ts";
 import { Load } from "./load.ts";
 import { type NodeAction, type NodeLauncher, Refusal, SupervisedNode } from "./supervised-node.ts";
@@ -28,6 +29,8 @@ export class Controller {
   readonly #load: Load;
   readonly #events: DemoEvent[] = [];
   readonly #nodes: SupervisedNode[];
+  /** The nodes that `damage` has not seen intact again. */
+  readonly #damaged = new Set<SupervisedNode>();
   #isClosed = false;
 
   constructor(parts: ControllerParts) {
@@ -68,7 +71,8 @@ export class Controller {
       const known = this.nodes.map((other) => other.id).join(", ");
       throw new Refusal(`there is no node ${name}, only ${known}`, "unknownNode");
     }
-    node[action]();
+    if (action === "damage") this.#damage(node);
+    else node[action]();
   }
 
   async addNode(): Promise<void> {
@@ -95,13 +99,16 @@ export class Controller {
   }
 
   /**
-   * Waits until no node is starting or stopping and the load has reported its results, or for `timeoutMs`.
+   * Waits until no node is starting, stopping or damaged and the load has reported its results, or for
+   * `timeoutMs`.
    */
   async settle(timeoutMs: number): Promise<void> {
     const { clock } = this.#parts;
     const deadlineMs = clock.nowMs() + timeoutMs;
     while (clock.nowMs() < deadlineMs) {
-      const isChanging = this.nodes.some(({ state }) => state === "starting" || state === "stopping");
+      const isChanging =
+        this.#damaged.size > 0 ||
+        this.nodes.some(({ state }) => state === "starting" || state === "stopping");
       // Without a majority, the load has no results until the user starts a node.
       const hasMajority = this.#running().length > this.nodes.length / 2;
       if (!isChanging && (this.#load.isSettled || !hasMajority)) return;
@@ -114,6 +121,28 @@ export class Controller {
     this.#isClosed = true;
     this.#load.close();
     await Promise.all(this.#nodes.map((node) => node.dispose()));
+  }
+
+  #damage(node: SupervisedNode): void {
+    node.require("damage", ["running"]);
+    if (this.#damaged.has(node)) throw new Refusal(`${node.id} is already damaged`);
+    this.#damaged.add(node);
+    this.#damageAndFollow(node)
+      .catch((error: Error) => this.#report(`Cannot follow the repair of ${node.id}: ${error.message}`))
+      .finally(() => this.#damaged.delete(node));
+  }
+
+  async #damageAndFollow(node: SupervisedNode): Promise<void> {
+    let table = damageLargestTable(node);
+    if (table === undefined) {
+      this.#report(`${node.id} has no table to damage yet. A restart makes it write one.`);
+      await node.restart();
+      node.require("damage", ["running"]);
+      table = damageLargestTable(node);
+    }
+    this.#report(`Overwrote a part of engine/${table} on ${node.id}, and started a scrub.`);
+    using client = await this.#parts.connect({ addresses: this.addresses, requestTimeoutMs: ANSWER_MS_MAX });
+    await followRepair(client, node, this.#parts.clock, (text) => this.#report(text));
   }
 
   #supervise(launcher: NodeLauncher): SupervisedNode {

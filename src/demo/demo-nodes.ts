@@ -51,8 +51,8 @@ export function planDemo(fs: FileSystem, firstPort: number, data: string, machin
   return { founders: nodes.map(launcherOf), prepareJoin, consolePort };
 }
 
-function launcherOf({ id, address, httpAddress, args }: HttpNode): NodeLauncher {
-  return { id, address, httpAddress, launch: (...listeners) => launch(args, ...listeners) };
+function launcherOf({ id, address, httpAddress, directory, args }: HttpNode): NodeLauncher {
+  return { id, address, httpAddress, directory, launch: (...listeners) => launch(args, ...listeners) };
 }
 
 function launch(

@@ -2,13 +2,14 @@
 import { EXIT_CODES } from "../node/exit-codes.ts";
 import type { DemoNode } from "./demo-state.ts";
 
-export const NODE_ACTIONS = ["kill", "stop", "pause", "resume", "start"] as const;
+export const NODE_ACTIONS = ["kill", "stop", "pause", "resume", "start", "damage"] as const;
 export type NodeAction = (typeof NODE_ACTIONS)[number];
 
 export interface NodeLauncher {
   readonly id: string;
   readonly address: string;
   readonly httpAddress: string;
+  readonly directory: string;
   /**
    * `onReady`: the node knows a leader of every shard. `onJoined` gets the node's explanation of what its
    * join changes.
@@ -53,6 +54,7 @@ export class SupervisedNode {
   readonly id: string;
   readonly address: string;
   readonly httpAddress: string;
+  readonly directory: string;
   readonly #launcher: NodeLauncher;
   readonly #observer: Observer;
   #state: DemoNode["state"] = "stopped";
@@ -66,6 +68,7 @@ export class SupervisedNode {
     this.id = launcher.id;
     this.address = launcher.address;
     this.httpAddress = launcher.httpAddress;
+    this.directory = launcher.directory;
     this.#launcher = launcher;
     this.#observer = observer;
   }
@@ -109,19 +112,19 @@ export class SupervisedNode {
   }
 
   start(): void {
-    this.#require("start", ["stopped"]);
+    this.require("start", ["stopped"]);
     this.#launch();
     this.#observer.report(`Started ${this.id}.`);
   }
 
   kill(): void {
-    this.#require("kill", ["starting", "running", "paused", "stopping"]);
+    this.require("kill", ["starting", "running", "paused", "stopping"]);
     this.#observer.report(`Killed ${this.id} (SIGKILL).`);
     this.#observer.onFault(this.dispose());
   }
 
   stop(): void {
-    this.#require("stop", ["starting", "running"]);
+    this.require("stop", ["starting", "running"]);
     this.#state = "stopping";
     this.#process!.stop();
     this.#observer.report(`Asked ${this.id} to stop (SIGTERM).`);
@@ -129,7 +132,7 @@ export class SupervisedNode {
   }
 
   pause(): void {
-    this.#require("pause", ["running"]);
+    this.require("pause", ["running"]);
     this.#state = "paused";
     this.#process!.pause();
     this.#abortRequests();
@@ -138,11 +141,22 @@ export class SupervisedNode {
   }
 
   resume(): void {
-    this.#require("resume", ["paused"]);
+    this.require("resume", ["paused"]);
     this.#state = "running";
     this.#runningSinceMs = this.#observer.nowMs();
     this.#process!.resume();
     this.#observer.report(`Resumed ${this.id} (SIGCONT).`);
+  }
+
+  /**
+   * Stops the node gracefully, which writes its data to a table. Resolves when it serves or has ended again.
+   */
+  async restart(): Promise<void> {
+    const ended = this.#process?.ended;
+    this.stop();
+    await ended;
+    if (this.#state !== "stopped" || this.#isKilled) return;
+    await new Promise<unknown>((resolve) => void this.#launch(() => resolve(undefined)).ended.then(resolve));
   }
 
   /** Kills the process, if there is one, without a report. */
@@ -154,7 +168,8 @@ export class SupervisedNode {
     await this.#process.ended;
   }
 
-  #require(action: NodeAction, allowed: readonly DemoNode["state"][]): void {
+  /** Throws `Refusal` unless the node is in one of the `allowed` states. */
+  require(action: NodeAction, allowed: readonly DemoNode["state"][]): void {
     if (!allowed.includes(this.#state))
       throw new Refusal(`cannot ${action} ${this.id}: it is ${this.#state}`);
   }

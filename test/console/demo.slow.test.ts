@@ -22,6 +22,8 @@ describe.skipIf(CHROMIUM === null)("demo", () => {
       await shows(region(page, "Health"), "n2 is down");
       await press(page, "Resume n2");
       await shows(region(page, "Health"), "stay so if any one node fails");
+      await press(page, "Damage n2");
+      await shows(region(page, "Events"), "n2 has repaired itself");
       await press(page, "Add a node");
       await shows(region(page, "Events"), "n4 joined the cluster");
       await page.getByRole("link", { name: "Keys" }).click();

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../src/client/client.ts";
+import type { DemoState } from "../../src/demo/demo-state.ts";
 import { DemoProcess, demoCommand, isAlive } from "../support/demo-process.ts";
 import { eventually, within } from "../support/eventually.ts";
 
@@ -33,6 +34,22 @@ test("requests in flight to a paused node end, and reads move to another node", 
     ),
   );
   expect(demo.command.err).toBe("");
+});
+
+test("a damaged node repairs itself under load, with and without a table from the start", async () => {
+  await using demo = await DemoProcess.serve();
+  await demo.post("load/start");
+  await demo.until("writes are read back", ({ load }) => load.readBack > 10);
+  const count = ({ events }: DemoState, part: string) =>
+    events.filter(({ text }) => text.includes(part)).length;
+  for (const round of [1, 2]) {
+    expect(await demo.post("nodes/n2/damage")).toBe("204");
+    expect(await demo.post("nodes/n2/damage")).toStartWith("409 ");
+    await demo.until("n2 is intact", (state) => count(state, "n2 has repaired itself") === round);
+  }
+  await demo.post("load/stop");
+  const state = await demo.untilLastEvent(/none lost/);
+  expect([count(state, "n2 has found the damage"), count(state, "no table to damage")]).toEqual([2, 1]);
 });
 
 test("the load survives the loss of the majority and of all nodes", async () => {

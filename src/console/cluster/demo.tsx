@@ -20,7 +20,7 @@ type Process = DemoState["nodes"][number];
 const POLL_MS = 400;
 /** By the state of a process: the action's route, and its button. */
 const ACTIONS: Readonly<Record<Process["state"], Readonly<Record<string, string>>>> = {
-  running: { kill: "Kill", stop: "Stop", pause: "Pause" },
+  running: { kill: "Kill", stop: "Stop", pause: "Pause", damage: "Damage" },
   paused: { resume: "Resume", kill: "Kill" },
   stopped: { start: "Start" },
   starting: { kill: "Kill" },
