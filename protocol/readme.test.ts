@@ -328,6 +328,13 @@ const requests: Record<string, ClientRequest> = {
   splitGroup: { kind: "splitGroup", at: shardId(32), isForced: false, forwarded: false },
   activity: { kind: "activity", subject: "busiest", user: "ada" },
   "maintainDisk: scrub n2": { kind: "maintainDisk", node: N2, action: "scrub" },
+  "compareShard: read shard 3": {
+    kind: "compareShard",
+    action: "read",
+    shard: shardId(3),
+    token: 9,
+    index: 20,
+  },
   setReplicas: { kind: "setReplicas", replicas: 5, dryRun: false, forwarded: false },
   setAutoSplit: { kind: "setAutoSplit", isOn: false, forwarded: false },
   changeRestore: { kind: "changeRestore", action: "abandon", token: 0, catalog: undefined, forwarded: false },

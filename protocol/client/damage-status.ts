@@ -10,6 +10,11 @@ const finding = {
   what: text,
   /** When the node found it, in milliseconds since the epoch. */
   timeMs: number,
+  /**
+   * Present if no file is damaged, but the data of these shards differs from that of the majority. Only an
+   * operator starts a rebuild for such a finding.
+   */
+  differingShards: optional(list(number)),
 };
 export const damageFindingSchema = record<DamageFinding>(finding);
 

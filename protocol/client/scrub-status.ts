@@ -1,5 +1,5 @@
 /** What a node reports about its scrub, which verifies the checksums of all its files. */
-import { number, optional, type RecordOf, record } from "../schema.ts";
+import { list, number, optional, type RecordOf, record } from "../schema.ts";
 
 export interface CompletedScrub extends RecordOf<typeof completed> {}
 const completed = {
@@ -11,10 +11,20 @@ const completed = {
   damagedFiles: number,
   /** The files that the pass skipped after an error that does not mean damage, such as a denied access. */
   uncheckedFiles: number,
+  /** The number of shards for which this node has compared all replicas. Other nodes compare other shards. */
+  comparedShards: number,
+  /** The shards whose replicas differ, without a majority for any of them. */
+  disputedShards: list(number),
 };
 
 export interface RunningScrub extends RecordOf<typeof running> {}
-const running = { number, checkedBytes: number, totalBytes: number };
+const running = {
+  number,
+  checkedBytes: number,
+  totalBytes: number,
+  /** Present once the files are checked: the number of shards whose replicas the node has yet to compare. */
+  shardsLeft: optional(number),
+};
 
 export interface ScrubStatus extends RecordOf<typeof scrub> {}
 const scrub = {

@@ -70,6 +70,14 @@ export interface RestoreMark {
   readonly epoch: number;
 }
 
+/** Makes each replica keep the shard as it is at this entry, so that the replicas can be compared. */
+export interface Digest {
+  readonly kind: "digest";
+  readonly shard: ShardId;
+  /** A random number, by which the requests of the comparison refer to this entry. */
+  readonly token: number;
+}
+
 const RESTORE_PHASES = ["begin", "finish", "abandon"] as const;
 
 /**
@@ -83,6 +91,7 @@ const PIN = 15;
 const SPLIT = 16;
 const RESTORE = 17;
 const BATCH_COMMAND = 18;
+const DIGEST = 19;
 
 /** The writes that can appear in the log as clients sent them, rather than as their effects. */
 export type LoggedWrite = Exclude<WriteRequest, Call | RestoreData>;
@@ -95,6 +104,7 @@ export type LogCommand =
   | Pin
   | Split
   | RestoreMark
+  | Digest
   | BatchLogCommand;
 
 /**
@@ -110,6 +120,7 @@ export function requirementOf(command: LogCommand): FeatureLevel | undefined {
   if (command.kind === "pin" || command.kind === "split") return levelOf("groups");
   if (command.kind === "restore") return levelOf("restore");
   if (command.kind === "batchCommand") return levelOf("coordinator");
+  if (command.kind === "digest") return levelOf("digests");
   const feature = command.kind === "legacyEffects" ? "calls" : REQUEST_KINDS[command.kind].feature;
   return feature === undefined ? undefined : levelOf(feature);
 }
@@ -165,6 +176,13 @@ export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void 
     encodeBatchCommand(writer, command);
     return;
   }
+  if (command.kind === "digest") {
+    writer.u8(DIGEST);
+    writer.arrayHeader(2);
+    writer.uint(command.shard);
+    writer.uint(command.token);
+    return;
+  }
   const kind = REQUEST_KINDS[command.kind];
   writer.u8(kind.type);
   kind.encode(writer, command);
@@ -196,6 +214,10 @@ export function decodeLogCommand(reader: CborReader, program: Program = THIS_PRO
     return { kind: "restore", step, epoch: reader.uint() };
   }
   if (type === BATCH_COMMAND) return decodeBatchCommand(reader);
+  if (type === DIGEST) {
+    expectItems(reader, 2);
+    return { kind: "digest", shard: decodeShard(reader), token: reader.uint() };
+  }
   const kind = kindOfType(type);
   if (kind?.access !== "write") return reader.refuse(`type ${type}, which is not a write,`);
   // `LoggedWrite` excludes `call`. The cast is safe, because a `call` is logged only as its effects.

@@ -7,7 +7,7 @@ import { EXPIRY_COMMANDS } from "./commands/expiry.ts";
 import { JOB_COMMANDS } from "./commands/jobs.ts";
 import { KEY_COMMANDS } from "./commands/keys.ts";
 import { KEYSPACE_COMMANDS } from "./commands/keyspaces.ts";
-import { CLEAR_FAILURE_COMMAND } from "./commands/maintain-disk.ts";
+import { CLEAR_FAILURE_COMMAND, REBUILD_COMMAND } from "./commands/maintain-disk.ts";
 import { MEMBER_COMMANDS } from "./commands/members.ts";
 import { PLACE_COMMANDS } from "./commands/places.ts";
 import { RECOVER_COMMAND } from "./commands/recover.ts";
@@ -46,6 +46,7 @@ export const COMMAND_GROUPS: readonly CommandGroup[] = [
       SPLIT_COMMAND,
       AUTO_SPLIT_COMMAND,
       REPAIR_COMMAND,
+      REBUILD_COMMAND,
       CLEAR_FAILURE_COMMAND,
       RECOVER_COMMAND,
     ],

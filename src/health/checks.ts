@@ -7,7 +7,7 @@ import { onePerGroup } from "../../protocol/client/shard-rows.ts";
 import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
 import { counted } from "../lib/counted.ts";
 import { expiryWarning } from "./certificates.ts";
-import { checkDamage, checkScrubs, isDamaged } from "./damage.ts";
+import { checkDamage, checkDisputes, checkScrubs, isDamaged } from "./damage.ts";
 import { checkDiskLimits } from "./disk-limits.ts";
 import { checkDistantLeaders } from "./distant-leaders.ts";
 import { checkFailingSteps } from "./failing-steps.ts";
@@ -50,6 +50,7 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   scaling: (status, nowMs) => [...onEachNode(checkSaturation)(status, nowMs), ...checkScaling(status)],
   disks: (status, nowMs) => [
     ...onEachNode(checkDamage)(status, nowMs),
+    ...checkDisputes(status),
     ...checkDisks(status),
     ...checkScrubs(status, nowMs),
   ],

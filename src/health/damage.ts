@@ -1,12 +1,13 @@
 /** Damage on the disks, rebuilds and scrubs in words, for `doctor`, `status`, `verify` and the console. */
 import type { DamageFinding, RebuildStatus } from "../../protocol/client/damage-status.ts";
-import type { ScrubStatus } from "../../protocol/client/scrub-status.ts";
+import type { RunningScrub, ScrubStatus } from "../../protocol/client/scrub-status.ts";
 import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
 import { counted } from "../lib/counted.ts";
 import { ago, bytes } from "./figures.ts";
 import { type Finding, finding } from "./finding.ts";
 
 const MANUAL = "See docs/damage.md.";
+const NAMED_SHARDS_MAX = 8;
 
 /** Whether the node's replicas are no complete copy of their data. They still vote. */
 export function isDamaged({ damage }: NodeStatus): boolean {
@@ -31,13 +32,22 @@ export function* checkDamage(status: NodeStatus, nowMs: number): Iterable<Findin
 export function* checkFiles({ id, damage }: NodeStatus): Iterable<Finding> {
   if (damage === undefined) return;
   const { findings, rebuild } = damage;
-  const tables = findings.filter(({ store }) => store !== "raft-log");
+  const tables = findings.filter(({ store, differingShards }) => store !== "raft-log" && !differingShards);
+  const differing = findings.flatMap(({ differingShards = [] }) => differingShards);
   const severity = rebuild?.needsOperator === true ? "critical" : "warning";
   if (rebuild?.isRunning === true) {
     const left = rebuild.groupsLeft > 0 ? `, ${counted(rebuild.groupsLeft, "group")} left` : "";
     yield finding(severity, id, `rebuilds its data from the other nodes${left}`, remedyOf(id, rebuild));
   } else if (tables.length > 0)
     yield finding(severity, id, `has damaged data: ${summaryOf(tables)}`, remedyOf(id, rebuild));
+  if (differing.length > 0 && !tables.some(({ store }) => store === "engine")) {
+    yield finding(
+      "critical",
+      id,
+      `its data differs from the majority of the replicas in ${shardsText(differing)}`,
+      `The majority can be wrong, so read docs/damage.md first. To replace the data of ${id}, run: flotilla rebuild ${id}`,
+    );
+  }
   const segments = findings.filter(({ store }) => store === "raft-log");
   if (segments.length > 0) {
     yield finding(
@@ -47,6 +57,25 @@ export function* checkFiles({ id, damage }: NodeStatus): Iterable<Finding> {
       `Do not restart ${id}: it cannot start until new writes have replaced that file. ${MANUAL}`,
     );
   }
+}
+
+/** The shards whose replicas differed in the last scrub of a node, without a majority for any of them. */
+export function* checkDisputes({ nodes }: ClusterStatus): Iterable<Finding> {
+  const shards = new Set(nodes.flatMap(({ status }) => status?.scrub?.last?.disputedShards ?? []));
+  if (shards.size === 0) return;
+  const cause = `the replicas of ${shardsText([...shards])} differ, and no majority agrees`;
+  yield finding(
+    "critical",
+    null,
+    cause,
+    "Start all nodes, and see docs/damage.md. Then run: flotilla verify",
+  );
+}
+
+function shardsText(shards: readonly number[]): string {
+  const named = shards.toSorted((a, b) => a - b).slice(0, NAMED_SHARDS_MAX);
+  const rest = shards.length > named.length ? ` and ${shards.length - named.length} more` : "";
+  return `${shards.length === 1 ? "shard" : "shards"} ${named.join(", ")}${rest}`;
 }
 
 function remedyOf(node: string, rebuild: RebuildStatus | undefined): string {
@@ -95,6 +124,7 @@ export function scrubText({ intervalMs, last, running }: ScrubStatus, nowMs: num
   return intervalMs === 0 ? `${past}; runs only on request` : past;
 }
 
-export function progressText({ checkedBytes, totalBytes }: NonNullable<ScrubStatus["running"]>): string {
+export function progressText({ checkedBytes, totalBytes, shardsLeft }: RunningScrub): string {
+  if (shardsLeft !== undefined) return `${counted(shardsLeft, "shard")} left to compare`;
   return `${bytes(checkedBytes)} of ${bytes(totalBytes)} checked`;
 }

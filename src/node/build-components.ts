@@ -10,7 +10,6 @@ import { DamagedNodes } from "../cluster/damage/damaged-nodes.ts";
 import { KeptFiles } from "../cluster/damage/kept-files.ts";
 import { openEngine } from "../cluster/damage/open-engine.ts";
 import type { Rebuild } from "../cluster/damage/rebuild.ts";
-import { Scrubber } from "../cluster/damage/scrubber.ts";
 import { Keyspaces } from "../cluster/keyspaces.ts";
 import { Bootstrap } from "../cluster/membership/bootstrap.ts";
 import { Discovery } from "../cluster/membership/discovery.ts";
@@ -51,6 +50,7 @@ import { DiskReads } from "../storage/table/disk-reads.ts";
 import { BackgroundWork } from "../time/background-work.ts";
 import { buildRebuild } from "./build-rebuild.ts";
 import { buildRouter, validatePeers } from "./build-router.ts";
+import { buildScrub } from "./build-scrub.ts";
 import type { Components } from "./components.ts";
 import { createLeaderlessService } from "./leaderless.ts";
 import { EventLoopMonitor } from "./metrics/event-loop-monitor.ts";
@@ -95,15 +95,6 @@ export async function buildComponents(
     open: () => openLsm({ ...env, disk }, directory, { ...engineOptions, onDamage }, seals),
   });
   const logStore = openLog();
-  const scrubber = new Scrubber({
-    env,
-    directory: dataDirectory,
-    damage,
-    logStore,
-    engine,
-    intervalMs: services.settings.scrubIntervalMs,
-    bytesPerSecond: services.settings.scrubMibPerSecond * 1024 * 1024,
-  });
   const buffer = new ApplyBuffer(engine, services.options.pageCacheBytes);
   const starts = new StartHistory(env, dataDirectory, services.runId, services.config.supersedeStart);
 
@@ -198,13 +189,15 @@ export async function buildComponents(
     onMaintenance: () => {
       reconciler.maintain();
       // A full disk may have refused the record before a restart.
-      if (!damage.isDamaged("engine") && host.replicas.some(({ hasData }) => !hasData))
+      if (!damage.needsRebuild("engine") && host.replicas.some(({ hasData }) => !hasData))
         damage.add("engine", "", "a replica has lost its data");
       damage.save();
       readiness.observe();
       scrubber.maintain();
+      digests.maintain();
     },
   });
+  const { digests, scrubber } = buildScrub(services, { damage, engine, host, logStore, membership });
   const diskLoad = new DiskLoadMonitor(disk, host.pacer, env.clock.nowMs());
   const silentMs = (node: NodeId): number => (node === id ? 0 : services.peers.silentMs(node));
   const feedSizes = services.options.feed ?? DEFAULT_FEED_SIZES;
@@ -261,6 +254,7 @@ export async function buildComponents(
     calls: services.server.commandRunner,
     keyEvents: services.server.keyEvents,
     feed,
+    onDigest: (command, data) => digests.applied(command, data),
     slotOfKeyspace: (keyspace) => keyspaces.slotOf(keyspace),
     limits: {
       limits: () => keyspaces.limits,
@@ -409,6 +403,7 @@ export async function buildComponents(
     damagedNodes,
     rebuild,
     scrubber,
+    digests,
     logStore,
     host,
     bootstrap,

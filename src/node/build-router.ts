@@ -218,6 +218,7 @@ export function buildRouter(
       if (request.node === id) services.server.askRedisClients(request, sink, requestId);
       else services.peers.forward(request.node, request, sink, requestId);
     },
+    compareShard: (request) => services.components!.digests.answer(request),
     maintainDisk: (request, sink, requestId) => maintainDisk(services, request, sink, requestId),
     features,
     activity: (request) => answerActivity(services, keyspaces, request),

@@ -4,6 +4,7 @@ import type { DamageRecord } from "../cluster/damage/damage-record.ts";
 import type { DamagedNodes } from "../cluster/damage/damaged-nodes.ts";
 import type { Rebuild } from "../cluster/damage/rebuild.ts";
 import type { Scrubber } from "../cluster/damage/scrubber.ts";
+import type { ShardDigests } from "../cluster/damage/shard-digests.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
 import type { Bootstrap } from "../cluster/membership/bootstrap.ts";
 import type { Discovery } from "../cluster/membership/discovery.ts";
@@ -31,6 +32,7 @@ export interface Components {
   readonly engine: DurableEngine;
   readonly damage: DamageRecord;
   readonly scrubber: Scrubber;
+  readonly digests: ShardDigests;
   readonly damagedNodes: DamagedNodes;
   readonly rebuild: Rebuild;
   readonly logStore: LogStore;

@@ -21,7 +21,7 @@
 
 import { type Caller, callerOf } from "../../protocol/client/caller.ts";
 import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordinated.ts";
-import type { MaintainDisk } from "../../protocol/client/damage-requests.ts";
+import type { CompareShard, MaintainDisk } from "../../protocol/client/damage-requests.ts";
 import type { LocalCall } from "../../protocol/client/local-pipeline.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
 import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/client/request-kinds.ts";
@@ -95,6 +95,7 @@ export interface RouterDependencies {
   readonly features: Features;
   readonly access: Pick<AccessControl, "authorize">;
   readonly redisClients: (request: RedisClients, sink: ReplySink, requestId: number) => void;
+  readonly compareShard: (request: CompareShard) => Promise<ClientResponse>;
   readonly maintainDisk: (request: MaintainDisk, sink: ReplySink, requestId: number) => void;
   /** Asks the other nodes for their status, and replies when they have answered or a deadline has passed. */
   readonly clusterStatus: (caller: Caller | undefined, sink: ReplySink, requestId: number) => void;
@@ -344,6 +345,9 @@ export class Router implements RequestHandler {
         break;
       case "redisClients":
         this.#deps.redisClients(request, sink, requestId);
+        break;
+      case "compareShard":
+        void this.#deps.compareShard(request).then((response) => sink.reply(requestId, response));
         break;
       case "maintainDisk":
         this.#deps.maintainDisk(request, sink, requestId);

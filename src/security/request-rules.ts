@@ -108,6 +108,7 @@ export const REQUEST_RULES: {
   restoreData: { command: "manage|recovery", needsAll: true },
   redisClients: { command: undefined, isInternal: true },
   activity: { command: undefined, isInternal: true },
+  compareShard: { command: undefined, isInternal: true },
   count: { command: undefined, isInternal: true },
   readKeys: { command: undefined, isInternal: true },
   lockKeys: { command: undefined, isInternal: true },

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { doctorReply } from "../../src/cli/commands/doctor.ts";
+import { VERIFY_COMMAND } from "../../src/cli/commands/verify.ts";
 import { diagnose } from "../../src/health/health.ts";
-import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { unpackReleased } from "./released-data.ts";
@@ -65,7 +65,10 @@ test("verify checks an upgraded node, and names those that are too old", async (
   await eventually("all nodes respond", async () =>
     (await client.status({ address: "127.0.0.1:17412" })).nodes.every(({ status }) => status !== null),
   );
-  const { code, output } = await cli(["127.0.0.1:17412"], "verify");
-  expect(output).toMatch(/^n1: intact\nn2: unchecked\n {2}its version \S+ is too old\n/);
-  expect(code).toBe(1);
+  const verify = VERIFY_COMMAND.plan([], {});
+  const reply = await verify({ client, warn: () => {}, ask: undefined, readInput: undefined });
+  expect(reply.text({ tables: false, colors: false })).toMatch(
+    /^n1: intact\nn2: unchecked\n {2}its version \S+ is too old\n/,
+  );
+  expect(reply.ok).toBe(false);
 });

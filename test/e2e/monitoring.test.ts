@@ -167,7 +167,15 @@ describe("doctor", () => {
   const scrub = (last: Partial<CompletedScrub>) => ({
     scrub: {
       intervalMs: 0,
-      last: { number: 1, endedMs: -DAY_MS, damagedFiles: 0, uncheckedFiles: 0, ...last },
+      last: {
+        number: 1,
+        endedMs: -DAY_MS,
+        damagedFiles: 0,
+        uncheckedFiles: 0,
+        comparedShards: 0,
+        disputedShards: [],
+        ...last,
+      },
     },
   });
   const NO_ROOM = { isRunning: false, groupsLeft: 0, obstacle: "no room", needsOperator: true };
@@ -195,6 +203,7 @@ describe("doctor", () => {
     ["Do not restart n1", 2, damage("raft-log"), {}],
     ["the oldest scrub of a node ended 1 d 0 h ago", 0, scrub({}), {}],
     ["found 2 damaged files", 0, scrub({ damagedFiles: 2 }), {}],
+    ["shards 1, 3 differ, and no majority agrees", 2, scrub({ disputedShards: [3, 1] }), {}],
     ["could not read 1 file", 1, scrub({ uncheckedFiles: 1 }), {}],
     ["not ready: \\u001b", 1, { readiness: { isReady: false, reason: "\u001b" } }, {}],
   ])("reports %p with exit code %d", async (cause, exitCode, change, storage) => {

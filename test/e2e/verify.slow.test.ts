@@ -6,6 +6,7 @@ import { writeDamage } from "../../src/cluster/damage/damage-record.ts";
 import { bunFileSystem } from "../../src/env/bun-fs.ts";
 import { cli } from "../support/cli.ts";
 import type { TestCluster } from "../support/cluster.ts";
+import { eventually } from "../support/eventually.ts";
 import { withMonitoredCluster } from "../support/monitored-cluster.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 
@@ -21,8 +22,8 @@ async function fillTable(cluster: TestCluster, node: NodeProcess): Promise<strin
   return join(folder, readdirSync(folder).find((name) => name.endsWith(".table"))!);
 }
 
-test("verify names a damaged node and one that is down, and all reports show the damage", async () => {
-  const spec = { groups: 1, flags: ["--scrub-mib-per-second", "2"] };
+test("verify names a damaged node and one that is down, all reports show the damage, and rebuild ends it", async () => {
+  const spec = { groups: 1, flags: ["--scrub-mib-per-second", "1", "--auto-rebuild", "off"] };
   await withMonitoredCluster(spec, async (cluster, [, monitor]) => {
     const run = (...words: string[]) => cli([cluster.node("n1").address], ...words);
     const table = await fillTable(cluster, cluster.node("n2"));
@@ -42,17 +43,32 @@ test("verify names a damaged node and one that is down, and all reports show the
     expect(damaged.output).toMatch(
       /^n2: damaged\n {2}has damaged data: engine\/\d+\.table: offset 9\d{5}: /m,
     );
-    expect(damaged.output).toEndWith("n3: intact\n\ndamaged: n2\n");
+    expect(damaged.output).toEndWith("n3: intact\n\ndamaged: n2; 8 shards not compared on all replicas\n");
     const { output: status } = await run("status");
     expect(status).toContain(", 1 damaged\nredundancy: 1 of 3 replicas missing; 1 more node may fail");
     expect(status).toContain("n2: has damaged data");
-    expect((await run("doctor")).output).toContain("see the findings on n2 under disks");
+    expect((await run("doctor")).output).toMatch(
+      /see the findings on n2 under disks.*run: flotilla rebuild n2\n/s,
+    );
     const samples = await monitor.samples();
-    expect(samples).toMatchObject({ 'damage_findings{store="engine"}': 1, scrub_damaged_files: 1 });
+    expect(samples).toMatchObject({
+      'damage_findings{store="engine"}': 1,
+      damage_needs_operator: 1,
+      scrub_damaged_files: 1,
+    });
     expect(samples.scrub_time_seconds).toBeGreaterThan(1e9);
 
+    const rebuild = await run("rebuild", "n2");
+    expect(rebuild).toMatchObject({ code: 0, errors: expect.stringContaining("the majority can be wrong") });
+    await eventually(
+      "n2 is intact",
+      async () => (await cluster.status()).nodes[1]!.status?.damage === undefined,
+      { intervalMs: 100 },
+    );
     await cluster.node("n3").kill("SIGTERM");
-    expect((await run("verify")).output).toEndWith("  it does not respond\n\ndamaged: n2; unchecked: n3\n");
+    expect((await run("verify")).output).toEndWith(
+      "n2: intact\nn3: unchecked\n  it does not respond\n\nunchecked: n3; 8 shards not compared on all replicas\n",
+    );
   });
 });
 
@@ -77,6 +93,9 @@ test("a disk error is reported after the restart, until it is cleared", async ()
     });
     expect((await monitor.samples()).disk_failed).toBe(0);
     expect(readdirSync(node.dataDirectory)).not.toContain("damage.json");
-    expect(await run("clear-failure", "n9")).toMatchObject({ code: 1, output: "there is no node n9\n" });
+    expect(await run("clear-failure", "n9")).toMatchObject({
+      code: 1,
+      errors: expect.stringContaining("there is no node n9"),
+    });
   });
 });

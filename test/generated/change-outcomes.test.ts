@@ -23,6 +23,7 @@ const QUERIES: ReadonlySet<ClientRequest["kind"]> = new Set([
   "activity",
   "authenticate",
   "closeSnapshot",
+  "compareShard",
   "groupLog",
   "listKeyspaces",
   "listUsers",

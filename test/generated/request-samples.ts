@@ -182,6 +182,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
       },
     ],
     activity: [{ request: { subject: "busiest", user: undefined }, isInternal: true }],
+    compareShard: [{ request: { action: "differs", shard, token: 1, index: 0 }, isInternal: true }],
     redisClients: [{ request: { node, subject: "channels", name: key, content: value }, isInternal: true }],
     changeFunctions: [
       { request: { change: { token: "t", action: "flush", libraries: [] }, forwarded }, isInternal: true },

@@ -58,7 +58,7 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   token: ["token create"],
   require: ["require auth off"],
   verify: ["verify"],
-  "clear-failure": ["clear-failure n1", "clear-failure none"],
+  "clear-failure": ["clear-failure n1"],
   repair: ["repair"],
   recover: ["recover --dry-run"],
 };
@@ -70,7 +70,7 @@ const LONG_COMMANDS = [
   "import all.jsonl --replace --dry-run",
 ];
 /** These need more nodes or an empty cluster, and have one short answer each. */
-const WITH_MORE_NODES = ["drain", "remove", "replace", "member", "restore"];
+const WITH_MORE_NODES = ["drain", "remove", "replace", "member", "rebuild", "restore"];
 
 let directory: string;
 beforeAll(() => {

@@ -1,15 +1,42 @@
 /** The commands that deal with a node's damaged or failing disk. */
 
 import type { MaintainDisk } from "../../../protocol/client/damage-requests.ts";
-import type { ClusterStatus } from "../../../protocol/messages.ts";
+import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
 import { BOOLEAN } from "../../client/answers.ts";
 import { Client } from "../../client/cluster-client.ts";
+import { FlotillaError } from "../../client/errors.ts";
 import type { Answer } from "../../client/pending-request.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import type { Command } from "../command.ts";
 import { textReply } from "../reply.ts";
-import { refused } from "./consent.ts";
+import { acceptsWarnings, DECLINED, YES } from "./consent.ts";
 import { addressOfNode, idOfNode, NODE } from "./nodes.ts";
+
+export const REBUILD_COMMAND: Command = {
+  name: "rebuild",
+  arguments: [NODE],
+  options: [YES],
+  summary: "replace a node's data with that of the others",
+  details: [
+    "The node copies all its data again from the leaders, and keeps its id and its",
+    "vote. A damaged node does this by itself, unless --auto-rebuild is off. A node",
+    "whose data differs from the other replicas does not, because the majority can",
+    "be wrong. The command returns at once; status shows the progress.",
+  ],
+  examples: ["rebuild n2"],
+  takesKeys: false,
+  plan:
+    ([name], options) =>
+    async (context) => {
+      const { cluster, status } = await respondingNode(context.client, name!);
+      const { id } = status;
+      const warning = `all data of ${id} will be replaced with that of the other nodes. If the replicas differ, the majority can be wrong, and ${id} may have the only correct copy.`;
+      await Client.runnerOf(context.client).expectFeature("rebuilds", "a rebuild");
+      if (!(await acceptsWarnings(context, options, [warning]))) return DECLINED;
+      await maintainDisk(context.client, cluster, { node: id, action: "rebuild" }, BOOLEAN);
+      return textReply(true, `${id} will rebuild its data; status shows the progress`, { changed: true });
+    },
+};
 
 export const CLEAR_FAILURE_COMMAND: Command = {
   name: "clear-failure",
@@ -25,17 +52,26 @@ export const CLEAR_FAILURE_COMMAND: Command = {
   plan:
     ([name]) =>
     async ({ client }) => {
-      const id = await idOfNode(client, fromUtf8(name!));
-      const cluster = await client.status();
-      const status = cluster.nodes.find((node) => node.id === id)?.status;
-      if (status === undefined) return refused(`there is no node ${id}`);
-      if (status === null) return refused(`${id} does not respond`);
+      const { cluster, status } = await respondingNode(client, name!);
+      const { id } = status;
       if (status.damage?.failure === undefined)
         return textReply(true, `${id} reports no disk error`, { changed: false });
-      await maintainDisk(client, cluster, { node: status.id, action: "clearFailure" }, BOOLEAN);
+      await maintainDisk(client, cluster, { node: id, action: "clearFailure" }, BOOLEAN);
       return textReply(true, `cleared the disk error of ${id}`, { changed: true });
     },
 };
+
+async function respondingNode(
+  client: Client,
+  name: Uint8Array,
+): Promise<{ cluster: ClusterStatus; status: NodeStatus }> {
+  const id = await idOfNode(client, fromUtf8(name));
+  const cluster = await client.status();
+  const status = cluster.nodes.find((node) => node.id === id)?.status;
+  if (status === undefined) throw new FlotillaError("BAD_REQUEST", `there is no node ${id}`, "notDone");
+  if (status === null) throw new FlotillaError("UNAVAILABLE", `${id} does not respond`, "notDone");
+  return { cluster, status };
+}
 
 /** Any node can forward the request, unless the cluster still has nodes that do not know it. */
 export async function maintainDisk<Result>(

@@ -18,9 +18,9 @@ export const VERIFY_COMMAND: Command = {
   summary: "look for damage on the disks of all nodes",
   details: [
     "Each node reads all its files at the rate of its --scrub-mib-per-second, and",
-    "verifies their checksums. Nodes also do this by themselves once a week. They",
-    "continue if you interrupt the command. The exit code is 1 if a node is damaged",
-    "or could not be checked.",
+    "verifies their checksums. Then the replicas of each shard are compared. Nodes",
+    "also do this by themselves once a week, and continue if you interrupt the",
+    "command. The exit code is 1 if a node is damaged or could not be checked.",
   ],
   examples: ["verify"],
   takesKeys: false,
@@ -32,7 +32,9 @@ export const VERIFY_COMMAND: Command = {
       if (node.standing !== "removed") attempts.set(node.id, await begin(client, before, node));
     const remaining = ({ nodes }: ClusterStatus): string | undefined =>
       nodes.flatMap((node) => progressOf(node, attempts.get(node.id)) ?? []).join(", ") || undefined;
-    return verifyReply(await untilDone(context, remaining, { firstReportMs: 1000 }), attempts);
+    await untilDone(context, remaining, { firstReportMs: 1000 });
+    // The last status may have the end of one node's pass, but not the difference that it told another node.
+    return verifyReply(await client.status(), attempts);
   },
 };
 

@@ -2,7 +2,7 @@
 
 import pc from "picocolors";
 import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
-import { checkFiles } from "../../health/damage.ts";
+import { checkDisputes, checkFiles } from "../../health/damage.ts";
 import { counted } from "../../lib/counted.ts";
 import { escapeControls } from "../../lib/printable-text.ts";
 import type { Reply } from "../reply.ts";
@@ -28,7 +28,8 @@ export function verifyReply(cluster: ClusterStatus, attempts: ReadonlyMap<string
     const ids = nodes.filter((node) => node.result === result).map(({ id }) => id);
     return ids.length === 0 ? [] : [`${result}: ${ids.join(", ")}`];
   };
-  const problems = [...named("damaged"), ...named("unchecked")];
+  const replicas = comparisonProblems(cluster, attempts);
+  const problems = [...named("damaged"), ...named("unchecked"), ...replicas];
   return {
     ok: problems.length === 0,
     text: (look) => {
@@ -41,8 +42,23 @@ export function verifyReply(cluster: ClusterStatus, attempts: ReadonlyMap<string
         "\n",
       );
     },
-    json: () => ({ nodes }),
+    json: () => ({ nodes, replicas }),
   };
+}
+
+/** What the passes could not settle. A replica that differs from a majority is in the verdict on its node. */
+function comparisonProblems(cluster: ClusterStatus, attempts: ReadonlyMap<string, Attempt>): string[] {
+  const nodes = cluster.nodes.filter(
+    ({ id, status }) =>
+      (status?.scrub?.last?.number ?? 0) >= (attempts.get(id)?.pass ?? Number.POSITIVE_INFINITY),
+  );
+  const passes = nodes.map(({ status }) => status!.scrub!.last!);
+  const covered = passes.reduce((sum, pass) => sum + pass.comparedShards + pass.disputedShards.length, 0);
+  const left = cluster.shards.filter(({ lag }) => lag.length > 1).length - covered;
+  return [
+    ...Array.from(checkDisputes({ ...cluster, nodes }), ({ cause }) => cause),
+    ...(left > 0 ? [`${counted(left, "shard")} not compared on all replicas`] : []),
+  ];
 }
 
 function verdictOf(status: NodeStatus | null, { pass, obstacle }: Attempt): Verdict {

@@ -34,6 +34,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   changeUser: true,
   activity: false,
   closeSnapshot: false,
+  compareShard: false,
   finishBatch: false,
   lockKeys: false,
   readKeys: false,

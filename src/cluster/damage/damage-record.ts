@@ -60,8 +60,9 @@ export class DamageRecord {
     return this.#stored;
   }
 
+  /** A difference from the other replicas does not count. */
   hasFindings(store: StoreName): boolean {
-    return this.#stored.findings.some((finding) => finding.store === store);
+    return this.#findingsOf(store).length > 0;
   }
 
   isRebuilding(store: StoreName): boolean {
@@ -70,6 +71,11 @@ export class DamageRecord {
 
   /** Whether the store is no complete copy of its data. */
   isDamaged(store: StoreName): boolean {
+    return this.#stored.findings.some((finding) => finding.store === store) || this.isRebuilding(store);
+  }
+
+  /** Like `isDamaged`, but a difference from the other replicas does not count. */
+  needsRebuild(store: StoreName): boolean {
     return this.hasFindings(store) || this.isRebuilding(store);
   }
 
@@ -83,11 +89,33 @@ export class DamageRecord {
   /** Like `found`. `file` is empty if the finding concerns no single file. */
   add(store: StoreName, file: string, what: string): void {
     const { findings } = this.#stored;
-    const known = findings.filter((finding) => finding.store === store);
+    const known = this.#findingsOf(store);
     if (known.length >= FINDINGS_MAX || known.some((finding) => finding.file === file)) return;
     this.#env.log.error("found damage on the disk", { path: `${this.#directory}/${store}/${file}`, what });
     const timeMs = Math.round(this.#env.clock.wallMs());
     this.#change({ findings: [...findings, { store, file, what, timeMs }] });
+  }
+
+  /**
+   * Records whether this node's replica of the shard differs from the majority. One finding lists all shards.
+   */
+  setDiffers(shard: number, differs: boolean): void {
+    const { findings } = this.#stored;
+    const known = findings.find(({ differingShards }) => differingShards !== undefined);
+    const before = known?.differingShards ?? [];
+    if (before.includes(shard) === differs) return;
+    if (differs) this.#env.log.error("this node's replica of a shard differs from the majority", { shard });
+    const differingShards = differs ? [...before, shard] : before.filter((other) => other !== shard);
+    const timeMs = known?.timeMs ?? Math.round(this.#env.clock.wallMs());
+    const others = findings.filter((finding) => finding !== known);
+    const finding = {
+      store: "engine",
+      file: "",
+      what: "the data differs from the majority",
+      timeMs,
+      differingShards,
+    };
+    this.#change({ findings: differingShards.length > 0 ? [...others, finding] : others });
   }
 
   /** Forgets the findings of a store, or of one of its files, because the damaged bytes are gone. */
@@ -112,6 +140,12 @@ export class DamageRecord {
   /** Writes the changes that the disk has refused so far. Returns whether the record is durable. */
   save(): boolean {
     return this.#isSaved || this.#write() === undefined;
+  }
+
+  #findingsOf(store: StoreName): readonly DamageFinding[] {
+    return this.#stored.findings.filter(
+      (found) => found.store === store && found.differingShards === undefined,
+    );
   }
 
   #change(change: Partial<StoredDamage>): void {

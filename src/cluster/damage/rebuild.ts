@@ -92,8 +92,10 @@ export class Rebuild {
 
   /** Starts a rebuild for an operator, also if automatic rebuilds are off, or if no damage is known. */
   request(): void {
-    if (this.#damaged.length === 0)
-      this.#deps.record.add("engine", "", "an operator has requested a rebuild");
+    const { record } = this.#deps;
+    // A replica that differs from the others needs this finding, even if another store is damaged.
+    if (!record.needsRebuild("engine") && (this.#damaged.length === 0 || record.isDamaged("engine")))
+      record.add("engine", "", "an operator has requested a rebuild");
     this.#isRequested = true;
   }
 
@@ -125,7 +127,7 @@ export class Rebuild {
 
   get #damaged(): readonly RebuiltStore[] {
     const { stores, record } = this.#deps;
-    return stores.filter(({ name }) => record.isDamaged(name));
+    return stores.filter(({ name }) => record.needsRebuild(name));
   }
 
   #decide(damaged: readonly RebuiltStore[]): void {

@@ -10,9 +10,9 @@ const FORMAT = 1;
 
 /** Also has the results of the pass so far. */
 export interface ScrubPosition extends Omit<CompletedScrub, "endedMs"> {
-  /** The pass has checked the earlier stores, and the files of this store that have lower numbers. */
-  readonly store: StoreName;
-  readonly file: number;
+  /** The pass is done with the earlier stages, and with this stage's files or shards below `next`. */
+  readonly stage: StoreName | "replicas";
+  readonly next: number;
 }
 
 export interface ScrubState {

@@ -44,8 +44,19 @@ async function createStores() {
   };
   await append(30);
   const damage = new DamageRecord(env, "/data");
+  /** A single node compares nothing. */
+  const comparison = { shards: [], compare: () => Promise.reject(new Error("there is no shard to compare")) };
   const start = (intervalMs = INTERVAL_MS, bytesPerSecond = 4000): Scrubber => {
-    const deps = { env, directory: "/data", damage, logStore, engine, intervalMs, bytesPerSecond };
+    const deps = {
+      env,
+      directory: "/data",
+      damage,
+      logStore,
+      engine,
+      intervalMs,
+      bytesPerSecond,
+      comparison,
+    };
     const scrubber = new Scrubber(deps);
     scrubber.addLeaderless(Promise.resolve(quorum));
     scrubber.start();

@@ -7,9 +7,11 @@
  * has deleted its table, or the log has reused its segment. Damage counts only if a second read finds it too,
  * and the file is still in use after that read.
  *
- * A damaged manifest is written again from memory. All other damage goes to the `DamageRecord`.
+ * A damaged manifest is written again from memory. All other damage goes to the `DamageRecord`. After the
+ * files, a pass compares the replicas of some shards (`comparison.ts`).
  */
 import type { ScrubStatus } from "../../../protocol/client/scrub-status.ts";
+import type { ShardId } from "../../../protocol/ids.ts";
 import type { Env, Timer } from "../../env/env.ts";
 import { SEGMENT_MAGIC, segmentNumber } from "../../replica/log/log-segment.ts";
 import type { LogStore } from "../../replica/log/log-store.ts";
@@ -20,6 +22,15 @@ import { damageOf } from "../../storage/storage-error.ts";
 import type { DamageRecord, StoreName } from "./damage-record.ts";
 import { readScrubState, type ScrubPosition, type ScrubState, writeScrubState } from "./scrub-state.ts";
 
+/** `disputed`: the replicas differ, and no majority agrees. `incomplete`: a replica has taken no part. */
+export type Outcome = "compared" | "disputed" | "incomplete";
+
+export interface ComparedShards {
+  /** The shards that this node must compare now, in ascending order. */
+  readonly shards: readonly ShardId[];
+  compare(shard: ShardId, isCancelled: () => boolean): Promise<Outcome>;
+}
+
 export interface ScrubberDependencies {
   readonly env: Pick<Env, "fs" | "log" | "clock" | "background">;
   /** The node's data directory. */
@@ -27,6 +38,7 @@ export interface ScrubberDependencies {
   readonly damage: DamageRecord;
   readonly logStore: Pick<LogStore, "segments">;
   readonly engine: DurableEngine;
+  readonly comparison: ComparedShards;
   /** From the end of a pass to the beginning of the next one. With 0, only `begin` starts a pass. */
   readonly intervalMs: number;
   readonly bytesPerSecond: number;
@@ -34,6 +46,8 @@ export interface ScrubberDependencies {
 
 /** The log comes first, because its segments are replaced soonest. */
 export const STORES: readonly StoreName[] = ["raft-log", "engine", "quorum"];
+const STAGES: readonly ScrubPosition["stage"][] = [...STORES, "replicas"];
+const NO_RESULTS = { damagedFiles: 0, uncheckedFiles: 0, comparedShards: 0, disputedShards: [] };
 /** A node that has never completed a pass waits this long after its start, so that it catches up first. */
 const FIRST_PASS_MS = 3_600_000;
 /** Timers cannot wait for more than 24 days. */
@@ -44,10 +58,14 @@ const SECOND_READ_MS = 100;
 /** Saving the position blocks the event loop for two syncs. */
 const SAVE_MS = 60_000;
 
+/** The bytes that a step of a pass reads before it pauses. */
+export function stepBytesOf(bytesPerSecond: number): number {
+  return Math.min(bytesPerSecond / STEPS_PER_SECOND, STEP_BYTES_MAX);
+}
+
 interface Pass {
   position: ScrubPosition;
-  checkedBytes: number;
-  totalBytes: number;
+  readonly progress: { checkedBytes: number; totalBytes: number; shardsLeft?: number };
 }
 
 interface Target {
@@ -87,7 +105,7 @@ export class Scrubber {
   /** Begins a pass now, in place of a running one. Returns its number. */
   begin(): number {
     const number = ((this.#pass?.position ?? this.#last)?.number ?? 0) + 1;
-    void this.#run({ number, store: STORES[0]!, file: 0, damagedFiles: 0, uncheckedFiles: 0 });
+    void this.#run({ number, stage: STAGES[0]!, next: 0, ...NO_RESULTS });
     this.#save();
     return number;
   }
@@ -112,13 +130,7 @@ export class Scrubber {
     return {
       intervalMs: this.#deps.intervalMs,
       ...(this.#last && { last: this.#last }),
-      ...(pass && {
-        running: {
-          number: pass.position.number,
-          checkedBytes: pass.checkedBytes,
-          totalBytes: pass.totalBytes,
-        },
-      }),
+      ...(pass && { running: { number: pass.position.number, ...pass.progress } }),
     };
   }
 
@@ -135,31 +147,51 @@ export class Scrubber {
     wait(Math.max(0, Math.min(dueMs, intervalMs)));
   }
 
-  async #run(from: ScrubPosition): Promise<void> {
+  async #run(position: ScrubPosition): Promise<void> {
     const { clock, log } = this.#deps.env;
-    const pass: Pass = { position: from, checkedBytes: 0, totalBytes: 0 };
+    const pass: Pass = { position, progress: { checkedBytes: 0, totalBytes: 0 } };
+    const { progress } = pass;
     this.#timer?.cancel();
     this.#pass = pass;
     const targets = await this.#targets();
-    for (const { file } of targets) pass.totalBytes += file.bytes;
+    for (const { file } of targets) progress.totalBytes += file.bytes;
     for (const target of targets) {
-      const { store, file } = target;
-      const checkedBytes = pass.checkedBytes + file.bytes;
-      if (this.#pass !== pass) return;
-      if ((STORES.indexOf(store) - STORES.indexOf(from.store) || file.number - from.file) >= 0) {
-        pass.position = { ...pass.position, store, file: file.number };
-        if (clock.nowMs() - this.#savedMs >= SAVE_MS) this.#save();
-        await this.#check(pass, target);
-      }
-      pass.checkedBytes = checkedBytes;
+      const checkedBytes = progress.checkedBytes + target.file.bytes;
+      if (this.#moveTo(pass, target.store, target.file.number)) await this.#check(pass, target);
+      progress.checkedBytes = checkedBytes;
     }
+    await this.#compare(pass);
     if (this.#pass !== pass) return;
-    const { store: _store, file: _file, ...results } = pass.position;
+    const { stage: _stage, next: _next, ...results } = pass.position;
     this.#last = { ...results, endedMs: Math.round(clock.wallMs()) };
     this.#pass = undefined;
     this.#save();
-    log.info("completed a scrub", { bytes: pass.totalBytes });
+    log.info("completed a scrub", { bytes: progress.totalBytes, comparedShards: results.comparedShards });
     this.#schedule();
+  }
+
+  /** Returns `false` if the pass was beyond that position before a restart, or has ended. */
+  #moveTo(pass: Pass, stage: ScrubPosition["stage"], next: number): boolean {
+    const { position } = pass;
+    const order = STAGES.indexOf(stage) - STAGES.indexOf(position.stage) || next - position.next;
+    if (this.#pass !== pass || order < 0) return false;
+    pass.position = { ...position, stage, next };
+    if (this.#deps.env.clock.nowMs() - this.#savedMs >= SAVE_MS) this.#save();
+    return true;
+  }
+
+  async #compare(pass: Pass): Promise<void> {
+    const { comparison } = this.#deps;
+    const { shards } = comparison;
+    for (const [done, shard] of shards.entries()) {
+      pass.progress.shardsLeft = shards.length - done;
+      if (!this.#moveTo(pass, "replicas", shard)) continue;
+      const outcome = await comparison.compare(shard, () => this.#pass !== pass);
+      const { comparedShards, disputedShards } = pass.position;
+      if (outcome === "compared") pass.position = { ...pass.position, comparedShards: comparedShards + 1 };
+      else if (outcome === "disputed")
+        pass.position = { ...pass.position, disputedShards: [...disputedShards, shard] };
+    }
   }
 
   async #targets(): Promise<Target[]> {
@@ -187,7 +219,7 @@ export class Scrubber {
   async #check(pass: Pass, target: Target): Promise<void> {
     const { env, bytesPerSecond } = this.#deps;
     const { store, engine, file } = target;
-    const bytesMax = Math.min(bytesPerSecond / STEPS_PER_SECOND, STEP_BYTES_MAX);
+    const bytesMax = stepBytesOf(bytesPerSecond);
     let from = 0;
     let hasFailed = false;
     while (from < file.bytes && this.#pass === pass) {
@@ -196,7 +228,7 @@ export class Scrubber {
         const argument: ScrubArgument = { file, from, bytesMax };
         const bytes = ((await env.background.run(SCRUB_JOB, argument)) as number) - from;
         from += bytes;
-        pass.checkedBytes += bytes;
+        pass.progress.checkedBytes += bytes;
         hasFailed = false;
         await this.#sleep(pass, beganMs + (1000 * bytes) / bytesPerSecond - env.clock.nowMs());
       } catch (error) {

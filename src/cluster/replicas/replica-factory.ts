@@ -40,7 +40,7 @@ import { StreamBudget } from "../../replica/snapshot/stream-budget.ts";
 import type { ChildState } from "../../replica/split/splitter.ts";
 import type { ApplyBuffer } from "../../replica/state/apply-buffer.ts";
 import { EngineKeys } from "../../replica/state/engine-keys.ts";
-import { KeyValueMachine } from "../../replica/state/key-value-machine.ts";
+import { KeyValueMachine, type MachineOptions } from "../../replica/state/key-value-machine.ts";
 import { Executor } from "../../replica/write/executor.ts";
 import { LargeStepGate } from "../../replica/write/large-step-gate.ts";
 import { DEFAULT_LIMITS, type ReplicationLimits } from "../../settings/config.ts";
@@ -83,6 +83,7 @@ export interface ReplicasDependencies {
   /** Receives the keyspace events of this node's replicas. */
   readonly keyEvents: KeyObserver;
   readonly feed: Pick<ChangeFeed, "applying">;
+  readonly onDigest: NonNullable<MachineOptions["onDigest"]>;
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
   readonly limits: LimitSettings;
   readonly leaderless: Pick<LeaderlessService, "hasMerged" | "isSynced" | "prepareShard">;
@@ -154,6 +155,7 @@ export class ReplicaFactory {
       waiters: this.#deps.calls.waiters,
       reads: this.#reads,
       charge: this.#deps.host.time.charge,
+      onDigest: this.#deps.onDigest,
       effectsReader: (mutations, data, revision, timeMs, isOwn) => {
         reportKeyEvents(mutations, data, revision, timeMs, isOwn);
         feed.applying(data.shards.first, mutations);

@@ -15,8 +15,10 @@ export const DAMAGE_METRICS: readonly Metric[] = [
   ),
   gauge(
     "flotilla_damage_needs_operator",
-    "1 if the node has damage that it cannot repair by itself.",
-    ({ status }) => [...checkFiles(status)].some(({ severity }) => severity === "critical"),
+    "1 if the node has damage that it cannot repair by itself, or has found replicas that differ without a majority.",
+    ({ status }) =>
+      [...checkFiles(status)].some(({ severity }) => severity === "critical") ||
+      (status.scrub?.last?.disputedShards.length ?? 0) > 0,
   ),
   gauge(
     "flotilla_rebuilding",

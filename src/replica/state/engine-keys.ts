@@ -66,6 +66,12 @@ export function spanOfShards({ first, end }: ShardRange): readonly [gte: Uint8Ar
   return [start(first), start(end)];
 }
 
+/** The range of a shard's values and pages in one bank, without its replies and its expiry index. */
+export function spanOfValuesAndPages(shard: ShardId, bank: Bank): readonly [gte: Uint8Array, lt: Uint8Array] {
+  const gte = Uint8Array.of(DATA, shard >> 8, shard & 0xff, bank);
+  return [gte, Uint8Array.of(...gte, SECTIONS.pages + 1)];
+}
+
 /** The number of bytes that precede a key of this keyspace in its engine key. */
 export function prefixBytesOf(keyspace: KeyspaceId | undefined): number {
   return (keyspace ?? 0) <= SHORT_KEYSPACE_MAX ? DATA_PREFIX_BYTES + 1 : PREFIX_BYTES_MAX;

@@ -25,9 +25,9 @@ import { keyspaceId, shardId } from "../../../protocol/ids.ts";
 import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";
 import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
 import type { Effects } from "../../../protocol/log/effects.ts";
-import type { KeepKeyspaces, Pin, RestoreMark } from "../../../protocol/log/log-command.ts";
+import type { Digest, KeepKeyspaces, Pin, RestoreMark } from "../../../protocol/log/log-command.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
-import { formatRange, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
+import { formatRange, hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { WriteListener } from "../../data/command-runner.ts";
 import { broken } from "../../lib/assert.ts";
 import type { Charge } from "../../time/time-budget.ts";
@@ -59,6 +59,7 @@ export interface MachineOptions {
   readonly reads?: RecentReads;
   /** Gets the cost of applying, so that heartbeats continue during a large entry. */
   readonly charge?: Charge;
+  readonly onDigest?: (command: Digest, data: GroupData) => void;
 }
 
 const MUTATION_US = 0.25;
@@ -145,6 +146,9 @@ export class KeyValueMachine implements StateMachine {
       } else if (command.kind === "split") {
         // Nothing to do here. `Splitter` calls `splitOff` itself, because a split also affects the group's
         // log and members.
+      } else if (command.kind === "digest") {
+        // A split may have taken the shard since the leader proposed the command.
+        if (hasShard(data.shards, command.shard)) this.#options.onDigest?.(command, data);
       } else if (command.kind === "restore") {
         this.#applyRestore(command);
       } else if (command.kind === "batchCommand") {

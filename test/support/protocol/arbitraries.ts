@@ -362,7 +362,14 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
   fc.record({
     kind: fc.constant("maintainDisk" as const),
     node,
-    action: fc.constantFrom("scrub" as const, "clearFailure" as const),
+    action: fc.constantFrom("scrub" as const, "clearFailure" as const, "rebuild" as const),
+  }),
+  fc.record({
+    kind: fc.constant("compareShard" as const),
+    action: fc.constantFrom("begin" as const, "read" as const, "agrees" as const, "differs" as const),
+    shard,
+    token: wholeNumber,
+    index: wholeNumber,
   }),
   fc.record({ kind: fc.constant("repair" as const), shard, sinceMs: optional(wholeNumber) }),
   fc.record({ kind: fc.constant("listKeyspaces" as const), consistency, forwarded: fc.boolean() }),

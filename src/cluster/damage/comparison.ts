@@ -1,0 +1,112 @@
+/**
+ * Compares the replicas of a shard (`docs/internals/decisions/comparing-replicas.md`): has the leader log the
+ * command `digest`, collects the digests of the members, and tells them the result.
+ */
+import type { CompareShard } from "../../../protocol/client/damage-requests.ts";
+import { type NodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
+import type { ClientResponse } from "../../../protocol/messages.ts";
+import type { PeerNetwork } from "../../../protocol/peer/peer-network.ts";
+import type { Env } from "../../env/env.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { majority } from "../../raft/quorum.ts";
+import type { ReplicaHost } from "../../replica/replica-host.ts";
+import type { Membership } from "../membership/membership.ts";
+import type { ComparedShards, Outcome } from "./scrubber.ts";
+import type { ShardDigests } from "./shard-digests.ts";
+
+export interface ComparisonDependencies {
+  readonly self: NodeId;
+  readonly env: Pick<Env, "clock" | "log" | "random">;
+  readonly host: Pick<ReplicaHost, "replicaOf">;
+  readonly membership: Pick<Membership, "replicaSets" | "features">;
+  readonly network: Pick<PeerNetwork, "forward">;
+  readonly isUp: (node: NodeId) => boolean;
+  readonly digests: Pick<ShardDigests, "answer">;
+}
+
+/** For how long a comparison waits for a leader, and for a member to apply the entry. */
+const WAIT_MS_MAX = 10_000;
+const FIRST_PAUSE_MS = 2;
+
+export class Comparison implements ComparedShards {
+  readonly #deps: ComparisonDependencies;
+
+  constructor(deps: ComparisonDependencies) {
+    this.#deps = deps;
+  }
+
+  get shards(): readonly ShardId[] {
+    const { membership, isUp, self } = this.#deps;
+    if (!membership.features.isActive("digests")) return [];
+    return membership.replicaSets.flatMap(({ current: { voters, learners } }, shard) =>
+      voters.length + learners.length > 1 && voters.find(isUp) === self ? shardId(shard) : [],
+    );
+  }
+
+  async compare(shard: ShardId, isCancelled: () => boolean): Promise<Outcome> {
+    const { env, host, membership } = this.#deps;
+    const token = env.random.below(2 ** 31);
+    const ask = (node: NodeId, action: CompareShard["action"], index = 0) =>
+      this.#ask(node, { kind: "compareShard", action, shard, token, index });
+    const index = await this.#retry(isCancelled, async () => {
+      const leader = host.replicaOf(shard)?.leader;
+      const response = leader && (await ask(leader, "begin"));
+      return response?.kind === "integer" ? Number(response.value) : undefined;
+    });
+    if (index === undefined) return "incomplete";
+    const { voters, learners } = membership.replicaSets[shard]!.current;
+    const members = [...voters, ...learners];
+    const digests = new Map<NodeId, string>();
+    const collect = async (node: NodeId): Promise<true | undefined> => {
+      let response: ClientResponse;
+      do response = await ask(node, "read", index);
+      while (response.kind === "boolean" && response.value && !isCancelled());
+      if (response.kind === "value" && response.value !== undefined)
+        digests.set(node, fromUtf8(response.value));
+      return response.kind === "boolean" ? undefined : true;
+    };
+    await Promise.all(members.map((node) => this.#retry(isCancelled, () => collect(node))));
+    if (isCancelled()) return "incomplete";
+
+    const distinct = [...new Set(digests.values())];
+    const agreed = distinct.find(
+      (digest) => voters.filter((node) => digests.get(node) === digest).length >= majority(voters.length),
+    );
+    if (distinct.length > 1)
+      env.log.error("the replicas of a shard differ", { shard, index, digests: Object.fromEntries(digests) });
+    if (agreed === undefined) return distinct.length > 1 ? "disputed" : "incomplete";
+    const told = await Promise.all(
+      Array.from(digests, ([node, digest]) => ask(node, digest === agreed ? "agrees" : "differs")),
+    );
+    const isComplete = digests.size === members.length && told.every(({ kind }) => kind !== "error");
+    return isComplete ? "compared" : "incomplete";
+  }
+
+  /** Repeats `attempt` with growing pauses until it has a result, or the pauses have reached their limit. */
+  async #retry<Result>(
+    isCancelled: () => boolean,
+    attempt: () => Promise<Result | undefined>,
+  ): Promise<Result | undefined> {
+    for (let pauseMs = FIRST_PAUSE_MS; pauseMs < WAIT_MS_MAX && !isCancelled(); pauseMs *= 2) {
+      const result = await attempt();
+      if (result !== undefined) return result;
+      await new Promise<void>((resolve) => this.#deps.env.clock.timer(pauseMs, resolve).unref?.());
+    }
+    return undefined;
+  }
+
+  #ask(node: NodeId, request: CompareShard): Promise<ClientResponse> {
+    const { digests, network, self } = this.#deps;
+    if (node === self) return digests.answer(request);
+    return new Promise((resolve) => {
+      const reply = (_id: number, response: ClientResponse): void =>
+        // The value is borrowed from the frame.
+        resolve(
+          response.kind === "value"
+            ? { ...response, value: response.value && Uint8Array.from(response.value) }
+            : response,
+        );
+      network.forward(node, request, { reply }, 0);
+    });
+  }
+}
