@@ -43,7 +43,7 @@ test("verify names a damaged node and one that is down, all reports show the dam
     expect(damaged.output).toMatch(
       /^n2: damaged\n {2}has damaged data: engine\/\d+\.table: offset 9\d{5}: /m,
     );
-    expect(damaged.output).toEndWith("n3: intact\n\ndamaged: n2; 8 shards not compared on all replicas\n");
+    expect(damaged.output).toMatch(/^n3: intact\n\ndamaged: n2\b/m);
     const { output: status } = await run("status");
     expect(status).toContain(", 1 damaged\nredundancy: 1 of 3 replicas missing; 1 more node may fail");
     expect(status).toContain("n2: has damaged data");

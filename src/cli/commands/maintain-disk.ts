@@ -1,7 +1,7 @@
 /** The commands that deal with a node's damaged or failing disk. */
 
 import type { MaintainDisk } from "../../../protocol/client/damage-requests.ts";
-import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
+import type { NodeStatus } from "../../../protocol/messages.ts";
 import { BOOLEAN } from "../../client/answers.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
@@ -28,12 +28,12 @@ export const REBUILD_COMMAND: Command = {
   plan:
     ([name], options) =>
     async (context) => {
-      const { cluster, status } = await respondingNode(context.client, name!);
+      const { via, status } = await respondingNode(context.client, name!);
       const { id } = status;
       const warning = `all data of ${id} will be replaced with that of the other nodes. If the replicas differ, the majority can be wrong, and ${id} may have the only correct copy.`;
       await Client.runnerOf(context.client).expectFeature("rebuilds", "a rebuild");
       if (!(await acceptsWarnings(context, options, [warning]))) return DECLINED;
-      await maintainDisk(context.client, cluster, { node: id, action: "rebuild" }, BOOLEAN);
+      await maintainDisk(context.client, via, { node: id, action: "rebuild" }, BOOLEAN);
       return textReply(true, `${id} will rebuild its data; status shows the progress`, { changed: true });
     },
 };
@@ -52,35 +52,46 @@ export const CLEAR_FAILURE_COMMAND: Command = {
   plan:
     ([name]) =>
     async ({ client }) => {
-      const { cluster, status } = await respondingNode(client, name!);
+      const { via, status } = await respondingNode(client, name!);
       const { id } = status;
       if (status.damage?.failure === undefined)
         return textReply(true, `${id} reports no disk error`, { changed: false });
-      await maintainDisk(client, cluster, { node: id, action: "clearFailure" }, BOOLEAN);
+      await maintainDisk(client, via, { node: id, action: "clearFailure" }, BOOLEAN);
       return textReply(true, `cleared the disk error of ${id}`, { changed: true });
     },
 };
 
-async function respondingNode(
-  client: Client,
-  name: Uint8Array,
-): Promise<{ cluster: ClusterStatus; status: NodeStatus }> {
+async function respondingNode(client: Client, name: Uint8Array): Promise<{ via: Via; status: NodeStatus }> {
   const id = await idOfNode(client, fromUtf8(name));
-  const cluster = await client.status();
-  const status = cluster.nodes.find((node) => node.id === id)?.status;
+  const via = await upgradedNode(client);
+  const status = (await client.status(via)).nodes.find((node) => node.id === id)?.status;
   if (status === undefined) throw new FlotillaError("BAD_REQUEST", `there is no node ${id}`, "notDone");
   if (status === null) throw new FlotillaError("UNAVAILABLE", `${id} does not respond`, "notDone");
-  return { cluster, status };
+  return { via, status };
 }
 
-/** Any node can forward the request, unless the cluster still has nodes that do not know it. */
-export async function maintainDisk<Result>(
+/** The node to ask. Without an address, any node will do. */
+export interface Via {
+  readonly address?: string;
+}
+
+/** A node of an earlier version neither forwards these requests, nor passes on the damage in a status. */
+export async function upgradedNode(client: Client): Promise<Via> {
+  const responding = (await client.status()).nodes.filter(({ status }) => status !== null);
+  if (responding.every(({ status }) => status!.scrub !== undefined)) return {};
+  for (const { id } of responding) {
+    const address = await addressOfNode(client, id);
+    if ((await client.status({ scope: "node", address })).scrub !== undefined) return { address };
+  }
+  return {};
+}
+
+export function maintainDisk<Result>(
   client: Client,
-  { nodes }: ClusterStatus,
+  { address }: Via,
   request: Omit<MaintainDisk, "kind">,
   answer: Answer<Result>,
 ): Promise<Result> {
-  const hasOldNodes = nodes.some(({ status }) => status !== null && status.scrub === undefined);
-  const route = hasOldNodes ? { address: await addressOfNode(client, request.node) } : "any";
+  const route = address === undefined ? "any" : { address };
   return Client.runnerOf(client).run({ kind: "maintainDisk", ...request }, answer, route);
 }
