@@ -149,3 +149,20 @@ test("the only intact node refuses a rebuild, and stays intact", async () => {
   expect(await maintain(cluster, cluster.leader, "rebuild")).toMatchObject({ error: "BAD_REQUEST" });
   expect(cluster.leader.status()!.damage).toBeUndefined();
 });
+
+test("a replica keeps its rate, and releases a snapshot that is not read", async () => {
+  const cluster = await start();
+  const ask = (action: "begin" | "read", token: number) =>
+    cluster.run(
+      cluster.leader.execute({ kind: "compareShard", action, shard: shardId(1), token, index: 0 }, "forward"),
+    );
+  for (const token of [1, 2]) await ask("begin", token);
+  await cluster.pass(20_000);
+  const beganMs = cluster.clock.nowMs();
+  expect(await ask("read", 1)).toEqual({ kind: "boolean", value: true });
+  // The step has hashed 2.2 MB, at 16 MiB a second.
+  expect(cluster.clock.nowMs() - beganMs).toBeGreaterThan(130);
+  await cluster.pass(20_000);
+  expect(await ask("read", 1)).toMatchObject({ value: expect.any(Uint8Array) });
+  expect(await ask("read", 2)).toMatchObject({ kind: "value", value: undefined });
+});
