@@ -26,6 +26,8 @@ describe.skipIf(CHROMIUM === null)("demo", () => {
       await shows(region(page, "Events"), "n2 has repaired itself");
       await press(page, "Add a node");
       await shows(region(page, "Events"), "n4 joined the cluster");
+      await page.goto(`${demo.url}/#node?id=n2`);
+      await shows(region(page, "Damage"), "Scrubs: the last one ended");
       await page.getByRole("link", { name: "Keys" }).click();
       await page.getByRole("link", { name: "ship:albatross" }).click();
       await shows(region(page, "Key"), "name Albatross");
