@@ -115,6 +115,23 @@ test("the newest log wins: first the term of its last entry, then its length, le
   expect(plan).toMatchObject({ groups: [{ shard: -1 }, { shard: 0, from: n1 }] });
 });
 
+test("a replica without data is no source, and its newer log is not passed over", () => {
+  const five = [...all, n4, n5];
+  const planWith = (lastIndex: number) =>
+    planRecovery(
+      statusOf({
+        n1: [replica(-1, five), replica(0, five, { lacksData: true, lastIndex })],
+        n2: [replica(-1, five), replica(0, five)],
+        n3: "dead",
+        n4: "dead",
+        n5: "dead",
+      }),
+      [],
+    );
+  expect(planWith(10)).toMatchObject({ groups: [{ shard: -1 }, { shard: 0, from: n2 }] });
+  expect(planWith(11)).toStartWith("n1 has the newest log of shard 0, but has set its damaged data aside.");
+});
+
 test("groups with a majority are left alone", () => {
   const rows = (voters: NodeId[]) => [replica(-1, all, { role: "leader" }), replica(0, voters)];
   const status = statusOf({

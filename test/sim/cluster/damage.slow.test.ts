@@ -166,6 +166,47 @@ test("the groups of a damaged node do not split", async () => {
   });
 });
 
+test("a damaged learner becomes a voter only after its rebuild", async () => {
+  const cluster = await DamagedCluster.start(SEED, { nodes: 4, replicas: 3, autoRebuild: "off" });
+  const learner = cluster.machines.find((machine) => cluster.replicaOn(machine) === undefined)!;
+  const node = nodeId(learner.name);
+  const votes = () => cluster.replicaOn(learner)!.members.voters.includes(node);
+  const change = (action: "add" | "promote") =>
+    cluster.change({ kind: "changeReplica", action, node, shard: shardId(0), forwarded: false });
+  await change("add");
+  await cluster.pass(3000);
+  await cluster.flush();
+  cluster.damage(learner);
+  await cluster.pass(1000);
+  expect(await change("promote")).toBe("TIMEOUT");
+  expect(votes()).toBe(false);
+  learner.components!.rebuild.request();
+  await cluster.until("the node votes", votes);
+});
+
+test("a group that shrinks keeps an intact voter", async () => {
+  const cluster = await DamagedCluster.start(SEED, { autoRebuild: "off" });
+  const { leader, followers } = cluster;
+  const [last, other] = followers as [SimulatedMachine, SimulatedMachine];
+  const voters = () => cluster.replicaOn(last)!.members.voters;
+  for (const machine of followers) cluster.damage(machine);
+  await cluster.pass(1000);
+  await cluster.change({ kind: "setReplicas", replicas: 1, dryRun: false, forwarded: false });
+  for (const { name } of [leader, other])
+    await cluster.change({
+      kind: "changeMember",
+      action: "drain",
+      node: nodeId(name),
+      successor: "",
+      forwarded: false,
+    });
+  await cluster.pass(10_000);
+  expect(voters()).toContain(nodeId(leader.name));
+  last.components!.rebuild.request();
+  await cluster.until("the rebuilt node is the only voter", () => voters().join() === last.name);
+  await cluster.expectAllKeys(last);
+});
+
 test("two damaged nodes are rebuilt one after the other, and keep their files until then", async () => {
   const cluster = await DamagedCluster.start(SEED, { groups: 4, sizes: SLOW_SNAPSHOTS });
   const damaged = cluster.followers;

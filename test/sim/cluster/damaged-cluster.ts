@@ -55,6 +55,12 @@ export class DamagedCluster extends ObservedCluster {
     machine.boot();
   }
 
+  /** Returns the code of the error, if there is one. */
+  async change(request: Parameters<SimulatedMachine["execute"]>[0]): Promise<string | undefined> {
+    const response = await this.run(this.leader.execute(request, "forward"));
+    return typeof response === "string" ? response : response.kind === "error" ? response.error : undefined;
+  }
+
   replicaOn({ components }: SimulatedMachine, shard = 0) {
     return components?.host.group(groupOfShard(shardId(shard)));
   }

@@ -288,6 +288,8 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "log-base-is-not-updated": "knows the members and splits",
     "rebuilds-overlap": "one after the other",
     "rebuild-begins-without-an-intact-leader": "while the intact nodes are down",
+    "damaged-learner-is-promoted": "a damaged learner",
+    "last-intact-voter-is-dropped": "a group that shrinks",
     "old-files-are-not-kept": "one after the other",
     "old-files-are-deleted-early": "one after the other",
     "session-stores-the-response-to-damage": "1 groups a leader that meets damage in single writes",

@@ -1,6 +1,7 @@
 /** Bugs in what a node does about damaged tables. */
 import { type Mutant, mutant } from "./mutant.ts";
 
+const MEMBERS = "src/replica/group-membership.ts";
 const MISSING = "src/replica/missing-data.ts";
 const STEPS = "src/cluster/damage/engine-rebuild.ts";
 
@@ -11,12 +12,7 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
     "plain.push(meta.lostAfter);",
     ";",
   ),
-  mutant(
-    "replica-without-data-serves-stale-reads",
-    "src/replica/group-membership.ts",
-    "index > 0 && hasData &&",
-    "index > 0 &&",
-  ),
+  mutant("replica-without-data-serves-stale-reads", MEMBERS, "index > 0 && hasData &&", "index > 0 &&"),
   mutant("leader-without-data-never-hands-over", MISSING, "core.transferLeadership(to);", ""),
   mutant(
     "replica-without-data-wins-no-election",
@@ -39,6 +35,8 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
     "if (leader !== undefined && leader !== self && isConnected(leader) && !isDamaged(leader))",
     "if (true)",
   ),
+  mutant("damaged-learner-is-promoted", MEMBERS, "isNew && this.#deps.damage?.isDamaged(node)", "false"),
+  mutant("last-intact-voter-is-dropped", MEMBERS, "before.some(isIntact) && !after.some(isIntact)", "false"),
   mutant("old-files-are-not-kept", STEPS, "if (!this.#isKept) return this.#keepFiles();", ""),
   mutant(
     "old-files-are-deleted-early",
