@@ -37,7 +37,7 @@ function nodeSection(): string {
         stopped: ["The node was asked to stop, and it stopped cleanly.", NOTHING],
         failed: [
           "The node could not start, or it could not stop in time.",
-          `Fix the problem that the last lines of the log name. Common causes are a port that is in use, the wrong [data directory](../operations.md#data-directories) and [damaged files](${DAMAGED_FILES}).`,
+          "Fix the problem that the last lines of the log name. Common causes are a port that is in use and the wrong [data directory](../operations.md#data-directories).",
         ],
         usage: [
           "A flag, an environment variable or the settings file is invalid.",
@@ -56,8 +56,8 @@ function nodeSection(): string {
           "Restart the node, and report the stack trace from its log.",
         ],
         disk: [
-          "The node can no longer trust its disk. A sync failed, a file is damaged, or the data directory is an old copy.",
-          `Look for disk errors in the kernel's log. If a sync failed, restart the node when the disk works again. In the other cases, ${REPLACE}.`,
+          "The node can no longer trust its disk. A sync failed, a file is damaged or missing, the data directory is an old copy, or the other nodes have lost writes that this node still has.",
+          `Keep the data directory, and follow the advice at the end of the node's log. If a sync failed, restart the node when the disk works again. For damage, see [Repair damaged files](${DAMAGED_FILES}). If the directory is an old copy, ${REPLACE}.`,
         ],
       },
       [

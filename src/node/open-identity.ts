@@ -5,6 +5,7 @@ import { WEAKER_ORDER } from "../health/growth.ts";
 import { addressOf } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
 import { isShortage } from "../storage/storage-error.ts";
+import { requireLog } from "./require-log.ts";
 import type { Services } from "./services.ts";
 
 /**
@@ -15,6 +16,7 @@ export async function openIdentity(services: Services, isStopping: () => boolean
   const { fs } = services.env;
   const directory = services.config.dataDirectory;
   const { identity: known, isNew, newSeeds } = readIdentity(services.env, services.config, services.program);
+  requireLog(fs, directory, known);
   const { promiseMs } = services.timings;
   // The port is open already, so the saved protection must apply before the first `await`.
   services.inherit(requiredIn(known.metadata.requirements));

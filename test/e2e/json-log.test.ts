@@ -12,7 +12,7 @@ test("with --log-format json every line is an object, from the start to a failed
       await eventually("the node is ready", () => node.lines.some((line) => line.includes("ready: ")));
       await node.kill("SIGTERM");
       writeFileSync(join(node.dataDirectory, "identity.json"), "damaged");
-      await expect(node.start()).rejects.toThrow("exit code 1");
+      await expect(node.start()).rejects.toThrow("exit code 74");
       const lines = node.lines.filter((line) => !line.startsWith("--- ")).map((line) => JSON.parse(line));
       for (const line of lines) expect(line).toContainKeys(["time", "level", "msg"]);
       for (const expected of [

@@ -34,8 +34,8 @@ test("an outdated copy is refused while its original is down, at any address", a
     const n3 = cluster.node("n3");
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     await Promise.all(cluster.others(n3).map((node) => node.start()));
-    await expectRefusal(copyOf(n3), "outdated copy");
-    await expectRefusal(copyOf(n3, n3.port), "outdated copy");
+    await expectRefusal(copyOf(n3), "outdated copy", 74);
+    await expectRefusal(copyOf(n3, n3.port), "outdated copy", 74);
     const moved = cluster.moved("n3");
     await moved.start();
     await cluster.untilCaughtUp(moved);
@@ -108,7 +108,7 @@ test("a secured cluster is restored on new ports with --join", async () => {
 /** Expects the cluster to refuse a node, and restarts that node with the flag in the message. */
 async function readmit(cluster: TestCluster, id: string): Promise<void> {
   const refused = cluster.withFlags(id);
-  await expectRefusal(refused, "outdated copy");
+  await expectRefusal(refused, "outdated copy", 74);
   const [flag] = /--supersede-start \d+/.exec(refused.lines.join())!;
   await cluster.withFlags(id, ...flag.split(" ")).start();
   await cluster.untilCaughtUp(cluster.node(id));

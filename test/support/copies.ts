@@ -20,7 +20,7 @@ export function copyOf(node: NodeProcess, port = freePorts(1)[0]!, ...flags: str
 }
 
 /** Starts `node`, which must print `reason` and exit with `code`. */
-export async function expectRefusal(node: NodeProcess, reason: string, code = 1): Promise<void> {
+export async function expectRefusal(node: NodeProcess, reason: string, code: number): Promise<void> {
   try {
     await node.start();
     await eventually(
