@@ -121,7 +121,7 @@ function engineSection(): string {
         `Follow [Repair damaged files](${DAMAGED_FILES}).`,
       ],
       failed: [
-        "The command could not run. Its arguments are wrong, the store is in use, the store has a newer format, or the disk reported an error.",
+        "The command could not run. Its arguments are wrong, the store is in use, the node is a member of a larger cluster, the store has a newer format, or the disk reported an error.",
         "Fix the problem that the message names. If the store is in use, stop the node first.",
       ],
     }),

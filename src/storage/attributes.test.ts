@@ -103,7 +103,7 @@ test("a repair keeps the attributes of a table without a footer, and dump shows 
   await engine.flush();
   await engine.close();
   fs.flip(table(), fs.readFile(table()).length - 1, 1);
-  await repairStore(fs, planRepair(fs, "/d", { afterDamage: false }, NO_PROGRESS));
+  await repairStore(planRepair(fs, "/d", { afterDamage: false }, NO_PROGRESS), "/d/lost");
   expect(verifyStore(fs, "/d", NO_PROGRESS).problems).toEqual([]);
   const repaired = await openLsm(newEnv(fs), "/d");
   expectEntries(repaired);

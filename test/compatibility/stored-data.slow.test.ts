@@ -13,6 +13,8 @@ import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { IS_NIGHTLY } from "../support/rounds.ts";
 import { RespClient } from "../support/server/resp-client.ts";
+import { bunFileSystem } from "../../src/env/bun-fs.ts";
+import { runEngine } from "../support/stopped-node.ts";
 import { testJob } from "../support/test-job.ts";
 import { RELEASES } from "./earlier-release.ts";
 import { ACROSS_CLUSTER, checkAcrossData } from "./released-accounts.ts";
@@ -56,6 +58,7 @@ test.each(COMMITS)("an embedded store of %s", async (release) => {
 
 test.each(COMMITS)("a single node of %s, at another port", async (release) => {
   using data = await unpackReleased(release, "one/n1");
+  expect(await runEngine(bunFileSystem(), "verify", data.path)).toMatchObject({ code: 0 });
   const node = new NodeProcess("n1", freePorts(1)[0]!, ["--data", data.path]);
   for (const start of [0, 1]) {
     await node.start();

@@ -126,9 +126,9 @@ test("a tilde in a configuration file is the home directory, unless the literal 
   expect(await start()).toContain("~/token, which is empty");
 });
 
-test("engine names the store in a node's data directory", async () => {
+test("engine refuses the data directory of a running node", async () => {
   const data = cluster().nodes[0]!.dataDirectory;
-  expect((await shell(`flotilla engine verify "${data}"`)).errors).toContain(`whose store is ${data}/engine`);
+  expect((await shell(`flotilla engine verify "${data}"`)).errors).toContain(`${data} is open already`);
 });
 
 test("keyspace drop asks on a terminal only", async () => {

@@ -10,6 +10,7 @@ import { parseLine, shellWord } from "../../src/cli/command-parser.ts";
 import { COMMANDS } from "../../src/cli/commands.ts";
 import { programOf } from "../../src/cli/programs.ts";
 import { splitLine } from "../../src/cli/quoting.ts";
+import { engineCommand } from "../../src/node/command-line/engine-command.ts";
 import { parseNodeConfig } from "../../src/node/command-line/node-arguments.ts";
 import { installBuiltPackage } from "../support/built-package.ts";
 import { HANGING_WAIT_MS } from "../support/hang-limit.ts";
@@ -147,6 +148,7 @@ describe("commands", () => {
       const known = [
         ...((help.kind === "stop" ? help.text : "").match(/(?<=^ {2})--[a-z-]+/gm) ?? []),
         ...COMMANDS.flatMap(({ options }) => options.map(({ flags }) => flags.split(" ")[0]!)),
+        ...engineCommand("").commands.flatMap(({ options }) => options.map(({ long }) => long)),
       ];
       const named = textOf(`docs/${name}.md`).match(/(?<=`)--[a-z-]+/g) ?? [];
       expect(named.length).toBeGreaterThan(2);

@@ -1,5 +1,5 @@
 import type { PageRow, SnapshotRow } from "../../../protocol/client/backup-rows.ts";
-import { quoteKey } from "../../../protocol/quote-key.ts";
+import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { BufferPool } from "../../data/buffer-pool.ts";
 import { headerBytesOf, typeOf, usageOf } from "../../data/collection-header.ts";
 import { overflowPageOf } from "../../data/tree/fields.ts";
@@ -12,8 +12,13 @@ interface Links {
   readonly overflows: readonly number[];
 }
 
-interface Root {
+export interface CheckedCollection {
+  readonly keyspace: KeyspaceId | undefined;
   readonly key: Uint8Array;
+  readonly id: number;
+}
+
+interface Root extends CheckedCollection {
   readonly links: Links | undefined;
 }
 
@@ -28,7 +33,7 @@ const PLAIN_LEAF: Links = { height: 0, children: [], overflows: [] };
  * the roots of one shard and the page numbers of one collection. A JSON document has no tree.
  */
 export class PageCheck {
-  readonly #refuse: (finding: string) => never;
+  readonly #onIncomplete: (collection: CheckedCollection) => void;
   readonly #buffers = new BufferPool();
   #shard: number | undefined;
   /** The collections whose pages have not been checked, by keyspace and id. */
@@ -42,8 +47,8 @@ export class PageCheck {
   readonly #plainLeaves = new PageSet();
   readonly #links = new Map<number, Links>();
 
-  constructor(refuse: (finding: string) => never) {
-    this.#refuse = refuse;
+  constructor(onIncomplete: (collection: CheckedCollection) => void) {
+    this.#onIncomplete = onIncomplete;
   }
 
   /** The rows must come in the order of the snapshot. */
@@ -53,8 +58,10 @@ export class PageCheck {
     if (row.kind === "page") this.#addPage(row);
     else if (row.isCollection && typeOf(row) !== "json") {
       const links = linksOf(this.#buffers, row.value.subarray(headerBytesOf(row.value)));
-      if (links !== PLAIN_LEAF)
-        this.#roots.set(`${row.keyspace}/${usageOf(row.value).id}`, { key: new Uint8Array(row.key), links });
+      if (links === PLAIN_LEAF) return;
+      const { keyspace } = row;
+      const { id } = usageOf(row.value);
+      this.#roots.set(`${keyspace}/${id}`, { keyspace, key: new Uint8Array(row.key), id, links });
     }
   }
 
@@ -77,7 +84,7 @@ export class PageCheck {
   #check(name: string): void {
     const root = this.#roots.get(name);
     if (root !== undefined && !this.#isComplete(root.links, root.links?.height ?? 0))
-      this.#refuse(`lacks a valid page of the collection ${quoteKey(root.key)}`);
+      this.#onIncomplete(root);
     this.#roots.delete(name);
     this.#pages.clear();
     this.#plainLeaves.clear();

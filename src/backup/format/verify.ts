@@ -1,6 +1,7 @@
 import { DEFAULT_KEYSPACE, type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
 import { revisionOfId } from "../../../protocol/log/batch-commands.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
+import { quoteKey } from "../../../protocol/quote-key.ts";
 import { usageOf } from "../../data/collection-header.ts";
 import { damaged } from "../store/store.ts";
 import { type Backup, wholeUntilMs } from "./backups.ts";
@@ -66,8 +67,12 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
   const history = new History(catalog);
   let keys = 0;
   for (const group of groups) {
-    const pages = new PageCheck((finding) => {
-      throw damaged(backup.files.store, group.file.name, finding);
+    const pages = new PageCheck(({ key }) => {
+      throw damaged(
+        backup.files.store,
+        group.file.name,
+        `lacks a valid page of the collection ${quoteKey(key)}`,
+      );
     });
     for await (const rows of snapshotRows(backup, group, onBytes)) {
       for (const row of rows) {

@@ -1,10 +1,12 @@
 import { expect, test } from "bun:test";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { testSeed } from "../../../test/support/seed.ts";
+import { runEngine as run } from "../../../test/support/stopped-node.ts";
 import {
   contentsOf,
   DIRECTORY,
   damage,
+  failReads,
   filesOf,
   fill,
   imageOf,
@@ -15,38 +17,12 @@ import {
   SMALL,
 } from "../../../test/support/storage/damaged-store.ts";
 import { FileError } from "../../env/env.ts";
-import { systemClock } from "../../env/system-clock.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../lib/prng.ts";
 import { Entry } from "../../storage/entry.ts";
 import { LSM_DEFAULTS, type LsmOptions, tableOptions } from "../../storage/lsm-options.ts";
 import { ManifestWriter, metaOf, type TableMeta } from "../../storage/manifest/manifest.ts";
 import { TableWriter } from "../../storage/table/table-writer.ts";
-import { runEngineCommand } from "./engine-command.ts";
-
-interface Outcome {
-  readonly code: number;
-  readonly out: string;
-  readonly err: string;
-}
-
-async function run(fs: MemoryFileSystem, ...args: string[]): Promise<Outcome> {
-  let out = "";
-  let err = "";
-  const code = await runEngineCommand(args, {
-    fs,
-    clock: systemClock(),
-    name: "bun run engine",
-    isTerminal: false,
-    writeOut: (text) => {
-      out += text;
-    },
-    writeError: (text) => {
-      err += text;
-    },
-  });
-  return { code, out, err };
-}
 
 /** Without compactions, so that the versions of a key are in many tables. */
 const UNCOMPACTED = { ...SMALL, level0Tables: 100, level0TablesSlow: 100, level0TablesStop: 100 };
@@ -515,6 +491,43 @@ test("blocks behind a damaged index and a damaged block are found", async () => 
   damage(fs, table, Number(/partition at (\d+)/.exec(out)![1]) + 20);
   expect(await repaired(fs)).toContain(`${table}: ${entries} entries are lost`);
   expect((await reopened(fs)).size).toBe(before.size - entries);
+});
+
+test("a page that the disk cannot read counts as damage in any file", async () => {
+  const whole = new MemoryFileSystem();
+  await makeStore(whole);
+  const { size } = await reopened(whole.copy());
+  for (const [name, page, lostMax] of [
+    [filesOf(whole, "table")[0]!, 0, 250],
+    [filesOf(whole, "manifest")[0]!, 0, 0],
+    ["CURRENT", 0, 0],
+    [filesOf(whole, "wal")[0]!, 5, 100],
+  ] as const) {
+    const fs = whole.copy();
+    const heal = failReads(fs, `${DIRECTORY}/${name}`, page * 4096);
+    expect(await run(fs, "verify", DIRECTORY)).toMatchObject({
+      code: 1,
+      out: expect.stringContaining(`${name}: offset ${page * 4096}: cannot read`),
+    });
+    // The repair replaces `CURRENT` by a new file of the same name.
+    fs.onOperation = (operation) => void (operation === "rename" && heal());
+    await repaired(fs);
+    expect([name, (await reopened(fs)).size >= size - lostMax]).toEqual([name, true]);
+  }
+});
+
+test("a repair stops if a further page becomes unreadable, whose keys the plan has not named", async () => {
+  const fs = new MemoryFileSystem();
+  await makeStore(fs);
+  const table = filesOf(fs, "table")[0]!;
+  damage(fs, table, 100);
+  const before = imageOf(fs);
+  fs.onOperation = (operation) => void (operation === "create" && failReads(fs, `${DIRECTORY}/${table}`, 0));
+  expect(await run(fs, "repair", DIRECTORY, "--yes")).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("run the repair again"),
+  });
+  expect(imageOf(fs)).toEqual(before);
 });
 
 test("a repair that a disk error stops leaves no files behind", async () => {

@@ -1,18 +1,23 @@
-/** `flotilla engine`: verifies, repairs and dumps a store of the engine. `storage/tools` does the work. */
+/**
+ * `flotilla engine`: verifies and repairs the data directory of a node (`../repair`) or a store of the engine
+ * (`storage/tools`), and dumps files.
+ */
 
-import { join } from "node:path";
 import { type Command, CommanderError } from "commander";
 import { type Clock, FileError, type FileSystem } from "../../env/env.ts";
 import { counted } from "../../lib/counted.ts";
+import { LogSyncError } from "../../replica/log/log-errors.ts";
 import { wholeNumber } from "../../settings/setting.ts";
+import { StartError } from "../../settings/start-error.ts";
 import { LOCK } from "../../storage/files/file-names.ts";
 import { lockedBy } from "../../storage/recovery.ts";
 import { messageOf, StorageError } from "../../storage/storage-error.ts";
 import { dump, recognize } from "../../storage/tools/dump.ts";
 import { showProblem } from "../../storage/tools/problem.ts";
 import { NO_PROGRESS, ProgressLine } from "../../storage/tools/progress.ts";
-import { repairStore } from "../../storage/tools/repair.ts";
+import { newLostFolder, repairStore } from "../../storage/tools/repair.ts";
 import { planRepair, type RepairPlan } from "../../storage/tools/repair-plan.ts";
+import { UnreadablePages } from "../../storage/tools/unreadable-pages.ts";
 import {
   inventoryOf,
   isStore,
@@ -20,13 +25,22 @@ import {
   type StoreReport,
   verifyStore,
 } from "../../storage/tools/verify.ts";
+import { hasPeers } from "../has-peers.ts";
+import { checkLog } from "../repair/check-log.ts";
+import { type NodeDirectory, nodeAt } from "../repair/node-directory.ts";
+import { type NodePlan, planNodeRepair, repairNode } from "../repair/repair-node.ts";
+import { verifyNode } from "../repair/verify-node.ts";
+import { MEMBER_REMEDIES } from "./advice.ts";
 import { newCommand, splitAtEquals } from "./command-line.ts";
 
 export const ENGINE_EXIT_CODES = {
   /** The store has no problems, or all are repaired. */
   ok: 0,
   problems: 1,
-  /** The command could not run: wrong arguments, an open store, a newer format or a disk error. */
+  /**
+   * The command could not run: wrong arguments, an open store, a member of a cluster, a newer format or a
+   * disk error.
+   */
   failed: 2,
 } as const;
 
@@ -44,12 +58,12 @@ const examples = (name: string): string => `
 Examples:
   ${name} verify ./data          finds damage, and changes nothing
   ${name} repair ./data          prints what a repair would do and lose, and changes nothing
-  ${name} repair ./data --yes    repairs the store, and keeps the removed files in ./data/lost
-  ${name} dump ./data/000012.table --limit 20
+  ${name} repair ./data --yes    repairs the files, and keeps the removed files in ./data/lost
+  ${name} dump ./data/engine/000012.table --limit 20
 
-First stop the node or program that uses the store. The store of a node is the directory "engine" in its data directory.
-Do not repair the store of a cluster member, because the node may then lack data that it has acknowledged to other nodes
-(see docs/operations.md). repair needs free disk space for the tables that it writes.
+First stop the node or program that uses the directory. For a node, verify and repair cover its tables, its Raft log, its
+collections and its leaderless keyspaces. repair refuses a member of a larger cluster, which gets its data from the other
+members instead (see docs/operations.md). repair needs free disk space for the tables and the log that it writes.
 
 verify cannot detect two kinds of damage: files that were replaced by older versions together with the manifest, and
 damage to the last record of a log or manifest after a crash.
@@ -81,8 +95,9 @@ export async function runEngineCommand(args: readonly string[], around: Surround
   } catch (error) {
     if (error instanceof CommanderError)
       return error.exitCode === 0 ? ENGINE_EXIT_CODES.ok : ENGINE_EXIT_CODES.failed;
-    if (!(error instanceof StorageError || error instanceof FileError)) throw error;
-    around.writeError(`error: ${error.message}\n`);
+    if (![StorageError, FileError, LogSyncError, StartError].some((kind) => error instanceof kind))
+      throw error;
+    around.writeError(`error: ${messageOf(error)}\n`);
     return ENGINE_EXIT_CODES.failed;
   }
 }
@@ -96,6 +111,7 @@ interface RepairFlags extends VerifyFlags {
   readonly yes?: true;
   readonly dryRun?: true;
   readonly afterDamage?: true;
+  readonly lastCopy?: true;
 }
 
 interface DumpFlags {
@@ -118,21 +134,26 @@ export function engineCommand(
   name: string,
   { verify, repair, dump }: Actions = { verify: NO_ACTION, repair: NO_ACTION, dump: NO_ACTION },
 ): Command {
-  const command = newCommand(name, "Verifies, repairs and dumps a store of the engine.", examples(name));
+  const command = newCommand(
+    name,
+    "Verifies, repairs and dumps the files of a node or of an embedded store.",
+    examples(name),
+  );
   command
     .command("verify <directory>")
     .description(
-      "check every file of a store, and check that the files are consistent with each other; changes nothing",
+      "check every file of a node's data directory or of a store, and check that the files are consistent with each other; changes nothing",
     )
     .option("--json", "print one JSON object")
     .option("--progress", "show the progress even if standard error is not a terminal")
     .action(verify);
   command
     .command("repair <directory>")
-    .description("make a damaged store usable again, and report what is lost")
+    .description("make a damaged data directory or store usable again, and report what is lost")
     .option("--yes", "repair the store; without this flag only the plan is printed")
     .option("--dry-run", "print only the plan, even with --yes")
     .option("--after-damage", "also recover the writes that follow a damaged part of the write-ahead log")
+    .option("--last-copy", "repair a member of a larger cluster, because no other node has its data")
     .option("--json", "print one JSON object")
     .option("--progress", "show the progress even if standard error is not a terminal")
     .action(repair);
@@ -147,15 +168,41 @@ export function engineCommand(
   return command;
 }
 
-function verify(directory: string, flags: VerifyFlags, around: Surroundings): number {
-  return withStore(directory, around, false, () => {
-    const report = withProgress(flags, around, (progress) => verifyStore(around.fs, directory, progress));
+function verify(path: string, flags: VerifyFlags, around: Surroundings): number {
+  const node = nodeAt(around.fs, path);
+  const directory = node?.directory ?? path;
+  return withLock(directory, node, around, false, () => {
+    const report = reportOn(directory, node, flags, around);
     if (flags.json === true) around.writeOut(`${JSON.stringify(report)}\n`);
     else tell(report, around);
     if (report.problems.length === 0) return ENGINE_EXIT_CODES.ok;
-    if (flags.json !== true) around.writeOut(`what a repair would do: ${around.name} repair ${directory}\n`);
+    if (flags.json === true) return ENGINE_EXIT_CODES.problems;
+    around.writeOut(
+      `${remedyOfMember(node, around) ?? `what a repair would do: ${around.name} repair ${directory}`}\n`,
+    );
     return ENGINE_EXIT_CODES.problems;
   });
+}
+
+function reportOn(
+  directory: string,
+  node: NodeDirectory | undefined,
+  flags: VerifyFlags,
+  around: Surroundings,
+): StoreReport {
+  return withProgress(flags, around, (progress) =>
+    node === undefined ? verifyStore(around.fs, directory, progress) : verifyNode(around.fs, node, progress),
+  );
+}
+
+/** What to do instead of a repair; `undefined` for a single node, and for a store outside of a node. */
+function remedyOfMember(node: NodeDirectory | undefined, { fs }: Surroundings): string | undefined {
+  if (node === undefined || !hasPeers(node.identity)) return undefined;
+  const isLogIntact = checkLog(fs, `${node.directory}/raft-log`).problems.length === 0;
+  return (
+    `${node.identity.node} is a member of a larger cluster. After a repair it could lack writes that the other members expect it to have. ` +
+    MEMBER_REMEDIES[isLogIntact ? "damagedTables" : "damagedLog"]
+  );
 }
 
 function tell({ problems, notes, summary }: StoreReport, around: Surroundings): void {
@@ -164,12 +211,23 @@ function tell({ problems, notes, summary }: StoreReport, around: Surroundings): 
   around.writeOut(`${summary}\n`);
 }
 
-function repair(directory: string, flags: RepairFlags, around: Surroundings): Promise<number> {
+function repair(path: string, flags: RepairFlags, around: Surroundings): Promise<number> {
   const { fs } = around;
+  const node = nodeAt(fs, path);
+  const directory = node?.directory ?? path;
   const writes = flags.yes === true && flags.dryRun !== true;
-  return withStore(directory, around, writes, async () => {
-    const options = { afterDamage: flags.afterDamage === true };
-    const plan = withProgress(flags, around, (progress) => planRepair(fs, directory, options, progress));
+  return withLock(directory, node, around, writes, async () => {
+    const remedy = flags.lastCopy === true ? undefined : remedyOfMember(node, around);
+    if (remedy !== undefined) {
+      around.writeError(`error: ${remedy} Nothing was changed; --last-copy repairs the node anyway.\n`);
+      return ENGINE_EXIT_CODES.failed;
+    }
+    const options = { afterDamage: flags.afterDamage === true, nowMs: Math.round(around.clock.wallMs()) };
+    const plan = withProgress(flags, around, (progress) =>
+      node === undefined
+        ? planRepair(fs, directory, options, progress)
+        : planNodeRepair(fs, node, options, progress),
+    );
     const asJson = flags.json === true;
     const { problems, steps, losses } = plan;
     if (asJson && (problems.length === 0 || !writes)) {
@@ -183,12 +241,13 @@ function repair(directory: string, flags: RepairFlags, around: Surroundings): Pr
     if (!asJson) tellPlan(plan, around);
     if (!writes) {
       around.writeOut(
-        `\nNothing was changed. To repair the store: ${around.name} repair ${directory} --yes\n`,
+        `\nNothing was changed. To repair the store: ${around.name} repair ${directory}${flags.lastCopy ? " --last-copy" : ""} --yes\n`,
       );
       return ENGINE_EXIT_CODES.problems;
     }
-    const { lost, moved, written } = await repairStore(fs, plan);
-    const report = withProgress(flags, around, (progress) => verifyStore(fs, directory, progress));
+    const lost = newLostFolder(fs, directory);
+    const { moved, written } = await ("raft" in plan ? repairNode(fs, plan, lost) : repairStore(plan, lost));
+    const report = reportOn(directory, node, flags, around);
     if (asJson) {
       const result = { repaired: true, problems, steps, losses, lost, moved: moved.length, written, report };
       around.writeOut(`${JSON.stringify(result)}\n`);
@@ -202,7 +261,7 @@ function repair(directory: string, flags: RepairFlags, around: Surroundings): Pr
   });
 }
 
-function tellPlan({ directory, problems, steps, losses }: RepairPlan, around: Surroundings): void {
+function tellPlan({ directory, problems, steps, losses }: RepairPlan | NodePlan, around: Surroundings): void {
   const list = (title: string, lines: readonly string[]): void => {
     if (lines.length > 0) around.writeOut(`${title}\n${lines.map((line) => `  - ${line}\n`).join("")}`);
   };
@@ -226,7 +285,9 @@ function dumpFile(file: string, flags: DumpFlags, around: Surroundings): number 
     return ENGINE_EXIT_CODES.failed;
   }
   const options = { keysOnly: flags.keysOnly === true, json: flags.json === true, limit };
-  const whole = dump(around.fs, file, found, options, (line) => around.writeOut(`${line}\n`));
+  const whole = dump(new UnreadablePages(around.fs).fs, file, found, options, (line) =>
+    around.writeOut(`${line}\n`),
+  );
   return whole ? ENGINE_EXIT_CODES.ok : ENGINE_EXIT_CODES.problems;
 }
 
@@ -238,23 +299,19 @@ function numberOf(flag: string, text: string | undefined): number | undefined {
 }
 
 /**
- * Runs `action` under the lock of the store, so that the store does not change. A store that can't be locked
- * is read without, but not written to.
+ * Runs `action` under the lock of the node or the store, so that its files do not change. A directory that
+ * can't be locked is read without, but not written to.
  */
-function withStore<Result>(
+function withLock<Result>(
   directory: string,
+  node: NodeDirectory | undefined,
   around: Surroundings,
   writes: boolean,
   action: () => Result,
 ): Result {
   const { fs } = around;
-  if (!isStore(inventoryOf(fs, directory))) {
-    const inner = join(directory, "engine");
-    const reason = fs.exists(inner)
-      ? `it is a node's data directory, whose store is ${inner}`
-      : "it has no CURRENT, tables or logs";
-    throw new FileError("ENOENT", `there is no store in ${directory}: ${reason}`);
-  }
+  if (node === undefined && !isStore(inventoryOf(fs, directory)))
+    throw new FileError("ENOENT", `there is no store in ${directory}: it has no CURRENT, tables or logs`);
   const path = `${directory}/${LOCK}`;
   let lock: { release(): void } | undefined;
   if (writes || fs.exists(path)) {

@@ -277,9 +277,12 @@ export interface Operation {
 }
 
 /** The operations of a batch that `assertBatch` has checked. Their bytes are borrowed. */
-export function* operationsOf(batch: Uint8Array): Generator<Operation> {
-  let at = BATCH_HEADER_BYTES;
-  for (let left = readU32(batch, 8); left > 0; left--) {
+export function* operationsOf(
+  batch: Uint8Array,
+  at = BATCH_HEADER_BYTES,
+  count = readU32(batch, 8),
+): Generator<Operation> {
+  for (let left = count; left > 0; left--) {
     const kind = batch[at]!;
     const keyEnd = at + OPERATION_HEADER_BYTES + readU32(batch, at + 1);
     const end = keyEnd + readU32(batch, at + 5);

@@ -17,11 +17,13 @@ import { corrupt, StorageError } from "../storage-error.ts";
 import type { TableProperties } from "../table/table-format.ts";
 import { entriesOf } from "./data-block.ts";
 import { surveyLog } from "./log-survey.ts";
+import { type KeyInterval, type LostRange, lostIntervals, wholeTable } from "./lost-ranges.ts";
 import { type ManifestSurvey, surveyManifests } from "./manifest-survey.ts";
 import { showBytes, showSize } from "./printable.ts";
 import type { Problem } from "./problem.ts";
 import { type LogSalvage, salvageLog } from "./salvage-log.ts";
 import { attempt, surveyTable } from "./table-survey.ts";
+import { UnreadablePages } from "./unreadable-pages.ts";
 import { type Inventory, inventoryOf, missingText, type Progress } from "./verify.ts";
 import { damageText, verifyTable } from "./verify-table.ts";
 
@@ -38,7 +40,10 @@ export interface RepairPlan {
   readonly steps: readonly string[];
   /** What is lost, and what is uncertain, one sentence each. */
   readonly losses: readonly string[];
+  readonly lostRanges: readonly LostRange[];
 
+  /** The repair must read the files as the plan has read them. */
+  readonly pages: UnreadablePages;
   readonly inventory: Inventory;
   readonly options: RepairOptions;
   /** Tables that stay as they are. */
@@ -67,6 +72,7 @@ export function planRepair(
 }
 
 class Planning {
+  readonly #pages: UnreadablePages;
   readonly #fs: FileSystem;
   readonly #directory: string;
   readonly #options: RepairOptions;
@@ -75,12 +81,14 @@ class Planning {
   readonly #problems: Problem[] = [];
   readonly #steps: string[] = [];
   readonly #losses: string[] = [];
+  readonly #lostRanges: LostRange[] = [];
   readonly #kept: TableMeta[] = [];
   readonly #salvaged: { number: number; level: number }[] = [];
   #lastSequence = 0;
 
   constructor(fs: FileSystem, directory: string, options: RepairOptions, progress: Progress) {
-    this.#fs = fs;
+    this.#pages = new UnreadablePages(fs);
+    this.#fs = this.#pages.fs;
     this.#directory = directory;
     this.#options = options;
     this.#progress = progress;
@@ -104,9 +112,11 @@ class Planning {
     const numbers = [...tables, ...logs, ...manifests].map((number) => number + 1);
     return {
       directory: this.#directory,
-      problems: this.#problems,
+      problems: [...this.#pages.found, ...this.#problems],
       steps: this.#steps,
       losses: this.#losses,
+      lostRanges: this.#lostRanges,
+      pages: this.#pages,
       inventory: this.#inventory,
       options: this.#options,
       kept: this.#kept,
@@ -126,6 +136,9 @@ class Planning {
     let problem: Problem;
     try {
       const state = readManifest(this.#fs, this.#directory);
+      // An unreadable last edit looks like one that a crash has interrupted.
+      const [unreadable] = this.#pages.found;
+      if (unreadable !== undefined) throw corrupt(unreadable.path, unreadable.offset, "edits may be lost");
       if (state !== undefined) return this.#trusted(state);
       throw corrupt(
         `${this.#directory}/${CURRENT}`,
@@ -180,13 +193,14 @@ class Planning {
     const present = new Set(this.#inventory.tables);
     for (const meta of state.tables) {
       if (!present.has(meta.number)) {
+        this.#lose([wholeTable(meta)], meta, state.tables);
         this.#problems.push({ path: this.#directory, offset: 0, what: missingText(meta) });
         this.#losses.push(`${missingText(meta)}; ${OLDER}`);
         this.#steps.push(`${fileName(meta.number, "table")}: removed from the manifest`);
         continue;
       }
       if (this.#isFine(meta.number, meta)) this.#kept.push(meta);
-      else this.#salvage(meta.number, meta.level, meta);
+      else this.#salvage(meta.number, meta, state.tables);
     }
   }
 
@@ -195,7 +209,7 @@ class Planning {
     const tables = this.#inventory.tables.filter((number) => !survey.removed.has(number));
     for (const number of tables) {
       const properties = this.#isFine(number, undefined) ? this.#propertiesOf(number) : undefined;
-      if (properties === undefined) this.#salvage(number, 0, undefined);
+      if (properties === undefined) this.#salvage(number, undefined, []);
       else {
         const bytes = this.#size(filePath(this.#directory, number, "table"));
         this.#kept.push(metaOf({ ...properties, number, bytes }, 0));
@@ -242,7 +256,9 @@ class Planning {
     return undefined;
   }
 
-  #salvage(number: number, level: number, meta: TableMeta | undefined): void {
+  /** `tables` are those of the manifest, if it is readable. */
+  #salvage(number: number, meta: TableMeta | undefined, tables: readonly TableMeta[]): void {
+    const level = meta?.level ?? 0;
     const path = filePath(this.#directory, number, "table");
     let entries = 0;
     let ranges = 0;
@@ -273,6 +289,13 @@ class Planning {
         ? ""
         : `; its keys are from ${showBytes(had.smallestKey)} to ${showBytes(had.largestKey)}`;
     if (lost === 0 && lostRanges === 0) return;
+    const intervals =
+      lostRanges === 0 ? lostIntervals(surveyTable(this.#fs, path, number), had) : [wholeTable(had)];
+    this.#lose(
+      intervals,
+      { level, largestSequence: had?.largestSequence ?? Number.POSITIVE_INFINITY },
+      tables,
+    );
     this.#losses.push(
       `${fileName(number, "table")}: ${lost === undefined ? "an unknown number of entries is" : `${counted(lost, "entry is", "entries are")}`} lost${range}${damage.map((text) => `; ${text}`).join("")}; ${OLDER}`,
     );
@@ -282,13 +305,27 @@ class Planning {
       );
   }
 
+  #lose(
+    intervals: readonly KeyInterval[],
+    { level, largestSequence }: Pick<TableMeta, "level" | "largestSequence">,
+    tables: readonly TableMeta[],
+  ): void {
+    // Only a table of level 0 holds the writes of one period, which follows that of all older tables.
+    const older = level === 0 ? tables.filter((table) => table.largestSequence < largestSequence) : [];
+    const newerThan = older.reduce((max, table) => Math.max(max, table.largestSequence), 0);
+    for (const interval of intervals)
+      this.#lostRanges.push({ ...interval, level, newerThan, largestSequence });
+  }
+
   /** Plans what happens to the log; `undefined`: it is undamaged and stays. */
   #planLog(flushedRecord: number, isKnown: boolean): LogSalvage | undefined {
     const { logs } = this.#inventory;
     const survey = attempt(() => surveyWal(this.#fs, this.#directory, logs, flushedRecord));
-    if (survey.ok) return undefined;
-    const { damage, what } = survey;
-    this.#problems.push(damage ?? { path: this.#directory, offset: 0, what });
+    const isUnreadable = this.#pages.found.some(({ path }) => path.endsWith(".wal"));
+    if (!survey.ok)
+      this.#problems.push(survey.damage ?? { path: this.#directory, offset: 0, what: survey.what });
+    else if (!isUnreadable) return undefined;
+    else this.#losses.push("the log: if the unreadable part held its last batches, they are lost");
     const { afterDamage } = this.#options;
     const batches = salvageLog(this.#fs, this.#directory, logs, flushedRecord, afterDamage);
     let batch = batches.next();

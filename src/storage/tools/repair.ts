@@ -6,7 +6,7 @@
  * the new manifest takes over in one step, with `CURRENT`. Finally the replaced files lose their old names.
  * If the power fails at any time, the repair is either done or can be started again.
  */
-import type { FileSystem } from "../../env/env.ts";
+import { FileError, type FileSystem } from "../../env/env.ts";
 import { compactTables } from "../compaction/compaction-job.ts";
 import { flushMemtable } from "../compaction/flush-job.ts";
 import { makeDurableDirectory } from "../files/durable-directory.ts";
@@ -16,8 +16,9 @@ import { LSM_DEFAULTS, tableOptions } from "../lsm-options.ts";
 import { ManifestWriter, metaOf, type TableMeta } from "../manifest/manifest.ts";
 import { Memtable } from "../memtable/memtable.ts";
 import type { WrittenTable } from "../table/table-writer.ts";
+import { BATCH_HEADER_BYTES, type EncodedBatch } from "../write-batch.ts";
 import { overlapGroups, type RepairPlan } from "./repair-plan.ts";
-import { salvageLog } from "./salvage-log.ts";
+import { type SalvagedBatch, salvageLog } from "./salvage-log.ts";
 import { salvageTable } from "./salvage-table.ts";
 
 /** The folder for replaced files, in the store's directory. */
@@ -26,18 +27,29 @@ const LOST = "lost";
 const DEEPEST = 6;
 
 export interface Repaired {
-  /** The folder with the replaced files, and their names (there may be none). */
-  readonly lost: string;
+  /** The names of the replaced files (there may be none). */
   readonly moved: readonly string[];
   /** Number of tables written. */
   readonly written: number;
 }
 
 /**
- * Carries out the plan. Throws `FileError`; then the store is unchanged, or the repair can be started again.
+ * Carries out the plan, and keeps the replaced files in the new folder `lost`. The batches in `corrections`
+ * take effect together with the repair. Throws `FileError`; then the store is unchanged, or the repair can be
+ * started again.
  */
-export function repairStore(fs: FileSystem, plan: RepairPlan): Promise<Repaired> {
-  return new Repair(fs, plan).run();
+export function repairStore(
+  plan: RepairPlan,
+  lost: string,
+  corrections?: Iterable<EncodedBatch>,
+): Promise<Repaired> {
+  return new Repair(plan).run(lost, corrections);
+}
+
+/** The name of a new folder for the files that a repair in `directory` replaces. */
+export function newLostFolder(fs: FileSystem, directory: string): string {
+  const numbers = fs.list(`${directory}/${LOST}`).map(Number).filter(Number.isInteger);
+  return `${directory}/${LOST}/${Math.max(0, ...numbers) + 1}`;
 }
 
 class Repair {
@@ -51,8 +63,8 @@ class Repair {
   #nextFileNumber: number;
   #lastSequence: number;
 
-  constructor(fs: FileSystem, plan: RepairPlan) {
-    this.#fs = fs;
+  constructor(plan: RepairPlan) {
+    this.#fs = plan.pages.fs;
     this.#plan = plan;
     this.#directory = plan.directory;
     this.#tables = [...plan.kept];
@@ -60,19 +72,32 @@ class Repair {
     this.#lastSequence = plan.lastSequence;
   }
 
-  async run(): Promise<Repaired> {
+  async run(lost: string, corrections: Iterable<EncodedBatch> | undefined): Promise<Repaired> {
     const fs = this.#fs;
     const directory = this.#directory;
-    const lost = this.#lostDirectory();
+    const { inventory, options, flushedBefore, pages } = this.#plan;
+    const unreadable = pages.found.length;
     let moved: readonly string[];
     let linked: readonly string[];
     try {
       this.#salvageTables();
       if (this.#plan.merges) await this.#merge();
-      if (this.#plan.replacesLog) await this.#writeLog();
+      if (this.#plan.replacesLog)
+        await this.#write(salvageLog(fs, directory, inventory.logs, flushedBefore, options.afterDamage));
+      await this.#write(
+        Iterator.from(corrections ?? []).map(({ bytes, byteLength, count }) => ({
+          operations: bytes.subarray(BATCH_HEADER_BYTES, byteLength),
+          count,
+        })),
+      );
+      // The plan has not named the keys of such a page.
+      const further = pages.found[unreadable];
+      if (further !== undefined) throw new FileError("EIO", `${further.what}; run the repair again`);
       await syncOrFail(fs.syncDirectory(directory), directory);
       moved = this.#leaving();
-      linked = this.#plan.inventory.hasCurrent ? [...moved, CURRENT] : moved;
+      // Corrections may delete readable entries of any table.
+      const tables = corrections ? inventory.tables.map((number) => fileName(number, "table")) : [];
+      linked = [...new Set([...moved, ...tables, ...(inventory.hasCurrent ? [CURRENT] : [])])];
       makeDurableDirectory(fs, lost);
       for (const name of linked) fs.link(`${directory}/${name}`, `${lost}/${name}`);
       await syncOrFail(fs.syncDirectory(lost), lost);
@@ -93,7 +118,7 @@ class Repair {
     for (const name of moved) fs.remove(`${directory}/${name}`);
     await syncOrFail(fs.syncDirectory(directory), directory);
     const written = this.#tables.filter((table) => this.#written.has(table.number)).length;
-    return { lost, moved: linked, written };
+    return { moved: linked, written };
   }
 
   #salvageTables(): void {
@@ -146,13 +171,10 @@ class Repair {
     this.#tables = merged;
   }
 
-  /** Writes the log's batches as tables of level 0, in order. */
-  async #writeLog(): Promise<void> {
-    const { inventory, options } = this.#plan;
+  /** Writes batches as tables of level 0, in order. */
+  async #write(batches: Iterable<SalvagedBatch>): Promise<void> {
     const { memtableBytes } = LSM_DEFAULTS;
-    const { flushedBefore } = this.#plan;
     let memtable = new Memtable(memtableBytes);
-    const batches = salvageLog(this.#fs, this.#directory, inventory.logs, flushedBefore, options.afterDamage);
     for (const { operations, count } of batches) {
       memtable.insert(operations, 0, operations.length, count, this.#lastSequence + 1);
       this.#lastSequence += count;
@@ -184,12 +206,6 @@ class Repair {
       ...(replacesLog ? inventory.logs : []).map((number) => fileName(number, "wal")),
       ...inventory.manifests.map((number) => fileName(number, "manifest")),
     ];
-  }
-
-  /** Each repair has its own folder. */
-  #lostDirectory(): string {
-    const numbers = this.#fs.list(`${this.#directory}/${LOST}`).map(Number).filter(Number.isInteger);
-    return `${this.#directory}/${LOST}/${Math.max(0, ...numbers) + 1}`;
   }
 
   #newNumber(): number {

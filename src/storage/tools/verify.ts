@@ -14,6 +14,7 @@ import { surveyLog } from "./log-survey.ts";
 import { showBytes, showSize } from "./printable.ts";
 import type { Problem } from "./problem.ts";
 import { attempt } from "./table-survey.ts";
+import { UnreadablePages } from "./unreadable-pages.ts";
 import { verifyTable } from "./verify-table.ts";
 
 /**
@@ -65,7 +66,9 @@ export function isStore({ tables, logs, manifests, hasCurrent }: Inventory): boo
 }
 
 /** Checks the store in `directory`, which must not be in use. Throws `FileError` and `NEWER`. */
-export function verifyStore(fs: FileSystem, directory: string, progress: Progress): StoreReport {
+export function verifyStore(disk: FileSystem, directory: string, progress: Progress): StoreReport {
+  const pages = new UnreadablePages(disk);
+  const { fs } = pages;
   const inventory = inventoryOf(fs, directory);
   const problems: Problem[] = [];
   const notes: string[] = [];
@@ -108,6 +111,7 @@ export function verifyStore(fs: FileSystem, directory: string, progress: Progres
     entries += check.entries;
   }
   const records = verifyLogs(fs, directory, inventory.logs, state, problems, notes, progress);
+  problems.unshift(...pages.found);
   for (const name of inventory.temporary)
     notes.push(`${directory}/${name}: left over; removed when the store is opened`);
   for (const name of inventory.foreign) notes.push(`${directory}/${name}: not a file of the store; it stays`);

@@ -1,6 +1,7 @@
 /** Makes stores for the tests of the tools: on a disk in memory, with tables in several levels and a log. */
 
 import type { Log } from "../../../src/env/env.ts";
+import { FileError, type FileHandle } from "../../../src/env/env.ts";
 import { systemClock } from "../../../src/env/system-clock.ts";
 import { fromUtf8, utf8 } from "../../../src/lib/bytes.ts";
 import type { DurableEngine, Engine } from "../../../src/storage/engine.ts";
@@ -112,4 +113,20 @@ export function imageOf(fs: MemoryFileSystem, directory = DIRECTORY): Record<str
       .filter((name) => name !== "lost")
       .map((name) => [name, Buffer.from(fs.readFile(`${directory}/${name}`)).toString("base64")]),
   );
+}
+
+/** Lets reads of the byte at `offset` fail, as for a bad sector. Returns a function that ends the fault. */
+export function failReads(fs: MemoryFileSystem, path: string, offset: number): () => void {
+  const open = fs.open.bind(fs);
+  fs.open = (name, mode) => {
+    const file = open(name, mode);
+    const read: FileHandle["read"] = (target, at, length, position) => {
+      if (position <= offset && offset < position + length) throw new FileError("EIO", `cannot read ${path}`);
+      return file.read(target, at, length, position);
+    };
+    return name === path ? { ...file, read } : file;
+  };
+  return () => {
+    fs.open = open;
+  };
 }
