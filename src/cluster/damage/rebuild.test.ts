@@ -18,7 +18,12 @@ test("a rebuild waits for room on the disk, but only before it begins", () => {
   const rebuild = new Rebuild({
     self: "n1",
     log: { error: (_: string, fields: unknown) => errors.push(fields) },
-    record: { stored: { rebuilding: [] }, isDamaged: () => true, isRebuilding: () => world.hasBegun },
+    record: {
+      stored: { rebuilding: [] },
+      isDamaged: () => true,
+      needsRebuild: () => true,
+      isRebuilding: () => world.hasBegun,
+    },
     stores: [store],
     membership: { metadata: world, features: { isActive: () => true } },
     isMetadataCurrent: () => true,
