@@ -13,7 +13,7 @@ const LAST_COPY = "If no other node has its data, see docs/operations.md#repair-
 
 /** How a member of a larger cluster gets its data back. */
 export const MEMBER_REMEDIES = {
-  damagedTables: `Start the node: it rebuilds its tables from the other members. If it exits again, ${REPLACE}. ${LAST_COPY}`,
+  damagedTables: `Start the node, and run flotilla verify. Once the node has found the damage, it rebuilds its tables from the other members. If it does not start, ${REPLACE}. ${LAST_COPY}`,
   damagedLog: `A member cannot continue without its Raft log, so replace it: ${REPLACE}. ${LAST_COPY}`,
 } as const;
 
