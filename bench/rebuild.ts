@@ -14,6 +14,7 @@ import { workloadCommand } from "./harness/command-line.ts";
 import { startFlotilla } from "./harness/nodes.ts";
 import { whole } from "./harness/options.ts";
 import { type Cell, formatNumber, report, tableOf, tell } from "./harness/output.ts";
+import { runProgram } from "./harness/programs.ts";
 import { percentile } from "./harness/statistics.ts";
 import { latenciesUntil, secondsSince } from "./harness/timing.ts";
 import { connectClients, fillRedis, numbered, pipelineOf, sendPipeline } from "./load/redis-load.ts";
@@ -44,17 +45,15 @@ const errors: string[] = [];
 
 const rows = [await underLoad("before", () => Bun.sleep(Math.min(10_000, 25 * mib)))];
 flipBit(join(leader.dataDirectory, "engine"));
-const verifying = Bun.spawn([process.execPath, CLI, "--addr", leader.address, "verify"], {
-  stdout: "ignore",
-  stderr: "ignore",
-});
+// The exit code is 1, because a node is damaged.
+const verifying = runProgram([process.execPath, CLI, "--addr", leader.address, "verify"]).catch(() => {});
 rows.push(
   await underLoad("finding", () => eventually("the leader finds the damage", damageOfLeader, POLLING)),
   await underLoad("rebuilding", () =>
     eventually("the leader is rebuilt", async () => !(await damageOfLeader()), POLLING),
   ),
 );
-await verifying.exited;
+await verifying;
 await readAllKeys();
 for (const sockets of connections) sockets[Symbol.dispose]();
 report(

@@ -669,7 +669,7 @@ describe("tables", () => {
       );
       expect(`${kind} ${bytes[2]}`).toBe(`${kind} ${number}`);
     }
-    expect(table("kind", "message")).toHaveLength(9);
+    expect(table("kind", "message")).toHaveLength(10);
   });
 
   test("kinds of gossip messages", () => {

@@ -35,8 +35,8 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant(
     "resident-pages-survive-a-raft-snapshot",
     "src/replica/state/group-data.ts",
-    "this.writeBack();\n    this.counters.restore(counters);",
-    "this.counters.restore(counters);",
+    "to the old data.\n    this.writeBack();",
+    "to the old data.",
   ),
   mutant("copy-lacks-resident-pages", DATA, "this.writeBack();\n    const [, lt]", "const [, lt]"),
   mutant("resident-pages-survive-a-flush", DATA, "if (forgotten.length > 0) this.writeBack();", ""),
