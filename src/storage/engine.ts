@@ -300,8 +300,12 @@ export interface Engine {
    * The entries in a range as they are now, or were at its snapshot. Throws `INVALID` for contradictory
    * bounds and, like `getSync`, for a released snapshot. Moving the iterator throws `CORRUPT` or `FileError`,
    * which ends it.
+   *
+   * With `skipsDamage` and the option `onDamage`, a forward scan leaves out damaged blocks instead, and
+   * ignores range deletions. It finds every key that `getSync` can read, but may also find deleted keys and
+   * outdated values.
    */
-  iterate(range: ScanRange): EngineIterator;
+  iterate(range: ScanRange & { readonly skipsDamage?: boolean }): EngineIterator;
   /**
    * `iterate` first sorts the entries that were written since the last scan. This does a part of that work,
    * up to `entriesMax` entries of each memtable, and returns whether none is left.

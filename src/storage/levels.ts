@@ -12,6 +12,7 @@ import { type Attributes, copyAttributes } from "./attributes.ts";
 import { Entry, isGone, SEQUENCE_MAX } from "./entry.ts";
 import type { Cursor } from "./iterator/cursor.ts";
 import { LevelCursor } from "./iterator/level-cursor.ts";
+import { SkippingCursor } from "./iterator/skipping-cursor.ts";
 import type { KeyLottery } from "./key-lottery.ts";
 import { endsBefore } from "./key-range.ts";
 import { type KeyTraceStep, settles, verdictOf } from "./key-trace.ts";
@@ -237,11 +238,16 @@ export class Levels {
     return this.#version.rangeTombstones;
   }
 
-  /** Cursors over all tables, newest first, and a function that releases the tables. */
-  cursors(): { cursors: Cursor[]; release: () => void } {
+  /**
+   * Cursors over all tables, newest first, and a function that releases the tables. With `survives`, the
+   * cursors skip damage.
+   */
+  cursors(survives?: (error: unknown) => boolean): { cursors: Cursor[]; release: () => void } {
     const version = this.#version;
-    const cursors = version.runs.map(
-      (run) => new LevelCursor(run, run.level === 0 ? this.#soughtInLevel0 : undefined),
+    const cursors = version.runs.map((run) =>
+      survives === undefined
+        ? new LevelCursor(run, run.level === 0 ? this.#soughtInLevel0 : undefined)
+        : new SkippingCursor(run, survives),
     );
     version.hold();
     return {

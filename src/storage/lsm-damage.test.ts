@@ -17,8 +17,9 @@ import { FileError } from "../env/env.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import type { DurableEngine, SealListener } from "./engine.ts";
+import { filePath } from "./files/file-names.ts";
 import { openLsm } from "./lsm.ts";
-import { damageOf } from "./storage-error.ts";
+import { damageOf, unlessDamaged } from "./storage-error.ts";
 
 const KEYS = 500;
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
@@ -128,4 +129,51 @@ test("a crash during clear leaves all old keys or none, and always the writer's 
   }
   expect([...sizes]).toEqual([KEYS + 1, 1]);
   await engine.close();
+});
+
+/** Opens a store like the engine of leaderless keyspaces. */
+function openDamaged(fs: MemoryFileSystem, onDamage: () => void): Promise<DurableEngine> {
+  const env = { fs, background: inlineBackground(fs), clock: systemClock(), log: SILENT };
+  return openLsm(env, DIRECTORY, { ...SMALL, onDamage, opensDamaged: true });
+}
+
+test("a scan that skips damage finds every key that a lookup can read, wherever a bit flips", async () => {
+  const intact = new MemoryFileSystem();
+  const first = await openStore(intact);
+  await fill(first, 0, KEYS, "first");
+  await first.compact();
+  await fill(first, 100, 140, "second");
+  await first.flush();
+  await first.close();
+  const keys = Array.from({ length: KEYS }, (_, n) => keyOf(n));
+  const tables = filesOf(intact, "table");
+  let hidden = 0;
+  for (const path of [tables[1], tables.at(-1)].map((name) => `${DIRECTORY}/${name}`)) {
+    for (let offset = 0; offset < intact.readFile(path).length; offset += 37) {
+      const fs = intact.copy();
+      fs.flip(path, offset, 1);
+      const engine = await openDamaged(fs, () => {});
+      const found = new Set<string>();
+      const scan = engine.iterate({ skipsDamage: true });
+      while (scan.next()) found.add(fromUtf8(scan.key));
+      const missed = keys.filter((key) => !found.has(key));
+      expect(missed.filter((key) => unlessDamaged(() => engine.getSync(utf8(key))))).toEqual([]);
+      hidden += missed.length;
+      await engine.close();
+    }
+  }
+  expect(hidden).toBeGreaterThan(0);
+});
+
+test("a store opens without a lost table, unless a table outside its manifest may have replaced it", async () => {
+  const { fs, engine, path } = await damagedStore("a lost file");
+  await engine.close();
+  const withUnnamed = fs.copy();
+  withUnnamed.writeFile(filePath(DIRECTORY, 9999, "table"), utf8("rows"));
+  await expect(openDamaged(withUnnamed, () => {})).rejects.toThrow("is missing");
+  let reports = 0;
+  const opened = await openDamaged(fs, () => reports++);
+  expect(reports).toBeGreaterThan(0);
+  expect(unreadableKeys(opened, path)).toBeWithin(1, KEYS / 2);
+  await opened.close();
 });

@@ -49,6 +49,8 @@ export interface LsmOptions
    * option, compactions leave damaged tables alone. Without it, such a compaction makes the store fail.
    */
   readonly onDamage: ((damage: Damage) => void) | undefined;
+  /** With `onDamage`: the store also opens if a table is missing, truncated or has a damaged footer. */
+  readonly opensDamaged: boolean;
 }
 
 const MIB = 1024 * 1024;
@@ -85,6 +87,7 @@ export const LSM_DEFAULTS: LsmOptions = {
   retryMs: 1000,
   onFatal: () => {},
   onDamage: undefined,
+  opensDamaged: false,
 };
 
 /**

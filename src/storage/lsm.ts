@@ -160,6 +160,7 @@ export async function openLsm(
         return metaOf((await env.background.run(FLUSH_JOB, argument)) as WrittenTable, 0);
       },
     },
+    all.opensDamaged ? all.onDamage : undefined,
   );
   env.log.info("storage opened", {
     directory,
@@ -444,18 +445,20 @@ class LsmEngine implements DurableEngine {
     this.#readTables(() => this.#levels.offerKeys(lottery));
   }
 
-  iterate(range: ScanRange): EngineIterator {
+  iterate(range: ScanRange & { readonly skipsDamage?: boolean }): EngineIterator {
     if (this.#health.refusal !== undefined) throw this.#health.refusal;
     const bounds = boundsOf(range);
     const pin = {
       sequence: range.snapshot === undefined ? this.#sequence : this.#sequenceOf(range.snapshot),
     };
-    const { cursors, release } = this.#levels.cursors();
+    const { skipsDamage } = range;
+    const { cursors, release } = this.#levels.cursors(skipsDamage ? this.#noticeDamage : undefined);
     let { rangeTombstones } = this.#levels;
     for (const { memtable } of this.#flusher.sealed) {
       rangeTombstones = addMemtable(memtable, cursors, rangeTombstones);
     }
     rangeTombstones = addMemtable(this.#memtable, cursors, rangeTombstones);
+    if (skipsDamage) rangeTombstones = [];
     const merged = new MergeCursor(cursors);
     const view: ReadView = {
       sequence: pin.sequence,
@@ -464,7 +467,8 @@ class LsmEngine implements DurableEngine {
         rangeTombstones.length === 0
           ? undefined
           : new TombstoneAggregator(merged, rangeTombstones, pin.sequence, range.reverse === true),
-      emptySpans: this.#emptySpans,
+      // Other scans must not take the skipped blocks for empty.
+      emptySpans: skipsDamage ? new EmptySpans(this.#sequence) : this.#emptySpans,
       disk: this.#env.disk,
       onError: this.#noticeDamage,
     };

@@ -21,7 +21,7 @@ import {
   type TableMeta,
 } from "./manifest/manifest.ts";
 import type { Memtable } from "./memtable/memtable.ts";
-import { corrupt, markUnreadable, StorageError } from "./storage-error.ts";
+import { corrupt, type Damage, damageOf, markUnreadable, StorageError } from "./storage-error.ts";
 import type { TableCache } from "./table/table-cache.ts";
 import { decodeFooter, FOOTER_BYTES } from "./table/table-format.ts";
 import type { ValueCache } from "./value-cache.ts";
@@ -55,12 +55,13 @@ export interface OpenStore {
   readonly lastSequence: number;
 }
 
-/** Locks and recovers a directory. */
+/** Locks and recovers a directory. With `onDamage`, a damaged table is reported instead of thrown. */
 export async function recoverStore(
   fs: FileSystem,
   directory: string,
   caches: Caches,
   replay: Replay,
+  onDamage?: (damage: Damage) => void,
 ): Promise<OpenStore> {
   makeDurableDirectory(fs, directory);
   const locked = fs.lock(`${directory}/${LOCK}`);
@@ -73,7 +74,7 @@ export async function recoverStore(
     },
   };
   try {
-    return { lock, ...(await recoverLocked(fs, directory, caches, replay)) };
+    return { lock, ...(await recoverLocked(fs, directory, caches, replay, onDamage)) };
   } catch (error) {
     lock.release();
     throw error;
@@ -113,6 +114,7 @@ async function recoverLocked(
   directory: string,
   { tables, values }: Caches,
   replay: Replay,
+  onDamage: ((damage: Damage) => void) | undefined,
 ): Promise<Omit<OpenStore, "lock">> {
   const names = fs.list(directory);
   const files = names.map((name) => ({ name, parsed: parseFileName(name) }));
@@ -125,9 +127,19 @@ async function recoverLocked(
   }
   const state = manifestState ?? NEW_STORE;
   const present = new Set(files.flatMap(({ parsed }) => (parsed?.kind === "table" ? [parsed.number] : [])));
+  // A table that the manifest does not name may have replaced a missing one, in an edit that damage has
+  // destroyed. It must not be removed as a leftover.
+  const hasUnnamed = present.size > state.tables.filter(({ number }) => present.has(number)).length;
   for (const table of state.tables) {
-    if (!present.has(table.number)) throw corrupt(directory, 0, `table ${table.number} is missing`);
-    checkTable(fs, directory, table);
+    const isMissing = !present.has(table.number);
+    try {
+      if (isMissing) throw corrupt(directory, 0, `table ${table.number} is missing`);
+      checkTable(fs, directory, table);
+    } catch (error) {
+      const damage = damageOf(error);
+      if (damage === undefined || onDamage === undefined || (isMissing && hasUnnamed)) throw error;
+      onDamage(damage);
+    }
   }
 
   const logs = files
