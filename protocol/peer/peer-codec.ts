@@ -105,6 +105,8 @@ export const FLAG_PAUSING = 4;
  */
 export const FLAG_DAMAGED = 8;
 export const FLAG_WANTS_REBUILD = 16;
+/** Like `FLAG_DAMAGED`, for the tables of leaderless keyspaces. */
+export const FLAG_LEADERLESS_DAMAGED = 32;
 
 /** Writes a frame that reports the members of Raft groups. The receiver does not respond. */
 export function encodeReports(writer: ByteWriter, reports: readonly ConfigurationReport[]): void {

@@ -8,7 +8,7 @@ import type { ShardSurvey } from "./shard-survey.ts";
  * turns.
  */
 export async function respondToAntiEntropy(
-  { observe, send, setsOf, store }: LeaderlessContext,
+  { isComplete, observe, send, sendIncomplete, setsOf, store }: LeaderlessContext,
   survey: ShardSurvey,
   from: NodeId,
   message: Extract<ReplicaMessage, { readonly kind: "below" | "hashes" }>,
@@ -19,9 +19,13 @@ export async function respondToAntiEntropy(
     send(from, { kind: "refused", id, reason: "membership", version: INDEX_ZERO });
     return;
   }
+  const wasComplete = isComplete(shard);
+  // The refill may end, or a scan may meet damage, while the answer is computed.
+  const answer = (response: ReplicaMessage): void =>
+    (wasComplete && isComplete(shard) ? send : sendIncomplete)(from, response);
   if (message.kind === "below") {
     const keys = await survey.keysOf(shard, message.level, new Set(message.nodes));
-    send(from, { kind: "keys", id, keys });
+    answer({ kind: "keys", id, keys });
     return;
   }
   // A replica that lags behind would still take writes from coordinators that know older replicas, after this
@@ -39,5 +43,5 @@ export async function respondToAntiEntropy(
   const hashes = new Uint8Array(tree.hashesOf(message.level, nodes).buffer);
   // Deletions are forgotten once all replicas have them, so what a full disk or a crash may still take away
   // must not count.
-  if (await store.settled()) send(from, { kind: "hashed", id, forgotten, isAhead, depth, hashes });
+  if (await store.settled()) answer({ kind: "hashed", id, forgotten, isAhead, depth, hashes });
 }

@@ -32,9 +32,9 @@ export interface RepairRun {
 export class Comparison {
   readonly #context: LeaderlessContext;
   readonly #survey: ShardSurvey;
-  readonly #questions: Questions;
+  readonly #questions: Pick<Questions, "ask">;
 
-  constructor(context: LeaderlessContext, survey: ShardSurvey, questions: Questions) {
+  constructor(context: LeaderlessContext, survey: ShardSurvey, questions: Pick<Questions, "ask">) {
     this.#context = context;
     this.#survey = survey;
     this.#questions = questions;
@@ -113,7 +113,7 @@ export class Comparison {
         const place = { shard, ...keys[at++]! };
         const own = this.#context.store.newest(place);
         bytes += own?.length ?? 0;
-        exchanges.push(this.#exchangeRecord(place, own === undefined ? 0 : hashOfRecord(own), node));
+        exchanges.push(this.#exchangeRecord(place, own ? hashOfRecord(own) : 0, node));
       }
       const results = await Promise.all(exchanges);
       learned += results.filter((hasLearned) => hasLearned).length;
@@ -135,6 +135,7 @@ export class Comparison {
     if (record === "same") return false;
     if (record !== undefined) observe(latestTimestampOf(record));
     const before = store.newest(place);
+    if (before === null) throw new NoAnswer("the record is damaged on this node");
     const merged =
       record === undefined ? before : before === undefined ? record : mergeEncoded(before, record);
     const hasLearned = merged !== undefined && merged !== before;

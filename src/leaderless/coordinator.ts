@@ -13,7 +13,7 @@ import type { Engine } from "../storage/engine.ts";
 import { decodeRecord } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import type { Actor } from "./core/version.ts";
-import { NO_FEED, REPLICAS_UNKNOWN, unreachable } from "./errors.ts";
+import { NO_FEED, REPLICAS_UNKNOWN, UNREADABLE, unreachable } from "./errors.ts";
 import { explainKey } from "./key-versions.ts";
 import { KeyWriter } from "./key-writer.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
@@ -142,7 +142,8 @@ export class LeaderlessCoordinator {
         this.#writes.written(message.id, from);
         return;
       case "record":
-        this.#reads.answered(message.id, from, message.record);
+        if (message.isIncomplete) this.#reads.refused(message.id, from, INDEX_ZERO);
+        else this.#reads.answered(message.id, from, message.record);
         return;
       case "page":
         this.#scans.answered(message.id, from, message);
@@ -208,7 +209,7 @@ export class LeaderlessCoordinator {
         }
         reply(response);
       },
-      failed: () => reply(unreachable(sets, level, "try again")),
+      failed: (isUnreadable) => reply(isUnreadable ? UNREADABLE : unreachable(sets, level, "try again")),
     };
     this.#reads.read(place, sets, level, observer);
   }

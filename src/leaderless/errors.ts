@@ -8,6 +8,15 @@ export const REPLICAS_UNKNOWN = errorResponse(
   "UNAVAILABLE",
   "this node does not know the replicas of the key yet; try again",
 );
+export const REFILLING = errorResponse(
+  "UNAVAILABLE",
+  "this node is rebuilding its replica of the key; try again",
+);
+/** Clients get this error only if no other replica can take the request. */
+export const UNREADABLE = errorResponse(
+  "INTERNAL",
+  "the request needs a record that is damaged on the node's disk; nothing was changed. Run: flotilla doctor",
+);
 export const STOPPED = errorResponse("SHUTTING_DOWN", "this node is stopping; try again");
 export const TIMESTAMP_ERRORS = {
   noTime: errorResponse("UNAVAILABLE", "this node does not know the time of the cluster yet; try again"),

@@ -6,10 +6,12 @@
  *
  * Hints end when they are too old, or too many: then the next repair finds what is missing.
  */
+
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import type { Timer } from "../env/env.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
 import type { Engine } from "../storage/engine.ts";
+import { unlessDamaged } from "../storage/storage-error.ts";
 import { ALL_HINTS, hintKey, hintPrefix, readHint } from "./keys.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReplicaFrames } from "./replica-frames.ts";
@@ -51,7 +53,8 @@ export class Hints {
     this.#engine = engine;
     this.#frames = frames;
     this.#takeId = takeId;
-    using hints = engine.iterate({ prefix: ALL_HINTS, keysOnly: true });
+    // A scan that skips damage may find delivered hints again. They cost only a repeated write.
+    using hints = engine.iterate({ prefix: ALL_HINTS, keysOnly: true, skipsDamage: true });
     while (hints.next()) {
       const { node } = readHint(hints.key);
       if (this.#nodes.has(node)) continue;
@@ -74,8 +77,9 @@ export class Hints {
   /** How many hints there are for each node, among the first `COUNTED_MAX`. */
   count(): ReadonlyMap<NodeId, number> {
     const counts = new Map<NodeId, number>();
-    using hints = this.#engine.iterate({ prefix: ALL_HINTS, keysOnly: true });
-    for (let read = 0; read < COUNTED_MAX && hints.next(); read++) {
+    const skipsDamage = this.#context.store.isDamaged;
+    using hints = this.#engine.iterate({ prefix: ALL_HINTS, keysOnly: true, skipsDamage });
+    for (let read = 0; read < COUNTED_MAX && unlessDamaged(() => hints.next()); read++) {
       const { node } = readHint(hints.key);
       counts.set(node, (counts.get(node) ?? 0) + 1);
     }
@@ -85,7 +89,7 @@ export class Hints {
   /** Sends records to the nodes that can be reached again. Call it now and then. */
   deliver(): void {
     const { isReachable } = this.#context;
-    for (const node of this.#nodes) if (isReachable(node)) this.#deliverTo(node);
+    for (const node of this.#nodes) if (isReachable(node)) unlessDamaged(() => this.#deliverTo(node));
   }
 
   /** Whether `id` was the delivery of a hint. */
@@ -125,7 +129,7 @@ export class Hints {
     for (const delivery of this.#underWay.values()) if (delivery.node === node) underWay++;
     const oldestMs = clock.wallMs() - HINT_AGE_MS_MAX;
     let isEmpty = underWay === 0;
-    using hints = this.#engine.iterate({ prefix: hintPrefix(node) });
+    using hints = this.#engine.iterate({ prefix: hintPrefix(node), skipsDamage: store.isDamaged });
     while (underWay < IN_FLIGHT_MAX && hints.next()) {
       isEmpty = false;
       if (underWay > 0 && this.#frames.queuedBytes(node) > QUEUED_BYTES_MAX) break;
@@ -138,7 +142,7 @@ export class Hints {
       // While a newer record is on its way to the disk, the hint may stand for that one already.
       if (store.isPending(place)) continue;
       const record = store.durable(place);
-      const isOver = record === undefined || madeAtMs < oldestMs;
+      const isOver = !record || madeAtMs < oldestMs;
       // A node that starts does not know its shards yet.
       if (!isOver && sets === undefined) continue;
       if (isOver || sets === undefined || !sets.has(node)) {

@@ -39,7 +39,8 @@ export async function explainKey(
     const { record } = await questions.ask(node, question, "record");
     if (record !== "same") records.set(node, record?.slice());
   };
-  if (sets.has(self)) records.set(self, store.durable(place)?.slice());
+  const own = store.durable(place);
+  if (sets.has(self) && own !== null) records.set(self, own?.slice());
   await Promise.all(sets.nodes.map((node) => (node === self ? undefined : ask(node).catch(ignoreNoAnswer))));
   const nowMs = clock.wallMs();
   const versions = sets.nodes.map((node) => versionAt(node, records, nowMs));

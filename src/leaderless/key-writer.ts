@@ -16,7 +16,14 @@ import { type Change, type ChangeAt, changeOf, type KeyWrite } from "./changes.t
 import { decodeRecord, encodeRecord, latestTimestampOf } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { type Actor, NO_TIMESTAMP, nextActor, type Timestamp } from "./core/version.ts";
-import { failureOf, partlyWritten, REPLICAS_UNKNOWN, TIMESTAMP_ERRORS, unreachable } from "./errors.ts";
+import {
+  failureOf,
+  partlyWritten,
+  REPLICAS_UNKNOWN,
+  TIMESTAMP_ERRORS,
+  UNREADABLE,
+  unreachable,
+} from "./errors.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReadCoordinator } from "./read-coordinator.ts";
 import { type QueuedWrite, ReadRounds } from "./read-rounds.ts";
@@ -75,6 +82,15 @@ export class KeyWriter {
   /** Each key by itself: a leaderless keyspace can't write several keys together or not at all. */
   writeBatch(shard: ShardId, batch: Batch, sets: ReplicaSets, settings: QuorumSettings, reply: Reply): void {
     const { entries, keyspace, quorum, stamp } = batch;
+    const { store } = this.#context;
+    // Another replica can take the batch only while no part of it is written.
+    if (
+      store.isDamaged &&
+      entries.some(({ key }) => store.newest({ shard, keyspace: keyspace!, key }) === null)
+    ) {
+      reply(UNREADABLE);
+      return;
+    }
     let left = entries.length;
     let mayHaveWritten = false;
     let failure: ErrorResponse | undefined;
@@ -100,7 +116,7 @@ export class KeyWriter {
   }
 
   #proceed(write: ClientWrite, hasReadFailed: boolean): void {
-    const { self, setsOf, settingsOf } = this.#context;
+    const { self, setsOf, settingsOf, store } = this.#context;
     const { level, place, readLevel, reply, requiresRead } = write;
     // During the read, the shard may have moved or the keyspace may have been dropped.
     const sets = setsOf(place.shard);
@@ -110,19 +126,21 @@ export class KeyWriter {
       return;
     }
     const error = this.#validate(sets, level, settings.sloppy === true);
-    if (error !== undefined) reply(error);
+    const before = store.newest(place);
+    if (before === null) reply(UNREADABLE);
+    else if (error !== undefined) reply(error);
     else if (hasReadFailed && requiresRead)
       reply(unreachable(sets, readLevel ?? level, "nothing was changed"));
-    else this.#apply(write, sets, settings);
+    else this.#apply(write, before, sets, settings);
   }
 
   #apply(
     { level, place, reply, request }: ClientWrite,
+    before: Uint8Array | undefined,
     sets: ReplicaSets,
     { conflicts, sloppy }: QuorumSettings,
   ): void {
     const { store } = this.#context;
-    const before = store.newest(place);
     const change = this.#changeOf(request, place.shard, conflicts, before);
     if (change.kind !== "change") {
       reply(change);

@@ -20,6 +20,10 @@ export interface LeaderlessContext {
   readonly store: RecordStore;
   /** The replicas of a shard by this node's newest knowledge; `undefined`: it holds none of it. */
   readonly setsOf: (shard: ShardId) => ReplicaSets | undefined;
+  /** Whether the shard may lack records that this node has acknowledged; see `refill.ts`. */
+  readonly isRefilling: (shard: ShardId) => boolean;
+  /** Whether this node may take part in the shard's repairs: it is not refilling, and can scan the shard. */
+  readonly isComplete: (shard: ShardId) => boolean;
   readonly settingsOf: (keyspace: KeyspaceId) => QuorumSettings | undefined;
   /** Whether messages to the node have a chance now. */
   readonly isReachable: (node: NodeId) => boolean;
@@ -37,6 +41,8 @@ export interface LeaderlessContext {
   readonly observe: (timestamp: Timestamp) => boolean;
   /** Sends a message with others of this turn. It may get lost. */
   readonly send: (node: NodeId, message: ReplicaMessage) => void;
+  /** Sends an answer with `isIncomplete`, or a refusal while the cluster does not support that. */
+  readonly sendIncomplete: (node: NodeId, answer: ReplicaMessage) => void;
   /** Remembers that a node may lack the record of a key, until it was sent. */
   readonly hint: (
     node: NodeId,

@@ -13,6 +13,7 @@
  * | `replica.ts`, `replica-reads.ts`, `anti-entropy-responses.ts` | respond to other nodes |
  * | `record-store.ts` | the records on this node's disk |
  * | `hints.ts`, `repair.ts` | bring replicas what they have missed |
+ * | `refill.ts`, `copy-rows.ts` | restore the records of a damaged engine |
  * | `core/` | versions, records, hash trees: pure |
  *
  * It does not choose the replicas: they are the voters of the shard's Raft group.
@@ -26,7 +27,9 @@ import { type KeyspaceId, type LogIndex, logIndex, type NodeId, type ShardId } f
 import type { ClientResponse, LeaderlessStatus, QuorumSettings } from "../../protocol/messages.ts";
 import type { ReplicaStream } from "../../protocol/peer/peer-network.ts";
 import type { Clock, Log } from "../env/env.ts";
+import type { Random } from "../lib/prng.ts";
 import type { Engine } from "../storage/engine.ts";
+import { unlessDamaged } from "../storage/storage-error.ts";
 import { BackgroundWork } from "../time/background-work.ts";
 import { WORK } from "../time/kinds.ts";
 import type { TimeBudget } from "../time/time-budget.ts";
@@ -34,12 +37,13 @@ import { respondToAntiEntropy } from "./anti-entropy-responses.ts";
 import { type KeyspaceRequest, LeaderlessCoordinator } from "./coordinator.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { type Actor, msOf, NO_TIMESTAMP, type Timestamp } from "./core/version.ts";
-import { STOPPED } from "./errors.ts";
+import { REFILLING, STOPPED } from "./errors.ts";
 import { Hints } from "./hints.ts";
 import { KEYSPACES_KEY } from "./keys.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import { Questions } from "./questions.ts";
 import { type Acknowledgement, RecordStore } from "./record-store.ts";
+import { Refill } from "./refill.ts";
 import { Repair, type RepairSettings } from "./repair.ts";
 import { LeaderlessReplica } from "./replica.ts";
 import { ReplicaFrames } from "./replica-frames.ts";
@@ -59,7 +63,12 @@ export interface LeaderlessDependencies {
   readonly isTimeSettled: () => boolean;
   readonly features: Features;
   readonly log: Log;
+  readonly random: Random;
   readonly engine: Engine;
+  /** Whether damage was found in the engine. */
+  readonly isDamaged: () => boolean;
+  /** Whether the engine replaces a damaged one, and some shards may not be refilled yet. */
+  readonly isRebuilding: () => boolean;
   readonly setsOf: (shard: ShardId) => ReplicaSets | undefined;
   /** See `StaleReplicasDependencies`. */
   readonly memberSince: (shard: ShardId) => LogIndex;
@@ -104,6 +113,7 @@ export class LeaderlessHost {
   readonly #survey: ShardSurvey;
   readonly hints: Hints;
   readonly repair: Repair;
+  readonly refill: Refill;
   readonly #questions: Questions;
   readonly #roots: Roots;
   readonly #frames: ReplicaFrames;
@@ -112,6 +122,9 @@ export class LeaderlessHost {
   /** As `keepKeyspaces` last got them. */
   #liveKeyspaces: ReadonlySet<KeyspaceId> | undefined;
   #nextId: number;
+  /** The number of clients' requests that have no response yet. */
+  #openRequests = 0;
+  #onDrained: (() => void) | undefined;
   #turnScheduled = false;
   #isStopped = false;
 
@@ -125,6 +138,8 @@ export class LeaderlessHost {
     this.#store = new RecordStore({
       engine,
       background,
+      random: deps.random,
+      isDamaged: deps.isDamaged,
       durable: (acknowledgements) => this.#stored(acknowledgements, true),
       refused: (acknowledgements) => this.#stored(acknowledgements, false),
       onFatal: deps.onFatal,
@@ -155,12 +170,15 @@ export class LeaderlessHost {
       failureResponse: deps.failureResponse,
       store: this.#store,
       setsOf: (shard) => staleReplicas.setsOf(shard),
+      isRefilling: (shard) => this.refill.isPending(shard),
+      isComplete: (shard) => !this.refill.isPending(shard) && !this.#store.rows.isDamaged(shard),
       settingsOf,
       isReachable,
       nextTimestamp: (latest, limit) => timestamps.next(latest, limit),
       isReserved: (timestamp) => timestamps.isReserved(timestamp),
       observe: (timestamp) => timestamps.observe(timestamp),
       send: (node, message) => this.#send(node, message),
+      sendIncomplete: (node, answer) => this.#sendIncomplete(node, answer),
       hint: (node, place) => this.hints.add(node, place),
     };
     this.#replica = new LeaderlessReplica(this.#context);
@@ -183,7 +201,17 @@ export class LeaderlessHost {
     });
     this.#roots = new Roots(this.#context, this.#survey, this.#questions);
     this.repair = new Repair(this.#context, this.#survey, deps.repair, this.#questions, this.#roots);
+    this.refill = new Refill({
+      context: this.#context,
+      survey: this.#survey,
+      questions: this.#questions,
+      isRebuilding: deps.isRebuilding,
+    });
     this.#scheduleTicks();
+  }
+
+  get isDamaged(): boolean {
+    return this.#store.isDamaged;
   }
 
   /** Executes a request on a shard of which this node has a replica. */
@@ -193,7 +221,9 @@ export class LeaderlessHost {
     // next write has to be later.
     if (clock !== undefined) this.#context.observe(clock as Timestamp);
     const startedMs = this.#deps.clock.nowMs();
+    this.#openRequests++;
     const reply = (response: ClientResponse) => {
+      if (--this.#openRequests === 0) this.#onDrained?.();
       const latencyMs = this.#deps.clock.nowMs() - startedMs;
       if (isRead(request)) this.#deps.stats.read(latencyMs);
       else this.#deps.stats.write(latencyMs);
@@ -201,8 +231,8 @@ export class LeaderlessHost {
       const hasNone = clock === undefined || response.kind === "explanation";
       sink.reply(requestId, hasNone ? response : this.timestamps.told(response));
     };
-    if (this.#isStopped) {
-      reply(STOPPED);
+    if (this.#isStopped || this.refill.isPending(shard)) {
+      reply(this.#isStopped ? STOPPED : REFILLING);
       return;
     }
     this.#schedule();
@@ -269,7 +299,7 @@ export class LeaderlessHost {
 
   /** The last `notes`, also those of an earlier life. */
   get keyspaceNotes(): Uint8Array | undefined {
-    return this.#deps.engine.getSync(KEYSPACES_KEY)?.slice();
+    return unlessDamaged(() => this.#deps.engine.getSync(KEYSPACES_KEY))?.slice();
   }
 
   /** See `RepairRequest`. */
@@ -293,8 +323,18 @@ export class LeaderlessHost {
     };
   }
 
+  /** During a rebuild: accepts no more requests, and resolves when all have a response, or after `stop`. */
+  drain(): Promise<void> {
+    this.refill.restart();
+    return new Promise((resolve) => {
+      this.#onDrained = resolve;
+      if (this.#openRequests === 0) resolve();
+    });
+  }
+
   /** The engine can be closed afterwards. */
   stop(): void {
+    this.#onDrained?.();
     this.#endTurn();
     this.#store.finish();
     this.#context.background.stop();
@@ -387,6 +427,11 @@ export class LeaderlessHost {
   #send(node: NodeId, message: ReplicaMessage): void {
     this.#schedule();
     this.#frames.add(node, message);
+  }
+
+  #sendIncomplete(node: NodeId, answer: ReplicaMessage): void {
+    if (this.#deps.features.isActive("rebuilds")) this.#send(node, { ...answer, isIncomplete: true });
+    else this.#send(node, { kind: "refused", id: answer.id, reason: "membership", version: NO_VERSION });
   }
 
   #schedule(): void {

@@ -5,13 +5,24 @@
 import { errorResponse } from "../../protocol/errors.ts";
 import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, LeaderlessStatus } from "../../protocol/messages.ts";
-import type { Engine, EngineStats } from "../storage/engine.ts";
+import type { DurableEngine, Engine } from "../storage/engine.ts";
 import type { LeaderlessHost } from "./leaderless-host.ts";
 
+/** The directory of the engine. */
+export interface EngineFiles {
+  /** Whether this node has, or has had, data of leaderless keyspaces. */
+  readonly exist: boolean;
+  /** Resolves to `undefined` if damage keeps the engine from opening. */
+  open(): Promise<DurableEngine | undefined>;
+  /** Writes the readable rows of the damaged engine, if it is open, into a new one. */
+  copy(damaged: DurableEngine | undefined): Promise<void>;
+  /** Sets the closed engine aside, and puts the new one in its place. `isCopied`: `copy` could read it. */
+  replace(isCopied: boolean): void;
+}
+
 export interface LeaderlessServiceDependencies {
-  /** Whether this node has data of leaderless keyspaces. */
-  readonly hasData: boolean;
-  readonly openEngine: () => Promise<Engine>;
+  readonly files: EngineFiles;
+  readonly onOpening: (engine: Promise<DurableEngine | undefined>) => void;
   readonly createHost: (engine: Engine) => LeaderlessHost;
   /** Gets what an earlier life of this node has passed to `keepKeyspaces`. */
   readonly onNotes: (notes: Uint8Array) => void;
@@ -20,9 +31,12 @@ export interface LeaderlessServiceDependencies {
 
 export class LeaderlessService {
   readonly #deps: LeaderlessServiceDependencies;
-  #engine: Engine | undefined;
+  #engine: DurableEngine | undefined;
   #opening: Promise<void> | undefined;
+  #replacing: Promise<void> | undefined;
   #host: LeaderlessHost | undefined;
+  #isClosed = false;
+  #isStopped = false;
   /**
    * The leaderless keyspaces that this node has heard of, the id of the next keyspace, and all that it knows
    * of them.
@@ -31,7 +45,7 @@ export class LeaderlessService {
 
   constructor(deps: LeaderlessServiceDependencies) {
     this.#deps = deps;
-    if (deps.hasData) this.open();
+    if (deps.files.exist) this.open();
   }
 
   /** `undefined` until it is open. */
@@ -43,8 +57,13 @@ export class LeaderlessService {
     return this.#opening !== undefined && this.#host === undefined;
   }
 
-  get engineStats(): EngineStats | undefined {
-    return this.#engine?.stats();
+  /** Whether damage has kept the engine from opening. */
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  get engine(): DurableEngine | undefined {
+    return this.#engine;
   }
 
   /** Begins to open it, if that has not happened yet. */
@@ -102,14 +121,50 @@ export class LeaderlessService {
     return this.#host?.status;
   }
 
+  /**
+   * Replaces a damaged engine with a copy of its readable rows. The caller must have recorded the rebuild
+   * durably. Meanwhile there is no host, as if this node were down. After an error, the call can be repeated.
+   */
+  replaceEngine(): Promise<void> {
+    const replaced = this.#replaceEngine();
+    this.#replacing = replaced.catch(() => {});
+    return replaced;
+  }
+
   async stop(): Promise<void> {
+    this.#isStopped = true;
     await this.#opening;
     this.#host?.stop();
+    // Closing the engine ends a running copy. The replacement may have been opening another engine.
+    await this.#engine?.close();
+    await this.#replacing;
     await this.#engine?.close();
   }
 
+  async #replaceEngine(): Promise<void> {
+    const { files, onFatal } = this.#deps;
+    await this.#opening;
+    if (this.#isStopped) return;
+    await this.#host?.drain();
+    if (this.#isStopped) return;
+    // A write that the host acknowledged from now on could be missing in the copy.
+    this.#host?.stop();
+    this.#host = undefined;
+    this.#engine ??= await files.open();
+    const damaged = this.#engine;
+    await files.copy(damaged);
+    this.#engine = undefined;
+    await damaged?.close();
+    files.replace(damaged !== undefined);
+    if (!this.#isStopped) this.#opening = this.#open().catch(onFatal);
+  }
+
   async #open(): Promise<void> {
-    this.#engine = await this.#deps.openEngine();
+    const opening = this.#deps.files.open();
+    this.#deps.onOpening(opening);
+    this.#engine = await opening;
+    this.#isClosed = this.#engine === undefined;
+    if (this.#engine === undefined) return;
     this.#host = this.#deps.createHost(this.#engine);
     const notes = this.#host.keyspaceNotes;
     if (notes !== undefined) this.#deps.onNotes(notes);

@@ -37,11 +37,12 @@ export class Questions {
     this.#takeId = takeId;
   }
 
-  /** Rejects with `NoAnswer`. */
+  /** Rejects with `NoAnswer`. An answer with `isIncomplete` counts only if there is `onIncomplete`. */
   async ask<Kind extends ReplicaMessage["kind"]>(
     node: NodeId,
     question: Question,
     kind: Kind,
+    onIncomplete?: () => void,
   ): Promise<Answer<Kind>> {
     const { clock, isReachable, send } = this.#context;
     if (!isReachable(node)) throw new NoAnswer(`${node} can't be reached`);
@@ -61,6 +62,10 @@ export class Questions {
       send(node, { ...question, id } as ReplicaMessage);
     });
     if (answer?.kind !== kind) throw new NoAnswer(`${node} has not responded to ${question.kind}`);
+    if (answer.isIncomplete) {
+      if (onIncomplete === undefined) throw new NoAnswer(`${node} may lack records`);
+      onIncomplete();
+    }
     return answer as Answer<Kind>;
   }
 

@@ -25,7 +25,8 @@ import {
 /** Gets the merged record, or learns that not enough replicas have answered. The record is borrowed. */
 export interface ReadObserver {
   read(record: Uint8Array | undefined): void;
-  failed(): void;
+  /** `isUnreadable`: this node's own record is damaged. */
+  failed(isUnreadable?: true): void;
 }
 
 interface PendingRead {
@@ -122,6 +123,10 @@ export class ReadCoordinator {
   ): void {
     const { clock, isReachable, self, store } = this.#context;
     const durable = store.durable(place);
+    if (durable === null) {
+      observer.failed(true);
+      return;
+    }
     const ownBit = sets.bitOf(self);
     if (sets.isEnough(level, ownBit)) {
       observer.read(durable);
@@ -193,7 +198,7 @@ export class ReadCoordinator {
    */
   #restartOthers({ id, place }: PendingRead): void {
     const stored = this.#context.store.durable(place);
-    if (stored === undefined || stored.length < LARGE_RECORD_BYTES) return;
+    if (!stored || stored.length < LARGE_RECORD_BYTES) return;
     const [storedBytes, known] = [stored.length, hashOfRecord(stored)];
     for (const read of this.#pending.values()) {
       const { level, observer, own, sets, startedMs } = read;
@@ -257,8 +262,12 @@ export class ReadCoordinator {
       // The bytes are a part of a frame.
       read.merged = merged === theirs ? theirs.slice() : merged;
       const { setsOf, store } = this.#context;
-      if (isNew && read.writeWaitMs !== undefined && setsOf(read.place.shard) !== undefined)
-        store.merge(read.place, read.merged);
+      const mustStore = isNew && read.writeWaitMs !== undefined && setsOf(read.place.shard) !== undefined;
+      if (mustStore && store.merge(read.place, read.merged) === null) {
+        // The write would not follow this answer.
+        read.answered &= ~bit;
+        read.failed |= bit;
+      }
     }
     this.#advance(read);
   }

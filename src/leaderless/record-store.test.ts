@@ -3,6 +3,7 @@ import { KEYSPACE, SHARD } from "../../test/support/leaderless/leaderless-cluste
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { utf8 } from "../lib/bytes.ts";
+import { seededRandom } from "../lib/prng.ts";
 import { BackgroundWork } from "../time/background-work.ts";
 import { TimeBudget } from "../time/time-budget.ts";
 import { encodeRecord } from "./core/record-format.ts";
@@ -16,6 +17,8 @@ test.each(["shard", "keyspace"])(
     const store = new RecordStore({
       engine: new MemoryEngine(),
       background: new BackgroundWork(new TimeBudget(new VirtualClock(), () => {})),
+      random: seededRandom(1),
+      isDamaged: () => false,
       durable() {},
       refused() {},
       onFatal: reject,

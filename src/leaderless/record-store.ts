@@ -9,7 +9,9 @@
 import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
 import { countGarbage } from "../lib/garbage.ts";
+import type { Random } from "../lib/prng.ts";
 import type { Engine, EngineIterator, WriteBatch } from "../storage/engine.ts";
+import { damageOf, unlessDamaged } from "../storage/storage-error.ts";
 import type { BackgroundWork } from "../time/background-work.ts";
 import type { HashTree } from "./core/hash-tree.ts";
 import { deadFromEncoded, mergeEncoded } from "./core/record-format.ts";
@@ -25,6 +27,7 @@ import {
   spansOfShard,
 } from "./keys.ts";
 import type { Place } from "./replica-messages.ts";
+import { ShardRows } from "./shard-rows.ts";
 import { ShardTrees } from "./shard-trees.ts";
 
 /**
@@ -43,6 +46,9 @@ export interface Acknowledgement {
 export interface RecordStoreDependencies {
   readonly engine: Engine;
   readonly background: BackgroundWork;
+  readonly random: Random;
+  /** Whether damage was found in the engine. */
+  readonly isDamaged: () => boolean;
   readonly durable: (acknowledgements: readonly Acknowledgement[]) => void;
   /** The disk is full: nothing of the batch was written. */
   readonly refused: (acknowledgements: readonly Acknowledgement[]) => void;
@@ -57,6 +63,7 @@ interface PendingRecord {
 }
 
 export class RecordStore {
+  readonly rows: ShardRows;
   readonly #deps: RecordStoreDependencies;
   /** By engine key, as Latin-1 text. */
   readonly #pending = new Map<string, PendingRecord>();
@@ -76,7 +83,8 @@ export class RecordStore {
   constructor(deps: RecordStoreDependencies) {
     this.#deps = deps;
     this.#batch = deps.engine.newBatch();
-    this.#trees = new ShardTrees(deps.engine, deps.background);
+    this.rows = new ShardRows(deps.engine, deps.isDamaged);
+    this.#trees = new ShardTrees(deps.engine, this.rows, deps.background);
   }
 
   /** Why the store takes no writes now, or `undefined`. */
@@ -84,11 +92,15 @@ export class RecordStore {
     return this.#deps.engine.readOnlyReason;
   }
 
-  /** The record with all changes, durable or not. Borrowed until the next call. */
-  newest(place: Place): Uint8Array | undefined {
+  get isDamaged(): boolean {
+    return this.#deps.isDamaged();
+  }
+
+  /** The record with all changes, durable or not; `null` if it is damaged. Borrowed until the next call. */
+  newest(place: Place): Uint8Array | undefined | null {
     const key = recordKey(place);
     const pending = this.#pending.get(nameOfBytes(key));
-    return pending === undefined ? this.#deps.engine.getSync(key) : pending.record;
+    return pending === undefined ? this.#get(key) : pending.record;
   }
 
   /** Whether the newest record is not durable yet. */
@@ -101,9 +113,9 @@ export class RecordStore {
     return this.#pending.size === 0 ? undefined : this.#pending.get(nameOfBytes(recordKey(place)))?.record;
   }
 
-  /** The durable record. Borrowed until the next call. */
-  durable(place: Place): Uint8Array | undefined {
-    return this.#deps.engine.getSync(recordKey(place));
+  /** The durable record; `null` if it is damaged. Borrowed until the next call. */
+  durable(place: Place): Uint8Array | undefined | null {
+    return this.#get(recordKey(place));
   }
 
   /** The durable records of a keyspace in a shard, in the order of their keys. To be closed by the caller. */
@@ -132,10 +144,11 @@ export class RecordStore {
 
   /**
    * Merges a record, which the store may keep, into the newest one. The result is borrowed until the next
-   * call.
+   * call. Returns `null`, and stores nothing, if the newest record is damaged.
    */
-  merge(place: Place, record: Uint8Array): Uint8Array {
+  merge(place: Place, record: Uint8Array): Uint8Array | null {
     const before = this.newest(place);
+    if (before === null) return null;
     const merged = before === undefined ? record : mergeEncoded(before, record);
     if (merged !== before) this.put(place, before, merged);
     return merged;
@@ -229,10 +242,10 @@ export class RecordStore {
     return this.#trees.current(shard)?.root;
   }
 
-  /** Whether a shard has any record, durable or not. */
+  /** Whether a shard has any record, durable or not. Damage counts as a record. */
   hasRecords(shard: ShardId): boolean {
     using records = this.#deps.engine.iterate({ ...recordsOfShard(shard), keysOnly: true });
-    return records.next() || [...this.#pendingOf(shard)].length > 0;
+    return unlessDamaged(() => records.next()) !== false || [...this.#pendingOf(shard)].length > 0;
   }
 
   /**
@@ -250,12 +263,16 @@ export class RecordStore {
     this.#whenWritten.push(done);
   }
 
-  /** How often this node has deleted the data of a shard. */
+  /**
+   * How often this node has deleted the data of a shard. If the count is unreadable, a random one takes its
+   * place, because it only has to differ from the earlier ones.
+   */
   deletionsOf(shard: ShardId): number {
     let deletions = this.#deletions.get(shard);
     if (deletions === undefined) {
-      const value = this.#deps.engine.getSync(deletionsKey(shard));
-      deletions = value === undefined ? 0 : new DataView(value.buffer, value.byteOffset).getUint32(0);
+      const value = this.#get(deletionsKey(shard));
+      if (value === null) deletions = this.#deps.random.below(2 ** 31);
+      else deletions = value === undefined ? 0 : new DataView(value.buffer, value.byteOffset).getUint32(0);
       this.#deletions.set(shard, deletions);
     }
     return deletions;
@@ -265,7 +282,7 @@ export class RecordStore {
   keepKeyspaces(isLive: (keyspace: KeyspaceId) => boolean, done: (isDone: boolean) => void): void {
     this.#whenWritten.push(done);
     this.#dropPending(({ keyspace }) => !isLive(keyspace));
-    using records = this.#deps.engine.iterate({ prefix: ALL_RECORDS, keysOnly: true });
+    using records = this.#deps.engine.iterate({ prefix: ALL_RECORDS, keysOnly: true, skipsDamage: true });
     while (records.next()) {
       const { keyspace, shard } = placeOfRecord(records.key);
       const end = endOfRecords(shard, keyspace);
@@ -274,6 +291,15 @@ export class RecordStore {
         this.#invalidateTree(shard);
       }
       records.seek(end);
+    }
+  }
+
+  #get(key: Uint8Array): Uint8Array | undefined | null {
+    try {
+      return this.#deps.engine.getSync(key);
+    } catch (error) {
+      if (damageOf(error) === undefined) throw error;
+      return null;
     }
   }
 

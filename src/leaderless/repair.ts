@@ -135,14 +135,18 @@ export class Repair {
 
   /** Compares all replicas of a shard. True: all of them took part. */
   async repair(shard: ShardId): Promise<boolean> {
-    const { clock, nextTimestamp, observe, self, send, setsOf, store } = this.#context;
+    const { clock, isComplete, nextTimestamp, observe, self, send, setsOf, store } = this.#context;
     const sets = setsOf(shard);
     const { refusals } = store;
     // What this node has learned may not be on its disk yet, or may never get there.
-    const isKept = async () => (await store.settled()) && store.refusals === refusals;
+    const isKept = async () => (await store.settled()) && store.refusals === refusals && isComplete(shard);
     const began = timestampAt(clock.wallMs());
     const isTimeKnown = nextTimestamp(NO_TIMESTAMP) !== "noTime";
     if (sets === undefined || !isTimeKnown || this.#running.has(shard)) return false;
+    if (!isComplete(shard)) {
+      this.#incomplete.set(shard, began);
+      return false;
+    }
     observe(began);
     const { version } = sets;
     const run: RepairRun = { shard, version, began };
@@ -159,16 +163,17 @@ export class Repair {
       const answered = voters.reached.reduce((bits, node) => bits | sets.bitOf(node), sets.bitOf(self));
       if (!sets.isEnough("quorum", answered) || !(await isKept())) return false;
       const learners = await this.#round(run, among(sets.learners));
+      if (!isComplete(shard)) return false;
       this.#merged.set(shard, { version, learners: new Set(learners.reached) });
       // The voters lack what only a learner had.
       if (learners.learned > 0) await this.#round(run, voters.reached);
-      const isComplete = voters.reached.length + learners.reached.length === members.length;
-      isEverywhere = isComplete && areAhead && learners.learned === 0 && (await isKept());
+      const hasReachedAll = voters.reached.length + learners.reached.length === members.length;
+      isEverywhere = hasReachedAll && areAhead && learners.learned === 0 && (await isKept());
       if (isEverywhere) {
         this.#survey.repaired(shard, began);
         for (const node of members) send(node, { kind: "repaired", id: 0, shards: [shard], through: began });
       }
-      return isComplete;
+      return hasReachedAll;
     } catch (error) {
       this.#failed(error as Error, shard);
       return false;

@@ -17,8 +17,8 @@ export interface Place {
 }
 
 /**
- * `membership`: the node knows a different configuration of the shard, or has no usable replica of it.
- * `readOnly`: its disk is full.
+ * `membership`: the node knows a different configuration of the shard, or has no usable replica of it or of
+ * the key. `readOnly`: its disk is full.
  */
 const REASONS = ["membership", "readOnly"] as const;
 export type RefusalReason = (typeof REASONS)[number];
@@ -106,9 +106,21 @@ interface Fields {
   part: { readonly offset: number; readonly more: boolean; readonly bytes: Uint8Array };
 }
 
+interface Header {
+  readonly id: number;
+  /**
+   * In `record`, `hashed` and `keys`: the sender is damaged or refilling, and may lack records. Only a refill
+   * uses such an answer; for all others it is a refusal. Needs the feature `rebuilds`.
+   */
+  readonly isIncomplete?: true;
+}
+
 export type ReplicaMessage = {
-  [Kind in keyof Fields]: { readonly kind: Kind; readonly id: number } & Fields[Kind];
+  [Kind in keyof Fields]: { readonly kind: Kind } & Header & Fields[Kind];
 }[keyof Fields];
+
+/** Is added to the type of a message that has `isIncomplete`. */
+const INCOMPLETE = 64;
 
 interface Codec<Message> {
   /** A number is never given a second meaning. */
@@ -357,7 +369,7 @@ export function encodeReplicaMessage(writer: ByteWriter, message: ReplicaMessage
   // The cast is safe: a message has the fields of its kind.
   const codec = CODECS[message.kind] as Codec<ReplicaMessage>;
   writer.arrayHeader(2 + codec.items);
-  writer.uint(codec.type);
+  writer.uint(message.isIncomplete ? codec.type + INCOMPLETE : codec.type);
   writer.uint(message.id);
   codec.encode(writer, message);
 }
@@ -371,14 +383,18 @@ export function decodeReplicaMessages(body: Uint8Array, handle: (message: Replic
   while (reader.remaining > 0) {
     const items = reader.arrayHeader();
     const type = reader.uint();
-    const kind = KINDS[type] ?? reader.refuse(`a message of type ${type} between replicas`);
+    const isIncomplete = type >= INCOMPLETE;
+    const kind =
+      KINDS[isIncomplete ? type - INCOMPLETE : type] ??
+      reader.refuse(`a message of type ${type} between replicas`);
     const codec = CODECS[kind];
     if (items !== 2 + codec.items) reader.refuse(`a ${kind} message of ${items} items`);
     const id = reader.uint();
     // Add `kind` and `id` to the decoded object in place, because copying each message would be slow.
-    const message = codec.decode(reader) as { kind?: keyof Fields; id?: number };
+    const message = codec.decode(reader) as { kind?: keyof Fields; id?: number; isIncomplete?: true };
     message.kind = kind;
     message.id = id;
+    if (isIncomplete) message.isIncomplete = true;
     handle(message as ReplicaMessage);
   }
 }

@@ -107,11 +107,17 @@ export class ReplicaReads {
     const { accepts, context, time } = this.#deps;
     if (!accepts(to, read)) return true;
     const record = context.store.durable(read);
+    if (record === null) {
+      // For a refill, `same` means that there is nothing to exchange.
+      context.sendIncomplete(to, { kind: "record", id: read.id, record: "same" });
+      return true;
+    }
     const bytes = record?.length ?? 0;
     time.charge(bytes / LOOKED_UP_BYTES_PER_US);
     const isSame = (record === undefined ? 0 : hashOfRecord(record)) === read.known;
     if (!isSame && bytes >= LARGE_RECORD_BYTES && !(isNext && this.#hasRoom(to))) return false;
-    context.send(to, { kind: "record", id: read.id, record: isSame ? "same" : record });
+    const send = context.isRefilling(read.shard) ? context.sendIncomplete : context.send;
+    send(to, { kind: "record", id: read.id, record: isSame ? "same" : record });
     return true;
   }
 

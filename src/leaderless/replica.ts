@@ -2,6 +2,7 @@
 
 import { type KeyspaceId, type LogIndex, logIndex, type NodeId, type ShardId } from "../../protocol/ids.ts";
 import { SCAN_BYTES_MAX } from "../../protocol/limits.ts";
+import { unlessDamaged } from "../storage/storage-error.ts";
 import {
   hashOfRecord,
   isRegister,
@@ -35,6 +36,10 @@ export class LeaderlessReplica {
     }
     observe(latestTimestampOf(record));
     const before = store.newest(message);
+    if (before === null) {
+      this.#refuse(from, id);
+      return;
+    }
     const merged = before === undefined ? record : mergeEncoded(before, record);
     let later: Timestamp = NO_TIMESTAMP;
     if (merged !== before) {
@@ -49,7 +54,10 @@ export class LeaderlessReplica {
 
   scan(from: NodeId, message: Message<"scan">): void {
     if (this.refusesVersion(from, message)) return;
-    this.#context.send(from, { kind: "page", id: message.id, ...readPage(this.#context.store, message) });
+    const { isRefilling, send, store } = this.#context;
+    const page = isRefilling(message.shard) ? undefined : unlessDamaged(() => readPage(store, message));
+    if (page === undefined) this.#refuse(from, message.id);
+    else send(from, { kind: "page", id: message.id, ...page });
   }
 
   /**
@@ -64,6 +72,10 @@ export class LeaderlessReplica {
     if (known !== undefined && known <= version) return false;
     this.#context.send(from, { kind: "refused", id, reason: "membership", version: known ?? logIndex(0) });
     return true;
+  }
+
+  #refuse(from: NodeId, id: number): void {
+    this.#context.send(from, { kind: "refused", id, reason: "membership", version: logIndex(0) });
   }
 }
 

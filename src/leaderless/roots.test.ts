@@ -33,6 +33,7 @@ function setUp() {
     clock: { wallMs: () => 1000 },
     background: new BackgroundWork(new TimeBudget(new VirtualClock(), () => {})),
     store,
+    isComplete: () => true,
     setsOf: () => new ReplicaSets({ voters: [n1, n2], outgoing: [], learners: [] }, logIndex(1)),
     nextTimestamp: () => 1,
     observe: () => true,

@@ -49,11 +49,14 @@ export class Roots {
     { id, began, roots }: Extract<ReplicaMessage, { readonly kind: "roots" }>,
     isBeingDeleted: (shard: ShardId) => boolean,
   ): Promise<void> {
-    const { background, observe, send, setsOf, store } = this.#context;
+    const { background, isComplete, observe, send, setsOf, store } = this.#context;
     const isAhead = observe(began);
     await background.resultOf(this.#buildTrees(roots.map(({ shard }) => shard)));
     const isSame = ({ root, shard, version }: ShardRoot): boolean =>
-      !isBeingDeleted(shard) && setsOf(shard)?.version === version && store.rootOf(shard) === root;
+      !isBeingDeleted(shard) &&
+      isComplete(shard) &&
+      setsOf(shard)?.version === version &&
+      store.rootOf(shard) === root;
     const shards = roots.filter((theirs) => !isSame(theirs)).map(({ shard }) => shard);
     // What is not on the disk yet, and may never get there, must not count as there.
     if (await store.settled()) send(from, { kind: "differing", id, isAhead, shards });
@@ -61,7 +64,8 @@ export class Roots {
 
   /** `silent`: nodes that have not answered. They are not waited for again. */
   async #compare(shards: readonly ShardId[], silent: Set<NodeId>): Promise<Iterable<ShardId>> {
-    const { background, clock, nextTimestamp, observe, self, send, setsOf, store } = this.#context;
+    const { background, clock, isComplete, nextTimestamp, observe, self, send, setsOf, store } =
+      this.#context;
     await background.resultOf(this.#buildTrees(shards));
     const began = timestampAt(clock.wallMs());
     if (nextTimestamp(NO_TIMESTAMP) === "noTime") return [];
@@ -72,7 +76,7 @@ export class Roots {
     for (const shard of shards) {
       const sets = setsOf(shard);
       const root = store.rootOf(shard);
-      if (sets === undefined) continue;
+      if (sets === undefined || !isComplete(shard)) continue;
       if (root === undefined) {
         differing.add(shard);
         continue;

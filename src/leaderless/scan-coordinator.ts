@@ -12,8 +12,10 @@ import { keyAfter } from "../../protocol/key-after.ts";
 import { SCAN_BYTES_MAX, SCAN_ENTRIES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientResponse, KeyValue, QuorumLevel, Scan } from "../../protocol/messages.ts";
 import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
+import { unlessDamaged } from "../storage/storage-error.ts";
 import { decodeRecord, hashOfRecord, latestTimestampOf, mergeEncoded } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
+import { UNREADABLE } from "./errors.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import { liveValueOf } from "./read-results.ts";
 import { readPage } from "./replica.ts";
@@ -172,11 +174,16 @@ export class ScanCoordinator {
   #ask(pending: PendingScan): void {
     const { isReachable, self, store } = this.#context;
     const { sets } = pending;
-    this.#pending.set(pending.id, pending);
     if (sets.bitOf(self) !== 0) {
+      const page = unlessDamaged(() => readPage(store, pageOf(pending)));
+      if (page === undefined) {
+        pending.done(UNREADABLE);
+        return;
+      }
       pending.answered |= sets.bitOf(self);
-      pending.pages.push(readPage(store, pageOf(pending)));
+      pending.pages.push(page);
     }
+    this.#pending.set(pending.id, pending);
     for (const node of sets.nodes)
       if (node !== self && !isReachable(node)) pending.failed |= sets.bitOf(node);
     if (!sets.isEnough(pending.level, pending.answered)) this.#sendTo(pending, this.#context.clock.nowMs());

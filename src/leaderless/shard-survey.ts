@@ -6,6 +6,7 @@
 import type { ShardId } from "../../protocol/ids.ts";
 import type { Clock } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
+import { unlessDamaged } from "../storage/storage-error.ts";
 import { type BackgroundWork, BLOCKED, type Job } from "../time/background-work.ts";
 import { type HashTree, nodeAt } from "./core/hash-tree.ts";
 import { deadFromEncoded, hashOfRecord } from "./core/record-format.ts";
@@ -16,7 +17,6 @@ import {
   endOfDead,
   placeOfDead,
   placeOfRecord,
-  recordsOfShard,
   repairKey,
   timestampOfDead,
 } from "./keys.ts";
@@ -70,14 +70,20 @@ export class ShardSurvey {
   async keysOf(shard: ShardId, level: number, nodes: ReadonlySet<number>): Promise<KeyHash[]> {
     // The engine does not show records that are on their way to the disk, and a repair must not miss any.
     await this.#store.settled();
-    return this.#background.resultOf(this.#listKeys(shard, level, nodes));
+    for (;;) {
+      try {
+        return await this.#background.resultOf(this.#listKeys(shard, level, nodes));
+      } catch (error) {
+        this.#store.rows.failed(shard, error);
+      }
+    }
   }
 
   *#listKeys(shard: ShardId, level: number, nodes: ReadonlySet<number>): Job<KeyHash[]> {
     const keys: KeyHash[] = [];
-    using records = this.#engine.iterate(recordsOfShard(shard));
+    using records = this.#store.rows.open(shard);
     while (records.next()) {
-      if (nodes.has(nodeAt(level, hashOfKey(records.key)))) {
+      if (nodes.has(nodeAt(level, hashOfKey(records.key))) && records.value !== undefined) {
         const { key, keyspace } = placeOfRecord(records.key);
         keys.push({ keyspace, key, hash: hashOfRecord(records.value) });
       }
@@ -89,7 +95,8 @@ export class ShardSurvey {
   marksOf(shard: ShardId): SavedMarks {
     const known = this.#marks.get(shard);
     if (known !== undefined) return known;
-    const bytes = this.#engine.getSync(repairKey(shard));
+    // Without its marks, a replica only keeps its deletions for longer.
+    const bytes = unlessDamaged(() => this.#engine.getSync(repairKey(shard)));
     const numbers = bytes === undefined ? undefined : new DataView(bytes.buffer, bytes.byteOffset);
     const through = (numbers?.getFloat64(0) ?? NO_TIMESTAMP) as Timestamp;
     const forgotten = (numbers?.getFloat64(8) ?? NO_TIMESTAMP) as Timestamp;
@@ -120,7 +127,8 @@ export class ShardSurvey {
 
   *#findShardsToForget(timestampOf: (shard: ShardId) => Timestamp): Job<ReadonlySet<ShardId>> {
     const found = new Set<ShardId>();
-    using dead = this.#engine.iterate({ prefix: ALL_DEAD, keysOnly: true });
+    const skipsDamage = this.#store.isDamaged;
+    using dead = this.#engine.iterate({ prefix: ALL_DEAD, keysOnly: true, skipsDamage });
     while (dead.next()) {
       const { shard } = placeOfDead(dead.key);
       if (timestampOfDead(dead.key) < timestampOf(shard)) found.add(shard);
@@ -138,14 +146,16 @@ export class ShardSurvey {
   *#forget(shard: ShardId, timestamp: Timestamp): Job {
     const marks = this.marksOf(shard);
     if (timestamp <= marks.forgotten) return;
-    using dead = this.#engine.iterate({ ...deadBefore(shard, timestamp), keysOnly: true });
-    while (dead.next()) {
+    const skipsDamage = this.#store.isDamaged;
+    using dead = this.#engine.iterate({ ...deadBefore(shard, timestamp), keysOnly: true, skipsDamage });
+    // The next call continues behind the damage.
+    while (unlessDamaged(() => dead.next())) {
       const entry = dead.key.slice();
       const place = placeOfDead(entry);
       // The next time: what is on its way to the disk would outlive this.
       if (this.#store.isPending(place)) continue;
       const record = this.#store.newest(place);
-      const deadFrom = record === undefined ? undefined : deadFromEncoded(record);
+      const deadFrom = record ? deadFromEncoded(record) : undefined;
       // The key may have been written again since; then only the old entry goes.
       if (deadFrom !== undefined && deadFrom < timestamp) this.#store.forget(place, record!, entry);
       else this.#store.batch.delete(entry);

@@ -10,10 +10,11 @@
 import type { ShardId } from "../../protocol/ids.ts";
 import { xxh32Of } from "../lib/hash.ts";
 import type { Engine } from "../storage/engine.ts";
+import { unlessDamaged } from "../storage/storage-error.ts";
 import { type BackgroundWork, BLOCKED, type Job } from "../time/background-work.ts";
 import { CHILDREN, DEPTH_MAX, HashTree } from "./core/hash-tree.ts";
 import { hashOfRecord } from "./core/record-format.ts";
-import { recordsOfShard } from "./keys.ts";
+import type { ShardRows } from "./shard-rows.ts";
 
 /** 256 nodes at the last level, which take 2 KiB. */
 const DEPTH_MIN = 2;
@@ -30,12 +31,14 @@ interface ShardTree {
 
 export class ShardTrees {
   readonly #engine: Engine;
+  readonly #rows: ShardRows;
   readonly #background: BackgroundWork;
   readonly #trees = new Map<ShardId, ShardTree>();
   /** Of shards that need more than `DEPTH_MIN`. */
   readonly #depths = new Map<ShardId, number>();
 
-  constructor(engine: Engine, background: BackgroundWork) {
+  constructor(engine: Engine, rows: ShardRows, background: BackgroundWork) {
+    this.#rows = rows;
     this.#engine = engine;
     this.#background = background;
   }
@@ -54,7 +57,13 @@ export class ShardTrees {
     const building: ShardTree = { tree, isComplete: false, records: 0 };
     this.#trees.set(shard, building);
     // The reading will enter what the engine shows now.
-    for (const [key, record] of pending()) this.replace(shard, key, this.#engine.getSync(key), record);
+    for (const [key, record] of pending())
+      this.replace(
+        shard,
+        key,
+        unlessDamaged(() => this.#engine.getSync(key)),
+        record,
+      );
     this.#background.start(this.#read(shard, building));
     return building.isComplete ? building.tree : undefined;
   }
@@ -95,14 +104,19 @@ export class ShardTrees {
   }
 
   *#read(shard: ShardId, building: ShardTree): Job {
-    using records = this.#engine.iterate(recordsOfShard(shard));
-    while (this.#trees.get(shard) === building) {
-      if (!records.next()) {
-        building.isComplete = true;
-        return;
+    try {
+      using records = this.#rows.open(shard);
+      while (this.#trees.get(shard) === building) {
+        if (!records.next()) {
+          building.isComplete = true;
+          return;
+        }
+        this.replace(shard, records.key, undefined, records.value);
+        yield records.shouldYield ? BLOCKED : RECORD_US;
       }
-      this.replace(shard, records.key, undefined, records.value);
-      yield records.shouldYield ? BLOCKED : RECORD_US;
+    } catch (error) {
+      this.#rows.failed(shard, error);
+      this.drop(shard);
     }
   }
 }

@@ -35,7 +35,15 @@ test.each<[string, number, (survey: ShardSurvey) => Promise<unknown>]>([
     const time = new TimeBudget(clock, () => {});
     using defer = spyOn(time, "defer");
     const background = new BackgroundWork(time);
-    const store = new RecordStore({ engine, background, durable() {}, refused() {}, onFatal() {} });
+    const store = new RecordStore({
+      engine,
+      background,
+      random: seededRandom(1),
+      isDamaged: () => false,
+      durable() {},
+      refused() {},
+      onFatal() {},
+    });
     const expired = encodeRecord({
       kind: "register",
       actor: actor(1),

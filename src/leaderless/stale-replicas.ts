@@ -7,8 +7,10 @@
  * index of the last configuration that it served under. A node always returns as a learner. If its Raft log
  * does not prove that it has been a member since that index, it deletes its records before it serves again.
  */
+
 import type { LogIndex, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { Engine } from "../storage/engine.ts";
+import { unlessDamaged } from "../storage/storage-error.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { configurationKey } from "./keys.ts";
 import type { RecordStore } from "./record-store.ts";
@@ -63,7 +65,7 @@ export class StaleReplicas {
   }
 
   #load(shard: ShardId): number {
-    const bytes = this.#deps.engine.getSync(configurationKey(shard));
+    const bytes = unlessDamaged(() => this.#deps.engine.getSync(configurationKey(shard)));
     const index =
       bytes === undefined ? NEVER_SERVED : new DataView(bytes.buffer, bytes.byteOffset).getFloat64(0);
     this.#served.set(shard, index);

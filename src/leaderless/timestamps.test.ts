@@ -19,6 +19,7 @@ test("a node whose clock is far behind the replicas' gives its next attempt a li
     engine,
     clock: { wallMs: () => nowMs },
     isTimeSettled: () => true,
+    isRebuilding: () => false,
     onFatal: (error) => {
       throw error;
     },

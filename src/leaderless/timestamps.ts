@@ -2,6 +2,7 @@
  * The timestamps of this node's changes: its hybrid clock, which is reserved on disk before it is used, and
  * the limits of attempts (`protocol/client/causal-clock.ts`).
  */
+
 import {
   clockOf,
   limitAt,
@@ -14,6 +15,7 @@ import { ERRORS } from "../../protocol/errors.ts";
 import type { ClientResponse, WriteRequest } from "../../protocol/messages.ts";
 import type { Clock } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
+import { unlessDamaged } from "../storage/storage-error.ts";
 import { HybridClock, isFromTheFuture } from "./core/hybrid-clock.ts";
 import { NO_TIMESTAMP, type Timestamp } from "./core/version.ts";
 import { CLOCK_KEY } from "./keys.ts";
@@ -23,6 +25,7 @@ export interface TimestampsDependencies {
   /** Whether the clock's `wallMs` can be relied on now. */
   readonly isTimeSettled: () => boolean;
   readonly engine: Engine;
+  readonly isRebuilding: () => boolean;
   readonly onFatal: (error: Error) => void;
 }
 
@@ -32,6 +35,8 @@ export class Timestamps {
   /** What clients are told of the time in this turn; 0: it can't be relied on. */
   #toldMs: number | undefined;
   #isReserving = false;
+  /** Whether damage has destroyed the reservation, and the clock has not made up for that yet. */
+  #isReservationLost: boolean;
   /**
    * The highest clock in the answers to writes that other nodes have executed for this one. It may be so far
    * ahead that the hybrid clock does not follow. The next attempts have to, or their limits would always have
@@ -41,14 +46,16 @@ export class Timestamps {
 
   constructor(deps: TimestampsDependencies) {
     this.#deps = deps;
-    this.#hybridClock = new HybridClock(reservedIn(deps.engine));
+    const reserved = unlessDamaged(() => reservedIn(deps.engine));
+    this.#isReservationLost = reserved === undefined || (reserved === NO_TIMESTAMP && deps.isRebuilding());
+    this.#hybridClock = new HybridClock(reserved ?? NO_TIMESTAMP);
     this.endTurn();
   }
 
   /** See `LeaderlessContext.nextTimestamp`. */
   next(latest: Timestamp, limit: Timestamp | undefined): Timestamp | "noTime" | "tooLate" {
     const { clock, isTimeSettled } = this.#deps;
-    if (!isTimeSettled()) return "noTime";
+    if (!isTimeSettled() || this.#isReservationLost) return "noTime";
     const nowMs = clock.wallMs();
     const timestamp = this.#hybridClock.next(nowMs, latest);
     // A key whose timestamp a wrong clock has set far ahead can still be written.
@@ -105,6 +112,8 @@ export class Timestamps {
     this.#toldMs = undefined;
     const { clock, engine, isTimeSettled, onFatal } = this.#deps;
     if (!isTimeSettled()) return;
+    if (this.#isReservationLost) this.#hybridClock.skipReservation(clock.wallMs());
+    this.#isReservationLost = false;
     const wanted = this.#hybridClock.wanted(clock.wallMs());
     if (wanted === undefined || this.#isReserving) return;
     this.#isReserving = true;

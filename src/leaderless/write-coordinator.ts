@@ -116,8 +116,9 @@ export class WriteCoordinator {
   ): void {
     const { store } = this.#context;
     const syncsFirst = store.isPending(place) && !isRegister(merged);
-    const record = store.merge(place, merged).slice();
-    this.replicate(place, record, sets, { level, syncsFirst, countsHints: false }, observer, current);
+    const record = store.merge(place, merged)?.slice();
+    if (record === undefined) observer.written("unreachable");
+    else this.replicate(place, record, sets, { level, syncsFirst, countsHints: false }, observer, current);
   }
 
   /**

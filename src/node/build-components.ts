@@ -52,7 +52,7 @@ import { buildRebuild } from "./build-rebuild.ts";
 import { buildRouter, validatePeers } from "./build-router.ts";
 import { buildScrub } from "./build-scrub.ts";
 import type { Components } from "./components.ts";
-import { createLeaderlessService } from "./leaderless.ts";
+import { createLeaderlessFiles, createLeaderlessService } from "./leaderless.ts";
 import { EventLoopMonitor } from "./metrics/event-loop-monitor.ts";
 import type { Services } from "./services.ts";
 
@@ -212,13 +212,20 @@ export async function buildComponents(
     ageMs: (replica) => leaderAgeMs(replica, env.clock.nowMs(), silentMs),
     authorize: (request) => services.access.authorize(request),
   });
-  const leaderless = createLeaderlessService({
+  const leaderlessFiles = createLeaderlessFiles({
     env: { ...env, disk },
+    dataDirectory,
+    incarnation: identity.incarnation,
+    engineOptions: { ...engineOptions, ...services.options.leaderlessEngine, onFatal },
+    record: damage,
+    time: services.time,
+  });
+  const leaderless = createLeaderlessService({
+    env,
     clock: services.clock,
     self: id,
-    incarnation: identity.incarnation,
-    directory: `${dataDirectory}/quorum`,
-    engineOptions: { ...engineOptions, ...services.options.leaderlessEngine },
+    files: leaderlessFiles,
+    record: damage,
     onOpening: (opening) => scrubber.addLeaderless(opening),
     stats: services.stats,
     repair: services.options.repair ?? DEFAULT_REPAIR,
@@ -279,8 +286,9 @@ export async function buildComponents(
   });
   const rebuild: Rebuild = buildRebuild(
     services,
-    { engine, host, membership, damage, damagedNodes, replicas },
+    { engine, host, membership, damage, damagedNodes, replicas, leaderless },
     kept,
+    leaderlessFiles,
   );
   const keyspaces: Keyspaces = new Keyspaces({
     host,

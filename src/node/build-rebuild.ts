@@ -1,14 +1,21 @@
 /** Puts together the parts with which a damaged node rebuilds itself. */
+
 import { EngineRebuild } from "../cluster/damage/engine-rebuild.ts";
 import type { KeptFiles } from "../cluster/damage/kept-files.ts";
+import type { LeaderlessFiles } from "../cluster/damage/leaderless-files.ts";
+import { LeaderlessRebuild } from "../cluster/damage/leaderless-rebuild.ts";
 import { Rebuild } from "../cluster/damage/rebuild.ts";
 import type { Components } from "./components.ts";
 import type { Services } from "./services.ts";
 
 export function buildRebuild(
   services: Services,
-  parts: Pick<Components, "engine" | "host" | "membership" | "damage" | "damagedNodes" | "replicas">,
+  parts: Pick<
+    Components,
+    "engine" | "host" | "membership" | "damage" | "damagedNodes" | "replicas" | "leaderless"
+  >,
   kept: KeptFiles,
+  leaderlessFiles: LeaderlessFiles,
 ): Rebuild {
   const { engine, host, membership, damage: record, damagedNodes, replicas } = parts;
   const { env, config } = services;
@@ -25,12 +32,24 @@ export function buildRebuild(
       services.components!.backups.closeSnapshots();
     },
   });
-  return new Rebuild({
+  const isMetadataCurrent = (): boolean => services.isMetadataCurrent;
+  const leaderless = new LeaderlessRebuild({
     ...common,
-    stores: [tables],
-    isMetadataCurrent: () => services.isMetadataCurrent,
+    service: parts.leaderless,
+    files: leaderlessFiles,
+    host,
+    isMetadataCurrent,
+    isDamaged: damagedNodes.isLeaderlessDamaged,
+    isReachable: (node) => services.peerEvents.isReachable(node),
+    isRequested: () => rebuild.isRequested,
+  });
+  const rebuild: Rebuild = new Rebuild({
+    ...common,
+    stores: [tables, leaderless],
+    isMetadataCurrent,
     isAutomatic: services.settings.autoRebuild === "on",
     freeDiskBytes: () => env.usage?.diskSpace(config.dataDirectory)?.freeBytes ?? Number.POSITIVE_INFINITY,
     fail: services.options.onFatal,
   });
+  return rebuild;
 }

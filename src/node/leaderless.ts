@@ -6,6 +6,8 @@ import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { Configuration } from "../../protocol/peer/peer-messages.ts";
 import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import type { ClusterClock } from "../cluster/cluster-clock.ts";
+import type { DamageRecord } from "../cluster/damage/damage-record.ts";
+import { LeaderlessFiles } from "../cluster/damage/leaderless-files.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
 import type { Clock, Env } from "../env/env.ts";
 import { ReplicaSets } from "../leaderless/core/replica-sets.ts";
@@ -23,16 +25,15 @@ import { LeaderlessMode, type LeaderlessModeDependencies } from "../routing/lead
 import type { DurableEngine } from "../storage/engine.ts";
 import { type LsmEnv, openLsm } from "../storage/lsm.ts";
 import type { LsmOptions } from "../storage/lsm-options.ts";
+import { BackgroundWork } from "../time/background-work.ts";
+import type { TimeBudget } from "../time/time-budget.ts";
 
 export interface LeaderlessDependencies {
-  readonly env: Env & LsmEnv;
+  readonly env: Env;
   readonly self: NodeId;
-  /** Of this node's data directory. */
-  readonly incarnation: string;
-  /** Where its data lies, apart from that of the Raft keyspaces. */
-  readonly directory: string;
-  readonly engineOptions: Partial<LsmOptions>;
-  readonly onOpening: (engine: Promise<DurableEngine>) => void;
+  readonly files: LeaderlessFiles;
+  readonly record: DamageRecord;
+  readonly onOpening: (engine: Promise<DurableEngine | undefined>) => void;
   readonly repair: RepairSettings;
   readonly features: Features;
   readonly host: ReplicaHost;
@@ -49,31 +50,44 @@ export interface LeaderlessDependencies {
 /** An actor is the first 48 bits of an incarnation, which is random. */
 const ACTOR_DIGITS = 12;
 
+export function createLeaderlessFiles(deps: {
+  readonly env: Env & LsmEnv;
+  readonly dataDirectory: string;
+  /** Of this node's data directory. */
+  readonly incarnation: string;
+  readonly engineOptions: Partial<LsmOptions>;
+  readonly record: DamageRecord;
+  readonly time: TimeBudget;
+}): LeaderlessFiles {
+  const options = { ...deps.engineOptions, keyBytesMax: ENGINE_KEY_BYTES_MAX, opensDamaged: true };
+  return new LeaderlessFiles({
+    ...deps,
+    firstActor: actor(Number.parseInt(deps.incarnation.slice(0, ACTOR_DIGITS), 16) || 1),
+    background: new BackgroundWork(deps.time),
+    open: (directory, onDamage) => openLsm(deps.env, directory, { ...options, onDamage }),
+  });
+}
+
 export function createLeaderlessService(deps: LeaderlessDependencies): LeaderlessService {
-  const { clock, directory, env, host, incarnation, isReachable, network, onFatal, self } = deps;
+  const { clock, env, files, host, isReachable, network, onFatal, record, self } = deps;
   const setsOf = replicaSetsOf(host, self);
   return new LeaderlessService({
-    hasData: env.fs.exists(directory),
-    openEngine: () => {
-      const engine = openLsm(env, directory, {
-        ...deps.engineOptions,
-        keyBytesMax: ENGINE_KEY_BYTES_MAX,
-        onFatal,
-      });
-      deps.onOpening(engine);
-      return engine;
-    },
+    files,
+    onOpening: deps.onOpening,
     createHost: (engine) =>
       new LeaderlessHost({
         self,
-        actor: actor(Number.parseInt(incarnation.slice(0, ACTOR_DIGITS), 16) || 1),
+        actor: files.actor,
         clock,
         time: host.time,
         isTimeSettled: () => clock.isSettled,
         features: deps.features,
         log: env.log,
         failureResponse: (error) => failureResponse(error, env.log),
+        random: env.random,
         engine,
+        isDamaged: () => record.hasFindings("quorum"),
+        isRebuilding: () => record.isRebuilding("quorum"),
         setsOf,
         memberSince: (shard) => host.replicaOf(shard)!.membership.memberSince,
         settingsOf: (keyspace) => deps.keyspaces().quorumSettings(keyspace),

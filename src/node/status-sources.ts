@@ -72,7 +72,7 @@ export function readNodeStatus(
     host,
     stats: services.stats,
     engine,
-    leaderlessEngine: leaderless.engineStats,
+    leaderlessEngine: leaderless.engine?.stats(),
     logStore,
     clock: services.clock,
     certificate: () => services.env.transport.certificate,

@@ -9,7 +9,7 @@ import { shardsIn } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";
 import { ForwardingQueue, type QueueDependencies, type QueueLimits } from "./forwarding-queue.ts";
-import type { Mode, ShardRequest } from "./mode.ts";
+import type { Forward, Mode, ShardRequest } from "./mode.ts";
 import { PendingRequest } from "./pending-requests.ts";
 import { WriteSession } from "./write-session.ts";
 
@@ -93,9 +93,12 @@ export class Forwarder {
     }
     const mustStay = routing === "redirect" || (routing === "relay" && mode.nodeFor(shard) === undefined);
     if (mustStay || (mode.canAnswerHere(shard, request) && !this.#wouldOvertake(mode, shard, request))) {
-      mode.execute(shard, request, sink, requestId);
-      return;
-    }
+      mode.execute(shard, request, sink, requestId, mustStay ? undefined : this.#forward);
+    } else this.#forward(shard, request, sink, requestId);
+  }
+
+  readonly #forward: Forward = (shard, request, sink, requestId) => {
+    const mode = this.#deps.modeOf((request as InKeyspace).keyspace);
     const bytes = bytesOfRequest(request);
     if (this.#heldBytes > 0 && this.#heldBytes + bytes > this.#deps.limits.bytesMax) {
       sink.reply(requestId, TOO_MUCH);
@@ -106,7 +109,7 @@ export class Forwarder {
     this.#queueOf(mode, shard).add(
       new PendingRequest(shard, request, sink, requestId, bytes, this.#turn.nowMs()),
     );
-  }
+  };
 
   /** Resends the group's waiting requests to its new leader, without waiting for the retry timer. */
   leaderChanged(shard: ShardId): void {

@@ -9,10 +9,11 @@ import { errorResponse } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import { type ShardRange, shardRange } from "../../protocol/shard-range.ts";
+import { UNREADABLE } from "../leaderless/errors.ts";
 import type { LeaderlessHost } from "../leaderless/leaderless-host.ts";
 import { broken } from "../lib/assert.ts";
 import { type ClusterRestore, refusalOfEpoch } from "../replica/state/restore-state.ts";
-import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
+import { type Forward, type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
 
 export interface LeaderlessModeDependencies {
   readonly self: NodeId;
@@ -46,15 +47,22 @@ export class LeaderlessMode implements Mode {
   }
 
   nodeFor(shard: ShardId): NodeId | undefined {
+    const { host, self } = this.#deps;
+    if (!this.#canServe(shard)) return this.#nextReplica(shard, false);
+    // A damaged node gets its turn too, because it may be the only one that can read the key.
+    return host()!.isDamaged ? (this.#nextReplica(shard, true) ?? self) : self;
+  }
+
+  /** `mayBeSelf`: this node is a candidate once a replica has refused. */
+  #nextReplica(shard: ShardId, mayBeSelf: boolean): NodeId | undefined {
     const { isReachable, replicasOf, self } = this.#deps;
-    if (this.#canServe(shard)) return self;
     const replicas = replicasOf(shard);
     const refusing = this.#refusing.get(shard);
     // Those after the one that refused come first.
     const first = refusing === undefined ? 0 : replicas.indexOf(refusing) + 1;
     for (let at = 0; at < replicas.length; at++) {
       const node = replicas[(first + at) % replicas.length]!;
-      if (node !== self && isReachable(node)) return node;
+      if (node === self ? mayBeSelf && refusing !== undefined : isReachable(node)) return node;
     }
     return undefined;
   }
@@ -92,33 +100,50 @@ export class LeaderlessMode implements Mode {
     return this.#canServe(shard);
   }
 
-  execute(shard: ShardId, request: ShardRequest, sink: ReplySink, requestId: number): void {
+  execute(
+    shard: ShardId,
+    request: ShardRequest,
+    sink: ReplySink,
+    requestId: number,
+    forward?: Forward,
+  ): void {
     if (request.kind === "scan" && request.snapshot !== undefined) {
       sink.reply(requestId, SNAPSHOT_GONE);
       return;
     }
     if (request.kind === "lockKeys" || request.kind === "finishBatch" || request.kind === "readKeys")
       broken("a leaderless keyspace takes part in no transaction");
-    const host = this.#deps.host();
     const restore = this.#deps.restore();
     const refusal =
       request.kind === "restoreData"
         ? refusalOfEpoch(restore, request.epoch)
         : restore?.isRunning && RESTORING;
-    if (refusal) sink.reply(requestId, refusal);
-    else if (host !== undefined && this.#deps.isReplica(shard)) host.execute(shard, request, sink, requestId);
-    else sink.reply(requestId, this.#redirect(shard));
+    if (refusal || !this.#canServe(shard)) {
+      sink.reply(requestId, refusal || (this.#redirect(shard) ?? OPENING));
+      return;
+    }
+    const host = this.#deps.host()!;
+    const reply = (_id: number, response: ClientResponse): void => {
+      // Damage that blocks compactions makes the engine read-only.
+      const isDamage =
+        response.kind === "error" &&
+        (response.message === UNREADABLE.message || (response.error === "READ_ONLY" && host.isDamaged));
+      const redirect = isDamage ? this.#redirect(shard) : undefined;
+      if (redirect !== undefined && forward !== undefined) forward(shard, request, sink, requestId);
+      else sink.reply(requestId, redirect ?? response);
+    };
+    host.execute(shard, request, { reply }, requestId);
   }
 
   #canServe(shard: ShardId): boolean {
-    return this.#deps.host() !== undefined && this.#deps.isReplica(shard);
+    return this.#deps.host()?.refill.isPending(shard) === false && this.#deps.isReplica(shard);
   }
 
-  #redirect(shard: ShardId): ErrorResponse {
-    const node = this.nodeFor(shard);
-    const address = node === undefined || node === this.#deps.self ? undefined : this.#deps.addressOf(node);
-    if (node === undefined || address === undefined) return OPENING;
-    return errorResponse("NOT_LEADER", `${node} has a replica of the key, and this node has none`, {
+  #redirect(shard: ShardId): ErrorResponse | undefined {
+    const node = this.#nextReplica(shard, false);
+    const address = node === undefined ? undefined : this.#deps.addressOf(node);
+    if (node === undefined || address === undefined) return undefined;
+    return errorResponse("NOT_LEADER", `${node} has a replica of the key, and this node has no usable one`, {
       node,
       address,
     });

@@ -8,6 +8,8 @@ import type { ShardRange } from "../../protocol/shard-range.ts";
 /** A request for the data of one shard. */
 export type ShardRequest = WriteRequest | ReadRequest | ParticipantRequest;
 
+export type Forward = (shard: ShardId, request: ShardRequest, sink: ReplySink, requestId: number) => void;
+
 /** The router serves scans of this node's snapshots, so a mode only gets scans of missing ones. */
 export const SNAPSHOT_GONE = errorResponse(
   "SNAPSHOT_GONE",
@@ -42,8 +44,9 @@ export interface Mode {
   /**
    * Executes the request on this node. If another node must do that, the answer is NOT_LEADER. After
    * NOT_LEADER, UNAVAILABLE and SHUTTING_DOWN nothing was done, so the request may be sent again.
+   * `forward` takes the request back, if this node turns out to be unable to complete it.
    */
-  execute(shard: ShardId, request: ShardRequest, sink: ReplySink, requestId: number): void;
+  execute(shard: ShardId, request: ShardRequest, sink: ReplySink, requestId: number, forward?: Forward): void;
   /**
    * Called before a request goes to another node. Returns the limit that it has given to this attempt, if any
    * (`protocol/client/causal-clock.ts`).

@@ -1,6 +1,10 @@
 /** Which nodes have damaged tables, according to their own messages and to the cluster metadata. */
 import type { NodeId } from "../../../protocol/ids.ts";
-import { FLAG_DAMAGED, FLAG_WANTS_REBUILD } from "../../../protocol/peer/peer-codec.ts";
+import {
+  FLAG_DAMAGED,
+  FLAG_LEADERLESS_DAMAGED,
+  FLAG_WANTS_REBUILD,
+} from "../../../protocol/peer/peer-codec.ts";
 import type { Membership } from "../membership/membership.ts";
 import { afterDamageNote, type NoteDamage } from "../system/damage-commands.ts";
 
@@ -31,6 +35,10 @@ export class DamagedNodes {
     if (flags === undefined) return this.#membership.metadata.damagedNodes?.includes(node) === true;
     return (flags & FLAG_DAMAGED) !== 0;
   };
+
+  /** Whether a connected peer's leaderless engine is damaged or refilling. */
+  readonly isLeaderlessDamaged = (node: NodeId): boolean =>
+    ((this.#heard.get(node) ?? 0) & FLAG_LEADERLESS_DAMAGED) !== 0;
 
   /** The commands with which the leader of the system group brings the metadata up to date. */
   commands(): readonly NoteDamage[] {

@@ -7,7 +7,11 @@
  */
 import type { RebuildStatus } from "../../../protocol/client/damage-status.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
-import { FLAG_DAMAGED, FLAG_WANTS_REBUILD } from "../../../protocol/peer/peer-codec.ts";
+import {
+  FLAG_DAMAGED,
+  FLAG_LEADERLESS_DAMAGED,
+  FLAG_WANTS_REBUILD,
+} from "../../../protocol/peer/peer-codec.ts";
 import { FileError, type Log } from "../../env/env.ts";
 import { isShortage, messageOf } from "../../storage/storage-error.ts";
 import type { Membership } from "../membership/membership.ts";
@@ -30,9 +34,10 @@ export interface RebuiltStore {
   readonly groupsLeft: number;
   /**
    * Does the step that is due, if any. It is called with each tick while the store is damaged, but not before
-   * the previous step has ended. `isGranted`: the node may copy data now.
+   * the previous step has ended. `isGranted`: the node may copy data now. `isWanted`: it lacks at most the
+   * grant.
    */
-  step(isGranted: boolean): Promise<void> | undefined;
+  step(isGranted: boolean, isWanted: boolean): Promise<void> | undefined;
 }
 
 export interface RebuildDependencies {
@@ -71,8 +76,14 @@ export class Rebuild {
   /** The flags for this node's messages to its peers. */
   get flags(): number {
     return (
-      (this.#deps.record.isDamaged("engine") ? FLAG_DAMAGED : 0) | (this.#isWanted ? FLAG_WANTS_REBUILD : 0)
+      (this.#deps.record.isDamaged("engine") ? FLAG_DAMAGED : 0) |
+      (this.#deps.record.isDamaged("quorum") ? FLAG_LEADERLESS_DAMAGED : 0) |
+      (this.#isWanted ? FLAG_WANTS_REBUILD : 0)
     );
+  }
+
+  get isRequested(): boolean {
+    return this.#isRequested;
   }
 
   get isGranted(): boolean {
@@ -113,7 +124,7 @@ export class Rebuild {
     // While the node replays the log of the system group, it passes its earlier grants.
     const isGranted = this.isGranted && this.#deps.isMetadataCurrent();
     for (const store of damaged) {
-      const step = this.#stepping.has(store) ? undefined : store.step(isGranted);
+      const step = this.#stepping.has(store) ? undefined : store.step(isGranted, this.#isWanted);
       if (step === undefined) continue;
       this.#stepping.add(store);
       step.catch((error: Error) => this.#stepFailed(error)).finally(() => this.#stepping.delete(store));
@@ -136,12 +147,15 @@ export class Rebuild {
     const hasBegun = this.#isWanted && damaged.some(({ name }) => record.isRebuilding(name));
     // A running rebuild keeps its grant, and does not ask for room again.
     const keepsGrant = hasBegun && (holder === self || !isMetadataCurrent());
-    const own = this.#settingsObstacle ?? damaged.map((store) => store.obstacle).find(Boolean);
+    // A store that must wait does not hold up the other one.
+    const obstacles = damaged.flatMap((store) => store.obstacle ?? []);
+    const own = this.#settingsObstacle ?? (obstacles.length === damaged.length ? obstacles[0] : undefined);
     const obstacle = keepsGrant ? own : (own ?? this.#roomObstacle(damaged));
     // The grant of an earlier rebuild must first be taken back, or that could happen during this one.
     this.#isWanted = keepsGrant || (obstacle === undefined && (this.#isWanted || holder !== self));
     const shown =
       obstacle ??
+      obstacles[0] ??
       (holder === self || holder === undefined
         ? undefined
         : { obstacle: `${holder} is being rebuilt first` });

@@ -77,7 +77,7 @@ interface Target {
 
 export class Scrubber {
   readonly #deps: ScrubberDependencies;
-  #leaderless: Promise<DurableEngine> | undefined;
+  #leaderless: Promise<DurableEngine | undefined> | undefined;
   #last: ScrubState["last"];
   /** The work for any other pass ends at its next step. */
   #pass: Pass | undefined;
@@ -89,7 +89,7 @@ export class Scrubber {
   }
 
   /** Includes the engine of leaderless keyspaces in later passes. */
-  addLeaderless(engine: Promise<DurableEngine>): void {
+  addLeaderless(engine: Promise<DurableEngine | undefined>): void {
     this.#leaderless = engine;
   }
 

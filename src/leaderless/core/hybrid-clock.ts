@@ -46,6 +46,11 @@ export class HybridClock {
       : ((ahead + (RESERVATION_MS / 2) * MOMENTS_PER_MS) as Timestamp);
   }
 
+  /** Continues where the reservation of an earlier life can have ended, because it is not known. */
+  skipReservation(nowMs: number): void {
+    this.observe(timestampAt(nowMs + RESERVATION_MS), nowMs);
+  }
+
   /** The disk has `reserved`. */
   reserve(reserved: Timestamp): void {
     assert(reserved >= this.#reserved, "a reservation of stamps goes back");

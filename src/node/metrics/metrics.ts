@@ -68,7 +68,7 @@ export class Metrics {
     const status = components.status(groups);
     const up = new Set([status, ...status.peers].map(({ id }) => id).filter(services.peerEvents.isUp));
     const engines = [{ engine: "raft", stats: components.engine.stats() }];
-    const leaderless = components.leaderless.engineStats;
+    const leaderless = components.leaderless.engine?.stats();
     if (leaderless !== undefined) engines.push({ engine: "leaderless", stats: leaderless });
     const sources: RaftSources = {
       status,

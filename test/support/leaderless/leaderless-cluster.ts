@@ -107,7 +107,10 @@ export class LeaderlessCluster {
       features: featuresAt(() => THIS_PROGRAM.featureLevel),
       log: SILENT,
       failureResponse: (error) => failureResponse(error, SILENT),
+      random: this.#random,
       engine,
+      isDamaged: () => false,
+      isRebuilding: () => false,
       setsOf: (shard) =>
         this.shards.has(shard) && !this.withoutReplica.has(node) ? this.#setsAt(node) : undefined,
       memberSince: () => this.memberSince.get(node) ?? logIndex(1),
