@@ -1,13 +1,16 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { clockOf, limitOf, MOMENTS_PER_MS, setClock, setLimit } from "../../protocol/client/causal-clock.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { type ClientResponse, NO_SESSION, type WriteRequest } from "../../protocol/messages.ts";
 import { inlineBackground } from "../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
+import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { consoleLog } from "../env/console-log.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { openLsm } from "../storage/lsm.ts";
+import { corrupt } from "../storage/storage-error.ts";
+import { NO_TIMESTAMP, timestampAt } from "./core/version.ts";
 import { Timestamps } from "./timestamps.ts";
 
 test("a node whose clock is far behind the replicas' gives its next attempt a limit that they accept", async () => {
@@ -51,4 +54,24 @@ test("a node whose clock is far behind the replicas' gives its next attempt a li
   // Its own changes keep the right time.
   expect(timestamps.next(0 as never, undefined)).toBeLessThan((nowMs + 10_000) * MOMENTS_PER_MS);
   await engine.close();
+});
+
+test.each(["unreadable", "not copied"])("a node whose reservation is %s continues after it", (loss) => {
+  const nowMs = 1_000_000;
+  const engine = new MemoryEngine();
+  if (loss === "unreadable") {
+    spyOn(engine, "getSync").mockImplementation(() => {
+      throw corrupt("/d/000001.table", 0, "wrong checksum");
+    });
+  }
+  const timestamps = new Timestamps({
+    engine,
+    clock: { wallMs: () => nowMs },
+    isTimeSettled: () => true,
+    isRebuilding: () => loss === "not copied",
+    onFatal: (error) => {
+      throw error;
+    },
+  });
+  expect(timestamps.next(NO_TIMESTAMP, undefined)).toBeGreaterThan(timestampAt(nowMs + 4000));
 });

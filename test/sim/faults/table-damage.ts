@@ -6,6 +6,7 @@ import type { VirtualClock } from "../../support/virtual-clock.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 
 const ENGINE = "/data/engine";
+const LEADERLESS = "/data/quorum";
 const ZEROED_BYTES = 512;
 
 /** What can happen to a file of the engine. */
@@ -24,7 +25,7 @@ const HARMS = {
 
 export type Harm = keyof typeof HARMS;
 
-/** The damaged files of one machine's engine. */
+/** The damaged files of one machine's engines. */
 export class DamagedTables {
   /** By path: whether reads fail. */
   readonly #paths = new Map<string, boolean>();
@@ -43,6 +44,12 @@ export class DamagedTables {
     this.#paths.delete(path);
   }
 
+  /** So does the leaderless engine that takes the place of a renamed one. */
+  renamed(directory: string): void {
+    if (directory !== LEADERLESS) return;
+    for (const path of this.#paths.keys()) if (path.startsWith(`${LEADERLESS}/`)) this.#paths.delete(path);
+  }
+
   beforeRead(path: string): void {
     if (this.#paths.get(path)) throw new FileError("EIO", `${path}: input/output error`);
   }
@@ -52,11 +59,18 @@ interface Options {
   readonly clock: VirtualClock;
   readonly random: Random;
   readonly victims: readonly SimulatedMachine[];
+  /**
+   * The victim whose leaderless engine is damaged too. If all other copies are intact, no write at a majority
+   * is lost, so the checks need no excuse.
+   */
+  readonly leaderlessVictim: SimulatedMachine | undefined;
   readonly untilMs: number;
 }
 
 /** Harms the victims now and then, so that later damage also meets their rebuilds. Returns the counts. */
-export function damageTables({ clock, random, victims, untilMs }: Options): { damagedFiles: number } {
+export function damageTables({ clock, random, victims, leaderlessVictim, untilMs }: Options): {
+  damagedFiles: number;
+} {
   const counts = { damagedFiles: 0 };
   const harms = Object.keys(HARMS) as Harm[];
   const harmNext = (): void => {
@@ -65,7 +79,8 @@ export function damageTables({ clock, random, victims, untilMs }: Options): { da
     const victim = victims[random.below(victims.length)]!;
     // Below the newest feature level, a node that cannot open its engine must exit.
     if (!victim.hasLogBases) return;
-    const files = victim.filesIn(ENGINE);
+    const leaderless = victim === leaderlessVictim ? victim.filesIn(LEADERLESS) : [];
+    const files = leaderless.length > 0 && random.below(2) === 0 ? leaderless : victim.filesIn(ENGINE);
     const choice = random.below(12);
     const kind = choice === 0 ? ".manifest" : ".table";
     const chosen = files.filter((path) => path.endsWith(kind));

@@ -16,6 +16,7 @@ import { FEATURE_LEVEL_MUTANTS } from "./feature-levels.ts";
 import { JOB_QUEUE_MUTANTS } from "./job-queues.ts";
 import { KEYSPACE_MUTANTS } from "./keyspaces.ts";
 import { LEADERLESS_MUTANTS } from "./leaderless.ts";
+import { LEADERLESS_DAMAGE_MUTANTS } from "./leaderless-damage.ts";
 import { LOG_STORE_MUTANTS } from "./log-store.ts";
 import { LONG_STEP_MUTANTS } from "./long-steps.ts";
 import type { Mutant } from "./mutant.ts";
@@ -53,6 +54,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SIZE_LIMIT_MUTANTS,
   ...KEYSPACE_MUTANTS,
   ...LEADERLESS_MUTANTS,
+  ...LEADERLESS_DAMAGE_MUTANTS,
   ...SNAPSHOT_MUTANTS,
   ...REPLICA_MUTANTS,
   ...SPLIT_MUTANTS,

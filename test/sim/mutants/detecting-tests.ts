@@ -63,6 +63,9 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "src/data/tree/tree.test.ts": {
     "third-level-of-a-tree-is-not-counted": "a sorted tree equals an array",
   },
+  "src/leaderless/timestamps.test.ts": {
+    "lost-reservation-is-ignored": "a node whose reservation is",
+  },
   "src/peers/message-dates.test.ts": {
     "late-messages-count-as-new": "a message is dated by the last number that its sender had received",
   },
@@ -434,6 +437,32 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "test/sim/cluster/feed-pages.test.ts": {
     "page-ends-inside-a-transaction": "ends inside a transaction",
     "compaction-leaves-a-gap-of-one-entry": "refuses the entry before it",
+  },
+  "test/sim/cluster/leaderless-damage.slow.test.ts": {
+    "unreadable-record-counts-as-missing": "an unreadable record does not count as a missing one",
+    "unreadable-request-is-not-forwarded": "the write that discovers the damage",
+    "blocked-engine-fails-writes": "whose damage blocks its compactions",
+    "copy-falls-through-damage-to-older-rows": "a key whose purged deletion",
+    "readable-rows-are-not-copied": "hands over a sloppy write",
+    "copy-lacks-the-index-of-tombstones": "a tombstone whose index entry was lost",
+    "refilling-replica-answers-reads": "counts toward no read quorum until it has heard",
+    "refilling-replica-answers-scans": "counts toward no read quorum until it has heard",
+    "refilling-replica-coordinates": "coordinates no scan of a backup",
+    "refilling-replica-counts-toward-repairs": "replica does not count the refilling one",
+    "refilling-replica-leads-repairs": "replica does not count the refilling one",
+    "refill-asks-only-one-voter": "counts toward no read quorum until it has heard",
+    "refill-skips-a-voter-that-is-down": "counts toward no read quorum until it has heard",
+    "refill-waits-for-a-removed-voter": "a voter that the operator has removed",
+    "refill-waits-for-a-damaged-voter": "damaged replicas restore each other",
+    "partial-refill-deletes-the-old-files": "a voter that the operator has removed",
+    "rebuild-stops-the-quorum": "a rebuild that would stop the quorum",
+    "rebuild-begins-without-an-intact-replica": "damaged replicas restore each other",
+    "closed-engine-waits-for-the-grant": "an engine that does not open needs no grant",
+    "lost-engine-passes-for-a-new-one": "an engine that has lost the files",
+    "unopened-engine-is-deleted": "an engine that has lost the files",
+    "interrupted-replacement-loses-the-copy": "survives a power loss at each disk operation",
+    "rebuilt-node-keeps-its-actor": "writes siblings as a new actor",
+    "rebuild-abandons-open-requests": "requests that are in flight when the rebuild begins",
   },
   "test/sim/cluster/leaderless-replicas.slow.test.ts": {
     "other-replicas-are-given-up-when-enough-have-answered": "gets a hint",

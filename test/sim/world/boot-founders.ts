@@ -7,7 +7,12 @@ export type Choices = Pick<
   MachineOptions,
   "network" | "random" | "shards" | "groups" | "replicas" | "leaseDriftPercent" | "timings" | "coldDisk"
 > &
-  Partial<Pick<MachineOptions, "sizes" | "redisReads" | "pipelineOrder" | "costFactor" | "autoRebuild">> &
+  Partial<
+    Pick<
+      MachineOptions,
+      "sizes" | "redisReads" | "pipelineOrder" | "costFactor" | "autoRebuild" | "repairsLeaderless"
+    >
+  > &
   Partial<Pick<SimulatedMachine, "program">>;
 
 /** Boots machines with these names. All of them are founders. */
