@@ -12,7 +12,7 @@ export const REFILLING = errorResponse(
   "UNAVAILABLE",
   "this node is rebuilding its replica of the key; try again",
 );
-/** Clients get this error only if no other replica can take the request. */
+/** Clients get this error only if the key has no other replica. */
 export const UNREADABLE = errorResponse(
   "INTERNAL",
   "the request needs a record that is damaged on the node's disk; nothing was changed. Run: flotilla doctor",

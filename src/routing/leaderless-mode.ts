@@ -30,6 +30,10 @@ export interface LeaderlessModeDependencies {
 }
 
 const OPENING = errorResponse("UNAVAILABLE", "this node is opening its leaderless keyspaces; try again");
+const NO_INTACT_REPLICA = errorResponse(
+  "UNAVAILABLE",
+  "this node's replica of the key is damaged, and no other one can be reached; try again",
+);
 
 export class LeaderlessMode implements Mode {
   /** A write may happen twice: then the same value wins as if it had happened once. */
@@ -122,15 +126,16 @@ export class LeaderlessMode implements Mode {
       sink.reply(requestId, refusal || (this.#redirect(shard) ?? OPENING));
       return;
     }
+    const { replicasOf, self } = this.#deps;
     const host = this.#deps.host()!;
     const reply = (_id: number, response: ClientResponse): void => {
       // Damage that blocks compactions makes the engine read-only.
       const isDamage =
         response.kind === "error" &&
         (response.message === UNREADABLE.message || (response.error === "READ_ONLY" && host.isDamaged));
-      const redirect = isDamage ? this.#redirect(shard) : undefined;
-      if (redirect !== undefined && forward !== undefined) forward(shard, request, sink, requestId);
-      else sink.reply(requestId, redirect ?? response);
+      if (!isDamage || replicasOf(shard).every((node) => node === self)) sink.reply(requestId, response);
+      else if (forward !== undefined) forward(shard, request, sink, requestId);
+      else sink.reply(requestId, this.#redirect(shard) ?? NO_INTACT_REPLICA);
     };
     host.execute(shard, request, { reply }, requestId);
   }

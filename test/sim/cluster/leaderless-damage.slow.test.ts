@@ -222,6 +222,16 @@ test("an unreadable record does not count as a missing one", async () => {
   expect(statusOf(a)).toMatchObject({ isRunning: false, obstacle: expect.stringContaining(c.name) });
 });
 
+test("a damaged replica that reaches no other one lets the client try again", async () => {
+  const { a, b, c, flush, harm, pass, read, write } = await start({ program: LEVEL_7 });
+  await write(a, put("k"));
+  await harm(a, [await flush(a)]);
+  await pass(2000);
+  for (const machine of [b, c]) machine.end("killed");
+  await pass(500);
+  expect(await read(a, "k", "one")).toBe("UNAVAILABLE");
+});
+
 test("a single node fails only the requests for damaged keys, and keeps its files", async () => {
   const { a, execute, flush, harm, pass, read, write } = await start({ nodes: 1 });
   await write(a, put("old"));
