@@ -152,6 +152,7 @@ class LogRecovery {
     segment.file.write(bytes, 0, bytes.length, 0);
     segment.file.syncNow();
     fs.rename(temporary, segment.path);
+    segment.file.path = segment.path;
   }
 
   /**

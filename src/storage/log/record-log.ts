@@ -79,6 +79,7 @@ export class RecordLogWriter {
       await syncOrFail(handle.sync(), name);
       if (spare !== undefined) fs.rename(spare, path);
       name = path;
+      handle.path = path;
       await syncOrFail(fs.syncDirectory(directory), directory);
       return new RecordLogWriter(handle, magic, number, allocatedBytes);
     } catch (error) {
