@@ -9,7 +9,7 @@
  * | `damaged-quorum/` | the damaged engine, until the rebuild ends |
  * | `lost-quorum/` | damaged engines that may hold the last copy of a write; only the operator deletes them |
  */
-import { type Env, FileError } from "../../env/env.ts";
+import { type Env, FileError, type FileSystem } from "../../env/env.ts";
 import { copyRows } from "../../leaderless/copy-rows.ts";
 import { type Actor, actor } from "../../leaderless/core/version.ts";
 import type { EngineFiles } from "../../leaderless/leaderless-service.ts";
@@ -32,6 +32,13 @@ export interface LeaderlessFilesDependencies {
 }
 
 const ACTOR_FILE = "quorum.json";
+const COPY = "quorum.new";
+export const SET_ASIDE_LEADERLESS = "damaged-quorum";
+
+/** Whether a stopped node has had a leaderless engine, unless its next start replaces that with a copy. */
+export function expectsLeaderlessEngine(fs: FileSystem, dataDirectory: string): boolean {
+  return fs.exists(`${dataDirectory}/${ACTOR_FILE}`) && !fs.exists(`${dataDirectory}/${COPY}`);
+}
 
 export class LeaderlessFiles implements EngineFiles {
   readonly #deps: LeaderlessFilesDependencies;
@@ -45,9 +52,9 @@ export class LeaderlessFiles implements EngineFiles {
     const { env, dataDirectory } = deps;
     this.#deps = deps;
     this.#directory = `${dataDirectory}/quorum`;
-    this.#copyDirectory = `${dataDirectory}/quorum.new`;
+    this.#copyDirectory = `${dataDirectory}/${COPY}`;
     this.#actorPath = `${dataDirectory}/${ACTOR_FILE}`;
-    this.#kept = new KeptFiles(env, dataDirectory, "damaged-quorum");
+    this.#kept = new KeptFiles(env, dataDirectory, SET_ASIDE_LEADERLESS);
     this.#lost = new KeptFiles(env, dataDirectory, "lost-quorum");
   }
 

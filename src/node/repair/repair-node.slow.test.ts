@@ -25,6 +25,7 @@ import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { encodeMeta, readMeta, shardsInMeta } from "../../replica/group-meta.ts";
 import { DATA_PREFIX_BYTES, metaKey, SECTIONS, spanOfShards } from "../../replica/state/engine-keys.ts";
+import { makeDurableDirectory } from "../../storage/files/durable-directory.ts";
 import { readManifest } from "../../storage/manifest/manifest.ts";
 import type { DataEntry } from "../../storage/tools/data-block.ts";
 import { readableEntries } from "../../storage/tools/readable-entries.ts";
@@ -332,6 +333,21 @@ test("a leaderless database loses a named range, and survives the loss of the cl
   const carts = await node.client.keyspace("carts");
   const values = await Promise.all(names(400, "cart").map((key) => carts.get(key)));
   expect(values.filter((value) => value === undefined)).toHaveLength(lost.length);
+});
+
+test("a lost leaderless engine is reported, and the files of its unfinished rebuild are preserved", async () => {
+  const { fs } = await killedAfter(async ({ client }) => {
+    await client.createKeyspace("carts", { mode: "quorum" });
+    await (await client.keyspace("carts")).put("old", "1");
+  });
+  makeDurableDirectory(fs, "/data/damaged-quorum");
+  fs.rename("/data/quorum", "/data/damaged-quorum/1");
+  expect(await repairedNode(fs)).toContain("quorum: ");
+  expect(fs.list("/data/lost/1/damaged-quorum/1")).toContain("CURRENT");
+  await using node = await startOn(fs);
+  const carts = await node.client.keyspace("carts");
+  await carts.put("new", "2");
+  expect([await textOf(carts, "old"), await textOf(carts, "new")]).toEqual(["missing", "2"]);
 });
 
 test("a repair clears the findings of the node, also if their damage is gone", async () => {

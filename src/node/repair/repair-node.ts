@@ -13,14 +13,15 @@
  */
 import { dirname, relative } from "node:path";
 import { readDamage, writeDamage } from "../../cluster/damage/damage-record.ts";
+import { SET_ASIDE_LEADERLESS } from "../../cluster/damage/leaderless-files.ts";
 import type { FileSystem } from "../../env/env.ts";
 import { makeDurableDirectory } from "../../storage/files/durable-directory.ts";
 import type { Problem } from "../../storage/tools/problem.ts";
 import { type Repaired, repairStore } from "../../storage/tools/repair.ts";
 import { planRepair, type RepairOptions, type RepairPlan } from "../../storage/tools/repair-plan.ts";
-import { inventoryOf, isStore, type Progress } from "../../storage/tools/verify.ts";
+import type { Progress } from "../../storage/tools/verify.ts";
 import type { EncodedBatch } from "../../storage/write-batch.ts";
-import { leaderlessLosses, notedKeyspaces } from "./leaderless-plan.ts";
+import { hasLeaderlessEngine, leaderlessLosses, notedKeyspaces } from "./leaderless-plan.ts";
 import type { NodeDirectory } from "./node-directory.ts";
 import { planRaftRepair, type RaftPlan } from "./raft-plan.ts";
 import { SET_ASIDE, setAsideStore, UNFINISHED_REBUILD, withRebuiltGroups } from "./set-aside.ts";
@@ -59,9 +60,7 @@ export function planNodeRepair(
   const aside = setAsideStore(fs, directory, tablesOf(engine));
   const store = aside === undefined ? engine : planStore(aside);
   const combined = aside === undefined ? undefined : withRebuiltGroups(tablesOf(store), tablesOf(engine));
-  const quorum = isStore(inventoryOf(fs, `${directory}/quorum`))
-    ? planStore(`${directory}/quorum`)
-    : undefined;
+  const quorum = hasLeaderlessEngine(fs, directory) ? planStore(`${directory}/quorum`) : undefined;
   const raft = planRaftRepair({
     fs,
     identity,
@@ -127,9 +126,13 @@ export async function repairNode(
       move(fs, raft.store.directory, engine);
     }
   }
-  if (quorum !== undefined) done.push(await repairStore(quorum, `${lost}/quorum`));
-  // A node deletes this folder once it has all its data.
-  if (fs.exists(`${directory}/${SET_ASIDE}`)) move(fs, `${directory}/${SET_ASIDE}`, `${lost}/${SET_ASIDE}`);
+  if (quorum !== undefined) {
+    makeDurableDirectory(fs, quorum.directory);
+    done.push(await repairStore(quorum, `${lost}/quorum`));
+  }
+  // A node deletes these folders once it has all its data.
+  for (const name of [SET_ASIDE, SET_ASIDE_LEADERLESS])
+    if (fs.exists(`${directory}/${name}`)) move(fs, `${directory}/${name}`, `${lost}/${name}`);
   writeDamage(fs, directory, { ...readDamage(fs, directory), findings: [], rebuilding: [] });
   return {
     moved: done.flatMap(({ moved }) => moved),

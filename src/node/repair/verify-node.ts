@@ -4,14 +4,9 @@ import { counted } from "../../lib/counted.ts";
 import { readManifest } from "../../storage/manifest/manifest.ts";
 import type { Problem } from "../../storage/tools/problem.ts";
 import { readableEntries } from "../../storage/tools/readable-entries.ts";
-import {
-  inventoryOf,
-  isStore,
-  type Progress,
-  type StoreReport,
-  verifyStore,
-} from "../../storage/tools/verify.ts";
+import { type Progress, type StoreReport, verifyStore } from "../../storage/tools/verify.ts";
 import { checkLog } from "./check-log.ts";
+import { hasLeaderlessEngine } from "./leaderless-plan.ts";
 import type { NodeDirectory } from "./node-directory.ts";
 import { planRaftRepair } from "./raft-plan.ts";
 import { setAsideStore, UNFINISHED_REBUILD } from "./set-aside.ts";
@@ -20,7 +15,7 @@ import { setAsideStore, UNFINISHED_REBUILD } from "./set-aside.ts";
 export function verifyNode(fs: FileSystem, node: NodeDirectory, progress: Progress): StoreReport {
   const { directory } = node;
   const engine = verifyStore(fs, `${directory}/engine`, progress);
-  const hasQuorum = isStore(inventoryOf(fs, `${directory}/quorum`));
+  const hasQuorum = hasLeaderlessEngine(fs, directory);
   const quorum = hasQuorum ? verifyStore(fs, `${directory}/quorum`, progress) : undefined;
   const problems = [
     ...engine.problems,
