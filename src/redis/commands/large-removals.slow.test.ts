@@ -232,12 +232,12 @@ test("an oversized transaction or script gets no advice about the command that h
   using client = await RespClient.connect((await start()).port);
   const script = "for i = 1, 70 do redis.call('XADD', '{s}' .. i, '*', 'f', string.rep('v', 400000)) end";
   const tooLarge =
-    /^-ERR the writes and replies .* Divide the work into commands with fewer elements( script:|$)/;
+    /^-ERR the writes and replies .* Divide the work into commands with fewer elements\. To allow more, raise --step-mib, which is \d+ on n1( script:|$)/;
   expect(await client.call("EVAL", script, "1", "{s}")).toMatch(tooLarge);
   const add = ["XADD", "{s}", "*", "f", "v".repeat(200)];
   const edits = times(4, (i) => ["SETRANGE", `{s}${i}`, String(STEP_BYTES_MAX / 4 - 1), "v"]);
   await client.call(...add);
   expect((await client.pipeline([["MULTI"], ...edits, add, ["EXEC"]])).at(-1)).toMatch(
-    /^-ERR the edited values .*; nothing was changed$/,
+    /^-ERR the edited values .*; nothing was changed\. To allow more, raise --step-mib, which is \d+ on n1$/,
   );
 });

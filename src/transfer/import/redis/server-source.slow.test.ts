@@ -142,11 +142,7 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
       ["EVAL", fill, "1", "b", "18"],
       ["SETRANGE", "c", "20000000", "x"],
     ]);
-    expect(await read(redis.url)).toEqual([
-      "default a with 20",
-      "default b with 18",
-      expect.stringMatching(/^refused c: the value has 20000001 bytes/),
-    ]);
+    expect(await read(redis.url)).toEqual(["default a with 20", "default b with 18", "default c"]);
     expect(readdirSync(temporaryDirectory)).toEqual([]);
   });
 
