@@ -279,6 +279,7 @@ export async function buildComponents(
     damage: {
       isSupported: () => membership.features.isActive("rebuilds"),
       isDamaged: damagedNodes.isDamaged,
+      differs: () => damage.differs,
       mayCopyData: () => rebuild.isGranted && !damage.hasFindings("engine"),
       hasSuccessor: (group) => host.handover.hasSuccessor(host.group(group)!),
     },

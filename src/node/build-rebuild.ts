@@ -47,6 +47,7 @@ export function buildRebuild(
     ...common,
     stores: [tables, leaderless],
     isMetadataCurrent,
+    isReachable: (node) => services.peerEvents.isReachable(node),
     isAutomatic: services.settings.autoRebuild === "on",
     freeDiskBytes: () => env.usage?.diskSpace(config.dataDirectory)?.freeBytes ?? Number.POSITIVE_INFINITY,
     fail: services.options.onFatal,

@@ -20,6 +20,8 @@ export interface KeyLayout {
   readonly hasCoordinator: () => boolean;
   /** See `Handover.hasSuccessor`. */
   readonly hasSuccessor?: () => boolean;
+  /** Whether this node has found damage in its tables. */
+  readonly isDamaged?: () => boolean;
 }
 
 interface Group {

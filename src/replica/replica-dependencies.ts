@@ -78,6 +78,8 @@ export interface DamagePolicy {
   readonly isSupported: () => boolean;
   /** Whether the tables of a node, which may be this one, are known to be damaged or incomplete. */
   readonly isDamaged: (node: NodeId) => boolean;
+  /** Whether this node's data differs from that of the majority, so that no other node may copy it. */
+  readonly differs: () => boolean;
   /** Whether the replicas without data may ask for snapshots now. */
   readonly mayCopyData: () => boolean;
   /** See `Handover.hasSuccessor`. */

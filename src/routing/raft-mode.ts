@@ -16,10 +16,11 @@ import type { ClientResponse, ErrorResponse, SessionStamp, WriteRequest } from "
 import { type ShardRange, shardRange, widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";
+import { TRY_SUCCESSOR } from "../replica/group-scope.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
 import { SESSION_WINDOW_MAX } from "../replica/state/sessions.ts";
-import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
+import { type Forward, type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
 
 /** Knows, or guesses, which node leads a shard. */
 export interface LeaderSource {
@@ -165,7 +166,13 @@ export class RaftMode implements Mode {
     return leadsAlone(replica, this.#deps.self) || this.#readsStale(replica, request);
   }
 
-  execute(shard: ShardId, request: ShardRequest, sink: ReplySink, requestId: number): void {
+  execute(
+    shard: ShardId,
+    request: ShardRequest,
+    sink: ReplySink,
+    requestId: number,
+    forward?: Forward,
+  ): void {
     if (request.kind === "scan" && request.snapshot !== undefined) {
       sink.reply(requestId, SNAPSHOT_GONE);
       return;
@@ -174,7 +181,11 @@ export class RaftMode implements Mode {
     const replica = host.replicaOf(shard);
     const reads = isRead(request);
     if (reads && this.#readsStale(replica, request)) {
-      replica.reads.readStale(shard, request, sink, requestId, clock.nowMs());
+      const reply = (_id: number, response: ClientResponse): void =>
+        response === TRY_SUCCESSOR && forward !== undefined
+          ? forward(shard, request, sink, requestId)
+          : sink.reply(requestId, response);
+      replica.reads.readStale(shard, request, { reply }, requestId, clock.nowMs());
     } else if (replica === undefined || !replica.isLeader) {
       sink.reply(requestId, this.redirect(shard, leaders.leaderOf(shard)));
     } else if (!reads) {

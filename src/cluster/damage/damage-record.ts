@@ -65,6 +65,10 @@ export class DamageRecord {
     return this.#findingsOf(store).length > 0;
   }
 
+  get differs(): boolean {
+    return this.#stored.findings.some(({ differingShards }) => differingShards !== undefined);
+  }
+
   isRebuilding(store: StoreName): boolean {
     return this.#stored.rebuilding.includes(store);
   }

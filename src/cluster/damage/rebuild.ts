@@ -47,6 +47,7 @@ export interface RebuildDependencies {
   readonly stores: readonly RebuiltStore[];
   readonly membership: Pick<Membership, "metadata" | "features">;
   readonly isMetadataCurrent: () => boolean;
+  readonly isReachable: (node: NodeId) => boolean;
   readonly isAutomatic: boolean;
   readonly freeDiskBytes: () => number;
   readonly fail: (error: Error) => void;
@@ -156,12 +157,18 @@ export class Rebuild {
     const shown =
       obstacle ??
       obstacles[0] ??
-      (holder === self || holder === undefined
-        ? undefined
-        : { obstacle: `${holder} is being rebuilt first` });
+      (holder === self || holder === undefined ? undefined : this.#obstacleOfHolder(holder));
     if (shown?.needsOperator && shown.obstacle !== this.#obstacle?.obstacle)
       log.error("cannot rebuild this node", { reason: shown.obstacle });
     this.#obstacle = shown;
+  }
+
+  #obstacleOfHolder(holder: NodeId): Obstacle {
+    if (this.#deps.isReachable(holder)) return { obstacle: `${holder} is being rebuilt first` };
+    return {
+      obstacle: `${holder} is down in the middle of its rebuild; start or replace ${holder}`,
+      needsOperator: true,
+    };
   }
 
   get #settingsObstacle(): Obstacle | undefined {

@@ -244,6 +244,7 @@ export class ReplicaFactory {
       shards: membership.savedMetadata.settings.shards,
       slotOfKeyspace,
       hasCoordinator,
+      isDamaged: (): boolean => this.#deps.damage.isDamaged(this.#deps.self),
       hasSuccessor: (): boolean => this.#deps.damage.hasSuccessor(groupOfShard(machine.data.shards.first)),
     };
     const commands = { machine, layout, runner: this.#deps.calls, work: host.work };

@@ -6,6 +6,7 @@ import { pageBytesOf, storedBytesOf, usageOf } from "../../data/collection-heade
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { Random } from "../../lib/prng.ts";
 import type { EngineIterator, StoredEntry } from "../../storage/engine.ts";
+import { unlessDamaged } from "../../storage/storage-error.ts";
 import { parseExpiryRow, prefixBytesOf, SECTIONS, type Section } from "../state/engine-keys.ts";
 import type { GroupData } from "../state/group-data.ts";
 import { hasImportMark } from "../state/import-mark.ts";
@@ -124,7 +125,7 @@ export class Victims {
     for (let spent = 0; this.#runs < RUNS_PER_CHOICE + this.#landmarkRuns; spent += entries) {
       if (spent >= SLICE_ENTRIES || (spent > 0 && this.#data.disk?.shouldYield)) return undefined;
       if (this.#runs++ === 0) this.#sweep(counters, { entries });
-      else if (this.#runs > RUNS_PER_CHOICE) this.#sampleCollections({ entries });
+      else if (this.#runs > RUNS_PER_CHOICE) unlessDamaged(() => this.#sampleCollections({ entries }));
       else if (total > 0)
         this.#sample(this.#part.shards[drawn(keys, this.#random.float() * total)]!, { entries });
     }
@@ -147,7 +148,7 @@ export class Victims {
 
   #sample(shard: ShardId, budget: CountBudget): void {
     const start = this.#data.keyLottery([shard], this.#part.keyspace, "bytes", this.#random).draw();
-    this.#run(shard, SECTIONS.values, start, budget);
+    unlessDamaged(() => this.#run(shard, SECTIONS.values, start, budget));
   }
 
   /**
@@ -183,7 +184,10 @@ export class Victims {
     for (let ended = 0; ended <= shards.length && budget.entries > 0; ended++) {
       const counter = counters[this.#sweptShard]!;
       if (this.#evictableIn(counter) > 0 || !counter.isComplete) {
-        if (!this.#run(shards[this.#sweptShard]!, section, this.#sweptKey, budget, true)) return;
+        // A damaged block ends the sweep of its shard.
+        const run = (): boolean =>
+          this.#run(shards[this.#sweptShard]!, section, this.#sweptKey, budget, true);
+        if (unlessDamaged(run) === false) return;
       }
       this.#sweptShard = (this.#sweptShard + 1) % shards.length;
       this.#sweptKey = undefined;

@@ -9,7 +9,7 @@ import type { GroupSpace } from "./group-space.ts";
 import type { SnapshotSizes } from "./snapshot-format.ts";
 import type { SnapshotHead } from "./snapshot-head.ts";
 import { SnapshotReceiver, type WholeSnapshot } from "./snapshot-receiver.ts";
-import { SnapshotSender } from "./snapshot-sender.ts";
+import { type SenderDependencies, SnapshotSender } from "./snapshot-sender.ts";
 import type { StreamBudget } from "./stream-budget.ts";
 
 export interface ExchangeDependencies {
@@ -26,6 +26,7 @@ export interface ExchangeDependencies {
   readonly head: () => SnapshotHead;
   readonly send: (group: GroupId, message: GroupMessage) => void;
   readonly links: PeerLinks;
+  readonly isUntrusted?: SenderDependencies["isUntrusted"];
 }
 
 /** The status of another member of the group, as reported by the Raft core. */
@@ -77,6 +78,7 @@ export class SnapshotExchange {
       budget,
       stream: ++this.#begun,
       send: (part) => send(group, part),
+      isUntrusted: this.#deps.isUntrusted,
       isQueued: () => links.queuedBytes(to, group) > 0,
       roundTripMs: () => links.roundTripMs(to) ?? 0,
       nowMs: () => clock.nowMs(),

@@ -37,6 +37,8 @@ export interface SenderDependencies {
   readonly isQueued: () => boolean;
   readonly roundTripMs: () => number;
   readonly nowMs: () => number;
+  /** Whether the data is known to differ from that of the majority. It then counts as unreadable. */
+  readonly isUntrusted?: (() => boolean) | undefined;
 }
 
 /**
@@ -104,7 +106,8 @@ export class SnapshotSender {
     const { sizes, budget, roundTripMs } = this.#deps;
     const times = Math.min(Math.max(1, roundTripMs() / WINDOW_ROUND_TRIP_MS), WINDOW_TIMES_MAX);
     while (!this.#ended && this.#windowBytes < times * sizes.windowBytes && budget.maySend) {
-      const data = this.#damagedMs === undefined ? unlessDamaged(() => this.#read()) : undefined;
+      const mayRead = this.#damagedMs === undefined && !this.#deps.isUntrusted?.();
+      const data = mayRead ? unlessDamaged(() => this.#read()) : undefined;
       if (data === undefined) {
         this.#damagedMs ??= this.#deps.nowMs();
         return;

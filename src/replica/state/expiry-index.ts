@@ -9,6 +9,7 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { KeyMutation } from "../../../protocol/log/mutations.ts";
 import { compareBytes, concatBytes } from "../../lib/bytes.ts";
+import { unlessDamaged } from "../../storage/storage-error.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import { type EngineKeys, parseExpiryRow, SECTIONS } from "./engine-keys.ts";
 import { keyspaceAt, keyspaceShardOf, shardAt } from "./keyspace-shards.ts";
@@ -115,7 +116,11 @@ export class ExpiryIndex {
           this.nextDeadline = Math.min(this.nextDeadline, nowMs + HELD_RETRY_MS);
           continue;
         }
-        const found = this.#read(shardAt(keyspaceShard), keyspaceAt(keyspaceShard), cursor, nowMs, budget);
+        const read = (skipsDamage: boolean): DueKeys =>
+          this.#read(shardAt(keyspaceShard), keyspaceAt(keyspaceShard), cursor, nowMs, budget, skipsDamage);
+        // Skipping damage may uncover outdated rows. That is harmless, because the key's own deadline
+        // decides.
+        const found = unlessDamaged(() => read(false)) ?? read(true);
         if (found.keys.length > 0) due.push(found);
       }
       if (cursor.deadline === Number.POSITIVE_INFINITY) this.#cursors.delete(keyspaceShard);
@@ -137,13 +142,14 @@ export class ExpiryIndex {
     cursor: RowCursor,
     nowMs: number,
     budget: { bytes: number },
+    skipsDamage: boolean,
   ): DueKeys {
     const engine = this.#buffer.reader();
     const gte = this.#keys.ofExpiryRow(shard, keyspace, cursor.deadline, cursor.key).slice();
     const notDue = this.#keys.ofExpiryRow(shard, keyspace, nowMs + 1, NO_BYTES).slice();
     const keys: Uint8Array[] = [];
     let firstDeadline = 0;
-    using rows = engine.iterate({ gte, lt: notDue, keysOnly: true });
+    using rows = engine.iterate({ gte, lt: notDue, keysOnly: true, skipsDamage });
     while (rows.next()) {
       const { deadline, key } = parseExpiryRow(rows.key, keyspace);
       if (keys.length === 0) firstDeadline = deadline;
@@ -155,7 +161,13 @@ export class ExpiryIndex {
       return { shard, keyspace, keys, firstDeadline };
     }
     const [, lt] = this.#keys.keyspaceSpan(shard, keyspace, SECTIONS.expiry);
-    using later = engine.iterate({ gte: notDue, lt, keysOnly: true, deletedKeysMax: DELETED_ROWS_MAX });
+    using later = engine.iterate({
+      gte: notDue,
+      lt,
+      keysOnly: true,
+      deletedKeysMax: DELETED_ROWS_MAX,
+      skipsDamage,
+    });
     cursor.key = NO_BYTES;
     if (later.next()) cursor.deadline = parseExpiryRow(later.key, keyspace).deadline;
     else cursor.deadline = later.isInterrupted ? nowMs + 1 : Number.POSITIVE_INFINITY;

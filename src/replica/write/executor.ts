@@ -23,7 +23,7 @@ import { isNoTouch } from "../../../protocol/client/no-touch.ts";
 import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import type { Features } from "../../../protocol/features.ts";
-import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
+import type { KeyspaceId, LogIndex, ShardId } from "../../../protocol/ids.ts";
 import type { Completion, WriteResponse } from "../../../protocol/log/effects.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { type Call, NO_SESSION, type RestoreData, type SessionStamp } from "../../../protocol/messages.ts";
@@ -38,7 +38,7 @@ import { UNMETERED, type WorkMeter } from "../../data/work-meter.ts";
 import type { Log } from "../../env/env.ts";
 import { broken } from "../../lib/assert.ts";
 import { failureResponse } from "../../net/request-failure.ts";
-import { damageOf } from "../../storage/storage-error.ts";
+import { damageOf, unlessDamaged } from "../../storage/storage-error.ts";
 import { ON_DISK } from "../disk/parked.ts";
 import { prefetch, prefetchKeys, prefetchNeeds } from "../disk/prefetch.ts";
 import { type KeyLayout, TRY_SUCCESSOR } from "../group-scope.ts";
@@ -256,9 +256,9 @@ export class Executor implements EntryBuilder {
     } catch (error) {
       transaction.abort();
       response = failureResponse(error, this.#deps.log);
-      transaction.scope.failed(error);
       const obstacle = transaction.scope.takeObstacle();
       if (mustRunAgain(obstacle) || obstacle === TRY_SUCCESSOR) response = obstacle!;
+      else if (damageOf(error) !== undefined && layout.hasSuccessor?.()) response = TRY_SUCCESSOR;
       this.#log(stamp, response, encoder);
     }
     if (usesCredit) limited!.spendCredit(transaction.addedBytes);
@@ -376,6 +376,7 @@ export class Executor implements EntryBuilder {
     for (const { shard, keyspace, keys } of due) {
       this.#transaction.begin(shard, keyspace, this.#revision + 1, undefined, UNLIMITED);
       for (const key of keys) {
+        if (this.#isUnreadable(shard, keyspace, key)) continue;
         const isLocked = this.locks.hasKey(shard, keyspace, key);
         if (!isLocked && !this.#transaction.removeExpired(key, budget)) continue;
         const entry = this.#overlay.get(shard, keyspace, key);
@@ -402,6 +403,7 @@ export class Executor implements EntryBuilder {
       transaction.begin(shard, keyspace, this.#revision + 1, undefined, UNLIMITED);
       for (const victim of ofShard) {
         const { key } = victim;
+        if (this.#isUnreadable(shard, keyspace, key)) continue;
         const entry = this.locks.hasKey(shard, keyspace, key) ? undefined : transaction.get(key);
         if (entry === undefined || data.lastUse(shard, keyspace, key, entry.revision) !== victim.lastUse)
           continue;
@@ -413,6 +415,12 @@ export class Executor implements EntryBuilder {
       this.#announce();
     }
     return bytes;
+  }
+
+  /** Expiry and eviction pass over a damaged key, so that it does not hold back all others. */
+  #isUnreadable(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): boolean {
+    if (!this.#deps.layout.isDamaged?.()) return false;
+    return unlessDamaged(() => this.#overlay.get(shard, keyspace, key) ?? "missing") === undefined;
   }
 
   endEntry(index: LogIndex | undefined): void {

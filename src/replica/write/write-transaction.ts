@@ -425,6 +425,8 @@ export class WriteTransaction implements Transaction {
 
   copyPages(fromShard: ShardId, fromId: number, shard: ShardId, estimatedBytes: number): number {
     this.#countPages(estimatedBytes);
+    // A damaged page must fail this step now. Once the entry is committed, it can no longer be undone.
+    for (const _ of this.#data.pages?.(fromShard, this.keyspace, fromId, 0) ?? []);
     const id = this.newCollectionId();
     this.add({ kind: "copyPages", shard, keyspace: this.keyspace, id, fromShard, fromId });
     return id;

@@ -4,7 +4,7 @@ import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "../../../src/replica/snapshot/snapshot-format.ts";
 import { testSeed } from "../../support/seed.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
-import { DamagedCluster, KEYS, storedValue } from "./damaged-cluster.ts";
+import { atShare, DamagedCluster, KEYS, storedValue } from "./damaged-cluster.ts";
 
 const SEED = testSeed("damage");
 const LOAD = [
@@ -26,6 +26,9 @@ describe.each([1, 4])("with %d groups", (groups) => {
     ["writes", forAllKeys((key) => `SETRANGE ${key} 0 k`)],
     ["a transaction", `MULTI; ${forAllKeys((key) => `SETRANGE ${key} 0 k`)}; EXEC`],
     ["a scan", "KEYS *"],
+    ["stale reads", `READONLY; ${forAllKeys((key) => `GET ${key}`)}`],
+    ["reads of several keys", `MGET ${KEYS.join(" ")}`],
+    ["conditional writes", KEYS.map((key) => `SET ${key} other NX`).join("\n")],
     ["single writes", KEYS.map((key) => `SETRANGE ${key} 0 k`).join("\n")],
   ])("a leader that meets damage in %s is rebuilt, and no client gets an error", async (_, pipeline) => {
     const cluster = await DamagedCluster.start(SEED, { groups });
@@ -39,7 +42,8 @@ describe.each([1, 4])("with %d groups", (groups) => {
         replica.transferLeadership(nodeId(leader.name));
       }
     await cluster.pass(200);
-    const send = await cluster.connect(cluster.followers[0]!);
+    // These commands read the tables of the node that receives them.
+    const send = await cluster.connect(/^(READONLY|MGET)/.test(pipeline) ? leader : cluster.followers[0]!);
     const { damage } = leader.components!;
     expect(damage.hasFindings("engine")).toBe(false);
     for (const line of pipeline.split("\n")) {
@@ -224,6 +228,85 @@ test("two damaged nodes are rebuilt one after the other, and keep their files un
   expect(checks).toBeGreaterThan(10);
   await cluster.expectEqualEnd();
 });
+
+test("a node names the holder of the grant that is down", async () => {
+  const cluster = await DamagedCluster.start(SEED, { nodes: 5, replicas: 5, sizes: SLOW_SNAPSHOTS });
+  const [holder, next] = cluster.followers as [SimulatedMachine, SimulatedMachine];
+  cluster.damage(holder);
+  await cluster.until("the rebuild has begun", () => !cluster.replicaOn(holder)!.hasData);
+  holder.end("killed");
+  cluster.damage(next);
+  await cluster.until("the node asks for help", () => rebuildOf(next)?.needsOperator === true);
+  expect(rebuildOf(next)!.obstacle).toEndWith(`start or replace ${holder.name}`);
+});
+
+test("a rebuild copies nothing from a leader whose data differs", async () => {
+  const cluster = await DamagedCluster.start(SEED, { sizes: SLOW_SNAPSHOTS });
+  const intact = cluster.leader;
+  const [rebuilt, differing] = cluster.followers as [SimulatedMachine, SimulatedMachine];
+  differing.components!.damage.setDiffers(3, true);
+  cluster.damage(rebuilt);
+  await cluster.until("the rebuild has begun", () => !cluster.replicaOn(rebuilt)!.hasData);
+  intact.end("killed");
+  await cluster.pass(20_000);
+  expect([cluster.replicaOn(differing)!.isLeader, cluster.replicaOn(rebuilt)!.hasData]).toEqual([
+    true,
+    false,
+  ]);
+  expect(keptFilesOf(rebuilt)).not.toEqual([]);
+  intact.boot();
+  await cluster.untilRepaired([rebuilt]);
+});
+
+test.each(["COPY big {big}2", "RENAME big a; RENAME a b; RENAME b c"])(
+  "a single node survives %s of a list with a damaged page",
+  async (pipeline) => {
+    const cluster = await DamagedCluster.start(SEED, { nodes: 1 });
+    const send = await cluster.connect(cluster.leader);
+    const elements = Array.from({ length: 2000 }, (_, at) => Math.sin(at).toString(36).repeat(12));
+    await cluster.run(send(`RPUSH big ${elements.join(" ")}`));
+    await cluster.flush();
+    cluster.flip(cluster.leader, atShare(0.5));
+    expect(await cluster.run(send(pipeline)).catch(String)).toContain("damaged");
+    expect(await cluster.run(send("SET new 1; GET new"))).toEqual(["OK", "1"]);
+  },
+);
+
+test.each([0.1, 0.5, 0.7])(
+  "a single node with damage at %d of its table still expires and evicts keys",
+  async (share) => {
+    const cluster = await DamagedCluster.start(SEED, { nodes: 1 });
+    const { leader } = cluster;
+    await cluster.change({
+      kind: "limitKeyspace",
+      id: undefined,
+      bytes: 1 << 20,
+      whenFull: "evict",
+      forwarded: false,
+    });
+    const send = await cluster.connect(leader);
+    await cluster.run(send(forAllKeys((key) => `SET ${key} ${storedValue(key)}${storedValue(key)} PX 3000`)));
+    await cluster.flush();
+    cluster.flip(leader, atShare(share));
+    await cluster.pass(4000);
+    expect(leader.components!.damage.hasFindings("engine")).toBe(true);
+    const rowsWith = (text: string): number => {
+      using rows = leader.components!.engine.iterate({ skipsDamage: true });
+      let count = 0;
+      while (rows.next()) if (Buffer.from(rows.key).includes(text)) count++;
+      return count;
+    };
+    // The limit makes each write look up its key, which may need the damaged block.
+    await cluster.run(send(forAllKeys((key) => `SET fresh${key} v PX 500`))).catch(String);
+    expect(rowsWith("fresh")).toBeGreaterThanOrEqual(KEYS.length);
+    await cluster.until("the new keys are deleted", () => rowsWith("fresh") === 0);
+
+    for (let round = 0; round < 8; round++)
+      await cluster.run(send(forAllKeys((key) => `SET new${round}${key} ${"v".repeat(1000)}`))).catch(String);
+    expect(rowsWith("new7")).toBeGreaterThan(KEYS.length / 2);
+    expect(rowsWith("new")).toBeLessThan(4 * KEYS.length);
+  },
+);
 
 test("if all copies are damaged, every node keeps its tables, and serves what it can read", async () => {
   const cluster = await DamagedCluster.start(SEED);

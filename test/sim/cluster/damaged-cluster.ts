@@ -8,9 +8,13 @@ import { type Layout, ObservedCluster } from "./observed-cluster.ts";
 export const KEYS = Array.from({ length: 400 }, (_, at) => `key:${at}`);
 export const storedValue = (key: string): string => key.padEnd(200, ".");
 
+/** Chooses the byte at this share of a file. */
+export const atShare = (share: number): Random =>
+  ({ below: (bound: number) => Math.floor(bound * share) }) as Random;
+
 const POLL_MS = 10;
 /** Chooses a byte among the first data blocks. Metas, indexes and the footer are elsewhere. */
-const IN_DATA = { below: (bound: number) => Math.floor(bound / 3) } as Random;
+const IN_DATA = atShare(1 / 3);
 
 export class DamagedCluster extends ObservedCluster {
   static async start(seed: number, layout: Partial<Layout> = {}): Promise<DamagedCluster> {
@@ -34,9 +38,9 @@ export class DamagedCluster extends ObservedCluster {
   }
 
   /** Flips a bit in the largest table. */
-  flip(machine: SimulatedMachine): void {
+  flip(machine: SimulatedMachine, place = IN_DATA): void {
     const [largest] = machine.components!.engine.files().toSorted((a, b) => b.bytes - a.bytes);
-    machine.harm(largest!.path, "flips a bit of", IN_DATA);
+    machine.harm(largest!.path, "flips a bit of", place);
   }
 
   /** Flips a bit, and makes the node read that block. */

@@ -37,6 +37,36 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
   ),
   mutant("damaged-learner-is-promoted", MEMBERS, "isNew && this.#deps.damage?.isDamaged(node)", "false"),
   mutant("last-intact-voter-is-dropped", MEMBERS, "before.some(isIntact) && !after.some(isIntact)", "false"),
+  mutant(
+    "differing-leader-sends-snapshots",
+    "src/replica/snapshot/snapshot-sender.ts",
+    " && !this.#deps.isUntrusted?.()",
+    "",
+  ),
+  mutant(
+    "copy-of-a-damaged-page-is-committed",
+    "src/replica/write/write-transaction.ts",
+    "this.#data.pages?.(fromShard, this.keyspace, fromId, 0) ?? []",
+    "[]",
+  ),
+  mutant(
+    "damaged-key-stops-all-expiry",
+    "src/replica/write/executor.ts",
+    "if (!this.#deps.layout.isDamaged?.()) return false;",
+    "return false;",
+  ),
+  mutant(
+    "plain-write-fails-beside-intact-replicas",
+    "src/replica/write/executor.ts",
+    "layout.hasSuccessor?.()) response = TRY_SUCCESSOR;",
+    "false) response = TRY_SUCCESSOR;",
+  ),
+  mutant(
+    "stale-read-fails-beside-intact-replicas",
+    "src/routing/raft-mode.ts",
+    "response === TRY_SUCCESSOR &&",
+    "false &&",
+  ),
   mutant("old-files-are-not-kept", STEPS, "if (!this.#isKept) return this.#keepFiles();", ""),
   mutant(
     "old-files-are-deleted-early",
