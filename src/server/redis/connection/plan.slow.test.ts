@@ -38,14 +38,17 @@ test.each([0, 1, 2])(
 );
 
 test.each([0, 1, 2])(
-  "node %d executes the largest transaction, unless it calls a function",
+  "node %d executes the largest transaction, also if it calls a function",
   async (index) => {
     using client = await RespClient.connect(nodes[index]!.port);
     const exec = async (bytes: number, ...last: string[]) =>
       (await client.pipeline(blockOf(bytes, last))).at(-1);
     expect(await exec(STEP_BYTES_MAX, "DEL", "m")).toBe("*4\r\n+OK\r\n+OK\r\n+OK\r\n:1");
     expect(await exec(STEP_BYTES_MAX + 1, "DEL", "m")).toStartWith("-EXECABORT");
-    expect(await exec(STEP_BYTES_MAX - 100, "FCALL", "f", "0")).toContain("too large to call a function");
+    const library =
+      "#!lua name=l\nredis.register_function('f', function(k) return redis.call('DEL', k[1]) end)";
+    await client.call("FUNCTION", "LOAD", "REPLACE", library);
+    expect(await exec(STEP_BYTES_MAX, "FCALL", "f", "1", "m")).toBe("*4\r\n+OK\r\n+OK\r\n+OK\r\n:1");
     expect(await client.call("EXISTS", "m")).toBe(":0");
   },
 );
