@@ -6,7 +6,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { ByteWriter } from "../../../protocol/cbor.ts";
-import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { LARGE_VALUE_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { rounds } from "../../../test/support/rounds.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import {
@@ -148,13 +148,13 @@ test("rare records are passed over, and the next key is read", () => {
 
 test("a value at the limit is read, and a larger one is left out without being read", () => {
   const string = (length: number): Uint8Array => madeFile("REDIS0011", 0, "k", new Uint8Array(length));
-  expect(keysOf(recordsOf(string(VALUE_BYTES_MAX)))).toEqual(["0 k undefined"]);
+  expect(keysOf(recordsOf(string(LARGE_VALUE_BYTES_MAX)))).toEqual(["0 k undefined"]);
   let longestRead = 0;
-  const records = recordsOf(string(VALUE_BYTES_MAX + 1), (length) => {
+  const records = recordsOf(string(LARGE_VALUE_BYTES_MAX + 1), (length) => {
     longestRead = Math.max(longestRead, length);
   });
   expect(refusalsOf(records)).toEqual([
-    `k: the value has ${VALUE_BYTES_MAX + 1} bytes, and the limit is ${VALUE_BYTES_MAX}`,
+    `k: the value has ${LARGE_VALUE_BYTES_MAX + 1} bytes, and the limit is ${LARGE_VALUE_BYTES_MAX}`,
   ]);
   expect(longestRead).toBeLessThan(1024 * 1024);
 
