@@ -18,6 +18,7 @@ test("many waiting reads of one large record do not hold up the read of another"
   const context = {
     clock: cluster.clock,
     store: { durable: () => record, pendingRecord: () => undefined },
+    isRefilling: () => false,
     send: (_to: unknown, { id }: { id: number }) => answered.push(id),
   } as unknown as LeaderlessContext;
   const reads = new ReplicaReads({
