@@ -20,7 +20,7 @@ test("a rebuild waits for room on the disk, but only before it begins", () => {
     log: { error: (_: string, fields: unknown) => errors.push(fields) },
     record: {
       stored: { rebuilding: [] },
-      isDamaged: () => true,
+      isDamaged: (name: string) => name === "engine",
       needsRebuild: () => true,
       isRebuilding: () => world.hasBegun,
     },
