@@ -183,13 +183,18 @@ test("commands beyond the limit of requests in flight wait", async () => {
   const held = hold(server);
   const client = await RawClient.connect(server.port);
   client.write(Array.from({ length: 50 }, (_, i) => `GET k${i}\r\n`).join(""));
-  for (let i = 0; i < 10; i++) {
-    await waitFor(() => held.length > i);
+  const replies = "$-1\r\n".repeat(50);
+  // A pipeline that reaches its time limit leaves its last commands to a further, shorter one.
+  for (let i = 0; ; i++) {
+    await waitFor(() => held.length > i || client.received.length === replies.length);
+    if (held.length === i) break;
     const { request } = held[i]!;
-    expect(request.kind === "query" && pipelineOf(request).steps.length).toBe(5);
+    const steps = request.kind === "query" && pipelineOf(request).steps.length;
+    if (i === 0) expect(steps).toBe(5);
+    else expect(steps).toBeLessThanOrEqual(5);
     server.handler.release(held[i]!);
   }
-  expect(await client.expect("$-1\r\n".repeat(50))).toBe("$-1\r\n".repeat(50));
+  expect(await client.expect(replies)).toBe(replies);
 });
 
 test("a client that reads no replies is not served, and is disconnected at its deadline", async () => {
