@@ -178,12 +178,11 @@ test("an exception during a login closes the connection, so that nothing runs as
 
 test("a broken invariant and a failing disk are not caught", () => {
   const broken = new AssertionError("broken");
-  for (const error of [
-    broken,
-    new FileError("EIO", "read"),
-    corrupt("table", 0, "checksum"),
-    new LogSyncError("sync"),
-  ]) {
+  for (const error of [broken, new FileError("EIO", "read"), new LogSyncError("sync")]) {
     expect(() => failureResponse(error, log)).toThrow(error);
   }
+});
+
+test("a damaged table fails only its request", () => {
+  expect(failureResponse(corrupt("table", 0, "checksum"), log).message).toContain("is damaged");
 });
