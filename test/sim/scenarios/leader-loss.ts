@@ -1,4 +1,4 @@
-import { type GroupId, groupId, shardId } from "../../../protocol/ids.ts";
+import { type GroupId, groupId, nodeId, shardId } from "../../../protocol/ids.ts";
 import type { GroupLogStatus } from "../../../protocol/messages.ts";
 import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
@@ -117,7 +117,11 @@ export class LeaderLoss {
     this.#links([leader], [witness, rival], "stalled");
     await this.#readFor(leader, NOTICED_MS);
     const log = this.#log(leader);
-    if (leader.process === process && log?.role === "leader" && log.term === term)
+    // The leader may wait for a follower that had announced a pause.
+    const mayWait = [witness, rival].some(({ name }) =>
+      leader.components?.host.time.pauses.excuses(nodeId(name)),
+    );
+    if (!mayWait && leader.process === process && log?.role === "leader" && log.term === term)
       this.#options.fail(
         `${leader.name} still leads in term ${term} after hearing no follower for ${NOTICED_MS} ms`,
       );
