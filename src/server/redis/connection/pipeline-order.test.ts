@@ -368,7 +368,7 @@ test.each(["group", "connection"] as const)(
 );
 
 test("pipelines that wait for the coordinator do not delay another client's MSET", async () => {
-  const { port, handler } = await start({}, { shards: 2, pipelineOrder: "connection" });
+  const { port, handler } = await start({}, { shards: 2, pipelineOrder: "connection", clock: turnClock() });
   const clients = await Promise.all(Array.from({ length: 10 }, () => RespClient.connect(port)));
   using other = await RespClient.connect(port);
   using enqueue = spyOn(Scheduler.prototype, "enqueue");
@@ -392,7 +392,7 @@ test("pipelines that wait for the coordinator do not delay another client's MSET
 });
 
 test("while the coordinator does not respond, the waiting batches are sent together", async () => {
-  const { port, handler } = await start({}, { shards: 2, pipelineOrder: "connection" });
+  const { port, handler } = await start({}, { shards: 2, pipelineOrder: "connection", clock: turnClock() });
   const clients = await Promise.all(Array.from({ length: 5 }, () => RespClient.connect(port)));
   handler.held = [];
   const { held } = handler;

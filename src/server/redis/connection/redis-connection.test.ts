@@ -11,6 +11,7 @@ import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { answerInAnyOrder } from "../../../../test/support/server/slow-store.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
+import { turnClock } from "../../../../test/support/server/turn-clock.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { systemClock } from "../../../env/system-clock.ts";
 import { utf8 } from "../../../lib/bytes.ts";
@@ -179,22 +180,17 @@ test("CLIENT REPLY OFF, ON and SKIP suppress the right replies", async () => {
 });
 
 test("commands beyond the limit of requests in flight wait", async () => {
-  const server = await start({ requestsInFlightMax: 5 });
+  const server = await start({ requestsInFlightMax: 5 }, { clock: turnClock() });
   const held = hold(server);
   const client = await RawClient.connect(server.port);
   client.write(Array.from({ length: 50 }, (_, i) => `GET k${i}\r\n`).join(""));
-  const replies = "$-1\r\n".repeat(50);
-  // A pipeline that reaches its time limit leaves its last commands to a further, shorter one.
-  for (let i = 0; ; i++) {
-    await waitFor(() => held.length > i || client.received.length === replies.length);
-    if (held.length === i) break;
+  for (let i = 0; i < 10; i++) {
+    await waitFor(() => held.length > i);
     const { request } = held[i]!;
-    const steps = request.kind === "query" && pipelineOf(request).steps.length;
-    if (i === 0) expect(steps).toBe(5);
-    else expect(steps).toBeLessThanOrEqual(5);
+    expect(request.kind === "query" && pipelineOf(request).steps.length).toBe(5);
     server.handler.release(held[i]!);
   }
-  expect(await client.expect(replies)).toBe(replies);
+  expect(await client.expect("$-1\r\n".repeat(50))).toBe("$-1\r\n".repeat(50));
 });
 
 test("a client that reads no replies is not served, and is disconnected at its deadline", async () => {
