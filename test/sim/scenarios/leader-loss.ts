@@ -117,10 +117,7 @@ export class LeaderLoss {
     this.#links([leader], [witness, rival], "stalled");
     await this.#readFor(leader, NOTICED_MS);
     const log = this.#log(leader);
-    // The leader may wait for a follower that had announced a pause.
-    const mayWait = [witness, rival].some(({ name }) =>
-      leader.components?.host.time.pauses.excuses(nodeId(name)),
-    );
+    const mayWait = excuses(leader, witness) || excuses(leader, rival);
     if (!mayWait && leader.process === process && log?.role === "leader" && log.term === term)
       this.#options.fail(
         `${leader.name} still leads in term ${term} after hearing no follower for ${NOTICED_MS} ms`,
@@ -200,7 +197,13 @@ export class LeaderLoss {
     const log = this.#log(witness);
     const hasAsked = (this.#campaignedAtMs.get(witness.name) ?? 0) >= fromMs;
     const follows = log?.leader !== undefined && log.leader !== this.#log(leader)?.node;
-    if (witness.process === process && log !== undefined && !hasAsked && !follows)
+    if (
+      witness.process === process &&
+      log !== undefined &&
+      !hasAsked &&
+      !follows &&
+      !excuses(witness, leader)
+    )
       fail(`${witness.name} has heard no leader for ${ASKED_MS} ms, and has not asked for votes`);
     this.#links([leader], [witness, rival], "open");
   };
@@ -235,4 +238,9 @@ export class LeaderLoss {
   #sleep(delayMs: number): Promise<void> {
     return new Promise((resolve) => this.#options.clock.timer(delayMs, resolve));
   }
+}
+
+/** Whether `machine` may keep waiting for `silent`, because that node has announced a pause. */
+function excuses(machine: SimulatedMachine, silent: SimulatedMachine): boolean {
+  return machine.components?.host.time.pauses.excuses(nodeId(silent.name)) === true;
 }
