@@ -354,7 +354,7 @@ test.each(["refilling", "intact"])(
   },
 );
 
-test("a refill does without a voter that the operator has removed, and keeps the old files", async () => {
+test("a refill skips a voter that the operator has removed, and keeps the old files", async () => {
   const { a, b, c, change, until, write } = await refillWithoutVoter({ nodes: 4 });
   await change(b, "remove", c);
   await until(() => a.isRepaired);
