@@ -88,7 +88,8 @@ export class DataSurvey {
   /** The names of the keys that the log may edit, and of the stored rows of receipts. */
   readonly intactKeys = new Set<string>();
   readonly intactCollections = new Set<string>();
-  readonly deletedCollections = new Set<string>();
+  /** The collections that are deleted, or are older than the versions that the log refers to. */
+  readonly lostCollections = new Set<string>();
   readonly #input: SurveyInput;
   #shard = shardId(-1);
   readonly #collections = new Map<string, Collection>();
@@ -199,7 +200,7 @@ export class DataSurvey {
     for (const name of this.#expectedRows) this.corrections.put(bytesOfName(name), NO_BYTES);
     for (const [name, collection] of this.#collections) {
       const stays = this.#settleCollection(collection);
-      (stays ? this.intactCollections : this.deletedCollections).add(name);
+      (stays && collection.lostAbove === Infinity ? this.intactCollections : this.lostCollections).add(name);
       if (!stays)
         this.corrections.deleteRange(...this.keys.pageSpan(this.#shard, collection.keyspace, collection.id));
     }

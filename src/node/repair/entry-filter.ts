@@ -32,8 +32,8 @@ export class EntryFilter {
   /** A command of earlier versions may have written any key. */
   #hasUnknownKeys = false;
 
-  constructor({ uneditable, intactKeys, intactCollections, deletedCollections }: DataSurvey) {
-    this.#lostCollections = deletedCollections;
+  constructor({ uneditable, intactKeys, intactCollections, lostCollections }: DataSurvey) {
+    this.#lostCollections = lostCollections;
     this.lost = new Map(uneditable.map((place) => [keyName(place), place]));
     this.#keys = intactKeys;
     this.#collections = intactCollections;
@@ -93,8 +93,10 @@ export class EntryFilter {
   }
 
   #admitsPage(mutation: PageMutation): boolean {
-    if (mutation.kind === "deletePage" || mutation.kind === "deletePages") return true;
     const name = collectionName(mutation, mutation.id);
+    // An older version of a lost collection may remain under the name that it had before a RENAME.
+    if (mutation.kind === "deletePage" || mutation.kind === "deletePages")
+      return !this.#lostCollections.has(name);
     let isAdmitted = this.#isIntact(mutation, mutation.id);
     if (mutation.kind === "copyPages") {
       isAdmitted = this.#isIntact({ ...mutation, shard: mutation.fromShard }, mutation.fromId);

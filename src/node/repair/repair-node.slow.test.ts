@@ -242,6 +242,43 @@ test("older values and deleted keys that a lost block uncovers are named, and ar
   for (const key of changedKeys(data, served)) expect(losses).toContain(`key "${key}"`);
 });
 
+/** Writes two tables, and returns the path of the first. The second one has the newest metas. */
+async function flushBelowMetas({ client, flush, node }: RunningNode): Promise<string> {
+  await flush();
+  const tables = node.components!.engine.files().filter(({ kind }) => kind === "table");
+  for (const key of keyPerShard(2, "unused")) await client.command(["SET", key, "", "XX"]);
+  await flush();
+  return tables.toSorted((a, b) => a.number - b.number).at(-1)!.path;
+}
+
+test.each<[string, string[], string[]]>([
+  [
+    "copies",
+    ["HSET", "{t}a", ...names(300, "more").flatMap((name) => [name, name])],
+    ["COPY", "{t}a", "{t}b"],
+  ],
+  ["edits under a new name", ["RENAME", "{t}a", "{t}b"], ["HSET", "{t}b", "field0300", "edited"]],
+  ["deletes under a new name", ["RENAME", "{t}a", "{t}b"], ["DEL", "{t}b"]],
+])(
+  "an older version of a collection stays as it was, if the log %s the lost one",
+  async (_, lost, logged) => {
+    let older = new Map<string, unknown>();
+    let table = "";
+    const { fs } = await killedAfter(async (node) => {
+      const { client, flush } = node;
+      await fillHash(client, "{t}a", "first");
+      older = await storedData(client);
+      await flush();
+      await client.command(lost as [string]);
+      table = await flushBelowMetas(node);
+      await client.command(logged as [string]);
+    });
+    fs.remove(table);
+    expect(await repairedNode(fs)).toContain('key "{t}a": may have an older value');
+    expect(changedKeys(older, await servedData(fs))).toEqual([]);
+  },
+);
+
 test("the expiry index and the count of a limited database match the keys that are left", async () => {
   const { fs } = await killedAfter(async ({ client, flush, node }) => {
     await client.limitKeyspace("default", { bytes: 1e9, whenFull: "refuse" });
