@@ -28,7 +28,7 @@ import { keyspaceShardOf } from "../../replica/state/keyspace-shards.ts";
 import { isInside } from "../../storage/tools/lost-ranges.ts";
 import type { LeveledEntry } from "../../storage/tools/readable-entries.ts";
 import { EncodedBatch } from "../../storage/write-batch.ts";
-import { collectionName, type KeyPlace, keyName } from "./places.ts";
+import { collectionName, type InKeyspace, type KeyPlace, keyName } from "./places.ts";
 import { isMetaRow, rangesAbove, type StoredTables } from "./stored-tables.ts";
 
 export interface SurveyInput {
@@ -105,6 +105,12 @@ export class DataSurvey {
       this.keys.use(shardRange(shard), input.bankOf(shardId(shard)) ?? 0);
     for (const row of input.tables.rows()) if (!isMetaRow(row)) this.#add(row);
     this.#endShard();
+  }
+
+  /** Whether a lost range overlaps the pages of a collection. */
+  mayLackPages({ shard, keyspace }: InKeyspace, id: number): boolean {
+    const [gte, lt] = this.keys.pageSpan(shard, keyspace, id);
+    return this.#isLost(gte) || this.#input.tables.lostRanges.some((lost) => isInside({ gte, lt }, lost.gte));
   }
 
   #add(row: LeveledEntry): void {

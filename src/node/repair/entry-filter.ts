@@ -3,6 +3,7 @@
  * these bytes of that page", and a node stops if their target is missing. So an edit of a lost key becomes a
  * deletion, and the key stays lost until an entry writes a whole new value.
  */
+import { BATCH_REVISIONS } from "../../../protocol/log/batch-commands.ts";
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import {
   isKeyMutation,
@@ -23,6 +24,7 @@ export class EntryFilter {
   readonly lost: Map<string, KeyPlace>;
   /** The names of the open receipts. The caller adds those of each group's meta. */
   readonly receipts = new Set<string>();
+  readonly #data: DataSurvey;
   readonly #keys: Set<string>;
   /** The collections that have all their pages in the tables, or are copies of such a collection. */
   readonly #collections: Set<string>;
@@ -32,7 +34,9 @@ export class EntryFilter {
   /** A command of earlier versions may have written any key. */
   #hasUnknownKeys = false;
 
-  constructor({ uneditable, intactKeys, intactCollections, lostCollections }: DataSurvey) {
+  constructor(data: DataSurvey) {
+    const { uneditable, intactKeys, intactCollections, lostCollections } = data;
+    this.#data = data;
     this.#lostCollections = lostCollections;
     this.lost = new Map(uneditable.map((place) => [keyName(place), place]));
     this.#keys = intactKeys;
@@ -107,10 +111,13 @@ export class EntryFilter {
     return isAdmitted;
   }
 
-  /** An id is the revision at which the collection got its first page, so the log has all of a later one. */
+  /**
+   * An id is the revision at which the collection got its first page, so the log has all of a later one. The
+   * coordinator's ids are above all revisions, and do not show whether the tables had the collection.
+   */
   #isIntact(place: InKeyspace, id: number): boolean {
     const name = collectionName(place, id);
-    const isNew = id > this.#revision;
+    const isNew = id < BATCH_REVISIONS ? id > this.#revision : !this.#data.mayLackPages(place, id);
     return !this.#lostCollections.has(name) && (isNew || this.#collections.has(name));
   }
 }

@@ -279,6 +279,26 @@ test.each<[string, string[], string[]]>([
   },
 );
 
+test("a lost collection that a transaction across groups has created is not taken for a new one", async () => {
+  const [low, high] = keyPerShard(2) as [string, string];
+  let table = "";
+  const { fs } = await killedAfter(
+    async (node) => {
+      const { client } = node;
+      await fillHash(client, low, "value");
+      await client.command(["RENAME", low, high]);
+      await client.command(["HLEN", high]);
+      table = await flushBelowMetas(node);
+      await client.command(["RENAME", high, `{${high}}renamed`]);
+    },
+    { groups: 2 },
+  );
+  fs.remove(table);
+  const losses = await repairedNode(fs);
+  expect((await servedData(fs, { groups: 2 })).size).toBe(0);
+  expect(losses).toContain(`key "{${high}}renamed": deleted`);
+});
+
 test("the expiry index and the count of a limited database match the keys that are left", async () => {
   const { fs } = await killedAfter(async ({ client, flush, node }) => {
     await client.limitKeyspace("default", { bytes: 1e9, whenFull: "refuse" });
