@@ -2,7 +2,7 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { INDEX_ZERO } from "../../../protocol/ids.ts";
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
-import { isKeyMutation, type KeyMutation } from "../../../protocol/log/mutations.ts";
+import { decodeMutations, isKeyMutation, type KeyMutation } from "../../../protocol/log/mutations.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../lib/assert.ts";
 import { readU64 } from "../../replica/log/log-segment.ts";
@@ -17,10 +17,16 @@ export function commandsOf({ kind, data }: Entry): LogCommand[] {
   return commands;
 }
 
-/** The changes of keys in an entry. */
+/** The changes of keys in an entry, including those that it commits for other groups. */
 export function writesOf(entry: Entry): KeyMutation[] {
   return commandsOf(entry)
-    .flatMap((command) => (command.kind === "effects" ? command.mutations.filter(isKeyMutation) : []))
+    .flatMap((logged) => {
+      if (logged.kind === "effects") return logged.mutations;
+      return logged.kind === "batchCommand" && logged.command.kind === "commit"
+        ? decodeMutations(logged.command.mutations)
+        : [];
+    })
+    .filter(isKeyMutation)
     .filter(({ kind }) => kind !== "notify");
 }
 

@@ -57,6 +57,12 @@ export class EntryFilter {
     });
   }
 
+  /** Like `adapt`, for a mutation that a group will log after its entries. `undefined` drops it. */
+  adaptCommitted(mutation: Mutation, revision: number): Mutation | undefined {
+    this.#revision = revision;
+    return this.#adaptMutation(mutation);
+  }
+
   #adaptCommand(command: LogCommand): LogCommand {
     if (command.kind === "restore") this.#revision = 0;
     if (command.kind === "legacyEffects" || "stamp" in command) this.#hasUnknownKeys = true;

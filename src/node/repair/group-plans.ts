@@ -45,6 +45,7 @@ import { faultOfLog, hasGap, type KeptLog, keptLogOf, lastOf } from "./kept-log.
 import { type KeyPlace, keyName } from "./places.ts";
 import type { SalvagedGroup, SalvagedLog } from "./salvage-raft-log.ts";
 import type { StoredMeta } from "./stored-tables.ts";
+import { adaptCommits } from "./unfinished-commits.ts";
 
 export interface GroupsInput {
   readonly metas: ReadonlyMap<GroupId, StoredMeta>;
@@ -88,6 +89,8 @@ export class GroupPlans {
     this.#firstShards = firstShardsOf(input);
     // A parent comes before the groups that have split off from it.
     for (const first of this.#firstShards) this.#plan(first);
+    const plans = [...this.plans.values()];
+    for (const commands of adaptCommits(plans, this.filter)) this.#append(plans[0]!, commands);
     for (const plan of this.#shortened) this.#skipRevisions(plan);
   }
 

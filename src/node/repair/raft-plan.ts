@@ -1,5 +1,6 @@
 /** Plans the repair of a node's Raft keyspaces, whose state is in the tables and in the log together. */
 import { type GroupId, INDEX_ZERO, type ShardId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
+import { isKeyMutation } from "../../../protocol/log/mutations.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import type { Identity } from "../../cluster/membership/identity.ts";
 import type { FileSystem } from "../../env/env.ts";
@@ -19,6 +20,7 @@ import { keyName, Places } from "./places.ts";
 import { SalvagedLog } from "./salvage-raft-log.ts";
 import { metasOf, type StoredMeta, type StoredTables } from "./stored-tables.ts";
 import { planSystemGroup } from "./system-plan.ts";
+import { storedCommitsOf } from "./unfinished-commits.ts";
 
 export interface RaftInput {
   readonly fs: FileSystem;
@@ -120,6 +122,8 @@ function surveyData(
   const groups = [...metas].flatMap(([group, { meta }]) =>
     group === SYSTEM_GROUP ? [] : [{ shards: shardsInMeta(group, meta), meta }],
   );
+  for (const write of groups.flatMap(({ meta }) => storedCommitsOf(meta)).filter(isKeyMutation))
+    logged.add(keyName(write));
   const metaOf = (shard: ShardId): GroupMeta | undefined =>
     groups.find(({ shards }) => hasShard(shards, shard))?.meta;
   const restoring = groups.filter(({ meta }) => decodeDump(meta.dump).activeRestore !== undefined);

@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { groupId, indexPlus, shardId } from "../../../protocol/ids.ts";
 import { TestStore, takeBackup } from "../../../test/support/backups.ts";
 import { eventually } from "../../../test/support/eventually.ts";
@@ -24,6 +24,7 @@ import { systemClock } from "../../env/system-clock.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { encodeMeta, readMeta, shardsInMeta } from "../../replica/group-meta.ts";
+import { Participant } from "../../replica/locks/participant.ts";
 import { DATA_PREFIX_BYTES, metaKey, SECTIONS, spanOfShards } from "../../replica/state/engine-keys.ts";
 import { makeDurableDirectory } from "../../storage/files/durable-directory.ts";
 import { readManifest } from "../../storage/manifest/manifest.ts";
@@ -298,6 +299,37 @@ test("a lost collection that a transaction across groups has created is not take
   expect((await servedData(fs, { groups: 2 })).size).toBe(0);
   expect(losses).toContain(`key "{${high}}renamed": deleted`);
 });
+
+test.each(["log", "tables"])(
+  "an unfinished commit across groups in the %s deletes the lost key that it edits, and writes the others",
+  async (place) => {
+    const [low, high] = keyPerShard(2) as [string, string];
+    const options = { groups: 2 };
+    await using node = await startOn(undefined, options);
+    const { client, flush } = node;
+    await fillHash(client, high, "value");
+    await flush();
+    let fs: MemoryFileSystem;
+    {
+      const { finish } = Participant.prototype;
+      using finishes = spyOn(Participant.prototype, "finish");
+      finishes.mockImplementation(function (this: Participant, request, entry) {
+        return finish.call(this, request.commitMs > 0 ? { ...request, shards: [] } : request, entry);
+      });
+      const script =
+        "redis.call('HSET', KEYS[1], 'field0300', 'x') redis.call('MSET', KEYS[2], 1, KEYS[3], 2)";
+      await client.command(["EVAL", script, 3, high, low, `{${high}}other`]);
+      if (place === "tables") await flush();
+      await node.node.components!.logStore.noteEnd();
+      fs = node.fs.copy();
+    }
+    expect((await runEngine(fs, "verify", "/data")).code).toBe(0);
+    damageBlocks(fs, isMiddlePage);
+    expect(await repairedNode(fs)).toContain(`key "${high}": deleted`);
+    const served = await servedData(fs, options);
+    expect([...served.keys()].sort()).toEqual([low, `{${high}}other`].sort());
+  },
+);
 
 test("the expiry index and the count of a limited database match the keys that are left", async () => {
   const { fs } = await killedAfter(async ({ client, flush, node }) => {
