@@ -13,6 +13,9 @@ import type { Places, SpanOf } from "./places.ts";
 import { RANGE_LOSS } from "./raft-plan.ts";
 import { tablesOf } from "./stored-tables.ts";
 
+export const UNFINISHED_REFILL =
+  "the node has not finished its rebuild, so any key of a leaderless database may be missing or have an older value";
+
 /** Whether the node has a leaderless engine, or has lost one. */
 export function hasLeaderlessEngine(fs: FileSystem, directory: string): boolean {
   return isStore(inventoryOf(fs, `${directory}/quorum`)) || expectsLeaderlessEngine(fs, directory);

@@ -439,6 +439,15 @@ test("a lost leaderless engine is reported, and the files of its unfinished rebu
   expect([await textOf(carts, "old"), await textOf(carts, "new")]).toEqual(["missing", "2"]);
 });
 
+test("an unfinished rebuild of the leaderless engine is reported as a loss", async () => {
+  await using node = await startOn();
+  await node.client.createKeyspace("carts", { mode: "quorum" });
+  await (await node.client.keyspace("carts")).put("key", "1");
+  const fs = node.fs.copy();
+  new DamageRecord({ fs, log: node.log, clock: systemClock() }, "/data").setRebuilding("quorum", true);
+  expect(await repairedNode(fs)).toContain("any key of a leaderless database may be missing");
+});
+
 test("a repair clears the findings of the node, also if their damage is gone", async () => {
   await using node = await startOn();
   const fs = node.fs.copy();

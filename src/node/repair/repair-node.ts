@@ -21,7 +21,12 @@ import { type Repaired, repairStore } from "../../storage/tools/repair.ts";
 import { planRepair, type RepairOptions, type RepairPlan } from "../../storage/tools/repair-plan.ts";
 import type { Progress } from "../../storage/tools/verify.ts";
 import type { EncodedBatch } from "../../storage/write-batch.ts";
-import { hasLeaderlessEngine, leaderlessLosses, notedKeyspaces } from "./leaderless-plan.ts";
+import {
+  hasLeaderlessEngine,
+  leaderlessLosses,
+  notedKeyspaces,
+  UNFINISHED_REFILL,
+} from "./leaderless-plan.ts";
 import type { NodeDirectory } from "./node-directory.ts";
 import { planRaftRepair, type RaftPlan } from "./raft-plan.ts";
 import { SET_ASIDE, setAsideStore, UNFINISHED_REBUILD, withRebuiltGroups } from "./set-aside.ts";
@@ -76,8 +81,9 @@ export function planNodeRepair(
     ...store.problems,
     ...raft.problems,
   ];
-  const problems = [...ofRaft, ...(quorum?.problems ?? [])];
   const { findings, rebuilding } = readDamage(fs, directory);
+  const ofRefill = rebuilding.includes("quorum") ? problemAt(`${directory}/quorum`, UNFINISHED_REFILL) : [];
+  const problems = [...ofRaft, ...(quorum?.problems ?? []), ...ofRefill];
   const isRecorded = findings.length + rebuilding.length > 0;
   const linesOf = (kind: "steps" | "losses", plan: RepairPlan | undefined): string[] =>
     plan?.[kind].map((line) => `${relative(directory, plan.directory)}: ${line}`) ?? [];
@@ -101,6 +107,7 @@ export function planNodeRepair(
       ...raft.losses,
       ...linesOf("losses", quorum),
       ...(quorum ? leaderlessLosses(quorum, raft.places) : []),
+      ...ofRefill.map(({ what }) => `quorum: ${what}`),
     ],
     raft: ofRaft.length > 0 ? { ...raft, store, copies: combined?.copies() ?? [] } : undefined,
     quorum: quorum?.problems.length ? quorum : undefined,

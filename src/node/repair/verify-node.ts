@@ -6,7 +6,7 @@ import type { Problem } from "../../storage/tools/problem.ts";
 import { readableEntries } from "../../storage/tools/readable-entries.ts";
 import { type Progress, type StoreReport, verifyStore } from "../../storage/tools/verify.ts";
 import { checkLog } from "./check-log.ts";
-import { hasLeaderlessEngine } from "./leaderless-plan.ts";
+import { hasLeaderlessEngine, UNFINISHED_REFILL } from "./leaderless-plan.ts";
 import type { NodeDirectory } from "./node-directory.ts";
 import { planRaftRepair } from "./raft-plan.ts";
 import { setAsideStore, UNFINISHED_REBUILD } from "./set-aside.ts";
@@ -17,14 +17,18 @@ export function verifyNode(fs: FileSystem, node: NodeDirectory, progress: Progre
   const engine = verifyStore(fs, `${directory}/engine`, progress);
   const hasQuorum = hasLeaderlessEngine(fs, directory);
   const quorum = hasQuorum ? verifyStore(fs, `${directory}/quorum`, progress) : undefined;
+  const { findings, rebuilding } = readDamage(fs, directory);
   const problems = [
     ...engine.problems,
     ...(quorum?.problems ?? []),
+    ...(rebuilding.includes("quorum")
+      ? [{ path: `${directory}/quorum`, offset: 0, what: UNFINISHED_REFILL }]
+      : []),
     ...(engine.problems.length === 0
       ? checkContents(fs, node)
       : checkLog(fs, `${directory}/raft-log`).problems),
   ];
-  const recorded = readDamage(fs, directory).findings.map(
+  const recorded = findings.map(
     ({ store, file, what }) => `${directory}/${store}/${file}: the node has recorded damage: ${what}`,
   );
   const sizeOf = ({ summary }: StoreReport): string => summary.slice(summary.indexOf(": ") + 2);
