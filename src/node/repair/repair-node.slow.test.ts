@@ -519,6 +519,25 @@ test("an unfinished rebuild returns to the old tables, and keeps the groups that
   expect([fs.exists("/data/damaged"), await servedData(fs, { groups: 2 })]).toEqual([false, data]);
 });
 
+test("an unfinished rebuild returns to the tables of its last attempt that had all data", async () => {
+  const { fs, data } = await killedAfter(async ({ client, flush, node, fs: disk }) => {
+    disk.makeDirectory("/data/damaged");
+    for (const attempt of [1, 2]) {
+      await putAll(client, `before attempt ${attempt}`);
+      await node.components!.engine.checkpoint(`/data/damaged/${attempt}`);
+    }
+    await client.put("last", "only in the log");
+    await flush();
+  });
+  await markLost(fs, 1, 0, true);
+  const engine = await openStore(fs, "/data/engine");
+  await engine.checkpoint("/data/damaged/3");
+  await engine.close();
+  damageRecord(fs, "before attempt 2");
+  await repairedNode(fs);
+  expect(changedKeys(data, await servedData(fs))).toEqual([]);
+});
+
 test("the keys that an interrupted entry edits are lost, and later entries are applied", async () => {
   const { fs, data } = await killedAfter(async ({ client, flush }) => {
     await fillHash(client, "hash", "first");

@@ -29,7 +29,7 @@ import {
 } from "./leaderless-plan.ts";
 import type { NodeDirectory } from "./node-directory.ts";
 import { planRaftRepair, type RaftPlan } from "./raft-plan.ts";
-import { SET_ASIDE, setAsideStore, UNFINISHED_REBUILD, withRebuiltGroups } from "./set-aside.ts";
+import { hasAllData, SET_ASIDE, setAsideStores, UNFINISHED_REBUILD, withRebuiltGroups } from "./set-aside.ts";
 import { tablesOf } from "./stored-tables.ts";
 import { writeLog } from "./write-log.ts";
 
@@ -62,8 +62,13 @@ export function planNodeRepair(
 ): NodePlan {
   const planStore = (path: string): RepairPlan => planRepair(fs, path, options, progress);
   const engine = planStore(`${directory}/engine`);
-  const aside = setAsideStore(fs, directory, tablesOf(engine));
-  const store = aside === undefined ? engine : planStore(aside);
+  let store = engine;
+  // An attempt may have ended before it dropped any table. The next one then has newer data.
+  for (const path of setAsideStores(fs, directory, tablesOf(engine))) {
+    store = planStore(path);
+    if (hasAllData(tablesOf(store))) break;
+  }
+  const aside = store === engine ? undefined : store.directory;
   const combined = aside === undefined ? undefined : withRebuiltGroups(tablesOf(store), tablesOf(engine));
   const quorum = hasLeaderlessEngine(fs, directory) ? planStore(`${directory}/quorum`) : undefined;
   const raft = planRaftRepair({

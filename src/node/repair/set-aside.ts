@@ -18,12 +18,17 @@ export const SET_ASIDE = "damaged";
 export const UNFINISHED_REBUILD = "the node has set these tables aside, and has not finished its rebuild";
 const BATCH_BYTES = 4 * 1024 * 1024;
 
-/** The oldest store that the node has set aside, unless `engine` has the data of all groups again. */
-export function setAsideStore(fs: FileSystem, directory: string, engine: StoredTables): string | undefined {
+/** The stores that the node has set aside, newest first. None if `engine` has the data of all groups again. */
+export function setAsideStores(fs: FileSystem, directory: string, engine: StoredTables): string[] {
   const numbers = fs.list(`${directory}/${SET_ASIDE}`).map(Number).filter(Number.isInteger);
-  const metas = [...metasOf(engine).values()];
-  const lacksData = metas.length === 0 || metas.some(({ hasLostData }) => hasLostData);
-  return numbers.length > 0 && lacksData ? `${directory}/${SET_ASIDE}/${Math.min(...numbers)}` : undefined;
+  if (hasAllData(engine)) return [];
+  return numbers.sort((a, b) => b - a).map((number) => `${directory}/${SET_ASIDE}/${number}`);
+}
+
+/** Whether no replica had given up its data in these tables. */
+export function hasAllData(tables: StoredTables): boolean {
+  const metas = [...metasOf(tables).values()];
+  return metas.length > 0 && !metas.some(({ hasLostData }) => hasLostData);
 }
 
 /** The rows of `old`, except for the groups whose data `rebuilt` has. `copies` makes that true on disk. */

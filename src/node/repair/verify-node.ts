@@ -9,7 +9,7 @@ import { checkLog } from "./check-log.ts";
 import { hasLeaderlessEngine, UNFINISHED_REFILL } from "./leaderless-plan.ts";
 import type { NodeDirectory } from "./node-directory.ts";
 import { planRaftRepair } from "./raft-plan.ts";
-import { setAsideStore, UNFINISHED_REBUILD } from "./set-aside.ts";
+import { setAsideStores, UNFINISHED_REBUILD } from "./set-aside.ts";
 
 /** Checks the files of a node's stores and its Raft log, and that the log and the rows fit together. */
 export function verifyNode(fs: FileSystem, node: NodeDirectory, progress: Progress): StoreReport {
@@ -44,7 +44,7 @@ function checkContents(fs: FileSystem, { directory, identity }: NodeDirectory): 
   const engine = `${directory}/engine`;
   const rows = () => readableEntries(fs, engine, readManifest(fs, engine)!.tables);
   const tables = { directory: engine, rows, lostRanges: [] };
-  const aside = setAsideStore(fs, directory, tables);
+  const [aside] = setAsideStores(fs, directory, tables);
   if (aside !== undefined) return [{ path: aside, offset: 0, what: UNFINISHED_REBUILD }];
   const logDirectory = `${directory}/raft-log`;
   return planRaftRepair({ fs, identity, tables, logDirectory, noted: undefined, nowMs: 0 }).problems;
