@@ -425,8 +425,6 @@ export class WriteTransaction implements Transaction {
 
   copyPages(fromShard: ShardId, fromId: number, shard: ShardId, estimatedBytes: number): number {
     this.#countPages(estimatedBytes);
-    // A damaged page must fail this step now. Once the entry is committed, it can no longer be undone.
-    for (const _ of this.#data.pages?.(fromShard, this.keyspace, fromId, 0) ?? []);
     const id = this.newCollectionId();
     this.add({ kind: "copyPages", shard, keyspace: this.keyspace, id, fromShard, fromId });
     return id;
@@ -520,6 +518,9 @@ export class WriteTransaction implements Transaction {
    * Adds a mutation unchanged. Unlike `put` and `delete`, this does not clean up after the key's old value.
    */
   add(mutation: Mutation): void {
+    // A damaged page must fail this step now. Once the entry is committed, it can no longer be undone.
+    if (mutation.kind === "copyPages")
+      for (const _ of this.#data.pages?.(mutation.fromShard, mutation.keyspace, mutation.fromId, 0) ?? []);
     this.#kept.changed(mutation, this.#revision);
     this.#log(mutation);
   }

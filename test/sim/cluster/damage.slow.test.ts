@@ -272,6 +272,21 @@ test.each(["COPY big {big}2", "RENAME big a; RENAME a b; RENAME b c"])(
   },
 );
 
+test("a single node survives a transaction across groups that copies a damaged page", async () => {
+  const cluster = await DamagedCluster.start(SEED, { nodes: 1, groups: 4 });
+  const send = await cluster.connect(cluster.leader);
+  const elements = Array.from({ length: 2000 }, (_, at) => Math.sin(at).toString(36).repeat(12));
+  await cluster.run(send(`RPUSH big ${elements.join(" ")}`));
+  await cluster.flush();
+  cluster.flip(cluster.leader, atShare(0.5));
+  await cluster.run(send("MULTI; COPY big {big}2; MSET a 1 b 1 c 1 d 1; EXEC"));
+  await cluster.until("the node asks for help", () => rebuildOf(cluster.leader)?.needsOperator === true);
+  for (let count = 1; count <= 20; count++)
+    expect(await cluster.run(send("INCR {big}other"))).toEqual([`${count}`]);
+  expect(await cluster.run(send("GET {big}2")).catch(String)).toContain("locked");
+  expect(await cluster.stop()).toEqual([]);
+});
+
 test.each([0.1, 0.5, 0.7])(
   "a single node with damage at %d of its table still expires and evicts keys",
   async (share) => {

@@ -46,7 +46,7 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
   mutant(
     "copy-of-a-damaged-page-is-committed",
     "src/replica/write/write-transaction.ts",
-    "this.#data.pages?.(fromShard, this.keyspace, fromId, 0) ?? []",
+    "this.#data.pages?.(mutation.fromShard, mutation.keyspace, mutation.fromId, 0) ?? []",
     "[]",
   ),
   mutant(
