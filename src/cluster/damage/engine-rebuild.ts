@@ -85,7 +85,7 @@ export class EngineRebuild implements RebuiltStore {
     return this.#deps.host.replicas.filter(({ group }) => group !== SYSTEM_GROUP);
   }
 
-  #obstacleOf({ members, leader, shards }: Replica): Obstacle | undefined {
+  #obstacleOf({ members, leader, shards, cannotSendSnapshot }: Replica): Obstacle | undefined {
     const { self, isDamaged, isConnected } = this.#deps;
     const group = `the group of ${formatRange(shards)}`;
     const others = votersOf(members).filter((node) => node !== self);
@@ -94,6 +94,12 @@ export class EngineRebuild implements RebuiltStore {
         others.length === 0 ? ["no other voter", ""] : ["only damaged voters", " --last-copy"];
       return {
         obstacle: `${group} has ${reason}; restore a backup, or stop ${self} and run: flotilla engine repair <data directory>${flag}`,
+        needsOperator: true,
+      };
+    }
+    if (cannotSendSnapshot) {
+      return {
+        obstacle: `a member of ${group} needs data that ${self} cannot read; start the nodes that are down. If they are lost, restore a backup, or stop ${self} and run: flotilla engine repair <data directory> --last-copy`,
         needsOperator: true,
       };
     }

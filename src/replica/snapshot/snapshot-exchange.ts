@@ -33,6 +33,8 @@ export interface ExchangeDependencies {
 type Replica = Pick<RaftStatus["replicas"][number], "node" | "active" | "state">;
 
 export class SnapshotExchange {
+  /** The last term in which a member needed a snapshot, and this replica's data was damaged or missing. */
+  unreadableInTerm: Term | undefined;
   readonly #deps: ExchangeDependencies;
   readonly #receiver: SnapshotReceiver;
   #senders: SnapshotSender[] = [];
@@ -142,6 +144,7 @@ export class SnapshotExchange {
     // A removed member does not respond. Its stream would use up the node's budget until it times out.
     for (const sender of this.#senders)
       if (!replicas.some(({ node }) => node === sender.to)) this.#end(sender);
+    if (this.#senders.some(({ hasMetDamage }) => hasMetDamage)) this.unreadableInTerm = term;
     const givenUp = this.#senders.filter((sender) => !sender.tick());
     for (const sender of givenUp) this.#end(sender);
     const failed = givenUp.map(({ to }) => to);

@@ -95,6 +95,10 @@ export class SnapshotSender {
     return this.#ended && this.#window.length === 0;
   }
 
+  get hasMetDamage(): boolean {
+    return this.#damagedMs !== undefined;
+  }
+
   /** Whether an acknowledgement belongs to this stream. */
   isAnsweredBy({ from, term, stream }: SnapshotAck): boolean {
     const { to, term: own, stream: number } = this.#deps;

@@ -287,6 +287,26 @@ test("a single node survives a transaction across groups that copies a damaged p
   expect(await cluster.stop()).toEqual([]);
 });
 
+test.each(["damage", "loseEngine"] as const)(
+  "a leader asks for help if the only intact voter needs a snapshot that it cannot send: %s",
+  async (harm) => {
+    const cluster = await DamagedCluster.start(SEED, { sizes: { logBytesMax: 0 } });
+    const { leader } = cluster;
+    const [lagging, lost] = cluster.followers as [SimulatedMachine, SimulatedMachine];
+    lagging.end("killed");
+    await cluster.run((await cluster.connect(leader))("SET new 1"));
+    await cluster.flush();
+    lost.end("killed");
+    cluster[harm](leader);
+    lagging.boot();
+    await cluster.until("the node asks for help", () => rebuildOf(leader)?.needsOperator === true);
+    expect(rebuildOf(leader)!.obstacle).toContain("--last-copy");
+    lost.boot();
+    await cluster.untilRepaired([leader]);
+    await cluster.expectEqualEnd();
+  },
+);
+
 test.each([0.1, 0.5, 0.7])(
   "a single node with damage at %d of its table still expires and evicts keys",
   async (share) => {
