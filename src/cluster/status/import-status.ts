@@ -3,7 +3,7 @@ import type { NodeStatus } from "../../../protocol/messages.ts";
 import { shardsIn } from "../../../protocol/shard-range.ts";
 import type { GroupData } from "../../replica/state/group-data.ts";
 import { importMarkOf } from "../../replica/state/import-mark.ts";
-import { StorageError } from "../../storage/storage-error.ts";
+import { damageOf, StorageError } from "../../storage/storage-error.ts";
 
 /** What the import marks of some groups say. `undefined`: they have none. */
 export function importStatus(groups: readonly GroupData[], wallMs: number): NodeStatus["import"] {
@@ -18,7 +18,7 @@ export function importStatus(groups: readonly GroupData[], wallMs: number): Node
     };
   } catch (error) {
     // The node is stopping, or a request will report the damaged table.
-    if (error instanceof StorageError) return undefined;
+    if (error instanceof StorageError || damageOf(error) !== undefined) return undefined;
     throw error;
   }
 }

@@ -404,6 +404,17 @@ test("a rebuild survives a power loss at any of its disk operations", async () =
   expect(crashes).toBeGreaterThan(5);
 });
 
+test("a single node that cannot read its table still reports its status", async () => {
+  const cluster = await DamagedCluster.start(SEED, { nodes: 1 });
+  const node = cluster.leader;
+  const table = node.components!.engine.files().find(({ kind }) => kind === "table")!;
+  node.harm(table.path, "cannot read", cluster.random);
+  const send = await cluster.connect(node);
+  // After a flush of the keys, the status must read the import mark from the table again.
+  await cluster.run(send("FLUSHALL")).catch(String);
+  await cluster.until("the node asks for help", () => rebuildOf(node)?.needsOperator === true);
+});
+
 test("a single node fails only the commands that need the damaged block, and remembers it", async () => {
   const cluster = await DamagedCluster.start(SEED, { nodes: 1 });
   const [node] = cluster.machines as [SimulatedMachine];
