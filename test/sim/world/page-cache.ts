@@ -1,4 +1,4 @@
-import type { CachedReads, FileHandle } from "../../../src/env/env.ts";
+import { type CachedReads, FileError, type FileHandle } from "../../../src/env/env.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { SimulatedProcess } from "./process.ts";
 
@@ -47,7 +47,7 @@ export class PageCache {
         if (!this.#disk.isSupported || process.isDead) return false;
         const pages = this.#request(file, length, position);
         const haveArrived = pages.every(({ arrivesMs }) => arrivesMs <= process.nowMs());
-        return haveArrived && file.read(target, 0, length, position) === length;
+        return haveArrived && readsWhole(file, target, length, position);
       },
       start: (length, position) => {
         if (!process.isDead) this.#request(file, length, position);
@@ -56,7 +56,8 @@ export class PageCache {
         const pages = this.#request(file, length, position);
         const isInside = !process.isDead && position + length <= file.size();
         await process.sleep(Math.max(0, ...pages.map(({ arrivesMs }) => arrivesMs - process.nowMs())));
-        return isInside && !pages.some(({ hasFailed }) => hasFailed);
+        if (!isInside || pages.some(({ hasFailed }) => hasFailed)) return false;
+        return readsWhole(file, new Uint8Array(length), length, position);
       },
     };
   }
@@ -83,5 +84,15 @@ export class PageCache {
     const arrivesMs = this.#process.nowMs() + fetchMs(random);
     const hasFailed = failureChance > 0 && random.below(failureChance) === 0;
     return { arrivesMs, dropsMs: arrivesMs + (hasFailed ? 0 : random.float() * keptMsMax), hasFailed };
+  }
+}
+
+/** As on Linux, a disk error is a miss here. Only the read that waits reports it. */
+function readsWhole(file: FileHandle, target: Uint8Array, length: number, position: number): boolean {
+  try {
+    return file.read(target, 0, length, position) === length;
+  } catch (error) {
+    if (error instanceof FileError && error.code === "EIO") return false;
+    throw error;
   }
 }
