@@ -231,6 +231,8 @@ test("a damaged block loses only its own entries, and the report lists their key
     const after = await reopened(fs);
     expect(after.size).toBe(before.size - lost);
     for (const [key, value] of after) expect(value).toBe(before.get(key)!);
+    const missing = [...before.keys()].filter((key) => !after.has(key));
+    expect(out).toContain(`are lost: the keys from "${missing[0]}" up to "${missing.at(-1)}" may`);
   }
 });
 

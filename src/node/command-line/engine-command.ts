@@ -54,6 +54,10 @@ export interface Surroundings {
   writeError(text: string): void;
 }
 
+const BEFORE_LAST_COPY =
+  "Keep the other members down. Before you repair the last copy, copy the data directories of all members, and compare their repair plans. " +
+  "Follow all steps in docs/operations.md#repair-the-last-copy.";
+
 const examples = (name: string): string => `
 Examples:
   ${name} verify ./data          finds damage, and changes nothing
@@ -219,7 +223,9 @@ function repair(path: string, flags: RepairFlags, around: Surroundings): Promise
   return withLock(directory, node, around, writes, async () => {
     const remedy = flags.lastCopy === true ? undefined : remedyOfMember(node, around);
     if (remedy !== undefined) {
-      around.writeError(`error: ${remedy} Nothing was changed; --last-copy repairs the node anyway.\n`);
+      around.writeError(
+        `error: ${remedy}\nNothing was changed; --last-copy repairs the node anyway. ${BEFORE_LAST_COPY}\n`,
+      );
       return ENGINE_EXIT_CODES.failed;
     }
     const options = { afterDamage: flags.afterDamage === true, nowMs: Math.round(around.clock.wallMs()) };
@@ -239,6 +245,7 @@ function repair(path: string, flags: RepairFlags, around: Surroundings): Promise
       return ENGINE_EXIT_CODES.ok;
     }
     if (!asJson) tellPlan(plan, around);
+    if (!asJson && node !== undefined && hasPeers(node.identity)) around.writeOut(`\n${BEFORE_LAST_COPY}\n`);
     if (!writes) {
       around.writeOut(
         `\nNothing was changed. To repair the store: ${around.name} repair ${directory}${flags.lastCopy ? " --last-copy" : ""} --yes\n`,

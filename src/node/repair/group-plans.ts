@@ -41,7 +41,7 @@ import { revisionAt } from "../../replica/write/restore-executor.ts";
 import type { DataSurvey } from "./data-survey.ts";
 import { commandsOf, encodeCommands, revisionOf, timeOf, writesOf } from "./entry-commands.ts";
 import { EntryFilter } from "./entry-filter.ts";
-import { faultOfLog, hasGap, type KeptLog, keptLogOf, lastOf } from "./kept-log.ts";
+import { faultOfLog, type GroupPlan, hasGap, keptLogOf, lastOf } from "./kept-log.ts";
 import { type KeyPlace, keyName } from "./places.ts";
 import type { SalvagedGroup, SalvagedLog } from "./salvage-raft-log.ts";
 import type { StoredMeta } from "./stored-tables.ts";
@@ -54,16 +54,6 @@ export interface GroupsInput {
   readonly metadata: ClusterMetadata;
   readonly hasPeers: boolean;
   readonly nowMs: number;
-}
-
-export interface GroupPlan {
-  /** As they are before the kept entries. */
-  readonly shards: ShardRange;
-  readonly kept: KeptLog;
-  /** Replaces the stored meta. A group that has never been flushed has none. */
-  readonly meta: GroupMeta | undefined;
-  /** The revision of the rows in the tables. */
-  readonly revision: number;
 }
 
 /** A new group of several shards begins after this entry. */
@@ -119,9 +109,9 @@ export class GroupPlans {
         if (entry.index > last) for (const write of writesOf(entry)) this.leftOut.set(keyName(write), write);
       this.#shortened.add(plan);
     } else if (log.mayLackEnd(group)) {
-      this.losses.push(
-        `${writes} are lost, if there were any; after a clean stop of the node, there were none`,
-      );
+      // A clean stop moves all writes into the newest table, which has the newest meta.
+      const unless = stored?.isOutdated === false ? "; after a clean stop of the node, there were none" : "";
+      this.losses.push(`${writes} are lost, if there were any${unless}`);
       this.#shortened.add(plan);
     }
   }

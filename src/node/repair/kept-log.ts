@@ -1,5 +1,6 @@
 import { term } from "../../../protocol/ids.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
+import type { ShardRange } from "../../../protocol/shard-range.ts";
 import type { LogFloor } from "../../raft/types.ts";
 import type { GroupMeta } from "../../replica/group-meta.ts";
 import type { SalvagedGroup } from "./salvage-raft-log.ts";
@@ -8,6 +9,16 @@ import type { SalvagedGroup } from "./salvage-raft-log.ts";
 export interface KeptLog {
   readonly start: LogFloor;
   entries: Entry[];
+}
+
+export interface GroupPlan {
+  /** As they are before the kept entries. */
+  readonly shards: ShardRange;
+  readonly kept: KeptLog;
+  /** Replaces the stored meta. A group that has never been flushed has none. */
+  readonly meta: GroupMeta | undefined;
+  /** The revision of the rows in the tables. */
+  readonly revision: number;
 }
 
 /** The entries of a group that can follow the state in `meta`. */

@@ -1,9 +1,9 @@
 /** How the tools name the keys of a node: by database, shard and key. */
 import { type KeyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
-import { compareBytes, nameOfBytes } from "../../lib/bytes.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
 import type { KeyspaceFact, KeyspaceMetadata } from "../../replica/state/keyspaces.ts";
-import { isInside, type KeyInterval } from "../../storage/tools/lost-ranges.ts";
+import { isInside, type KeyInterval, showBounds } from "../../storage/tools/lost-ranges.ts";
 import { showShortened } from "../../storage/tools/printable.ts";
 
 export interface InKeyspace {
@@ -61,14 +61,14 @@ export class Places {
       for (let shard = 0; shard < this.#shards; shard++) {
         const [gte, lt] = spanOf({ shard: shardId(shard), keyspace });
         if (!isInside(interval, gte) && !isInside({ gte, lt }, interval.gte)) continue;
-        const bounds = [
-          compareBytes(interval.gte, gte) > 0 && bound(interval.gte.subarray(gte.length), "from", "after"),
-          interval.lt &&
-            isInside({ gte, lt }, interval.lt) &&
-            bound(interval.lt.subarray(gte.length), "before", "up to"),
-        ].filter(Boolean);
-        if (bounds.length === 0) whole.push(shard);
-        else lines.push(`database ${name}, shard ${shard}: the keys ${bounds.join(" ")}`);
+        const keyOf = (bound: Uint8Array | undefined): Uint8Array | undefined =>
+          bound && isInside({ gte, lt }, bound) ? bound.subarray(gte.length) : undefined;
+        const bounds = showBounds(
+          { gte: keyOf(interval.gte) ?? new Uint8Array(0), lt: keyOf(interval.lt) },
+          show,
+        );
+        if (bounds === "") whole.push(shard);
+        else lines.push(`database ${name}, shard ${shard}: the keys ${bounds}`);
       }
       if (whole.length === 1) lines.push(`database ${name}, shard ${whole[0]}: all keys`);
       else if (whole.length > 1)
@@ -76,11 +76,6 @@ export class Places {
     }
     return lines;
   }
-}
-
-/** A bound that ends with a zero byte is the successor of a key. */
-function bound(key: Uint8Array, word: string, wordOfPredecessor: string): string {
-  return key.at(-1) === 0 ? `${wordOfPredecessor} ${show(key.subarray(0, -1))}` : `${word} ${show(key)}`;
 }
 
 function show(key: Uint8Array): string {

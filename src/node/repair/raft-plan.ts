@@ -44,6 +44,7 @@ export interface RaftPlan {
 }
 
 export const RANGE_LOSS = "may be missing or have older values, and deleted ones may reappear";
+const TOTAL_LOSS = "all keys of the Raft keyspaces are lost";
 
 /** Reads all rows and the whole log, and changes nothing. */
 export function planRaftRepair({ fs, identity, tables, logDirectory, noted, nowMs }: RaftInput): RaftPlan {
@@ -75,6 +76,13 @@ export function planRaftRepair({ fs, identity, tables, logDirectory, noted, nowM
   const ranges = tables.lostRanges.flatMap((range) =>
     places.ofInterval(range, "raft", ({ shard, keyspace }) => data.keys.keyspaceSpan(shard, keyspace)),
   );
+  const hasNoRows = metas.size + data.shards.size === 0;
+  const keepsWrites = (): boolean =>
+    groups.plans.values().some(({ kept }) => kept.entries.some((entry) => writesOf(entry).length > 0));
+  const ofTables =
+    hasNoRows && check.problems.length + inLog.length > 0
+      ? [`${TOTAL_LOSS}${keepsWrites() ? ", except for those that the Raft log still has" : ""}`]
+      : ranges.map((keys) => `${keys} ${RANGE_LOSS}`);
   return {
     problems: [
       ...check.problems,
@@ -82,7 +90,7 @@ export function planRaftRepair({ fs, identity, tables, logDirectory, noted, nowM
       ...inTables.map((what) => ({ path: tables.directory, offset: 0, what })),
     ],
     losses: [
-      ...ranges.map((keys) => `${keys} ${RANGE_LOSS}`),
+      ...ofTables,
       ...places.ofKeys(data.broken, "deleted, because pages of the collection are lost"),
       ...places.ofKeys(
         lost.values(),

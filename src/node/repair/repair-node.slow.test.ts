@@ -404,6 +404,34 @@ test("without any meta, the node keeps its data, and its databases under new nam
   for (const key of names(10, "key")) expect(await textOf(jobs, key)).toStartWith("job");
 });
 
+test.each([/\/(engine|raft-log)\//, /\.table$|\/raft-log\//])(
+  "without the files %p, the plan says that all keys are lost",
+  async (files) => {
+    const { fs } = await killedAfter(async ({ client, flush }) => {
+      await putAll(client, "value");
+      await flush();
+    });
+    for (const path of fs.paths()) if (files.test(path)) fs.remove(path);
+    for (const command of ["verify", "repair"])
+      expect((await runEngine(fs, command, "/data")).out).not.toMatch(/CURRENT|clean stop/);
+    expect(await repairedNode(fs)).toMatch(/^all keys of the Raft keyspaces are lost$/m);
+    expect((await servedData(fs)).size).toBe(0);
+  },
+);
+
+test("without tables, the plan says that only the keys in the log survive", async () => {
+  const { fs } = await killedAfter(async ({ client }) => {
+    await client.put("before", "kept");
+    await client.put("inside", "in the gap");
+    await client.put("after", "behind the gap");
+  });
+  removeAll(fs, "/data/engine");
+  expect(await repairedNode(fs.copy())).not.toContain("all keys");
+  damageRecord(fs, "in the gap");
+  expect(await repairedNode(fs)).toContain("are lost, except for those that the Raft log still has");
+  expect([...(await servedData(fs)).keys()]).toEqual(["before"]);
+});
+
 test("a leaderless database loses a named range, and survives the loss of the cluster metadata", async () => {
   const { fs } = await killedAfter(
     async ({ client }) => {
@@ -477,6 +505,9 @@ test("a member is not repaired, and is told the remedy for its damage", async ()
   expect(fs.paths()).toEqual(files);
   fs.remove(`${LOG}/end`);
   expect((await runEngine(fs, "repair", "/data")).err).toContain("so replace it");
+  const procedure = /other members down.*copy.*compare.*docs\/operations.md#repair-the-last-copy/;
+  expect((await runEngine(fs, "repair", "/data")).err).toMatch(procedure);
+  expect((await runEngine(fs, "repair", "/data", "--last-copy")).out).toMatch(procedure);
   await repairedNode(fs, "--last-copy");
 });
 

@@ -13,7 +13,7 @@ import { type LocksDump, NO_LOCKS } from "../../replica/locks/locks-dump.ts";
 import { decodeDump } from "../../replica/state/machine-dump.ts";
 import { commandsOf } from "./entry-commands.ts";
 import type { EntryFilter } from "./entry-filter.ts";
-import type { GroupPlan } from "./group-plans.ts";
+import type { GroupPlan } from "./kept-log.ts";
 
 /** The mutations of the commits in a group's meta. */
 export function storedCommitsOf(meta: GroupMeta): Mutation[] {

@@ -25,6 +25,18 @@ export function isInside({ gte, lt }: KeyInterval, key: Uint8Array): boolean {
   return compareBytes(key, gte) >= 0 && (lt === undefined || compareBytes(key, lt) < 0);
 }
 
+/**
+ * The bounds of an interval in words, such as `after "a" up to "b"`. An empty or missing bound is left out.
+ */
+export function showBounds({ gte, lt }: KeyInterval, show: (key: Uint8Array) => string): string {
+  // A bound that ends with a zero byte is the successor of a key.
+  const bound = (key: Uint8Array, word: string, wordOfPredecessor: string): string =>
+    key.at(-1) === 0 ? `${wordOfPredecessor} ${show(key.subarray(0, -1))}` : `${word} ${show(key)}`;
+  return [gte.length > 0 && bound(gte, "from", "after"), lt && bound(lt, "before", "up to")]
+    .filter(Boolean)
+    .join(" ");
+}
+
 /** All keys of a table, or all keys if its bounds are unknown. */
 export function wholeTable(bounds: Bounds | undefined): KeyInterval {
   return { gte: bounds?.smallestKey ?? new Uint8Array(0), lt: bounds && successorOf(bounds.largestKey) };

@@ -17,15 +17,15 @@ import { corrupt, StorageError } from "../storage-error.ts";
 import type { TableProperties } from "../table/table-format.ts";
 import { entriesOf } from "./data-block.ts";
 import { surveyLog } from "./log-survey.ts";
-import { type KeyInterval, type LostRange, lostIntervals, wholeTable } from "./lost-ranges.ts";
+import { type KeyInterval, type LostRange, lostIntervals, showBounds, wholeTable } from "./lost-ranges.ts";
 import { type ManifestSurvey, surveyManifests } from "./manifest-survey.ts";
 import { showBytes, showSize } from "./printable.ts";
 import type { Problem } from "./problem.ts";
 import { type LogSalvage, salvageLog } from "./salvage-log.ts";
 import { attempt, surveyTable } from "./table-survey.ts";
 import { UnreadablePages } from "./unreadable-pages.ts";
-import { type Inventory, inventoryOf, missingText, type Progress } from "./verify.ts";
-import { damageText, verifyTable } from "./verify-table.ts";
+import { type Inventory, inventoryOf, missingCurrent, missingText, type Progress } from "./verify.ts";
+import { verifyTable } from "./verify-table.ts";
 
 export interface RepairOptions {
   /** Also use the log's batches behind the first damage. */
@@ -140,11 +140,7 @@ class Planning {
       const [unreadable] = this.#pages.found;
       if (unreadable !== undefined) throw corrupt(unreadable.path, unreadable.offset, "edits may be lost");
       if (state !== undefined) return this.#trusted(state);
-      throw corrupt(
-        `${this.#directory}/${CURRENT}`,
-        0,
-        "the file is missing, but there are tables, logs or manifests",
-      );
+      throw missingCurrent(this.#fs, this.#directory);
     } catch (error) {
       if (!(error instanceof StorageError) || error.damage === undefined) throw error;
       problem = error.damage;
@@ -195,7 +191,7 @@ class Planning {
       if (!present.has(meta.number)) {
         this.#lose([wholeTable(meta)], meta, state.tables);
         this.#problems.push({ path: this.#directory, offset: 0, what: missingText(meta) });
-        this.#losses.push(`${missingText(meta)}; ${OLDER}`);
+        this.#losses.push(`${missingText(meta)}; its keys ${OLDER}`);
         this.#steps.push(`${fileName(meta.number, "table")}: removed from the manifest`);
         continue;
       }
@@ -205,6 +201,11 @@ class Planning {
   }
 
   #planWithoutManifest(survey: ManifestSurvey): void {
+    if (this.#inventory.tables.length === 0) {
+      this.#steps.push("makes a new manifest without tables");
+      this.#losses.push("No table is left, so every key is lost unless the log still has it.");
+      return;
+    }
     const dead = this.#inventory.tables.filter((number) => survey.removed.has(number));
     const tables = this.#inventory.tables.filter((number) => !survey.removed.has(number));
     for (const number of tables) {
@@ -227,8 +228,8 @@ class Planning {
       );
     this.#losses.push(
       survey.edits === 0
-        ? "The manifest can't be read at all. It is unknown whether tables are missing."
-        : `Only ${counted(survey.edits, "edit")} of the manifests can be read. It is unknown whether the others added tables that are now missing.`,
+        ? "The manifest can't be read at all. If tables are missing, any key may be lost or have an older value."
+        : `Only ${counted(survey.edits, "edit")} of the manifests can be read. If the others added tables that are now missing, any key may be lost or have an older value.`,
       "A table that a compaction had replaced may still have its file, and then counts as part of the store: deleted keys may reappear, but overwritten values do not.",
       "Log batches that were already in tables are applied again. That only matters for keys that were also written without the log (`wal: false`): they may revert to an older value.",
     );
@@ -263,7 +264,6 @@ class Planning {
     let entries = 0;
     let ranges = 0;
     let properties: TableProperties | undefined;
-    const damage: string[] = [];
     for (const part of surveyTable(this.#fs, path, number)) {
       if (part.kind === "data") {
         for (const { sequence } of entriesOf(part.block)) {
@@ -272,7 +272,6 @@ class Planning {
         }
       } else if (part.kind === "rangeTombstones") ranges += part.tombstones.length;
       else if (part.kind === "properties") properties = part.properties;
-      else if (part.kind === "damage") damage.push(damageText(part));
     }
     const had = meta ?? properties;
     this.#salvaged.push({ number, level });
@@ -284,10 +283,6 @@ class Planning {
     );
     const lost = had === undefined ? undefined : had.entries - entries;
     const lostRanges = had === undefined ? undefined : had.rangeTombstones - ranges;
-    const range =
-      had === undefined
-        ? ""
-        : `; its keys are from ${showBytes(had.smallestKey)} to ${showBytes(had.largestKey)}`;
     if (lost === 0 && lostRanges === 0) return;
     const intervals =
       lostRanges === 0 ? lostIntervals(surveyTable(this.#fs, path, number), had) : [wholeTable(had)];
@@ -296,8 +291,11 @@ class Planning {
       { level, largestSequence: had?.largestSequence ?? Number.POSITIVE_INFINITY },
       tables,
     );
+    const bounds = intervals
+      .map((interval) => showBounds(interval, showBytes) || "of any range")
+      .join(" and ");
     this.#losses.push(
-      `${fileName(number, "table")}: ${lost === undefined ? "an unknown number of entries is" : `${counted(lost, "entry is", "entries are")}`} lost${range}${damage.map((text) => `; ${text}`).join("")}; ${OLDER}`,
+      `${fileName(number, "table")}: ${lost === undefined ? "an unknown number of entries is" : `${counted(lost, "entry is", "entries are")}`} lost${bounds && `: the keys ${bounds} ${OLDER}`}`,
     );
     if (lostRanges !== undefined && lostRanges > 0)
       this.#losses.push(
@@ -380,7 +378,7 @@ class Planning {
   }
 }
 
-const OLDER = "its keys may revert to an older value, and deleted ones may reappear";
+const OLDER = "may revert to an older value, and deleted ones may reappear";
 
 /** Groups of tables that are connected by overlaps. */
 export function overlapGroups<Table extends TableMeta>(tables: readonly Table[]): Table[][] {

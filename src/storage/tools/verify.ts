@@ -128,16 +128,17 @@ export function missingText({ number, level, entries, smallestKey, largestKey }:
   return `${fileName(number, "table")} of level ${level} is missing: ${counted(entries, "entry", "entries")} from ${showBytes(smallestKey)} to ${showBytes(largestKey)}`;
 }
 
+export function missingCurrent(fs: FileSystem, directory: string): StorageError {
+  return isStore(inventoryOf(fs, directory))
+    ? corrupt(`${directory}/${CURRENT}`, 0, "the file is missing, but there are tables, logs or manifests")
+    : corrupt(directory, 0, "all files of the store are missing");
+}
+
 /** The manifest's state. If it can't be read, adds a problem and returns `undefined`. */
 function stateOf(fs: FileSystem, directory: string, problems: Problem[]): ManifestState | undefined {
   try {
     const state = readManifest(fs, directory);
-    if (state === undefined)
-      throw corrupt(
-        `${directory}/${CURRENT}`,
-        0,
-        "the file is missing, but there are tables, logs or manifests",
-      );
+    if (state === undefined) throw missingCurrent(fs, directory);
     return state;
   } catch (error) {
     if (!(error instanceof StorageError) || error.damage === undefined) throw error;
