@@ -13,7 +13,7 @@ import { damageOf } from "../storage/storage-error.ts";
 /** The text of an exception may hold the data of other users, so only the log gets it. */
 export const INTERNAL = errorResponse("INTERNAL", INTERNAL_MESSAGE);
 
-const DAMAGED = errorResponse(
+export const DAMAGED = errorResponse(
   "INTERNAL",
   "the request needs data that is damaged on the node's disk; nothing was changed. Run: flotilla doctor",
 );

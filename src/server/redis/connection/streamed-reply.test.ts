@@ -3,9 +3,10 @@ import { pipelineOf } from "../../../../protocol/client/local-pipeline.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { sendCommands } from "../../../../test/support/server/random/compare.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { damageBlocks, startOn } from "../../../../test/support/stopped-node.ts";
 
 let nodes: MemoryNode[] = [];
-afterEach(() => Promise.all(nodes.map(({ node }) => node.stop())));
+afterEach(() => Promise.all(nodes.splice(0).map(({ node }) => node.stop())));
 
 const ELEMENTS = Array.from({ length: 3000 }, (_, i) => `element ${i}`);
 const WHOLE = `*${ELEMENTS.length}\r\n${ELEMENTS.map((text) => `$${text.length}\r\n${text}\r\n`).join("")}`;
@@ -71,8 +72,8 @@ test("a read that the leader has lost continues where it was", async () => {
 });
 
 test.each([
-  ["has another beginning", ["LSET", "list", "1", "element X"], "has a different result"],
-  ["fails", ["SET", "list", "text"], "failed with WRONGTYPE"],
+  ["has another beginning", ["LSET", "list", "1", "element X"], "the repeated read has a different result"],
+  ["fails", ["SET", "list", "text"], "the read failed with WRONGTYPE"],
 ])(
   "a lost read that now %s closes the connection, and the log names the cause",
   async (_what, write, cause) => {
@@ -80,11 +81,23 @@ test.each([
     const other = await RawClient.connect(nodes[0]!.port);
     interrupt(() => sendCommands(other, [write]), true);
     await expect(sendCommands(client!, [READ])).rejects.toThrow("the connection ended");
-    expect(nodes[0]!.log.lines.join("\n")).toContain(
-      `a long reply was interrupted: the repeated read ${cause}"`,
-    );
+    expect(nodes[0]!.log.lines.join("\n")).toContain(`a long reply was interrupted: ${cause}"`);
   },
 );
+
+test("damage is an error before a reply begins, and later closes the connection with a logged cause", async () => {
+  await using node = await startOn();
+  await node.client.command(["RPUSH", "list", ...ELEMENTS]);
+  await node.flush();
+  const damaged = node.fs.copy();
+  damageBlocks(damaged, ({ value }) => Buffer.from(value).includes("element 2500"));
+  await using restarted = await startOn(damaged, { server: { replyBytesPause: 16_384 } });
+  const client = await RawClient.connect(restarted.port);
+  const [early] = await sendCommands(client, [["LRANGE", "list", "2500", "-1"]]);
+  expect(early).toStartWith("-ERR the request needs data that is damaged");
+  await expect(sendCommands(client, [READ])).rejects.toThrow("the connection ended");
+  expect(restarted.log.lines.join("\n")).toMatch(/a long reply was interrupted: .*data that is damaged/);
+});
 
 test("a transaction cannot pause, so its replies are limited", async () => {
   const [client] = await start(1);

@@ -5,6 +5,7 @@ import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { Holding } from "../../../memory/memory-account.ts";
 import { USE } from "../../../memory/uses.ts";
+import { DAMAGED } from "../../../net/request-failure.ts";
 import { errorText } from "../../../redis/errors.ts";
 import type { LongReply } from "./list-reply.ts";
 
@@ -106,9 +107,10 @@ export class StreamedReply implements LongReply, ReplySink {
     received.checksum = Bun.hash.crc32(bytes.subarray(0, skipped), received.checksum);
     received.bytes += skipped;
     if (received.bytes === sent.bytes ? received.checksum !== sent.checksum : cursor === 0) {
-      // Only the error's code is logged, because its text may contain a key.
-      const code = isFirst && bytes[0] === MINUS ? fromUtf8(bytes.subarray(1, -2)).split(" ")[0] : undefined;
-      this.#interrupted(`the repeated read ${code ? `failed with ${code}` : "has a different result"}`);
+      const error = isFirst && bytes[0] === MINUS ? fromUtf8(bytes.subarray(1, -2)) : undefined;
+      // Of other errors only the code is logged, because their text may contain a key.
+      const shown = error === errorText(DAMAGED) ? error : error?.split(" ")[0];
+      this.#interrupted(shown ? `the read failed with ${shown}` : "the repeated read has a different result");
       return;
     }
     this.#part = new Uint8Array(bytes.subarray(skipped));
