@@ -67,8 +67,20 @@ test("verify names a damaged node and one that is down, all reports show the dam
     );
     await cluster.node("n3").kill("SIGTERM");
     expect((await run("verify")).output).toEndWith(
-      "n2: intact\nn3: unchecked\n  it does not respond\n\nunchecked: n3; 8 shards not compared on all replicas\n",
+      "n2: intact\nn3: unchecked\n  it does not respond\n\nunchecked: n3; 8 shards not compared on all replicas, " +
+        "because a node was down, damaged or being rebuilt. Run verify again when status shows that all replicas work.\n",
     );
+  });
+});
+
+test("without a majority, verify ends promptly and says why it has compared nothing", async () => {
+  await withMonitoredCluster({ groups: 1 }, async (cluster) => {
+    for (const id of ["n2", "n3"]) await cluster.node(id).kill("SIGKILL");
+    const beganMs = performance.now();
+    const { code, output } = await cli([cluster.node("n1").address], "verify");
+    expect(performance.now() - beganMs).toBeLessThan(15_000);
+    expect(output).toContain("8 shards not compared on all replicas, because a Raft group has no leader");
+    expect(code).toBe(1);
   });
 });
 

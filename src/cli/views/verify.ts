@@ -28,8 +28,9 @@ export function verifyReply(cluster: ClusterStatus, attempts: ReadonlyMap<string
     const ids = nodes.filter((node) => node.result === result).map(({ id }) => id);
     return ids.length === 0 ? [] : [`${result}: ${ids.join(", ")}`];
   };
-  const replicas = comparisonProblems(cluster, attempts);
-  const problems = [...named("damaged"), ...named("unchecked"), ...replicas];
+  const ofNodes = [...named("damaged"), ...named("unchecked")];
+  const replicas = comparisonProblems(cluster, attempts, ofNodes.length === 0);
+  const problems = [...ofNodes, ...replicas];
   return {
     ok: problems.length === 0,
     text: (look) => {
@@ -47,7 +48,11 @@ export function verifyReply(cluster: ClusterStatus, attempts: ReadonlyMap<string
 }
 
 /** What the passes could not settle. A replica that differs from a majority is in the verdict on its node. */
-function comparisonProblems(cluster: ClusterStatus, attempts: ReadonlyMap<string, Attempt>): string[] {
+function comparisonProblems(
+  cluster: ClusterStatus,
+  attempts: ReadonlyMap<string, Attempt>,
+  areIntact: boolean,
+): string[] {
   const nodes = cluster.nodes.filter(
     ({ id, status }) =>
       (status?.scrub?.last?.number ?? 0) >= (attempts.get(id)?.pass ?? Number.POSITIVE_INFINITY),
@@ -57,8 +62,19 @@ function comparisonProblems(cluster: ClusterStatus, attempts: ReadonlyMap<string
   const left = cluster.shards.filter(({ lag }) => lag.length > 1).length - covered;
   return [
     ...Array.from(checkDisputes({ ...cluster, nodes }), ({ cause }) => cause),
-    ...(left > 0 ? [`${counted(left, "shard")} not compared on all replicas`] : []),
+    ...(left > 0
+      ? [`${counted(left, "shard")} not compared on all replicas, because ${obstacleOf(cluster, areIntact)}`]
+      : []),
   ];
+}
+
+/** Why shards were not compared, and the remedy. The nodes report only how many they have compared. */
+function obstacleOf({ shards }: ClusterStatus, areIntact: boolean): string {
+  if (shards.some(({ leader }) => leader === null))
+    return "a Raft group has no leader. Start a majority of its nodes, and run verify again.";
+  return areIntact
+    ? "a replica could not take part, as during a move or an upgrade, or with a full disk. Run doctor, and then verify again."
+    : "a node was down, damaged or being rebuilt. Run verify again when status shows that all replicas work.";
 }
 
 function verdictOf(status: NodeStatus | null, { pass, obstacle }: Attempt): Verdict {

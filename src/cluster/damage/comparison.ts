@@ -26,10 +26,16 @@ export interface ComparisonDependencies {
 
 /** For how long a comparison waits for a leader, and for a member to apply the entry. */
 const WAIT_MS_MAX = 10_000;
+/**
+ * For how long comparisons wait for a majority in all. A node that has just started has no connections yet.
+ */
+const MINORITY_MS_MAX = 2000;
 const FIRST_PAUSE_MS = 2;
 
 export class Comparison implements ComparedShards {
   readonly #deps: ComparisonDependencies;
+  /** Since when the comparisons have found no majority. */
+  #minoritySinceMs: number | undefined;
 
   constructor(deps: ComparisonDependencies) {
     this.#deps = deps;
@@ -48,7 +54,8 @@ export class Comparison implements ComparedShards {
     const token = env.random.below(2 ** 31);
     const ask = (node: NodeId, action: CompareShard["action"], index = 0) =>
       this.#ask(node, { kind: "compareShard", action, shard, token, index });
-    const index = await this.#retry(isCancelled, async () => {
+    const givesUp = (): boolean => isCancelled() || this.#lacksMajority(shard);
+    const index = await this.#retry(givesUp, async () => {
       const leader = host.replicaOf(shard)?.leader;
       const response = leader && (await ask(leader, "begin"));
       return response?.kind === "integer" ? Number(response.value) : undefined;
@@ -65,7 +72,7 @@ export class Comparison implements ComparedShards {
         digests.set(node, fromUtf8(response.value));
       return response.kind === "boolean" ? undefined : true;
     };
-    await Promise.all(members.map((node) => this.#retry(isCancelled, () => collect(node))));
+    await Promise.all(members.map((node) => this.#retry(givesUp, () => collect(node))));
     if (isCancelled()) return "incomplete";
 
     const distinct = [...new Set(digests.values())];
@@ -80,6 +87,16 @@ export class Comparison implements ComparedShards {
     );
     const isComplete = digests.size === members.length && told.every(({ kind }) => kind !== "error");
     return isComplete ? "compared" : "incomplete";
+  }
+
+  /** Whether most voters have been down for too long to wait for them. */
+  #lacksMajority(shard: ShardId): boolean {
+    const { env, isUp, membership } = this.#deps;
+    const { voters } = membership.replicaSets[shard]!.current;
+    const nowMs = env.clock.nowMs();
+    const hasMajority = voters.filter(isUp).length >= majority(voters.length);
+    this.#minoritySinceMs = hasMajority ? undefined : (this.#minoritySinceMs ?? nowMs);
+    return nowMs - (this.#minoritySinceMs ?? nowMs) >= MINORITY_MS_MAX;
   }
 
   /** Repeats `attempt` with growing pauses until it has a result, or the pauses have reached their limit. */
