@@ -67,11 +67,14 @@ export function errorText(response: ClientResponse): string {
 
 /**
  * The error line for one failed write of a command whose other writes may have been applied. The codes of
- * retryable errors promise that nothing was done, so TIMEOUT replaces them.
+ * retryable errors promise that nothing was done, so TIMEOUT replaces them. Other errors make that promise in
+ * their text.
  */
 export function partialWriteText(response: ClientResponse): string {
-  if (response.kind !== "error" || !ERRORS[response.error].retryable) return errorText(response);
-  return `TIMEOUT the command may have been applied in part: ${response.message}`;
+  const partial = "the command may have been applied in part";
+  if (response.kind === "error" && ERRORS[response.error].retryable)
+    return `TIMEOUT ${partial}: ${response.message}`;
+  return errorText(response).replace("nothing was changed", partial);
 }
 
 /** `name`: the command, a subcommand with its container (`client|id`). */

@@ -411,7 +411,8 @@ test("a single node that cannot read its table still reports its status", async 
   node.harm(table.path, "cannot read", cluster.random);
   const send = await cluster.connect(node);
   // After a flush of the keys, the status must read the import mark from the table again.
-  await cluster.run(send("FLUSHALL")).catch(String);
+  const reply = await cluster.run(send("FLUSHALL")).catch(String);
+  expect(reply).toContain("damaged on the node's disk; the command may have been applied in part");
   await cluster.until("the node asks for help", () => rebuildOf(node)?.needsOperator === true);
 });
 
