@@ -7,12 +7,14 @@ import {
 } from "../../protocol/client/participant-requests.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
+import type { ErrorResponse } from "../../protocol/messages.ts";
 import { type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
 import { usageOf } from "../data/collection-header.ts";
 import { TransactionAborted } from "../data/errors.ts";
 import { fieldExpiryOf, mayExpireBetween } from "../data/field-expiry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../data/transaction.ts";
 import type { KeptPages } from "../data/tree/kept-pages.ts";
+import { nameOfBytes } from "../lib/bytes.ts";
 import { keyspaceShardOf } from "../replica/state/keyspace-shards.ts";
 import type { FullShards } from "../replica/write/size-change.ts";
 import type { StoredKeys } from "../replica/write/stored-keys.ts";
@@ -108,10 +110,12 @@ export class FetchedKeys implements StoredKeys {
   #pageRounds = 0;
   #valueRounds = 0;
   #hasHeads = false;
-  readonly #miss = (need: Need): never => this.#missing().fail(need);
+  readonly #miss = (need: Need): never => this.#missing(need).fail(need);
   readonly #keys = new KeyMap<FetchedKey>();
   readonly #collections = new Map<string, FetchedCollection>();
   readonly #scans = new Map<string, FetchedScans>();
+  /** By `nameOf`: the errors for the items that their groups cannot read. */
+  readonly #unreadable = new Map<string, ErrorResponse>();
   /** By `keyspaceShardOf`. */
   readonly #lockedShards = new Set<number>();
 
@@ -209,6 +213,11 @@ export class FetchedKeys implements StoredKeys {
     } else this.#lockedShards.add(keyspaceShardOf(need.shard, need.keyspace));
   }
 
+  /** From now on, a step that uses `need` fails with `error`. */
+  addUnreadable(need: Need, error: ErrorResponse): void {
+    this.#unreadable.set(nameOf(need), error);
+  }
+
   /** Further values and pages to fetch with those that the runs have missed. */
   readAhead(missed: readonly Need[]): Need[] {
     return [...this.#valuesAhead(missed), ...this.#pagesAhead(missed)];
@@ -236,8 +245,10 @@ export class FetchedKeys implements StoredKeys {
 
   get(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
     const fetched = this.#keys.get({ shard, keyspace, key });
-    if (fetched === undefined) this.#missing().guess({ kind: "key", shard, keyspace, key, tokens: [] });
-    return fetched?.entry;
+    if (fetched !== undefined) return fetched.entry;
+    const need: KeyNeed = { kind: "key", shard, keyspace, key, tokens: [] };
+    this.#missing(need).guess(need);
+    return undefined;
   }
 
   touch(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): void {
@@ -255,17 +266,15 @@ export class FetchedKeys implements StoredKeys {
     const { keysOnly } = range;
     const page = this.#scansOf({ shard, keyspace }, keysOnly).read(range);
     if ("entries" in page) return page;
-    const misses = this.#missing();
+    const scan = { kind: "scan", keyspace, keysOnly, nowMs: this.#nowMs } as const;
+    const misses = this.#missing({ ...scan, shard, start: page.missing, limit: 0 });
     // A scan visits all shards, and each would cost a round of its own.
     for (const other of shardsIn(this.shards)) {
       const place = { shard: other, keyspace };
       const scans = this.#scansOf(place, keysOnly);
       const start = other === shard ? page.missing : scans.nextStart(range.start);
       if (start === undefined) continue;
-      misses.others.push(
-        { kind: "shard", ...place },
-        { kind: "scan", ...place, start, limit: scans.limit, keysOnly, nowMs: this.#nowMs },
-      );
+      misses.others.push({ kind: "shard", ...place }, { ...scan, ...place, start, limit: scans.limit });
     }
     return misses.fail();
   }
@@ -282,7 +291,9 @@ export class FetchedKeys implements StoredKeys {
     return fetched?.validTokens?.has(token) === true && !hasExpiredSince;
   }
 
-  #missing(): Misses {
+  #missing(need: Need): Misses {
+    const error = this.#unreadable.size > 0 ? this.#unreadable.get(nameOf(need)) : undefined;
+    if (error !== undefined) throw new TransactionAborted(error.error, error.message);
     if (this.exhausted !== undefined) throw new TransactionAborted("TOO_LARGE", this.exhausted);
     return this.misses;
   }
@@ -320,4 +331,12 @@ export class FetchedKeys implements StoredKeys {
     if (!this.#scans.has(name)) this.#scans.set(name, new FetchedScans());
     return this.#scans.get(name)!;
   }
+}
+
+/** A key and its head have the same name. */
+export function nameOf(need: Need): string {
+  if (isKeyNeed(need)) return `key ${need.shard} ${need.keyspace} ${nameOfBytes(need.key)}`;
+  const place = `${need.kind} ${need.shard} ${need.keyspace}`;
+  if (need.kind === "scan") return `${place} ${need.keysOnly} ${nameOfBytes(need.start)}`;
+  return need.kind === "page" ? `${place} ${need.id} ${need.page}` : place;
 }

@@ -9,10 +9,10 @@ import {
 } from "../../protocol/client/participant-requests.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { BatchId } from "../../protocol/log/batch-commands.ts";
+import type { ErrorResponse } from "../../protocol/messages.ts";
 import type { Work } from "../data/work-meter.ts";
-import { nameOfBytes } from "../lib/bytes.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
-import type { FetchedKeys } from "./fetched-keys.ts";
+import { type FetchedKeys, nameOf } from "./fetched-keys.ts";
 import { KeyMap } from "./key-map.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
 import { UnlockedView } from "./unlocked-view.ts";
@@ -93,13 +93,20 @@ export class Fetcher {
     const body = { shard: sent[0]!.shard, needs: sent };
     const request: ParticipantRequest =
       id instanceof UnlockedView ? { kind: "readKeys", ...body } : { kind: "lockKeys", id, ...body };
+    let error: ErrorResponse | undefined;
     // Give each attempt the full timeout. If the time since `progressMs` were deducted, a busy coordinator
     // could use up the timeout itself, and mistake a healthy group for an unavailable one.
     const response = await exchange(
       this.#deps,
       this.#keys.touched === undefined ? request : noTouch(request),
       this.#silentMs,
+      (received) => {
+        error = received;
+      },
     );
+    // A retry would meet the same damage. The lock of a shard reads nothing, and no run may do without it.
+    if (error?.error === "INTERNAL" && needs.some(({ kind }) => kind !== "shard"))
+      return await this.#isolate(needs, error);
     const rest = response === undefined ? needs : this.#accept(needs, new CborReader(response));
     if (rest.length === 0) return;
     if (rest.length < needs.length) return await this.#fetchAll(rest, host.runningMs);
@@ -108,6 +115,13 @@ export class Fetcher {
     // usually gone by the time the refusal arrives, so the first retry is immediate.
     if (isRetry || response === undefined) await pause(this.#deps, RETRY_MS);
     await this.#fetchAll(rest, progressMs, true);
+  }
+
+  /** Finds by bisection which of `needs` cause `error`, so that only the steps that use them fail. */
+  async #isolate(needs: readonly Need[], error: ErrorResponse): Promise<void> {
+    if (needs.length === 1) return this.#keys.addUnreadable(needs[0]!, error);
+    const halves = [needs.slice(0, needs.length >> 1), needs.slice(needs.length >> 1)];
+    await Promise.all(halves.map((half) => this.#fetchAll(half, this.#deps.host.runningMs)));
   }
 
   #giveUp(needs: readonly Need[]): void {
@@ -175,10 +189,4 @@ function withoutDuplicates(needs: readonly Need[], work: Work): Need[] {
     keys.set({ ...(need.kind === "key" ? need : known), tokens });
   }
   return [...keys.values(), ...others.values()];
-}
-
-function nameOf(need: Exclude<Need, KeyNeed>): string {
-  const place = `${need.kind} ${need.shard} ${need.keyspace}`;
-  if (need.kind === "scan") return `${place} ${need.keysOnly} ${nameOfBytes(need.start)}`;
-  return need.kind === "page" ? `${place} ${need.id} ${need.page}` : place;
 }

@@ -1,6 +1,6 @@
 import type { Need, ParticipantRequest } from "../../protocol/client/participant-requests.ts";
 import type { ShardId } from "../../protocol/ids.ts";
-import type { ClientResponse } from "../../protocol/messages.ts";
+import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import { runningTimeout } from "../lib/running-time.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 
@@ -38,18 +38,20 @@ export function byGroup<Item>(
 
 /**
  * Resolves to a copy of the value in the response. `undefined`: the request has failed, or has got no
- * response within `timeoutMs`.
+ * response within `timeoutMs`. `onError` gets the error, if there is one.
  */
 export function exchange(
   { env, send }: Pick<CoordinatorDependencies, "env" | "send">,
   request: ParticipantRequest,
   timeoutMs?: number,
+  onError?: (error: ErrorResponse) => void,
 ): Promise<Uint8Array | undefined> {
   return new Promise((resolve) => {
     const timer =
       timeoutMs === undefined ? undefined : runningTimeout(env.clock, timeoutMs, () => resolve(undefined));
     const reply = (_id: number, response: ClientResponse): void => {
       timer?.cancel();
+      if (response.kind === "error") onError?.(response);
       resolve(
         response.kind === "value" && response.value !== undefined
           ? new Uint8Array(response.value)

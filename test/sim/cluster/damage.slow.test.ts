@@ -272,6 +272,46 @@ test.each(["COPY big {big}2", "RENAME big a; RENAME a b; RENAME b c"])(
   },
 );
 
+test.each([1, 3])(
+  "with %d damaged nodes, a step across groups that needs a damaged page fails alone, and leaves no lock",
+  async (nodes) => {
+    const cluster = await DamagedCluster.start(SEED, { nodes, groups: 4 });
+    const send = await cluster.connect(cluster.leader);
+    const elements = Array.from({ length: 2000 }, (_, at) => Math.sin(at).toString(36).repeat(12));
+    await cluster.run(send(`RPUSH big ${elements.join(" ")}`));
+    await cluster.flush();
+    for (const machine of cluster.machines) {
+      cluster.flip(machine, atShare(0.5));
+      machine.components!.damage.add("engine", "", "a wrong checksum");
+    }
+    await cluster.pass(3000);
+    const other = await cluster.connect(cluster.leader);
+    const [renamed, written] = await cluster.run(
+      Promise.all([send("RENAME big a; MSET b 1 c 1 d 1").catch(String), other("MSET e 1 f 1 g 1 h 1")]),
+    );
+    expect([renamed, written]).toEqual([expect.stringContaining("damaged on the node's disk"), ["OK"]]);
+    const startMs = cluster.clock.nowMs();
+    expect(await cluster.run(send("LLEN big; SET a 1 NX; GET d"))).toEqual(["2000", "OK", "1"]);
+    expect(cluster.clock.nowMs() - startMs).toBeLessThan(200);
+    // Followers learn of the last commit with the next heartbeat.
+    await cluster.pass(500);
+    for (const { components } of cluster.machines)
+      for (const { machine } of components!.host.replicas) expect(machine?.locks.isEmpty).not.toBe(false);
+  },
+);
+
+test("a single node fails only the steps across groups that need a damaged key", async () => {
+  const cluster = await DamagedCluster.start(SEED, { nodes: 1, groups: 4 });
+  cluster.flip(cluster.leader);
+  const send = await cluster.connect(cluster.leader);
+  const failing = new Set<string>();
+  for (const key of KEYS) await cluster.run(send(`GET ${key}`)).catch(() => failing.add(key));
+  const pipeline = send(forAllKeys((key) => `RENAME ${key} new${key}`));
+  expect(await cluster.run(pipeline).catch(String)).toContain("damaged on the node's disk");
+  const readable = KEYS.filter((key) => !failing.has(key));
+  expect(await cluster.run(send(`MGET new${readable.join(" new")}`))).toEqual([readable.map(storedValue)]);
+});
+
 test("a single node survives a transaction across groups that copies a damaged page", async () => {
   const cluster = await DamagedCluster.start(SEED, { nodes: 1, groups: 4 });
   const send = await cluster.connect(cluster.leader);

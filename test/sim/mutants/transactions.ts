@@ -63,12 +63,7 @@ const OF_COORDINATOR: readonly Mutant[] = [
     "sessions.of(COORDINATOR_SHARD).lookup(stamp)",
     "undefined",
   ),
-  mutant(
-    "guessed-key-is-not-locked",
-    FETCHED_KEYS,
-    "if (fetched === undefined) this.#missing()",
-    "if (false) this.#missing()",
-  ),
+  mutant("guessed-key-is-not-locked", FETCHED_KEYS, "this.#missing(need).guess(need);", ""),
   mutant("blind-write-takes-no-lock", FETCHED_KEYS, "has: (): boolean => true", "has: (): boolean => false"),
   mutant("pcall-hides-a-missing-page", FETCHED_KEYS, "if (errors > 0 || ", "if ("),
   mutant(
