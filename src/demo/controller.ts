@@ -29,8 +29,8 @@ export class Controller {
   readonly #load: Load;
   readonly #events: DemoEvent[] = [];
   readonly #nodes: SupervisedNode[];
-  /** The nodes that `damage` has not seen intact again. */
-  readonly #damaged = new Set<SupervisedNode>();
+  /** The node that `damage` has not seen intact again. Restarting two at once could cost the majority. */
+  #damaged: SupervisedNode | undefined;
   #isClosed = false;
 
   constructor(parts: ControllerParts) {
@@ -107,7 +107,7 @@ export class Controller {
     const deadlineMs = clock.nowMs() + timeoutMs;
     while (clock.nowMs() < deadlineMs) {
       const isChanging =
-        this.#damaged.size > 0 ||
+        this.#damaged !== undefined ||
         this.nodes.some(({ state }) => state === "starting" || state === "stopping");
       // Without a majority, the load has no results until the user starts a node.
       const hasMajority = this.#running().length > this.nodes.length / 2;
@@ -125,11 +125,14 @@ export class Controller {
 
   #damage(node: SupervisedNode): void {
     node.require("damage", ["running"]);
-    if (this.#damaged.has(node)) throw new Refusal(`${node.id} is already damaged`);
-    this.#damaged.add(node);
+    if (this.#damaged !== undefined)
+      throw new Refusal(`${this.#damaged.id} is already damaged; wait for its repair`);
+    this.#damaged = node;
     this.#damageAndFollow(node)
       .catch((error: Error) => this.#report(`Cannot follow the repair of ${node.id}: ${error.message}`))
-      .finally(() => this.#damaged.delete(node));
+      .finally(() => {
+        this.#damaged = undefined;
+      });
   }
 
   async #damageAndFollow(node: SupervisedNode): Promise<void> {

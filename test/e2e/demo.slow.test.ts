@@ -45,6 +45,7 @@ test("a damaged node repairs itself under load, with and without a table from th
   for (const round of [1, 2]) {
     expect(await demo.post("nodes/n2/damage")).toBe("204");
     expect(await demo.post("nodes/n2/damage")).toStartWith("409 ");
+    expect(await demo.post("nodes/n3/damage")).toStartWith("409 n2 is already damaged");
     await demo.until("n2 is intact", (state) => count(state, "n2 has repaired itself") === round);
   }
   await demo.post("load/stop");
