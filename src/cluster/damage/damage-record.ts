@@ -92,12 +92,17 @@ export class DamageRecord {
 
   /** Like `found`. `file` is empty if the finding concerns no single file. */
   add(store: StoreName, file: string, what: string): void {
-    const { findings } = this.#stored;
     const known = this.#findingsOf(store);
     if (known.length >= FINDINGS_MAX || known.some((finding) => finding.file === file)) return;
     this.#env.log.error("found damage on the disk", { path: `${this.#directory}/${store}/${file}`, what });
-    const timeMs = Math.round(this.#env.clock.wallMs());
-    this.#change({ findings: [...findings, { store, file, what, timeMs }] });
+    this.#append(store, file, what);
+  }
+
+  /** Makes `engine` count as damaged, so that it is rebuilt. */
+  addRequest(): void {
+    const what = "an operator has requested a rebuild";
+    this.#env.log.info(what);
+    this.#append("engine", "", what);
   }
 
   /**
@@ -144,6 +149,11 @@ export class DamageRecord {
   /** Writes the changes that the disk has refused so far. Returns whether the record is durable. */
   save(): boolean {
     return this.#isSaved || this.#write() === undefined;
+  }
+
+  #append(store: StoreName, file: string, what: string): void {
+    const timeMs = Math.round(this.#env.clock.wallMs());
+    this.#change({ findings: [...this.#stored.findings, { store, file, what, timeMs }] });
   }
 
   #findingsOf(store: StoreName): readonly DamageFinding[] {

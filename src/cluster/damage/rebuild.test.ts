@@ -1,5 +1,9 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { FLAG_DAMAGED, FLAG_WANTS_REBUILD } from "../../../protocol/peer/peer-codec.ts";
+import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
+import { MemoryLog } from "../../../test/support/server/memory-log.ts";
+import { systemClock } from "../../env/system-clock.ts";
+import { DamageRecord } from "./damage-record.ts";
 import { Rebuild, type RebuildDependencies } from "./rebuild.ts";
 
 const MIB = 1024 * 1024;
@@ -46,4 +50,14 @@ test("a rebuild waits for room on the disk, but only before it begins", () => {
   expect(world.hasBegun).toBe(false);
   expect([flagsAfter({ rebuildingNode: "n1" }), flagsAfter({ freeBytes: MIB })]).toEqual([wanting, wanting]);
   expect(rebuild.status).toEqual({ isRunning: true, groupsLeft: 1 });
+});
+
+test("a request to rebuild an intact node logs no error", () => {
+  const env = { fs: new MemoryFileSystem(), log: new MemoryLog(), clock: systemClock() };
+  env.fs.makeDirectory("/data");
+  using logError = spyOn(env.log, "error");
+  const record = new DamageRecord(env, "/data");
+  new Rebuild({ record, stores: [] } as unknown as RebuildDependencies).request();
+  expect(record.needsRebuild("engine")).toBe(true);
+  expect(logError).not.toHaveBeenCalled();
 });

@@ -107,7 +107,7 @@ export class Rebuild {
     const { record } = this.#deps;
     // A replica that differs from the others needs this finding, even if another store is damaged.
     if (!record.needsRebuild("engine") && (this.#damaged.length === 0 || record.isDamaged("engine")))
-      record.add("engine", "", "an operator has requested a rebuild");
+      record.addRequest();
     this.#isRequested = true;
   }
 
