@@ -42,6 +42,8 @@ const damage = {
   /** The damage that no rebuild or repair has removed yet. */
   findings: list(damageFindingSchema),
   rebuild: optional(record<RebuildStatus>(rebuild)),
+  /** The folders in which rebuilds have kept old files, because these may hold the last copy of some data. */
+  lostFolders: optional(list(text)),
   /** Present until an operator clears it. */
   failure: optional(diskFailureSchema),
 };

@@ -16,9 +16,15 @@ export function isDamaged({ damage }: NodeStatus): boolean {
   );
 }
 
-/** The damage of a node's files, and a past disk error. */
+/** The damage of a node's files, the files that its rebuilds have kept, and a past disk error. */
 export function* checkDamage(status: NodeStatus, nowMs: number): Iterable<Finding> {
   yield* checkFiles(status);
+  for (const folder of status.damage?.lostFolders ?? []) {
+    const cause = `its folder ${folder} has damaged files that may hold the last copy of some data`;
+    const remedy =
+      "Check your data, and then delete the folder. See docs/damage.md#files-that-a-rebuild-keeps.";
+    yield finding("warning", status.id, cause, remedy);
+  }
   const failure = status.damage?.failure;
   if (failure === undefined) return;
   yield finding(

@@ -10,16 +10,18 @@ const ROW_US = 2;
 const NOTHING = new Uint8Array(0);
 
 /**
- * Copies all readable records, hints and marks of a damaged engine into an empty one, durably. Rejects as
- * `Engine.write` does, and with `CLOSED` if the damaged engine is closed meanwhile.
+ * Copies all readable records, hints and marks of a damaged engine into an empty one, durably. Resolves to
+ * `false` if it has left out a row that the files still hold. Rejects as `Engine.write` does, and with
+ * `CLOSED` if the damaged engine is closed meanwhile.
  */
-export async function copyRows(damaged: Engine, copy: Engine, background: BackgroundWork): Promise<void> {
+export async function copyRows(damaged: Engine, copy: Engine, background: BackgroundWork): Promise<boolean> {
   using rows = new ReadableRows(damaged, {});
   for (let hasMore = true; hasMore; ) {
     const batch = copy.newBatch();
     hasMore = await background.resultOf(fill(batch, rows));
     await copy.write(batch);
   }
+  return !rows.hasLeftOut;
 }
 
 /** Returns whether rows are left. */

@@ -14,9 +14,12 @@ export interface EngineFiles {
   readonly exist: boolean;
   /** Resolves to `undefined` if damage keeps the engine from opening. */
   open(): Promise<DurableEngine | undefined>;
-  /** Writes the readable rows of the damaged engine, if it is open, into a new one. */
-  copy(damaged: DurableEngine | undefined): Promise<void>;
-  /** Sets the closed engine aside, and puts the new one in its place. `isCopied`: `copy` could read it. */
+  /**
+   * Writes the readable rows of the damaged engine, if it is open, into a new one. Resolves to whether it has
+   * copied every row that it could find.
+   */
+  copy(damaged: DurableEngine | undefined): Promise<boolean>;
+  /** Sets the closed engine aside, and puts the new one in its place. `isCopied` is the result of `copy`. */
   replace(isCopied: boolean): void;
 }
 
@@ -152,10 +155,10 @@ export class LeaderlessService {
     this.#host = undefined;
     this.#engine ??= await files.open();
     const damaged = this.#engine;
-    await files.copy(damaged);
+    const isCopied = await files.copy(damaged);
     this.#engine = undefined;
     await damaged?.close();
-    files.replace(damaged !== undefined);
+    files.replace(isCopied);
     if (!this.#isStopped) this.#opening = this.#open().catch(onFatal);
   }
 

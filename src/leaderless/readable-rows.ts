@@ -15,6 +15,8 @@ export interface Rows extends Pick<EngineIterator, "next" | "key" | "shouldYield
  */
 export class ReadableRows implements Rows {
   value: Uint8Array | undefined;
+  /** Whether the scan has found a row whose lookup met damage. That row may be the key's latest version. */
+  hasLeftOut = false;
   readonly #engine: Engine;
   readonly #snapshot: Snapshot;
   readonly #keys: EngineIterator;
@@ -35,7 +37,9 @@ export class ReadableRows implements Rows {
 
   next(): boolean {
     if (!this.#keys.next()) return false;
-    this.value = unlessDamaged(() => this.#engine.getSync(this.key, this.#snapshot));
+    const value = unlessDamaged(() => this.#engine.getSync(this.key, this.#snapshot) ?? null);
+    this.hasLeftOut ||= value === undefined;
+    this.value = value ?? undefined;
     return true;
   }
 

@@ -27,6 +27,7 @@ export function buildRebuild(
     kept,
     isDamaged: damagedNodes.isDamaged,
     isConnected: (node) => services.peers.isConnected(node),
+    isDead: (node) => services.gossip.view.stateOf(node) === "dead",
     closeSnapshots: () => {
       replicas.readings.closeAll();
       services.components!.backups.closeSnapshots();

@@ -1,5 +1,6 @@
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import type { NodeStatus } from "../../protocol/messages.ts";
+import { LOST_FOLDERS } from "../cluster/damage/kept-files.ts";
 import { upgradeOf } from "../cluster/membership/feature-levels.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
 import type { Placement } from "../cluster/placement/placement.ts";
@@ -58,6 +59,14 @@ export function readNodeStatus(
   const { view } = services.gossip;
   const { findings, failure } = damage.stored;
   const rebuilding = rebuild.status;
+  const lostFolders = Object.values(LOST_FOLDERS).filter((name) =>
+    services.env.fs.exists(`${services.config.dataDirectory}/${name}`),
+  );
+  const details = {
+    ...(failure && { failure }),
+    ...(rebuilding && { rebuild: rebuilding }),
+    ...(lostFolders.length > 0 && { lostFolders }),
+  };
   return nodeStatus({
     self: { id, address: addressOf(services.config) },
     version: services.program.version,
@@ -86,10 +95,7 @@ export function readNodeStatus(
     diskLoad: diskLoad.status(clock.nowMs()),
     eventLoop: eventLoop.status(),
     failingSteps: services.server.commandRunner.failingSteps.repeated,
-    damage:
-      findings.length > 0 || failure !== undefined || rebuilding !== undefined
-        ? { findings, ...(failure && { failure }), ...(rebuilding && { rebuild: rebuilding }) }
-        : undefined,
+    damage: findings.length + Object.keys(details).length > 0 ? { findings, ...details } : undefined,
     scrub: scrubber.status,
     keyspaces: keyspaceMeter.status(),
     ignoresMaxmemory: services.server.ignoresMaxmemory,

@@ -20,6 +20,8 @@ export interface StoredDamage {
   readonly findings: readonly DamageFinding[];
   /** The stores whose files are set aside, and whose data has not been copied completely yet. */
   readonly rebuilding: readonly StoreName[];
+  /** The old files of `engine` may hold the last copy of some data, so its rebuild must not delete them. */
+  readonly mayBeLastCopy?: true | undefined;
   readonly failure?: DiskFailure | undefined;
 }
 
@@ -131,14 +133,22 @@ export class DamageRecord {
   resolve(store: StoreName, file?: string): void {
     const { findings } = this.#stored;
     const left = findings.filter((found) => found.store !== store || (file ?? found.file) !== found.file);
+    // The majority can be wrong, so a replica that differs from it may be the only correct one.
+    if (findings.some((found) => found.differingShards && !left.includes(found))) this.noteLastCopy();
     if (left.length < findings.length) this.#change({ findings: left });
+  }
+
+  /** Sets `mayBeLastCopy` until the rebuild of `engine` ends. */
+  noteLastCopy(): void {
+    if (!this.#stored.mayBeLastCopy) this.#change({ mayBeLastCopy: true });
   }
 
   /** Returns whether the record is durable. */
   setRebuilding(store: StoreName, isRebuilding: boolean): boolean {
     const others = this.#stored.rebuilding.filter((name) => name !== store);
+    const mayBeLastCopy = store === "engine" && !isRebuilding ? undefined : this.#stored.mayBeLastCopy;
     if (isRebuilding !== this.isRebuilding(store))
-      this.#change({ rebuilding: isRebuilding ? [...others, store] : others });
+      this.#change({ rebuilding: isRebuilding ? [...others, store] : others, mayBeLastCopy });
     return this.save();
   }
 

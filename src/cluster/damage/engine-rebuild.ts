@@ -22,9 +22,13 @@ export interface EngineRebuildDependencies {
   readonly kept: KeptFiles;
   readonly isDamaged: (node: NodeId) => boolean;
   readonly isConnected: (node: NodeId) => boolean;
+  /** Whether gossip has declared the node dead. A node that is not connected yet does not count. */
+  readonly isDead: (node: NodeId) => boolean;
   /** Ends the scans and backups that read snapshots of the engine. */
   readonly closeSnapshots: () => void;
 }
+
+const LAST_COPY = "restore a backup, or follow all steps of docs/operations.md#repair-the-last-copy";
 
 export class EngineRebuild implements RebuiltStore {
   readonly name = "engine";
@@ -38,11 +42,7 @@ export class EngineRebuild implements RebuiltStore {
   }
 
   get obstacle(): Obstacle | undefined {
-    const { record } = this.#deps;
-    const needy = record.hasFindings("engine")
-      ? this.#replicas
-      : this.#replicas.filter(({ hasData }) => !hasData);
-    const obstacles = needy.flatMap((replica) => this.#obstacleOf(replica) ?? []);
+    const obstacles = this.#needy.flatMap((replica) => this.#obstacleOf(replica) ?? []);
     return obstacles.find(({ needsOperator }) => needsOperator) ?? obstacles[0];
   }
 
@@ -69,6 +69,8 @@ export class EngineRebuild implements RebuiltStore {
 
   step(isGranted: boolean): Promise<void> | undefined {
     const { engine, record, membership } = this.#deps;
+    // An operator may now salvage another damaged node. That node then counts as intact, but lacks data.
+    if (this.#needy.some((replica) => this.#lacksSource(replica))) record.noteLastCopy();
     if (!record.hasFindings("engine")) return this.groupsLeft === 0 ? this.#finish() : undefined;
     // An engine that accepts no more writes would keep the node from logging entries.
     const isDue = isGranted || (engine.isBlockedByDamage && membership.features.isActive("rebuilds"));
@@ -85,21 +87,31 @@ export class EngineRebuild implements RebuiltStore {
     return this.#deps.host.replicas.filter(({ group }) => group !== SYSTEM_GROUP);
   }
 
+  /** The replicas that still need their data from another node. */
+  get #needy(): readonly Replica[] {
+    return this.#replicas.filter(({ hasData }) => !hasData || this.#deps.record.hasFindings("engine"));
+  }
+
+  #lacksSource({ members }: Replica): boolean {
+    const { self, isDamaged, isDead } = this.#deps;
+    const voters = votersOf(members);
+    return voters.length > 0 && voters.every((node) => node === self || isDamaged(node) || isDead(node));
+  }
+
   #obstacleOf({ members, leader, shards, cannotSendSnapshot }: Replica): Obstacle | undefined {
     const { self, isDamaged, isConnected } = this.#deps;
     const group = `the group of ${formatRange(shards)}`;
     const others = votersOf(members).filter((node) => node !== self);
     if (members.voters.length > 0 && others.every(isDamaged)) {
-      const [reason, flag] =
-        others.length === 0 ? ["no other voter", ""] : ["only damaged voters", " --last-copy"];
-      return {
-        obstacle: `${group} has ${reason}; restore a backup, or stop ${self} and run: flotilla engine repair <data directory>${flag}`,
-        needsOperator: true,
-      };
+      const reason =
+        others.length === 0
+          ? `no other voter; restore a backup, or stop ${self} and run: flotilla engine repair <data directory>`
+          : `only damaged voters; ${LAST_COPY}`;
+      return { obstacle: `${group} has ${reason}`, needsOperator: true };
     }
     if (cannotSendSnapshot) {
       return {
-        obstacle: `a member of ${group} needs data that ${self} cannot read; start the nodes that are down. If they are lost, restore a backup, or stop ${self} and run: flotilla engine repair <data directory> --last-copy`,
+        obstacle: `a member of ${group} needs data that ${self} cannot read; start the nodes that are down. If they are lost, ${LAST_COPY}`,
         needsOperator: true,
       };
     }
@@ -117,7 +129,7 @@ export class EngineRebuild implements RebuiltStore {
 
   async #clear(): Promise<void> {
     const { engine, record, kept, log, closeSnapshots } = this.#deps;
-    log.warn("sets the damaged tables aside, to copy the data from other nodes", { directory: kept.path });
+    log.warn("sets its tables aside, to copy the data from other nodes", { directory: kept.path });
     this.#isKept = false;
     // These calls must not be separated by other work: the engine's next tables must mark all replicas, and
     // no part of a snapshot may be in the tables that it drops.
@@ -131,9 +143,10 @@ export class EngineRebuild implements RebuiltStore {
     const { engine, record, kept, log } = this.#deps;
     await engine.flush();
     if (record.hasFindings("engine") || this.groupsLeft > 0) return;
-    await kept.remove();
+    if (record.stored.mayBeLastCopy) kept.keepForever("engine");
+    else await kept.remove();
     this.#keptBytes = undefined;
     record.setRebuilding("engine", false);
-    log.info("has rebuilt its data, and has deleted the damaged files");
+    log.info("has rebuilt its data");
   }
 }

@@ -5,12 +5,15 @@ import { type Env, FileError } from "../../env/env.ts";
 import { makeDurableDirectory } from "../../storage/files/durable-directory.ts";
 import { REMOVE_JOB } from "../../storage/files/file-removals.ts";
 
+/** The folders for old files that may hold the last copy of some data. Only the operator deletes them. */
+export const LOST_FOLDERS = { engine: "lost-engine", quorum: "lost-quorum" } as const;
+
 export class KeptFiles {
   readonly path: string;
-  readonly #env: Pick<Env, "fs" | "background">;
+  readonly #env: Pick<Env, "fs" | "background" | "log">;
   readonly #parent: string;
 
-  constructor(env: Pick<Env, "fs" | "background">, dataDirectory: string, name: string) {
+  constructor(env: Pick<Env, "fs" | "background" | "log">, dataDirectory: string, name: string) {
     this.#env = env;
     this.#parent = dataDirectory;
     this.path = `${dataDirectory}/${name}`;
@@ -29,6 +32,17 @@ export class KeptFiles {
     fs.rename(directory, this.next);
     fs.syncDirectorySync(this.path);
     fs.syncDirectorySync(this.#parent);
+  }
+
+  /** Moves `directory`, if it exists, into the store's folder of `LOST_FOLDERS`, durably. */
+  keepForever(store: keyof typeof LOST_FOLDERS, directory = this.path): void {
+    if (!this.#env.fs.exists(directory)) return;
+    const lost = new KeptFiles(this.#env, this.#parent, LOST_FOLDERS[store]);
+    lost.take(directory);
+    this.#env.log.error("keeps damaged files that may hold the last copy of some data", {
+      directory: lost.path,
+      help: "docs/damage.md#files-that-a-rebuild-keeps",
+    });
   }
 
   /** The size of the largest set of files, which is about what the rebuild will write. */

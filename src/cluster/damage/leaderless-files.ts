@@ -46,7 +46,6 @@ export class LeaderlessFiles implements EngineFiles {
   readonly #copyDirectory: string;
   readonly #actorPath: string;
   readonly #kept: KeptFiles;
-  readonly #lost: KeptFiles;
 
   constructor(deps: LeaderlessFilesDependencies) {
     const { env, dataDirectory } = deps;
@@ -55,7 +54,6 @@ export class LeaderlessFiles implements EngineFiles {
     this.#copyDirectory = `${dataDirectory}/${COPY}`;
     this.#actorPath = `${dataDirectory}/${ACTOR_FILE}`;
     this.#kept = new KeptFiles(env, dataDirectory, SET_ASIDE_LEADERLESS);
-    this.#lost = new KeptFiles(env, dataDirectory, "lost-quorum");
   }
 
   get exist(): boolean {
@@ -88,7 +86,7 @@ export class LeaderlessFiles implements EngineFiles {
     }
   }
 
-  async copy(damaged: DurableEngine | undefined): Promise<void> {
+  async copy(damaged: DurableEngine | undefined): Promise<boolean> {
     const { env, open, background } = this.#deps;
     // An actor's write stands for all its earlier writes of the key, and the copy may lack some of them.
     this.#saveActor(actor(env.random.below(2 ** 16) * 2 ** 32 + env.random.below(2 ** 32) || 1));
@@ -96,7 +94,7 @@ export class LeaderlessFiles implements EngineFiles {
     // Reads and scrubs find any damage of the copy again, once it is in use.
     const copy = await open(this.#copyDirectory, () => {});
     try {
-      if (damaged !== undefined) await copyRows(damaged, copy, background);
+      return damaged !== undefined && (await copyRows(damaged, copy, background));
     } catch (error) {
       const isFull = error instanceof StorageError && error.code === "READ_ONLY";
       throw isFull ? new FileError("ENOSPC", error.message, { cause: error }) : error;
@@ -108,7 +106,9 @@ export class LeaderlessFiles implements EngineFiles {
   replace(isCopied: boolean): void {
     const { env, record } = this.#deps;
     env.log.warn("sets the damaged leaderless tables aside, to copy the missing records from other nodes");
-    if (!isCopied) this.#keepForever(this.#directory);
+    // The new damage may have hit a record that the files of an earlier attempt still hold.
+    this.preserveKept();
+    if (!isCopied) this.#kept.keepForever("quorum", this.#directory);
     else this.#kept.take(this.#directory);
     this.#adoptCopy();
     record.resolve("quorum");
@@ -116,21 +116,11 @@ export class LeaderlessFiles implements EngineFiles {
 
   /** Excepts the files that are set aside now from `removeKept`, durably. */
   preserveKept(): void {
-    this.#keepForever(this.#kept.path);
+    this.#kept.keepForever("quorum");
   }
 
   removeKept(): Promise<void> {
     return this.#kept.remove();
-  }
-
-  #keepForever(directory: string): void {
-    const { fs, log } = this.#deps.env;
-    if (!fs.exists(directory)) return;
-    this.#lost.take(directory);
-    log.error("keeps damaged files that may hold the last copy of leaderless writes", {
-      directory: this.#lost.path,
-      help: "docs/damage.md#leaderless-keyspaces",
-    });
   }
 
   #adoptCopy(): void {

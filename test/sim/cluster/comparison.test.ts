@@ -129,7 +129,8 @@ test("a leader that differs hands over, and is rebuilt only on request", async (
   expect(differing(cluster)).toEqual([`${victim.name}: 1`]);
   expect(victim.status()!.damage!.rebuild).toBeUndefined();
   expect(await maintain(cluster, victim, "rebuild")).toMatchObject({ value: true });
-  await cluster.until(() => victim.status()!.damage === undefined);
+  await cluster.until(() => victim.isRepaired);
+  expect(victim.status()!.damage).toEqual({ findings: [], lostFolders: ["lost-engine"] });
   expect(await scrub(cluster)).toEqual(EQUAL);
 });
 

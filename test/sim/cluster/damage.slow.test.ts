@@ -1,6 +1,7 @@
 /** What nodes do about damaged tables: `docs/internals/decisions/damaged-tables.md`. */
 import { describe, expect, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
+import { checkDamage } from "../../../src/health/damage.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "../../../src/replica/snapshot/snapshot-format.ts";
 import { testSeed } from "../../support/seed.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
@@ -18,6 +19,7 @@ const SLOW_SNAPSHOTS = { snapshots: { ...DEFAULT_SNAPSHOT_SIZES, partBytes: 256,
 
 const rebuildOf = (machine: SimulatedMachine) => machine.status()?.damage?.rebuild;
 const keptFilesOf = (machine: SimulatedMachine) => machine.filesIn("/data/damaged/1");
+const lostFoldersOf = (machine: SimulatedMachine) => machine.status()?.damage?.lostFolders;
 const forAllKeys = (command: (key: string) => string): string => KEYS.map(command).join("; ");
 
 describe.each([1, 4])("with %d groups", (groups) => {
@@ -340,7 +342,7 @@ test.each(["damage", "loseEngine"] as const)(
     cluster[harm](leader);
     lagging.boot();
     await cluster.until("the node asks for help", () => rebuildOf(leader)?.needsOperator === true);
-    expect(rebuildOf(leader)!.obstacle).toContain("--last-copy");
+    expect(rebuildOf(leader)!.obstacle).toContain("#repair-the-last-copy");
     lost.boot();
     await cluster.untilRepaired([leader]);
     await cluster.expectEqualEnd();
@@ -392,12 +394,60 @@ test("if all copies are damaged, every node keeps its tables, and serves what it
     expect(rebuildOf(machine)).toMatchObject({
       isRunning: false,
       needsOperator: true,
-      obstacle: expect.stringMatching(/--last-copy/),
+      obstacle: expect.stringMatching(/#repair-the-last-copy/),
     });
     expect(cluster.replicaOn(machine)!.hasData).toBe(true);
   }
   expect(await cluster.stop()).toEqual([]);
 });
+
+test.each(["damaged", "down"])(
+  "a node never deletes its old files if its source may have been salvaged: the third node is %s",
+  async (state) => {
+    const cluster = await DamagedCluster.start(SEED);
+    const salvaged = cluster.leader;
+    const [rebuilt, third] = cluster.followers as [SimulatedMachine, SimulatedMachine];
+    salvaged.components!.damage.add("engine", "1.table", "a wrong checksum");
+    cluster.damage(rebuilt);
+    if (state === "damaged") cluster.damage(third);
+    else {
+      // After their restarts, the other nodes have never heard from the third one.
+      for (const machine of cluster.machines) machine.end("killed");
+      for (const machine of [salvaged, rebuilt]) machine.boot();
+    }
+    await cluster.pass(10_000);
+    rebuilt.end("powerLost");
+    // A repair clears the record in the same way.
+    salvaged.components!.damage.resolve("engine");
+    third.boot();
+    await cluster.pass(3000);
+    rebuilt.boot();
+    await cluster.untilRepaired([rebuilt, third]);
+    expect(rebuilt.filesIn("/data/lost-engine/1/1").length).toBeGreaterThan(2);
+    expect([...checkDamage(rebuilt.status()!, 0)]).toMatchObject([
+      { severity: "warning", cause: expect.stringContaining("lost-engine") },
+    ]);
+
+    cluster.damage(rebuilt);
+    await cluster.untilRepaired([rebuilt]);
+    expect(rebuilt.filesIn("/data/lost-engine")).toHaveLength(1);
+  },
+);
+
+test.each(["damage", "loseEngine"] as const)(
+  "a node that differs from the majority never deletes its old files: %s",
+  async (harm) => {
+    const cluster = await DamagedCluster.start(SEED);
+    const [differing, other] = cluster.followers as [SimulatedMachine, SimulatedMachine];
+    differing.components!.damage.setDiffers(3, true);
+    for (const machine of [differing, other]) {
+      cluster[harm](machine);
+      await cluster.until("the rebuild has begun", () => rebuildOf(machine)?.isRunning === true);
+      await cluster.untilRepaired([machine]);
+    }
+    expect([lostFoldersOf(differing), lostFoldersOf(other)]).toEqual([["lost-engine"], undefined]);
+  },
+);
 
 test("a damaged node keeps its tables while the intact nodes are down", async () => {
   const cluster = await DamagedCluster.start(SEED, { nodes: 5, replicas: 3 });

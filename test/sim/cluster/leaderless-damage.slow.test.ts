@@ -291,6 +291,20 @@ test("a rebuild restores the lost records, and hands over a sloppy write that no
   expect(keepsFiles(a)).toBe(false);
 });
 
+test("a rebuild keeps the old files if a lost table hides a record that no other replica has", async () => {
+  const { a, b, c, boot, flush, harm, pass, until, write } = await start();
+  for (const machine of [b, c]) machine.end("killed");
+  await pass(1500);
+  await write(a, { ...put("k"), ...AT_ONE });
+  await flush(a);
+  for (const key of ["a", "z"]) await write(a, { ...put(key), ...AT_ONE });
+  await harm(a, [await flush(a)]);
+  for (const machine of [b, c]) await boot(machine);
+  await until(() => a.isRepaired);
+  expect(keepsFiles(a)).toBe(true);
+  expect(a.status()!.damage).toEqual({ findings: [], lostFolders: ["lost-quorum"] });
+});
+
 test("a key whose purged deletion was in the damaged table does not return", async () => {
   const { a, b, c, flush, harm, read, until, write } = await start({ repairsLeaderless: true });
   await write(a, put("k"));
@@ -373,6 +387,8 @@ test("a second damage during the refill repeats the rebuild", async () => {
   await boot(c);
   await until(() => a.isRepaired);
   expect([await read(a, "k", "one"), await read(a, "later", "one")]).toEqual(["k", "later"]);
+  // The first files may hold the last copy of a record that the second damage has hit.
+  expect(a.filesIn("/data/lost-quorum/1/1")).not.toEqual([]);
 });
 
 test.each([2, 3])("%d damaged replicas restore each other's records, and keep their files", async (count) => {

@@ -22,10 +22,15 @@ export const LEADERLESS_DAMAGE_MUTANTS: readonly Mutant[] = [
   mutant(
     "copy-falls-through-damage-to-older-rows",
     "src/leaderless/readable-rows.ts",
-    "this.#snapshot));",
-    "this.#snapshot)) ?? this.#keys.value;",
+    "value ?? undefined;",
+    "value ?? this.#keys.value;",
   ),
-  mutant("readable-rows-are-not-copied", FILES, "if (damaged !== undefined) await", "if (false) await"),
+  mutant(
+    "readable-rows-are-not-copied",
+    FILES,
+    "damaged !== undefined && (await",
+    "damaged !== undefined || (await",
+  ),
   mutant(
     "copy-lacks-the-index-of-tombstones",
     "src/leaderless/copy-rows.ts",
@@ -91,6 +96,7 @@ export const LEADERLESS_DAMAGE_MUTANTS: readonly Mutant[] = [
   ),
   mutant("closed-engine-waits-for-the-grant", REBUILD, "isWanted && service.isClosed", "false"),
   mutant("lost-engine-passes-for-a-new-one", FILES, "hadEngine && !env.fs.exists(current)", "false"),
+  mutant("hidden-rows-are-deleted", "src/leaderless/copy-rows.ts", "!rows.hasLeftOut", "true"),
   mutant("unopened-engine-is-deleted", FILES, "if (!isCopied) this", "if (false) this"),
   mutant("interrupted-replacement-loses-the-copy", FILES, "env.fs.exists(this.#copyDirectory))", "false)"),
   mutant("rebuilt-node-keeps-its-actor", "src/node/leaderless.ts", "actor: files.actor,", "actor: actor(1),"),

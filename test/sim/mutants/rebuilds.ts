@@ -74,6 +74,7 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
     "return this.groupsLeft === 0 ? this.#finish() : undefined;",
     "return this.groupsLeft === 0 ? this.#finish() : this.#deps.kept.remove();",
   ),
+  mutant("last-copy-is-deleted", STEPS, "if (record.stored.mayBeLastCopy)", "if (false)"),
   mutant(
     "session-stores-the-response-to-damage",
     "src/replica/write/executor.ts",
