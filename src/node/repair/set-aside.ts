@@ -18,7 +18,9 @@ export const SET_ASIDE = "damaged";
 export const UNFINISHED_REBUILD = "the node has set these tables aside, and has not finished its rebuild";
 const BATCH_BYTES = 4 * 1024 * 1024;
 
-/** The stores that the node has set aside, newest first. None if `engine` has the data of all groups again. */
+/**
+ * The stores that the node has set aside, newest first. None if `engine` has the data of all groups again.
+ */
 export function setAsideStores(fs: FileSystem, directory: string, engine: StoredTables): string[] {
   const numbers = fs.list(`${directory}/${SET_ASIDE}`).map(Number).filter(Number.isInteger);
   if (hasAllData(engine)) return [];
