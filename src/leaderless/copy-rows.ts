@@ -11,17 +11,23 @@ const NOTHING = new Uint8Array(0);
 
 /**
  * Copies all readable records, hints and marks of a damaged engine into an empty one, durably. Resolves to
- * `false` if it has left out a row that the files still hold. Rejects as `Engine.write` does, and with
- * `CLOSED` if the damaged engine is closed meanwhile.
+ * `false` if it has left out a row that the files still hold, or could not search a table whose file exists.
+ * Rejects as `Engine.write` does, and with `CLOSED` if the damaged engine is closed meanwhile.
  */
-export async function copyRows(damaged: Engine, copy: Engine, background: BackgroundWork): Promise<boolean> {
-  using rows = new ReadableRows(damaged, {});
+export async function copyRows(
+  damaged: Engine,
+  copy: Engine,
+  background: BackgroundWork,
+  hasFile: (table: number) => boolean,
+): Promise<boolean> {
+  const unsearched = new Set<number>();
+  using rows = new ReadableRows(damaged, { onDamagedIndex: (table) => unsearched.add(table) });
   for (let hasMore = true; hasMore; ) {
     const batch = copy.newBatch();
     hasMore = await background.resultOf(fill(batch, rows));
     await copy.write(batch);
   }
-  return !rows.hasLeftOut;
+  return !rows.hasLeftOut && !unsearched.values().some(hasFile);
 }
 
 /** Returns whether rows are left. */

@@ -16,7 +16,7 @@ export interface EngineFiles {
   open(): Promise<DurableEngine | undefined>;
   /**
    * Writes the readable rows of the damaged engine, if it is open, into a new one. Resolves to whether it has
-   * copied every row that it could find.
+   * searched every table that exists, and has copied every row that it found.
    */
   copy(damaged: DurableEngine | undefined): Promise<boolean>;
   /** Sets the closed engine aside, and puts the new one in its place. `isCopied` is the result of `copy`. */

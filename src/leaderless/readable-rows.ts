@@ -1,4 +1,4 @@
-import type { Engine, EngineIterator, KeySpan, Snapshot } from "../storage/engine.ts";
+import type { Engine, EngineIterator, KeySpan, SkipOptions, Snapshot } from "../storage/engine.ts";
 import { unlessDamaged } from "../storage/storage-error.ts";
 
 /** A scan. `value` is borrowed, and `undefined` for a key that is to be left out. */
@@ -21,7 +21,7 @@ export class ReadableRows implements Rows {
   readonly #snapshot: Snapshot;
   readonly #keys: EngineIterator;
 
-  constructor(engine: Engine, span: KeySpan) {
+  constructor(engine: Engine, span: KeySpan & Pick<SkipOptions, "onDamagedIndex">) {
     this.#engine = engine;
     this.#snapshot = engine.snapshot();
     this.#keys = engine.iterate({ ...span, snapshot: this.#snapshot, skipsDamage: true });

@@ -134,6 +134,16 @@ export interface PlainIterator extends Disposable {
 /** An iterator with all attributes of the current value, also in a `keysOnly` scan. */
 export interface EngineIterator extends PlainIterator, Readonly<Attributes> {}
 
+/** See `Engine.iterate`. */
+export interface SkipOptions {
+  readonly skipsDamage?: boolean;
+  /**
+   * Gets the number of a table that does not open, or whose index is damaged. The scan then leaves out blocks
+   * that may be intact.
+   */
+  readonly onDamagedIndex?: (table: number) => void;
+}
+
 export interface WriteOptions {
   /**
    * Wait until the write is durable (default true). An unsynced write has reached the operating system when
@@ -305,7 +315,7 @@ export interface Engine {
    * ignores range deletions. It finds every key that `getSync` can read, but may also find deleted keys and
    * outdated values.
    */
-  iterate(range: ScanRange & { readonly skipsDamage?: boolean }): EngineIterator;
+  iterate(range: ScanRange & SkipOptions): EngineIterator;
   /**
    * `iterate` first sorts the entries that were written since the last scan. This does a part of that work,
    * up to `entriesMax` entries of each memtable, and returns whether none is left.

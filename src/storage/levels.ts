@@ -242,12 +242,15 @@ export class Levels {
    * Cursors over all tables, newest first, and a function that releases the tables. With `survives`, the
    * cursors skip damage.
    */
-  cursors(survives?: (error: unknown) => boolean): { cursors: Cursor[]; release: () => void } {
+  cursors(
+    survives?: (error: unknown) => boolean,
+    onDamagedIndex?: (table: number) => void,
+  ): { cursors: Cursor[]; release: () => void } {
     const version = this.#version;
     const cursors = version.runs.map((run) =>
       survives === undefined
         ? new LevelCursor(run, run.level === 0 ? this.#soughtInLevel0 : undefined)
-        : new SkippingCursor(run, survives),
+        : new SkippingCursor(run, survives, onDamagedIndex),
     );
     version.hold();
     return {

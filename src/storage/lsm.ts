@@ -48,6 +48,7 @@ import type {
   PlainBatch,
   ScanRange,
   SealListener,
+  SkipOptions,
   Snapshot,
   StoredEntry,
   WriteBatch,
@@ -445,14 +446,17 @@ class LsmEngine implements DurableEngine {
     this.#readTables(() => this.#levels.offerKeys(lottery));
   }
 
-  iterate(range: ScanRange & { readonly skipsDamage?: boolean }): EngineIterator {
+  iterate(range: ScanRange & SkipOptions): EngineIterator {
     if (this.#health.refusal !== undefined) throw this.#health.refusal;
     const bounds = boundsOf(range);
     const pin = {
       sequence: range.snapshot === undefined ? this.#sequence : this.#sequenceOf(range.snapshot),
     };
-    const { skipsDamage } = range;
-    const { cursors, release } = this.#levels.cursors(skipsDamage ? this.#noticeDamage : undefined);
+    const { skipsDamage, onDamagedIndex } = range;
+    const { cursors, release } = this.#levels.cursors(
+      skipsDamage ? this.#noticeDamage : undefined,
+      onDamagedIndex,
+    );
     let { rangeTombstones } = this.#levels;
     for (const { memtable } of this.#flusher.sealed) {
       rangeTombstones = addMemtable(memtable, cursors, rangeTombstones);

@@ -14,7 +14,7 @@ import { copyRows } from "../../leaderless/copy-rows.ts";
 import { type Actor, actor } from "../../leaderless/core/version.ts";
 import type { EngineFiles } from "../../leaderless/leaderless-service.ts";
 import type { DurableEngine } from "../../storage/engine.ts";
-import { CURRENT } from "../../storage/files/file-names.ts";
+import { CURRENT, filePath } from "../../storage/files/file-names.ts";
 import { corrupt, type Damage, damageOf, StorageError } from "../../storage/storage-error.ts";
 import type { BackgroundWork } from "../../time/background-work.ts";
 import { readJson, writeJson } from "../membership/checked-json.ts";
@@ -93,8 +93,9 @@ export class LeaderlessFiles implements EngineFiles {
     for (const name of env.fs.list(this.#copyDirectory)) env.fs.remove(`${this.#copyDirectory}/${name}`);
     // Reads and scrubs find any damage of the copy again, once it is in use.
     const copy = await open(this.#copyDirectory, () => {});
+    const hasFile = (table: number): boolean => env.fs.exists(filePath(this.#directory, table, "table"));
     try {
-      return damaged !== undefined && (await copyRows(damaged, copy, background));
+      return damaged !== undefined && (await copyRows(damaged, copy, background, hasFile));
     } catch (error) {
       const isFull = error instanceof StorageError && error.code === "READ_ONLY";
       throw isFull ? new FileError("ENOSPC", error.message, { cause: error }) : error;

@@ -1,5 +1,6 @@
 import { broken } from "../../lib/assert.ts";
 import { compareBytes } from "../../lib/bytes.ts";
+import type { SkipOptions } from "../engine.ts";
 import { NO_BYTES, NO_ENTRY, SEQUENCE_MAX } from "../entry.ts";
 import { unlessDamaged } from "../storage-error.ts";
 import type { SortedRun } from "../table/sorted-run.ts";
@@ -12,10 +13,16 @@ export class SkippingCursor implements Cursor {
   entry = NO_ENTRY;
   readonly #run: SortedRun;
   readonly #survives: (error: unknown) => boolean;
+  readonly #onDamagedIndex: SkipOptions["onDamagedIndex"];
   #cursor: LevelCursor;
 
   /** `survives` sees each error, and returns whether the cursor may continue after it. */
-  constructor(run: SortedRun, survives: (error: unknown) => boolean) {
+  constructor(
+    run: SortedRun,
+    survives: (error: unknown) => boolean,
+    onDamagedIndex: SkipOptions["onDamagedIndex"],
+  ) {
+    this.#onDamagedIndex = onDamagedIndex;
     this.#run = run;
     this.#survives = survives;
     this.#cursor = new LevelCursor(run);
@@ -69,7 +76,10 @@ export class SkippingCursor implements Cursor {
     const index = this.#run.firstNotBelow(key);
     const table = this.#run.tables[index];
     if (table === undefined) return undefined;
-    const end = unlessDamaged(() => table.reader.endOfBlock(key));
+    const onDamagedIndex = (): void => this.#onDamagedIndex?.(table.meta.number);
+    const reader = unlessDamaged(() => table.reader);
+    if (reader === undefined) onDamagedIndex();
+    const end = reader?.endOfBlock(key, onDamagedIndex);
     if (end !== undefined && compareBytes(end, table.meta.largestKey) < 0) return successorOf(end);
     const start = this.#run.tables[index + 1]?.meta.smallestKey;
     return start === undefined || compareBytes(start, key) > 0 ? start : successorOf(key);

@@ -16,6 +16,7 @@ import type { Harm } from "../faults/table-damage.ts";
 import { bootFounders, type Choices } from "../world/boot-founders.ts";
 import type { SimulatedMachine as Machine } from "../world/machine.ts";
 import { MemoryNetwork } from "../world/network.ts";
+import { atShare } from "./damaged-cluster.ts";
 
 const SEED = testSeed("leaderless-damage");
 const SHARD = shardId(0);
@@ -303,6 +304,22 @@ test("a rebuild keeps the old files if a lost table hides a record that no other
   await until(() => a.isRepaired);
   expect(keepsFiles(a)).toBe(true);
   expect(a.status()!.damage).toEqual({ findings: [], lostFolders: ["lost-quorum"] });
+});
+
+test.each([
+  ["data block", 0, false],
+  ["index", 0.5, true],
+  ["footer", 0.99, true],
+])("a rebuild keeps a table only if it cannot search it: damaged %s", async (_part, share, isKept) => {
+  const { a, boot, flush, read, until, write } = await start();
+  await write(a, put("k"));
+  const table = await flush(a);
+  a.end("killed");
+  a.harm(table, "flips a bit of", atShare(share));
+  await boot(a);
+  expect(await read(a, "k", "one")).toBe("k");
+  await until(() => a.isRepaired);
+  expect(keepsFiles(a)).toBe(isKept);
 });
 
 test("a key whose purged deletion was in the damaged table does not return", async () => {

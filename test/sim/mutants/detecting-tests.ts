@@ -466,6 +466,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "closed-engine-waits-for-the-grant": "an engine that does not open needs no grant",
     "lost-engine-passes-for-a-new-one": "an engine that has lost the files",
     "hidden-rows-are-deleted": "a lost table hides a record",
+    "unsearched-table-is-deleted": "only if it cannot search it",
     "unopened-engine-is-deleted": "an engine that has lost the files",
     "interrupted-replacement-loses-the-copy": "survives a power loss at each disk operation",
     "rebuilt-node-keeps-its-actor": "writes siblings as a new actor",

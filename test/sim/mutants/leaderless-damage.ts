@@ -97,6 +97,7 @@ export const LEADERLESS_DAMAGE_MUTANTS: readonly Mutant[] = [
   mutant("closed-engine-waits-for-the-grant", REBUILD, "isWanted && service.isClosed", "false"),
   mutant("lost-engine-passes-for-a-new-one", FILES, "hadEngine && !env.fs.exists(current)", "false"),
   mutant("hidden-rows-are-deleted", "src/leaderless/copy-rows.ts", "!rows.hasLeftOut", "true"),
+  mutant("unsearched-table-is-deleted", "src/leaderless/copy-rows.ts", "unsearched.add(table)", "table"),
   mutant("unopened-engine-is-deleted", FILES, "if (!isCopied) this", "if (false) this"),
   mutant("interrupted-replacement-loses-the-copy", FILES, "env.fs.exists(this.#copyDirectory))", "false)"),
   mutant("rebuilt-node-keeps-its-actor", "src/node/leaderless.ts", "actor: files.actor,", "actor: actor(1),"),
