@@ -30,6 +30,7 @@ const maintainDisk = adminRequest({
  * - `read`: a member hashes the next part of the shard. It returns `false` until it has applied the entry at
  *   `index`, then `true` while more is left, and finally the digest. No value means that it takes no part.
  * - `agrees`, `differs`: whether the member's digest is that of the majority.
+ * - `disputed`: the digests differ, and none has a majority.
  */
 export interface CompareShard extends RequestOf<typeof compareShard> {}
 const compareShard = adminRequest({
@@ -38,7 +39,7 @@ const compareShard = adminRequest({
   target: "node",
   needsShards: true,
   body: arrayBody("compareShard", {
-    action: choice("the action", ["begin", "read", "agrees", "differs"]),
+    action: choice("the action", ["begin", "read", "agrees", "differs", "disputed"]),
     shard: SHARD,
     token: UINT,
     index: UINT,

@@ -81,7 +81,11 @@ export class Comparison implements ComparedShards {
     );
     if (distinct.length > 1)
       env.log.error("the replicas of a shard differ", { shard, index, digests: Object.fromEntries(digests) });
-    if (agreed === undefined) return distinct.length > 1 ? "disputed" : "incomplete";
+    if (agreed === undefined) {
+      if (distinct.length <= 1) return "incomplete";
+      await Promise.all(Array.from(digests.keys(), (node) => ask(node, "disputed")));
+      return "disputed";
+    }
     const told = await Promise.all(
       Array.from(digests, ([node, digest]) => ask(node, digest === agreed ? "agrees" : "differs")),
     );

@@ -22,6 +22,8 @@ export interface StoredDamage {
   readonly rebuilding: readonly StoreName[];
   /** The old files of `engine` may hold the last copy of some data, so its rebuild must not delete them. */
   readonly mayBeLastCopy?: true | undefined;
+  /** The shards whose replicas have differed, unless a majority has agreed with this node since. */
+  readonly disputedShards?: readonly number[] | undefined;
   readonly failure?: DiskFailure | undefined;
 }
 
@@ -37,7 +39,8 @@ export function readDamage(fs: FileSystem, directory: string): StoredDamage {
 
 /** Replaces the file durably, or removes it if there is nothing to record. Throws `FileError`. */
 export function writeDamage(fs: FileSystem, directory: string, stored: StoredDamage): void {
-  if (stored.findings.length + stored.rebuilding.length > 0 || stored.failure !== undefined) {
+  const { findings, rebuilding, disputedShards = [], failure } = stored;
+  if (findings.length + rebuilding.length + disputedShards.length > 0 || failure !== undefined) {
     writeJson(fs, directory, FILE, { format: FORMAT, ...stored });
   } else {
     fs.remove(`${directory}/${FILE}`);
@@ -69,6 +72,12 @@ export class DamageRecord {
 
   get differs(): boolean {
     return this.#stored.findings.some(({ differingShards }) => differingShards !== undefined);
+  }
+
+  /** Even a majority can be wrong, so a disputed replica may be the only correct one. */
+  get mayBeLastCopy(): boolean {
+    const { mayBeLastCopy = false, disputedShards = [] } = this.#stored;
+    return mayBeLastCopy || disputedShards.length > 0;
   }
 
   isRebuilding(store: StoreName): boolean {
@@ -129,12 +138,18 @@ export class DamageRecord {
     this.#change({ findings: differingShards.length > 0 ? [...others, finding] : others });
   }
 
+  setDisputed(shard: number, isDisputed: boolean): void {
+    const { disputedShards: before = [] } = this.#stored;
+    if (before.includes(shard) === isDisputed) return;
+    this.#change({
+      disputedShards: isDisputed ? [...before, shard] : before.filter((other) => other !== shard),
+    });
+  }
+
   /** Forgets the findings of a store, or of one of its files, because the damaged bytes are gone. */
   resolve(store: StoreName, file?: string): void {
     const { findings } = this.#stored;
     const left = findings.filter((found) => found.store !== store || (file ?? found.file) !== found.file);
-    // The majority can be wrong, so a replica that differs from it may be the only correct one.
-    if (findings.some((found) => found.differingShards && !left.includes(found))) this.noteLastCopy();
     if (left.length < findings.length) this.#change({ findings: left });
   }
 
@@ -146,9 +161,10 @@ export class DamageRecord {
   /** Returns whether the record is durable. */
   setRebuilding(store: StoreName, isRebuilding: boolean): boolean {
     const others = this.#stored.rebuilding.filter((name) => name !== store);
-    const mayBeLastCopy = store === "engine" && !isRebuilding ? undefined : this.#stored.mayBeLastCopy;
+    const ended = store === "engine" &&
+      !isRebuilding && { mayBeLastCopy: undefined, disputedShards: undefined };
     if (isRebuilding !== this.isRebuilding(store))
-      this.#change({ rebuilding: isRebuilding ? [...others, store] : others, mayBeLastCopy });
+      this.#change({ rebuilding: isRebuilding ? [...others, store] : others, ...ended });
     return this.save();
   }
 

@@ -143,7 +143,7 @@ export class EngineRebuild implements RebuiltStore {
     const { engine, record, kept, log } = this.#deps;
     await engine.flush();
     if (record.hasFindings("engine") || this.groupsLeft > 0) return;
-    if (record.stored.mayBeLastCopy) kept.keepForever("engine");
+    if (record.mayBeLastCopy) kept.keepForever("engine");
     else await kept.remove();
     this.#keptBytes = undefined;
     record.setRebuilding("engine", false);

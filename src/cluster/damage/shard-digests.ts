@@ -59,7 +59,9 @@ export class ShardDigests {
       if (index !== undefined) return { kind: "integer", value: BigInt(index) };
       return errorResponse("UNAVAILABLE", `this node cannot log an entry for shard ${shard} now`);
     }
-    if (!damage.needsRebuild("engine")) damage.setDiffers(shard, action === "differs");
+    damage.setDisputed(shard, action !== "agrees");
+    if (action !== "disputed" && !damage.needsRebuild("engine"))
+      damage.setDiffers(shard, action === "differs");
     return { kind: "boolean", value: true };
   }
 

@@ -143,6 +143,26 @@ test("without a majority no node is blamed, and a replica that is down is no dif
   expect(await scrub(cluster)).toEqual({ comparedShards: 0, disputedShards: [1], differing: [] });
 });
 
+test("a replica that has differed without a majority keeps its files, until a majority agrees", async () => {
+  const cluster = await start();
+  const [first, second] = cluster.followers;
+  const keepsFiles = async (machine: SimulatedMachine): Promise<boolean> => {
+    machine.end("powerLost");
+    machine.boot();
+    await cluster.pass(3000);
+    expect(await maintain(cluster, machine, "rebuild")).toMatchObject({ value: true });
+    await cluster.until(() => machine.isRepaired);
+    return machine.filesIn("/data/lost-engine").length > 0;
+  };
+  corrupt(first, withValue("odd"));
+  corrupt(second, withValue("other"));
+  expect(await scrub(cluster)).toEqual({ comparedShards: 1, disputedShards: [1], differing: [] });
+  expect(await keepsFiles(first)).toBe(true);
+  await cluster.send(cluster.leader, "SET a old");
+  expect(await scrub(cluster)).toEqual(EQUAL);
+  expect(await keepsFiles(second)).toBe(false);
+});
+
 test("the only intact node refuses a rebuild, and stays intact", async () => {
   const cluster = await start();
   for (const { components } of cluster.followers) components!.damage.setDiffers(0, true);

@@ -439,7 +439,14 @@ test.each(["damage", "loseEngine"] as const)(
   async (harm) => {
     const cluster = await DamagedCluster.start(SEED);
     const [differing, other] = cluster.followers as [SimulatedMachine, SimulatedMachine];
-    differing.components!.damage.setDiffers(3, true);
+    const verdict = {
+      kind: "compareShard",
+      action: "differs",
+      shard: shardId(3),
+      token: 0,
+      index: 0,
+    } as const;
+    await cluster.run(differing.execute(verdict, "forward"));
     for (const machine of [differing, other]) {
       cluster[harm](machine);
       await cluster.until("the rebuild has begun", () => rebuildOf(machine)?.isRunning === true);

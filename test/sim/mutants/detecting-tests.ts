@@ -281,6 +281,9 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "undone-step-takes-no-turn": "gets its turn between large writes",
     "large-steps-run-together": "one large step at a time",
   },
+  "test/sim/cluster/comparison.test.ts": {
+    "disputed-copy-is-deleted": "has differed without a majority",
+  },
   "test/sim/cluster/damage.slow.test.ts": {
     "missing-data-is-forgotten-in-a-restart": "stays without data across a restart",
     "replica-without-data-serves-stale-reads": "a majority without data serves nothing",

@@ -74,7 +74,13 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
     "return this.groupsLeft === 0 ? this.#finish() : undefined;",
     "return this.groupsLeft === 0 ? this.#finish() : this.#deps.kept.remove();",
   ),
-  mutant("last-copy-is-deleted", STEPS, "if (record.stored.mayBeLastCopy)", "if (false)"),
+  mutant("last-copy-is-deleted", STEPS, "if (record.mayBeLastCopy)", "if (false)"),
+  mutant(
+    "disputed-copy-is-deleted",
+    "src/cluster/damage/shard-digests.ts",
+    'action !== "agrees"',
+    'action === "differs"',
+  ),
   mutant(
     "session-stores-the-response-to-damage",
     "src/replica/write/executor.ts",

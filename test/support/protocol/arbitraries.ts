@@ -366,7 +366,13 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
   }),
   fc.record({
     kind: fc.constant("compareShard" as const),
-    action: fc.constantFrom("begin" as const, "read" as const, "agrees" as const, "differs" as const),
+    action: fc.constantFrom(
+      "begin" as const,
+      "read" as const,
+      "agrees" as const,
+      "differs" as const,
+      "disputed" as const,
+    ),
     shard,
     token: wholeNumber,
     index: wholeNumber,
