@@ -107,6 +107,8 @@ export const FLAG_DAMAGED = 8;
 export const FLAG_WANTS_REBUILD = 16;
 /** Like `FLAG_DAMAGED`, for the tables of leaderless keyspaces. */
 export const FLAG_LEADERLESS_DAMAGED = 32;
+/** `engine repair` has salvaged the sender, and the cluster metadata does not say so yet. */
+export const FLAG_SALVAGED = 64;
 
 /** Writes a frame that reports the members of Raft groups. The receiver does not respond. */
 export function encodeReports(writer: ByteWriter, reports: readonly ConfigurationReport[]): void {

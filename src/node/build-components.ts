@@ -280,6 +280,8 @@ export async function buildComponents(
       isSupported: () => membership.features.isActive("rebuilds"),
       isDamaged: damagedNodes.isDamaged,
       differs: () => damage.differs,
+      mustKeepData: () =>
+        damage.hasFindings("engine") && (damagedNodes.isOlderThanSalvage() || !services.isMetadataCurrent),
       mayCopyData: () => rebuild.isGranted && !damage.hasFindings("engine"),
       hasSuccessor: (group) => host.handover.hasSuccessor(host.group(group)!),
     },

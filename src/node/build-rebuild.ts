@@ -19,7 +19,8 @@ export function buildRebuild(
 ): Rebuild {
   const { engine, host, membership, damage: record, damagedNodes, replicas } = parts;
   const { env, config } = services;
-  const common = { self: config.id, log: env.log, record, membership };
+  const isMetadataCurrent = (): boolean => services.isMetadataCurrent;
+  const common = { self: config.id, log: env.log, record, membership, isMetadataCurrent };
   const tables = new EngineRebuild({
     ...common,
     engine,
@@ -28,18 +29,17 @@ export function buildRebuild(
     isDamaged: damagedNodes.isDamaged,
     isConnected: (node) => services.peers.isConnected(node),
     isDead: (node) => services.gossip.view.stateOf(node) === "dead",
+    isOlderThanSalvage: damagedNodes.isOlderThanSalvage,
     closeSnapshots: () => {
       replicas.readings.closeAll();
       services.components!.backups.closeSnapshots();
     },
   });
-  const isMetadataCurrent = (): boolean => services.isMetadataCurrent;
   const leaderless = new LeaderlessRebuild({
     ...common,
     service: parts.leaderless,
     files: leaderlessFiles,
     host,
-    isMetadataCurrent,
     isDamaged: damagedNodes.isLeaderlessDamaged,
     isReachable: (node) => services.peerEvents.isReachable(node),
     isRequested: () => rebuild.isRequested,
@@ -47,7 +47,6 @@ export function buildRebuild(
   const rebuild: Rebuild = new Rebuild({
     ...common,
     stores: [tables, leaderless],
-    isMetadataCurrent,
     isReachable: (node) => services.peerEvents.isReachable(node),
     isAutomatic: services.settings.autoRebuild === "on",
     freeDiskBytes: () => env.usage?.diskSpace(config.dataDirectory)?.freeBytes ?? Number.POSITIVE_INFINITY,

@@ -80,6 +80,10 @@ export interface DamagePolicy {
   readonly isDamaged: (node: NodeId) => boolean;
   /** Whether this node's data differs from that of the majority, so that no other node may copy it. */
   readonly differs: () => boolean;
+  /**
+   * Whether no snapshot may replace a shard's data now, because a rebuild may have to keep that data first.
+   */
+  readonly mustKeepData: () => boolean;
   /** Whether the replicas without data may ask for snapshots now. */
   readonly mayCopyData: () => boolean;
   /** See `Handover.hasSuccessor`. */

@@ -24,6 +24,8 @@ export interface StoredDamage {
   readonly mayBeLastCopy?: true | undefined;
   /** The shards whose replicas have differed, unless a majority has agreed with this node since. */
   readonly disputedShards?: readonly number[] | undefined;
+  /** `engine repair` has salvaged this member of a cluster, and the cluster metadata does not say so yet. */
+  readonly isSalvaged?: boolean | undefined;
   readonly failure?: DiskFailure | undefined;
 }
 
@@ -39,8 +41,12 @@ export function readDamage(fs: FileSystem, directory: string): StoredDamage {
 
 /** Replaces the file durably, or removes it if there is nothing to record. Throws `FileError`. */
 export function writeDamage(fs: FileSystem, directory: string, stored: StoredDamage): void {
-  const { findings, rebuilding, disputedShards = [], failure } = stored;
-  if (findings.length + rebuilding.length + disputedShards.length > 0 || failure !== undefined) {
+  const { findings, rebuilding, disputedShards = [], isSalvaged, failure } = stored;
+  if (
+    findings.length + rebuilding.length + disputedShards.length > 0 ||
+    isSalvaged ||
+    failure !== undefined
+  ) {
     writeJson(fs, directory, FILE, { format: FORMAT, ...stored });
   } else {
     fs.remove(`${directory}/${FILE}`);
@@ -166,6 +172,10 @@ export class DamageRecord {
     if (isRebuilding !== this.isRebuilding(store))
       this.#change({ rebuilding: isRebuilding ? [...others, store] : others, ...ended });
     return this.save();
+  }
+
+  clearSalvage(): void {
+    this.#change({ isSalvaged: undefined });
   }
 
   clearFailure(): void {

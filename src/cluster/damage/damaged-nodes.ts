@@ -3,6 +3,7 @@ import type { NodeId } from "../../../protocol/ids.ts";
 import {
   FLAG_DAMAGED,
   FLAG_LEADERLESS_DAMAGED,
+  FLAG_SALVAGED,
   FLAG_WANTS_REBUILD,
 } from "../../../protocol/peer/peer-codec.ts";
 import type { Membership } from "../membership/membership.ts";
@@ -40,6 +41,11 @@ export class DamagedNodes {
   readonly isLeaderlessDamaged = (node: NodeId): boolean =>
     ((this.#heard.get(node) ?? 0) & FLAG_LEADERLESS_DAMAGED) !== 0;
 
+  /** Whether another member has been salvaged since this node has joined, and so may lack its data. */
+  readonly isOlderThanSalvage = (): boolean =>
+    this.#membership.metadata.olderThanSalvage?.includes(this.#self) === true ||
+    this.#heard.values().some((flags) => (flags & FLAG_SALVAGED) !== 0);
+
   /** The commands with which the leader of the system group brings the metadata up to date. */
   commands(): readonly NoteDamage[] {
     const { metadata, features } = this.#membership;
@@ -47,7 +53,13 @@ export class DamagedNodes {
     return [...this.#heard, [this.#self, this.#ownFlags()] as const]
       .map(([node, flags]): NoteDamage => {
         const [isDamaged, wantsRebuild] = [(flags & FLAG_DAMAGED) !== 0, (flags & FLAG_WANTS_REBUILD) !== 0];
-        return { kind: "noteDamage", node, isDamaged, wantsRebuild };
+        return {
+          kind: "noteDamage",
+          node,
+          isDamaged,
+          wantsRebuild,
+          isSalvaged: (flags & FLAG_SALVAGED) !== 0,
+        };
       })
       .filter(
         (note) => Object.hasOwn(metadata.nodes, note.node) && afterDamageNote(metadata, note) !== metadata,

@@ -24,6 +24,8 @@ export interface EngineRebuildDependencies {
   readonly isConnected: (node: NodeId) => boolean;
   /** Whether gossip has declared the node dead. A node that is not connected yet does not count. */
   readonly isDead: (node: NodeId) => boolean;
+  readonly isOlderThanSalvage: () => boolean;
+  readonly isMetadataCurrent: () => boolean;
   /** Ends the scans and backups that read snapshots of the engine. */
   readonly closeSnapshots: () => void;
 }
@@ -68,10 +70,13 @@ export class EngineRebuild implements RebuiltStore {
   }
 
   step(isGranted: boolean): Promise<void> | undefined {
-    const { engine, record, membership } = this.#deps;
-    // An operator may now salvage another damaged node. That node then counts as intact, but lacks data.
-    if (this.#needy.some((replica) => this.#lacksSource(replica))) record.noteLastCopy();
-    if (!record.hasFindings("engine")) return this.groupsLeft === 0 ? this.#finish() : undefined;
+    const { engine, record, membership, isOlderThanSalvage, isMetadataCurrent } = this.#deps;
+    // A salvaged node counts as intact, but lacks data. An operator salvages one if a group has no source.
+    if (isOlderThanSalvage() || this.#needy.some((replica) => this.#lacksSource(replica)))
+      record.noteLastCopy();
+    // Outdated metadata may lack a salvage.
+    if (!record.hasFindings("engine"))
+      return this.groupsLeft === 0 && isMetadataCurrent() ? this.#finish() : undefined;
     // An engine that accepts no more writes would keep the node from logging entries.
     const isDue = isGranted || (engine.isBlockedByDamage && membership.features.isActive("rebuilds"));
     if (!isDue || this.obstacle !== undefined) {

@@ -10,11 +10,13 @@ import type { NodeId } from "../../../protocol/ids.ts";
 import {
   FLAG_DAMAGED,
   FLAG_LEADERLESS_DAMAGED,
+  FLAG_SALVAGED,
   FLAG_WANTS_REBUILD,
 } from "../../../protocol/peer/peer-codec.ts";
 import { FileError, type Log } from "../../env/env.ts";
 import { isShortage, messageOf } from "../../storage/storage-error.ts";
 import type { Membership } from "../membership/membership.ts";
+import { afterSalvage } from "../system/damage-commands.ts";
 import type { DamageRecord, StoreName } from "./damage-record.ts";
 
 /** Why a rebuild cannot begin or continue. */
@@ -79,6 +81,7 @@ export class Rebuild {
     return (
       (this.#deps.record.isDamaged("engine") ? FLAG_DAMAGED : 0) |
       (this.#deps.record.isDamaged("quorum") ? FLAG_LEADERLESS_DAMAGED : 0) |
+      (this.#deps.record.stored.isSalvaged ? FLAG_SALVAGED : 0) |
       (this.#isWanted ? FLAG_WANTS_REBUILD : 0)
     );
   }
@@ -112,6 +115,13 @@ export class Rebuild {
   }
 
   tick(): void {
+    const { record, membership, self, isMetadataCurrent } = this.#deps;
+    if (
+      record.stored.isSalvaged &&
+      isMetadataCurrent() &&
+      afterSalvage(membership.metadata, self) === membership.metadata
+    )
+      record.clearSalvage();
     const damaged = this.#damaged;
     if (damaged.length === 0) {
       [this.#isWanted, this.#isRequested, this.#obstacle] = [false, false, undefined];
@@ -123,7 +133,7 @@ export class Rebuild {
       return;
     }
     // While the node replays the log of the system group, it passes its earlier grants.
-    const isGranted = this.isGranted && this.#deps.isMetadataCurrent();
+    const isGranted = this.isGranted && isMetadataCurrent();
     for (const store of damaged) {
       const step = this.#stepping.has(store) ? undefined : store.step(isGranted, this.#isWanted);
       if (step === undefined) continue;

@@ -133,6 +133,8 @@ export interface ClusterMetadata extends RestorableMetadata {
   readonly damagedNodes?: readonly NodeId[];
   /** The only node that may rebuild itself now. */
   readonly rebuildingNode?: NodeId;
+  /** The nodes that were members when another one was salvaged. They may have data that it has lost. */
+  readonly olderThanSalvage?: readonly NodeId[];
 }
 
 export type Programs = Readonly<Record<string, Program>>;
@@ -223,6 +225,7 @@ export type SystemCommand =
       readonly node: NodeId;
       readonly isDamaged: boolean;
       readonly wantsRebuild: boolean;
+      readonly isSalvaged: boolean;
     }
   | KeyspaceCommand
   | RestoreCommand

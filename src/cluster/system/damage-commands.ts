@@ -1,5 +1,5 @@
 /** The part of the cluster metadata that lists the damaged nodes, and grants one of them a rebuild. */
-import type { NodeId } from "../../../protocol/ids.ts";
+import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { votersOf } from "../../raft/configuration.ts";
 import { type ClusterMetadata, groupsOf, isReplicaNode, type SystemCommand } from "./cluster-metadata.ts";
 
@@ -7,9 +7,10 @@ export type NoteDamage = Extract<SystemCommand, { kind: "noteDamage" }>;
 
 /** Returns `metadata` itself if the command changes nothing. */
 export function afterDamageNote(
-  metadata: ClusterMetadata,
-  { node, isDamaged, wantsRebuild }: NoteDamage,
+  previous: ClusterMetadata,
+  { node, isDamaged, wantsRebuild, isSalvaged }: NoteDamage,
 ): ClusterMetadata {
+  const metadata = isSalvaged ? afterSalvage(previous, node) : previous;
   const { damagedNodes: before = [], rebuildingNode: holder, ...rest } = metadata;
   const others = before.filter((other) => other !== node);
   const isFree = holder === undefined || metadata.nodes[holder]!.state === "removed";
@@ -22,6 +23,16 @@ export function afterDamageNote(
     ...(damagedNodes.length > 0 && { damagedNodes }),
     ...(rebuildingNode && { rebuildingNode }),
   };
+}
+
+/** Adds all other members to `olderThanSalvage`. Returns `metadata` itself if they are listed already. */
+export function afterSalvage(metadata: ClusterMetadata, salvaged: NodeId): ClusterMetadata {
+  const { nodes, olderThanSalvage: listed = [] } = metadata;
+  const added = Object.keys(nodes)
+    .sort()
+    .map(nodeId)
+    .filter((node) => node !== salvaged && nodes[node]!.state !== "removed" && !listed.includes(node));
+  return added.length === 0 ? metadata : { ...metadata, olderThanSalvage: [...listed, ...added] };
 }
 
 /** Whether each group of the node has another voter that is not damaged. */

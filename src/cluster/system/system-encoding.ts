@@ -366,4 +366,5 @@ export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadat
   backupMs: optional(count),
   damagedNodes: optional(nodes),
   rebuildingNode: optional(node),
+  olderThanSalvage: optional(nodes),
 });

@@ -21,6 +21,7 @@ import { type Repaired, repairStore } from "../../storage/tools/repair.ts";
 import { planRepair, type RepairOptions, type RepairPlan } from "../../storage/tools/repair-plan.ts";
 import type { Progress } from "../../storage/tools/verify.ts";
 import type { EncodedBatch } from "../../storage/write-batch.ts";
+import { hasPeers } from "../has-peers.ts";
 import {
   hasLeaderlessEngine,
   leaderlessLosses,
@@ -37,6 +38,7 @@ export interface NodePlan extends Pick<RepairPlan, "directory" | "problems" | "s
   /** Missing if the Raft keyspaces, or the leaderless ones, need no repair. */
   readonly raft: RaftRepair | undefined;
   readonly quorum: RepairPlan | undefined;
+  readonly hasPeers: boolean;
 }
 
 interface RaftRepair extends RaftPlan {
@@ -116,17 +118,20 @@ export function planNodeRepair(
     ],
     raft: ofRaft.length > 0 ? { ...raft, store, copies: combined?.copies() ?? [] } : undefined,
     quorum: quorum?.problems.length ? quorum : undefined,
+    hasPeers: hasPeers(identity),
   };
 }
 
 /** Carries out the plan. Throws `FileError`; the repair can then be started again. */
 export async function repairNode(
   fs: FileSystem,
-  { directory, raft, quorum }: NodePlan,
+  { directory, raft, quorum, hasPeers: isSalvaged }: NodePlan,
   lost: string,
 ): Promise<Repaired> {
   const done: Repaired[] = [];
   makeDurableDirectory(fs, lost);
+  // This comes first, because a node can start after an interrupted repair.
+  writeDamage(fs, directory, { ...readDamage(fs, directory), isSalvaged });
   if (raft !== undefined) {
     done.push(replaceLog(fs, directory, raft, lost));
     const engine = `${directory}/engine`;

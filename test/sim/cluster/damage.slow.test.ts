@@ -434,6 +434,42 @@ test.each(["damaged", "down"])(
   },
 );
 
+test.each(["up", "down"])(
+  "a node that was down during a salvage keeps its data: the third node is %s",
+  async (state) => {
+    const cluster = await DamagedCluster.start(SEED, { autoRebuild: "off" });
+    const salvaged = cluster.leader;
+    const [absent, third] = cluster.followers as [SimulatedMachine, SimulatedMachine];
+    const rebuild = async (machine: SimulatedMachine): Promise<void> => {
+      machine.components!.rebuild.request();
+      await cluster.untilRepaired([machine]);
+    };
+    cluster.damage(absent);
+    const { appliedIndex } = cluster.replicaOn(absent)!;
+    absent.end("killed");
+    const send = await cluster.connect(salvaged);
+    await cluster.run(send("SET missed 1"));
+    await cluster.flush();
+    cluster.damage(salvaged);
+    for (const machine of [salvaged, third]) machine.end("killed");
+    expect(await salvaged.salvage()).toBe(0);
+    for (const machine of state === "up" ? [salvaged, third] : [salvaged]) machine.boot();
+    await cluster.pass(5000);
+    absent.boot();
+    await cluster.pass(5000);
+    // The repair has shortened the log, and a snapshot would replace the data before the rebuild keeps it.
+    expect(cluster.replicaOn(absent)!.appliedIndex).toBeLessThanOrEqual(appliedIndex);
+    await rebuild(absent);
+    expect(lostFoldersOf(absent)).toEqual(["lost-engine"]);
+
+    // The salvaged node must first hear that its source is intact.
+    await cluster.pass(1000);
+    expect(salvaged.filesIn("/data")).not.toContain("/data/damage.json");
+    await rebuild(salvaged);
+    expect(lostFoldersOf(salvaged)).toBeUndefined();
+  },
+);
+
 test.each(["damage", "loseEngine"] as const)(
   "a node that differs from the majority never deletes its old files: %s",
   async (harm) => {

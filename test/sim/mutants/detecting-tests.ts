@@ -303,6 +303,8 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "stale-read-fails-beside-intact-replicas": "1 groups a leader that meets damage in stale reads",
     "old-files-are-not-kept": "one after the other",
     "old-files-are-deleted-early": "one after the other",
+    "salvaged-node-passes-for-an-intact-one": "down during a salvage",
+    "snapshot-replaces-the-last-copy": "down during a salvage",
     "last-copy-is-deleted": "its source may have been salvaged",
     "session-stores-the-response-to-damage": "1 groups a leader that meets damage in single writes",
     "damaged-leader-stays": "1 groups a leader that meets damage in reads",

@@ -71,9 +71,11 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
   mutant(
     "old-files-are-deleted-early",
     STEPS,
-    "return this.groupsLeft === 0 ? this.#finish() : undefined;",
-    "return this.groupsLeft === 0 ? this.#finish() : this.#deps.kept.remove();",
+    "? this.#finish() : undefined;",
+    "? this.#finish() : this.#deps.kept.remove();",
   ),
+  mutant("salvaged-node-passes-for-an-intact-one", STEPS, "isOlderThanSalvage() || ", ""),
+  mutant("snapshot-replaces-the-last-copy", "src/replica/replica.ts", " && !mustKeepData", ""),
   mutant("last-copy-is-deleted", STEPS, "if (record.mayBeLastCopy)", "if (false)"),
   mutant(
     "disputed-copy-is-deleted",
