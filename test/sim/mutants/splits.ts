@@ -85,8 +85,8 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
   mutant(
     "snapshot-is-accepted-during-a-replay",
     REPLICA,
-    "if (!this.splits.pending?.isReplaying) this",
-    "this",
+    "!this.splits.pending?.isReplaying && !mustKeepData",
+    "!mustKeepData",
   ),
   mutant(
     "child-is-built-while-the-parent-covers-it",
