@@ -27,6 +27,7 @@ import type { ChangePage, Changes, WatchStart } from "./client/feed-messages.ts"
 import type { Keyspace } from "./client/keyspaces.ts";
 import type { ReadKeys } from "./client/participant-requests.ts";
 import type { RestoreData } from "./client/restore-messages.ts";
+import type { Search } from "./client/search-messages.ts";
 import type {
   ClusterStatus,
   GroupLogStatus,
@@ -48,7 +49,7 @@ export type {
 } from "./client/access-requests.ts";
 export type { AdminRequest } from "./client/admin-requests.ts";
 export * from "./client/data-messages.ts";
-export type { ChangeFunctions, ReadFunctions } from "./client/function-requests.ts";
+export type { ChangeFunctions, ChangeIndexes, ReadFunctions } from "./client/function-requests.ts";
 export type {
   ChangeKeyspace,
   CreateKeyspace,
@@ -130,6 +131,7 @@ export type ReadRequest =
   | Exists
   | Scan
   | Count
+  | Search
   | Ttl
   | Explain
   | OpenSnapshot

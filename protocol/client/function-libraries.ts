@@ -1,5 +1,6 @@
 /** The Lua libraries of Redis' FUNCTION commands, as the system group stores them and nodes send them. */
 import { list, oneOf, optional, type RecordOf, record, text } from "../schema.ts";
+import { indexesSchema } from "./search-indexes.ts";
 
 /**
  * Limits for one library and for all together. Bytes count the code, and the names and descriptions of
@@ -36,9 +37,11 @@ export const librariesSchema = list(record<FunctionLibrary>(functionLibrary));
 
 export interface FunctionCatalog extends RecordOf<typeof functionCatalog> {}
 const functionCatalog = {
-  /** The token of the last change; empty before the first one. */
+  /** Made from the tokens of the last changes; empty before the first one. */
   version: text,
   libraries: librariesSchema,
+  /** Missing until the first change of a search index. */
+  indexes: optional(indexesSchema),
 };
 export const functionCatalogSchema = record<FunctionCatalog>(functionCatalog);
 

@@ -1,8 +1,9 @@
-/** Requests about the function libraries. */
+/** Requests about the function libraries and the search indexes, which nodes read under one lease. */
 
 import { BOOL, encodedObject, NODE, TEXT } from "./body-items.ts";
 import { adminRequest, arrayBody, type RequestOf } from "./declare-request.ts";
 import { functionChangeSchema } from "./function-libraries.ts";
+import { indexChangeSchema } from "./search-indexes.ts";
 
 /** Changes the function libraries. Succeeds once no node can use the former ones. */
 export interface ChangeFunctions extends RequestOf<typeof changeFunctions> {}
@@ -33,4 +34,16 @@ const readFunctions = adminRequest({
   describe: () => "read of the function libraries",
 });
 
-export const FUNCTION_REQUESTS = { changeFunctions, readFunctions };
+/** Changes the search indexes. Succeeds once no node can use the former definitions. */
+export interface ChangeIndexes extends RequestOf<typeof changeIndexes> {}
+const changeIndexes = adminRequest({
+  type: 96,
+  changesCluster: () => true,
+  feature: "search",
+  target: "administration",
+  needsShards: false,
+  body: arrayBody("changeIndexes", { change: encodedObject(indexChangeSchema, "change"), forwarded: BOOL }),
+  describe: () => "change of the search indexes",
+});
+
+export const FUNCTION_REQUESTS = { changeFunctions, readFunctions, changeIndexes };

@@ -20,6 +20,7 @@ import {
   expectKeyBody,
 } from "./request-fields.ts";
 import type { RequestKind } from "./request-kind.ts";
+import { SEARCH_BODY } from "./search-messages.ts";
 
 const TTL_FORMS = ["left", "at"] as const satisfies readonly Ttl["form"][];
 
@@ -149,6 +150,18 @@ export const READ_REQUESTS = {
       return { kind: "count", shard, shardEnd, isExact, placeSeed, consistency, keyspace };
     },
     describe: ({ shard }) => `a count of the keys of shard ${shard}`,
+  },
+  search: {
+    type: 25,
+    access: "read",
+    target: "shard",
+    retry: "always",
+    needsShards: true,
+    feature: "search",
+    byteFields: { task: true },
+    encode: SEARCH_BODY.encode,
+    decode: SEARCH_BODY.decode,
+    describe: ({ shard }) => `a search of shard ${shard}`,
   },
   ttl: {
     type: 19,

@@ -9,6 +9,7 @@ import { boolean, keyspaceIdSchema, list, optional, type RecordOf, record, whole
 import type { InKeyspace, SessionStamp } from "./data-messages.ts";
 import { librariesSchema } from "./function-libraries.ts";
 import { keyspacesSchema, type SizeLimit, sizeLimitSchema } from "./keyspaces.ts";
+import { indexesSchema } from "./search-indexes.ts";
 
 export const RESTORE_CHANGES = ["check", "begin", "addKeyspaces", "finish", "abandon"] as const;
 export const RESTORE_PHASES = ["check", "begin", "add", "replay", "readPages", "merge"] as const;
@@ -42,6 +43,8 @@ const restoreCatalog = {
   /** As the cluster metadata stores them. The system group's leader validates them. */
   users: list((user) => user),
   libraries: librariesSchema,
+  /** Missing if there are none. */
+  indexes: optional(indexesSchema),
 };
 export const restoreCatalogSchema = record<RestoreCatalog>(restoreCatalog);
 

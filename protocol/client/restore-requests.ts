@@ -30,6 +30,7 @@ export const CHANGE_RESTORE = {
   needsShards: true,
   feature: "restore",
   featureFor({ catalog }) {
+    if (catalog?.indexes !== undefined) return "search";
     if (catalog?.defaultRedeliver || catalog?.keyspaces.some(({ redeliver }) => redeliver)) return "receipts";
     return catalog?.defaultLimit || catalog?.keyspaces.some(({ limit }) => limit) ? "sizeLimits" : undefined;
   },

@@ -26,6 +26,7 @@ import type { ShardRange } from "../shard-range.ts";
 import { damageStatusSchema } from "./damage-status.ts";
 import { nodeKeyspacesSchema } from "./keyspace-usage.ts";
 import { scrubStatusSchema } from "./scrub-status.ts";
+import { searchStatusSchema } from "./search-indexes.ts";
 import { NODE_STANDINGS } from "./topology.ts";
 
 const shardBound: Schema<ShardId> = (value, path) => shardId(whole(0, SHARDS_MAX)(value, path));
@@ -357,6 +358,8 @@ const nodeStatus = {
   eventLoop: optional(record<EventLoopLoad>(eventLoopLoad)),
   /** Missing if there are none. */
   failingSteps: optional(list(record<FailingStep>(failingStep))),
+  /** Missing if the cluster has no search index. */
+  search: optional(searchStatusSchema),
   /** Missing if the node knows of none. */
   damage: optional(damageStatusSchema),
   /** Missing before 0.8.0. */

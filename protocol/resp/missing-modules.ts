@@ -1,6 +1,5 @@
 /** The parts of Redis' modules that Flotilla lacks, and their commands. */
 const MISSING: Readonly<Record<string, RegExp>> = {
-  search: /^FT\./i,
   "cuckoo filters": /^CF\./i,
   "count-min sketches": /^CMS\./i,
   "Top-K": /^TOPK\./i,

@@ -71,15 +71,6 @@ export const MISSING_COMMANDS: Readonly<Record<string, MissingCommands>> = {
     advice:
       "Flotilla cannot load modules. To add your own commands, write Lua functions for `FUNCTION LOAD`.",
   },
-  "Search (FT.*)": {
-    names: named(
-      "FT.",
-      "AGGREGATE ALIASADD ALIASDEL ALIASUPDATE ALTER CONFIG CREATE CURSOR DICTADD DICTDEL DICTDUMP DROPINDEX " +
-        "EXPLAIN EXPLAINCLI HYBRID INFO PROFILE SEARCH SPELLCHECK SUGADD SUGDEL SUGGET SUGLEN SYNDUMP " +
-        "SYNUPDATE TAGVALS _LIST",
-    ),
-    advice: "Flotilla has no secondary indexes. Keep your own index in a set or a sorted set.",
-  },
   "Cuckoo filters (CF.*)": {
     names: named("CF.", "ADD ADDNX COUNT DEL EXISTS INFO INSERT INSERTNX LOADCHUNK MEXISTS RESERVE SCANDUMP"),
     advice: "Use a Bloom filter, or a set if you must delete items.",

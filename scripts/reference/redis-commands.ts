@@ -37,6 +37,7 @@ const GROUPS: Readonly<Record<string, readonly [heading: string, introduction?: 
     "Bloom filters",
     "[Bloom filters](bloom-filters.md) describes their size, their limits, and how to copy one.",
   ],
+  search: ["Search", "[Search](../search.md) describes indexes, queries and their limits."],
   transactions: ["Transactions", "See also [transactions](../scripts.md#transactions) in the manual."],
   scripting: ["Scripts and functions", "See also [scripts](../scripts.md#scripts) in the manual."],
   pubsub: [

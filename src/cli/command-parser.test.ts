@@ -31,9 +31,9 @@ test("a mistyped command or option gets a suggestion", () => {
   );
 });
 
-test.each(["FT.CREATE index", "help FT.CREATE"])("%s names the missing module", (line) => {
+test.each(["TS.CREATE key", "help TS.CREATE"])("%s names the missing module", (line) => {
   expect(messageOf(line)).toBe(
-    "unknown command 'FT.CREATE' (Flotilla does not have the Redis module for search). See help.",
+    "unknown command 'TS.CREATE' (Flotilla does not have the Redis module for time series). See help.",
   );
 });
 

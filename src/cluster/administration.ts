@@ -76,6 +76,7 @@ const REFUSED_DURING_RESTORE: ReadonlySet<AdministrationRequest["kind"]> = new S
   "setRedelivery",
   "dropKeyspace",
   "splitGroup",
+  "changeIndexes",
 ]);
 const DONE = { kind: "boolean", value: true } as const;
 
@@ -218,6 +219,7 @@ function handlers(deps: AdministrationDependencies, pending: PendingAnswers): Ha
   return {
     readFunctions: { decide: (request) => functions.read(request) },
     changeFunctions: { decide: (request) => functions.change(request) },
+    changeIndexes: { decide: (request) => functions.changeIndexes(request) },
     ...keyspaceHandlers(keyspaces),
     ...catalogHandlers(deps),
     ...users.handlers,

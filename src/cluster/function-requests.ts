@@ -1,9 +1,9 @@
 /**
- * Reads and changes of the function libraries, on the leader of the system group.
+ * Reads and changes of the function libraries and the search indexes, on the leader of the system group.
  *
- * A node that reads the libraries gets a lease, during which it serves FCALL without asking again. A change
- * is acknowledged only when every earlier lease is revoked or has expired. So no call that starts after the
- * acknowledgement runs the old code.
+ * A node that reads them gets a lease, during which it serves FCALL and searches without asking again. A
+ * change is acknowledged only when every earlier lease is revoked or has expired. So no call that starts
+ * after the acknowledgement uses the old code or definition.
  */
 import { encodeObject } from "../../protocol/cbor-object.ts";
 import {
@@ -16,18 +16,20 @@ import { errorResponse } from "../../protocol/errors.ts";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import type {
   ChangeFunctions,
+  ChangeIndexes,
   ClientResponse,
   ReadFunctions,
   RedisClients,
 } from "../../protocol/messages.ts";
 import type { Clock } from "../env/env.ts";
-import type { ClusterMetadata } from "./system/cluster-metadata.ts";
+import type { ClusterMetadata, SystemCommand } from "./system/cluster-metadata.ts";
 import { afterFunctionChange } from "./system/stored-functions.ts";
+import { afterIndexChange } from "./system/stored-indexes.ts";
 import type { Proposal } from "./system/system-requests.ts";
 
 export interface FunctionRequestsDependencies {
   readonly clock: Pick<Clock, "nowMs">;
-  readonly metadata: () => Pick<ClusterMetadata, "functions" | "nodes">;
+  readonly metadata: () => Pick<ClusterMetadata, "functions" | "indexes" | "keyspaces" | "nodes">;
   /** The term of the system group. */
   readonly term: () => number;
   readonly send: (request: RedisClients, sink: ReplySink) => void;
@@ -56,37 +58,60 @@ export class FunctionRequests {
 
   read({ node, version: known }: ReadFunctions): ClientResponse {
     this.#grant(node);
-    const { libraries, tokens } = this.#deps.metadata().functions;
-    const catalog: FunctionCatalog = { version: tokens.at(-1) ?? "", libraries };
+    const { functions, indexes } = this.#deps.metadata();
+    const catalog: FunctionCatalog = {
+      version: (functions.tokens.at(-1) ?? "") + (indexes?.tokens.at(-1) ?? ""),
+      libraries: functions.libraries,
+      ...(indexes && { indexes: indexes.live }),
+    };
     if (catalog.version === known) return { kind: "unchanged" };
     return { kind: "value", value: new Uint8Array(encodeObject(catalog)), ageMs: 0 };
   }
 
   change({ change }: ChangeFunctions): ClientResponse | Proposal {
-    const { clock, metadata } = this.#deps;
+    const { metadata } = this.#deps;
     const before = metadata().functions;
     const after = afterFunctionChange(before, change);
     if (typeof after === "string") return errorResponse("BAD_REQUEST", after);
     // Programs load their libraries at each start. Leases are still revoked, because an earlier attempt may
     // have failed to do so.
     const isRedundant = haveSameCode(before.libraries, after.libraries);
+    return this.#propose(
+      isRedundant ? undefined : { kind: "changeFunctions", change },
+      () => metadata().functions.tokens.includes(change.token),
+      () => afterFunctionChange(metadata().functions, change),
+    );
+  }
+
+  changeIndexes({ change }: ChangeIndexes): ClientResponse | Proposal {
+    const { metadata } = this.#deps;
+    const after = afterIndexChange(metadata(), change);
+    if (typeof after === "string") return errorResponse("BAD_REQUEST", after);
+    return this.#propose(
+      { kind: "changeIndexes", change },
+      () => metadata().indexes?.tokens.includes(change.token) === true,
+      () => afterIndexChange(metadata(), change),
+    );
+  }
+
+  /** `attempt` applies the change to the current metadata, and returns a string if it is refused. */
+  #propose(
+    command: SystemCommand | undefined,
+    isApplied: () => boolean,
+    attempt: () => object | string,
+  ): Proposal {
     let revoked: readonly Lease[] | undefined;
     const answer = () => {
-      if (isRedundant || metadata().functions.tokens.includes(change.token)) revoked ??= this.#revokeAll();
-      const nowMs = clock.nowMs();
+      if (command === undefined || isApplied()) revoked ??= this.#revokeAll();
+      const nowMs = this.#deps.clock.nowMs();
       return revoked?.every(({ untilMs }) => untilMs <= nowMs) ? DONE : undefined;
     };
     const fault = () => {
       if (revoked !== undefined) return undefined;
-      const refusal = afterFunctionChange(metadata().functions, change);
+      const refusal = attempt();
       return typeof refusal === "string" ? errorResponse("BAD_REQUEST", refusal) : LOST;
     };
-    return {
-      kind: "proposal",
-      command: isRedundant ? undefined : { kind: "changeFunctions", change },
-      answer,
-      fault,
-    };
+    return { kind: "proposal", command, answer, fault };
   }
 
   #grant(node: NodeId): void {

@@ -96,6 +96,17 @@ export class Hash {
     return this.#expiring > this.#countExpired();
   }
 
+  /** The earliest deadline of the key and its live fields, or 0 if there is none. */
+  get nextDeadline(): number {
+    const { tree, deadline } = this.collection;
+    if (!this.hasDeadlines) return deadline;
+    const first = tree.keyAt(this.#byDeadline + this.#countExpired());
+    return Math.min(
+      deadline || Number.POSITIVE_INFINITY,
+      readUint(first, BY_DEADLINE.length, DEADLINE_BYTES),
+    );
+  }
+
   has(field: Uint8Array): boolean {
     return this.#map.has(field) && !this.#isExpired(field);
   }

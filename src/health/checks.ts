@@ -30,6 +30,7 @@ import { checkReplacements, withoutReplaced } from "./replacements.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
 import { checkSaturation } from "./saturation.ts";
 import { checkScaling } from "./scaling.ts";
+import { checkIndexes } from "./search-indexes.ts";
 import { snapshotSpaceWarning } from "./snapshot-space.ts";
 import {
   hasSystemLeader,
@@ -58,6 +59,7 @@ export const CHECKS: Readonly<Record<string, Check>> = {
     ...checkKeyspaces(status),
     ...onEachNode(checkRedelivery)(status, nowMs),
     ...onEachNode(checkFailingSteps)(status, nowMs),
+    ...onEachNode(checkIndexes)(status, nowMs),
   ],
   clocks: onEachNode(checkClock),
   versions: checkVersions,

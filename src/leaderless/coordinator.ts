@@ -125,6 +125,9 @@ export class LeaderlessCoordinator {
       case "count":
         reply(errorResponse("BAD_REQUEST", "a leaderless keyspace has no counters; scan it"));
         return;
+      case "search":
+        reply(errorResponse("BAD_REQUEST", "a leaderless keyspace has no search indexes"));
+        return;
       case "restoreData":
         restoreRecords({ context: this.#context, writes: this.#writes }, request, sets, settings, reply);
         return;

@@ -13,6 +13,7 @@ export const BLOCK_CACHE_SHARE_MAX = 1 / 4;
 const ACCOUNT_BYTES_MIN = 32 * MIB;
 /** The JavaScript objects that the account pays for leave garbage in proportion. */
 const ACCOUNT_SHARE_MAX = 1 / 3;
+const INDEX_SHARE_OF_ACCOUNT = 1 / 3;
 
 export interface EngineSizes {
   readonly blockCacheBytes: number;
@@ -60,6 +61,18 @@ export function memoryShares(
   const left = Object.values(fixed).reduce((rest, bytes) => rest - bytes, memoryBytes);
   const account = Math.max(ACCOUNT_BYTES_MIN, Math.min(left, Math.floor(ACCOUNT_SHARE_MAX * memoryBytes)));
   return { ...fixed, account };
+}
+
+export interface IndexMemory {
+  /** The memory that the shares leave unassigned. Beyond it, search indexes draw on the account. */
+  readonly ownBytes: number;
+  readonly bytesMax: number;
+}
+
+export function indexMemory(memoryBytes: number, shares: MemoryShares): IndexMemory {
+  const left = Object.values(shares).reduce((rest, bytes) => rest - bytes, memoryBytes);
+  const ownBytes = Math.max(0, left);
+  return { ownBytes, bytesMax: ownBytes + Math.floor(INDEX_SHARE_OF_ACCOUNT * shares.account) };
 }
 
 /** The bounds on the writes that pile up behind a slow disk, a lock or the coordinator. */

@@ -16,7 +16,7 @@ export const USE = {
   subscriptions: 7,
   watchedKeys: 8,
   trackedKeys: 9,
-  /** The state of long reads, such as SORT or a backup, between two parts of their reply. */
+  /** The state of long reads, such as SORT, a search or a backup, between two parts of their reply. */
   pausedReads: 10,
   /** Cached scripts and the positions of SCAN cursors. */
   scriptsAndCursors: 11,
@@ -26,6 +26,8 @@ export const USE = {
   readAhead: 13,
   /** What clients have set with CLIENT SETNAME and CLIENT SETINFO. */
   clientNames: 14,
+  /** The part of the search indexes that exceeds the memory which no share has. */
+  searchIndexes: 15,
 } as const;
 
 export type UseName = keyof typeof USE;

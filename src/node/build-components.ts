@@ -39,6 +39,8 @@ import { LogStore } from "../replica/log/log-store.ts";
 import { PauseDetector } from "../replica/read/pause-detector.ts";
 import { ReplicaHost } from "../replica/replica-host.ts";
 import { SealTracker } from "../replica/seal-tracker.ts";
+import { DEFAULT_INDEX_MEMORY } from "../replica/search/node-indexes.ts";
+import { Searches } from "../replica/search/searches.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "../replica/snapshot/snapshot-format.ts";
 import { ApplyBuffer } from "../replica/state/apply-buffer.ts";
 import { ENGINE_LIMITS } from "../replica/state/engine-keys.ts";
@@ -127,8 +129,10 @@ export async function buildComponents(
     keyspaces.learn(metadata.keyspaces);
     // FUNCTION LOAD replies once the router has seen the new functions. Tell the router in this turn, so that
     // the reply does not wait for the next tick.
-    if (metadata.functions !== membership.metadata.functions)
+    const haveIndexesChanged = metadata.indexes !== membership.metadata.indexes;
+    if (haveIndexesChanged || metadata.functions !== membership.metadata.functions)
       env.clock.endOfTurn(() => services.components?.router.metadataChanged());
+    if (haveIndexesChanged) env.clock.endOfTurn(() => services.components?.searches.maintain());
     const hadOneGroup = groupsOf(membership.metadata.shards).length === 1;
     if (membership.learn(metadata)) identityFile.saveMetadata(membership.savedMetadata);
     const isFirstSplit = hadOneGroup && groupsOf(membership.metadata.shards).length > 1;
@@ -155,6 +159,7 @@ export async function buildComponents(
     leaderPriority: (node) => leaderPriorityOf(membership.metadata, node),
     mayTakePart: () => membership.mayTakePart,
     isDamaged: () => damage.isDamaged("engine"),
+    isWarmingUp: () => searches.indexes.isWarmingUp,
     isTimeSettled: () => services.clock.isSettled,
     // The only group of a cluster has large entries anyway.
     entrySpacingMs: (shards) =>
@@ -195,9 +200,19 @@ export async function buildComponents(
       readiness.observe();
       scrubber.maintain();
       digests.maintain();
+      searches.maintain();
     },
   });
   const { digests, scrubber } = buildScrub(services, { damage, engine, host, logStore, membership });
+  const searches: Searches = new Searches({
+    env,
+    host,
+    account: services.memory,
+    memory: services.options.indexMemory ?? DEFAULT_INDEX_MEMORY,
+    heldBytesMax: services.workLimits.heldBytesMax,
+    definitions: () => membership.metadata.indexes?.live,
+    isMetadataCurrent: () => services.isMetadataCurrent,
+  });
   const diskLoad = new DiskLoadMonitor(disk, host.pacer, env.clock.nowMs());
   const silentMs = (node: NodeId): number => (node === id ? 0 : services.peers.silentMs(node));
   const feedSizes = services.options.feed ?? DEFAULT_FEED_SIZES;
@@ -261,6 +276,7 @@ export async function buildComponents(
     calls: services.server.commandRunner,
     keyEvents: services.server.keyEvents,
     feed,
+    searches,
     onDigest: (command, data) => digests.applied(command, data),
     slotOfKeyspace: (keyspace) => keyspaces.slotOf(keyspace),
     limits: {
@@ -381,6 +397,7 @@ export async function buildComponents(
     recovery,
     replicas,
     restores,
+    searches,
   });
   const reconciler: Reconciler = new Reconciler({
     self: id,
@@ -425,6 +442,7 @@ export async function buildComponents(
     discovery,
     reconciler,
     restores,
+    searches,
     router,
     coordinator,
     backups,

@@ -33,6 +33,7 @@ export function buildRebuild(
     closeSnapshots: () => {
       replicas.readings.closeAll();
       services.components!.backups.closeSnapshots();
+      services.components!.searches.closeAll();
     },
   });
   const leaderless = new LeaderlessRebuild({

@@ -46,6 +46,7 @@ interface RouterDependencies
     | "replicas"
     | "restores"
     | "scrubber"
+    | "searches"
   > {
   readonly feed: ChangeFeed;
   readonly placement: Placement;

@@ -22,6 +22,7 @@ import type { FileLock } from "../env/env.ts";
 import type { LeaderlessService } from "../leaderless/leaderless-service.ts";
 import type { LogStore } from "../replica/log/log-store.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
+import type { Searches } from "../replica/search/searches.ts";
 import type { Router } from "../routing/router.ts";
 import type { DurableEngine } from "../storage/engine.ts";
 import type { EventLoopMonitor } from "./metrics/event-loop-monitor.ts";
@@ -46,6 +47,7 @@ export interface Components {
   readonly reconciler: Reconciler;
   readonly leaderless: LeaderlessService;
   readonly restores: Restores;
+  readonly searches: Searches;
   readonly router: Router;
   readonly coordinator: Coordinator;
   readonly backups: BackupService;

@@ -10,6 +10,8 @@ import type { MachineLimits } from "../env/env.ts";
 import {
   BLOCK_CACHE_SHARE_MAX,
   type EngineSizes,
+  type IndexMemory,
+  indexMemory,
   MEMORY_BYTES_MIN,
   type MemoryShares,
   memoryShares,
@@ -39,6 +41,7 @@ type Engine = Pick<LsmOptions, "openTables" | "blockCacheBytes" | "memtableBytes
 
 export interface MachineSizes {
   readonly shares: MemoryShares;
+  readonly indexMemory: IndexMemory;
   readonly stepMib: number;
   readonly engine: Engine;
   readonly leaderlessEngine: Engine;
@@ -85,6 +88,7 @@ export function machineSizes(machine: MachineLimits, settings: GivenSettings = {
   const forClients = openFilesMax - RESERVED_FILES - engine.openTables - handshakes - refusals - toPeers;
   return {
     shares,
+    indexMemory: indexMemory(memoryBytes, shares),
     stepMib,
     engine,
     leaderlessEngine: { ...second, ...cache },

@@ -1,6 +1,6 @@
 import type { Program } from "../../protocol/features.ts";
 import type { RepairSettings } from "../leaderless/repair.ts";
-import type { MemoryShares } from "../memory/memory-shares.ts";
+import type { IndexMemory, MemoryShares } from "../memory/memory-shares.ts";
 import type { ServerLimits } from "../net/limits.ts";
 import type { FeedSizes } from "../replica/feed/feed-sizes.ts";
 import type { LogStoreOptions } from "../replica/log/log-store.ts";
@@ -26,6 +26,7 @@ export interface NodeOptions {
   readonly leaderlessEngine?: Partial<LsmOptions>;
   /** How the node's memory is divided, for its reports and its `BacklogLimits`. */
   readonly shares?: MemoryShares;
+  readonly indexMemory?: IndexMemory;
   /** The largest step that this node can afford. Default: the lowest limit. */
   readonly stepMib?: number;
   readonly server?: Partial<ServerLimits>;

@@ -171,6 +171,7 @@ class Node implements FlotillaNode {
     components.coordinator.stop();
     await components.leaderless.stop();
     components.replicas.readings.closeAll();
+    components.searches.stop();
     components.digests.stop();
     components.backups.closeSnapshots();
     // Flush the memtable, so that the next start has no log to replay. Skip this if the disk is full, because

@@ -33,6 +33,7 @@ export function readNodeStatus(
     replicas,
     restores,
     scrubber,
+    searches,
   }: Pick<
     Components,
     | "coordinator"
@@ -44,6 +45,7 @@ export function readNodeStatus(
     | "replicas"
     | "restores"
     | "scrubber"
+    | "searches"
     | "engine"
     | "host"
     | "leaderless"
@@ -95,6 +97,7 @@ export function readNodeStatus(
     diskLoad: diskLoad.status(clock.nowMs()),
     eventLoop: eventLoop.status(),
     failingSteps: services.server.commandRunner.failingSteps.repeated,
+    search: searches.indexes.status,
     damage: findings.length + Object.keys(details).length > 0 ? { findings, ...details } : undefined,
     scrub: scrubber.status,
     keyspaces: keyspaceMeter.status(),

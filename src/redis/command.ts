@@ -207,6 +207,7 @@ export const CATEGORIES = [
   "scripting",
   "json",
   "bloom",
+  "search",
 ] as const;
 export type CommandCategory = (typeof CATEGORIES)[number];
 

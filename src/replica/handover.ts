@@ -14,6 +14,7 @@ interface Dependencies {
     "successor" | "hasMajorityWithoutSelf" | "heardWhetherDeclines" | "isWilling"
   >;
   readonly isDamaged: () => boolean;
+  readonly isWarmingUp: () => boolean;
   readonly replicas: () => readonly Replica[];
 }
 
@@ -38,7 +39,8 @@ export class Handover {
    * as slow. So if all disks slow down together, their nodes find no successors, and the leaders stay.
    */
   get declinesToLead(): boolean {
-    return this.#deps.disk.syncs.isSuspect || this.isWanted || this.#deps.pauses.isPausing;
+    const { disk, pauses, isWarmingUp } = this.#deps;
+    return disk.syncs.isSuspect || this.isWanted || pauses.isPausing || isWarmingUp();
   }
 
   /**

@@ -67,6 +67,8 @@ export interface HostDependencies extends TurnDependencies {
   readonly mayTakePart: () => boolean;
   /** Whether this node's tables are damaged or incomplete. */
   readonly isDamaged?: () => boolean;
+  /** Whether this node has just started, and still builds its search indexes. */
+  readonly isWarmingUp?: () => boolean;
   readonly timings: HostTimings;
   readonly workLimits: WorkLimits;
   /** Called each time that the host sends heartbeats from within work that blocks the event loop. */
@@ -193,6 +195,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       pauses: this.time.pauses,
       balancer: this.#balancer,
       isDamaged: deps.isDamaged ?? (() => false),
+      isWarmingUp: deps.isWarmingUp ?? (() => false),
       replicas: () => this.#replicas,
     });
   }

@@ -110,6 +110,8 @@ export const REQUEST_RULES: {
   activity: { command: undefined, isInternal: true },
   compareShard: { command: undefined, isInternal: true },
   count: { command: undefined, isInternal: true },
+  search: { command: undefined, isInternal: true },
+  changeIndexes: { command: undefined, isInternal: true },
   readKeys: { command: undefined, isInternal: true },
   lockKeys: { command: undefined, isInternal: true },
   finishBatch: { command: undefined, isInternal: true },
@@ -192,6 +194,7 @@ export function authorizeKeys(
 ): RequestRefusal | undefined {
   const { keys } = REQUEST_RULES[request.kind] as RequestRule<ClientRequest>;
   if (request.kind === "scan") return refusalOfScan(permissions, request, wasCommand);
+  if (request.kind === "search") return authorizePrefixes(permissions, request.prefixes, "read");
   if (request.kind === "watchStart") return authorizeFilters(permissions, [request]);
   if (request.kind === "changes") return authorizeFilters(permissions, request.filters);
   if (request.kind === "clear" && !wasCommand && !permissions.mayUseRange(FIRST_KEY, undefined, "write")) {
@@ -224,6 +227,17 @@ function refusalOfTransaction(
     if (!permissions.mayUseKey(key, command === "get" ? "read" : "write")) return refusalOfKey(key);
   }
   return undefined;
+}
+
+/** A user needs access to all keys that a search index can have, or its totals would reveal the others. */
+export function authorizePrefixes(
+  permissions: Permissions,
+  prefixes: readonly Uint8Array[],
+  use: KeyUse,
+): RequestRefusal | undefined {
+  const denied = prefixes.find((prefix) => !permissions.mayUseRange(prefix, prefixEnd(prefix), use));
+  const message = `the user needs ${use} access to all keys with the prefixes of the index`;
+  return denied && { reason: "key", object: `${fromUtf8(denied)}*`, message };
 }
 
 export function refusalOfCommand(command: string): RequestRefusal {

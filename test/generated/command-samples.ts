@@ -135,6 +135,9 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "bf.card bf.info bf.debug": ["<read>"],
   "bf.scandump": ["<read> 0", "<read> 1"],
   "bf.loadchunk": ["<write> 2 7"],
+  "ft.create": ["sample PREFIX 1 <prefix> SCHEMA n NUMERIC n TAG"],
+  "ft.search": ["sample *"],
+  "ft.info ft.drop ft.dropindex": ["sample"],
   "client|caching": ["YES"],
   "client|pause": ["0 WRITE"],
   "client|no-touch client|no-evict client|reply": ["ON"],
@@ -162,6 +165,8 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
  */
 const ERRORS: Readonly<Record<string, RegExp>> = {
   "bf.reserve": /item exists/,
+  "ft.create": /Duplicate field/,
+  "ft.search ft.info ft.drop ft.dropindex": /no such index|Unknown index name/i,
   "client|caching": /tracking mode/,
   "exec discard": /without MULTI/,
   "cluster|replicas cluster|slaves": /Unknown node/,

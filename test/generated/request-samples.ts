@@ -111,6 +111,25 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
         isInternal: true,
       },
     ],
+    search: [
+      {
+        request: {
+          keyspace,
+          shard,
+          shardEnd: shardId(shard + 1),
+          index: "none",
+          prefixes: [key],
+          token: "t",
+          sequence: 0,
+          task: new Uint8Array(),
+          from: 0,
+          count: 1,
+          withContent: true,
+          consistency,
+        },
+        isInternal: true,
+      },
+    ],
     openSnapshot: [{ request: { keyspace, shard, leaseMs: 1, consistency }, command: "scan" }],
     watchStart: [
       {
@@ -186,6 +205,12 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     redisClients: [{ request: { node, subject: "channels", name: key, content: value }, isInternal: true }],
     changeFunctions: [
       { request: { change: { token: "t", action: "flush", libraries: [] }, forwarded }, isInternal: true },
+    ],
+    changeIndexes: [
+      {
+        request: { change: { token: "t", action: "flush", index: "", args: [] }, forwarded },
+        isInternal: true,
+      },
     ],
     readKeys: [{ request: { shard, needs: [] }, isInternal: true }],
     lockKeys: [{ request: { shard, id: { generation: 1, number: 1 }, needs: [] }, isInternal: true }],

@@ -34,6 +34,7 @@ const LAYERS = [
   "src/settings/",
   "src/leaderless/",
   "src/leaderless/core/",
+  "src/search/",
   "src/data/",
   "src/raft/",
   "src/gossip/",
@@ -73,6 +74,7 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
     "src/health/",
     "src/watch/",
     "src/redis/",
+    "src/search/",
     "src/data/",
     "src/security/",
     PROTOCOL,
@@ -80,6 +82,7 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
     ENV,
   ],
   "src/redis/": ["src/data/", "src/security/", "src/memory/", "src/time/", PROTOCOL, LIB, ENV],
+  "src/search/": ["src/data/", "src/time/background-work.ts", "src/time/time-budget.ts", PROTOCOL, LIB],
   "src/data/": [PROTOCOL, LIB],
   "src/security/": [PROTOCOL, LIB],
   "src/leaderless/core/": ["src/data/deadlines.ts", PROTOCOL, LIB],
@@ -102,7 +105,7 @@ const MAY_EXIT = /^src\/bin\/|^src\/cli\/terminal\.ts$|^(bench|scripts)\//;
 
 /** Code that depends on its inputs alone. */
 const PURE =
-  /^src\/(data|raft|leaderless\/core|gossip|placement|security)\/|^protocol\/|^src\/storage\/compaction\/compaction-policy\.ts$/;
+  /^src\/(data|search|raft|leaderless\/core|gossip|placement|security)\/|^protocol\/|^src\/storage\/compaction\/compaction-policy\.ts$/;
 const IMPURE_WORDS =
   /\b(Date|performance|setTimeout|setInterval|setImmediate|queueMicrotask|async|await|Promise|fetch)\b|\bMath\.random\b|\bBun\.(?!hash\b)/;
 /** All other code gets time and randomness through `env`. */

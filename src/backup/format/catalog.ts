@@ -1,5 +1,6 @@
 import { type FunctionLibrary, librariesSchema } from "../../../protocol/client/function-libraries.ts";
 import { keyspacesSchema, type SizeLimit, sizeLimitSchema } from "../../../protocol/client/keyspaces.ts";
+import { indexesSchema, type SearchIndex } from "../../../protocol/client/search-indexes.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { type ClusterRequirements, requirementsSchema } from "../../../protocol/requirements.ts";
@@ -24,6 +25,8 @@ export interface Catalog {
   readonly users: readonly User[];
   readonly requirements: ClusterRequirements;
   readonly functions: readonly FunctionLibrary[];
+  /** The definitions of the search indexes. Missing if there are none. */
+  readonly indexes?: readonly SearchIndex[];
   /** Whether a client has used several shards of any group atomically. */
   readonly isPinned: boolean;
 }
@@ -42,5 +45,6 @@ export const catalogSchema: Schema<Catalog> = record<Catalog>({
   users: usersSchema,
   requirements: requirementsSchema,
   functions: librariesSchema,
+  indexes: optional(indexesSchema),
   isPinned: boolean,
 });

@@ -76,6 +76,8 @@ export interface Contents {
   hasModuleTypes?: boolean;
   /** Set if a value or a change is larger than feature level 7 allows. */
   hasLargeData?: boolean;
+  /** Set if a catalog in the archive has a search index. */
+  hasIndexes?: boolean;
 }
 
 /**
@@ -159,11 +161,12 @@ export function needsArchive({ groups }: Pick<Manifest, "groups">): boolean {
  * The format of a JSON file. Version 0.3.0 reads only the first one, because it could restore a part of a
  * transaction across groups, and its nodes would misread a hash whose fields have deadlines. Versions before
  * 0.6.0 do not read the third, because they do not know documents and filters. Those before 0.8.0 would take
- * the large blocks of the fourth for damage.
+ * the large blocks of the fourth for damage, and would drop its search indexes.
  */
 export function formatOf(content: Manifest | Archive): number {
   const parts = "groups" in content ? content.groups : [content];
-  if (parts.some((part) => part.hasLargeData)) return 4;
+  const hasIndexes = "groups" in content ? content.catalog.indexes !== undefined : content.hasIndexes;
+  if (hasIndexes || parts.some((part) => part.hasLargeData)) return 4;
   if (parts.some((part) => part.hasModuleTypes)) return 3;
   if ("groups" in content)
     return needsArchive(content) || content.groups.some((group) => group.hasFieldDeadlines) ? 2 : 1;
@@ -221,6 +224,7 @@ export const manifestSchema: Schema<Manifest> = record<Manifest>({
       hasFieldDeadlines: optional(boolean),
       hasModuleTypes: optional(boolean),
       hasLargeData: optional(boolean),
+      hasIndexes: optional(boolean),
     }),
   ),
   leaderless: list(record<SavedRecords>({ keyspace: keyspaceIdSchema, file })),
@@ -239,6 +243,7 @@ export const archiveSchema: Schema<Archive> = record<Archive>({
   hasFieldDeadlines: optional(boolean),
   hasModuleTypes: optional(boolean),
   hasLargeData: optional(boolean),
+  hasIndexes: optional(boolean),
   history: text,
   positions: list(record<ArchivePosition>({ shards: GROUP_HEAD_FIELDS.shards, index, timeMs: count })),
 });

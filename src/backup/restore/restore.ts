@@ -79,8 +79,9 @@ export async function restore(
   await target.finish(catalog, locksOut).catch((error: unknown) => {
     throw unfinished(error);
   });
-  // A node may use its former list of libraries until its lease ends.
-  if (catalog.libraries.length > 0) await pause(job.env.clock, FUNCTION_LEASE_MS);
+  // A node may use its former libraries and indexes until its lease ends.
+  if (catalog.libraries.length > 0 || catalog.indexes !== undefined)
+    await pause(job.env.clock, FUNCTION_LEASE_MS);
   return {
     backup: backup.manifest.id,
     untilMs: options.untilMs ?? backup.untilMs,
@@ -194,6 +195,7 @@ function catalogFor({ manifest }: Backup, saved: Catalog, { skipsUsers }: Restor
     ...(saved.keyspaces.defaultRedeliver && { defaultRedeliver: true }),
     users: skipsUsers ? [] : saved.users,
     libraries: saved.functions,
+    ...(saved.indexes && { indexes: saved.indexes }),
   };
 }
 

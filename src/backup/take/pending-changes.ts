@@ -82,6 +82,7 @@ export class PendingChanges {
 
   add(change: Change): void {
     encodeChange(this.#writer, change);
+    if (change.kind === "catalog" && change.catalog.indexes !== undefined) this.contents.hasIndexes = true;
     this.lastMs = Math.max(this.lastMs, change.kind === "catalog" ? change.catalog.timeMs : change.timeMs);
     if (this.#writer.length >= BLOCK_BYTES) this.#endBlock();
   }

@@ -23,6 +23,7 @@ const FAILURES_PER_MINUTE_MAX = 100;
 const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   authenticate: false,
   changeFunctions: true,
+  changeIndexes: true,
   changeKeyspace: true,
   limitKeyspace: true,
   setRedelivery: true,
@@ -146,6 +147,10 @@ export class AuditLog implements Audit {
   }
 
   #detailsOf(request: AdminRequest): Readonly<Record<string, unknown>> {
+    if (request.kind === "changeIndexes") {
+      const { action, index, keyspace } = request.change;
+      return { action, index, keyspace };
+    }
     if (request.kind === "changeFunctions") {
       const { action, name, libraries } = request.change;
       return { action, libraries: name === undefined ? libraries.map((library) => library.name) : [name] };

@@ -30,6 +30,7 @@ export function catalogHandlers({ clock, host, membership }: Dependencies): {
         if (membership.metadata.restore?.isRunning) return RESTORING;
         if (version === known) return { kind: "value", value: undefined, ageMs: 0 };
         const live = keyspaces.live.map(({ token: _, ...keyspace }) => keyspace);
+        const indexes = membership.metadata.indexes?.live ?? [];
         const catalog: Catalog = {
           timeMs: host.systemReplica.logTimeMs,
           keyspaces: {
@@ -42,6 +43,7 @@ export function catalogHandlers({ clock, host, membership }: Dependencies): {
           users,
           requirements,
           functions: functions.libraries,
+          ...(indexes.length > 0 && { indexes }),
           isPinned: shards.some(({ isPinned }) => isPinned),
         };
         return {

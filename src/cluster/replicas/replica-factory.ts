@@ -27,7 +27,7 @@ import { GroupLimits, type LimitSettings } from "../../replica/limits/group-limi
 import { RecentReads } from "../../replica/limits/recent-reads.ts";
 import { EntryBuffers } from "../../replica/log/entry-buffers.ts";
 import type { LogStore } from "../../replica/log/log-store.ts";
-import { GroupReader } from "../../replica/read/group-reader.ts";
+import { GroupReader, type GroupReaderDependencies } from "../../replica/read/group-reader.ts";
 import type { PauseDetector } from "../../replica/read/pause-detector.ts";
 import { ScanSnapshots } from "../../replica/read/scan-snapshots.ts";
 import { type HostedReplicaDependencies, Replica } from "../../replica/replica.ts";
@@ -83,6 +83,7 @@ export interface ReplicasDependencies {
   /** Receives the keyspace events of this node's replicas. */
   readonly keyEvents: KeyObserver;
   readonly feed: Pick<ChangeFeed, "applying">;
+  readonly searches: GroupReaderDependencies["searches"];
   readonly onDigest: NonNullable<MachineOptions["onDigest"]>;
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
   readonly limits: LimitSettings;
@@ -268,6 +269,7 @@ export class ReplicaFactory {
       reader: new GroupReader({
         ...commands,
         snapshots: this.readings,
+        searches: this.#deps.searches,
         feedSizes: this.#deps.feedSizes,
         history: () => historyOf(membership.metadata),
       }),

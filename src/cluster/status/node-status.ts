@@ -47,6 +47,7 @@ export interface StatusSources {
   readonly disk: StorageStatus["disk"];
   readonly diskLoad: DiskLoad;
   readonly eventLoop?: NodeStatus["eventLoop"];
+  readonly search?: NodeStatus["search"];
   readonly failingSteps?: NodeStatus["failingSteps"];
   readonly damage?: NodeStatus["damage"];
   readonly scrub?: NodeStatus["scrub"];
@@ -101,6 +102,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
       writeMs: stats.writeMs,
     },
     ...(sources.eventLoop && { eventLoop: sources.eventLoop }),
+    ...(sources.search && { search: sources.search }),
     ...(sources.failingSteps?.[0] && { failingSteps: sources.failingSteps }),
     ...(sources.damage && { damage: sources.damage }),
     ...(sources.scrub && { scrub: sources.scrub }),

@@ -9,6 +9,7 @@
 
 import type { FunctionChange } from "../../../protocol/client/function-libraries.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
+import type { IndexChange } from "../../../protocol/client/search-indexes.ts";
 import { type FeatureLevel, FIRST_LEVEL, type Program } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
@@ -218,6 +219,7 @@ export type SystemCommand =
       readonly to: RequirementState;
     }
   | { readonly kind: "changeFunctions"; readonly change: FunctionChange }
+  | { readonly kind: "changeIndexes"; readonly change: IndexChange }
   | { readonly kind: "recordBackup"; readonly timeMs: number }
   /** Records what a node reports about its disk, and grants or ends its rebuild. */
   | {
@@ -307,6 +309,7 @@ export function faultOf(metadata: ClusterMetadata, command: SystemCommand): stri
     case "addToken":
     case "changeRequirement":
     case "changeFunctions":
+    case "changeIndexes":
     case "recordBackup":
       return undefined;
   }

@@ -7,6 +7,7 @@ import { faultOfKeyspace, type KeyspaceFact, type KeyspaceMetadata } from "../..
 import { type ClusterRestore, RESTORE_REPLACED } from "../../replica/state/restore-state.ts";
 import { faultOfName, type User } from "../../security/user.ts";
 import { afterFunctionChange, type StoredFunctions } from "./stored-functions.ts";
+import { type StoredIndexes, withRestoredIndexes } from "./stored-indexes.ts";
 
 /** The part of the cluster metadata that these commands use. */
 export interface RestorableMetadata {
@@ -15,6 +16,8 @@ export interface RestorableMetadata {
   /** Sorted by name. */
   readonly users: readonly User[];
   readonly functions: StoredFunctions;
+  /** Missing until the first search index is created. */
+  readonly indexes?: StoredIndexes;
   /**
    * Rises when a recovery or a restore breaks the history of the groups' logs; 0 until then. It rises to at
    * least the time in milliseconds, because a recovery may lose the metadata of an earlier one.
@@ -122,6 +125,9 @@ export function afterRestoreCommand<Metadata extends RestorableMetadata>(
         ...metadata,
         users: [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1)),
         functions: withLibraries(metadata, catalog) as StoredFunctions,
+        ...(catalog.indexes && {
+          indexes: withRestoredIndexes(metadata.indexes, catalog.indexes, restore.epoch),
+        }),
         restore: { ...restore, isRunning: false, finishedEpoch: restore.epoch, isPinned: catalog.isPinned },
       };
     }

@@ -47,6 +47,7 @@ import type {
 import { groupsOf } from "./cluster-metadata.ts";
 import { clusterRestoreSchema, type RestoreCommand } from "./restore-commands.ts";
 import { NO_FUNCTIONS, storedFunctionsSchema } from "./stored-functions.ts";
+import { storedIndexesSchema } from "./stored-indexes.ts";
 
 type Command<Kind extends SystemCommand["kind"]> = Extract<SystemCommand, { kind: Kind }>;
 
@@ -64,6 +65,7 @@ type StoredCommand =
   | Command<"notePrograms">
   | Command<"changeRequirement">
   | Command<"changeFunctions">
+  | Command<"changeIndexes">
   | RestoreCommand
   | Command<"recordBackup">
   | Command<"noteDamage">
@@ -90,6 +92,7 @@ const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
   setReplicas: "replicaCount",
   setAutoSplit: "replacements",
   noteDamage: "rebuilds",
+  changeIndexes: "search",
 };
 
 interface StoredChange {
@@ -164,6 +167,7 @@ function requirementOf(command: SystemCommand): FeatureLevel | undefined {
   if (command.kind === "bootstrap") return command.start?.featureLevel;
   if (command.kind === "admit" && command.replaces !== undefined) return levelOf("replacements");
   if (command.kind === "createKeyspace" && command.redeliver) return levelOf("receipts");
+  if (command.kind === "finishRestore" && command.catalog.indexes !== undefined) return levelOf("search");
   const usesToken = command.kind === "admit" && command.token !== undefined;
   const feature = usesToken ? "users" : NEW_COMMANDS[command.kind];
   return feature === undefined ? undefined : levelOf(feature);
@@ -360,6 +364,7 @@ export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadat
   tokens: optional(tokensSchema),
   requirements: optional(requirementsSchema),
   functions: optional(storedFunctionsSchema),
+  indexes: optional(storedIndexesSchema),
   epoch: optional(count),
   lostNodes: optional(nodes),
   restore: optional(clusterRestoreSchema),

@@ -24,6 +24,7 @@ import {
 import { afterDamageNote } from "./damage-commands.ts";
 import { afterRestoreCommand } from "./restore-commands.ts";
 import { afterFunctionChange } from "./stored-functions.ts";
+import { afterIndexChange, withoutOrphanedIndexes } from "./stored-indexes.ts";
 import {
   decodeSystemCommand,
   dumpMetadata,
@@ -171,12 +172,18 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
         ? metadata
         : { ...metadata, functions };
     }
+    case "changeIndexes": {
+      const indexes = afterIndexChange(metadata, command.change);
+      return typeof indexes === "string" || indexes === metadata.indexes
+        ? metadata
+        : { ...metadata, indexes };
+    }
     case "noteRecovery":
     case "beginRestore":
     case "restoreKeyspaces":
     case "finishRestore":
     case "abandonRestore":
-      return afterRestoreCommand(metadata, command);
+      return withoutOrphanedIndexes(afterRestoreCommand(metadata, command));
     case "recordBackup":
       return command.timeMs > (metadata.backupMs ?? 0) ? { ...metadata, backupMs: command.timeMs } : metadata;
     case "noteDamage":
@@ -189,7 +196,7 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
     case "setRedelivery":
     case "dropKeyspace": {
       const keyspaces = afterCommand(metadata.keyspaces, command);
-      return keyspaces === metadata.keyspaces ? metadata : { ...metadata, keyspaces };
+      return keyspaces === metadata.keyspaces ? metadata : withoutOrphanedIndexes({ ...metadata, keyspaces });
     }
   }
 }

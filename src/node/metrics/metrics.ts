@@ -22,6 +22,7 @@ import { PROCESS_METRICS } from "./process-metrics.ts";
 import { ElectionCounter, RAFT_METRICS, type RaftSources } from "./raft-metrics.ts";
 import { RECEIPT_METRICS } from "./receipt-metrics.ts";
 import { REQUEST_METRICS } from "./request-metrics.ts";
+import { SEARCH_METRICS } from "./search-metrics.ts";
 import { TRANSACTION_METRICS } from "./transaction-metrics.ts";
 
 /** All metrics, by the heading under which the reference lists them. */
@@ -34,6 +35,7 @@ export const METRICS: Readonly<Record<string, readonly Metric<RaftSources>[]>> =
   Keyspaces: KEYSPACE_METRICS,
   "The disk": DISK_METRICS,
   Damage: DAMAGE_METRICS,
+  Search: SEARCH_METRICS,
   "The storage engine": ENGINE_METRICS,
   "Transactions across groups": TRANSACTION_METRICS,
   Redelivery: RECEIPT_METRICS,

@@ -64,7 +64,10 @@ function countWithPlace(data: GroupData, request: Count, seed: number): Counted 
 }
 
 /** The shards of the request that the group serves. */
-export function countedShards(data: GroupData, { shard, shardEnd }: Count): readonly ShardId[] {
+export function countedShards(
+  data: GroupData,
+  { shard, shardEnd }: Pick<Count, "shard" | "shardEnd">,
+): readonly ShardId[] {
   return shardsIn(shardRange(shard, Math.min(shardEnd, data.shards.end)));
 }
 

@@ -21,6 +21,7 @@ import type { KeyLayout } from "../group-scope.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
 import { LOCKED, type LockTable } from "../locks/lock-table.ts";
 import { readUnlocked } from "../locks/unlocked-read.ts";
+import type { Searches } from "../search/searches.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import { Overlay } from "../write/overlay.ts";
 import { countedShards, countKeys, scansKeys } from "./count-keys.ts";
@@ -36,6 +37,7 @@ export interface GroupReaderDependencies {
   readonly runner: CommandRunner;
   readonly layout: KeyLayout;
   readonly work: WorkMeter;
+  readonly searches: Pick<Searches, "read" | "isOpen">;
 }
 
 const SORTED_ENTRIES_PER_SLICE = 4096;
@@ -64,11 +66,12 @@ export class GroupReader {
 
   /**
    * Executes a read. The bytes of the response may be borrowed from the engine. A scan may end its page after
-   * skipping `deletedKeysMax` deleted keys. Three results mean that the caller must run the read again later:
+   * skipping `deletedKeysMax` deleted keys. Four results mean that the caller must run the read again later:
    *
    * - `undefined`: the leader must first commit an entry that advances the log time or pins the group.
    * - `LOCKED`: a key is locked by a transaction across groups. A stale read ignores locks.
    * - `ON_DISK`: data must first be fetched from the disk. This result occurs only if `mayMiss` is set.
+   * - `UNFINISHED`: a search has used its slice of time.
    */
   read(
     home: ShardId,
@@ -101,6 +104,8 @@ export class GroupReader {
     switch (request.kind) {
       case "count":
         return countKeys(machine.data, request, time);
+      case "search":
+        return this.#deps.searches.read(machine.data, request, time);
       case "explain":
         return this.#explain(home, request, time);
       case "watchStart":
@@ -146,9 +151,8 @@ export class GroupReader {
    */
   prepareScan(request: ReadRequest): boolean {
     const { data } = this.#deps.machine;
-    return (
-      (request.kind === "count" && !scansKeys(data, request)) || data.prepareScan(SORTED_ENTRIES_PER_SLICE)
-    );
+    if (request.kind === "search" || (request.kind === "count" && !scansKeys(data, request))) return true;
+    return data.prepareScan(SORTED_ENTRIES_PER_SLICE);
   }
 
   /** Returns the `pin` command to propose, if a read since the last call needs the group to be pinned. */
@@ -167,6 +171,8 @@ export class GroupReader {
     if (request.kind === "scan" && request.shardEnd !== undefined)
       return shardsIn(shardRange(home, request.shardEnd));
     if (request.kind === "count") return countedShards(this.#deps.machine.data, request);
+    if (request.kind === "search")
+      return this.#deps.searches.isOpen(request) ? [] : countedShards(this.#deps.machine.data, request);
     if (request.kind === "watchStart" && !request.cursor?.length)
       return shardsIn(this.#deps.machine.data.shards);
     return request.kind === "openSnapshot" ? [home] : [];

@@ -29,6 +29,7 @@ import { TRY_SUCCESSOR } from "../group-scope.ts";
 import { LOCKED } from "../locks/lock-table.ts";
 import { type LockTimeouts, LockWaits, type WaitingRequest } from "../locks/lock-waits.ts";
 import type { ReplicaDependencies, ReplicaLimits } from "../replica-dependencies.ts";
+import { UNFINISHED } from "../search/unfinished.ts";
 import type { Splitter } from "../split/splitter.ts";
 import { notLeader, overloaded, type WriteQueue } from "../write/write-queue.ts";
 import { confirmSeries, isConfirmed } from "./confirmation.ts";
@@ -267,7 +268,10 @@ export class ReadPath {
     const { age, wake } = this.#parts;
     age.staleReadArrived(nowMs);
     const response =
-      request.kind === "scan" || request.kind === "count" || request.kind === "query"
+      request.kind === "scan" ||
+      request.kind === "count" ||
+      request.kind === "search" ||
+      request.kind === "query"
         ? undefined
         : this.#read(home, request, age.statedMs(nowMs), this.#timeOfRead(false));
     if (response !== undefined && response !== ON_DISK && costOf(response) <= LONG_BYTES) {
@@ -414,6 +418,8 @@ export class ReadPath {
       this.#waitForLocks(postponed);
     } else if (response === ON_DISK) {
       this.#park(postponed);
+    } else if (response === UNFINISHED) {
+      this.#postponed.push(postponed);
     } else if (request !== undefined) {
       budget.exhaust(WORK.reads);
       this.#postponed.push({
@@ -592,7 +598,7 @@ export class ReadPath {
 }
 
 function isScan({ kind }: ReadRequest): boolean {
-  return kind === "scan" || kind === "count" || kind === "watchStart";
+  return kind === "scan" || kind === "count" || kind === "watchStart" || kind === "search";
 }
 
 /** Estimates the CPU time of a response, expressed as a number of bytes to copy. */

@@ -70,7 +70,7 @@ export class ReadTransaction implements Transaction {
 
   /**
    * Starts the next transaction. A scan may stop early, with a short page, after skipping `deletedKeysMax`
-   * deleted keys. This limits how long one scan takes.
+   * deleted keys. This limits how long one scan takes. With a `snapshot`, `get` and `getPage` read from it.
    */
   begin(
     home: ShardId,
@@ -78,6 +78,7 @@ export class ReadTransaction implements Transaction {
     time: Readonly<ReadTime>,
     layout: KeyLayout | undefined,
     deletedKeysMax: number,
+    snapshot?: Snapshot,
   ): void {
     this.keyspace = keyspace;
     this.nowMs = time.clockMs;
@@ -87,7 +88,7 @@ export class ReadTransaction implements Transaction {
     this.#logMs = time.logMs;
     this.#overdueMs = time.checksClockExpiry ? time.clockMs : time.logMs;
     this.#deletedKeysMax = deletedKeysMax;
-    this.#snapshot = undefined;
+    this.#snapshot = snapshot;
     this.buffers.reset();
   }
 

@@ -56,6 +56,13 @@ const ABSORBED_BYTES = 128;
 /** Moving this many bytes of an edited value takes about as long as a small mutation. */
 const MOVED_BYTES_PER_MUTATION = 4096;
 
+/** Hears of changes while they are applied, and so must not read the data. */
+export interface KeyListener {
+  changed(mutation: KeyMutation): void;
+  /** Any number of keys have changed in the keyspaces from `first` to `last`. The default keyspace is 0. */
+  replaced(first: number, last: number): void;
+}
+
 /**
  * The keys of a group, as of its last applied entry. They are in the engine, except for recently edited
  * pages and large strings.
@@ -98,6 +105,8 @@ export class GroupData {
    * returns, instead of waiting for the disk.
    */
   onMiss: { missed(): Error } | undefined;
+  /** Set while the group has search indexes. */
+  listener: KeyListener | undefined;
 
   /**
    * `replicaId` goes into every WATCH token, so that a replica can tell its own tokens from those of other
@@ -150,6 +159,7 @@ export class GroupData {
     // An entry that has met damage leaves its edits behind.
     this.#edited.clear();
     this.counters.restore(counters);
+    this.listener?.replaced(0, Number.POSITIVE_INFINITY);
     this.#importKind = undefined;
   }
 
@@ -178,6 +188,7 @@ export class GroupData {
     this.counters.move((keyspaceShard) => shardAt(keyspaceShard) >= at, upper.counters);
     upper.receipts.restore(this.receipts.splitOff(at));
     this.#shards = { first, end: at };
+    this.listener?.replaced(0, Number.POSITIVE_INFINITY);
     return upper;
   }
 
@@ -415,11 +426,31 @@ export class GroupData {
     deletedKeysMax: number,
     snapshot?: Snapshot,
   ): EngineIterator {
+    const [gte, lt] = this.#span(shard, keyspace, start, end);
+    return this.#buffer.reader().iterate({ gte, lt, now, deletedKeysMax, snapshot });
+  }
+
+  estimateKeys(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    start: Uint8Array,
+    end?: Uint8Array,
+  ): number {
+    return this.#buffer.reader().estimate(...this.#span(shard, keyspace, start, end)).keys;
+  }
+
+  #span(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    start: Uint8Array,
+    end: Uint8Array | undefined,
+  ): [gte: Uint8Array, lt: Uint8Array] {
     const keys = this.#keys;
     const gte = keys.of(shard, keyspace, start).slice();
-    const lt =
-      end === undefined ? keys.keyspaceSpan(shard, keyspace)[1] : keys.of(shard, keyspace, end).slice();
-    return this.#buffer.reader().iterate({ gte, lt, now, deletedKeysMax, snapshot });
+    return [
+      gte,
+      end === undefined ? keys.keyspaceSpan(shard, keyspace)[1] : keys.of(shard, keyspace, end).slice(),
+    ];
   }
 
   trace(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, nowMs: number): KeyTrace {
@@ -495,6 +526,7 @@ export class GroupData {
       const keyspace = keyspaceAt(keyspaceShard) ?? 0;
       return shardAt(keyspaceShard) === shard && keyspace >= (first ?? 0) && keyspace <= (last ?? 0);
     };
+    this.listener?.replaced(first ?? 0, last ?? 0);
     this.counters.emptied(isDeleted);
     this.receipts.deleteAll(isDeleted);
     this.#importKind = undefined;
@@ -583,8 +615,10 @@ export class GroupData {
     this.#buffer.delete(this.#keys.ofPage(shard, keyspace, id, page));
   }
 
-  /** Marks a key as changed for WATCH, and returns its engine key. */
-  #changing({ shard, keyspace, key }: KeyMutation): Uint8Array {
+  /** Marks a key as changed for WATCH and for search, and returns its engine key. */
+  #changing(mutation: KeyMutation): Uint8Array {
+    const { shard, keyspace, key } = mutation;
+    this.listener?.changed(mutation);
     const engineKey = this.engineKey(shard, keyspace, key);
     this.watched(shard).changed(engineKey);
     return engineKey;

@@ -49,6 +49,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     .option("--priorities", "with leader priorities (default: the seed decides)")
     .option("--no-priorities", "without them")
     .option("--evict", "with an evicting keyspace beside the others")
+    .option("--search", "with a search index, whose results are compared with a model")
     .option("--documents", "with a JSON document and a Bloom filter beside the other keys")
     .option("--damage", "with damage to the tables of one or two nodes, which must repair themselves")
     .addOption(
@@ -78,6 +79,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     hasPriorities: given.priorities,
     evicts: given.evict,
     hasDocuments: given.documents,
+    hasSearch: given.search,
     damagesTables: given.damage,
     library: given.library,
     minutes: given.minutes ?? DEFAULT_OPTIONS.minutes,

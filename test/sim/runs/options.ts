@@ -28,6 +28,8 @@ export interface SimulationOptions {
   readonly evicts?: boolean | undefined;
   /** Whether clients use a JSON document and a Bloom filter beside the other keys. */
   readonly hasDocuments?: boolean | undefined;
+  /** Whether clients search an index of hashes. */
+  readonly hasSearch?: boolean | undefined;
   /** Whether the tables of one or two nodes are damaged again and again. Other disks then stay intact. */
   readonly damagesTables?: boolean | undefined;
   /** The released version of the client library to use, instead of the current one. */
@@ -73,6 +75,7 @@ export function flagsOf(options: SimulationOptions): string {
     flags.push(options.hasPriorities ? "--priorities" : "--no-priorities");
   if (options.evicts) flags.push("--evict");
   if (options.hasDocuments) flags.push("--documents");
+  if (options.hasSearch) flags.push("--search");
   if (options.damagesTables) flags.push("--damage");
   if (options.library !== undefined) flags.push(`--library ${options.library}`);
   if (options.minutes !== DEFAULT_OPTIONS.minutes) flags.push(`--minutes ${options.minutes}`);

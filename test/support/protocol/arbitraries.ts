@@ -217,6 +217,22 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
       consistency,
     })
     .map((count) => ({ ...count, shardEnd: shardId(count.shard + 1) })),
+  fc
+    .record({
+      kind: fc.constant("search" as const),
+      keyspace,
+      shard,
+      index: fc.string(),
+      prefixes: fc.array(key, { maxLength: 3 }),
+      token: fc.string(),
+      sequence: wholeNumber,
+      task: fc.uint8Array(),
+      from: wholeNumber,
+      count: wholeNumber,
+      withContent: fc.boolean(),
+      consistency,
+    })
+    .map((search) => ({ ...search, shardEnd: shardId(search.shard + 1) })),
   fc.record({
     kind: fc.constant("openSnapshot" as const),
     keyspace,
@@ -403,6 +419,13 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     kind: fc.constant("splitGroup" as const),
     at: shard,
     isForced: fc.boolean(),
+    forwarded: fc.boolean(),
+  }),
+  fc.record({
+    kind: fc.constant("changeIndexes" as const),
+    change: fc
+      .array(fc.string())
+      .map((args) => ({ token: "t", action: "create" as const, index: "i", args })),
     forwarded: fc.boolean(),
   }),
   fc.record({

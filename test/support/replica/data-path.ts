@@ -60,6 +60,7 @@ export function dataPathOf(
       ...commands,
       machine,
       snapshots: NO_SNAPSHOTS,
+      searches: { read: () => undefined, isOpen: () => false },
       history: () => "",
       feedSizes: DEFAULT_FEED_SIZES,
     }),

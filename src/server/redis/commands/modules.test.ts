@@ -21,9 +21,9 @@ test.each([
 
 test("a command of a missing module is unknown, and its error names the module", async () => {
   using client = await RespClient.connect((await start()).port);
-  expect(await client.call("ft.search", "index", "*")).toBe(
-    "-ERR unknown command 'ft.search', with args beginning with: 'index' '*' " +
-      "(Flotilla does not have the Redis module for search)",
+  expect(await client.call("ts.get", "index", "*")).toBe(
+    "-ERR unknown command 'ts.get', with args beginning with: 'index' '*' " +
+      "(Flotilla does not have the Redis module for time series)",
   );
   expect(await client.call("EVAL", "return redis.pcall('TOPK.ADD', 'k', 'a')", "0")).toBe(
     "-ERR Unknown Redis command called from script (Flotilla does not have the Redis module for Top-K)",

@@ -15,6 +15,7 @@ interface Module {
 const MODULES: readonly Module[] = [
   { name: "ReJSON", group: "json", feature: "documents" },
   { name: "bf", group: "bloom", feature: "bloomFilters" },
+  { name: "search", group: "search", feature: "search" },
 ];
 /** 8.8.0, in the notation of modules. */
 export const MODULE_VERSION = 80_800;

@@ -7,6 +7,7 @@ import {
   type FunctionLibrary,
   functionCatalogSchema,
 } from "../../../../protocol/client/function-libraries.ts";
+import type { SearchIndex } from "../../../../protocol/client/search-indexes.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { SERVER } from "../../../net/access.ts";
@@ -17,8 +18,9 @@ import { type Script, scriptOf } from "../../../redis/lua/script.ts";
 import { askSystemGroup, type SystemClient, validateFeature } from "./system-client.ts";
 
 /**
- * This node's copy of the libraries of FUNCTION LOAD. Each read from the system group's leader grants a
- * lease: a short time during which the copy may be used without asking again.
+ * This node's copy of the libraries of FUNCTION LOAD, and of the definitions of search indexes. Each read
+ * from the system group's leader grants a lease: a short time during which the copy may be used without
+ * asking again.
  */
 export class FunctionCache {
   readonly #server: SystemClient;
@@ -61,6 +63,10 @@ export class FunctionCache {
 
   get libraries(): readonly FunctionLibrary[] {
     return this.#catalog.libraries;
+  }
+
+  get indexes(): readonly SearchIndex[] {
+    return this.#catalog.indexes ?? [];
   }
 
   /** The library that has registered a function. */

@@ -1,0 +1,88 @@
+/** The definitions of search indexes in the cluster metadata, and how a change applies to them. */
+import {
+  DEFINITIONS_BYTES_MAX,
+  INDEXES_MAX,
+  type IndexChange,
+  indexesSchema,
+  type SearchIndex,
+} from "../../../protocol/client/search-indexes.ts";
+import type { KeyspaceId } from "../../../protocol/ids.ts";
+import { list, record, text } from "../../../protocol/schema.ts";
+import type { KeyspaceMetadata } from "../../replica/state/keyspaces.ts";
+
+export interface StoredIndexes {
+  readonly live: readonly SearchIndex[];
+  /** The tokens of the latest changes, the oldest first. */
+  readonly tokens: readonly string[];
+}
+
+interface Metadata {
+  readonly keyspaces: KeyspaceMetadata;
+  readonly indexes?: StoredIndexes;
+}
+
+const NO_INDEXES: StoredIndexes = { live: [], tokens: [] };
+const TOKENS_MAX = 1024;
+
+export const storedIndexesSchema = record<StoredIndexes>({ live: indexesSchema, tokens: list(text) });
+
+/** The state after `change`, or the error reply. The same object if the change was applied before. */
+export function afterIndexChange(
+  { keyspaces, indexes = NO_INDEXES }: Metadata,
+  change: IndexChange,
+): StoredIndexes | string {
+  if (indexes.tokens.includes(change.token)) return indexes;
+  if (!exists(keyspaces, change.keyspace)) return "ERR the keyspace was dropped";
+  const live = changed(indexes.live, change);
+  return typeof live === "string" ? live : withToken(indexes, live, change.token);
+}
+
+function changed(live: readonly SearchIndex[], change: IndexChange): readonly SearchIndex[] | string {
+  const { action, token, keyspace, index, args } = change;
+  if (action === "flush") return live.filter((other) => other.keyspace !== keyspace);
+  if (action === "drop")
+    return live.some(({ id }) => id === index) ? live.filter(({ id }) => id !== index) : "Unknown Index name";
+  if (live.some((other) => other.keyspace === keyspace && other.name === index))
+    return "Index already exists";
+  return withinLimits([...live, { id: token, ...(keyspace && { keyspace }), name: index, args }]);
+}
+
+function withinLimits(live: readonly SearchIndex[]): readonly SearchIndex[] | string {
+  if (live.length > INDEXES_MAX) return `ERR a cluster may have at most ${INDEXES_MAX} indexes`;
+  let bytes = 0;
+  for (const { name, args } of live) bytes += args.reduce((sum, { length }) => sum + length + 1, name.length);
+  return bytes > DEFINITIONS_BYTES_MAX
+    ? `ERR the definitions of all indexes may have at most ${DEFINITIONS_BYTES_MAX} bytes`
+    : live;
+}
+
+/** Drops the indexes of dropped keyspaces. */
+export function withoutOrphanedIndexes<Full extends Metadata>(metadata: Full): Full {
+  const { indexes = NO_INDEXES, keyspaces } = metadata;
+  const live = indexes.live.filter(({ keyspace }) => exists(keyspaces, keyspace));
+  if (live.length === indexes.live.length) return metadata;
+  return { ...metadata, indexes: withToken(indexes, live, `keyspaces-${keyspaces.version}`) };
+}
+
+/** The indexes of a backup get new ids, and replace those with the same names. */
+export function withRestoredIndexes(
+  stored: StoredIndexes | undefined,
+  restored: readonly SearchIndex[],
+  epoch: number,
+): StoredIndexes {
+  const { live: existing } = stored ?? NO_INDEXES;
+  const kept = existing.filter((own) =>
+    restored.every(({ keyspace, name }) => keyspace !== own.keyspace || name !== own.name),
+  );
+  const token = `restore-${epoch}`;
+  const added = restored.map((index, at) => ({ ...index, id: `${token}-${at}` }));
+  return withToken(stored ?? NO_INDEXES, [...kept, ...added], token);
+}
+
+function withToken({ tokens }: StoredIndexes, live: readonly SearchIndex[], token: string): StoredIndexes {
+  return { live, tokens: [...tokens.slice(1 - TOKENS_MAX), token] };
+}
+
+function exists({ live }: KeyspaceMetadata, keyspace: KeyspaceId | undefined): boolean {
+  return keyspace === undefined || live.some(({ id }) => id === keyspace);
+}

@@ -1,0 +1,389 @@
+import type { SearchIndex, SearchStatus } from "../../../protocol/client/search-indexes.ts";
+import type { Env } from "../../env/env.ts";
+import type { IndexMemory } from "../../memory/memory-shares.ts";
+import { definitionOf } from "../../search/definition.ts";
+import type { IndexFigures } from "../../search/results.ts";
+import { damageOf } from "../../storage/storage-error.ts";
+import { BackgroundWork, BLOCKED, type Job } from "../../time/background-work.ts";
+import { WORK } from "../../time/kinds.ts";
+import type { TimeBudget } from "../../time/time-budget.ts";
+import type { Replica } from "../replica.ts";
+import type { GroupData } from "../state/group-data.ts";
+import { Documents, LISTED_KEYS_MAX } from "./documents.ts";
+import { GroupIndex, type SegmentSettings } from "./group-index.ts";
+
+const MIB = 1024 * 1024;
+export const DEFAULT_INDEX_MEMORY: IndexMemory = { ownBytes: 256 * MIB, bytesMax: 256 * MIB };
+
+/** Builds stop at this share of the memory, and leave the rest for later writes. */
+const BUILD_SHARE = 3 / 4;
+/**
+ * An index below the first share may go on to the second, so that a large index does not slow down small
+ * ones.
+ */
+const SMALL_INDEX = { share: 1 / 64, buildShare: 7 / 8 } as const;
+const SEGMENT = { share: 1 / 8, bytesMax: 24 * MIB } as const;
+/** How long `Part.sizeMax` applies. */
+const SIZE_LIMIT_MS = 60_000;
+/** The most time that a turn spends on indexing its writes. The rest continues in the background. */
+const TURN_MS_MAX = 100;
+const STEP_US = 4;
+const STEPS_PER_CHOICE = 256;
+/** Assumed for an index that has no documents in memory. */
+const DOCUMENT_BYTES = 512;
+
+export interface IndexDependencies {
+  readonly env: Pick<Env, "clock" | "log" | "random">;
+  readonly host: {
+    readonly time: TimeBudget;
+    readonly replicas: readonly HostedReplica[];
+    group(group: Replica["group"]): HostedReplica | undefined;
+  };
+  readonly memory: IndexMemory;
+  readonly definitions: () => readonly SearchIndex[] | undefined;
+  readonly isMetadataCurrent: () => boolean;
+}
+
+type HostedReplica = Pick<Replica, "group" | "machine" | "hasData" | "isLeader" | "logTimeMs">;
+
+/** The part of an index that one replica holds. */
+export interface Part {
+  readonly stored: SearchIndex;
+  readonly replica: HostedReplica;
+  readonly index: GroupIndex;
+  /** Rises whenever the replica's data is replaced, which ends the open searches. */
+  generation: number;
+  /** What the part has added to `NodeIndexes.bytes`. */
+  bytes: number;
+  /** The number of keys that writes have changed in this turn. */
+  debt: number;
+  /** Set after an error. Only a search tries again. */
+  hasFailed: boolean;
+  isDropped: boolean;
+  /**
+   * After the part has outgrown the memory, its build stops earlier, so that one huge document causes no
+   * loop.
+   */
+  sizeMax: { readonly documents: number; readonly untilMs: number } | undefined;
+}
+
+interface Group {
+  readonly definitions: readonly SearchIndex[];
+  readonly parts: ReadonlyMap<string, Part>;
+}
+
+/** Builds the indexes of all replicas on this node, keeps them current, and divides the memory among them. */
+export class NodeIndexes {
+  readonly settings: SegmentSettings;
+  bytes = 0;
+  readonly #deps: IndexDependencies;
+  readonly #background: BackgroundWork;
+  #groups = new Map<GroupData, Group>();
+  #parts: readonly Part[] = [];
+  readonly #indebted = new Set<Part>();
+  #isWorking = false;
+  #isStopped = false;
+  /** Set once the node has built the indexes that existed at its start. */
+  #isWarm = false;
+
+  constructor(deps: IndexDependencies) {
+    this.#deps = deps;
+    this.#background = new BackgroundWork(deps.host.time);
+    let seed: number | undefined;
+    this.settings = {
+      get seed(): number {
+        seed ??= deps.env.random.below(2 ** 31);
+        return seed;
+      },
+      segmentBytes: Math.min(SEGMENT.bytesMax, SEGMENT.share * deps.memory.bytesMax),
+      charge: deps.host.time.charge,
+    };
+  }
+
+  get isWarmingUp(): boolean {
+    return !this.#isWarm && this.#parts.some((part) => this.#isBuilding(part));
+  }
+
+  get status(): SearchStatus | undefined {
+    const indexes = this.#deps.definitions()?.length ?? 0;
+    if (indexes === 0) return undefined;
+    const incomplete = this.#parts.filter((part) => !part.index.isComplete && this.isUsable(part));
+    const figures = incomplete.map((part) => this.figuresOf(part));
+    return {
+      indexes,
+      bytes: this.bytes,
+      bytesMax: this.#deps.memory.bytesMax,
+      building: figures.filter(({ isBuilding }) => isBuilding).length,
+      missingBytes: figures.reduce((sum, { missingBytes }) => sum + missingBytes, 0),
+    };
+  }
+
+  find(data: GroupData, id: string): Part | undefined {
+    if (this.#groups.get(data)?.definitions !== this.#deps.definitions()) this.follow();
+    return this.#groups.get(data)?.parts.get(id);
+  }
+
+  /** Creates and frees parts as the metadata and the replicas demand, and resumes the builds. */
+  follow(): void {
+    const { definitions: current, host, isMetadataCurrent } = this.#deps;
+    const definitions = current() ?? [];
+    if (this.#isStopped) return;
+    const former = this.#groups;
+    this.#groups = new Map();
+    for (const replica of definitions.length === 0 ? [] : host.replicas) {
+      const data = replica.hasData ? replica.machine?.data : undefined;
+      if (data === undefined) continue;
+      const known = former.get(data);
+      this.#groups.set(
+        data,
+        known?.definitions === definitions ? known : this.#attach(replica, definitions, known),
+      );
+    }
+    for (const [data, { parts }] of former) {
+      const kept = this.#groups.get(data)?.parts;
+      if (kept === undefined) data.listener = undefined;
+      for (const part of kept === parts ? [] : parts.values()) {
+        part.isDropped = kept?.get(part.stored.id) !== part;
+        if (part.isDropped) this.#clear(part);
+      }
+    }
+    this.#parts = [...this.#groups.values()].flatMap(({ parts }) => [...parts.values()]);
+    this.#isWarm ||= isMetadataCurrent() && !this.isWarmingUp;
+    this.#startWork();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#background.stop();
+  }
+
+  /** During a restore, collections may lack pages. */
+  isUsable({ replica, isDropped }: Part): boolean {
+    const isHosted = !isDropped && !this.#isStopped && this.#deps.host.group(replica.group) === replica;
+    return isHosted && replica.hasData && replica.machine!.activeRestore === undefined;
+  }
+
+  /**
+   * Indexes all changed and expired keys, and builds as far as the memory allows. The part stays current
+   * until the caller yields.
+   */
+  *catchUp(part: Part): Job {
+    for (const { index } = part; ; yield this.#step(part)) {
+      // Otherwise each turn's writes could use up the search's slice of time.
+      if (part.debt > 0) this.#payDebts();
+      index.noteExpired();
+      if (!index.hasChanges && !this.#mayBuild(part)) return;
+    }
+  }
+
+  figuresOf(part: Part): IndexFigures {
+    const { segments, size, bytes, isComplete, documents: source, frontier } = part.index;
+    const documents = segments.reduce((sum, { liveRows }) => sum + liveRows, 0);
+    const lastFailure = segments.findLast((segment) => segment.currentRows > segment.liveRows)?.lastFailure;
+    const isBuilding = this.#isBuilding(part);
+    const pendingDocuments = isComplete ? 0 : source.estimateFrom(frontier);
+    const lacksMemory = !isBuilding && !part.hasFailed;
+    const missingBytes = lacksMemory
+      ? Math.ceil(pendingDocuments * (size > 0 ? bytes / size : DOCUMENT_BYTES))
+      : 0;
+    const failures = size - documents;
+    return {
+      documents,
+      failures,
+      ...(lastFailure && { lastFailure }),
+      bytes,
+      pendingDocuments,
+      missingBytes,
+      isBuilding,
+    };
+  }
+
+  #attach(replica: HostedReplica, definitions: readonly SearchIndex[], known: Group | undefined): Group {
+    const { data } = replica.machine!;
+    const parts = definitions.map((stored) => known?.parts.get(stored.id) ?? this.#newPart(replica, stored));
+    const byKeyspace = Map.groupBy(parts, ({ stored }) => stored.keyspace);
+    data.listener = {
+      changed: (mutation) => {
+        const concerned = byKeyspace.get(mutation.keyspace);
+        if (concerned === undefined) return;
+        for (const part of concerned) if (part.index.noteChange(mutation)) this.#addDebt(part);
+      },
+      replaced: (first, last) => {
+        for (const part of parts) {
+          const { keyspace = 0 } = part.stored;
+          if (keyspace < first || keyspace > last) continue;
+          this.#clear(part);
+          part.generation++;
+          part.hasFailed = false;
+          part.sizeMax = undefined;
+        }
+      },
+    };
+    return { definitions, parts: new Map(parts.map((part) => [part.stored.id, part])) };
+  }
+
+  #newPart(replica: HostedReplica, stored: SearchIndex): Part {
+    const { settings } = this;
+    const documents = new Documents(
+      replica.machine!.data,
+      stored.keyspace,
+      definitionOf(stored),
+      settings.charge,
+    );
+    const index = new GroupIndex(documents, settings, () => replica.logTimeMs);
+    const state = {
+      generation: 0,
+      bytes: 0,
+      debt: 0,
+      hasFailed: false,
+      isDropped: false,
+      sizeMax: undefined,
+    };
+    return { stored, replica, index, ...state };
+  }
+
+  #addDebt(part: Part): void {
+    if (part.debt++ > 0) return;
+    if (this.#indebted.size === 0) this.#deps.env.clock.endOfTurn(this.#payDebts);
+    this.#indebted.add(part);
+  }
+
+  /**
+   * Indexes as many keys as this turn has changed, and moves as many out of sparse segments. That slows the
+   * writers down to the speed of indexing, so neither backlog grows.
+   */
+  readonly #payDebts = (): void => {
+    const { time } = this.#deps.host;
+    const endMs = time.countedMs(WORK.applying) + TURN_MS_MAX;
+    time.run(WORK.applying, () => {
+      for (const part of this.#indebted) {
+        for (let steps = 2 * part.debt; steps > 0 && this.#needsUpkeep(part); steps--) {
+          const cost = time.countedMs(WORK.applying) < endMs ? this.#stepQuietly(part) : BLOCKED;
+          if (cost === BLOCKED) break;
+          time.charge(cost);
+        }
+        part.debt = 0;
+        this.#account(part);
+      }
+    });
+    const hasRest = [...this.#indebted].some((part) => this.#hasWork(part));
+    this.#indebted.clear();
+    if (hasRest) this.#startWork();
+  };
+
+  #startWork(): void {
+    if (this.#isWorking || this.#parts.length === 0) return;
+    this.#isWorking = true;
+    // The caller may be in the middle of a search.
+    this.#deps.env.clock.endOfTurn(() => this.#background.start(this.#work()));
+  }
+
+  *#work(): Job {
+    for (;;) {
+      const waiting = this.#parts.filter((part) => this.#hasWork(part));
+      const part =
+        waiting.find(({ index }) => index.hasChanges) ??
+        waiting.find(({ replica }) => replica.isLeader) ??
+        waiting[0];
+      if (part === undefined) break;
+      for (let steps = 0; steps < STEPS_PER_CHOICE && this.#hasWork(part); steps++)
+        yield this.#stepQuietly(part);
+    }
+    this.#isWorking = false;
+  }
+
+  #needsUpkeep(part: Part): boolean {
+    return (part.index.hasChanges || part.index.hasSparseSegments) && !part.hasFailed && this.isUsable(part);
+  }
+
+  #hasWork(part: Part): boolean {
+    return this.#needsUpkeep(part) || this.#isBuilding(part);
+  }
+
+  #isBuilding(part: Part): boolean {
+    return !part.hasFailed && this.#mayBuild(part);
+  }
+
+  /** A leader's part may take the memory of the followers' parts. */
+  #mayBuild(part: Part): boolean {
+    const { index, sizeMax, replica } = part;
+    if (index.isComplete || !this.isUsable(part)) return false;
+    if (
+      sizeMax !== undefined &&
+      index.size >= sizeMax.documents &&
+      this.#deps.env.clock.nowMs() < sizeMax.untilMs
+    )
+      return false;
+    return this.#hasRoom(part) || (replica.isLeader && this.#largest(isFollowed) !== undefined);
+  }
+
+  #hasRoom(part: Part): boolean {
+    const { bytesMax } = this.#deps.memory;
+    return (
+      this.bytes <
+      bytesMax * (part.bytes < SMALL_INDEX.share * bytesMax ? SMALL_INDEX.buildShare : BUILD_SHARE)
+    );
+  }
+
+  /** Returns the cost of the step, as a `Job` yields it. */
+  #step(part: Part): number {
+    const { index } = part;
+    try {
+      if (index.hasChanges) index.indexChange();
+      else if (!this.#mayBuild(part)) index.compact();
+      else if (this.#hasRoom(part)) index.extend();
+      else this.#clear(this.#largest(isFollowed)!);
+    } catch (error) {
+      part.hasFailed = true;
+      // Damage is met before a step changes anything. After a bug, the index may be wrong.
+      if (damageOf(error) === undefined) this.#clear(part);
+      throw error;
+    }
+    part.hasFailed = false;
+    this.#account(part);
+    return index.documents.mustYield ? BLOCKED : STEP_US;
+  }
+
+  /** An index is only a cache, so no error in it stops the node. A search reports the error. */
+  #stepQuietly(part: Part): number {
+    try {
+      return this.#step(part);
+    } catch (error) {
+      this.#deps.env.log.error("cannot update a search index", {
+        index: part.stored.name,
+        group: part.replica.group,
+        error,
+      });
+      return BLOCKED;
+    }
+  }
+
+  #account(part: Part): void {
+    const { bytes } = part.index;
+    this.bytes += bytes - part.bytes;
+    part.bytes = bytes;
+    while (this.bytes > this.#deps.memory.bytesMax) {
+      const victim = this.#largest(isFollowed) ?? this.#largest(() => true)!;
+      const untilMs = this.#deps.env.clock.nowMs() + SIZE_LIMIT_MS;
+      victim.sizeMax = { documents: victim.index.size - LISTED_KEYS_MAX, untilMs };
+      this.#clear(victim);
+    }
+  }
+
+  #largest(isEligible: (part: Part) => boolean): Part | undefined {
+    let largest: Part | undefined;
+    for (const part of this.#parts)
+      if (part.bytes > (largest?.bytes ?? 0) && isEligible(part)) largest = part;
+    return largest;
+  }
+
+  #clear(part: Part): void {
+    part.index.clear();
+    this.bytes -= part.bytes;
+    part.bytes = 0;
+  }
+}
+
+function isFollowed({ replica }: Part): boolean {
+  return !replica.isLeader;
+}

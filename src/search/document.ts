@@ -1,0 +1,218 @@
+/** Reads the values of a hash or a JSON document, for its index and for replies. */
+import { typeOf } from "../data/collection-header.ts";
+import { firstDeadlineOf } from "../data/field-expiry.ts";
+import { LATITUDE_MAX, LONGITUDE_MAX } from "../data/geo/geohash.ts";
+import { type Hash, openHash } from "../data/hash.ts";
+import { openDocument } from "../data/json/document.ts";
+import { select } from "../data/json/select.ts";
+import {
+  bytesOf,
+  contentOf,
+  firstChild,
+  isTrue,
+  kindOf,
+  nextSibling,
+  type Value,
+} from "../data/json/text.ts";
+import type { Transaction } from "../data/transaction.ts";
+import type { Work } from "../data/work-meter.ts";
+import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
+import type { Charge } from "../time/time-budget.ts";
+import type { Definition, Field, FieldType, Source } from "./definition.ts";
+import { shown } from "./errors.ts";
+import { numberOf } from "./words.ts";
+
+/** The most bytes that the indexed values of one document may have. */
+export const INDEXED_BYTES_MAX = 8 * 1024 * 1024;
+/**
+ * Limits on evaluating the paths of one JSON document. They count work instead of time, so that all replicas
+ * index the same documents.
+ */
+const PATH_WORK = { bytesMax: 256 * 1024 * 1024, bytesPerStep: 64, heldBytesMax: 32 * 1024 * 1024 } as const;
+const BYTES_PER_US = 1024;
+
+const ROOT_NAME = bytesOfName("$");
+const [ZERO, ONE] = [bytesOfName("0"), bytesOfName("1")];
+
+/** Why a document is not indexed. */
+export class InvalidDocument extends Error {
+  override readonly name = "InvalidDocument";
+}
+
+/** Its bytes are borrowed until the next use of the transaction. Methods may throw `InvalidDocument`. */
+export interface Document {
+  readonly revision: number;
+  /** The log time at which the key or one of its fields expires next, or 0 for never. */
+  readonly deadline: number;
+  /** The values to index as `type`. Only a JSON document can have several. */
+  valuesOf(source: Source, type: FieldType): readonly Uint8Array[];
+  /** The value for a reply. */
+  replyValue(source: Source): Uint8Array | undefined;
+  /** The whole content, as the names and values of a reply. */
+  entries(): Iterable<readonly [name: Uint8Array, value: Uint8Array, ...rest: unknown[]]>;
+}
+
+/** Returns `undefined` if the key is missing, or has another type. */
+export function readDocument(
+  transaction: Transaction,
+  key: Uint8Array,
+  type: Definition["type"],
+  charge: Charge,
+): Document | undefined {
+  const entry = transaction.get(key);
+  if (entry === undefined || typeOf(entry) !== type) return undefined;
+  const { revision } = entry;
+  const deadline = firstDeadlineOf(entry);
+  if (type === "json")
+    return new JsonDocument(openDocument(transaction, key)!.root, revision, deadline, charge);
+  const hash = openHash(transaction, key)!;
+  return new HashDocument(hash, revision, deadline > transaction.expiredMs ? deadline : hash.nextDeadline);
+}
+
+class HashDocument implements Document {
+  readonly revision: number;
+  readonly deadline: number;
+  readonly #hash: Hash;
+
+  constructor(hash: Hash, revision: number, deadline: number) {
+    this.#hash = hash;
+    this.revision = revision;
+    this.deadline = deadline;
+  }
+
+  valuesOf(source: Source): readonly Uint8Array[] {
+    const value = this.replyValue(source);
+    return value === undefined ? [] : [value];
+  }
+
+  replyValue({ bytes }: Source): Uint8Array | undefined {
+    return this.#hash.get(bytes);
+  }
+
+  entries(): ReturnType<Document["entries"]> {
+    return this.#hash.entries();
+  }
+}
+
+class JsonDocument implements Document, Work {
+  readonly revision: number;
+  readonly deadline: number;
+  readonly #root: Value;
+  readonly #chargeTime: Charge;
+  #workBytes = 0;
+  #heldBytes = 0;
+
+  constructor(root: Value, revision: number, deadline: number, charge: Charge) {
+    this.#root = root;
+    this.revision = revision;
+    this.deadline = deadline;
+    this.#chargeTime = charge;
+  }
+
+  valuesOf(source: Source, type: FieldType): readonly Uint8Array[] {
+    const values: Uint8Array[] = [];
+    const add = (value: Value): void => {
+      const kind = kindOf(value);
+      if (kind === "null") return;
+      const fits = type === "NUMERIC" ? kind === "number" : kind === "string";
+      if (!fits && !(type === "TAG" && kind === "boolean"))
+        throw new InvalidDocument(`Invalid JSON type: ${shown(source.identifier)} has the type ${kind}`);
+      this.hold(2 * PATH_WORK.bytesPerStep);
+      values.push(kind === "string" ? contentOf(value, this) : bytesOf(value));
+    };
+    for (const match of select(source.path!, this.#root, this)) {
+      if (kindOf(match) !== "array") add(match);
+      else
+        for (let item = firstChild(match, this); item !== undefined; item = nextSibling(item, this))
+          add(item);
+    }
+    return values;
+  }
+
+  replyValue({ path }: Source): Uint8Array | undefined {
+    const [value] = select(path!, this.#root, this);
+    const kind = value === undefined ? "null" : kindOf(value);
+    if (kind === "null") return undefined;
+    if (kind === "boolean") return isTrue(value!) ? ONE : ZERO;
+    return kind === "string" ? contentOf(value!, this) : bytesOf(value!);
+  }
+
+  entries(): ReturnType<Document["entries"]> {
+    return [[ROOT_NAME, bytesOf(this.#root)]];
+  }
+
+  charge(bytes = 0): void {
+    this.#workBytes += PATH_WORK.bytesPerStep + bytes;
+    this.#chargeTime((PATH_WORK.bytesPerStep + bytes) / BYTES_PER_US);
+    if (this.#workBytes > PATH_WORK.bytesMax) throw new InvalidDocument("the JSON paths need too much work");
+  }
+
+  hold(bytes: number): void {
+    this.#heldBytes += bytes;
+    if (this.#heldBytes > PATH_WORK.heldBytesMax)
+      throw new InvalidDocument("the JSON paths select too many values");
+  }
+
+  addedItem(): void {}
+}
+
+/** What an index keeps of a document. */
+export interface Content {
+  /** By field. */
+  readonly values: readonly (readonly Uint8Array[])[];
+  /** By field: the values as numbers. A place is a longitude followed by a latitude. */
+  readonly numbers: readonly (readonly number[] | undefined)[];
+  readonly score: number;
+  /** A hash of all of these, so that a write which changes none of them needs no new row. */
+  readonly digest: number;
+}
+
+/** Returns the reason instead if a value does not fit its field. */
+export function contentFor(definition: Definition, document: Document): Content | InvalidDocument {
+  try {
+    return readContent(definition, document);
+  } catch (error) {
+    if (error instanceof InvalidDocument) return error;
+    throw error;
+  }
+}
+
+function readContent({ fields, scoreSource, defaultScore }: Definition, document: Document): Content {
+  const givenScore = scoreSource && document.replyValue(scoreSource);
+  const parsedScore = givenScore && numberOf(nameOfBytes(givenScore));
+  const score = Number.isFinite(parsedScore) ? Math.max(0, parsedScore!) : defaultScore;
+  let digest = givenScore === undefined ? 0n : Bun.hash.wyhash(givenScore);
+  let bytes = 0;
+  const values = fields.map((field) => {
+    const found = document.valuesOf(field, field.type);
+    for (const value of found) {
+      bytes += value.length;
+      if (bytes > INDEXED_BYTES_MAX)
+        throw new InvalidDocument(`the indexed values have more than ${INDEXED_BYTES_MAX} bytes`);
+      digest = Bun.hash.wyhash(value, digest);
+    }
+    digest = BigInt.asUintN(64, digest + 1n);
+    return found;
+  });
+  const numbers = fields.map((field) => numbersIn(values[field.number]!, field));
+  return { values, numbers, score, digest: Number(BigInt.asUintN(53, digest)) };
+}
+
+function numbersIn(values: readonly Uint8Array[], { type }: Field): readonly number[] | undefined {
+  if (type === "GEO") return values.flatMap((value) => placeIn(nameOfBytes(value)));
+  return type === "NUMERIC" ? values.map((value) => numberIn(nameOfBytes(value))) : undefined;
+}
+
+function numberIn(text: string): number {
+  const number = numberOf(text);
+  if (number === undefined) throw new InvalidDocument(`Invalid numeric value: '${shown(text)}'`);
+  return number;
+}
+
+function placeIn(text: string): readonly number[] {
+  const parts = text.length > 128 ? [] : text.trim().split(/\s*,\s*|\s+/);
+  const [longitude = Number.NaN, latitude = Number.NaN] = parts.map(numberOf);
+  if (parts.length === 2 && Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX)
+    return [longitude, latitude];
+  throw new InvalidDocument(`Invalid geo string: '${shown(text)}'`);
+}

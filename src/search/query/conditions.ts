@@ -1,0 +1,120 @@
+/** Parses the conditions on tag, numeric and geo fields. */
+import { LATITUDE_MAX, LONGITUDE_MAX } from "../../data/geo/geohash.ts";
+import type { Field, FieldType } from "../definition.ts";
+import { SearchError, shown } from "../errors.ts";
+import { folded } from "../text.ts";
+import { numberOf } from "../words.ts";
+import { affix, exact, wildcard } from "./patterns.ts";
+import { NONE, type Pattern, type Query } from "./query.ts";
+import { type Scanner, withoutEscapes } from "./scanner.ts";
+
+export const WILDCARD = /w'((?:[^'\\]|\\[\s\S])*)'/y;
+const QUOTED_TAG = /(?:"((?:[^"\\]|\\[\s\S])*)"|'((?:[^'\\]|\\[\s\S])*)')(?=\s*[|}])/y;
+/** Redis needs a backslash before all punctuation. Here only `|`, braces and a `*` at either end need one. */
+const PLAIN_TAG = /(\*?)((?:[^|{}\\\t-\r *]|\\[\s\S]|[\t-\r *]+(?=[^|}\t-\r *]))+)(\*?)/y;
+const PARAMETER_TAG = /(\*?)(?=\$\w+\*?\s*[|}])/y;
+const BOUND = /[^\t-\r ,\])]+/y;
+const METERS_PER_UNIT: ReadonlyMap<string, number> = new Map(
+  Object.entries({ m: 1, km: 1000, mi: 1609.34, ft: 0.3048 }),
+);
+
+/** As in Redis, a condition on a field that is unknown or has another type matches nothing. */
+export function isSearchable(field: Field | undefined, type: FieldType): field is Field {
+  return field?.type === type && !field.flags.has("NOINDEX");
+}
+
+/** Parses what follows the opening brace of `@field:{a | b}`. */
+export function parseTags(scanner: Scanner, field: Field | undefined): Query {
+  const normalize = field?.flags.has("CASESENSITIVE") ? (text: string): string => text : folded;
+  const patterns: Pattern[] = [];
+  do patterns.push(...parseTag(scanner, normalize));
+  while (scanner.token(/\|/y));
+  scanner.expect(/\}/y, "| or }");
+  if (!isSearchable(field, "TAG")) return NONE;
+  if (patterns.some((pattern) => pattern.kind === "exact" && pattern.bytes.length === 0))
+    expectEmpty([field]);
+  return { kind: "terms", fields: [field], patterns };
+}
+
+export function expectEmpty(fields: readonly Field[]): void {
+  if (!fields.some(({ flags }) => flags.has("INDEXEMPTY")))
+    throw new SearchError("Use `INDEXEMPTY` in field creation in order to index and query for empty strings");
+}
+
+function parseTag(scanner: Scanner, normalize: (text: string) => string): readonly Pattern[] {
+  const glob = scanner.token(WILDCARD)?.[1];
+  if (glob !== undefined) return [wildcard(normalize(glob))];
+  const quoted = scanner.token(QUOTED_TAG);
+  if (quoted !== undefined) return [exact(normalize(withoutEscapes(quoted[1] ?? quoted[2]!)))];
+  const starred = scanner.token(PARAMETER_TAG);
+  const [, before, text, after] =
+    starred === undefined
+      ? scanner.expect(PLAIN_TAG, "a tag")
+      : ["", starred[1], scanner.parameter(), scanner.match(/\*/y)?.[0]];
+  const tag = normalize(starred === undefined ? withoutEscapes(text!) : text!);
+  return before || after ? affix(tag, Boolean(before), Boolean(after)) : [exact(tag)];
+}
+
+/**
+ * Parses what follows the opening bracket of `[low high]`, `[value]` or `[longitude latitude radius unit]`.
+ */
+export function parseBrackets(scanner: Scanner, field: Field | undefined): Query {
+  const words: string[] = [];
+  while (words.length === 0 || !scanner.token(/\]/y)) {
+    if (words.length === 4) scanner.fail("]");
+    if (words.length > 0) scanner.token(/,/y);
+    words.push(parseBound(scanner));
+  }
+  if (words.length === 3) scanner.fail("two bounds, or a place with a radius and a unit");
+  return words.length === 4 ? radiusOf(field, words) : rangeOf(field, words[0]!, words.at(-1)!);
+}
+
+/** Parses what follows the operator of `@field >= value`. */
+export function parseComparison(scanner: Scanner, field: Field | undefined, operator: string): Query {
+  const value = parseBound(scanner);
+  const bound = operator.endsWith("=") ? value : `(${value}`;
+  if (operator.startsWith("<")) return rangeOf(field, "-inf", bound);
+  if (operator.startsWith(">")) return rangeOf(field, bound, "inf");
+  const equal = rangeOf(field, value, value);
+  return operator === "==" ? equal : { kind: "not", child: equal };
+}
+
+function parseBound(scanner: Scanner): string {
+  const [, parenthesis = "", sign = ""] = scanner.token(/(\(?)\s*([+-](?=\$))?/y)!;
+  const value = scanner.value(BOUND, "a number");
+  return parenthesis + (sign === "-" ? (value.startsWith("-") ? value.slice(1) : `-${value}`) : value);
+}
+
+/** A bound that begins with `(` is excluded. */
+export function rangeOf(field: Field | undefined, lowBound: string, highBound: string): Query {
+  const [low, high] = [boundOf(lowBound, 1), boundOf(highBound, -1)];
+  return isSearchable(field, "NUMERIC") && low <= high ? { kind: "range", field, low, high } : NONE;
+}
+
+function boundOf(word: string, inwards: 1 | -1): number {
+  if (!word.startsWith("(")) return numberIn(word);
+  const excluded = numberIn(word.slice(1));
+  if (excluded === 0) return inwards * Number.MIN_VALUE;
+  // The next double. Beyond an infinity that is NaN, so that the range is empty.
+  const next = Float64Array.of(excluded);
+  new BigInt64Array(next.buffer)[0]! += BigInt(inwards * Math.sign(excluded));
+  return next[0]!;
+}
+
+/** `words` are the longitude, the latitude, the radius and its unit. */
+export function radiusOf(field: Field | undefined, words: readonly string[]): Query {
+  const [longitude, latitude, radius] = words.slice(0, 3).map(numberIn) as [number, number, number];
+  const unit = METERS_PER_UNIT.get(words[3]!.toLowerCase());
+  if (unit === undefined) throw new SearchError("Invalid GeoFilter unit: use m, km, mi or ft");
+  if (Math.abs(longitude) > LONGITUDE_MAX || Math.abs(latitude) > LATITUDE_MAX)
+    throw new SearchError("Invalid GeoFilter lat/lon");
+  if (radius < 0) throw new SearchError("Invalid GeoFilter radius");
+  if (!isSearchable(field, "GEO")) return NONE;
+  return { kind: "radius", field, center: { longitude, latitude }, meters: radius * unit };
+}
+
+function numberIn(word: string): number {
+  const number = numberOf(word);
+  if (number === undefined) throw new SearchError(`Syntax error: \`${shown(word)}\` is not a number`);
+  return number;
+}

@@ -1,0 +1,62 @@
+import { expect, test } from "bun:test";
+import { testSeed } from "../../../test/support/seed.ts";
+import { seededRandom } from "../../lib/prng.ts";
+import { parseDefinition } from "../definition.ts";
+import { SearchError } from "../errors.ts";
+import { parseSearch } from "../search-command.ts";
+import { CLAUSES_MAX, DEPTH_MAX, SCANS_MAX } from "./parser.ts";
+
+const DEFINITION = parseDefinition("SCHEMA t TEXT g TAG INDEXMISSING n NUMERIC p GEO".split(" "));
+const LONG = 200_000;
+const parse = (query: string, dialect = 2) =>
+  parseSearch([query, "PARAMS", "2", "p", "1", "DIALECT", String(dialect)], DEFINITION).query;
+
+const PIECES = [
+  ..."()[]{}|-~*%\"'\\:;,@$= \xe9",
+  ..."@t: @g:{ @n:[ @p:[ @n>= w' => =>{ $weight: $slop: $p ismissing( rose the 1 -1 inf km".split(" "),
+];
+
+test("any text is a query, or gets a SearchError", () => {
+  const random = seededRandom(testSeed("search queries"));
+  let parsed = 0;
+  for (let round = 0; round < 20_000; round++) {
+    const query = Array.from({ length: 1 + random.below(8) }, () => PIECES[random.below(PIECES.length)]).join(
+      "",
+    );
+    try {
+      parse(query, 1 + (round % 2));
+      parsed++;
+    } catch (error) {
+      expect(error, query).toBeInstanceOf(SearchError);
+    }
+  }
+  expect(parsed).toBeGreaterThan(100);
+});
+
+test.each([
+  ["(".repeat(LONG), `${DEPTH_MAX} levels`],
+  ["-".repeat(LONG), `${DEPTH_MAX} levels`],
+  ["@t:".repeat(LONG / 4), `${DEPTH_MAX} levels`],
+  ["b ".repeat(LONG / 2), `${CLAUSES_MAX} words`],
+  [`"${"b ".repeat(LONG / 2)}"`, `${CLAUSES_MAX} words`],
+  ["bb* ".repeat(LONG / 4), `${SCANS_MAX} prefixes`],
+  [`@g:{${"b|".repeat(LONG)}b}`, "too many parts"],
+  ["the ".repeat(2 * LONG), "too many parts"],
+  [`${"b".repeat(LONG)}*`, "a pattern may have at most"],
+])("a query beyond the limits is refused (%#)", (query, message) => {
+  for (const dialect of [1, 2]) expect(() => parse(query, dialect)).toThrow(message);
+});
+
+test.each(
+  [
+    "b".repeat(LONG),
+    "\\-".repeat(LONG / 2),
+    `"${"b".repeat(LONG)}"`,
+    `@g:{${"b ".repeat(LONG / 2)}}`,
+    `@g:{${"b|".repeat(40_000)}b}`,
+    `@g:{b${" ".repeat(LONG)}}`,
+    `${" ".repeat(LONG)}b`,
+  ].map((query) => [query]),
+)("a long query within the limits is parsed (%#)", (query) => {
+  for (const dialect of [1, 2]) expect(parse(query, dialect).kind).not.toBe("none");
+});

@@ -1,0 +1,124 @@
+import type { Charge } from "../../time/time-budget.ts";
+import type { Field } from "../definition.ts";
+import { lowerCase, Tokenizer, tagsOf } from "../text.ts";
+import { addRow, type Bits, grown } from "./arrays.ts";
+import { Dictionary } from "./dictionary.ts";
+import { NumberColumn } from "./number-column.ts";
+import { TermColumn } from "./term-column.ts";
+
+/** The distance between the words of two elements of a JSON array, so that no phrase spans them. */
+const ELEMENT_GAP = 100;
+const TERM_US = 0.1;
+const NO_BYTES = new Uint8Array(0);
+
+/** Counts the words of one document across its fields. A word counts with the weight of its field. */
+export class WordCounts {
+  position = 0;
+  length = 0;
+  /** The count of the most frequent word. */
+  countMax = 0;
+  readonly #byHash = new Map<number, number>();
+
+  add(hash: number, weight: number): void {
+    const count = (this.#byHash.get(hash) ?? 0) + weight;
+    this.#byHash.set(hash, count);
+    this.length += weight;
+    if (count > this.countMax) this.countMax = count;
+  }
+}
+
+export interface Row {
+  readonly number: number;
+  readonly words: WordCounts;
+  readonly stopWords: Dictionary;
+  readonly charge: Charge;
+}
+
+/** All that a segment knows about one field. */
+export class FieldColumn {
+  /** Unset if the field has another type, or the flag NOINDEX. */
+  readonly terms: TermColumn | undefined;
+  readonly numbers: NumberColumn | undefined;
+  /** The rows with a value. Only filled for the flag INDEXMISSING. */
+  present: Bits = new Int32Array(0);
+  readonly #field: Field;
+  readonly #sortValues: Dictionary | undefined;
+  #sortTerms = new Int32Array(0);
+
+  constructor(field: Field, seed: number) {
+    const { type, flags } = field;
+    this.#field = field;
+    const hasTerms = type === "TEXT" || type === "TAG";
+    if (hasTerms && !flags.has("NOINDEX"))
+      this.terms = new TermColumn(seed, type === "TEXT" && !flags.has("NOSTEM"));
+    if (type === "NUMERIC" || type === "GEO") this.numbers = new NumberColumn(type === "GEO" ? 2 : 1);
+    if (type !== "NUMERIC" && flags.has("SORTABLE")) this.#sortValues = new Dictionary(seed);
+  }
+
+  get bytes(): number {
+    const sortBytes = (this.#sortValues?.bytes ?? 0) + this.#sortTerms.byteLength;
+    return (this.terms?.bytes ?? 0) + (this.numbers?.bytes ?? 0) + this.present.byteLength + sortBytes;
+  }
+
+  add(row: Row, values: readonly Uint8Array[], numbers: readonly number[] | undefined): void {
+    if (values.length === 0) return;
+    const { type, flags } = this.#field;
+    if (flags.has("INDEXMISSING")) {
+      this.present = grown(this.present, (row.number >> 5) + 1);
+      addRow(this.present, row.number);
+    }
+    this.numbers?.add(row.number, numbers!);
+    if (this.#sortValues !== undefined) {
+      const isRaw = flags.has("UNF") || flags.has("CASESENSITIVE");
+      this.#sortTerms = grown(this.#sortTerms, row.number + 1);
+      this.#sortTerms[row.number] = this.#sortValues.add(isRaw ? values[0]! : lowerCase(values[0]!));
+    }
+    if (this.terms === undefined) return;
+    if (type === "TAG") for (const value of values) this.#addTags(row, value, this.terms);
+    else this.#addWords(row, values, this.terms);
+  }
+
+  /** Only for a numeric or sortable field. */
+  sortValueAt(row: number): number | string | undefined {
+    if (this.#sortValues === undefined) return this.numbers!.at(row);
+    const term = this.#sortTerms[row];
+    return term ? this.#sortValues.textOf(term) : undefined;
+  }
+
+  trim(): void {
+    this.terms?.trim();
+    this.numbers?.trim();
+    this.#sortValues?.trim();
+  }
+
+  #addTags({ number, charge }: Row, value: Uint8Array, terms: TermColumn): void {
+    const { flags, separator } = this.#field;
+    tagsOf(value, separator, (tag) => {
+      charge(TERM_US);
+      if (tag.length === 0 && !flags.has("INDEXEMPTY")) return;
+      const term = flags.has("CASESENSITIVE") ? tag : lowerCase(tag);
+      terms.add(term, term.length, number, 0);
+    });
+  }
+
+  #addWords(
+    { number, words, stopWords, charge }: Row,
+    values: readonly Uint8Array[],
+    terms: TermColumn,
+  ): void {
+    const { flags, weight } = this.#field;
+    const token = new Tokenizer();
+    for (const [index, value] of values.entries()) {
+      if (index > 0) words.position += ELEMENT_GAP;
+      if (value.length === 0 && flags.has("INDEXEMPTY")) terms.add(NO_BYTES, 0, number, words.position);
+      for (token.begin(value); token.next(); ) {
+        const { word, length } = token;
+        charge(TERM_US);
+        if (stopWords.find(word, length) !== 0) continue;
+        const hash = terms.terms.hashOf(word, 0, length);
+        terms.add(word, length, number, words.position++, hash);
+        words.add(hash, weight);
+      }
+    }
+  }
+}

@@ -1,0 +1,134 @@
+import type { SearchIndex } from "../../../../protocol/client/search-indexes.ts";
+import type { Search } from "../../../../protocol/client/search-messages.ts";
+import type { ClientResponse } from "../../../../protocol/messages.ts";
+import type { ShardRange } from "../../../../protocol/shard-range.ts";
+import { CommandError, errorText } from "../../../redis/errors.ts";
+import { definitionOf } from "../../../search/definition.ts";
+import {
+  decodePart,
+  type IndexFigures,
+  PART_BYTES,
+  type Part,
+  type ResultRow,
+  type Results,
+} from "../../../search/results.ts";
+import type { CommandContext, ServerContext } from "../context.ts";
+import type { ReplyMemory } from "./reply-memory.ts";
+
+/** The memory of a `ResultRow`, besides its bytes. */
+const ROW_BYTES = 256;
+/** After a response without rows, which may mean that the leader waits for memory. */
+const PAUSE_MS = 5;
+const NO_TASK = new Uint8Array(0);
+
+/** A leader cannot continue a search, so the command must start again. */
+export class Restart extends Error {
+  override readonly name = "Restart";
+  readonly part: Exclude<Part, Results>;
+
+  constructor(part: Exclude<Part, Results>) {
+    super(part.state);
+    this.part = part;
+  }
+}
+
+export function newToken({ random, runId }: ServerContext): string {
+  return `${runId.slice(0, 12)}-${random.below(2 ** 31).toString(36)}${random.below(2 ** 31).toString(36)}`;
+}
+
+/** The search of one Raft group, as the client's node sees it. */
+export class GroupSearch {
+  /** The hits that `fetch` has received since the last `want`. */
+  rows: ResultRow[] = [];
+  total = 0;
+  figures: IndexFigures | undefined;
+  /** Whether the total is final, and all wanted hits have arrived. */
+  isDone = false;
+  readonly #context: CommandContext;
+  readonly #memory: ReplyMemory;
+  #request: Search;
+  /** Whether the leader may hold the search. */
+  #isOpen = false;
+  #rowBytes = 0;
+
+  constructor(
+    context: CommandContext,
+    memory: ReplyMemory,
+    index: SearchIndex,
+    shards: ShardRange,
+    task: Uint8Array,
+  ) {
+    this.#context = context;
+    this.#memory = memory;
+    this.#request = {
+      kind: "search",
+      shard: shards.first,
+      shardEnd: shards.end,
+      keyspace: index.keyspace,
+      index: index.id,
+      prefixes: definitionOf(index).keyPrefixes,
+      token: newToken(context.server),
+      sequence: 0,
+      task,
+      from: 0,
+      count: Number.MAX_SAFE_INTEGER,
+      withContent: true,
+      consistency: "linearizable",
+    };
+  }
+
+  /** Chooses the hits that `fetch` asks for. By default, these are all, with their content. */
+  want(from: number, count: number, withContent: boolean): void {
+    this.#request = { ...this.#request, from, count, withContent };
+    this.isDone = false;
+    this.dropRows();
+  }
+
+  dropRows(): void {
+    this.#memory.add(-this.#rowBytes);
+    [this.rows, this.#rowBytes] = [[], 0];
+  }
+
+  /**
+   * Sends one request. After `isDone`, that only keeps the search open. Throws `CommandError` or `Restart`.
+   */
+  async fetch(): Promise<void> {
+    if (this.isDone && !this.#isOpen) return;
+    await this.#memory.request(PART_BYTES);
+    const request = this.#request;
+    const { promise, resolve } = Promise.withResolvers<ClientResponse>();
+    // A response from another node is a view of a receive buffer.
+    const reply = (_id: number, response: ClientResponse): void =>
+      resolve(response.kind === "value" ? { ...response, value: new Uint8Array(response.value!) } : response);
+    this.#isOpen = true;
+    this.#request = { ...request, sequence: request.sequence + 1, task: NO_TASK };
+    this.#context.execute(request, { reply }, 0);
+    const response = await promise;
+    if (response.kind !== "value") throw new CommandError(errorText(response));
+    const part = decodePart(response.value!);
+    if (!("rows" in part)) throw new Restart(part);
+    this.#received(part, response.value!.length + part.rows.length * ROW_BYTES);
+    if (!this.isDone && part.rows.length === 0) await pause(this.#context.server, PAUSE_MS);
+  }
+
+  /** Lets the leader free the search. Without this, it does so after a few seconds. */
+  close(): void {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    this.#context.execute({ ...this.#request, count: 0, withContent: true }, { reply() {} }, 0);
+  }
+
+  #received({ state, total, figures, rows }: Results, bytes: number): void {
+    const { from, count, withContent } = this.#request;
+    this.#request = { ...this.#request, from: from + rows.length, count: count - rows.length };
+    [this.total, this.figures, this.isDone] = [total, figures, state === "done"];
+    if (this.isDone && withContent) this.#isOpen = false;
+    for (const row of rows) this.rows.push(row);
+    this.#rowBytes += bytes;
+    this.#memory.add(bytes - PART_BYTES);
+  }
+}
+
+export function pause({ clock }: ServerContext, delayMs: number): Promise<void> {
+  return new Promise((resolve) => clock.timer(delayMs, resolve));
+}

@@ -1,0 +1,147 @@
+/** The commands that change the definitions of indexes. The system group decides them. */
+import type { IndexChange, SearchIndex } from "../../../../protocol/client/search-indexes.ts";
+import type { KeyspaceId } from "../../../../protocol/ids.ts";
+import { type ClientRequest, type ClientResponse, NO_SESSION } from "../../../../protocol/messages.ts";
+import { bytesOfName } from "../../../lib/bytes.ts";
+import { CommandError, errorText, partialWriteText } from "../../../redis/errors.ts";
+import { definitionOf, parseDefinition } from "../../../search/definition.ts";
+import { encodeTask } from "../../../search/tasks.ts";
+import { Words } from "../../../search/words.ts";
+import type { PendingCommand } from "../connection/pending-command.ts";
+import type { ReplyQueue } from "../connection/reply-queue.ts";
+import type { CommandContext } from "../context.ts";
+import { isDatabase } from "../databases/databases.ts";
+import { askSystemGroup } from "../functions/system-client.ts";
+import { searchGroups, streamAll } from "./fan-out.ts";
+import { newToken } from "./group-search.ts";
+import { expectAccess, findIndex } from "./index-lookup.ts";
+
+const DELETIONS_IN_FLIGHT = 512;
+const UNKNOWN = "Unknown Index name";
+const PLUS = 0x2b;
+
+export async function createIndex(
+  context: CommandContext,
+  [name, ...args]: readonly string[],
+): Promise<void> {
+  expectAccess(context, parseDefinition(args), "read");
+  await change(context, context.database?.id, { action: "create", index: name!, args });
+  // Leaders must know the index to search it, and a node must know it to drop it at FLUSHDB.
+  await new Promise<void>((resolve) => context.server.metadataWait.untilApplied(resolve));
+}
+
+/** The documents go first, so that the client can repeat a command that has failed. */
+export async function dropIndex(
+  context: CommandContext,
+  name: string,
+  deletesDocuments: boolean,
+): Promise<void> {
+  const find = (): Promise<SearchIndex> => findIndex(context, name, UNKNOWN);
+  const index = deletesDocuments ? await deleteDocuments(context, find) : await find();
+  await change(context, index.keyspace, { action: "drop", index: index.id, args: [] });
+}
+
+/**
+ * Whether the options of FT.DROPINDEX or FT.DROP have `flag`. Libraries send an empty word in its absence.
+ */
+export function hasFlag(options: readonly string[], flag: string): boolean {
+  const words = new Words(
+    options.filter((word) => word !== ""),
+    flag,
+  );
+  const isGiven = words.take(flag);
+  if (words.isDone) return isGiven;
+  words.option();
+  throw words.unknownOption();
+}
+
+function deleteDocuments(context: CommandContext, find: () => Promise<SearchIndex>): Promise<SearchIndex> {
+  return searchGroups(context, find, async ({ index, open }) => {
+    expectAccess(context, definitionOf(index), "write");
+    await streamAll(open(encodeTask("keys")), async ({ rows }) => {
+      for (let first = 0; first < rows.length; first += DELETIONS_IN_FLIGHT) {
+        const keys = rows.slice(first, first + DELETIONS_IN_FLIGHT).map(({ key }) => bytesOfName(key));
+        const responses = keys.map((key) => send(context, { kind: "delete", stamp: NO_SESSION, key }));
+        const failure = (await Promise.all(responses)).find(({ kind }) => kind === "error");
+        if (failure !== undefined) throw new CommandError(partialWriteText(failure));
+      }
+    });
+    return index;
+  });
+}
+
+function send(context: CommandContext, request: ClientRequest): Promise<ClientResponse> {
+  return new Promise((resolve) =>
+    context.execute(request, { reply: (_id, response) => resolve(response) }, 0),
+  );
+}
+
+/**
+ * As in Redis, FLUSHDB and FLUSHALL drop the indexes of their databases. Call it when a command that runs
+ * alone starts. Without an index, a flush does not need the system group.
+ */
+export function dropIndexesAfterFlush(
+  context: CommandContext,
+  replies: Pick<ReplyQueue, "capture" | "relay">,
+  { command: { name }, position }: PendingCommand,
+): void {
+  if (name !== "flushdb" && name !== "flushall") return;
+  const { knownIndexes, handler } = context.server;
+  const indexed = new Set(knownIndexes().map(({ keyspace }) => keyspace));
+  if (name === "flushdb" ? !indexed.has(context.database?.id) : indexed.size === 0) return;
+  replies.capture(position, async (reply) => {
+    // The replica that delivers the reply must not get a request until it has returned.
+    await Promise.resolve();
+    try {
+      const flushed =
+        reply[0] !== PLUS ? [] : name === "flushdb" ? [context.database?.id] : await databases(handler);
+      for (const keyspace of flushed.filter((id) => indexed.has(id)))
+        await change(context, keyspace, { action: "flush", index: "", args: [] });
+      context.begin(position).raw(reply);
+      context.end(position);
+    } catch (error) {
+      context.error(
+        position,
+        `TIMEOUT the keys are deleted, but their indexes may remain: ${(error as Error).message}`,
+      );
+    }
+  });
+}
+
+/** The keyspaces that FLUSHALL empties. */
+function databases(
+  handler: CommandContext["server"]["handler"],
+): Promise<readonly (KeyspaceId | undefined)[]> {
+  return new Promise((resolve) => {
+    const reply = (_id: number, response: ClientResponse): void => {
+      const named = response.kind === "keyspaces" ? response.keyspaces : [];
+      resolve([undefined, ...named.filter(({ name }) => isDatabase(name)).map(({ id }) => id)]);
+    };
+    handler.execute(
+      { kind: "listKeyspaces", consistency: "stale", forwarded: false },
+      { reply },
+      0,
+      "forward",
+    );
+  });
+}
+
+function change(
+  context: CommandContext,
+  keyspace: KeyspaceId | undefined,
+  fields: Omit<IndexChange, "token" | "keyspace">,
+): Promise<void> {
+  const { server } = context;
+  const change = { ...fields, ...(keyspace && { keyspace }), token: newToken(server) };
+  return new Promise((resolve, reject) =>
+    askSystemGroup(
+      server,
+      (sink) => context.execute({ kind: "changeIndexes", change, forwarded: false }, sink, 0),
+      (response) => {
+        if (response.kind !== "error") resolve();
+        else
+          reject(new CommandError(response.error === "BAD_REQUEST" ? response.message : errorText(response)));
+      },
+    ),
+  );
+}

@@ -1,0 +1,129 @@
+/** FT.INFO. Programs read the description of an index by position, so its order is that of Redis. */
+
+import { isUtf8 } from "node:buffer";
+import type { SearchIndex } from "../../../../protocol/client/search-indexes.ts";
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
+import { bytesOfName, fromUtf8 } from "../../../lib/bytes.ts";
+import { definitionOf, type Field, type FieldFlag } from "../../../search/definition.ts";
+import type { IndexFigures } from "../../../search/results.ts";
+import { encodeTask } from "../../../search/tasks.ts";
+import type { CommandContext } from "../context.ts";
+import { searchGroups } from "./fan-out.ts";
+import type { GroupSearch } from "./group-search.ts";
+import { findIndex } from "./index-lookup.ts";
+
+/** A string is a byte string, and a number an integer. `flags` follow the entries of a map in RESP2. */
+type Item =
+  | string
+  | number
+  | readonly Item[]
+  | { readonly double: number }
+  | { readonly pairs: Readonly<Record<string, Item>>; readonly flags?: readonly string[] };
+
+const MIB = 1024 * 1024;
+const FLAG_ORDER: readonly FieldFlag[] = [
+  "CASESENSITIVE",
+  "SORTABLE",
+  "UNF",
+  "NOSTEM",
+  "NOINDEX",
+  "WITHSUFFIXTRIE",
+  "INDEXEMPTY",
+  "INDEXMISSING",
+];
+
+export function info(context: CommandContext, [name]: readonly string[], position: number): Promise<void> {
+  const find = (): Promise<SearchIndex> => findIndex(context, name!, "Unknown index name");
+  return searchGroups(context, find, async ({ index, open }) => {
+    const figures = await Promise.all(open(encodeTask("info")).map(figuresOf));
+    writeItem(context.begin(position), { pairs: { ...descriptionOf(index), ...sumsOf(figures) } });
+    context.end(position);
+  });
+}
+
+/** Waits for a short build, and reports the progress of a longer one. */
+async function figuresOf(group: GroupSearch): Promise<IndexFigures> {
+  do await group.fetch();
+  while (!group.isDone && !group.figures!.isBuilding);
+  return group.isDone ? { ...group.figures!, documents: group.total, isBuilding: false } : group.figures!;
+}
+
+function descriptionOf(index: SearchIndex): Record<string, Item> {
+  const { type, prefixes, defaultScore, scoreSource, tuning, fields, givenStopWords } = definitionOf(index);
+  const definition = {
+    key_type: type.toUpperCase(),
+    prefixes,
+    default_score: { double: defaultScore },
+    ...(scoreSource && { score_field: scoreSource.identifier }),
+  };
+  return {
+    index_name: index.name,
+    index_options: tuning,
+    index_definition: { pairs: definition },
+    attributes: fields.map(attributeOf),
+    ...(givenStopWords && { stopwords_list: givenStopWords }),
+  };
+}
+
+function attributeOf({ identifier, name, type, weight, separator, flags }: Field): Item {
+  const pairs = {
+    identifier,
+    attribute: name,
+    type,
+    ...(type === "TEXT" && { WEIGHT: { double: weight } }),
+    ...(type === "TAG" && { SEPARATOR: separator === undefined ? "" : String.fromCharCode(separator) }),
+  };
+  // Redis reports UNF for every sortable value that it does not convert to lower case.
+  const isRaw = flags.has("SORTABLE") && (type === "NUMERIC" || flags.has("CASESENSITIVE"));
+  return { pairs, flags: FLAG_ORDER.filter((flag) => flags.has(flag) || (flag === "UNF" && isRaw)) };
+}
+
+function sumsOf(groups: readonly IndexFigures[]): Record<string, Item> {
+  const sum = (figure: (group: IndexFigures) => number): number =>
+    groups.reduce((total, group) => total + figure(group), 0);
+  const documents = sum((group) => group.documents);
+  const failures = sum((group) => group.failures);
+  const pending = sum((group) => (group.isBuilding ? Math.max(1, group.pendingDocuments) : 0));
+  const { message = "N/A", key = "N/A" } = groups.find(({ lastFailure }) => lastFailure)?.lastFailure ?? {};
+  const errors = {
+    "indexing failures": failures,
+    "last indexing error": Buffer.from(message).toString("latin1"),
+    "last indexing error key": key,
+    "background indexing status": "OK",
+  };
+  return {
+    num_docs: documents,
+    total_index_memory_sz_mb: { double: sum((group) => group.bytes) / MIB },
+    missing_index_memory_sz_mb: { double: sum((group) => group.missingBytes) / MIB },
+    hash_indexing_failures: failures,
+    indexing: Number(pending > 0),
+    percent_indexed: { double: pending === 0 ? 1 : documents / (documents + pending) },
+    "Index Errors": { pairs: errors },
+  };
+}
+
+function writeItem(writer: RespWriter, item: Item): void {
+  if (typeof item === "string") writeName(writer, item);
+  else if (typeof item === "number") writer.integer(item);
+  else if ("double" in item) writer.double(item.double);
+  else if ("pairs" in item) {
+    const { pairs, flags } = item;
+    const hasMap = writer.protocolVersion === 3;
+    const items = Object.entries(hasMap && flags !== undefined ? { ...pairs, flags } : pairs).flat(1);
+    if (!hasMap) writeItem(writer, [...items, ...(flags ?? [])]);
+    else {
+      writer.mapHeader(items.length / 2);
+      for (const each of items) writeItem(writer, each);
+    }
+  } else {
+    writer.arrayHeader(item.length);
+    for (const each of item) writeItem(writer, each);
+  }
+}
+
+/** Redis sends names as simple strings. A name that cannot be one is sent as a bulk string. */
+export function writeName(writer: RespWriter, name: string): void {
+  const bytes = bytesOfName(name);
+  if (isUtf8(bytes) && !/[\r\n]/.test(name)) writer.simple(fromUtf8(bytes));
+  else writer.bulk(bytes);
+}

@@ -1,0 +1,130 @@
+/**
+ * The `FT.*` commands (`docs/search.md`). They run on the client's node. For `FT.SEARCH books roses`:
+ *
+ * 1. `index-lookup.ts` finds the definition of `books`, which the node may use under a lease.
+ * 2. `src/search` parses the arguments, so that a mistake is reported without asking a leader.
+ * 3. `fan-out.ts` sends a `search` to each group, and `search-page.ts` merges their hits into the reply.
+ */
+import { nameOfBytes } from "../../../lib/bytes.ts";
+import { CommandError } from "../../../redis/errors.ts";
+import { refused } from "../../../redis/refusal.ts";
+import { SearchError } from "../../../search/errors.ts";
+import type { CommandRow, RunCommand } from "../commands/server-command.ts";
+import type { CommandContext } from "../context.ts";
+import { createIndex, dropIndex, hasFlag } from "./index-changes.ts";
+import { info, writeName } from "./index-info.ts";
+import { currentIndexes, expectSearch, mayRead } from "./index-lookup.ts";
+import { search } from "./search-page.ts";
+
+/** The most bytes that the arguments of a command may have. Each also counts one byte for its length. */
+export const COMMAND_BYTES_MAX = 1024 * 1024;
+
+const READ = { flags: ["readonly", "noscript"], isBarrier: true } as const;
+const CHANGE = { flags: ["write", "noscript"], isBarrier: true } as const;
+
+const REFUSED: Readonly<Record<string, readonly string[]>> = {
+  "search has no query plans or profiles": ["explain", "explaincli", "profile"],
+  "search has no settings": ["config"],
+  "search has no suggestions": ["sugadd", "sugdel", "sugget", "suglen"],
+  "search has no spelling correction": ["spellcheck", "dictadd", "dictdel", "dictdump"],
+  "search has no synonyms": ["syndump", "synupdate"],
+  "search has no aggregations": ["aggregate", "cursor", "hybrid"],
+  "search has no aliases": ["aliasadd", "aliasdel", "aliasupdate"],
+  "drop the index, and create it again": ["alter"],
+  "search does not list tags": ["tagvals"],
+};
+
+export const SEARCH_COMMANDS: readonly CommandRow[] = [
+  {
+    name: "ft.create",
+    arity: -4,
+    ...CHANGE,
+    summary: "Creates a search index over the hashes or JSON documents with certain prefixes.",
+    differences: ["Every database and linearizable keyspace can have indexes."],
+    syntax: "index [ON HASH | JSON] [PREFIX count:integer prefix ...] [option ...] SCHEMA field ...",
+    run: changing(createIndex),
+  },
+  {
+    name: "ft.dropindex",
+    arity: -2,
+    ...CHANGE,
+    summary: "Drops a search index, and with DD also its documents.",
+    differences: [
+      "With `DD`, the command is not atomic. It deletes the documents first, so you can repeat it.",
+    ],
+    syntax: "index [DD]",
+    run: changing((context, [name, ...options]) => dropIndex(context, name!, hasFlag(options, "DD"))),
+  },
+  {
+    name: "ft.drop",
+    arity: -2,
+    ...CHANGE,
+    summary: "Drops a search index, and without KEEPDOCS also its documents.",
+    syntax: "index [KEEPDOCS]",
+    run: changing((context, [name, ...options]) => dropIndex(context, name!, !hasFlag(options, "KEEPDOCS"))),
+  },
+  {
+    name: "ft.search",
+    arity: -3,
+    ...READ,
+    summary: "Returns the documents of an index that match a query.",
+    differences: ["See [search](../search.md#differences-from-redis)."],
+    syntax: "index query [option ...]",
+    run: running(search),
+  },
+  {
+    name: "ft.info",
+    arity: 2,
+    ...READ,
+    summary: "Returns the definition of an index, its size, and the progress of its build.",
+    differences: ["The reply lacks the statistics about the internals of Redis."],
+    syntax: "index",
+    run: running(info),
+  },
+  {
+    name: "ft._list",
+    arity: 1,
+    ...READ,
+    summary: "Returns the names of the indexes that the user may search.",
+    run: running(async (context, _args, position) => {
+      const indexes = (await currentIndexes(context)).filter((index) => mayRead(context, index));
+      const writer = context.begin(position);
+      writer.setHeader(indexes.length);
+      for (const { name } of indexes) writeName(writer, name);
+      context.end(position);
+    }),
+  },
+  ...Object.entries(REFUSED).flatMap(([reason, names]) =>
+    names.map((name): CommandRow => {
+      return {
+        name: `ft.${name}`,
+        arity: -1,
+        flags: ["noscript"],
+        ...refused(`FT.${name.toUpperCase()}`, reason),
+      };
+    }),
+  ),
+];
+
+/** `run` gets the arguments after the command's name, as byte strings. */
+function running(
+  run: (context: CommandContext, args: readonly string[], position: number) => Promise<void>,
+): RunCommand {
+  return async (context, args, position) => {
+    if (args.reduce((sum, { length }) => sum + length + 1, 0) > COMMAND_BYTES_MAX)
+      throw new CommandError(`ERR a search command may have at most ${COMMAND_BYTES_MAX} bytes`);
+    try {
+      expectSearch(context);
+      await run(context, args.slice(1).map(nameOfBytes), position);
+    } catch (error) {
+      throw error instanceof SearchError ? new CommandError(error.message) : error;
+    }
+  };
+}
+
+function changing(change: (context: CommandContext, args: readonly string[]) => Promise<void>): RunCommand {
+  return running(async (context, args, position) => {
+    await change(context, args);
+    context.simple(position, "OK");
+  });
+}

@@ -1,0 +1,159 @@
+/** FT.SEARCH: gathers a page of hits from the groups, and writes the reply. */
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
+import { bytesOfName } from "../../../lib/bytes.ts";
+import { formatDouble } from "../../../lib/format-number.ts";
+import { Heap } from "../../../lib/heap.ts";
+import { definitionOf } from "../../../search/definition.ts";
+import { shown } from "../../../search/errors.ts";
+import { compareHits } from "../../../search/hits.ts";
+import type { ResultRow } from "../../../search/results.ts";
+import { parseSearch, type SearchCommand } from "../../../search/search-command.ts";
+import { encodeTask } from "../../../search/tasks.ts";
+import { BackgroundWork, type Job } from "../../../time/background-work.ts";
+import type { CommandContext } from "../context.ts";
+import { fetchAll, searchGroups } from "./fan-out.ts";
+import type { GroupSearch } from "./group-search.ts";
+import { findIndex } from "./index-lookup.ts";
+
+/**
+ * Up to this offset, each group sends all its candidates with their content. Beyond it, the groups first send
+ * only their order, so that they read just the documents of the page.
+ */
+const SINGLE_ROUND_OFFSET_MAX = 32;
+const ROW_US = 0.2;
+
+export function search(
+  context: CommandContext,
+  [name, ...args]: readonly string[],
+  position: number,
+): Promise<void> {
+  const find = () => findIndex(context, name!, `${shown(name!)}: no such index`);
+  return searchGroups(context, find, async ({ index, open }) => {
+    const command = parseSearch(args, definitionOf(index));
+    const groups = open(encodeTask("search", args));
+    const page = await fetchPage(groups, command, new BackgroundWork(context.server.time));
+    const total = groups.reduce((sum, group) => sum + group.total, 0);
+    const writer = context.begin(position);
+    writeResults(
+      writer,
+      total,
+      page,
+      (row) => {
+        context.server.time.charge(ROW_US);
+        if (writer.protocolVersion === 2) writeRow(writer, row, command);
+        else writeRowAsMap(writer, row, command);
+      },
+      1 + command.details.size + Number(command.hasContent),
+    );
+    context.end(position);
+  });
+}
+
+async function fetchPage(
+  groups: readonly GroupSearch[],
+  command: SearchCommand,
+  work: BackgroundWork,
+): Promise<readonly ResultRow[]> {
+  const { offset, count = 0, hasContent, isDescending } = command;
+  const limit = Math.max(0, count - offset);
+  const merge = (from: number, to: number) => work.resultOf(merged(groups, from, to, isDescending));
+  if (groups.length === 1) {
+    groups[0]!.want(offset, limit + 1, true);
+    await fetchAll(groups);
+    return groups[0]!.rows;
+  }
+  const hasTwoRounds = hasContent && offset > SINGLE_ROUND_OFFSET_MAX && limit > 0;
+  for (const group of groups) group.want(0, count + 1, !hasTwoRounds);
+  await fetchAll(groups);
+  const { rows, skipped, taken } = await merge(offset, count);
+  if (!hasTwoRounds) return rows;
+  // The hits that a group adds to the page are consecutive in its own order.
+  for (const [at, group] of groups.entries()) group.want(skipped[at]!, taken[at]!, true);
+  await fetchAll(groups.filter((_, at) => taken[at]! > 0));
+  return (await merge(0, limit)).rows;
+}
+
+/** The rows with the ranks in [from, to), and how many rows of each group are before and among them. */
+function* merged(
+  groups: readonly GroupSearch[],
+  from: number,
+  to: number,
+  isDescending: boolean,
+): Job<{ readonly rows: ResultRow[]; readonly skipped: number[]; readonly taken: number[] }> {
+  const [skipped, taken] = [groups.map(() => 0), groups.map(() => 0)];
+  const nextOf = (group: number): ResultRow => groups[group]!.rows[skipped[group]! + taken[group]!]!;
+  const heap = new Heap<number>((a, b) => compareHits(nextOf(a), nextOf(b), isDescending));
+  for (const group of groups.keys()) if (nextOf(group) !== undefined) heap.add(group);
+  const rows: ResultRow[] = [];
+  for (let rank = 0; rank < to && heap.top !== undefined; rank++) {
+    const group = heap.takeTop()!;
+    if (rank >= from) rows.push(nextOf(group));
+    (rank < from ? skipped : taken)[group]!++;
+    if (nextOf(group) !== undefined) heap.add(group);
+    yield ROW_US;
+  }
+  return { rows, skipped, taken };
+}
+
+/** Writes the frame that the replies of searches share. In RESP2, each row has `itemsPerRow` items. */
+export function writeResults<Row>(
+  writer: RespWriter,
+  total: number,
+  rows: readonly Row[],
+  write: (row: Row) => void,
+  itemsPerRow: number,
+): void {
+  if (writer.protocolVersion === 2) {
+    writer.arrayHeader(1 + rows.length * itemsPerRow);
+    writer.integer(total);
+    for (const row of rows) write(row);
+    return;
+  }
+  writer.mapHeader(5);
+  writer.simple("attributes");
+  writer.arrayHeader(0);
+  for (const word of ["format", "STRING", "results"]) writer.simple(word);
+  writer.arrayHeader(rows.length);
+  for (const row of rows) write(row);
+  writer.simple("total_results");
+  writer.integer(total);
+  writer.simple("warning");
+  writer.arrayHeader(0);
+}
+
+function writeRow(writer: RespWriter, row: ResultRow, command: SearchCommand): void {
+  const { details, hasContent } = command;
+  writer.bulk(bytesOfName(row.key));
+  if (details.has("WITHSCORES")) writer.double(row.score);
+  if (details.has("WITHPAYLOADS")) writer.nullBulk();
+  if (details.has("WITHSORTKEYS")) writeSortKey(writer, row, command);
+  if (!hasContent) return;
+  writer.arrayHeader(2 * row.fieldCount);
+  writer.append(row.content);
+}
+
+function writeRowAsMap(writer: RespWriter, row: ResultRow, command: SearchCommand): void {
+  const { details, hasContent } = command;
+  const begins = (name: string, isWanted: boolean): boolean => {
+    if (isWanted) writer.simple(name);
+    return isWanted;
+  };
+  writer.mapHeader(2 + details.size + Number(hasContent));
+  writer.simple("id");
+  writer.bulk(bytesOfName(row.key));
+  if (begins("score", details.has("WITHSCORES"))) writer.double(row.score);
+  if (begins("payload", details.has("WITHPAYLOADS"))) writer.nullBulk();
+  if (begins("sortkey", details.has("WITHSORTKEYS"))) writeSortKey(writer, row, command);
+  if (begins("extra_attributes", hasContent)) {
+    writer.mapHeader(row.fieldCount);
+    writer.append(row.content);
+  }
+  writer.simple("values");
+  writer.arrayHeader(0);
+}
+
+function writeSortKey(writer: RespWriter, { sortValue }: ResultRow, { sortField }: SearchCommand): void {
+  if (sortField === undefined || sortValue === undefined) writer.nullBulk();
+  else
+    writer.bulk(bytesOfName(typeof sortValue === "number" ? `#${formatDouble(sortValue)}` : `$${sortValue}`));
+}

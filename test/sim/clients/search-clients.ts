@@ -1,0 +1,189 @@
+/**
+ * Writers change the hashes of a search index, and readers compare their searches with a plain model. Each
+ * write gives a key a new version, from which all its fields follow. A search must find each key in a version
+ * that the key may have had at some moment of the search, and may omit only a key for which such a version
+ * does not match. The index is created, dropped and created again meanwhile.
+ */
+import type { IndexMemory } from "../../../src/memory/memory-shares.ts";
+import type { CollectionClientOptions } from "./collection-options.ts";
+import type { RedisConnection } from "./redis-connection.ts";
+import { exchange, RedisLoops } from "./redis-loops.ts";
+import type { Reply } from "./redis-replies.ts";
+
+type Options = Pick<CollectionClientOptions, "random" | "networkOf" | "spansShards" | "observe">;
+type Words = readonly string[];
+
+const WRITERS = 3;
+const KEYS_PER_WRITER = 16;
+const TIMEOUT_MS_MAX = 2500;
+/** The version of a missing key. */
+const MISSING = -1;
+const WORDS = ["roses", "running", "rose", "lily", "runs"];
+const SCHEMA = "SCHEMA version NUMERIC color TAG title TEXT".split(" ");
+
+const fieldsOf = (version: number) => ({
+  version: String(version),
+  color: `c${version % 3}`,
+  title: `${WORDS[version % 5]} number${version} ${WORDS[(version >> 1) % 5]}`,
+});
+
+const QUERIES: Readonly<Record<string, (version: number) => boolean>> = {
+  "*": () => true,
+  "@color:{c0|c2}": (version) => version % 3 !== 1,
+  "-@color:{c0} @version:[20 +inf]": (version) => version % 3 !== 0 && version >= 20,
+  run: (version) => /run/.test(fieldsOf(version).title),
+  "ros* lily": (version) => /ros.*lily|lily.*ros/.test(fieldsOf(version).title),
+};
+
+/** With the first limit nothing fits, with the second only a part, and the third has small segments. */
+export function indexMemoryOf(seed: number): IndexMemory {
+  const bytesMax = [1, 24, 48, 4096][seed % 4]! * 1024;
+  return { ownBytes: bytesMax, bytesMax };
+}
+
+export class SearchClients {
+  readonly counts = { searches: 0, searchHits: 0 };
+  readonly #options: Options;
+  readonly #loops: RedisLoops;
+  readonly #prefix: string;
+  /** For each key, the versions that it may have now, and those of writes that may still take effect. */
+  readonly #keys = new Map<string, { current: Set<number>; readonly unknown: Set<number> }>();
+  /** The possible versions of each key, for each search in progress. */
+  readonly #windows = new Set<ReadonlyMap<string, Set<number>>>();
+  #versions = 0;
+  #isStopped = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#loops = new RedisLoops(options.random, 0);
+    this.#prefix = options.spansShards ? "a-search:" : "a-search:{s}";
+    for (let number = 0; number < WRITERS * KEYS_PER_WRITER; number++)
+      this.#keys.set(this.#prefix + number, { current: new Set([MISSING]), unknown: new Set() });
+  }
+
+  get isDone(): boolean {
+    return this.#loops.isDone;
+  }
+
+  start(): void {
+    const networkOf = (host: string) => ({ ...this.#options.networkOf(host), timeoutMsMax: TIMEOUT_MS_MAX });
+    const isOver = () => this.#isStopped;
+    for (let writer = 0; writer < WRITERS; writer++)
+      void this.#loops.repeat(networkOf(`author${writer}`), isOver, (each) => this.#write(each, writer));
+    for (const host of ["searcher0", "searcher1"])
+      void this.#loops.repeat(networkOf(host), isOver, async (connection) => {
+        if (this.#options.random.below(60) === 0) await exchange(connection, [["FT.DROPINDEX", "index"]]);
+        else await this.#search(connection);
+      });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Starts a client that searches through one of `nodes` until it succeeds. */
+  readAll(nodes: readonly string[]): void {
+    let isRead = false;
+    void this.#loops.repeat(
+      { ...this.#options.networkOf("searcher-final"), nodes },
+      () => isRead,
+      async (connection) => {
+        isRead = await this.#search(connection);
+      },
+    );
+  }
+
+  async #write(connection: RedisConnection, writer: number): Promise<void> {
+    const { random, observe } = this.#options;
+    const first = random.below(KEYS_PER_WRITER - 3);
+    const keys = Array.from(
+      { length: 1 + random.below(4) },
+      (_, at) => this.#prefix + (writer * KEYS_PER_WRITER + first + at),
+    );
+    const changes = keys.map((key) => ({ key, ...this.#drawChange(key) }));
+    for (const { key, versions } of changes)
+      for (const set of [this.#keys.get(key)!.current, ...[...this.#windows].map((each) => each.get(key)!)])
+        for (const version of versions) set.add(version);
+    const commands = changes.flatMap((change) => change.commands);
+    const { outcome } = await exchange(connection, [["MULTI"], ...commands, ["EXEC"]]);
+    observe(`${connection.name}: ${commands.map((words) => words.slice(0, 4).join(" "))}: ${outcome}`);
+    for (const { key, versions } of changes) {
+      const state = this.#keys.get(key)!;
+      if (outcome === "committed") state.current = new Set(versions);
+      else if (outcome === "unknown") for (const version of versions) state.unknown.add(version);
+    }
+    const expiring = changes.find(({ versions }) => versions.length > 1);
+    if (outcome !== "committed" || expiring === undefined) return;
+    // Once a read has missed the key, no search may find it, although it may not be deleted yet.
+    await connection.pause(random.below(60));
+    const { reply } = await exchange(connection, [["EXISTS", expiring.key]]);
+    if (reply === "0") this.#keys.get(expiring.key)!.current = new Set([MISSING]);
+  }
+
+  #drawChange(key: string): { commands: readonly Words[]; versions: readonly number[] } {
+    const kind = this.#options.random.below(10);
+    if (kind === 0) return { commands: [["DEL", key]], versions: [MISSING] };
+    const version = this.#versions++;
+    const write = ["HSET", key, ...Object.entries(fieldsOf(version)).flat()];
+    if (kind === 1) return { commands: [write, ["PEXPIRE", key, "20"]], versions: [version, MISSING] };
+    return { commands: [write, ["PERSIST", key]], versions: [version] };
+  }
+
+  async #search(connection: RedisConnection): Promise<boolean> {
+    const { random, observe } = this.#options;
+    const [query, matches] = Object.entries(QUERIES)[random.below(Object.keys(QUERIES).length)]!;
+    const window = new Map(
+      [...this.#keys].map(([key, { current, unknown }]) => [key, new Set([...current, ...unknown])]),
+    );
+    this.#windows.add(window);
+    const options = "SORTBY version DESC LIMIT 0 100 DIALECT 2".split(" ");
+    const { outcome, reply } = await exchange(connection, [["FT.SEARCH", "index", query, ...options]]).catch(
+      async (error: Error) => {
+        if (!error.message.includes("no such index")) throw error;
+        await this.#create(connection);
+        return { outcome: "aborted", reply: "" };
+      },
+    );
+    this.#windows.delete(window);
+    observe(`${connection.name}: search for ${query}: ${outcome}`);
+    if (outcome !== "committed") return false;
+    const problem = problemOf(reply as readonly Reply[], window, matches);
+    if (problem !== undefined)
+      throw new Error(`the search for ${query} ${problem}: ${JSON.stringify(reply)}`);
+    this.counts.searches++;
+    this.counts.searchHits += Number((reply as readonly Reply[])[0]);
+    return true;
+  }
+
+  async #create(connection: RedisConnection): Promise<void> {
+    await exchange(connection, [["FT.CREATE", "index", "PREFIX", "1", "a-search:", ...SCHEMA]]).catch(
+      (error: Error) => {
+        if (!error.message.includes("already exists")) throw error;
+      },
+    );
+  }
+}
+
+function problemOf(
+  [total, ...items]: readonly Reply[],
+  window: ReadonlyMap<string, ReadonlySet<number>>,
+  matches: (version: number) => boolean,
+): string | undefined {
+  const found = new Set<string>();
+  let previous = Number.POSITIVE_INFINITY;
+  for (let at = 0; at < items.length; at += 2) {
+    const [key, fields] = [items[at] as string, items[at + 1] as readonly string[]];
+    const version = Number(fields[1]);
+    if (!window.get(key)?.has(version)) return `has found ${key} in none of [${[...window.get(key)!]}]`;
+    if (String(fields) !== String(Object.entries(fieldsOf(version)))) return `has mixed versions of ${key}`;
+    if (!matches(version)) return `has found ${key}, which does not match`;
+    if (found.has(key) || version >= previous) return `has repeated ${key}, or has it out of order`;
+    found.add(key);
+    previous = version;
+  }
+  if (Number(total) !== found.size) return "has a wrong total";
+  for (const [key, versions] of window)
+    if (!found.has(key) && [...versions].every((version) => version !== MISSING && matches(version)))
+      return `has missed ${key}, which had one of the versions [${[...versions]}]`;
+  return undefined;
+}
