@@ -107,6 +107,7 @@ const CLIENTS_SUBJECTS = [
   "metadataVersion",
   "grantVacancy",
   "revokeVacancy",
+  "searchCursor",
 ] as const;
 
 /**
@@ -125,7 +126,8 @@ const CLIENTS_SUBJECTS = [
  * JSON. `sharedState` exchanges the state in `name`, and `scripts` returns the scripts whose hashes are in
  * `content`; both need the feature `spreadClients`. `loadedScripts` offers and copies scripts, `cursor`
  * returns the position of the SCAN cursor `name`, and `metadataVersion` the version of the node's metadata;
- * these need feature level 8. So do `grantVacancy` and `revokeVacancy`, whose `name` is the sender.
+ * these need feature level 8. So do `grantVacancy` and `revokeVacancy`, whose `name` is the sender, and
+ * `searchCursor`, which returns the next page of an aggregation.
  */
 export interface RedisClients extends RequestOf<typeof redisClients> {}
 const redisClients = adminRequest({

@@ -8,6 +8,7 @@ import { bytesOfName } from "../lib/bytes.ts";
 import { SearchError, shown, unsupported } from "./errors.ts";
 import { Dictionary } from "./segment/dictionary.ts";
 import { DEFAULT_STOP_WORDS, folded } from "./text.ts";
+import { parseSpace, type Space } from "./vector/space.ts";
 import { Words } from "./words.ts";
 
 export const FIELDS_MAX = 1024;
@@ -51,19 +52,21 @@ export interface Field extends Source {
   readonly weight: number;
   /** For tags: the byte between two tags of one value. */
   readonly separator: number | undefined;
+  /** Only for vectors. */
+  readonly space: Space | undefined;
 }
 
-const FIELD_TYPES = ["TEXT", "TAG", "NUMERIC", "GEO"] as const;
+const FIELD_TYPES = ["TEXT", "TAG", "NUMERIC", "GEO", "VECTOR"] as const;
 const COMMON_FLAGS = ["SORTABLE", "UNF", "NOINDEX", "INDEXMISSING"] as const;
 const FIELD_FLAGS = {
   TEXT: [...COMMON_FLAGS, "NOSTEM", "WITHSUFFIXTRIE", "INDEXEMPTY"],
   TAG: [...COMMON_FLAGS, "CASESENSITIVE", "WITHSUFFIXTRIE", "INDEXEMPTY"],
   NUMERIC: COMMON_FLAGS,
   GEO: COMMON_FLAGS,
+  VECTOR: ["INDEXMISSING"],
 } as const;
 const TUNING = ["MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS"];
 const REFUSED_OPTIONS = ["TEMPORARY", "SKIPINITIALSCAN", "LANGUAGE_FIELD", "PAYLOAD_FIELD", "FILTER"];
-const REFUSED_TYPES = ["GEOSHAPE", "VECTOR"];
 const COMMA = 0x2c;
 
 const PARSED = new WeakMap<SearchIndex, Definition>();
@@ -147,9 +150,10 @@ function parseFields(words: Words, keyType: Definition["type"]): ReadonlyMap<str
 function parseField(words: Words, keyType: Definition["type"], number: number): Field {
   const source = sourceOf(words.next(), keyType);
   const name = words.take("AS") ? words.next() : source.identifier;
-  if (REFUSED_TYPES.includes(words.peek())) throw unsupported(`the field type ${words.peek()}`);
+  if (words.take("GEOSHAPE")) throw unsupported("the field type GEOSHAPE");
   const type = FIELD_TYPES.find((known) => words.take(known));
   if (type === undefined) throw new SearchError(`Invalid field type for field \`${shown(name)}\``);
+  const space = type === "VECTOR" ? parseSpace(words) : undefined;
   const flags = new Set<FieldFlag>();
   let weight = 1;
   let separator = type === "TAG" && keyType === "hash" ? COMMA : undefined;
@@ -160,7 +164,7 @@ function parseField(words: Words, keyType: Definition["type"], number: number): 
     else if (type === "TEXT" && option === "WEIGHT") weight = parseWeight(words);
     else if (type === "TEXT" && option === "PHONETIC") throw unsupported("the option PHONETIC");
     else if (type === "TAG" && option === "SEPARATOR") separator = parseSeparator(words);
-    else return { ...source, number, name, type, flags, weight, separator };
+    else return { ...source, number, name, type, flags, weight, separator, space };
   }
 }
 

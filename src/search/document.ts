@@ -18,8 +18,9 @@ import type { Transaction } from "../data/transaction.ts";
 import type { Work } from "../data/work-meter.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
 import type { Charge } from "../time/time-budget.ts";
-import type { Definition, Field, FieldType, Source } from "./definition.ts";
+import type { Definition, Field, Source } from "./definition.ts";
 import { shown } from "./errors.ts";
+import { blobBytesOf, blobOf } from "./vector/space.ts";
 import { numberOf } from "./words.ts";
 
 /** The most bytes that the indexed values of one document may have. */
@@ -30,6 +31,9 @@ export const INDEXED_BYTES_MAX = 8 * 1024 * 1024;
  */
 const PATH_WORK = { bytesMax: 256 * 1024 * 1024, bytesPerStep: 64, heldBytesMax: 32 * 1024 * 1024 } as const;
 const BYTES_PER_US = 1024;
+const PARSED_BYTE_WORK = 4;
+/** A low estimate of the time to read a document. */
+export const DOCUMENT_US = 2;
 
 const ROOT_NAME = bytesOfName("$");
 const [ZERO, ONE] = [bytesOfName("0"), bytesOfName("1")];
@@ -44,8 +48,8 @@ export interface Document {
   readonly revision: number;
   /** The log time at which the key or one of its fields expires next, or 0 for never. */
   readonly deadline: number;
-  /** The values to index as `type`. Only a JSON document can have several. */
-  valuesOf(source: Source, type: FieldType): readonly Uint8Array[];
+  /** The values to index. Only a JSON document can have several. A vector is a blob of its field's type. */
+  valuesOf(field: Field): readonly Uint8Array[];
   /** The value for a reply. */
   replyValue(source: Source): Uint8Array | undefined;
   /** The whole content, as the names and values of a reply. */
@@ -80,8 +84,12 @@ class HashDocument implements Document {
     this.deadline = deadline;
   }
 
-  valuesOf(source: Source): readonly Uint8Array[] {
-    const value = this.replyValue(source);
+  valuesOf(field: Field): readonly Uint8Array[] {
+    const value = this.replyValue(field);
+    if (field.space !== undefined && value !== undefined && value.length !== blobBytesOf(field.space))
+      throw new InvalidDocument(
+        `Could not add vector with blob size ${value.length} (expected size ${blobBytesOf(field.space)})`,
+      );
     return value === undefined ? [] : [value];
   }
 
@@ -109,18 +117,21 @@ class JsonDocument implements Document, Work {
     this.#chargeTime = charge;
   }
 
-  valuesOf(source: Source, type: FieldType): readonly Uint8Array[] {
+  valuesOf(field: Field): readonly Uint8Array[] {
+    const { type, path, identifier } = field;
+    if (type === "VECTOR")
+      return select(path!, this.#root, this).flatMap((match) => this.#blobsIn(match, field));
     const values: Uint8Array[] = [];
     const add = (value: Value): void => {
       const kind = kindOf(value);
       if (kind === "null") return;
       const fits = type === "NUMERIC" ? kind === "number" : kind === "string";
       if (!fits && !(type === "TAG" && kind === "boolean"))
-        throw new InvalidDocument(`Invalid JSON type: ${shown(source.identifier)} has the type ${kind}`);
+        throw new InvalidDocument(`Invalid JSON type: ${shown(identifier)} has the type ${kind}`);
       this.hold(2 * PATH_WORK.bytesPerStep);
       values.push(kind === "string" ? contentOf(value, this) : bytesOf(value));
     };
-    for (const match of select(source.path!, this.#root, this)) {
+    for (const match of select(path!, this.#root, this)) {
       if (kindOf(match) !== "array") add(match);
       else
         for (let item = firstChild(match, this); item !== undefined; item = nextSibling(item, this))
@@ -139,6 +150,25 @@ class JsonDocument implements Document, Work {
 
   entries(): ReturnType<Document["entries"]> {
     return [[ROOT_NAME, bytesOf(this.#root)]];
+  }
+
+  /** A match is one vector, or an array of them. */
+  #blobsIn(match: Value, { space, identifier }: Field): readonly Uint8Array[] {
+    const text = bytesOf(match);
+    this.charge(PARSED_BYTE_WORK * text.length);
+    const parsed: unknown = text.length > INDEXED_BYTES_MAX ? false : JSON.parse(nameOfBytes(text));
+    if (parsed === null) return [];
+    return (Array.isArray(parsed) && Array.isArray(parsed[0]) ? parsed : [parsed]).map((numbers) => {
+      const isVector =
+        Array.isArray(numbers) &&
+        numbers.length === space!.dimensions &&
+        numbers.every((number) => typeof number === "number");
+      const blob = isVector ? blobOf(numbers, space!) : undefined;
+      if (blob !== undefined) return blob;
+      throw new InvalidDocument(
+        `Invalid vector: ${shown(identifier)} must be an array of ${space!.dimensions} numbers of the type ${space!.numberType}`,
+      );
+    });
   }
 
   charge(bytes = 0): void {
@@ -184,7 +214,7 @@ function readContent({ fields, scoreSource, defaultScore }: Definition, document
   let digest = givenScore === undefined ? 0n : Bun.hash.wyhash(givenScore);
   let bytes = 0;
   const values = fields.map((field) => {
-    const found = document.valuesOf(field, field.type);
+    const found = document.valuesOf(field);
     for (const value of found) {
       bytes += value.length;
       if (bytes > INDEXED_BYTES_MAX)
@@ -210,9 +240,16 @@ function numberIn(text: string): number {
 }
 
 function placeIn(text: string): readonly number[] {
+  const place = placeOf(text);
+  if (place === undefined) throw new InvalidDocument(`Invalid geo string: '${shown(text)}'`);
+  return place;
+}
+
+/** Parses `longitude,latitude`. */
+export function placeOf(text: string): readonly number[] | undefined {
   const parts = text.length > 128 ? [] : text.trim().split(/\s*,\s*|\s+/);
   const [longitude = Number.NaN, latitude = Number.NaN] = parts.map(numberOf);
-  if (parts.length === 2 && Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX)
-    return [longitude, latitude];
-  throw new InvalidDocument(`Invalid geo string: '${shown(text)}'`);
+  const isValid =
+    parts.length === 2 && Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX;
+  return isValid ? [longitude, latitude] : undefined;
 }

@@ -8,21 +8,26 @@ import type { Job } from "../time/background-work.ts";
 /** A string is a byte string. A missing value comes last in both directions. */
 export type SortValue = number | string | undefined;
 
+/** The most results that a search may skip and return together. */
+export const RESULTS_MAX = 1_000_000;
+
 export interface Hit {
   readonly key: string;
   readonly shard: ShardId;
   readonly revision: number;
   readonly score: number;
-  /** What the order compares: the value of a field, or else the negated score. */
+  /** What the order compares: the value of a field, a distance, or else the negated score. */
   readonly sortValue: SortValue;
+  /** Nearest neighbors are chosen by their distance, and may then be sorted by this. */
+  readonly finalValue?: SortValue;
 }
 
 /** The memory of a `Hit` and its place in a list, without the content of its strings. */
 const HIT_BYTES = 160;
 const COMPARISON_US = 0.02;
 
-export function bytesOfHit({ key, sortValue }: Hit): number {
-  return HIT_BYTES + key.length + (typeof sortValue === "string" ? sortValue.length : 0);
+export function bytesOfHit({ key, sortValue, finalValue = sortValue }: Hit): number {
+  return HIT_BYTES + key.length + (typeof finalValue === "string" ? finalValue.length : 0);
 }
 
 /**
@@ -41,13 +46,13 @@ function compareTo(value: SortValue, revision: number, other: Hit, isDescending:
 }
 
 /** Keeps the first `count` of the hits that it is offered. */
-export class BestHits {
+export class BestHits<Kept extends Hit = Hit> {
   /** See `bytesOfHit`. */
   bytes = 0;
   readonly #count: number;
   readonly #isDescending: boolean;
   /** The worst hit is on top. */
-  readonly #heap: Heap<Hit>;
+  readonly #heap: Heap<Kept>;
 
   constructor(count: number, isDescending: boolean) {
     this.#count = count;
@@ -61,15 +66,15 @@ export class BestHits {
     return heap.size < this.#count || compareTo(sortValue, revision, heap.top!, this.#isDescending) <= 0;
   }
 
-  offer(hit: Hit): void {
+  offer(hit: Kept): void {
     this.#heap.add(hit);
     this.bytes += bytesOfHit(hit);
     if (this.#heap.size > this.#count) this.bytes -= bytesOfHit(this.#heap.takeTop()!);
   }
 
   /** Removes the hits, and returns them in order. */
-  *takeSorted(): Job<Hit[]> {
-    const hits: Hit[] = [];
+  *takeSorted(): Job<Kept[]> {
+    const hits: Kept[] = [];
     while (this.#heap.size > 0) {
       hits.push(this.#heap.takeTop()!);
       if (hits.length % 256 === 0) yield 256 * Math.log2(hits.length) * COMPARISON_US;

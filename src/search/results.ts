@@ -4,13 +4,14 @@ import { decodeObject, encodeObject } from "../../protocol/cbor-object.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import { RespWriter } from "../../protocol/resp/resp.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
+import { textOfNumber } from "./aggregate/values.ts";
 import type { Document } from "./document.ts";
-import type { Hit } from "./hits.ts";
+import { bytesOfHit, type Hit } from "./hits.ts";
 import type { Task } from "./task.ts";
+import { distanceTo } from "./vector/neighbors.ts";
 
 /** A part ends after the row with which it reaches this size. */
 export const PART_BYTES = 256 * 1024;
-const ROW_BYTES = 48;
 
 export type Part =
   /** The leader does not know the index: it was dropped, or the leader has not heard of it yet. */
@@ -56,6 +57,7 @@ type EncodedRow = readonly [
   revision: number,
   score: number,
   sortValue: number | string | null,
+  finalValue: number | string | null,
   fieldCount: number,
   contentEnd: number,
 ];
@@ -78,7 +80,7 @@ export class ResultsWriter {
 
   /** Adds a hit. With a `document`, also adds the task's outputs, and calls `wrote` after each. */
   add(hit: Hit, task: Task, document: Document | undefined, wrote: () => void): void {
-    const { key, shard, revision, score, sortValue = null } = hit;
+    const { key, shard, revision, score, sortValue = null, finalValue = null } = hit;
     let fieldCount = 0;
     for (const [name, value] of document === undefined ? [] : fieldsOf(document, task)) {
       this.#fields.bulk(name);
@@ -86,8 +88,8 @@ export class ResultsWriter {
       fieldCount++;
       wrote();
     }
-    this.#rows.push([key, shard, revision, score, sortValue, fieldCount, this.#content.length]);
-    this.#rowBytes += ROW_BYTES + key.length + (typeof sortValue === "string" ? sortValue.length : 0);
+    this.#rows.push([key, shard, revision, score, sortValue, finalValue, fieldCount, this.#content.length]);
+    this.#rowBytes += bytesOfHit(hit);
   }
 
   finish({ figures, ...head }: Omit<Results, "rows">): Uint8Array {
@@ -100,13 +102,30 @@ export class ResultsWriter {
 
 function* fieldsOf(document: Document, { outputs, outputsAll }: Task): ReturnType<Document["entries"]> {
   for (const { name, source } of outputs) {
-    const value = document.replyValue(source);
+    const value =
+      "vector" in source ? textOfDistance(distanceTo(document, source)) : document.replyValue(source);
     if (value !== undefined) yield [bytesOfName(name), value];
   }
   if (!outputsAll) return;
   const written = new Set(outputs.map(({ name }) => name));
   for (const entry of document.entries())
     if (written.size === 0 || !written.has(nameOfBytes(entry[0]))) yield entry;
+}
+
+function textOfDistance(distance: number | undefined): Uint8Array | undefined {
+  return distance === undefined ? undefined : bytesOfName(textOfNumber(distance));
+}
+
+/** The names and values in the `content` of a row, as byte strings. */
+export function* fieldsIn({ content }: ResultRow): Iterable<readonly [name: string, value: string]> {
+  let at = 0;
+  const next = (): string => {
+    const start = content.indexOf(0x0a, at) + 1;
+    const end = start + Number(nameOfBytes(content.subarray(at + 1, start - 2)));
+    at = end + 2;
+    return nameOfBytes(content.subarray(start, end));
+  };
+  while (at < content.length) yield [next(), next()];
 }
 
 /** The caller owns the result. */
@@ -118,9 +137,20 @@ export function encodePart(part: Exclude<Part, Results> | EncodedResults): Uint8
 export function decodePart(bytes: Uint8Array): Part {
   const part = decodeObject(bytes) as Exclude<Part, Results> | EncodedResults;
   if (!("rows" in part)) return part;
-  const rows = part.rows.map(([key, shard, revision, score, sortValue, fieldCount, end], index) => {
-    const content = part.content.subarray(part.rows[index - 1]?.[6] ?? 0, end);
-    return { key, shard, revision, score, sortValue: sortValue ?? undefined, fieldCount, content };
-  });
+  const rows = part.rows.map(
+    ([key, shard, revision, score, sortValue, finalValue, fieldCount, end], index) => {
+      const content = part.content.subarray(part.rows[index - 1]?.[7] ?? 0, end);
+      return {
+        key,
+        shard,
+        revision,
+        score,
+        sortValue: sortValue ?? undefined,
+        finalValue: finalValue ?? undefined,
+        fieldCount,
+        content,
+      };
+    },
+  );
   return { state: part.state, total: part.total, figures: part.figures, rows };
 }

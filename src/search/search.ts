@@ -15,17 +15,18 @@
 import { nameOfBytes } from "../lib/bytes.ts";
 import type { Job } from "../time/background-work.ts";
 import type { Field } from "./definition.ts";
+import { DOCUMENT_US } from "./document.ts";
 import { BestHits, bytesOfHit, type Hit, type SortValue } from "./hits.ts";
 import { Matcher } from "./query/matcher.ts";
 import { Scorer } from "./query/scorer.ts";
 import { type Bits, countRows, rowsOf } from "./segment/arrays.ts";
 import type { FrozenSegment, Segment } from "./segment/segment.ts";
 import type { Task } from "./task.ts";
+import { type Distance, distanceTo, NearestRows } from "./vector/neighbors.ts";
 import type { View } from "./view.ts";
 
 const ROWS_PER_STEP = 512;
 const ROW_US = 0.005;
-export const DOCUMENT_US = 2;
 
 /** One task on one view. */
 export class Search {
@@ -41,8 +42,10 @@ export class Search {
   readonly #view: View;
   /** Kept between the two passes of a ranked search, because expanding a pattern is expensive. */
   readonly #matchers = new Map<Segment, Matcher>();
+  readonly #nearest: NearestRows | undefined;
 
   constructor(task: Task, view: View) {
+    this.#nearest = task.nearest && new NearestRows(view, task.nearest.distance, task.count!);
     this.#task = task;
     this.#view = view;
   }
@@ -78,11 +81,14 @@ export class Search {
     this.#matchers.delete(segment);
     const matches = yield* matcher.match(this.#task.query, live);
     const count = countRows(matches);
-    this.total += count;
-    if (count > 0 && this.#task.count !== 0) {
-      const scoreOf = scorer === undefined ? (): number => 0 : yield* scorer.scoresOf(matcher, matches);
+    const scoreOf =
+      scorer === undefined || count === 0 ? (): number => 0 : yield* scorer.scoresOf(matcher, matches);
+    if (this.#nearest !== undefined)
+      this.total += yield* this.#offerNearest(best!, segment, matches, scoreOf);
+    else {
+      this.total += count;
       if (best === undefined) this.#addAll(segment, matches, scoreOf);
-      else yield* this.#offerAll(best, segment, matches, scoreOf);
+      else if (this.#task.count !== 0) yield* this.#offerAll(best, segment, matches, scoreOf);
     }
     matcher.close();
     yield count * ROW_US;
@@ -94,10 +100,27 @@ export class Search {
     this.hits = this.hits.concat(hits.sort((a, b) => a.revision - b.revision));
   }
 
+  /** Returns the number of matches that have a vector. */
+  #offerNearest(
+    best: BestHits,
+    segment: Segment,
+    matches: Bits,
+    scoreOf: (row: number) => number,
+  ): Job<number> {
+    const { order, nearest } = this.#task;
+    const finalValueOf = this.#sortValues(segment, scoreOf);
+    return this.#nearest!.search(segment, matches, (row, distance) => {
+      const { bytes } = best;
+      const finalValue = order === nearest!.distance ? distance : finalValueOf(row);
+      best.offer({ ...hitOf(segment, row, scoreOf(row), distance), finalValue });
+      this.#view.hold(best.bytes - bytes);
+    });
+  }
+
   *#offerAll(best: BestHits, segment: Segment, matches: Bits, scoreOf: (row: number) => number): Job {
-    const { sortField, isDescending } = this.#task;
+    const { order, isDescending } = this.#task;
     const rows = isDescending ? rowsOf(matches).reverse() : rowsOf(matches);
-    const isInDocument = sortField !== undefined && !isInColumn(sortField);
+    const isInDocument = order !== undefined && !isInColumn(order);
     const sortValueOf = this.#sortValues(segment, scoreOf);
     const rowsPerStep = isInDocument ? 1 : ROWS_PER_STEP;
     for (let first = 0; first < rows.length; first += rowsPerStep) {
@@ -109,20 +132,24 @@ export class Search {
   }
 
   #sortValues(segment: Segment, scoreOf: (row: number) => number): (row: number) => SortValue {
-    const { sortField } = this.#task;
-    if (sortField === undefined) return (row) => -scoreOf(row);
-    const column = segment.columns[sortField.number]!;
-    if (isInColumn(sortField)) return (row) => column.sortValueAt(row);
+    const { order } = this.#task;
+    if (order === undefined) return (row) => -scoreOf(row);
+    if (!("vector" in order) && isInColumn(order)) {
+      const column = segment.columns[order.number]!;
+      return (row) => column.sortValueAt(row);
+    }
     return (row) => {
       const { key, shard } = segment.storedKeyOf(row);
-      const [value] = this.#view.open(key, shard).valuesOf(sortField, sortField.type);
+      const document = this.#view.open(key, shard);
+      if ("vector" in order) return distanceTo(document, order);
+      const [value] = document.valuesOf(order);
       return value && nameOfBytes(value);
     };
   }
 }
 
-function isInColumn({ type, flags }: Field): boolean {
-  return type === "NUMERIC" || flags.has("SORTABLE");
+function isInColumn(order: Field | Distance): boolean {
+  return !("vector" in order) && (order.type === "NUMERIC" || order.flags.has("SORTABLE"));
 }
 
 /** The hot loop is outside of the generator, where the compiler optimizes it better. */

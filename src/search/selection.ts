@@ -2,13 +2,12 @@
 import { bytesOfName } from "../lib/bytes.ts";
 import { type Definition, expectEnglish } from "./definition.ts";
 import { SearchError, shown, unsupported } from "./errors.ts";
-import { parseQuery, type QueryOptions } from "./query/parser.ts";
+import { type ParsedQuery, parseQuery, type QueryOptions } from "./query/parser.ts";
 import type { Query } from "./query/query.ts";
 import { SCORERS, type ScorerName } from "./query/scorer.ts";
 import type { Words } from "./words.ts";
 
-export interface Selection {
-  readonly query: Query;
+export interface Selection extends ParsedQuery {
   readonly scorer: ScorerName;
 }
 
@@ -20,10 +19,10 @@ export class SelectionParser {
   readonly filters: Query[] = [];
   readonly #definition: Definition;
   readonly #text: string;
-  readonly #parameters = new Map<string, string>();
+  readonly parameters = new Map<string, string>();
   #options: QueryOptions = {
     dialect: 1,
-    parameters: this.#parameters,
+    parameters: this.parameters,
     isVerbatim: false,
     keepsStopWords: false,
     fields: undefined,
@@ -56,8 +55,8 @@ export class SelectionParser {
   finish(): Selection {
     const parsed = parseQuery(this.#text, this.#definition, this.#options);
     const query: Query =
-      this.filters.length > 0 ? { kind: "and", children: [parsed, ...this.filters] } : parsed;
-    return { query, scorer: this.#scorer };
+      this.filters.length > 0 ? { kind: "and", children: [parsed.query, ...this.filters] } : parsed.query;
+    return { ...parsed, query, scorer: this.#scorer };
   }
 
   #set(options: Partial<QueryOptions>): void {
@@ -83,8 +82,8 @@ export class SelectionParser {
   #addParameters(pairs: Words): void {
     while (!pairs.isDone) {
       const name = pairs.next();
-      if (this.#parameters.has(name)) throw new SearchError(`Duplicate parameter \`${shown(name)}\``);
-      this.#parameters.set(name, pairs.next());
+      if (this.parameters.has(name)) throw new SearchError(`Duplicate parameter \`${shown(name)}\``);
+      this.parameters.set(name, pairs.next());
     }
   }
 }

@@ -1,5 +1,7 @@
-import type { Field, Source } from "./definition.ts";
+import { type Definition, type Field, type Source, sourceOf } from "./definition.ts";
 import type { Selection } from "./selection.ts";
+import type { Distance } from "./vector/neighbors.ts";
+import type { Words } from "./words.ts";
 
 /** The part of a command that the leader of each group executes. */
 export interface Task extends Selection {
@@ -8,8 +10,11 @@ export interface Task extends Selection {
    * produces them only as they are read.
    */
   readonly count: number | undefined;
-  /** Without a field, hits are ordered by their scores. */
-  readonly sortField: Field | undefined;
+  /**
+   * Without it, hits are ordered by their scores. With `nearest`, the leader orders them by their distance
+   * instead, and only reports this value as `Hit.finalValue`.
+   */
+  readonly order: Field | Distance | undefined;
   readonly isDescending: boolean;
   readonly needsScores: boolean;
   /** The values to return for each hit, and whether the document's other content follows them. */
@@ -19,5 +24,28 @@ export interface Task extends Selection {
 
 export interface Output {
   readonly name: string;
-  readonly source: Source;
+  readonly source: Source | Field | Distance;
+}
+
+/**
+ * Parses `identifier [AS name] ...`. An identifier is a distance, a field of the index, any field of a hash,
+ * or a path of a JSON document. Otherwise it has no source.
+ */
+export function* parseOutputs(
+  words: Words,
+  { fieldsByName, type }: Definition,
+  { distances }: Selection,
+  normalize = (identifier: string): string => identifier,
+): Iterable<{
+  readonly identifier: string;
+  readonly name: string;
+  readonly source: Output["source"] | undefined;
+}> {
+  while (!words.isDone) {
+    const identifier = normalize(words.next());
+    const name = words.take("AS") ? words.next() : identifier;
+    const known = distances.get(identifier) ?? fieldsByName.get(identifier);
+    const isReadable = type === "hash" || identifier.startsWith("$");
+    yield { identifier, name, source: known ?? (isReadable ? sourceOf(identifier, type) : undefined) };
+  }
 }

@@ -1,12 +1,13 @@
 /** The client's node sends a leader the arguments of its command, and the leader parses them again. */
 import { decodeObject, encodeObject } from "../../protocol/cbor-object.ts";
 import { list, text } from "../../protocol/schema.ts";
+import { parseAggregate } from "./aggregate/aggregate-command.ts";
 import type { Definition } from "./definition.ts";
 import { parseSearch } from "./search-command.ts";
 import type { Task } from "./task.ts";
 
 /** `info` asks for the figures of the index, and `keys` for the keys of all its documents. */
-export type TaskKind = "search" | "info" | "keys";
+export type TaskKind = "search" | "aggregate" | "info" | "keys";
 
 export function encodeTask(kind: TaskKind, args: readonly string[] = []): Uint8Array {
   return new Uint8Array(encodeObject([kind, ...args]));
@@ -14,6 +15,7 @@ export function encodeTask(kind: TaskKind, args: readonly string[] = []): Uint8A
 
 export function decodeTask(bytes: Uint8Array, definition: Definition): Task & { readonly kind: TaskKind } {
   const [kind, ...args] = list(text)(decodeObject(bytes), "task") as [TaskKind, ...string[]];
+  if (kind === "aggregate") return { ...parseAggregate(args, definition), kind };
   if (kind === "search") return { ...parseSearch(args, definition), kind };
   return { ...parseSearch(["*", "NOCONTENT"], definition), count: kind === "info" ? 0 : undefined, kind };
 }

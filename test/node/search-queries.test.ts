@@ -4,7 +4,7 @@ import { createClient } from "redis";
 import { SearchClient } from "../support/search/search-client.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 
-const [{ node, port }] = await startMemoryNodes(1, { shards: 4, groups: 1 });
+const { node, port } = (await startMemoryNodes(1, { shards: 4, groups: 1 }))[0]!;
 const redis = await SearchClient.connect(port);
 afterAll(async () => {
   redis[Symbol.dispose]();

@@ -1,4 +1,5 @@
 import type { SearchIndex, SearchStatus } from "../../../protocol/client/search-indexes.ts";
+import type { GroupId } from "../../../protocol/ids.ts";
 import type { Env } from "../../env/env.ts";
 import type { IndexMemory } from "../../memory/memory-shares.ts";
 import { definitionOf } from "../../search/definition.ts";
@@ -7,8 +8,8 @@ import { damageOf } from "../../storage/storage-error.ts";
 import { BackgroundWork, BLOCKED, type Job } from "../../time/background-work.ts";
 import { WORK } from "../../time/kinds.ts";
 import type { TimeBudget } from "../../time/time-budget.ts";
-import type { Replica } from "../replica.ts";
 import type { GroupData } from "../state/group-data.ts";
+import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import { Documents, LISTED_KEYS_MAX } from "./documents.ts";
 import { GroupIndex, type SegmentSettings } from "./group-index.ts";
 
@@ -37,14 +38,21 @@ export interface IndexDependencies {
   readonly host: {
     readonly time: TimeBudget;
     readonly replicas: readonly HostedReplica[];
-    group(group: Replica["group"]): HostedReplica | undefined;
+    group(group: GroupId): HostedReplica | undefined;
   };
   readonly memory: IndexMemory;
   readonly definitions: () => readonly SearchIndex[] | undefined;
   readonly isMetadataCurrent: () => boolean;
 }
 
-type HostedReplica = Pick<Replica, "group" | "machine" | "hasData" | "isLeader" | "logTimeMs">;
+/** What indexes need of a `Replica`. */
+interface HostedReplica {
+  readonly group: GroupId;
+  readonly machine: KeyValueMachine | undefined;
+  readonly hasData: boolean;
+  readonly isLeader: boolean;
+  readonly logTimeMs: number;
+}
 
 /** The part of an index that one replica holds. */
 export interface Part {

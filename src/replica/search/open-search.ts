@@ -2,10 +2,10 @@ import type { Search as SearchRequest } from "../../../protocol/client/search-me
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { DataError } from "../../data/errors.ts";
 import { bytesOfName } from "../../lib/bytes.ts";
-import { InvalidDocument } from "../../search/document.ts";
+import { DOCUMENT_US, InvalidDocument } from "../../search/document.ts";
 import type { Hit } from "../../search/hits.ts";
 import { PART_BYTES, ResultsWriter } from "../../search/results.ts";
-import { DOCUMENT_US, Search } from "../../search/search.ts";
+import { Search } from "../../search/search.ts";
 import { decodeTask } from "../../search/tasks.ts";
 import { BLOCKED, type Job } from "../../time/background-work.ts";
 import { WORK } from "../../time/kinds.ts";

@@ -6,6 +6,7 @@ import type { Field } from "../definition.ts";
 import { addRow, type Bits, deleteRow, hasRow, isEmpty, unite, without } from "../segment/arrays.ts";
 import type { PostingReader } from "../segment/postings.ts";
 import type { Segment } from "../segment/segment.ts";
+import { rowsWithin } from "../vector/neighbors.ts";
 import type { View } from "../view.ts";
 import { areNear } from "./nearness.ts";
 import { expand } from "./patterns.ts";
@@ -19,17 +20,17 @@ const POSITION_BYTES = 16;
 /** A little less than the length of a degree of latitude. */
 const METERS_PER_DEGREE = 111_000;
 /** Conditions whose cost depends on the number of candidates are evaluated after the others. */
-const LATE_KINDS: readonly Query["kind"][] = ["range", "radius", "not"];
+const LATE_KINDS: readonly Query["kind"][] = ["range", "radius", "near", "not"];
 
 /** Evaluates the parts of one query on one segment. */
 export class Matcher {
   readonly segment: Segment;
-  readonly #view: Pick<View, "charge" | "hold">;
+  readonly #view: View;
   /** For each field of a `Terms`, the terms that match. */
   readonly #expansions = new Map<Terms, readonly (readonly number[])[]>();
   #heldBytes = 0;
 
-  constructor(segment: Segment, view: Pick<View, "charge" | "hold">) {
+  constructor(segment: Segment, view: View) {
     this.segment = segment;
     this.#view = view;
   }
@@ -68,6 +69,8 @@ export class Matcher {
       case "radius":
         yield within.length * NUMBERS_US;
         return columns[query.field.number]!.numbers!.filter(within, isWithin(query.center, query.meters));
+      case "near":
+        return yield* rowsWithin(this.#view, this.segment, query.distance, within);
       case "missing":
         return without(within, columns[query.field.number]!.present);
       case "keys":

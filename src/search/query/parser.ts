@@ -13,6 +13,7 @@ import { bytesOfName } from "../../lib/bytes.ts";
 import type { Definition, Field } from "../definition.ts";
 import { SearchError, shown, unsupported } from "../errors.ts";
 import { folded, stemOf, Tokenizer } from "../text.ts";
+import type { Distance } from "../vector/neighbors.ts";
 import { numberOf } from "../words.ts";
 import {
   expectEmpty,
@@ -25,6 +26,7 @@ import {
 import { affix, exact, fuzzy, needsScan, wildcard } from "./patterns.ts";
 import { ALL, type Nearness, NONE, type Pattern, type Query } from "./query.ts";
 import { Scanner, WORD, withoutEscapes } from "./scanner.ts";
+import { type Nearest, VectorClauses } from "./vector-clauses.ts";
 
 export const DEPTH_MAX = 256;
 /** The most words and conditions of a query. A list of tags is one condition. */
@@ -53,8 +55,15 @@ const PLAIN_WORD = /(?!w'|ismissing\s*\()(?:[\w\x80-\xff]|\\[\s\S])+(?![\w\x80-\
 const PHRASE = /"((?:[^"\\]|\\[\s\S])*)"/y;
 const SINGLY_QUOTED = /'((?:[^'\\]|\\[\s\S])*)'(?![\w\x80-\xff])/y;
 
+export interface ParsedQuery {
+  readonly query: Query;
+  /** Set if only the nearest of the query's matches are wanted. */
+  readonly nearest: Nearest | undefined;
+  readonly distances: ReadonlyMap<string, Distance>;
+}
+
 /** Throws `SearchError`. */
-export function parseQuery(text: string, definition: Definition, options: QueryOptions): Query {
+export function parseQuery(text: string, definition: Definition, options: QueryOptions): ParsedQuery {
   return new Parser(text, definition, options).run();
 }
 
@@ -62,6 +71,7 @@ class Parser {
   readonly #scanner: Scanner;
   readonly #definition: Definition;
   readonly #options: QueryOptions;
+  readonly #vectors: VectorClauses;
   #depth = 0;
   #clauses = 0;
   #scans = 0;
@@ -71,17 +81,19 @@ class Parser {
     this.#scanner = new Scanner(text, options.parameters);
     this.#definition = definition;
     this.#options = options;
+    this.#vectors = new VectorClauses(this.#scanner, definition);
   }
 
-  run(): Query {
+  run(): ParsedQuery {
     const { fields } = this.#definition;
     const names = this.#options.fields;
     const scope = fields.filter(
       (field) => isSearchable(field, "TEXT") && (names?.includes(field.name) ?? true),
     );
     const query = this.#peek() === "" ? undefined : this.#expression(scope);
+    const nearest = this.#scanner.token(/=>\s*\[/y) && this.#vectors.parseNearest();
     if (this.#peek() !== "") this.#scanner.fail("the end of the query");
-    return query ?? NONE;
+    return { query: query ?? NONE, nearest, distances: this.#vectors.distances };
   }
 
   #expression(scope: Scope): Query | undefined {
@@ -99,7 +111,7 @@ class Parser {
   /** Ends before a character of `ends`. */
   #intersection(operand: () => Query | undefined, ends = ""): Query | undefined {
     const parts = [operand()];
-    while (!`)|${ends}`.includes(this.#peek())) parts.push(operand());
+    while (!`)|=${ends}`.includes(this.#peek())) parts.push(operand());
     return this.#all(parts);
   }
 
@@ -162,7 +174,7 @@ class Parser {
     scanner.expect(/:/y, "a colon after the field's name");
     if (scanner.token(/\{/y)) return parseTags(scanner, only());
     if (scanner.token(/\[(?=\s*(?:within|contains|intersects|disjoint)\b)/iy)) throw unsupported("shapes");
-    if (scanner.token(/\[(?=\s*vector_range\b)/iy)) throw unsupported("vectors");
+    if (scanner.token(/\[\s*vector_range\b/iy)) return this.#vectors.parseRange(only());
     if (scanner.token(/\[/y)) return parseBrackets(scanner, only());
     const fields = scope.filter((field) => named.includes(field));
     return this.#options.dialect === 2 ? this.#unary(fields) : this.#union(() => this.#unary(fields));
@@ -250,7 +262,6 @@ class Parser {
   /** Parses `=> { $weight: 2; $slop: 1; $inorder: true }`, if that follows. */
   #withAttributes(plain: Query | undefined): Query | undefined {
     const scanner = this.#scanner;
-    if (scanner.token(/=>\s*\[/y)) throw unsupported("vectors");
     if (!scanner.token(/=>\s*\{/y)) return plain;
     let [query, weight] = [plain, 1];
     while (!scanner.token(/\}/y)) {

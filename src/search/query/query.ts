@@ -12,6 +12,7 @@
  */
 import type { Coordinates } from "../../data/geo/geohash.ts";
 import type { Field } from "../definition.ts";
+import type { Distance } from "../vector/neighbors.ts";
 
 export type Query =
   | { readonly kind: "all" | "none" }
@@ -24,6 +25,7 @@ export type Query =
   /** Both bounds are included. */
   | { readonly kind: "range"; readonly field: Field; readonly low: number; readonly high: number }
   | { readonly kind: "radius"; readonly field: Field; readonly center: Coordinates; readonly meters: number }
+  | { readonly kind: "near"; readonly distance: Distance }
   | { readonly kind: "missing"; readonly field: Field }
   | { readonly kind: "keys"; readonly keys: readonly Uint8Array[] };
 

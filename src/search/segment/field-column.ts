@@ -1,6 +1,7 @@
 import type { Charge } from "../../time/time-budget.ts";
 import type { Field } from "../definition.ts";
 import { lowerCase, Tokenizer, tagsOf } from "../text.ts";
+import { VectorColumn } from "../vector/vector-column.ts";
 import { addRow, type Bits, grown } from "./arrays.ts";
 import { Dictionary } from "./dictionary.ts";
 import { NumberColumn } from "./number-column.ts";
@@ -39,6 +40,7 @@ export class FieldColumn {
   /** Unset if the field has another type, or the flag NOINDEX. */
   readonly terms: TermColumn | undefined;
   readonly numbers: NumberColumn | undefined;
+  readonly vectors: VectorColumn | undefined;
   /** The rows with a value. Only filled for the flag INDEXMISSING. */
   present: Bits = new Int32Array(0);
   readonly #field: Field;
@@ -46,18 +48,20 @@ export class FieldColumn {
   #sortTerms = new Int32Array(0);
 
   constructor(field: Field, seed: number) {
-    const { type, flags } = field;
+    const { type, flags, space } = field;
     this.#field = field;
     const hasTerms = type === "TEXT" || type === "TAG";
     if (hasTerms && !flags.has("NOINDEX"))
       this.terms = new TermColumn(seed, type === "TEXT" && !flags.has("NOSTEM"));
     if (type === "NUMERIC" || type === "GEO") this.numbers = new NumberColumn(type === "GEO" ? 2 : 1);
+    if (space !== undefined) this.vectors = new VectorColumn(space);
     if (type !== "NUMERIC" && flags.has("SORTABLE")) this.#sortValues = new Dictionary(seed);
   }
 
   get bytes(): number {
     const sortBytes = (this.#sortValues?.bytes ?? 0) + this.#sortTerms.byteLength;
-    return (this.terms?.bytes ?? 0) + (this.numbers?.bytes ?? 0) + this.present.byteLength + sortBytes;
+    const valueBytes = (this.terms ?? this.numbers ?? this.vectors)?.bytes ?? 0;
+    return valueBytes + this.present.byteLength + sortBytes;
   }
 
   add(row: Row, values: readonly Uint8Array[], numbers: readonly number[] | undefined): void {
@@ -68,6 +72,7 @@ export class FieldColumn {
       addRow(this.present, row.number);
     }
     this.numbers?.add(row.number, numbers!);
+    this.vectors?.add(row.number, values);
     if (this.#sortValues !== undefined) {
       const isRaw = flags.has("UNF") || flags.has("CASESENSITIVE");
       this.#sortTerms = grown(this.#sortTerms, row.number + 1);

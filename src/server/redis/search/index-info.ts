@@ -7,6 +7,7 @@ import { bytesOfName, fromUtf8 } from "../../../lib/bytes.ts";
 import { definitionOf, type Field, type FieldFlag } from "../../../search/definition.ts";
 import type { IndexFigures } from "../../../search/results.ts";
 import { encodeTask } from "../../../search/tasks.ts";
+import type { Space } from "../../../search/vector/space.ts";
 import type { CommandContext } from "../context.ts";
 import { searchGroups } from "./fan-out.ts";
 import type { GroupSearch } from "./group-search.ts";
@@ -65,17 +66,30 @@ function descriptionOf(index: SearchIndex): Record<string, Item> {
   };
 }
 
-function attributeOf({ identifier, name, type, weight, separator, flags }: Field): Item {
+function attributeOf({ identifier, name, type, weight, separator, flags, space }: Field): Item {
   const pairs = {
     identifier,
     attribute: name,
     type,
     ...(type === "TEXT" && { WEIGHT: { double: weight } }),
     ...(type === "TAG" && { SEPARATOR: separator === undefined ? "" : String.fromCharCode(separator) }),
+    ...(space && describeSpace(space)),
   };
   // Redis reports UNF for every sortable value that it does not convert to lower case.
   const isRaw = flags.has("SORTABLE") && (type === "NUMERIC" || flags.has("CASESENSITIVE"));
   return { pairs, flags: FLAG_ORDER.filter((flag) => flags.has(flag) || (flag === "UNF" && isRaw)) };
+}
+
+function describeSpace({ algorithm, numberType, dimensions, metric, tuning }: Space): Record<string, Item> {
+  const setting = (name: string, standard: number): number =>
+    Number.parseInt(tuning.get(name) ?? "", 10) || standard;
+  return {
+    algorithm,
+    data_type: numberType,
+    dim: dimensions,
+    distance_metric: metric,
+    ...(algorithm === "HNSW" && { M: setting("M", 16), ef_construction: setting("EF_CONSTRUCTION", 200) }),
+  };
 }
 
 function sumsOf(groups: readonly IndexFigures[]): Record<string, Item> {

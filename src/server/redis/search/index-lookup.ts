@@ -4,7 +4,7 @@ import { levelOf } from "../../../../protocol/features.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { CommandError } from "../../../redis/errors.ts";
 import { type Definition, definitionOf } from "../../../search/definition.ts";
-import { unsupported } from "../../../search/errors.ts";
+import { shown, unsupported } from "../../../search/errors.ts";
 import type { KeyUse } from "../../../security/permissions.ts";
 import { authorizePrefixes } from "../../../security/request-rules.ts";
 import type { CommandContext } from "../context.ts";
@@ -46,6 +46,11 @@ export async function findIndex(
   if (index === undefined) throw new CommandError(unknown);
   expectAccess(context, definitionOf(index), "read");
   return index;
+}
+
+/** `findIndex` with the error of a search. */
+export function findSearched(context: CommandContext, name: string): Promise<SearchIndex> {
+  return findIndex(context, name, `${shown(name)}: no such index`);
 }
 
 export function mayRead({ server, identity }: CommandContext, index: SearchIndex): boolean {

@@ -11,6 +11,7 @@ import { refused } from "../../../redis/refusal.ts";
 import { SearchError } from "../../../search/errors.ts";
 import type { CommandRow, RunCommand } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { aggregate, useCursor } from "./aggregate.ts";
 import { createIndex, dropIndex, hasFlag } from "./index-changes.ts";
 import { info, writeName } from "./index-info.ts";
 import { currentIndexes, expectSearch, mayRead } from "./index-lookup.ts";
@@ -28,7 +29,7 @@ const REFUSED: Readonly<Record<string, readonly string[]>> = {
   "search has no suggestions": ["sugadd", "sugdel", "sugget", "suglen"],
   "search has no spelling correction": ["spellcheck", "dictadd", "dictdel", "dictdump"],
   "search has no synonyms": ["syndump", "synupdate"],
-  "search has no aggregations": ["aggregate", "cursor", "hybrid"],
+  "combine KNN with a text query in FT.SEARCH or FT.AGGREGATE": ["hybrid"],
   "search has no aliases": ["aliasadd", "aliasdel", "aliasupdate"],
   "drop the index, and create it again": ["alter"],
   "search does not list tags": ["tagvals"],
@@ -71,6 +72,23 @@ export const SEARCH_COMMANDS: readonly CommandRow[] = [
     differences: ["See [search](../search.md#differences-from-redis)."],
     syntax: "index query [option ...]",
     run: running(search),
+  },
+  {
+    name: "ft.aggregate",
+    arity: -3,
+    ...READ,
+    summary: "Groups, transforms and sorts the documents of an index that match a query.",
+    differences: ["See [search](../search.md#aggregations)."],
+    syntax: "index query [step ...]",
+    run: running(aggregate),
+  },
+  {
+    name: "ft.cursor",
+    arity: -4,
+    ...READ,
+    summary: "Reads the next rows of an aggregation, or deletes its cursor.",
+    syntax: "(READ | DEL) index cursor:integer [COUNT count:integer]",
+    run: running(useCursor),
   },
   {
     name: "ft.info",

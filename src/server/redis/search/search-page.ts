@@ -4,16 +4,16 @@ import { bytesOfName } from "../../../lib/bytes.ts";
 import { formatDouble } from "../../../lib/format-number.ts";
 import { Heap } from "../../../lib/heap.ts";
 import { definitionOf } from "../../../search/definition.ts";
-import { shown } from "../../../search/errors.ts";
-import { compareHits } from "../../../search/hits.ts";
+import { BestHits, compareHits } from "../../../search/hits.ts";
 import type { ResultRow } from "../../../search/results.ts";
 import { parseSearch, type SearchCommand } from "../../../search/search-command.ts";
+import type { Task } from "../../../search/task.ts";
 import { encodeTask } from "../../../search/tasks.ts";
 import { BackgroundWork, type Job } from "../../../time/background-work.ts";
 import type { CommandContext } from "../context.ts";
 import { fetchAll, searchGroups } from "./fan-out.ts";
 import type { GroupSearch } from "./group-search.ts";
-import { findIndex } from "./index-lookup.ts";
+import { findSearched } from "./index-lookup.ts";
 
 /**
  * Up to this offset, each group sends all its candidates with their content. Beyond it, the groups first send
@@ -27,12 +27,15 @@ export function search(
   [name, ...args]: readonly string[],
   position: number,
 ): Promise<void> {
-  const find = () => findIndex(context, name!, `${shown(name!)}: no such index`);
-  return searchGroups(context, find, async ({ index, open }) => {
+  return searchGroups(context, findSearched.bind(undefined, context, name!), async ({ index, open }) => {
     const command = parseSearch(args, definitionOf(index));
     const groups = open(encodeTask("search", args));
-    const page = await fetchPage(groups, command, new BackgroundWork(context.server.time));
-    const total = groups.reduce((sum, group) => sum + group.total, 0);
+    const work = new BackgroundWork(context.server.time);
+    const { finalOrder, offset, limit } = command;
+    let page = await fetchPage(groups, { ...command, offset: finalOrder === undefined ? offset : 0 }, work);
+    if (finalOrder !== undefined)
+      page = (await work.resultOf(sortedAgain(page, offset + limit, finalOrder.isDescending))).slice(offset);
+    const total = totalOf(groups, command);
     const writer = context.begin(position);
     writeResults(
       writer,
@@ -49,9 +52,29 @@ export function search(
   });
 }
 
-async function fetchPage(
+export function totalOf(groups: readonly GroupSearch[], { nearest }: Task): number {
+  const matches = groups.reduce((sum, group) => sum + group.total, 0);
+  return Math.min(matches, nearest?.count ?? matches);
+}
+
+/** The first `count` of the nearest neighbors, by their `finalValue`. */
+function* sortedAgain(
+  rows: readonly ResultRow[],
+  count: number,
+  isDescending: boolean,
+): Job<readonly ResultRow[]> {
+  const best = new BestHits<ResultRow>(count, isDescending);
+  for (const row of rows) {
+    best.offer({ ...row, sortValue: row.finalValue });
+    yield ROW_US;
+  }
+  return yield* best.takeSorted();
+}
+
+/** The hits of all groups from the rank `offset` up to `count`. */
+export async function fetchPage(
   groups: readonly GroupSearch[],
-  command: SearchCommand,
+  command: Pick<SearchCommand, "offset" | "count" | "hasContent" | "isDescending">,
   work: BackgroundWork,
 ): Promise<readonly ResultRow[]> {
   const { offset, count = 0, hasContent, isDescending } = command;
@@ -152,8 +175,8 @@ function writeRowAsMap(writer: RespWriter, row: ResultRow, command: SearchComman
   writer.arrayHeader(0);
 }
 
-function writeSortKey(writer: RespWriter, { sortValue }: ResultRow, { sortField }: SearchCommand): void {
-  if (sortField === undefined || sortValue === undefined) writer.nullBulk();
+function writeSortKey(writer: RespWriter, { sortValue }: ResultRow, { order }: SearchCommand): void {
+  if (order === undefined || sortValue === undefined) writer.nullBulk();
   else
     writer.bulk(bytesOfName(typeof sortValue === "number" ? `#${formatDouble(sortValue)}` : `$${sortValue}`));
 }

@@ -1,0 +1,162 @@
+/** The functions of APPLY and FILTER. */
+import { utcFormat, utcParse } from "d3-time-format";
+import { distanceBetween } from "../../data/geo/search.ts";
+import { bytesOfName, fromUtf8, nameOfBytes, utf8 } from "../../lib/bytes.ts";
+import { placeOf } from "../document.ts";
+import { SearchError } from "../errors.ts";
+import { folded } from "../text.ts";
+import { asNumber, expectNumber, textOf, type Value } from "./values.ts";
+
+/** The longest string that `format` may return, and the most items of `split`. Functions cannot pause. */
+const TEXT_BYTES_MAX = 1024 * 1024;
+const ITEMS_MAX = 1024;
+const DAY_SECONDS = 86_400;
+const TIME_FORMAT_BYTES_MAX = 256;
+/** The directives of `strftime` that the library lacks, or names differently. */
+const TIME_DIRECTIVES: Readonly<Record<string, string>> = {
+  F: "%Y-%m-%d",
+  T: "%H:%M:%S",
+  R: "%H:%M",
+  D: "%m/%d/%y",
+  z: "%Z",
+  Z: "GMT",
+};
+
+export interface Function {
+  /** The fewest and the most arguments. */
+  readonly arity: readonly [number, number];
+  readonly run: (...args: Value[]) => Value;
+}
+
+function unary(run: (value: Value) => Value): Function {
+  return { arity: [1, 1], run };
+}
+
+function ofNumber(run: (number: number) => number): Function {
+  return unary((value) => run(asNumber(value) ?? Number.NaN));
+}
+
+function ofText(run: (text: string) => Value): Function {
+  return unary((value) => (value === null ? null : run(textOf(value))));
+}
+
+/** The argument is a time in seconds since the epoch. All times are in UTC. */
+function ofTime(run: (date: Date, seconds: number) => Value): Function {
+  return unary((value) => {
+    const date = dateOf(value);
+    return date === undefined ? null : run(date, Math.floor(date.getTime() / 1000));
+  });
+}
+
+export const FUNCTIONS: ReadonlyMap<string, Function> = new Map(
+  Object.entries<Function>({
+    log: ofNumber(Math.log),
+    log2: ofNumber(Math.log2),
+    abs: ofNumber(Math.abs),
+    ceil: ofNumber(Math.ceil),
+    floor: ofNumber(Math.floor),
+    exp: ofNumber(Math.exp),
+    sqrt: ofNumber(Math.sqrt),
+    to_number: unary(expectNumber),
+    to_str: unary(textOf),
+    lower: ofText(folded),
+    upper: ofText((text) => nameOfBytes(utf8(fromUtf8(bytesOfName(text)).toUpperCase()))),
+    strlen: ofText(({ length }) => length),
+    startswith: { arity: [2, 2], run: (text, start) => Number(textOf(text).startsWith(textOf(start))) },
+    contains: { arity: [2, 2], run: (text, part) => occurrences(textOf(text), textOf(part)) },
+    substr: {
+      arity: [3, 3],
+      run: (text, at, count) => part(textOf(text), expectNumber(at), expectNumber(count)),
+    },
+    format: { arity: [1, ITEMS_MAX], run: format },
+    split: { arity: [1, 3], run: split },
+    timefmt: { arity: [1, 2], run: formatTime },
+    parsetime: { arity: [2, 2], run: parseTime },
+    minute: ofTime((_, seconds) => seconds - (seconds % 60)),
+    hour: ofTime((_, seconds) => seconds - (seconds % 3600)),
+    day: ofTime((_, seconds) => seconds - (seconds % DAY_SECONDS)),
+    month: ofTime((date) => Date.UTC(date.getUTCFullYear(), date.getUTCMonth()) / 1000),
+    year: ofTime((date) => date.getUTCFullYear()),
+    monthofyear: ofTime((date) => date.getUTCMonth()),
+    dayofmonth: ofTime((date) => date.getUTCDate()),
+    dayofweek: ofTime((date) => date.getUTCDay()),
+    dayofyear: ofTime((date, seconds) =>
+      Math.floor((seconds - Date.UTC(date.getUTCFullYear()) / 1000) / DAY_SECONDS),
+    ),
+    geodistance: { arity: [2, 4], run: geoDistance },
+  }),
+);
+
+function occurrences(text: string, part: string): number {
+  if (part === "") return text.length + 1;
+  let count = 0;
+  for (let at = text.indexOf(part); at >= 0; at = text.indexOf(part, at + part.length)) count++;
+  return count;
+}
+
+/** A negative offset counts from the end, and a negative count leaves out that many bytes at the end. */
+function part(text: string, offset: number, count: number): string {
+  const start = Math.trunc(offset < 0 ? text.length + offset : offset);
+  return start < 0 ? "" : text.slice(start, count < 0 ? count : start + count);
+}
+
+function format(pattern: Value, ...args: Value[]): string {
+  let [next, bytes] = [0, textOf(pattern).length];
+  return textOf(pattern).replace(/%[\s\S]?/g, (directive) => {
+    if (directive === "%%") return "%";
+    if (directive !== "%s") throw new SearchError("Unknown format specifier passed");
+    if (next === args.length) throw new SearchError("Not enough arguments for format");
+    const value = args[next++]!;
+    const text = value === null ? "(null)" : textOf(value);
+    bytes += text.length;
+    if (bytes > TEXT_BYTES_MAX)
+      throw new SearchError(`ERR format may return at most ${TEXT_BYTES_MAX} bytes`);
+    return text;
+  });
+}
+
+function split(value: Value, separators: Value = ",", spaces: Value = " "): Value {
+  const [text, ends, stripped] = [textOf(value), new Set(textOf(separators)), new Set(textOf(spaces))];
+  const items: string[] = [];
+  for (let from = 0, at = 0; at <= text.length; at++) {
+    if (at < text.length && !ends.has(text[at]!)) continue;
+    let end = at;
+    while (from < end && stripped.has(text[from]!)) from++;
+    while (from < end && stripped.has(text[end - 1]!)) end--;
+    if (from < end && items.push(text.slice(from, end)) > ITEMS_MAX)
+      throw new SearchError(`ERR split may return at most ${ITEMS_MAX} items`);
+    from = at + 1;
+  }
+  return items;
+}
+
+function dateOf(value: Value): Date | undefined {
+  const date = new Date(1000 * (asNumber(value) ?? Number.NaN));
+  return date.getTime() >= 0 ? date : undefined;
+}
+
+function specifierOf(pattern: Value): string {
+  if (textOf(pattern).length > TIME_FORMAT_BYTES_MAX)
+    throw new SearchError(`ERR a time format may have at most ${TIME_FORMAT_BYTES_MAX} bytes`);
+  return textOf(pattern).replace(/%(.)/g, (directive, letter) => TIME_DIRECTIVES[letter] ?? directive);
+}
+
+function formatTime(seconds: Value, pattern: Value = "%FT%TZ"): Value {
+  const date = dateOf(seconds);
+  return date === undefined ? null : utcFormat(specifierOf(pattern))(date);
+}
+
+function parseTime(text: Value, pattern: Value): Value {
+  const date = utcParse(specifierOf(pattern))(textOf(text));
+  return date && date.getTime() / 1000;
+}
+
+/** Each of the two places is one string or two numbers. The result is in meters. */
+function geoDistance(...args: Value[]): number {
+  const numbers = args.flatMap((value) =>
+    typeof value === "number" ? value : (placeOf(textOf(value)) ?? []),
+  );
+  if (numbers.length !== 4) return Number.NaN;
+  const [from, to] = [0, 2].map((at) => ({ longitude: numbers[at]!, latitude: numbers[at + 1]! }));
+  return Math.round(100 * distanceBetween(from!, to!)) / 100;
+}

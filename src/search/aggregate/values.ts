@@ -1,0 +1,66 @@
+/** The values in the rows of an aggregation. */
+import { formatNumber } from "../../lib/format-number.ts";
+import { SearchError, shown } from "../errors.ts";
+import { numberOf } from "../words.ts";
+
+/** A string is a byte string. */
+export type Value = string | number | null | readonly Value[];
+/** A property that a document lacks is missing from its row. */
+export type Row = Map<string, Value>;
+
+const VALUE_BYTES = 64;
+const ROW_BYTES = 192;
+
+/** As Redis prints it: an integer in full, and another number with 12 digits. */
+export function textOfNumber(number: number): string {
+  return Number.isSafeInteger(number) ? String(number) : formatNumber(number, 12);
+}
+
+export function textOf(value: Value): string {
+  if (typeof value === "string") return value;
+  return typeof value === "number" ? textOfNumber(value) : (value?.map(textOf).join(",") ?? "");
+}
+
+/** `undefined` if the value is no number. */
+export function asNumber(value: Value | undefined): number | undefined {
+  return typeof value === "string" ? numberOf(value) : typeof value === "number" ? value : undefined;
+}
+
+export function expectNumber(value: Value): number {
+  const number = asNumber(value);
+  if (number === undefined)
+    throw new SearchError(`Error converting value \`${shown(textOf(value))}\` to a number`);
+  return number;
+}
+
+export function isTrue(value: Value): boolean {
+  return typeof value === "number" ? value !== 0 : value !== null && value.length > 0;
+}
+
+/** Null comes first. A string is compared with a number as a number, if it is one. */
+export function compareValues(a: Value, b: Value): number {
+  if (a === null || b === null) return Number(b === null) - Number(a === null);
+  const hasNumber = typeof a === "number" || typeof b === "number";
+  let [x, y]: (number | string | undefined)[] = hasNumber ? [asNumber(a), asNumber(b)] : [];
+  if (x === undefined || y === undefined) [x, y] = [textOf(a), textOf(b)];
+  return Number(x > y) - Number(x < y);
+}
+
+/** Equal values have the same identity, and others do not. */
+export function identityOf(value: Value): string {
+  if (typeof value === "string") return `${value.length}:${value}`;
+  return typeof value === "number" || value === null ? `${value};` : `[${value.map(identityOf).join("")}]`;
+}
+
+/** Estimates the memory of a value. */
+export function bytesOfValue(value: Value): number {
+  if (typeof value === "number" || value === null) return VALUE_BYTES;
+  if (typeof value === "string") return VALUE_BYTES + value.length;
+  return value.reduce<number>((sum, item) => sum + bytesOfValue(item), VALUE_BYTES);
+}
+
+export function bytesOfRow(row: Row): number {
+  let bytes = ROW_BYTES;
+  for (const [name, value] of row) bytes += name.length + bytesOfValue(value);
+  return bytes;
+}

@@ -1,0 +1,124 @@
+/** FT.AGGREGATE and FT.CURSOR. */
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
+import { bytesOfName } from "../../../lib/bytes.ts";
+import { CommandError } from "../../../redis/errors.ts";
+import { type AggregateCommand, parseAggregate } from "../../../search/aggregate/aggregate-command.ts";
+import { Pipeline } from "../../../search/aggregate/pipeline.ts";
+import { type Row, textOf, type Value } from "../../../search/aggregate/values.ts";
+import { definitionOf } from "../../../search/definition.ts";
+import { fieldsIn, type ResultRow } from "../../../search/results.ts";
+import { encodeTask } from "../../../search/tasks.ts";
+import { numberOf, Words } from "../../../search/words.ts";
+import { BackgroundWork } from "../../../time/background-work.ts";
+import type { CommandContext } from "../context.ts";
+import type { CursorOwner, CursorPage } from "./cursors.ts";
+import { searchGroups, streamAll } from "./fan-out.ts";
+import { findSearched } from "./index-lookup.ts";
+import { fetchPage, totalOf, writeResults } from "./search-page.ts";
+
+const VALUE_US = 0.1;
+
+export function aggregate(
+  context: CommandContext,
+  [name, ...args]: readonly string[],
+  position: number,
+): Promise<void> {
+  const { time, random, searchCursors } = context.server;
+  return searchGroups(
+    context,
+    findSearched.bind(undefined, context, name!),
+    async ({ index, open, memory }) => {
+      const command = parseAggregate(args, definitionOf(index));
+      const groups = open(encodeTask("aggregate", args));
+      const work = new BackgroundWork(time);
+      const pipeline = new Pipeline(command.steps, {
+        hold: (bytes) => memory.add(bytes),
+        charge: time.charge,
+        random,
+      });
+      const add = (rows: readonly ResultRow[]): Promise<void> =>
+        work.resultOf(pipeline.add(rows.values().map((row) => rowOf(row, command))));
+      if (command.count === undefined) await streamAll(groups, ({ rows }) => add(rows));
+      else await add(await fetchPage(groups, { ...command, offset: 0, hasContent: true }, work));
+      await work.resultOf(pipeline.finish());
+      const { rows, arranged = rows.length } = pipeline;
+      // The leaders have applied the limit of a single step already.
+      const isLimited = command.steps.length === 1 && command.steps[0]!.kind === "arrange";
+      const total = isLimited ? totalOf(groups, command) : arranged;
+      if (command.cursor === undefined) writeRows(context, context.begin(position), total, rows);
+      else
+        writePage(
+          context,
+          position,
+          searchCursors.open(ownerOf(context, index.id), { total, rows }, command.cursor),
+        );
+      context.end(position);
+    },
+  );
+}
+
+export async function useCursor(
+  context: CommandContext,
+  args: readonly string[],
+  position: number,
+): Promise<void> {
+  const words = new Words(args, "FT.CURSOR");
+  const [action, name, id] = [words.oneOf(["READ", "DEL"]), words.next(), words.integer()];
+  const count = action === "DEL" ? 0 : words.take("COUNT") ? words.integer(1) : undefined;
+  if (!words.isDone) words.fail("too many arguments");
+  const index = await findSearched(context, name);
+  const page = await context.server.searchCursors.read(id, ownerOf(context, index.id), count);
+  if (page === undefined)
+    throw new CommandError(action === "DEL" ? "Cursor does not exist" : "Cursor not found");
+  if (action === "DEL") return context.simple(position, "OK");
+  writePage(context, position, page);
+  context.end(position);
+}
+
+function ownerOf({ identity }: CommandContext, index: string): CursorOwner {
+  return `${index} ${identity.user ?? ""}`;
+}
+
+function rowOf(hit: ResultRow, { keyNames, numericNames, needsScores }: AggregateCommand): Row {
+  const row: Row = new Map(keyNames.map((name) => [name, hit.key]));
+  for (const [name, text] of fieldsIn(hit))
+    row.set(name, numericNames.has(name) ? (numberOf(text) ?? text) : text);
+  return needsScores ? row.set("__score", hit.score) : row;
+}
+
+function writePage(context: CommandContext, position: number, { total, rows, next }: CursorPage): void {
+  const writer = context.begin(position);
+  writer.arrayHeader(2);
+  writeRows(context, writer, total, rows);
+  writer.integer(next);
+}
+
+function writeRows(
+  { server }: CommandContext,
+  writer: RespWriter,
+  total: number,
+  rows: readonly Row[],
+): void {
+  const write = (value: Value): void => {
+    server.time.charge(VALUE_US);
+    if (value === null) writer.nullBulk();
+    else if (typeof value !== "object") writer.bulk(bytesOfName(textOf(value)));
+    else {
+      writer.arrayHeader(value.length);
+      value.forEach(write);
+    }
+  };
+  const writeRow = (row: Row): void => {
+    const isWrapped = writer.protocolVersion === 3;
+    if (isWrapped) {
+      writer.mapHeader(2);
+      writer.simple("extra_attributes");
+    }
+    writer.mapHeader(row.size);
+    for (const entry of row) entry.forEach(write);
+    if (!isWrapped) return;
+    writer.simple("values");
+    writer.arrayHeader(0);
+  };
+  writeResults(writer, total, rows, writeRow, 1);
+}

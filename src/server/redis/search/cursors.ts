@@ -1,0 +1,122 @@
+/**
+ * The cursors of FT.AGGREGATE. A cursor holds the remaining rows in the node's account. A pool of connections
+ * may continue it on another node, which then asks all others for the next page.
+ */
+import { decodeObject, encodeObject } from "../../../../protocol/cbor-object.ts";
+import type { ClientResponse, RedisClients } from "../../../../protocol/messages.ts";
+import type { Clock, Timer } from "../../../env/env.ts";
+import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import type { Random } from "../../../lib/prng.ts";
+import type { MemoryAccount } from "../../../memory/memory-account.ts";
+import { USE } from "../../../memory/uses.ts";
+import { CommandError, OUT_OF_MEMORY } from "../../../redis/errors.ts";
+import { bytesOfRow, type Row, type Value } from "../../../search/aggregate/values.ts";
+import { type RoundDependencies, Rounds, valueIn } from "../sharing/rounds.ts";
+
+export const CURSORS_MAX = 1024;
+/** A page ends after the row with which it reaches this size. */
+const PAGE_BYTES = 4 * 1024 * 1024;
+
+/** Identifies an index and a user. */
+export type CursorOwner = string;
+
+export interface CursorPage {
+  readonly total: number;
+  readonly rows: readonly Row[];
+  /** The id of the cursor, or 0 after the last page. */
+  readonly next: number;
+}
+
+interface Cursor {
+  readonly owner: CursorOwner;
+  readonly total: number;
+  /** The next row is the last. */
+  readonly rows: Row[];
+  readonly idleMs: number;
+  count: number;
+  timer?: Timer;
+}
+
+type EncodedPage = Omit<CursorPage, "rows"> & { readonly rows: [string, Value][][] };
+
+export class SearchCursors {
+  readonly #clock: Clock;
+  readonly #random: Random;
+  readonly #account: MemoryAccount;
+  readonly #rounds: Rounds;
+  readonly #cursors = new Map<number, Cursor>();
+
+  constructor(deps: RoundDependencies, random: Random, account: MemoryAccount) {
+    this.#clock = deps.clock;
+    this.#random = random;
+    this.#account = account;
+    this.#rounds = new Rounds(deps);
+  }
+
+  /** Takes over `rows`, and returns the first page. Throws `CommandError`. */
+  open(
+    owner: CursorOwner,
+    { total, rows }: Pick<Cursor, "total" | "rows">,
+    settings: Pick<Cursor, "count" | "idleMs">,
+  ): CursorPage {
+    if (this.#cursors.size === CURSORS_MAX) throw new CommandError("Too many cursors allocated for index");
+    const bytes = rows.reduce((sum, row) => sum + bytesOfRow(row), 0);
+    if (!this.#account.mayKeep(USE.pausedReads, 0, bytes)) throw new CommandError(OUT_OF_MEMORY);
+    this.#account.add(USE.pausedReads, bytes);
+    const id = 1 + this.#random.below(2 ** 26) * 2 ** 26 + this.#random.below(2 ** 26);
+    this.#cursors.set(id, { owner, total, rows: rows.reverse(), ...settings });
+    return this.#take(id, owner, undefined)!;
+  }
+
+  /** A `count` of 0 deletes the cursor. Resolves to `undefined` if no node has it for this owner. */
+  async read(id: number, owner: CursorOwner, count: number | undefined): Promise<CursorPage | undefined> {
+    if (this.#cursors.has(id)) return this.#take(id, owner, count);
+    let found: EncodedPage | undefined;
+    const collect = (response: ClientResponse): boolean => {
+      const bytes = valueIn(response);
+      if (bytes !== undefined) found = decodeObject(bytes) as EncodedPage;
+      return bytes !== undefined;
+    };
+    const content = utf8(`${id} ${count ?? ""}`);
+    const rounds = this.#rounds;
+    await new Promise<void>((resolve) =>
+      rounds.run(
+        rounds.otherNodes(),
+        { subject: "searchCursor", name: utf8(owner), content },
+        collect,
+        resolve,
+      ),
+    );
+    return found && { ...found, rows: found.rows.map((entries) => new Map(entries)) };
+  }
+
+  /** Answers the `read` of another node. */
+  answer({ name, content }: RedisClients): ClientResponse {
+    const [id, count] = fromUtf8(content).split(" ");
+    const page = this.#take(Number(id), fromUtf8(name), count ? Number(count) : undefined);
+    const value = page && encodeObject({ ...page, rows: page.rows.map((row) => [...row]) });
+    return { kind: "value", value, ageMs: 0 };
+  }
+
+  #take(id: number, owner: CursorOwner, count: number | undefined): CursorPage | undefined {
+    const cursor = this.#cursors.get(id);
+    if (cursor?.owner !== owner) return undefined;
+    cursor.timer?.cancel();
+    cursor.count = count ?? cursor.count;
+    const rows: Row[] = [];
+    let bytes = 0;
+    while (cursor.rows.length > 0 && (count === 0 || (rows.length < cursor.count && bytes < PAGE_BYTES))) {
+      const row = cursor.rows.pop()!;
+      bytes += bytesOfRow(row);
+      if (count !== 0) rows.push(row);
+    }
+    this.#account.add(USE.pausedReads, -bytes);
+    if (cursor.rows.length === 0) this.#cursors.delete(id);
+    else cursor.timer = this.#clock.timer(cursor.idleMs, () => this.#take(id, owner, 0));
+    return { total: cursor.total, rows, next: cursor.rows.length === 0 ? 0 : id };
+  }
+
+  stop(): void {
+    for (const { timer } of this.#cursors.values()) timer?.cancel();
+  }
+}
