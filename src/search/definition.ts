@@ -1,10 +1,11 @@
 /** Parses the arguments of FT.CREATE. The cluster stores these arguments, and each node parses them again. */
-import { INDEX_PREFIXES_MAX, type SearchIndex } from "../../protocol/client/search-indexes.ts";
+import { ADDED_FIELDS, INDEX_PREFIXES_MAX, type SearchIndex } from "../../protocol/client/search-indexes.ts";
 import { KEY_BYTES_MAX } from "../../protocol/limits.ts";
 import { type Path, parsePath } from "../data/json/path.ts";
 import { JsonError } from "../data/json/text.ts";
 import { UNMETERED } from "../data/work-meter.ts";
 import { bytesOfName } from "../lib/bytes.ts";
+import { compileExpression, type Expression } from "./aggregate/expression.ts";
 import { SearchError, shown, unsupported } from "./errors.ts";
 import { Dictionary } from "./segment/dictionary.ts";
 import { DEFAULT_STOP_WORDS, folded } from "./text.ts";
@@ -29,6 +30,15 @@ export interface Definition {
   readonly stopWords: Dictionary;
   /** The options that only tune Redis. FT.INFO repeats them. */
   readonly tuning: readonly string[];
+  readonly filter: Filter | undefined;
+}
+
+/** The condition that a key must meet to belong to the index. */
+export interface Filter {
+  readonly text: string;
+  readonly expression: Expression;
+  /** The properties that it uses, except for `__key`. */
+  readonly sources: ReadonlyMap<string, Source | Field>;
 }
 
 /** Where a document has a value: in a field of a hash, or at a path of a JSON document. */
@@ -66,7 +76,7 @@ const FIELD_FLAGS = {
   VECTOR: ["INDEXMISSING"],
 } as const;
 const TUNING = ["MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS"];
-const REFUSED_OPTIONS = ["TEMPORARY", "SKIPINITIALSCAN", "LANGUAGE_FIELD", "PAYLOAD_FIELD", "FILTER"];
+const REFUSED_OPTIONS = ["TEMPORARY", "SKIPINITIALSCAN", "LANGUAGE_FIELD", "PAYLOAD_FIELD"];
 const COMMA = 0x2c;
 
 const PARSED = new WeakMap<SearchIndex, Definition>();
@@ -84,6 +94,7 @@ export function parseDefinition(args: readonly string[]): Definition {
   let prefixes: readonly string[] = [];
   let defaultScore = 1;
   let scoreField: string | undefined;
+  let filter: string | undefined;
   let givenStopWords: readonly string[] | undefined;
   const tuning: string[] = [];
   while (!words.take("SCHEMA")) {
@@ -93,6 +104,7 @@ export function parseDefinition(args: readonly string[]): Definition {
     else if (option === "PREFIX") prefixes = words.list();
     else if (option === "SCORE") defaultScore = words.number();
     else if (option === "SCORE_FIELD") scoreField = words.next();
+    else if (option === "FILTER") filter = words.next();
     else if (option === "STOPWORDS") givenStopWords = words.list().map(folded);
     else if (option === "LANGUAGE") expectEnglish(words);
     else if (TUNING.includes(option)) tuning.push(option);
@@ -117,7 +129,16 @@ export function parseDefinition(args: readonly string[]): Definition {
     givenStopWords,
     stopWords: Dictionary.of(givenStopWords ?? DEFAULT_STOP_WORDS),
     tuning,
+    filter: filter === undefined ? undefined : parseFilter(filter, fieldsByName, type),
   };
+}
+
+function parseFilter(text: string, fields: ReadonlyMap<string, Field>, type: Definition["type"]): Filter {
+  const sources = new Map<string, Source | Field>();
+  const use = (name: string): void => {
+    if (name !== "__key") sources.set(name, fields.get(name) ?? sourceOf(name, type));
+  };
+  return { text, expression: compileExpression(text, use), sources };
 }
 
 export function expectEnglish(words: Words): void {
@@ -139,6 +160,7 @@ function parseFields(words: Words, keyType: Definition["type"]): ReadonlyMap<str
   const fields = new Map<string, Field>();
   if (words.isDone) throw new SearchError("Fields arguments are missing");
   while (!words.isDone) {
+    words.take(ADDED_FIELDS);
     if (fields.size === FIELDS_MAX) throw new SearchError(`Schema is limited to ${FIELDS_MAX} fields`);
     const field = parseField(words, keyType, fields.size);
     if (fields.has(field.name)) throw new SearchError(`Duplicate field in schema - ${shown(field.name)}`);

@@ -1,7 +1,6 @@
 /** Reads the values of a hash or a JSON document, for its index and for replies. */
 import { typeOf } from "../data/collection-header.ts";
 import { firstDeadlineOf } from "../data/field-expiry.ts";
-import { LATITUDE_MAX, LONGITUDE_MAX } from "../data/geo/geohash.ts";
 import { type Hash, openHash } from "../data/hash.ts";
 import { openDocument } from "../data/json/document.ts";
 import { select } from "../data/json/select.ts";
@@ -18,10 +17,11 @@ import type { Transaction } from "../data/transaction.ts";
 import type { Work } from "../data/work-meter.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
 import type { Charge } from "../time/time-budget.ts";
+import { isTrue as holds, type Row } from "./aggregate/values.ts";
 import type { Definition, Field, Source } from "./definition.ts";
-import { shown } from "./errors.ts";
+import { SearchError, shown } from "./errors.ts";
 import { blobBytesOf, blobOf } from "./vector/space.ts";
-import { numberOf } from "./words.ts";
+import { numberOf, placeOf } from "./words.ts";
 
 /** The most bytes that the indexed values of one document may have. */
 export const INDEXED_BYTES_MAX = 8 * 1024 * 1024;
@@ -186,6 +186,29 @@ class JsonDocument implements Document, Work {
   addedItem(): void {}
 }
 
+/** As in Redis, a document for which the filter fails, for example because it lacks a field, is left out. */
+export function passesFilter(
+  { filter }: Definition,
+  key: Uint8Array,
+  document: Document,
+  charge: Charge,
+): boolean {
+  if (filter === undefined) return true;
+  try {
+    const row: Row = new Map([["__key", nameOfBytes(key)]]);
+    for (const [name, source] of filter.sources) {
+      const bytes = document.replyValue(source);
+      if (bytes === undefined) continue;
+      const text = nameOfBytes(bytes);
+      row.set(name, "type" in source && source.type === "NUMERIC" ? (numberOf(text) ?? text) : text);
+    }
+    return holds(filter.expression(row, charge));
+  } catch (error) {
+    if (error instanceof SearchError || error instanceof InvalidDocument) return false;
+    throw error;
+  }
+}
+
 /** What an index keeps of a document. */
 export interface Content {
   /** By field. */
@@ -243,13 +266,4 @@ function placeIn(text: string): readonly number[] {
   const place = placeOf(text);
   if (place === undefined) throw new InvalidDocument(`Invalid geo string: '${shown(text)}'`);
   return place;
-}
-
-/** Parses `longitude,latitude`. */
-export function placeOf(text: string): readonly number[] | undefined {
-  const parts = text.length > 128 ? [] : text.trim().split(/\s*,\s*|\s+/);
-  const [longitude = Number.NaN, latitude = Number.NaN] = parts.map(numberOf);
-  const isValid =
-    parts.length === 2 && Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX;
-  return isValid ? [longitude, latitude] : undefined;
 }

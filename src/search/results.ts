@@ -4,8 +4,10 @@ import { decodeObject, encodeObject } from "../../protocol/cbor-object.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import { RespWriter } from "../../protocol/resp/resp.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
+import type { Charge } from "../time/time-budget.ts";
 import { textOfNumber } from "./aggregate/values.ts";
 import type { Document } from "./document.ts";
+import { highlighted } from "./highlight.ts";
 import { bytesOfHit, type Hit } from "./hits.ts";
 import type { Task } from "./task.ts";
 import { distanceTo } from "./vector/neighbors.ts";
@@ -63,6 +65,13 @@ type EncodedRow = readonly [
 ];
 type EncodedResults = Omit<Results, "rows"> & { readonly rows: EncodedRow[]; readonly content: Uint8Array };
 
+export interface OutputSettings {
+  readonly seed: number;
+  readonly charge: Charge;
+  /** Gets the size of the part so far. Throws if the node has no room for it. */
+  readonly wrote: (bytes: number) => void;
+}
+
 /** Collects the rows of one part. */
 export class ResultsWriter {
   readonly #rows: EncodedRow[] = [];
@@ -78,15 +87,15 @@ export class ResultsWriter {
     return this.#rowBytes + this.#content.length;
   }
 
-  /** Adds a hit. With a `document`, also adds the task's outputs, and calls `wrote` after each. */
-  add(hit: Hit, task: Task, document: Document | undefined, wrote: () => void): void {
+  /** Adds a hit. With a `document`, also adds the task's outputs. */
+  add(hit: Hit, task: Task, document: Document | undefined, output: OutputSettings): void {
     const { key, shard, revision, score, sortValue = null, finalValue = null } = hit;
     let fieldCount = 0;
-    for (const [name, value] of document === undefined ? [] : fieldsOf(document, task)) {
+    for (const [name, value] of document === undefined ? [] : fieldsOf(document, task, output)) {
       this.#fields.bulk(name);
       this.#fields.bulk(value);
       fieldCount++;
-      wrote();
+      output.wrote(this.bytes);
     }
     this.#rows.push([key, shard, revision, score, sortValue, finalValue, fieldCount, this.#content.length]);
     this.#rowBytes += bytesOfHit(hit);
@@ -100,11 +109,17 @@ export class ResultsWriter {
   }
 }
 
-function* fieldsOf(document: Document, { outputs, outputsAll }: Task): ReturnType<Document["entries"]> {
+function* fieldsOf(document: Document, task: Task, output: OutputSettings): ReturnType<Document["entries"]> {
+  const { outputs, outputsAll, highlight, query } = task;
   for (const { name, source } of outputs) {
     const value =
       "vector" in source ? textOfDistance(distanceTo(document, source)) : document.replyValue(source);
-    if (value !== undefined) yield [bytesOfName(name), value];
+    if (value === undefined) continue;
+    const isText = "type" in source && source.type === "TEXT";
+    if (isText && highlight !== undefined && (highlight.names?.includes(source.name) ?? true)) {
+      const parts = highlighted(value, source, query, highlight, output);
+      yield [bytesOfName(name), Buffer.concat(parts)];
+    } else yield [bytesOfName(name), value];
   }
   if (!outputsAll) return;
   const written = new Set(outputs.map(({ name }) => name));

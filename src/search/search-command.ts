@@ -1,6 +1,7 @@
 /** Parses FT.SEARCH. */
 import type { Definition, Field } from "./definition.ts";
 import { SearchError, shown } from "./errors.ts";
+import { type Highlight, parseHighlight } from "./highlight.ts";
 import { RESULTS_MAX } from "./hits.ts";
 import { radiusOf, rangeOf } from "./query/conditions.ts";
 import { hasWords } from "./query/query.ts";
@@ -29,9 +30,11 @@ export function parseSearch(args: readonly string[], definition: Definition): Se
   let [offset, limit, isDescending, hasContent] = [0, 10, false, true];
   let sortName: string | undefined;
   let returned: Words | undefined;
+  let highlight: Highlight | undefined;
   while (!words.isDone) {
     const option = words.option();
     if (option === "LIMIT") [offset, limit] = [words.integer(), words.integer()];
+    else if (option === "HIGHLIGHT") highlight = parseHighlight(words);
     else if (option === "NOCONTENT") hasContent = false;
     else if (option === "RETURN") {
       returned = words.nested();
@@ -53,6 +56,9 @@ export function parseSearch(args: readonly string[], definition: Definition): Se
     order === undefined ? !hasWords(query) : order === nearest?.distance && !isDescending;
   const finalOrder = nearest === undefined || isNearestFirst ? undefined : { isDescending };
   const implied = [...distances, ...(order === undefined ? [] : [[sortName!, order] as const])];
+  // Text fields must be outputs of their own to be highlighted.
+  for (const field of highlight === undefined ? [] : definition.fields)
+    if (field.type === "TEXT" && definition.type === "hash") implied.push([field.identifier, field]);
   const listed = returned
     ? parseOutputs(returned, definition, selection)
     : implied.map(([name, source]) => ({ name, source }));
@@ -68,6 +74,7 @@ export function parseSearch(args: readonly string[], definition: Definition): Se
     needsScores: order === undefined || details.has("WITHSCORES"),
     outputs: [...outputs.values()],
     outputsAll: hasContent && returned === undefined,
+    highlight,
     offset,
     limit,
     finalOrder,

@@ -19,7 +19,7 @@ import { DOCUMENT_US } from "./document.ts";
 import { BestHits, bytesOfHit, type Hit, type SortValue } from "./hits.ts";
 import { Matcher } from "./query/matcher.ts";
 import { Scorer } from "./query/scorer.ts";
-import { type Bits, countRows, rowsOf } from "./segment/arrays.ts";
+import { type Bits, countRows, hasRow, rowsOf } from "./segment/arrays.ts";
 import type { FrozenSegment, Segment } from "./segment/segment.ts";
 import type { Task } from "./task.ts";
 import { type Distance, distanceTo, NearestRows } from "./vector/neighbors.ts";
@@ -51,8 +51,9 @@ export class Search {
   }
 
   *run(): Job {
-    const { count, query, needsScores, isDescending } = this.#task;
+    const { count, query, needsScores, isDescending, tagField } = this.#task;
     const view = this.#view;
+    if (tagField !== undefined) return yield* view.segments((frozen) => this.#addTags(frozen, tagField));
     const scorer = needsScores && count !== 0 ? new Scorer(this.#task.scorer, query) : undefined;
     if (scorer?.hasWords)
       yield* view.segments((frozen, isTemporary) => this.#count(scorer, frozen, isTemporary));
@@ -92,6 +93,21 @@ export class Search {
     }
     matcher.close();
     yield count * ROW_US;
+  }
+
+  *#addTags({ segment, live }: FrozenSegment, field: Field): Job {
+    const { terms, postings } = segment.columns[field.number]!.terms!;
+    for (let term = 1; term <= terms.count; term++) {
+      const occurrence = postings.read(term);
+      let isLive = false;
+      while (!isLive && occurrence.next()) isLive = hasRow(live, occurrence.row);
+      if (isLive) {
+        const hit = { ...hitOf(segment, occurrence.row, 0, undefined), key: terms.textOf(term) };
+        this.#view.hold(bytesOfHit(hit));
+        this.hits.push(hit);
+      }
+      yield ROW_US;
+    }
   }
 
   #addAll(segment: Segment, matches: Bits, scoreOf: (row: number) => number): void {

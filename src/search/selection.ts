@@ -11,7 +11,7 @@ export interface Selection extends ParsedQuery {
   readonly scorer: ScorerName;
 }
 
-const REFUSED = ["SUMMARIZE", "HIGHLIGHT", "EXPANDER", "PAYLOAD", "EXPLAINSCORE"];
+const REFUSED = ["SUMMARIZE", "EXPANDER", "PAYLOAD", "EXPLAINSCORE"];
 
 /** Collects those options while a command is parsed. Methods throw `SearchError`. */
 export class SelectionParser {

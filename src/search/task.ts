@@ -1,4 +1,5 @@
 import { type Definition, type Field, type Source, sourceOf } from "./definition.ts";
+import type { Highlight } from "./highlight.ts";
 import type { Selection } from "./selection.ts";
 import type { Distance } from "./vector/neighbors.ts";
 import type { Words } from "./words.ts";
@@ -20,6 +21,9 @@ export interface Task extends Selection {
   /** The values to return for each hit, and whether the document's other content follows them. */
   readonly outputs: readonly Output[];
   readonly outputsAll: boolean;
+  readonly highlight?: Highlight | undefined;
+  /** If set, the key of each hit is a tag of this field, and no document. */
+  readonly tagField?: Field;
 }
 
 export interface Output {

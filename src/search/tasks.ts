@@ -2,12 +2,17 @@
 import { decodeObject, encodeObject } from "../../protocol/cbor-object.ts";
 import { list, text } from "../../protocol/schema.ts";
 import { parseAggregate } from "./aggregate/aggregate-command.ts";
-import type { Definition } from "./definition.ts";
+import type { Definition, Field } from "./definition.ts";
+import { SearchError } from "./errors.ts";
+import { isSearchable } from "./query/conditions.ts";
 import { parseSearch } from "./search-command.ts";
 import type { Task } from "./task.ts";
 
-/** `info` asks for the figures of the index, and `keys` for the keys of all its documents. */
-export type TaskKind = "search" | "aggregate" | "info" | "keys";
+/**
+ * `info` asks for the figures of the index, `keys` for the keys of all its documents, and `tags` for the tags
+ * of a field.
+ */
+export type TaskKind = "search" | "aggregate" | "info" | "keys" | "tags";
 
 export function encodeTask(kind: TaskKind, args: readonly string[] = []): Uint8Array {
   return new Uint8Array(encodeObject([kind, ...args]));
@@ -17,5 +22,17 @@ export function decodeTask(bytes: Uint8Array, definition: Definition): Task & { 
   const [kind, ...args] = list(text)(decodeObject(bytes), "task") as [TaskKind, ...string[]];
   if (kind === "aggregate") return { ...parseAggregate(args, definition), kind };
   if (kind === "search") return { ...parseSearch(args, definition), kind };
-  return { ...parseSearch(["*", "NOCONTENT"], definition), count: kind === "info" ? 0 : undefined, kind };
+  return {
+    ...parseSearch(["*", "NOCONTENT"], definition),
+    count: kind === "info" ? 0 : undefined,
+    ...(kind === "tags" && { tagField: tagFieldOf(args[0]!, definition) }),
+    kind,
+  };
+}
+
+export function tagFieldOf(name: string, { fieldsByName }: Definition): Field {
+  const field = fieldsByName.get(name);
+  if (field === undefined) throw new SearchError("No such field");
+  if (!isSearchable(field, "TAG")) throw new SearchError("Not a tag field");
+  return field;
 }

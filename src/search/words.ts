@@ -1,3 +1,4 @@
+import { LATITUDE_MAX, LONGITUDE_MAX } from "../data/geo/geohash.ts";
 import { SearchError, shown } from "./errors.ts";
 
 const NUMBER = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
@@ -10,6 +11,15 @@ export function numberOf(word: string): number | undefined {
   if (NUMBER.test(word)) return Number(word);
   if (!INFINITY.test(word)) return undefined;
   return word.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+}
+
+/** Parses `longitude,latitude`. */
+export function placeOf(text: string): readonly number[] | undefined {
+  const parts = text.length > 128 ? [] : text.trim().split(/\s*,\s*|\s+/);
+  const [longitude = Number.NaN, latitude = Number.NaN] = parts.map(numberOf);
+  const isValid =
+    parts.length === 2 && Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX;
+  return isValid ? [longitude, latitude] : undefined;
 }
 
 /** Reads the arguments of a command in order. Methods throw `SearchError` that names the current option. */

@@ -17,6 +17,21 @@ const BEFORE: Readonly<Record<string, readonly Word[][]>> = {
   "client|caching": [["CLIENT", "TRACKING", "ON", "OPTIN"]],
 };
 
+/** Creates the index that the sample needs, and corrects its `words`. */
+async function prepareSearch(connection: RespClient, name: string, words: Word[]): Promise<void> {
+  await connection.pipeline([["FLUSHDB"], ...KEYS.map((key) => ["HSET", key, "tag", "x"])]);
+  if (name === "ft.create") {
+    words.length -= 2;
+    return;
+  }
+  await connection.call("FT.CREATE", "sample", "SCHEMA", "tag", "TAG");
+  if (name === "ft.aliasdel") await connection.call("FT.ALIASADD", "alias", "sample");
+  if (name === "ft.cursor")
+    words[3] = /\d+$/.exec(
+      await connection.call(..."FT.AGGREGATE sample * WITHCURSOR COUNT 1".split(" ")),
+    )![0];
+}
+
 async function replyTo({ command, type, keyUses, args }: CommandSample): Promise<string> {
   using connection = await RespClient.connect(cluster().node("n1").port);
   await connection.pipeline([
@@ -25,6 +40,7 @@ async function replyTo({ command, type, keyUses, args }: CommandSample): Promise
     ...(BEFORE[command.name] ?? []),
   ]);
   const words: Word[] = args({ keys: KEYS, prefix: "{t}", channel: "channel" });
+  if (command.row.group === "search") await prepareSearch(connection, command.name, words);
   if (/^cluster\|(replicas|slaves)$/.test(command.name))
     words[2] = /\w{40}/.exec(await connection.call("CLUSTER", "MYID"))![0];
   return await connection.call(...words);

@@ -1,7 +1,7 @@
 /** What the query language of FT.SEARCH finds, and the forms of its replies. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { createClient } from "redis";
-import { SearchClient } from "../support/search/search-client.ts";
+import { recordOf, SearchClient } from "../support/search/search-client.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 
 const { node, port } = (await startMemoryNodes(1, { shards: 4, groups: 1 }))[0]!;
@@ -189,4 +189,52 @@ test.each([
   ["FT.SUGADD a b 1", "search has no suggestions"],
 ])("%s fails with %j", async (line, message) => {
   await expect(redis.run(line)).rejects.toThrow(message);
+});
+
+test("HIGHLIGHT marks the words that match", async () => {
+  expect(await redis.search("books", "@blurb:(run ol*)", "RETURN 2 title blurb HIGHLIGHT TAGS [ ]")).toEqual([
+    "1",
+    "book:b",
+    ["title", "The Gardener", "blurb", "He [runs] through red [old] roses"],
+  ]);
+  const [, , fields] = await redis.search("books", "@shelf:{home} rose", "HIGHLIGHT FIELDS 1 title");
+  expect(recordOf(fields)).toMatchObject({ title: "Red <b>Roses</b>", blurb: BOOKS.a.blurb, year: "1999" });
+});
+
+test("FT.TAGVALS lists the tags of the current documents", async () => {
+  await redis.runAll([
+    ["HSET", "book:gone", "shelf", "attic"],
+    ["FT.SEARCH", "books", "*"],
+    ["DEL", "book:gone"],
+  ]);
+  expect(await redis.run("FT.TAGVALS books shelf")).toEqual(["", "home", "new york", "plants"]);
+});
+
+test("an index keeps its filter and its aliases when fields are added", async () => {
+  await redis.run("FT.CREATE old PREFIX 1 book: FILTER @year<2000&&@__key!='book:c' SCHEMA title TEXT");
+  await redis.run("FT.ALIASADD shelf books");
+  await expect(redis.run("FT.ALIASADD shelf old")).rejects.toThrow("Alias already exists");
+  await redis.run("FT.ALIASUPDATE shelf old");
+  await redis.run("FT.ALTER shelf SCHEMA ADD weight NUMERIC isbn TAG");
+  expect(await redis.found("shelf", "@isbn:{a-1}")).toBe("a");
+  await expect(redis.run("FT.ALTER old SCHEMA ADD isbn TAG")).rejects.toThrow("Duplicate field");
+  await redis.run("FT.ALIASDEL shelf");
+  await expect(redis.found("shelf", "*")).rejects.toThrow("no such index");
+  await expect(redis.run("FT.ALIASDEL old")).rejects.toThrow("Alias does not exist");
+});
+
+test("a search in a transaction sees its writes, and none may follow it", async () => {
+  const block = (...lines: string[]) =>
+    redis.client.pipeline(["MULTI", ...lines, "EXEC"].map((line) => line.split(" ")));
+  const search = "FT.SEARCH block * LIMIT 0 0";
+  const replies = await block(
+    "FT.CREATE block PREFIX 1 block: SCHEMA n TAG",
+    "HSET block:1 n 1",
+    search,
+    "HLEN block:1",
+  );
+  expect(replies.at(-1)).toBe("*4\r\n+OK\r\n:1\r\n*1\r\n:1\r\n:1");
+  expect((await block(search, "DEL block:1")).at(-1)).toStartWith("-EXECABORT");
+  expect((await block("FT.DROPINDEX block DD", "HLEN block:1")).at(-1)).toStartWith("-EXECABORT");
+  expect((await block(search)).at(-1)).toBe("*1\r\n*1\r\n:1");
 });

@@ -5,6 +5,7 @@ import {
   type IndexChange,
   indexesSchema,
   type SearchIndex,
+  UNKNOWN_INDEX,
 } from "../../../protocol/client/search-indexes.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { list, record, text } from "../../../protocol/schema.ts";
@@ -40,17 +41,37 @@ export function afterIndexChange(
 function changed(live: readonly SearchIndex[], change: IndexChange): readonly SearchIndex[] | string {
   const { action, token, keyspace, index, args } = change;
   if (action === "flush") return live.filter((other) => other.keyspace !== keyspace);
-  if (action === "drop")
-    return live.some(({ id }) => id === index) ? live.filter(({ id }) => id !== index) : "Unknown Index name";
-  if (live.some((other) => other.keyspace === keyspace && other.name === index))
-    return "Index already exists";
-  return withinLimits([...live, { id: token, ...(keyspace && { keyspace }), name: index, args }]);
+  const own = live.filter((other) => other.keyspace === keyspace);
+  if (action === "create") {
+    if (own.some((other) => other.name === index || other.aliases?.includes(index)))
+      return "Index already exists";
+    return withinLimits([...live, { id: token, ...(keyspace && { keyspace }), name: index, args }]);
+  }
+  const target = own.find(({ id }) => id === index);
+  if (target === undefined) return UNKNOWN_INDEX;
+  if (action === "drop") return live.filter((other) => other !== target);
+  if (action === "alter")
+    return withinLimits(live.with(live.indexOf(target), { ...target, id: token, args }));
+  const [alias = ""] = args;
+  const holder = own.find(({ aliases }) => aliases?.includes(alias));
+  if (action === "deleteAlias" && holder !== target) return "Alias does not exist";
+  if (own.some(({ name }) => name === alias) || (action === "addAlias" && holder !== undefined))
+    return "Alias already exists";
+  return withinLimits(
+    live.map((each) => {
+      if (each !== holder && each !== target) return each;
+      const kept = each.aliases?.filter((other) => other !== alias) ?? [];
+      return { ...each, aliases: each === target && action !== "deleteAlias" ? [...kept, alias] : kept };
+    }),
+  );
 }
 
 function withinLimits(live: readonly SearchIndex[]): readonly SearchIndex[] | string {
-  if (live.length > INDEXES_MAX) return `ERR a cluster may have at most ${INDEXES_MAX} indexes`;
+  const names = live.flatMap(({ name, aliases = [] }) => [name, ...aliases]);
+  if (names.length > INDEXES_MAX) return `ERR a cluster may have at most ${INDEXES_MAX} indexes and aliases`;
   let bytes = 0;
-  for (const { name, args } of live) bytes += args.reduce((sum, { length }) => sum + length + 1, name.length);
+  for (const words of [names, ...live.map(({ args }) => args)])
+    for (const { length } of words) bytes += length + 1;
   return bytes > DEFINITIONS_BYTES_MAX
     ? `ERR the definitions of all indexes may have at most ${DEFINITIONS_BYTES_MAX} bytes`
     : live;

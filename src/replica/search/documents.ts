@@ -4,7 +4,7 @@ import { storedBytesOf, typeOf } from "../../data/collection-header.ts";
 import { UNMETERED } from "../../data/work-meter.ts";
 import { compareBytes, prefixEnd, startsWith } from "../../lib/bytes.ts";
 import type { Definition } from "../../search/definition.ts";
-import { type Document, readDocument } from "../../search/document.ts";
+import { type Document, passesFilter, readDocument } from "../../search/document.ts";
 import type { StoredKey } from "../../search/segment/segment.ts";
 import type { Snapshot } from "../../storage/engine.ts";
 import type { Charge } from "../../time/time-budget.ts";
@@ -64,6 +64,14 @@ export class Documents {
     this.#transaction.begin(shard, this.keyspace, time, undefined, 0, snapshot);
     this.#transaction.scope.isNoTouch = true;
     return readDocument(this.#transaction, key, this.definition.type, this.#charge);
+  }
+
+  /** Like `open`, for a document that the filter of the index may exclude. */
+  openToIndex(stored: StoredKey, logMs: number, snapshot?: Snapshot): Document | undefined {
+    const document = this.open(stored, logMs, snapshot);
+    return document && passesFilter(this.definition, stored.key, document, this.#charge)
+      ? document
+      : undefined;
   }
 
   /** Sorts a part of the engine's recent writes. Returns whether `list` will find them all sorted. */

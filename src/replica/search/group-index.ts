@@ -135,7 +135,7 @@ export class GroupIndex {
   #index(stored: StoredKey): void {
     const { key } = stored;
     const { definition } = this.documents;
-    const document = this.documents.open(stored, this.#logMs());
+    const document = this.documents.openToIndex(stored, this.#logMs());
     const content = document && contentFor(definition, document);
     const hash = this.segments[0]?.keys.hashOf(key, 0, key.length);
     for (let at = this.segments.length - 1; at >= 0; at--) {

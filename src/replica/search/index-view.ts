@@ -86,7 +86,7 @@ export class IndexView implements View {
       frontier = next;
       yield DOCUMENT_US;
       for (const stored of keys) {
-        const document = documents.open(stored, this.#logMs, this.#snapshot);
+        const document = documents.openToIndex(stored, this.#logMs, this.#snapshot);
         if (document !== undefined)
           segment.add(stored, document, contentFor(definition, document), this.charge);
         yield DOCUMENT_US;

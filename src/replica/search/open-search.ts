@@ -131,7 +131,7 @@ export class OpenSearch {
         hit,
         task,
         hasContent ? this.view!.open(bytesOfName(hit.key), hit.shard) : undefined,
-        this.#wrote,
+        { ...this.#indexes.settings, wrote: this.#wrote },
       );
     } catch (error) {
       throw error instanceof InvalidDocument ? new DataError("TOO_LARGE", error.message) : error;
@@ -139,8 +139,7 @@ export class OpenSearch {
     return hasContent ? DOCUMENT_US : FIELD_US;
   }
 
-  readonly #wrote = (): void => {
-    const { bytes } = this.#results;
+  readonly #wrote = (bytes: number): void => {
     this.#memory.hold(bytes - this.#heldResultBytes);
     this.#heldResultBytes = bytes;
     this.#time.charge(FIELD_US);

@@ -2,9 +2,9 @@
 import { utcFormat, utcParse } from "d3-time-format";
 import { distanceBetween } from "../../data/geo/search.ts";
 import { bytesOfName, fromUtf8, nameOfBytes, utf8 } from "../../lib/bytes.ts";
-import { placeOf } from "../document.ts";
 import { SearchError } from "../errors.ts";
 import { folded } from "../text.ts";
+import { placeOf } from "../words.ts";
 import { asNumber, expectNumber, textOf, type Value } from "./values.ts";
 
 /** The longest string that `format` may return, and the most items of `split`. Functions cannot pause. */

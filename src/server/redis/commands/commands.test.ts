@@ -93,7 +93,8 @@ test("every command has a case", async () => {
   ].flat();
   const tested = new Set([...cases, ...compared.map(([name]) => name)].map((name) => name.toLowerCase()));
   // QUIT ends the connection, and STATUS replies with a text that changes: they have tests of their own.
-  expect(names.filter((name) => !tested.has(name))).toEqual(["quit", "status"]);
+  // So have the commands of search, which need a cluster: `test/node/search-*.test.ts`.
+  expect(names.filter((name) => !tested.has(name) && !name.startsWith("ft."))).toEqual(["quit", "status"]);
 });
 
 test("SELECT chooses a keyspace by its name, and commands see only its keys", async () => {
@@ -166,8 +167,8 @@ test("HELLO describes the server, and changes how null is written", async () => 
   const id = await client.take(await client.until(() => client.received.indexOf("\n") + 1 || undefined));
   const fields = (version: number): string =>
     `$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.0\r\n$5\r\nproto\r\n:${version}\r\n` +
-    `$2\r\nid\r\n${id}$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*2\r\n` +
-    ["$6\r\nReJSON", "$2\r\nbf"]
+    `$2\r\nid\r\n${id}$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*3\r\n` +
+    ["$6\r\nReJSON", "$2\r\nbf", "$6\r\nsearch"]
       .map(
         (name) =>
           `${version === 2 ? "*8" : "%4"}\r\n$4\r\nname\r\n${name}\r\n$3\r\nver\r\n:80800\r\n$4\r\npath\r\n$0\r\n\r\n$4\r\nargs\r\n*0\r\n`,

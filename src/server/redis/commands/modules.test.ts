@@ -9,6 +9,7 @@ const start = serverPerTest();
 test.each([
   [5, []],
   [6, ["ReJSON", "bf"]],
+  [8, ["ReJSON", "bf", "search"]],
 ])("at feature level %i, a node reports the modules %j", async (featureLevel, names) => {
   const { port } = await start({}, { program: { version: `0.${featureLevel}.0`, featureLevel } });
   using client = await RespClient.connect(port);
@@ -59,6 +60,7 @@ test.each([
 test.each([
   ["ReJSON", "json", "json.set"],
   ["bf", "bloom", "bf.add"],
+  ["search", "search", "ft.search"],
 ])("the module %s has the commands of the category %s", async (module, category, command) => {
   using client = await RespClient.connect((await start()).port);
   const names = await client.call("COMMAND", "LIST", "FILTERBY", "MODULE", module);

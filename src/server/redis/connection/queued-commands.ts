@@ -24,6 +24,8 @@ export class QueuedCommands {
   bytes = 0;
   heldBytes = 0;
   #isAborted = false;
+  #hasSearch = false;
+  #hasDrop = false;
 
   get isAborted(): boolean {
     return this.#isAborted;
@@ -35,13 +37,18 @@ export class QueuedCommands {
     this.commands.length = this.keys.length = this.localCount = this.heldBytes = 0;
   }
 
-  /** Returns the error if the command does not fit. */
+  /** Returns the error if the command does not fit, or may not follow the earlier ones. */
   add(
     command: Command,
     received: Arguments,
     { stepBytesMax, remedy }: StepLimits,
     memory: Holding,
   ): string | undefined {
+    const isLocal = isLocalInMulti(command);
+    if (!isLocal && (this.#hasDrop || (this.#hasSearch && command.isWrite)))
+      return "ERR search commands run after the rest of their transaction, so they must follow its writes; a drop must come last";
+    this.#hasSearch ||= isLocal && command.row.group === "search" && !command.isWrite;
+    this.#hasDrop ||= isLocal && command.name.startsWith("ft.drop");
     const bytes = this.bytes + sizeOfStep(received);
     if (bytes > stepBytesMax)
       return `ERR a transaction may have at most ${stepBytesMax} bytes, and would have ${bytes} with this command${remedy}`;
@@ -54,7 +61,7 @@ export class QueuedCommands {
     // A short argument must not keep the whole buffer of its socket in memory.
     const args = received.map(ownedPart);
     this.commands.push({ command, args });
-    if (isLocalInMulti(command)) this.localCount++;
+    if (isLocal) this.localCount++;
     this.isReadOnly &&= !command.isWrite;
     this.readsFunctions ||= readsFunctions(command);
     this.mayPublish ||= mayPublish(command);
@@ -71,8 +78,9 @@ const AFFECTS_BLOCK = /^(client\|(reply|caching)|script\|flush)$/;
  * connection works.
  */
 export function isLocalInMulti({ name, row, access, isTransactional }: Command): boolean {
-  // Only a script executes WAITAOF on its transaction.
-  if (name === "waitaof") return true;
+  // Only a script executes WAITAOF on its transaction. A search needs all groups, and so cannot be a part of
+  // one.
+  if (name === "waitaof" || row.group === "search") return true;
   // Redis accepts this barrier in a block. It takes effect after the block.
   if (name === "client|no-touch") return true;
   if (isTransactional || row.flags.includes("no_multi") || AFFECTS_BLOCK.test(name)) return false;

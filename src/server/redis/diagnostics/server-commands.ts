@@ -84,7 +84,7 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
         arity: 2,
         flags: ["admin", "noscript"],
         tips: ["nondeterministic_output_order"],
-        summary: "Returns the modules of Redis whose commands are built in: ReJSON and bf.",
+        summary: "Returns the modules of Redis whose commands are built in: ReJSON, bf and search.",
         differences: [
           "Of the module `bf`, Flotilla has only the Bloom filters. The `path` of each module is empty.",
           "During an upgrade, the list is empty until the cluster has feature level 6.",

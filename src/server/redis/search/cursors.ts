@@ -4,7 +4,7 @@
  */
 import { decodeObject, encodeObject } from "../../../../protocol/cbor-object.ts";
 import type { ClientResponse, RedisClients } from "../../../../protocol/messages.ts";
-import type { Clock, Timer } from "../../../env/env.ts";
+import type { Clock } from "../../../env/env.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import type { Random } from "../../../lib/prng.ts";
 import type { MemoryAccount } from "../../../memory/memory-account.ts";
@@ -34,7 +34,7 @@ interface Cursor {
   readonly rows: Row[];
   readonly idleMs: number;
   count: number;
-  timer?: Timer;
+  readMs: number;
 }
 
 type EncodedPage = Omit<CursorPage, "rows"> & { readonly rows: [string, Value][][] };
@@ -64,7 +64,7 @@ export class SearchCursors {
     if (!this.#account.mayKeep(USE.pausedReads, 0, bytes)) throw new CommandError(OUT_OF_MEMORY);
     this.#account.add(USE.pausedReads, bytes);
     const id = 1 + this.#random.below(2 ** 26) * 2 ** 26 + this.#random.below(2 ** 26);
-    this.#cursors.set(id, { owner, total, rows: rows.reverse(), ...settings });
+    this.#cursors.set(id, { owner, total, rows: rows.reverse(), readMs: 0, ...settings });
     return this.#take(id, owner, undefined)!;
   }
 
@@ -101,7 +101,7 @@ export class SearchCursors {
   #take(id: number, owner: CursorOwner, count: number | undefined): CursorPage | undefined {
     const cursor = this.#cursors.get(id);
     if (cursor?.owner !== owner) return undefined;
-    cursor.timer?.cancel();
+    cursor.readMs = this.#clock.nowMs();
     cursor.count = count ?? cursor.count;
     const rows: Row[] = [];
     let bytes = 0;
@@ -112,11 +112,11 @@ export class SearchCursors {
     }
     this.#account.add(USE.pausedReads, -bytes);
     if (cursor.rows.length === 0) this.#cursors.delete(id);
-    else cursor.timer = this.#clock.timer(cursor.idleMs, () => this.#take(id, owner, 0));
     return { total: cursor.total, rows, next: cursor.rows.length === 0 ? 0 : id };
   }
 
-  stop(): void {
-    for (const { timer } of this.#cursors.values()) timer?.cancel();
+  sweep(): void {
+    for (const [id, { owner, readMs, idleMs }] of this.#cursors)
+      if (this.#clock.nowMs() > readMs + idleMs) this.#take(id, owner, 0);
   }
 }

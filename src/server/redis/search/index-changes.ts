@@ -1,10 +1,16 @@
 /** The commands that change the definitions of indexes. The system group decides them. */
-import type { IndexChange, SearchIndex } from "../../../../protocol/client/search-indexes.ts";
+import {
+  ADDED_FIELDS,
+  type IndexChange,
+  type SearchIndex,
+  UNKNOWN_INDEX,
+} from "../../../../protocol/client/search-indexes.ts";
 import type { KeyspaceId } from "../../../../protocol/ids.ts";
 import { type ClientRequest, type ClientResponse, NO_SESSION } from "../../../../protocol/messages.ts";
 import { bytesOfName } from "../../../lib/bytes.ts";
 import { CommandError, errorText, partialWriteText } from "../../../redis/errors.ts";
 import { definitionOf, parseDefinition } from "../../../search/definition.ts";
+import { unsupported } from "../../../search/errors.ts";
 import { encodeTask } from "../../../search/tasks.ts";
 import { Words } from "../../../search/words.ts";
 import type { PendingCommand } from "../connection/pending-command.ts";
@@ -14,10 +20,10 @@ import { isDatabase } from "../databases/databases.ts";
 import { askSystemGroup } from "../functions/system-client.ts";
 import { searchGroups, streamAll } from "./fan-out.ts";
 import { newToken } from "./group-search.ts";
-import { expectAccess, findIndex } from "./index-lookup.ts";
+import { currentIndexes, expectAccess, findIndex } from "./index-lookup.ts";
 
 const DELETIONS_IN_FLIGHT = 512;
-const UNKNOWN = "Unknown Index name";
+const ATTEMPTS_MAX = 64;
 const PLUS = 0x2b;
 
 export async function createIndex(
@@ -26,8 +32,55 @@ export async function createIndex(
 ): Promise<void> {
   expectAccess(context, parseDefinition(args), "read");
   await change(context, context.database?.id, { action: "create", index: name!, args });
-  // Leaders must know the index to search it, and a node must know it to drop it at FLUSHDB.
-  await new Promise<void>((resolve) => context.server.metadataWait.untilApplied(resolve));
+  await untilApplied(context);
+}
+
+/** Leaders must know an index to search it, and a node must know it to drop it at FLUSHDB. */
+function untilApplied({ server }: CommandContext): Promise<void> {
+  return new Promise((resolve) => server.metadataWait.untilApplied(resolve));
+}
+
+export async function alterIndex(context: CommandContext, [name, ...args]: readonly string[]): Promise<void> {
+  const words = new Words(args, "FT.ALTER");
+  if (words.take("SKIPINITIALSCAN")) throw unsupported("the option SKIPINITIALSCAN");
+  if (!words.take("SCHEMA") || !words.take("ADD")) words.fail("SCHEMA ADD must follow the name of the index");
+  await changeIndex(context, name!, "Unknown index name", (index) => {
+    const altered = [...index.args, ADDED_FIELDS, ...args.slice(2)];
+    parseDefinition(altered);
+    return { action: "alter", args: altered };
+  });
+  await untilApplied(context);
+}
+
+export async function changeAlias(
+  context: CommandContext,
+  action: "addAlias" | "moveAlias" | "deleteAlias",
+  [alias, name = alias]: readonly string[],
+): Promise<void> {
+  const holder = (await currentIndexes(context)).find(({ aliases }) => aliases?.includes(alias!));
+  if (holder !== undefined && action === "moveAlias") expectAccess(context, definitionOf(holder), "read");
+  const unknown =
+    action === "deleteAlias" ? "Alias does not exist" : "Unknown index name (or name is an alias itself)";
+  await changeIndex(context, name!, unknown, () => ({ action, args: [alias!] }));
+}
+
+/** Looks the index up again if another client has altered or replaced it meanwhile. */
+async function changeIndex(
+  context: CommandContext,
+  name: string,
+  unknown: string,
+  changeOf: (index: SearchIndex) => Pick<IndexChange, "action" | "args">,
+): Promise<void> {
+  for (let attempts = 1; ; attempts++) {
+    const index = await findIndex(context, name, unknown);
+    try {
+      return await change(context, index.keyspace, { ...changeOf(index), index: index.id });
+    } catch (error) {
+      if ((error as Error).message !== UNKNOWN_INDEX) throw error;
+      if (attempts === ATTEMPTS_MAX) throw new CommandError("TRYAGAIN other clients keep changing the index");
+      context.server.functions.revoke();
+    }
+  }
 }
 
 /** The documents go first, so that the client can repeat a command that has failed. */
@@ -36,9 +89,8 @@ export async function dropIndex(
   name: string,
   deletesDocuments: boolean,
 ): Promise<void> {
-  const find = (): Promise<SearchIndex> => findIndex(context, name, UNKNOWN);
-  const index = deletesDocuments ? await deleteDocuments(context, find) : await find();
-  await change(context, index.keyspace, { action: "drop", index: index.id, args: [] });
+  if (deletesDocuments) await deleteDocuments(context, () => findIndex(context, name, UNKNOWN_INDEX));
+  await changeIndex(context, name, UNKNOWN_INDEX, () => ({ action: "drop", args: [] }));
 }
 
 /**
@@ -55,7 +107,7 @@ export function hasFlag(options: readonly string[], flag: string): boolean {
   throw words.unknownOption();
 }
 
-function deleteDocuments(context: CommandContext, find: () => Promise<SearchIndex>): Promise<SearchIndex> {
+function deleteDocuments(context: CommandContext, find: () => Promise<SearchIndex>): Promise<void> {
   return searchGroups(context, find, async ({ index, open }) => {
     expectAccess(context, definitionOf(index), "write");
     await streamAll(open(encodeTask("keys")), async ({ rows }) => {
@@ -66,7 +118,6 @@ function deleteDocuments(context: CommandContext, find: () => Promise<SearchInde
         if (failure !== undefined) throw new CommandError(partialWriteText(failure));
       }
     });
-    return index;
   });
 }
 

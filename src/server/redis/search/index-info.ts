@@ -50,10 +50,12 @@ async function figuresOf(group: GroupSearch): Promise<IndexFigures> {
 }
 
 function descriptionOf(index: SearchIndex): Record<string, Item> {
-  const { type, prefixes, defaultScore, scoreSource, tuning, fields, givenStopWords } = definitionOf(index);
+  const { type, prefixes, defaultScore, scoreSource, tuning, fields, givenStopWords, filter } =
+    definitionOf(index);
   const definition = {
     key_type: type.toUpperCase(),
     prefixes,
+    ...(filter && { filter: filter.text }),
     default_score: { double: defaultScore },
     ...(scoreSource && { score_field: scoreSource.identifier }),
   };
@@ -62,6 +64,7 @@ function descriptionOf(index: SearchIndex): Record<string, Item> {
     index_options: tuning,
     index_definition: { pairs: definition },
     attributes: fields.map(attributeOf),
+    ...(index.aliases?.[0] !== undefined && { aliases: index.aliases }),
     ...(givenStopWords && { stopwords_list: givenStopWords }),
   };
 }

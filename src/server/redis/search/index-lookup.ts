@@ -35,14 +35,17 @@ export async function currentIndexes(context: CommandContext): Promise<readonly 
 }
 
 /**
- * Throws `CommandError` with the text `unknown` if there is no such index, or if the user may not read it.
+ * Finds an index by its name or an alias. Throws `CommandError` with the text `unknown` if there is no such
+ * index, or if the user may not read it.
  */
 export async function findIndex(
   context: CommandContext,
   name: string,
   unknown: string,
 ): Promise<SearchIndex> {
-  const index = (await currentIndexes(context)).find((known) => known.name === name);
+  const index = (await currentIndexes(context)).find(
+    (known) => known.name === name || known.aliases?.includes(name),
+  );
   if (index === undefined) throw new CommandError(unknown);
   expectAccess(context, definitionOf(index), "read");
   return index;

@@ -12,10 +12,11 @@ import { SearchError } from "../../../search/errors.ts";
 import type { CommandRow, RunCommand } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { aggregate, useCursor } from "./aggregate.ts";
-import { createIndex, dropIndex, hasFlag } from "./index-changes.ts";
+import { alterIndex, changeAlias, createIndex, dropIndex, hasFlag } from "./index-changes.ts";
 import { info, writeName } from "./index-info.ts";
 import { currentIndexes, expectSearch, mayRead } from "./index-lookup.ts";
 import { search } from "./search-page.ts";
+import { tagValues } from "./tag-values.ts";
 
 /** The most bytes that the arguments of a command may have. Each also counts one byte for its length. */
 export const COMMAND_BYTES_MAX = 1024 * 1024;
@@ -30,9 +31,6 @@ const REFUSED: Readonly<Record<string, readonly string[]>> = {
   "search has no spelling correction": ["spellcheck", "dictadd", "dictdel", "dictdump"],
   "search has no synonyms": ["syndump", "synupdate"],
   "combine KNN with a text query in FT.SEARCH or FT.AGGREGATE": ["hybrid"],
-  "search has no aliases": ["aliasadd", "aliasdel", "aliasupdate"],
-  "drop the index, and create it again": ["alter"],
-  "search does not list tags": ["tagvals"],
 };
 
 export const SEARCH_COMMANDS: readonly CommandRow[] = [
@@ -63,6 +61,47 @@ export const SEARCH_COMMANDS: readonly CommandRow[] = [
     summary: "Drops a search index, and without KEEPDOCS also its documents.",
     syntax: "index [KEEPDOCS]",
     run: changing((context, [name, ...options]) => dropIndex(context, name!, !hasFlag(options, "KEEPDOCS"))),
+  },
+  {
+    name: "ft.alter",
+    arity: -6,
+    ...CHANGE,
+    summary: "Adds fields to a search index.",
+    differences: ["The index is built again, and searches wait for that."],
+    syntax: "index SCHEMA ADD field ...",
+    run: changing(alterIndex),
+  },
+  {
+    name: "ft.aliasadd",
+    arity: 3,
+    ...CHANGE,
+    summary: "Gives a search index a further name.",
+    syntax: "alias index",
+    run: changing((context, args) => changeAlias(context, "addAlias", args)),
+  },
+  {
+    name: "ft.aliasupdate",
+    arity: 3,
+    ...CHANGE,
+    summary: "Creates an alias, or moves it to another index.",
+    syntax: "alias index",
+    run: changing((context, args) => changeAlias(context, "moveAlias", args)),
+  },
+  {
+    name: "ft.aliasdel",
+    arity: 2,
+    ...CHANGE,
+    summary: "Deletes an alias of a search index.",
+    syntax: "alias",
+    run: changing((context, args) => changeAlias(context, "deleteAlias", args)),
+  },
+  {
+    name: "ft.tagvals",
+    arity: 3,
+    ...READ,
+    summary: "Returns the distinct tags of a field.",
+    syntax: "index field",
+    run: running(tagValues),
   },
   {
     name: "ft.search",

@@ -177,6 +177,10 @@ function writeRowAsMap(writer: RespWriter, row: ResultRow, command: SearchComman
 
 function writeSortKey(writer: RespWriter, { sortValue }: ResultRow, { order }: SearchCommand): void {
   if (order === undefined || sortValue === undefined) writer.nullBulk();
-  else
-    writer.bulk(bytesOfName(typeof sortValue === "number" ? `#${formatDouble(sortValue)}` : `$${sortValue}`));
+  else if (typeof sortValue === "string") writer.bulk(bytesOfName(`$${sortValue}`));
+  else {
+    // Redis reads such a number from its hash, and so reports it as a string.
+    const isText = "flags" in order && order.path === undefined && !order.flags.has("SORTABLE");
+    writer.bulk(bytesOfName((isText ? "$" : "#") + formatDouble(sortValue)));
+  }
 }
