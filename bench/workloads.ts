@@ -49,6 +49,7 @@ export const WORKLOADS: readonly Workload[] = [
   { name: "scale", summary: "throughput on separate machines, predicted by a model" },
   { name: "scrape", summary: "the cost of scraping the metrics" },
   { name: "scrub", summary: "the rate and p99 with and without a background scrub" },
+  { name: "search", summary: "text, tag, range and vector queries, beside PostgreSQL with pgvector" },
   { name: "security", summary: "the cost of TLS and of permission checks" },
   { name: "soak", summary: "whether memory, disk space, open files and p99 level off" },
   { name: "watch", summary: "conditional transactions and watches, beside etcd" },

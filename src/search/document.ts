@@ -31,6 +31,7 @@ export const INDEXED_BYTES_MAX = 8 * 1024 * 1024;
  */
 const PATH_WORK = { bytesMax: 256 * 1024 * 1024, bytesPerStep: 64, heldBytesMax: 32 * 1024 * 1024 } as const;
 const BYTES_PER_US = 1024;
+const STEP_BYTES_MAX = 32 * 1024;
 const PARSED_BYTE_WORK = 4;
 /** A low estimate of the time to read a document. */
 export const DOCUMENT_US = 2;
@@ -218,6 +219,8 @@ export interface Content {
   readonly score: number;
   /** A hash of all of these, so that a write which changes none of them needs no new row. */
   readonly digest: number;
+  /** A large document is indexed in several steps, so its values are copies. */
+  readonly isLarge: boolean;
 }
 
 /** Returns the reason instead if a value does not fit its field. */
@@ -248,7 +251,9 @@ function readContent({ fields, scoreSource, defaultScore }: Definition, document
     return found;
   });
   const numbers = fields.map((field) => numbersIn(values[field.number]!, field));
-  return { values, numbers, score, digest: Number(BigInt.asUintN(53, digest)) };
+  const isLarge = bytes > STEP_BYTES_MAX;
+  const kept = isLarge ? values.map((found) => found.map((value) => new Uint8Array(value))) : values;
+  return { values: kept, numbers, score, isLarge, digest: Number(BigInt.asUintN(53, digest)) };
 }
 
 function numbersIn(values: readonly Uint8Array[], { type }: Field): readonly number[] | undefined {

@@ -87,20 +87,11 @@ export class Tokenizer {
   }
 }
 
-/** Divides the value of a tag field at `separator`, and removes the white space around each tag. */
-export function tagsOf(
-  value: Uint8Array,
-  separator: number | undefined,
-  visit: (tag: Uint8Array) => void,
-): void {
-  for (let from = 0; from <= value.length; ) {
-    const found = separator === undefined ? -1 : value.indexOf(separator, from);
-    let [start, end] = [from, found < 0 ? value.length : found];
-    from = end + 1;
-    while (start < end && isSpace(value[start]!)) start++;
-    while (start < end && isSpace(value[end - 1]!)) end--;
-    visit(end - start === value.length ? value : value.subarray(start, end));
-  }
+/** The tag in `value[start, end)`, without the white space around it. */
+export function trimmedTag(value: Uint8Array, start: number, end: number): Uint8Array {
+  while (start < end && isSpace(value[start]!)) start++;
+  while (start < end && isSpace(value[end - 1]!)) end--;
+  return end - start === value.length ? value : value.subarray(start, end);
 }
 
 function isSpace(byte: number): boolean {

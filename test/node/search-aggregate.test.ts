@@ -70,7 +70,7 @@ test.each([
   ["month(86400 * 40) + monthofyear(86400 * 40)", "2678401"],
   ["floor(geodistance('0,0', 0, 1) / 1000)", "111"],
 ])("APPLY %s gives %s", async (expression, result) => {
-  expect(await aggregate("@n:[7 7] APPLY", expression, "AS", "x")).toMatchObject([{ x: result }]);
+  expect(await aggregate("@n:[7] APPLY", expression, "AS", "x")).toMatchObject([{ x: result }]);
 });
 
 test.each([
@@ -101,8 +101,8 @@ test("a cursor continues on any node, and ends when it is read, deleted or idle"
   expect(await other.run(`FT.CURSOR DEL sales ${deleted}`)).toBe("OK");
   await expect(redis.run(`FT.CURSOR READ sales ${deleted}`)).rejects.toThrow("Cursor not found");
 
-  const heldBytes = () => nodes[0]!.server.memory.uses.pausedReads;
-  await open(" MAXIDLE 1");
-  expect(heldBytes()).toBeGreaterThan(0);
-  await eventually("the idle cursor is freed", () => heldBytes() === 0);
+  const heldBytes = async () => Number(/paused_reads:(\d+)/.exec(String(await redis.run("INFO memory")))![1]);
+  await open(" MAXIDLE 1500");
+  expect(await heldBytes()).toBeGreaterThan(0);
+  await eventually("the idle cursor is freed", async () => (await heldBytes()) === 0);
 });

@@ -80,6 +80,23 @@ describe.each([
     }
   });
 
+  test("has a large document whole, in its last version, and frees its memory", async () => {
+    await writer.run("FT.CREATE large PREFIX 1 large: SCHEMA words TEXT tags TAG");
+    const terms = (letter: string) =>
+      numbers(0, 40_000)
+        .map((number) => letter + number)
+        .join(",");
+    const memoryMib = async () => Number((await reader.info("large")).total_index_memory_sz_mb);
+    await writer.runAll([
+      ["HSET", "large:a", "words", terms("a"), "tags", terms("a")],
+      ["HSET", "large:a", "words", terms("b"), "tags", terms("b")],
+      ["HSET", "large:b", "words", "small"],
+    ]);
+    expect(await reader.found("large", '"b2047 b2048" b39999 @tags:{b2048} @tags:{b39999} -a0')).toBe("a");
+    await writer.run("DEL large:a");
+    await eventually("the memory is freed", async () => (await memoryMib()) < 0.1);
+  });
+
   test("hides expired keys and fields as soon as reads do", async () => {
     await load("expiry");
     await writer.runAll([

@@ -3,6 +3,7 @@ import type { KeyMutation } from "../../../protocol/log/mutations.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import { contentFor } from "../../search/document.ts";
 import { SEGMENT_ROWS_MAX, Segment, type StoredKey } from "../../search/segment/segment.ts";
+import type { Job } from "../../time/background-work.ts";
 import type { Charge } from "../../time/time-budget.ts";
 import { type Documents, type Frontier, isBefore, startOf } from "./documents.ts";
 
@@ -16,8 +17,8 @@ export interface SegmentSettings {
 
 /** The memory of a changed key, besides its bytes. */
 const CHANGE_BYTES = 96;
-/** A segment that is mostly dead is sealed at this many rows, so that it can be replaced. */
-const CHURNED_ROWS = 1024;
+/** A segment that is mostly dead is sealed at this size, so that it can be replaced. */
+const CHURNED = { rows: 1024, bytes: 2 * 1024 * 1024 } as const;
 /** A steady stream of writes must not keep a listing from starting. */
 const PREPARATIONS_MAX = 256;
 
@@ -40,6 +41,8 @@ export class GroupIndex {
   /** The sealed segments that are half dead, each with the next row to move out of it. */
   readonly #sparse = new Map<Segment, number>();
   #preparations = 0;
+  /** Adds the rest of a large document to the last segment. */
+  #unfinished: Job | undefined;
 
   constructor(documents: Documents, settings: SegmentSettings, logMs: () => number) {
     this.documents = documents;
@@ -53,7 +56,7 @@ export class GroupIndex {
   }
 
   get hasChanges(): boolean {
-    return this.#changed.size > 0;
+    return this.#changed.size > 0 || this.#unfinished !== undefined;
   }
 
   get hasSparseSegments(): boolean {
@@ -75,7 +78,7 @@ export class GroupIndex {
     this.segments = [];
     this.frontier = startOf(this.documents.data.shards.first);
     this.#changed = new Map();
-    this.#nextChange = undefined;
+    this.#nextChange = this.#unfinished = undefined;
     this.#sparse.clear();
     this.#changedBytes = this.#sealedBytes = 0;
   }
@@ -105,8 +108,14 @@ export class GroupIndex {
     this.frontier = next;
   }
 
-  /** Indexes the oldest changed key. If that throws, the key stays changed. */
+  /** Indexes the oldest changed key, or a part of it. If that throws, the key stays changed. */
   indexChange(): void {
+    if (this.#unfinished !== undefined) {
+      if (!this.#unfinished.next().done) return;
+      this.#unfinished = undefined;
+      this.#review(this.segments.at(-1)!);
+      return;
+    }
     const changes = this.#nextChange ?? this.#changed.entries();
     const [name, shard] = changes.next().value!;
     this.#nextChange = undefined;
@@ -154,14 +163,18 @@ export class GroupIndex {
     if (this.segments.at(-1)?.isSealed !== false)
       this.segments.push(new Segment(definition, this.#settings.seed));
     const segment = this.segments.at(-1)!;
-    segment.add(stored, document!, content, this.#settings.charge);
-    this.#review(segment);
+    this.#unfinished = segment.add(stored, document!, content, this.#settings.charge);
+    if (this.#unfinished === undefined) this.#review(segment);
   }
 
   #review(segment: Segment): void {
-    const isSparse = 2 * segment.currentRows < segment.rows;
+    const { isSparse } = segment;
     if (!segment.isSealed) {
-      if (!isFull(segment, this.#settings) && !(isSparse && segment.rows >= CHURNED_ROWS)) return;
+      if (
+        !isFull(segment, this.#settings) &&
+        !(isSparse && (segment.rows >= CHURNED.rows || segment.bytes >= CHURNED.bytes))
+      )
+        return;
       segment.seal();
       this.#sealedBytes += segment.bytes;
     }

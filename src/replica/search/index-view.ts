@@ -87,8 +87,8 @@ export class IndexView implements View {
       yield DOCUMENT_US;
       for (const stored of keys) {
         const document = documents.openToIndex(stored, this.#logMs, this.#snapshot);
-        if (document !== undefined)
-          segment.add(stored, document, contentFor(definition, document), this.charge);
+        const rest = document && segment.add(stored, document, contentFor(definition, document), this.charge);
+        if (rest !== undefined) yield* rest;
         yield DOCUMENT_US;
         if (!isFull(segment, settings)) continue;
         yield* visit(segment);

@@ -11,6 +11,7 @@ import { asNumber, expectNumber, textOf, type Value } from "./values.ts";
 const TEXT_BYTES_MAX = 1024 * 1024;
 const ITEMS_MAX = 1024;
 const DAY_SECONDS = 86_400;
+const YEAR_10000_SECONDS = 253_402_300_800;
 const TIME_FORMAT_BYTES_MAX = 256;
 /** The directives of `strftime` that the library lacks, or names differently. */
 const TIME_DIRECTIVES: Readonly<Record<string, string>> = {
@@ -40,11 +41,11 @@ function ofText(run: (text: string) => Value): Function {
   return unary((value) => (value === null ? null : run(textOf(value))));
 }
 
-/** The argument is a time in seconds since the epoch. All times are in UTC. */
-function ofTime(run: (date: Date, seconds: number) => Value): Function {
+/** `run` gets a time in seconds since the epoch, and a function that returns a part of it in UTC. */
+function ofTime(run: (seconds: number, part: (directive: string) => number) => number): Function {
   return unary((value) => {
-    const date = dateOf(value);
-    return date === undefined ? null : run(date, Math.floor(date.getTime() / 1000));
+    const seconds = secondsOf(value);
+    return seconds === undefined ? null : run(seconds, (directive) => Number(formatTime(seconds, directive)));
   });
 }
 
@@ -72,17 +73,15 @@ export const FUNCTIONS: ReadonlyMap<string, Function> = new Map(
     split: { arity: [1, 3], run: split },
     timefmt: { arity: [1, 2], run: formatTime },
     parsetime: { arity: [2, 2], run: parseTime },
-    minute: ofTime((_, seconds) => seconds - (seconds % 60)),
-    hour: ofTime((_, seconds) => seconds - (seconds % 3600)),
-    day: ofTime((_, seconds) => seconds - (seconds % DAY_SECONDS)),
-    month: ofTime((date) => Date.UTC(date.getUTCFullYear(), date.getUTCMonth()) / 1000),
-    year: ofTime((date) => date.getUTCFullYear()),
-    monthofyear: ofTime((date) => date.getUTCMonth()),
-    dayofmonth: ofTime((date) => date.getUTCDate()),
-    dayofweek: ofTime((date) => date.getUTCDay()),
-    dayofyear: ofTime((date, seconds) =>
-      Math.floor((seconds - Date.UTC(date.getUTCFullYear()) / 1000) / DAY_SECONDS),
-    ),
+    minute: ofTime((seconds) => seconds - (seconds % 60)),
+    hour: ofTime((seconds) => seconds - (seconds % 3600)),
+    day: ofTime((seconds) => seconds - (seconds % DAY_SECONDS)),
+    month: ofTime((seconds, part) => seconds - (seconds % DAY_SECONDS) - (part("%d") - 1) * DAY_SECONDS),
+    year: ofTime((_, part) => part("%Y")),
+    monthofyear: ofTime((_, part) => part("%m") - 1),
+    dayofmonth: ofTime((_, part) => part("%d")),
+    dayofweek: ofTime((_, part) => part("%w")),
+    dayofyear: ofTime((_, part) => part("%j") - 1),
     geodistance: { arity: [2, 4], run: geoDistance },
   }),
 );
@@ -130,9 +129,9 @@ function split(value: Value, separators: Value = ",", spaces: Value = " "): Valu
   return items;
 }
 
-function dateOf(value: Value): Date | undefined {
-  const date = new Date(1000 * (asNumber(value) ?? Number.NaN));
-  return date.getTime() >= 0 ? date : undefined;
+function secondsOf(value: Value): number | undefined {
+  const seconds = Math.floor(asNumber(value) ?? -1);
+  return seconds >= 0 && seconds < YEAR_10000_SECONDS ? seconds : undefined;
 }
 
 function specifierOf(pattern: Value): string {
@@ -141,9 +140,10 @@ function specifierOf(pattern: Value): string {
   return textOf(pattern).replace(/%(.)/g, (directive, letter) => TIME_DIRECTIVES[letter] ?? directive);
 }
 
-function formatTime(seconds: Value, pattern: Value = "%FT%TZ"): Value {
-  const date = dateOf(seconds);
-  return date === undefined ? null : utcFormat(specifierOf(pattern))(date);
+function formatTime(time: Value, pattern: Value = "%FT%TZ"): Value {
+  const seconds = secondsOf(time);
+  // The library also takes milliseconds, which its types do not say.
+  return seconds === undefined ? null : utcFormat(specifierOf(pattern))((1000 * seconds) as never);
 }
 
 function parseTime(text: Value, pattern: Value): Value {

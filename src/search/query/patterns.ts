@@ -1,4 +1,5 @@
 /** Builds the patterns of a query, and finds the terms of a segment that match them. */
+import { isAscii } from "node:buffer";
 import { distance } from "fastest-levenshtein";
 import { bytesOfName, fromUtf8 } from "../../lib/bytes.ts";
 import { escapeGlob, globMatches } from "../../lib/glob.ts";
@@ -35,7 +36,21 @@ export function affix(text: string, hasStarBefore: boolean, hasStarAfter: boolea
 export function wildcard(text: string): Pattern {
   const prefix = bytesOfName(withoutEscapes(/^(?:[^*?\\]|\\[\s\S])*/.exec(checked(text))![0]));
   const glob = bytesOfName(text.replace(/\\[\s\S]|\[/g, (found) => (found === "[" ? "\\[" : found)));
-  return { kind: "wildcard", prefix, suffix: NO_BYTES, glob };
+  if (!text.includes("?")) return { kind: "wildcard", prefix, suffix: NO_BYTES, glob };
+  const alphabet = [...new Set(fromUtf8(glob))].filter((character) => character > "\x7f");
+  if (alphabet.length > 127)
+    throw new SearchError("ERR a wildcard may have at most 127 different characters beyond ASCII");
+  return { kind: "wildcard", prefix, suffix: NO_BYTES, glob: narrowed(glob, alphabet), alphabet };
+}
+
+/**
+ * Gives each character one byte, so that `?` matches a whole one. Those outside of `alphabet` share a byte.
+ */
+function narrowed(text: Uint8Array, alphabet: readonly string[] | undefined): Uint8Array {
+  if (alphabet === undefined || isAscii(text)) return text;
+  return Uint8Array.from([...fromUtf8(text)], (each) =>
+    each > "\x7f" ? 0x81 + alphabet.indexOf(each) : each.charCodeAt(0),
+  );
 }
 
 export function fuzzy(text: string, edits: number): Pattern {
@@ -70,7 +85,10 @@ export function* expand(pattern: Pattern, column: TermColumn, found: number[], c
       }
       term = terms.nextBetween(pattern.prefix, pattern.suffix, term, end);
       if (term === end) break;
-      if (pattern.glob === undefined || globMatches(pattern.glob, terms.bytesOf(term), work))
+      if (
+        pattern.glob === undefined ||
+        globMatches(pattern.glob, narrowed(terms.bytesOf(term), pattern.alphabet), work)
+      )
         found.push(term);
     }
     yield (end - first) * (pattern.kind === "fuzzy" ? 20 * TERM_US : TERM_US);

@@ -58,6 +58,8 @@ export type Pattern =
       readonly prefix: Uint8Array;
       readonly suffix: Uint8Array;
       readonly glob: Uint8Array | undefined;
+      /** If set, `glob` has one byte for each of these characters. */
+      readonly alphabet?: readonly string[];
     }
   | { readonly kind: "fuzzy"; readonly text: string; readonly distance: number };
 

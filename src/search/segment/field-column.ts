@@ -1,6 +1,7 @@
+import type { Job } from "../../time/background-work.ts";
 import type { Charge } from "../../time/time-budget.ts";
 import type { Field } from "../definition.ts";
-import { lowerCase, Tokenizer, tagsOf } from "../text.ts";
+import { lowerCase, Tokenizer, trimmedTag } from "../text.ts";
 import { VectorColumn } from "../vector/vector-column.ts";
 import { addRow, type Bits, grown } from "./arrays.ts";
 import { Dictionary } from "./dictionary.ts";
@@ -10,6 +11,7 @@ import { TermColumn } from "./term-column.ts";
 /** The distance between the words of two elements of a JSON array, so that no phrase spans them. */
 const ELEMENT_GAP = 100;
 const TERM_US = 0.1;
+const TERMS_PER_STEP = 2048;
 const NO_BYTES = new Uint8Array(0);
 
 /** Counts the words of one document across its fields. A word counts with the weight of its field. */
@@ -64,9 +66,9 @@ export class FieldColumn {
     return valueBytes + this.present.byteLength + sortBytes;
   }
 
+  /** `values` must not be empty. */
   add(row: Row, values: readonly Uint8Array[], numbers: readonly number[] | undefined): void {
-    if (values.length === 0) return;
-    const { type, flags } = this.#field;
+    const { flags } = this.#field;
     if (flags.has("INDEXMISSING")) {
       this.present = grown(this.present, (row.number >> 5) + 1);
       addRow(this.present, row.number);
@@ -78,9 +80,24 @@ export class FieldColumn {
       this.#sortTerms = grown(this.#sortTerms, row.number + 1);
       this.#sortTerms[row.number] = this.#sortValues.add(isRaw ? values[0]! : lowerCase(values[0]!));
     }
-    if (this.terms === undefined) return;
-    if (type === "TAG") for (const value of values) this.#addTags(row, value, this.terms);
-    else this.#addWords(row, values, this.terms);
+  }
+
+  /** Follows `add`, for a column with `terms`. */
+  *addTerms(row: Row, values: readonly Uint8Array[]): Job {
+    const { type, flags } = this.#field;
+    const token = type === "TEXT" ? new Tokenizer() : undefined;
+    for (const [index, value] of values.entries()) {
+      if (index > 0) yield 0;
+      if (token === undefined) {
+        for (let at = this.#addTags(row, value, 0); at <= value.length; at = this.#addTags(row, value, at))
+          yield 0;
+        continue;
+      }
+      if (index > 0) row.words.position += ELEMENT_GAP;
+      if (value.length === 0 && flags.has("INDEXEMPTY"))
+        this.terms!.add(NO_BYTES, 0, row.number, row.words.position);
+      for (token.begin(value); this.#addWords(row, token); ) yield 0;
+    }
   }
 
   /** Only for a numeric or sortable field. */
@@ -96,34 +113,38 @@ export class FieldColumn {
     this.#sortValues?.trim();
   }
 
-  #addTags({ number, charge }: Row, value: Uint8Array, terms: TermColumn): void {
+  /**
+   * Adds up to `TERMS_PER_STEP` tags. Returns where the next one begins, which is beyond the end after the
+   * last.
+   */
+  #addTags({ number, charge }: Row, value: Uint8Array, from: number): number {
     const { flags, separator } = this.#field;
-    tagsOf(value, separator, (tag) => {
+    for (let count = 0; count < TERMS_PER_STEP && from <= value.length; count++) {
+      const found = separator === undefined ? -1 : value.indexOf(separator, from);
+      const end = found < 0 ? value.length : found;
+      const tag = trimmedTag(value, from, end);
+      from = end + 1;
       charge(TERM_US);
-      if (tag.length === 0 && !flags.has("INDEXEMPTY")) return;
+      if (tag.length === 0 && !flags.has("INDEXEMPTY")) continue;
       const term = flags.has("CASESENSITIVE") ? tag : lowerCase(tag);
-      terms.add(term, term.length, number, 0);
-    });
+      this.terms!.add(term, term.length, number, 0);
+    }
+    return from;
   }
 
-  #addWords(
-    { number, words, stopWords, charge }: Row,
-    values: readonly Uint8Array[],
-    terms: TermColumn,
-  ): void {
-    const { flags, weight } = this.#field;
-    const token = new Tokenizer();
-    for (const [index, value] of values.entries()) {
-      if (index > 0) words.position += ELEMENT_GAP;
-      if (value.length === 0 && flags.has("INDEXEMPTY")) terms.add(NO_BYTES, 0, number, words.position);
-      for (token.begin(value); token.next(); ) {
-        const { word, length } = token;
-        charge(TERM_US);
-        if (stopWords.find(word, length) !== 0) continue;
-        const hash = terms.terms.hashOf(word, 0, length);
-        terms.add(word, length, number, words.position++, hash);
-        words.add(hash, weight);
-      }
+  /** Adds up to `TERMS_PER_STEP` words. Returns whether more may follow. */
+  #addWords({ number, words, stopWords, charge }: Row, token: Tokenizer): boolean {
+    const terms = this.terms!;
+    const { weight } = this.#field;
+    let count = 0;
+    for (; count < TERMS_PER_STEP && token.next(); count++) {
+      const { word, length } = token;
+      if (stopWords.find(word, length) !== 0) continue;
+      const hash = terms.terms.hashOf(word, 0, length);
+      terms.add(word, length, number, words.position++, hash);
+      words.add(hash, weight);
     }
+    charge(count * TERM_US);
+    return count === TERMS_PER_STEP;
   }
 }

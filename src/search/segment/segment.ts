@@ -9,6 +9,7 @@
 import { type ShardId, shardId } from "../../../protocol/ids.ts";
 import { hasShard, type ShardRange } from "../../../protocol/shard-range.ts";
 import { hasExpired } from "../../data/deadlines.ts";
+import type { Job } from "../../time/background-work.ts";
 import type { Charge } from "../../time/time-budget.ts";
 import type { Definition } from "../definition.ts";
 import { type Content, type Document, InvalidDocument } from "../document.ts";
@@ -57,6 +58,7 @@ export class Segment {
   /** Stays empty if no row needs it. */
   #ranking = new Float32Array(0);
   #length = 0;
+  #addedLength = 0;
   readonly #shards = { first: Number.POSITIVE_INFINITY, last: 0 };
   #sealedBytes: number | undefined;
 
@@ -70,6 +72,11 @@ export class Segment {
     return this.#sealedBytes !== undefined;
   }
 
+  /** Whether most of its rows, or most of its words, belong to earlier versions. */
+  get isSparse(): boolean {
+    return 2 * this.currentRows < this.rows || 2 * this.#length < this.#addedLength;
+  }
+
   get bytes(): number {
     if (this.#sealedBytes !== undefined) return this.#sealedBytes;
     let bytes = this.keys.bytes + this.#live.byteLength + this.#rowEnds.byteLength;
@@ -78,13 +85,16 @@ export class Segment {
     return bytes;
   }
 
-  /** Appends a row for a key that has no current one. An invalid document gets a row that is not live. */
+  /**
+   * Appends a row for a key that has no current one. An invalid document gets a row that is not live. For a
+   * large document, this returns a job, which must finish before any other change of the segment.
+   */
   add(
     { key, shard }: StoredKey,
     document: Document,
     content: Content | InvalidDocument,
     charge: Charge,
-  ): void {
+  ): Job | undefined {
     const row = this.rows++;
     const term = this.keys.add(key);
     this.#live = grown(this.#live, (row >> 5) + 1);
@@ -98,9 +108,14 @@ export class Segment {
     this.#shards.last = Math.max(this.#shards.last, shard);
     this.currentRows++;
     this.renew(row, document);
-    if (content instanceof InvalidDocument)
+    if (content instanceof InvalidDocument) {
       this.lastFailure = { key: this.keys.textOf(term), message: content.message };
-    else this.#addContent(row, content, charge);
+      return undefined;
+    }
+    const job = this.#addContent(row, content, charge);
+    if (content.isLarge) return job;
+    while (!job.next().done);
+    return undefined;
   }
 
   /** The current row of a key, or -1. `hash` is the `Dictionary.hashOf` the key. */
@@ -214,15 +229,20 @@ export class Segment {
     return scoreSource === undefined ? defaultScore : this.#ranking[RANKING_FACTS * row + SCORE]!;
   }
 
-  #addContent(number: number, { values, numbers, score, digest }: Content, charge: Charge): void {
+  *#addContent(number: number, { values, numbers, score, digest }: Content, charge: Charge): Job {
     const { stopWords, scoreSource } = this.#definition;
     const words = new WordCounts();
     const row = { number, words, stopWords, charge };
-    for (const [field, column] of this.columns.entries()) column.add(row, values[field]!, numbers[field]);
+    for (const [field, column] of this.columns.entries()) {
+      if (values[field]!.length === 0) continue;
+      column.add(row, values[field]!, numbers[field]);
+      if (column.terms !== undefined) yield* column.addTerms(row, values[field]!);
+    }
     if (words.length > 0 || scoreSource !== undefined) {
       this.#ranking = grown(this.#ranking, RANKING_FACTS * this.rows);
       this.#ranking.set([words.length, words.countMax, score], RANKING_FACTS * number);
       this.#length += this.lengthOf(number);
+      this.#addedLength += this.lengthOf(number);
     }
     this.#versions[VERSION_FACTS * number + DIGEST] = digest;
     addRow(this.#live, number);

@@ -19,6 +19,11 @@ import type { ReplyMemory } from "./reply-memory.ts";
 const ROW_BYTES = 256;
 /** After a response without rows, which may mean that the leader waits for memory. */
 const PAUSE_MS = 5;
+/**
+ * A search whose client has left is cancelled after this long, so that retries do not pile up. A shorter one
+ * finishes, because the client may have closed only its sending side.
+ */
+const UNWANTED_MS = 400;
 const NO_TASK = new Uint8Array(0);
 
 /** A leader cannot continue a search, so the command must start again. */
@@ -50,6 +55,7 @@ export class GroupSearch {
   /** Whether the leader may hold the search. */
   #isOpen = false;
   #rowBytes = 0;
+  #abandonedFromMs: number;
 
   constructor(
     context: CommandContext,
@@ -60,6 +66,7 @@ export class GroupSearch {
   ) {
     this.#context = context;
     this.#memory = memory;
+    this.#abandonedFromMs = context.server.clock.nowMs() + UNWANTED_MS;
     this.#request = {
       kind: "search",
       shard: shards.first,
@@ -82,6 +89,12 @@ export class GroupSearch {
     this.#request = { ...this.#request, from, count, withContent };
     this.isDone = false;
     this.dropRows();
+  }
+
+  /** For a command that writes, which must finish even if its client leaves. */
+  neverAbandon(): this {
+    this.#abandonedFromMs = Number.POSITIVE_INFINITY;
+    return this;
   }
 
   dropRows(): void {
@@ -108,7 +121,11 @@ export class GroupSearch {
     const part = decodePart(response.value!);
     if (!("rows" in part)) throw new Restart(part);
     this.#received(part, response.value!.length + part.rows.length * ROW_BYTES);
-    if (!this.isDone && part.rows.length === 0) await pause(this.#context.server, PAUSE_MS);
+    if (this.isDone) return;
+    const { server, hasLeft } = this.#context;
+    if (hasLeft && server.clock.nowMs() > this.#abandonedFromMs)
+      throw new CommandError("ERR the search was cancelled, because the client has closed its connection");
+    if (part.rows.length === 0) await pause(server, PAUSE_MS);
   }
 
   /** Lets the leader free the search. Without this, it does so after a few seconds. */

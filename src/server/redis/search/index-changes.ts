@@ -110,14 +110,17 @@ export function hasFlag(options: readonly string[], flag: string): boolean {
 function deleteDocuments(context: CommandContext, find: () => Promise<SearchIndex>): Promise<void> {
   return searchGroups(context, find, async ({ index, open }) => {
     expectAccess(context, definitionOf(index), "write");
-    await streamAll(open(encodeTask("keys")), async ({ rows }) => {
-      for (let first = 0; first < rows.length; first += DELETIONS_IN_FLIGHT) {
-        const keys = rows.slice(first, first + DELETIONS_IN_FLIGHT).map(({ key }) => bytesOfName(key));
-        const responses = keys.map((key) => send(context, { kind: "delete", stamp: NO_SESSION, key }));
-        const failure = (await Promise.all(responses)).find(({ kind }) => kind === "error");
-        if (failure !== undefined) throw new CommandError(partialWriteText(failure));
-      }
-    });
+    await streamAll(
+      open(encodeTask("keys")).map((group) => group.neverAbandon()),
+      async ({ rows }) => {
+        for (let first = 0; first < rows.length; first += DELETIONS_IN_FLIGHT) {
+          const keys = rows.slice(first, first + DELETIONS_IN_FLIGHT).map(({ key }) => bytesOfName(key));
+          const responses = keys.map((key) => send(context, { kind: "delete", stamp: NO_SESSION, key }));
+          const failure = (await Promise.all(responses)).find(({ kind }) => kind === "error");
+          if (failure !== undefined) throw new CommandError(partialWriteText(failure));
+        }
+      },
+    );
   });
 }
 

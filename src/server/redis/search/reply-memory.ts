@@ -19,15 +19,13 @@ export class ReplyMemory {
       throw new CommandError(`${this.#context.tooManyBytes}; ask for fewer results`);
   }
 
-  /**
-   * Like `add`, but first waits until the node has room. It also ends the search of a client that has left.
-   */
+  /** Like `add`, but first waits until the node has room. */
   request(bytes: number): Promise<void> {
     const { memory } = this.#context;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const attempt = (): void => {
       try {
-        if (memory.isAbandoned || this.#isReleased) throw new CommandError("ERR the search was abandoned");
+        if (this.#isReleased) throw new CommandError("ERR the search was abandoned");
         if (!memory.request(bytes, attempt)) return;
         this.add(bytes);
         resolve();
