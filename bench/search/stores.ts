@@ -60,8 +60,7 @@ export async function startPostgres(): Promise<
   await using stack = new AsyncDisposableStack();
   const { path } = stack.use(temporaryDirectory());
   // PostgreSQL refuses to run as root, so it then gets a user namespace.
-  const asUser =
-    process.getuid?.() === 0 ? ["unshare", "--map-user=65534"] : [];
+  const asUser = process.getuid?.() === 0 ? ["unshare", "--map-user=65534"] : [];
   await runProgram([...asUser, "initdb", "-D", `${path}/data`, "-U", "postgres", "-A", "trust", "--no-sync"]);
   const ports = freePorts(1);
   const settings = [...SETTINGS, `port=${ports[0]}`, "unix_socket_directories="].flatMap((each) => [

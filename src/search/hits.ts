@@ -50,20 +50,25 @@ export class BestHits<Kept extends Hit = Hit> {
   /** See `bytesOfHit`. */
   bytes = 0;
   readonly #count: number;
-  readonly #isDescending: boolean;
+  readonly isDescending: boolean;
   /** The worst hit is on top. */
   readonly #heap: Heap<Kept>;
 
   constructor(count: number, isDescending: boolean) {
     this.#count = count;
-    this.#isDescending = isDescending;
+    this.isDescending = isDescending;
     this.#heap = new Heap((a, b) => compareHits(b, a, isDescending));
+  }
+
+  /** The value of the worst hit, once there are enough. */
+  get limit(): SortValue {
+    return this.#heap.size < this.#count ? undefined : this.#heap.top!.sortValue;
   }
 
   /** A quick test that spares most rows the creation of a `Hit`. */
   mayAccept(sortValue: SortValue, revision: number): boolean {
     const heap = this.#heap;
-    return heap.size < this.#count || compareTo(sortValue, revision, heap.top!, this.#isDescending) <= 0;
+    return heap.size < this.#count || compareTo(sortValue, revision, heap.top!, this.isDescending) <= 0;
   }
 
   offer(hit: Kept): void {

@@ -4,13 +4,13 @@ import { decodeObject, encodeObject } from "../../protocol/cbor-object.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import { RespWriter } from "../../protocol/resp/resp.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
-import type { Charge } from "../time/time-budget.ts";
 import { textOfNumber } from "./aggregate/values.ts";
 import type { Document } from "./document.ts";
 import { highlighted } from "./highlight.ts";
 import { bytesOfHit, type Hit } from "./hits.ts";
 import type { Task } from "./task.ts";
 import { distanceTo } from "./vector/neighbors.ts";
+import type { View } from "./view.ts";
 
 /** A part ends after the row with which it reaches this size. */
 export const PART_BYTES = 256 * 1024;
@@ -65,12 +65,7 @@ type EncodedRow = readonly [
 ];
 type EncodedResults = Omit<Results, "rows"> & { readonly rows: EncodedRow[]; readonly content: Uint8Array };
 
-export interface OutputSettings {
-  readonly seed: number;
-  readonly charge: Charge;
-  /** Gets the size of the part so far. Throws if the node has no room for it. */
-  readonly wrote: (bytes: number) => void;
-}
+type OutputSettings = Pick<View, "charge"> & { readonly seed: number };
 
 /** Collects the rows of one part. */
 export class ResultsWriter {
@@ -87,15 +82,24 @@ export class ResultsWriter {
     return this.#rowBytes + this.#content.length;
   }
 
-  /** Adds a hit. With a `document`, also adds the task's outputs. */
-  add(hit: Hit, task: Task, document: Document | undefined, output: OutputSettings): void {
+  /**
+   * Adds a hit. With a `document`, also adds the task's outputs, and passes the part's size to `wrote` after
+   * each.
+   */
+  add(
+    hit: Hit,
+    task: Task,
+    document: Document | undefined,
+    output: OutputSettings,
+    wrote: (bytes: number) => void,
+  ): void {
     const { key, shard, revision, score, sortValue = null, finalValue = null } = hit;
     let fieldCount = 0;
     for (const [name, value] of document === undefined ? [] : fieldsOf(document, task, output)) {
       this.#fields.bulk(name);
       this.#fields.bulk(value);
       fieldCount++;
-      output.wrote(this.bytes);
+      wrote(this.bytes);
     }
     this.#rows.push([key, shard, revision, score, sortValue, finalValue, fieldCount, this.#content.length]);
     this.#rowBytes += bytesOfHit(hit);

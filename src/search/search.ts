@@ -25,7 +25,7 @@ import type { Task } from "./task.ts";
 import { type Distance, distanceTo, NearestRows } from "./vector/neighbors.ts";
 import type { View } from "./view.ts";
 
-const ROWS_PER_STEP = 512;
+const ROWS_PER_STEP = 2048;
 const ROW_US = 0.005;
 
 /** One task on one view. */
@@ -60,6 +60,7 @@ export class Search {
     const best = count === undefined ? undefined : new BestHits(count, isDescending);
     // Later documents tend to have higher values. If the best come first, most others are rejected quickly.
     yield* view.segments((frozen) => this.#search(frozen, scorer, best), isDescending);
+    scorer?.close();
     if (best !== undefined) this.hits = yield* best.takeSorted();
   }
 
@@ -176,11 +177,15 @@ function offer(
   sortValueOf: (row: number) => SortValue,
   scoreOf: (row: number) => number,
 ): void {
-  for (let at = 0; at < rows.length; at++) {
+  const { isDescending } = best;
+  for (let at = 0, { limit } = best; at < rows.length; at++) {
     const row = rows[at]!;
     const sortValue = sortValueOf(row);
-    if (best.mayAccept(sortValue, segment.revisionOf(row)))
-      best.offer(hitOf(segment, row, scoreOf(row), sortValue));
+    // A comparison with `undefined` is false.
+    if (isDescending ? sortValue! < limit! : sortValue! > limit!) continue;
+    if (!best.mayAccept(sortValue, segment.revisionOf(row))) continue;
+    best.offer(hitOf(segment, row, scoreOf(row), sortValue));
+    limit = best.limit;
   }
 }
 

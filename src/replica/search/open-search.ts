@@ -131,7 +131,8 @@ export class OpenSearch {
         hit,
         task,
         hasContent ? this.view!.open(bytesOfName(hit.key), hit.shard) : undefined,
-        { ...this.#indexes.settings, wrote: this.#wrote },
+        this.#indexes.settings,
+        this.#wrote,
       );
     } catch (error) {
       throw error instanceof InvalidDocument ? new DataError("TOO_LARGE", error.message) : error;

@@ -1,19 +1,27 @@
 import { expect, test } from "bun:test";
 import { testSeed } from "../../../test/support/seed.ts";
 import { seededRandom } from "../../lib/prng.ts";
+import { parseAggregate } from "../aggregate/aggregate-command.ts";
+import { Pipeline } from "../aggregate/pipeline.ts";
 import { parseDefinition } from "../definition.ts";
 import { SearchError } from "../errors.ts";
 import { parseSearch } from "../search-command.ts";
 import { CLAUSES_MAX, DEPTH_MAX, SCANS_MAX } from "./parser.ts";
 
-const DEFINITION = parseDefinition("SCHEMA t TEXT g TAG INDEXMISSING n NUMERIC p GEO".split(" "));
+const DEFINITION = parseDefinition(
+  "SCHEMA t TEXT g TAG INDEXMISSING n NUMERIC p GEO v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC IP".split(
+    " ",
+  ),
+);
 const LONG = 200_000;
 const parse = (query: string, dialect = 2) =>
   parseSearch([query, "PARAMS", "2", "p", "1", "DIALECT", String(dialect)], DEFINITION).query;
 
 const PIECES = [
   ..."()[]{}|-~*%\"'\\:;,@$= \xe9",
-  ..."@t: @g:{ @n:[ @p:[ @n>= w' => =>{ $weight: $slop: $p ismissing( rose the 1 -1 inf km".split(" "),
+  ..."@t: @g:{ @n:[ @p:[ @n>= w' => =>{ $weight: $slop: $p ismissing( rose the 1 -1 inf km =>[KNN @v AS @v:[VECTOR_RANGE".split(
+    " ",
+  ),
 ];
 
 test("any text is a query, or gets a SearchError", () => {
@@ -31,6 +39,52 @@ test("any text is a query, or gets a SearchError", () => {
     }
   }
   expect(parsed).toBeGreaterThan(100);
+});
+
+test("any arguments are a definition and a command, or get a SearchError", () => {
+  const random = seededRandom(testSeed("search arguments"));
+  const draw = (words: string, count: number) => {
+    const choices = `${words} 0 1 1 2 -1 x \xff`.split(" ");
+    return Array.from({ length: random.below(count) }, () => choices[random.below(choices.length)]!);
+  };
+  const expression = () =>
+    draw("@n @g @x + - ^ == && ! ( ) ( ) , 'a' ' upper( exists( substr( split( $p . [", 7).join("");
+  const resources = { hold() {}, charge() {}, random };
+  const attempts = [
+    () =>
+      parseDefinition([
+        ...draw("ON JSON PREFIX FILTER SCORE STOPWORDS", 3),
+        "SCHEMA",
+        ...draw("$.a AS TEXT TAG VECTOR FLAT DIM WEIGHT SEPARATOR", 6),
+      ]),
+    () =>
+      parseSearch(
+        ["*", ...draw("LIMIT RETURN AS SORTBY n FILTER PARAMS HIGHLIGHT TAGS INKEYS SLOP", 6)],
+        DEFINITION,
+      ),
+    () => {
+      const steps = draw("LOAD * GROUPBY @n @g REDUCE COUNT SUM TOLIST AS SORTBY MAX LIMIT WITHCURSOR", 6);
+      const pipeline = new Pipeline(
+        parseAggregate(["*", "APPLY", expression(), ...steps], DEFINITION).steps,
+        resources,
+      );
+      Array.from(
+        pipeline.add([new Map(Object.entries({ n: 1, g: "a,b" })), new Map()].slice(0, 1 + random.below(2))),
+      );
+      Array.from(pipeline.finish());
+    },
+  ];
+  for (const attempt of attempts) {
+    let accepted = 0;
+    for (let round = 0; round < 5000; round++)
+      try {
+        attempt();
+        accepted++;
+      } catch (error) {
+        if (!(error instanceof SearchError)) throw error;
+      }
+    expect(accepted).toBeGreaterThan(10);
+  }
 });
 
 test.each([

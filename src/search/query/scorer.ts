@@ -2,7 +2,15 @@
  * Ranks the matches of a query. The statistics are those of one group's documents, at the moment of the view.
  */
 import type { Job } from "../../time/background-work.ts";
-import { type Bits, countRows, hasRow, isEmpty } from "../segment/arrays.ts";
+import {
+  type Bits,
+  borrowNumbers,
+  countRows,
+  hasRow,
+  isEmpty,
+  returnNumbers,
+  rowsOf,
+} from "../segment/arrays.ts";
 import type { FrozenSegment, Segment } from "../segment/segment.ts";
 import { type Matcher, wordsIn } from "./matcher.ts";
 import { hasWords, type Query, type Terms } from "./query.ts";
@@ -22,7 +30,8 @@ export class Scorer {
   #documents = 0;
   #length = 0;
   /** By row: how often the current word occurs. All are 0 between two words. */
-  #counts = new Float64Array(0);
+  #counts: Float64Array | undefined;
+  #sums: Float64Array | undefined;
 
   constructor(name: ScorerName, query: Query) {
     this.#name = name;
@@ -43,15 +52,20 @@ export class Scorer {
       this.#frequencies.set(terms, frequency + countRows(yield* matcher.match(terms, live)));
   }
 
-  /** Returns a function that gives the score of each row among `matches`. */
+  /** Returns a function that gives the score of each row among `matches`, until the next call. */
   *scoresOf(matcher: Matcher, matches: Bits): Job<(row: number) => number> {
     const { segment } = matcher;
     if (!this.hasWords) return (row) => segment.scoreOf(row);
-    const rows = 32 * matches.length;
-    if (this.#counts.length < rows) this.#counts = new Float64Array(rows);
-    const sums = new Float64Array(rows);
+    this.#counts ??= borrowNumbers();
+    this.#sums ??= borrowNumbers();
+    const sums = this.#sums;
+    for (const row of rowsOf(matches)) sums[row] = 0;
     yield* this.#add(sums, matcher, this.#query, matches, 1);
     return (row) => sums[row]! * segment.scoreOf(row);
+  }
+
+  close(): void {
+    if (this.#sums !== undefined) returnNumbers(this.#sums, this.#counts!);
   }
 
   /** Adds the scores of `query` to `sums`, for the `rows` that match it. */
@@ -72,7 +86,7 @@ export class Scorer {
   *#addTerms(sums: Float64Array, matcher: Matcher, terms: Terms, rows: Bits, weight: number): Job {
     const frequency = this.#frequencies.get(terms)!;
     if (frequency === 0) return;
-    const counts = this.#counts;
+    const counts = this.#counts!;
     const counted: number[] = [];
     yield* matcher.read(terms, (occurrence, field) => {
       while (field.weight > 0 && occurrence.next()) {
@@ -81,12 +95,16 @@ export class Scorer {
         counts[occurrence.row]! += field.weight;
       }
     });
-    const factor = weight * this.#rarity(frequency);
-    for (const row of counted) {
-      sums[row]! += factor * this.#relevance(counts[row]!, matcher.segment, row);
+    this.#addCounted(sums, matcher.segment, counted, weight * this.#rarity(frequency));
+    yield counted.length * ROW_US;
+  }
+
+  #addCounted(sums: Float64Array, segment: Segment, rows: readonly number[], factor: number): void {
+    const counts = this.#counts!;
+    for (const row of rows) {
+      sums[row]! += factor * this.#relevance(counts[row]!, segment, row);
       counts[row] = 0;
     }
-    yield counted.length * ROW_US;
   }
 
   /** The inverse document frequency. */

@@ -10,6 +10,22 @@ export function grown<Array extends Numbers>(array: Array, length: number): Arra
   return larger;
 }
 
+/** Rows are stored in 14 bits. */
+export const SEGMENT_ROWS_MAX = 16_384;
+
+const SPARE_MAX = 4;
+const spare: Float64Array[] = [];
+
+/** One zero for each row that a segment can have. Allocating these would cost more than a short search. */
+export function borrowNumbers(): Float64Array {
+  return spare.pop()?.fill(0) ?? new Float64Array(SEGMENT_ROWS_MAX);
+}
+
+/** A search that ends early need not return its numbers. */
+export function returnNumbers(...arrays: readonly Float64Array[]): void {
+  for (const array of arrays) if (spare.length < SPARE_MAX) spare.push(array);
+}
+
 /** A set of the rows of a segment. All sets that one query uses for a segment have the same length. */
 export type Bits = Int32Array;
 
@@ -45,6 +61,7 @@ export function without(bits: Bits, other: Bits): Bits {
 export function countRows(bits: Bits): number {
   let count = 0;
   for (let word = 0; word < bits.length; word++) {
+    if (bits[word] === 0) continue;
     let sums = bits[word]! - ((bits[word]! >>> 1) & 0x55555555);
     sums = (sums & 0x33333333) + ((sums >>> 2) & 0x33333333);
     count += Math.imul((sums + (sums >>> 4)) & 0x0f0f0f0f, 0x01010101) >>> 24;

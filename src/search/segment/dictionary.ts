@@ -48,13 +48,13 @@ export class Dictionary {
   }
 
   /** Like `find`, but adds a missing term. */
-  add(bytes: Uint8Array, length = bytes.length, hash = this.hashOf(bytes, 0, length)): number {
-    const slot = this.#slotOf(bytes, 0, length, hash);
+  add(bytes: Uint8Array, length = bytes.length): number {
+    const slot = this.#slotOf(bytes, 0, length, this.hashOf(bytes, 0, length));
     if (this.#slots[slot] !== 0) return this.#slots[slot]!;
     const start = this.#ends[this.count]!;
     const term = ++this.count;
-    this.#text = grown(this.#text, start + length);
-    this.#ends = grown(this.#ends, term + 1);
+    if (start + length > this.#text.length) this.#text = grown(this.#text, start + length);
+    if (term >= this.#ends.length) this.#ends = grown(this.#ends, term + 1);
     for (let at = 0; at < length; at++) this.#text[start + at] = bytes[at]!;
     this.#ends[term] = start + length;
     this.#slots[slot] = term;

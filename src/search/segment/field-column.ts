@@ -15,19 +15,11 @@ const TERMS_PER_STEP = 2048;
 const NO_BYTES = new Uint8Array(0);
 
 /** Counts the words of one document across its fields. A word counts with the weight of its field. */
-export class WordCounts {
-  position = 0;
-  length = 0;
-  /** The count of the most frequent word. */
-  countMax = 0;
-  readonly #byHash = new Map<number, number>();
-
-  add(hash: number, weight: number): void {
-    const count = (this.#byHash.get(hash) ?? 0) + weight;
-    this.#byHash.set(hash, count);
-    this.length += weight;
-    if (count > this.countMax) this.countMax = count;
-  }
+interface WordCounts {
+  position: number;
+  length: number;
+  /** The highest count of a word in one field. */
+  countMax: number;
 }
 
 export interface Row {
@@ -140,9 +132,8 @@ export class FieldColumn {
     for (; count < TERMS_PER_STEP && token.next(); count++) {
       const { word, length } = token;
       if (stopWords.find(word, length) !== 0) continue;
-      const hash = terms.terms.hashOf(word, 0, length);
-      terms.add(word, length, number, words.position++, hash);
-      words.add(hash, weight);
+      words.countMax = Math.max(words.countMax, weight * terms.add(word, length, number, words.position++));
+      words.length += weight;
     }
     charge(count * TERM_US);
     return count === TERMS_PER_STEP;

@@ -57,12 +57,16 @@ export class NumberColumn {
     const found = new Int32Array(within.length);
     if (high < this.#min || low > this.#max) return found;
     const numbers = this.#first;
+    // For a narrow range, the processor predicts this rough test well, unlike a comparison with one bound.
+    const middle = low / 2 + high / 2;
+    const reach = Math.max(middle - low, high - middle);
     for (let word = Math.min(within.length, this.#rows >> 5) - 1; word >= 0; word--) {
       if (within[word] === 0) continue;
       let bits = 0;
-      // Without branches, because the comparisons are unpredictable.
-      for (let bit = 0, row = 32 * word; bit < 32; bit++, row++)
-        bits |= (+(numbers[row]! >= low) & +(numbers[row]! <= high)) << bit;
+      for (let bit = 0, row = 32 * word; bit < 32; bit++, row++) {
+        const number = numbers[row]!;
+        if (!(Math.abs(number - middle) > reach) && number >= low && number <= high) bits |= 1 << bit;
+      }
       found[word] = within[word]! & bits;
     }
     this.#addFurther(within, found, (further, at) => further[at]! >= low && further[at]! <= high);

@@ -1,8 +1,13 @@
 import { varintBytes, writeVarint } from "../../lib/varint.ts";
-import { grown } from "./arrays.ts";
+import { grown, SEGMENT_ROWS_MAX } from "./arrays.ts";
 
-/** The place and the length of a term's list, and its last row. */
-const [START, LENGTH, LAST_ROW, FACTS] = [0, 1, 2, 3];
+/**
+ * The place and the length of a term's list. `LAST` has its last row, and above `ROW_BITS` the count in that
+ * row.
+ */
+const [START, LENGTH, LAST, FACTS] = [0, 1, 2, 3];
+const ROW_BITS = Math.log2(SEGMENT_ROWS_MAX);
+const COUNT_MAX = 2 ** (31 - ROW_BITS) - 1;
 
 /**
  * For each term of a `Dictionary`, the places at which it occurs. Each occurrence is two varints: the
@@ -19,27 +24,30 @@ export class Postings {
     return this.#facts.byteLength + this.#lists.length;
   }
 
-  /** Rows must ascend, and so must the positions within a row. */
-  add(term: number, row: number, position: number): void {
+  /** Rows must ascend, and so must the positions within a row. Returns the count of the term in the row. */
+  add(term: number, row: number, position: number): number {
     if (term >= this.#termEnd) {
       this.#termEnd = term + 1;
-      this.#facts = grown(this.#facts, FACTS * this.#termEnd);
+      if (FACTS * this.#termEnd > this.#facts.length) this.#facts = grown(this.#facts, FACTS * this.#termEnd);
     }
     const facts = this.#facts;
     const at = FACTS * term;
     const length = facts[at + LENGTH]!;
-    const distance = row - facts[at + LAST_ROW]!;
+    const distance = row - (facts[at + LAST]! & (SEGMENT_ROWS_MAX - 1));
+    const count = distance > 0 ? 1 : Math.min(COUNT_MAX, (facts[at + LAST]! >> ROW_BITS) + 1);
     const needed = length + varintBytes(distance) + varintBytes(position);
     if (length === 0 || needed > roomFor(length)) {
       const start = facts[at + START]!;
-      this.#lists = grown(this.#lists, this.#end + roomFor(needed));
+      if (this.#end + roomFor(needed) > this.#lists.length)
+        this.#lists = grown(this.#lists, this.#end + roomFor(needed));
       if (length > 0) this.#lists.copyWithin(this.#end, start, start + length);
       facts[at + START] = this.#end;
       this.#end += roomFor(needed);
     }
     writeVarint(this.#lists, writeVarint(this.#lists, facts[at + START]! + length, distance), position);
     facts[at + LENGTH] = needed;
-    facts[at + LAST_ROW] = row;
+    facts[at + LAST] = (count << ROW_BITS) | row;
+    return count;
   }
 
   /** The reader stays valid while further occurrences are added, but does not see them. */

@@ -15,10 +15,8 @@ import type { Definition } from "../definition.ts";
 import { type Content, type Document, InvalidDocument } from "../document.ts";
 import { addRow, type Bits, deleteRow, grown, hasRow, rowsOf } from "./arrays.ts";
 import { Dictionary } from "./dictionary.ts";
-import { FieldColumn, WordCounts } from "./field-column.ts";
+import { FieldColumn } from "./field-column.ts";
 
-/** Rows are stored in 16 bits. */
-export const SEGMENT_ROWS_MAX = 16_384;
 /** The memory of the objects of a segment, for each field. */
 const COLUMN_BYTES = 1024;
 
@@ -61,6 +59,8 @@ export class Segment {
   #addedLength = 0;
   readonly #shards = { first: Number.POSITIVE_INFINITY, last: 0 };
   #sealedBytes: number | undefined;
+  /** The result of `freeze` for all shards, until the next change. */
+  #frozen: FrozenSegment | undefined;
 
   constructor(definition: Definition, seed: number) {
     this.#definition = definition;
@@ -157,6 +157,7 @@ export class Segment {
     this.currentRows--;
     if (!hasRow(this.#live, row)) return;
     deleteRow(this.#live, row);
+    this.#frozen = undefined;
     this.liveRows--;
     this.#length -= this.lengthOf(row);
   }
@@ -176,14 +177,19 @@ export class Segment {
 
   /** Leaves out the rows of other shards than `shards`. */
   freeze(shards: ShardRange): FrozenSegment {
-    const live = this.#live.slice(0, (this.rows + 31) >> 5);
+    this.#frozen ??= {
+      segment: this,
+      live: this.#live.slice(0, (this.rows + 31) >> 5),
+      length: this.#length,
+    };
+    if (this.#shards.first >= shards.first && this.#shards.last < shards.end) return this.#frozen;
+    const live = this.#frozen.live.slice();
     let length = this.#length;
-    if (this.#shards.first < shards.first || this.#shards.last >= shards.end)
-      for (const row of rowsOf(live)) {
-        if (hasShard(shards, this.shardOf(row))) continue;
-        deleteRow(live, row);
-        length -= this.lengthOf(row);
-      }
+    for (const row of rowsOf(live)) {
+      if (hasShard(shards, this.shardOf(row))) continue;
+      deleteRow(live, row);
+      length -= this.lengthOf(row);
+    }
     return { segment: this, live, length };
   }
 
@@ -231,7 +237,7 @@ export class Segment {
 
   *#addContent(number: number, { values, numbers, score, digest }: Content, charge: Charge): Job {
     const { stopWords, scoreSource } = this.#definition;
-    const words = new WordCounts();
+    const words = { position: 0, length: 0, countMax: 0 };
     const row = { number, words, stopWords, charge };
     for (const [field, column] of this.columns.entries()) {
       if (values[field]!.length === 0) continue;
@@ -246,6 +252,7 @@ export class Segment {
     }
     this.#versions[VERSION_FACTS * number + DIGEST] = digest;
     addRow(this.#live, number);
+    this.#frozen = undefined;
     this.liveRows++;
   }
 }

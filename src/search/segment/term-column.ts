@@ -27,11 +27,12 @@ export class TermColumn {
     return this.terms.bytes + this.postings.bytes + stemBytes;
   }
 
-  add(bytes: Uint8Array, length: number, row: number, position: number, hash?: number): void {
+  /** Returns how often the row has the term now. */
+  add(bytes: Uint8Array, length: number, row: number, position: number): number {
     const known = this.terms.count;
-    const term = this.terms.add(bytes, length, hash);
-    this.postings.add(term, row, position);
+    const term = this.terms.add(bytes, length);
     if (term > known && this.#stems !== undefined && length >= STEMMED_BYTES.min) this.#noteStem(term);
+    return this.postings.add(term, row, position);
   }
 
   /** The words that have this stem, and differ from it. */

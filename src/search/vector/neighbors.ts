@@ -3,7 +3,7 @@ import { Heap } from "../../lib/heap.ts";
 import type { Job } from "../../time/background-work.ts";
 import type { Field } from "../definition.ts";
 import { DOCUMENT_US, type Document } from "../document.ts";
-import { addRow, type Bits, rowsOf } from "../segment/arrays.ts";
+import { addRow, type Bits, returnNumbers, rowsOf } from "../segment/arrays.ts";
 import type { Segment } from "../segment/segment.ts";
 import type { View } from "../view.ts";
 import { distanceOf, vectorOf } from "./space.ts";
@@ -31,17 +31,23 @@ function readDistance(view: View, segment: Segment, row: number, distance: Dista
   return distanceTo(view.open(key, shard), distance);
 }
 
+function rowsUpTo(limit: number, rows: Uint16Array, lower: Float64Array): number[] {
+  const found: number[] = [];
+  for (let at = 0; at < rows.length; at++) if (lower[rows[at]!]! <= limit) found.push(rows[at]!);
+  return found;
+}
+
 /** The rows among `within` that are within the radius. */
 export function* rowsWithin(view: View, segment: Segment, distance: Distance, within: Bits): Job<Bits> {
   const { field, vector, radius } = distance;
   const { rows, lower, upper } = yield* segment.columns[field.number]!.vectors!.bound(vector, within);
   const found = new Int32Array(within.length);
-  for (const row of rowsOf(rows)) {
-    if (lower[row]! > radius) continue;
+  for (const row of rowsUpTo(radius, rowsOf(rows), lower)) {
     const isCertain = upper[row]! <= radius;
     if (isCertain || readDistance(view, segment, row, distance) !== undefined) addRow(found, row);
     if (!isCertain) yield DOCUMENT_US;
   }
+  returnNumbers(lower, upper);
   return found;
 }
 
@@ -66,11 +72,8 @@ export class NearestRows {
     const { lower, upper } = bounds;
     const rows = rowsOf(bounds.rows);
     if (this.#count === 0) return rows.length;
-    const uppers = new Heap<number>((a, b) => b - a);
-    let limit = this.#limitOf(this.#found);
-    for (let at = 0; at < rows.length; at++)
-      if (upper[rows[at]!]! < limit) limit = Math.min(limit, this.#add(uppers, upper[rows[at]!]!));
-    const candidates = rows.filter((row) => lower[row]! <= limit);
+    let limit = this.#limitBy(rows, upper);
+    const candidates = rowsUpTo(limit, rows, lower);
     for (const row of candidates.sort(
       (a, b) => Number(lower[a]! > lower[b]!) - Number(lower[a]! < lower[b]!),
     )) {
@@ -80,7 +83,17 @@ export class NearestRows {
       limit = Math.min(limit, this.#add(this.#found, distance));
       yield DOCUMENT_US;
     }
+    returnNumbers(lower, upper);
     return rows.length;
+  }
+
+  /** No wanted row is further away than this. */
+  #limitBy(rows: Uint16Array, upper: Float64Array): number {
+    const uppers = new Heap<number>((a, b) => b - a);
+    let limit = this.#limitOf(this.#found);
+    for (let at = 0; at < rows.length; at++)
+      if (upper[rows[at]!]! < limit) limit = Math.min(limit, this.#add(uppers, upper[rows[at]!]!));
+    return limit;
   }
 
   /** Keeps the lowest `count` numbers, and returns the new limit. */

@@ -8,7 +8,7 @@
  * vectors that the bounds cannot decide, and so is exact.
  */
 import type { Job } from "../../time/background-work.ts";
-import { type Bits, grown, hasRow } from "../segment/arrays.ts";
+import { type Bits, borrowNumbers, grown, hasRow } from "../segment/arrays.ts";
 import { BLOCK_ROWS, CODES_PER_STEP, Dots } from "./dots.ts";
 import { dot, type Space, vectorOf } from "./space.ts";
 
@@ -24,7 +24,10 @@ const [ROUNDING, UNDERFLOW, CANCELLATION] = [1e-6, 1e-30, 1e-11];
 const CODES_PER_PAUSE = 512 * 1024;
 const CODES_PER_US = 16_000;
 
-/** By row: the distance is from `lower` to `upper`. `rows` are the requested rows that have a vector. */
+/**
+ * By row: the distance is from `lower` to `upper`. `rows` are the requested rows that have a vector. The
+ * numbers are borrowed.
+ */
 export interface Bounds {
   readonly rows: Bits;
   readonly lower: Float64Array;
@@ -87,8 +90,8 @@ export class VectorColumn {
     const rows = new Int32Array(within.length);
     const bounds = {
       rows,
-      lower: new Float64Array(32 * rows.length),
-      upper: new Float64Array(32 * rows.length),
+      lower: borrowNumbers(),
+      upper: borrowNumbers(),
     };
     const wordsPerStep = Math.ceil(CODES_PER_PAUSE / BLOCK_ROWS / this.#width);
     for (const [part, start] of PART_STARTS.entries()) {

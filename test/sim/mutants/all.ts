@@ -29,6 +29,7 @@ import { REBUILD_MUTANTS } from "./rebuilds.ts";
 import { RECOVERY_MUTANTS } from "./recovery.ts";
 import { FOUND_MUTANTS } from "./regressions.ts";
 import { REPLICA_MUTANTS } from "./replicas.ts";
+import { SEARCH_MUTANTS } from "./search.ts";
 import { SESSION_MUTANTS } from "./sessions.ts";
 import { SIZE_LIMIT_MUTANTS } from "./size-limits.ts";
 import { SLOW_LINK_MUTANTS } from "./slow-links.ts";
@@ -77,4 +78,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...BACKUP_MUTANTS,
   ...JOB_QUEUE_MUTANTS,
   ...DOCUMENT_MUTANTS,
+  ...SEARCH_MUTANTS,
 ];

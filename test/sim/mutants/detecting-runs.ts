@@ -116,6 +116,11 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
   "--scenario upgrade --documents --operations 0 --faults none --no-leaderless --nodes 3": [
     "new-type-is-logged-below-its-level",
   ],
+  "--scenario snapshots --search --operations 0 --no-leaderless --nodes 3": [
+    "search-skips-the-keys-beyond-the-frontier",
+    "index-ignores-writes-after-its-build",
+    "index-survives-a-snapshot",
+  ],
   "--scenario any --documents --operations 0 --faults none --no-leaderless --nodes 3": [
     "splices-of-a-document-are-logged-in-the-wrong-order",
   ],
