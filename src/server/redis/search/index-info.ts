@@ -33,11 +33,30 @@ const FLAG_ORDER: readonly FieldFlag[] = [
   "INDEXMISSING",
 ];
 
+/** These describe Redis' own data structures. They are always zero, and only keep later entries in place. */
+const REDIS_STATISTICS: Readonly<Record<string, Item>> = {
+  max_doc_id: 0,
+  num_terms: 0,
+  num_records: 0,
+  inverted_sz_mb: { double: 0 },
+  vector_index_sz_mb: { double: 0 },
+  total_inverted_index_blocks: 0,
+  offset_vectors_sz_mb: { double: 0 },
+  doc_table_size_mb: { double: 0 },
+  sortable_values_size_mb: { double: 0 },
+  key_table_size_mb: { double: 0 },
+  records_per_doc_avg: { double: 0 },
+  bytes_per_record_avg: { double: 0 },
+  offsets_per_term_avg: { double: 0 },
+  offset_bits_per_record_avg: { double: 0 },
+};
+
 export function info(context: CommandContext, [name]: readonly string[], position: number): Promise<void> {
   const find = (): Promise<SearchIndex> => findIndex(context, name!, "Unknown index name");
   return searchGroups(context, find, async ({ index, open }) => {
     const figures = await Promise.all(open(encodeTask("info")).map(figuresOf));
-    writeItem(context.begin(position), { pairs: { ...descriptionOf(index), ...sumsOf(figures) } });
+    const pairs = { ...descriptionOf(index), ...progressOf(figures), ...detailsOf(index, figures) };
+    writeItem(context.begin(position), { pairs });
     context.end(position);
   });
 }
@@ -50,8 +69,7 @@ async function figuresOf(group: GroupSearch): Promise<IndexFigures> {
 }
 
 function descriptionOf(index: SearchIndex): Record<string, Item> {
-  const { type, prefixes, defaultScore, scoreSource, tuning, fields, givenStopWords, filter } =
-    definitionOf(index);
+  const { type, prefixes, defaultScore, scoreSource, tuning, fields, filter } = definitionOf(index);
   const definition = {
     key_type: type.toUpperCase(),
     prefixes,
@@ -64,8 +82,6 @@ function descriptionOf(index: SearchIndex): Record<string, Item> {
     index_options: tuning,
     index_definition: { pairs: definition },
     attributes: fields.map(attributeOf),
-    ...(index.aliases?.[0] !== undefined && { aliases: index.aliases }),
-    ...(givenStopWords && { stopwords_list: givenStopWords }),
   };
 }
 
@@ -95,28 +111,42 @@ function describeSpace({ algorithm, numberType, dimensions, metric, tuning }: Sp
   };
 }
 
-function sumsOf(groups: readonly IndexFigures[]): Record<string, Item> {
-  const sum = (figure: (group: IndexFigures) => number): number =>
-    groups.reduce((total, group) => total + figure(group), 0);
-  const documents = sum((group) => group.documents);
-  const failures = sum((group) => group.failures);
-  const pending = sum((group) => (group.isBuilding ? Math.max(1, group.pendingDocuments) : 0));
+/** Version 4 of node-redis reads these entries by position, and throws if the reply ends before them. */
+function progressOf(groups: readonly IndexFigures[]): Record<string, Item> {
+  const documents = sumOf(groups, (group) => group.documents);
+  const pending = sumOf(groups, (group) => (group.isBuilding ? Math.max(1, group.pendingDocuments) : 0));
+  return {
+    num_docs: documents,
+    ...REDIS_STATISTICS,
+    hash_indexing_failures: sumOf(groups, (group) => group.failures),
+    indexing: Number(pending > 0),
+    percent_indexed: { double: pending === 0 ? 1 : documents / (documents + pending) },
+    gc_stats: { pairs: {} },
+    cursor_stats: { pairs: {} },
+  };
+}
+
+/** Optional entries come after those of `progressOf`, so that they shift none of them. */
+function detailsOf(index: SearchIndex, groups: readonly IndexFigures[]): Record<string, Item> {
+  const { givenStopWords } = definitionOf(index);
   const { message = "N/A", key = "N/A" } = groups.find(({ lastFailure }) => lastFailure)?.lastFailure ?? {};
   const errors = {
-    "indexing failures": failures,
+    "indexing failures": sumOf(groups, (group) => group.failures),
     "last indexing error": Buffer.from(message).toString("latin1"),
     "last indexing error key": key,
     "background indexing status": "OK",
   };
   return {
-    num_docs: documents,
-    total_index_memory_sz_mb: { double: sum((group) => group.bytes) / MIB },
-    missing_index_memory_sz_mb: { double: sum((group) => group.missingBytes) / MIB },
-    hash_indexing_failures: failures,
-    indexing: Number(pending > 0),
-    percent_indexed: { double: pending === 0 ? 1 : documents / (documents + pending) },
+    ...(givenStopWords && { stopwords_list: givenStopWords }),
+    ...(index.aliases?.[0] !== undefined && { aliases: index.aliases }),
+    total_index_memory_sz_mb: { double: sumOf(groups, (group) => group.bytes) / MIB },
+    missing_index_memory_sz_mb: { double: sumOf(groups, (group) => group.missingBytes) / MIB },
     "Index Errors": { pairs: errors },
   };
+}
+
+function sumOf(groups: readonly IndexFigures[], figure: (group: IndexFigures) => number): number {
+  return groups.reduce((total, group) => total + figure(group), 0);
 }
 
 function writeItem(writer: RespWriter, item: Item): void {
