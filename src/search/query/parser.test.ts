@@ -9,7 +9,7 @@ import { parseSearch } from "../search-command.ts";
 import { CLAUSES_MAX, DEPTH_MAX, SCANS_MAX } from "./parser.ts";
 
 const DEFINITION = parseDefinition(
-  "SCHEMA t TEXT g TAG INDEXMISSING n NUMERIC p GEO v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC IP".split(
+  "SCHEMA t TEXT g TAG INDEXMISSING n NUMERIC p GEO m.g TAG v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC IP".split(
     " ",
   ),
 );
@@ -19,7 +19,7 @@ const parse = (query: string, dialect = 2) =>
 
 const PIECES = [
   ..."()[]{}|-~*%\"'\\:;,@$= \xe9",
-  ..."@t: @g:{ @n:[ @p:[ @n>= w' => =>{ $weight: $slop: $p ismissing( rose the 1 -1 inf km =>[KNN @v AS @v:[VECTOR_RANGE".split(
+  ..."@t: @g:{ @g:({ @n:[ @p:[ @n>= w' => =>{ $weight: $slop: $p ismissing( rose the 1 -1 inf km =>[KNN @v AS @v:[VECTOR_RANGE".split(
     " ",
   ),
 ];
@@ -88,11 +88,21 @@ test("any arguments are a definition and a command, or get a SearchError", () =>
 });
 
 test.each([
+  ["@m.g:{b}", "@m\\.g:{b}"],
+  ["@g:({b})", "@g:{b}"],
+  ["@m.g:({b}|{c\\ d} | {e}) @n:[1 2]", "(@m\\.g:{b} | @m\\.g:{c d} | @m\\.g:{e}) @n:[1 2]"],
+])("LangChain's filter %s means %s", (query, meaning) => {
+  expect(parse(query).kind).not.toBe("none");
+  expect(parse(query)).toEqual(parse(meaning));
+});
+
+test.each([
   ["(".repeat(LONG), `${DEPTH_MAX} levels`],
   ["-".repeat(LONG), `${DEPTH_MAX} levels`],
   ["@t:".repeat(LONG / 4), `${DEPTH_MAX} levels`],
   ["b ".repeat(LONG / 2), `${CLAUSES_MAX} words`],
   [`"${"b ".repeat(LONG / 2)}"`, `${CLAUSES_MAX} words`],
+  [`@g:(${"{b}|".repeat(LONG / 4)}{b})`, `${CLAUSES_MAX} words`],
   ["bb* ".repeat(LONG / 4), `${SCANS_MAX} prefixes`],
   [`@g:{${"b|".repeat(LONG)}b}`, "too many parts"],
   ["the ".repeat(2 * LONG), "too many parts"],

@@ -47,7 +47,8 @@ export interface QueryOptions extends Nearness {
 /** The text fields that words apply to. */
 type Scope = readonly Field[];
 
-const FIELD_NAMES = /@((?:[\w\x80-\xff]|\\[\s\S])+(?:\|@?(?:[\w\x80-\xff]|\\[\s\S])+)*)/y;
+/** A dot needs no backslash, because LangChain sends names such as `@metadata.author` without one. */
+const FIELD_NAMES = /@((?:[\w.\x80-\xff]|\\[\s\S])+(?:\|@?(?:[\w.\x80-\xff]|\\[\s\S])+)*)/y;
 /** A negative number is a word, and no negation. */
 const NEGATIVE = /-\d+(?![\w\x80-\xff\\*])/y;
 /** A word that no operator follows. A run of these is one operand in dialect 1. */
@@ -173,11 +174,22 @@ class Parser {
     if (operator !== undefined) return parseComparison(scanner, only(), operator);
     scanner.expect(/:/y, "a colon after the field's name");
     if (scanner.token(/\{/y)) return parseTags(scanner, only());
+    if (scanner.token(/\(\s*\{/y)) return this.#tagLists(only());
     if (scanner.token(/\[(?=\s*(?:within|contains|intersects|disjoint)\b)/iy)) throw unsupported("shapes");
     if (scanner.token(/\[\s*vector_range\b/iy)) return this.#vectors.parseRange(only());
     if (scanner.token(/\[/y)) return parseBrackets(scanner, only());
     const fields = scope.filter((field) => named.includes(field));
     return this.#options.dialect === 2 ? this.#unary(fields) : this.#union(() => this.#unary(fields));
+  }
+
+  /**
+   * Parses what follows the first brace of `@field:({a}|{b})`, which is how LangChain asks for either tag.
+   */
+  #tagLists(field: Field | undefined): Query {
+    const children = [parseTags(this.#scanner, field)];
+    while (this.#scanner.token(/\|\s*\{/y)) children.push(this.#counted(parseTags(this.#scanner, field)));
+    this.#scanner.expect(/\)/y, ")");
+    return children.length > 1 ? { kind: "or", children } : children[0]!;
   }
 
   #missing(): Query {
