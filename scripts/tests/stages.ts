@@ -27,6 +27,7 @@ const PROMISES = {
   "the data may be larger than memory": "test/e2e/larger-than-memory.slow.test.ts",
   "nodes join and leave without downtime": "test/e2e/elastic.slow.test.ts",
   "JSON documents and Bloom filters": "test/e2e/documents-and-filters.slow.test.ts",
+  search: "test/e2e/search-example.slow.test.ts",
   "a cache with a size limit beside durable data": "test/e2e/cache.slow.test.ts",
   "Sidekiq, Celery and RQ": "bench/queues/queues.slow.test.ts",
   "redelivery of popped jobs": "test/e2e/redelivery.slow.test.ts",
