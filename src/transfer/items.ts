@@ -2,7 +2,7 @@
 import type { KeyspaceOptions } from "../client/options.ts";
 import type { RdbValue } from "../redis/rdb/value.ts";
 
-export type Item = KeyItem | KeyspaceItem | LibraryItem | RefusedItem;
+export type Item = KeyItem | KeyspaceItem | LibraryItem | IndexItem | RefusedItem;
 
 export interface KeyItem {
   readonly kind: "key";
@@ -34,6 +34,21 @@ export interface KeyspaceItem {
 export interface LibraryItem {
   readonly kind: "library";
   readonly code: Uint8Array;
+}
+
+/**
+ * The definition of a search index. In its name, arguments and aliases, each character stands for one byte.
+ */
+export interface IndexItem {
+  readonly kind: "index";
+  /** As in `KeyItem`. */
+  readonly keyspace: string | undefined;
+  readonly name: string;
+  /** The arguments of FT.CREATE after the name. */
+  readonly args: readonly string[];
+  /** The arguments after `SCHEMA ADD` of each FT.ALTER that completes the index. */
+  readonly added: readonly (readonly string[])[];
+  readonly aliases: readonly string[];
 }
 
 /** Something that cannot be carried over. The job lists it, goes on, and exits with 1. */

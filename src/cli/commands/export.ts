@@ -22,8 +22,8 @@ export const EXPORT_COMMAND: Command<JobAction> = {
   summary: "write all keys into a file",
   details: [
     "The file has all keyspaces and functions, and the type and expiry time of each",
-    "key. With --keyspace, the file has only that keyspace, as if it were the default",
-    "keyspace.",
+    "key. JSON Lines also holds the definitions of search indexes. With --keyspace,",
+    "the file has only that keyspace, as if it were the default keyspace.",
     "",
     "The command reads one key after another, so the file is not a snapshot of one",
     "moment. The file appears only when it is complete. The exit code is 1 if",
@@ -49,8 +49,10 @@ export const EXPORT_COMMAND: Command<JobAction> = {
           result.libraries === 0
             ? ""
             : ` and ${counted(result.libraries, "function library", "function libraries")}`;
+        const indexes =
+          result.indexes === 0 ? "" : ` and ${counted(result.indexes, "search index", "search indexes")}`;
         const lines = [
-          `exported ${counted(result.keys, "key")}${libraries} (${bytes(result.bytes)})`,
+          `exported ${counted(result.keys, "key")}${libraries}${indexes} (${bytes(result.bytes)})`,
           ...result.omitted.map(({ keyspace, reason }) => `left out keyspace ${keyspace}: ${reason}`),
         ];
         if (refusals.count > 0)

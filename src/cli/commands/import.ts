@@ -126,10 +126,11 @@ const NOUNS: Readonly<Record<string, readonly [one: string, several?: string]>> 
 };
 
 function importReply(tally: ImportTally, isDryRun: boolean): Reply {
-  const { written, existing, repeated, expired, libraries, keyspaces, sample, refusals } = tally;
+  const { written, existing, repeated, expired, libraries, indexes, keyspaces, sample, refusals } = tally;
   const lines = [`${isDryRun ? "would import" : "imported"} ${counted(written, "key")}`];
   if (libraries.written > 0)
     lines[0] += ` and ${counted(libraries.written, "function library", "function libraries")}`;
+  if (indexes.written > 0) lines[0] += ` and ${counted(indexes.written, "search index", "search indexes")}`;
   for (const [name, types] of keyspaces) {
     const counts = Object.entries(types)
       .sort()
@@ -147,6 +148,8 @@ function importReply(tally: ImportTally, isDryRun: boolean): Reply {
     lines.push(
       `${kept} ${counted(libraries.existing, "existing function library", "existing function libraries")}`,
     );
+  if (indexes.existing > 0)
+    lines.push(`${kept} ${counted(indexes.existing, "existing search index", "existing search indexes")}`);
   if (expired > 0) lines.push(`left out ${counted(expired, "expired key")}`);
   if (refusals.count > 0) lines.push(`skipped ${counted(refusals.count, "item")} that cannot be imported`);
   return {
@@ -159,6 +162,7 @@ function importReply(tally: ImportTally, isDryRun: boolean): Reply {
       repeated,
       expired,
       libraries,
+      indexes,
       keyspaces: Object.fromEntries(keyspaces),
       skipped: refusals.count,
       problems: refusals.listed,

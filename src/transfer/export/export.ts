@@ -1,13 +1,14 @@
 /**
- * Writes the keys and functions of a running cluster into a file. It reads them one after another, not at one
- * moment.
+ * Writes the keys, functions and search indexes of a running cluster into a file. It reads them one after
+ * another, not at one moment.
  */
 import { dirname } from "node:path";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
-import type { Client } from "../../client/cluster-client.ts";
+import { Client } from "../../client/cluster-client.ts";
 import type { KeyspaceOptions } from "../../client/options.ts";
+import { askerOf, describeIndex, readIndexes } from "../index-info.ts";
 import { checkpoints, type Job, JobError } from "../job.ts";
 import { Refusals } from "../refusals.ts";
 import { isRejection, retrying } from "../retries.ts";
@@ -28,6 +29,7 @@ export interface ExportOptions {
 export interface ExportResult {
   keys: number;
   libraries: number;
+  indexes: number;
   bytes: number;
   /** The keyspaces that the format cannot hold. */
   readonly omitted: { readonly keyspace: string; readonly reason: string }[];
@@ -48,7 +50,14 @@ const NEEDS_PREFIX =
 export async function exportFile(job: Job, client: Client, options: ExportOptions): Promise<ExportResult> {
   const { fs, random } = job.env;
   const { path } = options;
-  const result: ExportResult = { keys: 0, libraries: 0, bytes: 0, omitted: [], refusals: new Refusals(job) };
+  const result: ExportResult = {
+    keys: 0,
+    libraries: 0,
+    indexes: 0,
+    bytes: 0,
+    omitted: [],
+    refusals: new Refusals(job),
+  };
   const temporary = `${path}.${random.below(2 ** 30).toString(36)}.partial`;
   const isNew = !fs.exists(path);
   const file = fs.open(temporary, "create");
@@ -87,13 +96,16 @@ async function writeAll(
       await writeLibraries(job, client, output, result);
     let unread = 0;
     for (const keyspace of selected) {
-      await writeKeyspace(job, keyspace, prefix, output, result).catch((error) => {
+      try {
+        await writeKeyspace(job, keyspace, prefix, output, result);
+        if (options.prefix === undefined) await writeIndexes(job, keyspace, output, result);
+      } catch (error) {
         if (!isRejection(error)) throw error;
         const reason = error.message.includes("may scan only") ? NEEDS_PREFIX : error.message;
         // A file without any keyspace must not replace an earlier export.
         if (++unread === selected.length) throw new JobError(error.code, reason);
         result.refusals.add({ keyspace: keyspace.name }, reason);
-      });
+      }
     }
   } finally {
     over.abort();
@@ -150,6 +162,24 @@ async function writeLibraries(job: Job, client: Client, output: Output, result: 
   for (const library of libraries)
     await output.write({ kind: "library", code: field(library, "library_code") });
   result.libraries = libraries.length;
+}
+
+async function writeIndexes(
+  job: Job,
+  { name, client, settings }: Selected,
+  output: Output,
+  result: ExportResult,
+): Promise<void> {
+  if (settings?.mode === "quorum" || !Client.runnerOf(client).features.isActive("search")) return;
+  for (const item of await readIndexes(askerOf(job, client), name)) {
+    if (item.kind === "refused") result.refusals.add(item, item.reason);
+    else if (output.writeIndex === undefined)
+      job.warn(`left out ${describeIndex(item.name)} of keyspace ${name}: only JSON Lines can hold it`);
+    else {
+      output.writeIndex(item);
+      result.indexes++;
+    }
+  }
 }
 
 async function writeKeyspace(

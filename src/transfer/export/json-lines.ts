@@ -5,7 +5,7 @@ import { isModuleType } from "../../../protocol/key-types.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { formatId } from "../../data/stream/id.ts";
 import type { FileHandle } from "../../env/env.ts";
-import { fromUtf8 } from "../../lib/bytes.ts";
+import { bytesOfName, fromUtf8 } from "../../lib/bytes.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import type { RdbStreamState } from "../../redis/rdb/value.ts";
 import type { KeyItem } from "../items.ts";
@@ -17,7 +17,12 @@ export const EXPORT_FORMAT = "flotilla-export";
  * An export has the lowest version that holds its data, so that earlier programs read it if they can, and
  * refuse it otherwise.
  */
-export const EXPORT_VERSIONS = { first: 1, withFieldDeadlines: 2, withModuleTypes: 3 } as const;
+export const EXPORT_VERSIONS = {
+  first: 1,
+  withFieldDeadlines: 2,
+  withModuleTypes: 3,
+  withIndexes: 4,
+} as const;
 
 const BUFFERED_CHARACTERS = 256 * 1024;
 
@@ -42,6 +47,16 @@ export function jsonLinesOutput(file: FileHandle): Output {
       const value = valueAsJson(item.value.bytes);
       return lines.add({ keyspace, key, value, expiresAtMs, siblings: item.siblings?.map(bytesAsJson) });
     },
+    writeIndex: ({ keyspace, name, args, added, aliases }) => {
+      header.version = Math.max(header.version, EXPORT_VERSIONS.withIndexes);
+      lines.add({
+        keyspace: keyspace === DEFAULT_KEYSPACE ? undefined : keyspace,
+        index: wordAsJson(name),
+        args: args.map(wordAsJson),
+        added: added.length === 0 ? undefined : added.map((fields) => fields.map(wordAsJson)),
+        aliases: aliases.map(wordAsJson),
+      });
+    },
     finish: () => {
       lines.add({ format: EXPORT_FORMAT, end: true });
       lines.flush();
@@ -50,6 +65,10 @@ export function jsonLinesOutput(file: FileHandle): Output {
       file.write(bytes, 0, bytes.length, 0);
     },
   };
+}
+
+function wordAsJson(word: string): unknown {
+  return bytesAsJson(bytesOfName(word));
 }
 
 function headOf({ keyspace, key, expiresAtMs }: KeyItem) {

@@ -1,6 +1,6 @@
 import type { Keyspace } from "../../../protocol/messages.ts";
 import type { FileHandle } from "../../env/env.ts";
-import type { KeyItem, KeyspaceItem, LibraryItem } from "../items.ts";
+import type { IndexItem, KeyItem, KeyspaceItem, LibraryItem } from "../items.ts";
 import type { Job } from "../job.ts";
 
 /**
@@ -18,6 +18,8 @@ export interface Output {
    * the exporter may then go on.
    */
   write(item: KeyItem | KeyspaceItem | LibraryItem): void | Promise<void>;
+  /** Follows the keys of the index's keyspace. Missing if the format cannot hold a search index. */
+  writeIndex?(index: IndexItem): void;
   /** Writes the end of the file, and all that is buffered. */
   finish(): void | Promise<void>;
 }

@@ -25,6 +25,7 @@ export class ImportTally {
   repeated = 0;
   expired = 0;
   readonly libraries = { written: 0, existing: 0 };
+  readonly indexes = { written: 0, existing: 0 };
   /** The written keys by keyspace and type. */
   readonly keyspaces = new Map<string, Record<string, number>>();
   /** The first written keys. */

@@ -13,10 +13,12 @@ import { bytesOf, decodeLayout } from "../../data/bloom/layout.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { encodePayload, resultOf } from "../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE } from "../../redis/rdb/value.ts";
-import { type Item, type KeyItem, Refusal, type Value } from "../items.ts";
+import { askerOf } from "../index-info.ts";
+import { type IndexItem, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
 import { isRejection, retrying } from "../retries.ts";
 import { type Chunk, checkedSize, chunksOf, typeOfPayload, unpack } from "../values.ts";
+import { createIndex } from "./create-index.ts";
 import { type Destination, Destinations } from "./destinations.ts";
 import type { ImportTally } from "./import-tally.ts";
 import { warnOfWrongLength, writeInChunks } from "./large-collection.ts";
@@ -107,10 +109,16 @@ class Importer {
         });
       case "library":
         return this.#loadLibrary(item.code);
+      case "index":
+        return this.#createIndex(item);
       case "refused":
         this.#tally.refusals.add(item, item.reason);
         return undefined;
     }
+  }
+
+  #keyspaceOf({ keyspace = DEFAULT_KEYSPACE }: KeyItem | IndexItem): string {
+    return keyspace === DEFAULT_KEYSPACE ? this.#options.keyspace : keyspace;
   }
 
   #takeKey(item: KeyItem): Promise<unknown> | undefined {
@@ -118,8 +126,7 @@ class Importer {
     // Redis has deadlines of 63 bits. The nodes shorten those of PEXPIREAT in the same way.
     if (expiresAtMs !== undefined && expiresAtMs > Number.MAX_SAFE_INTEGER)
       return this.#takeKey({ ...item, expiresAtMs: Number.MAX_SAFE_INTEGER });
-    const keyspace =
-      (item.keyspace ?? DEFAULT_KEYSPACE) === DEFAULT_KEYSPACE ? this.#options.keyspace : item.keyspace!;
+    const keyspace = this.#keyspaceOf(item);
     const destination = this.#destinations.known(keyspace);
     if (destination === undefined) return this.#destinations.open(keyspace).then(() => this.#takeKey(item));
     if (expiresAtMs !== undefined && expiresAtMs <= this.#job.env.clock.wallMs()) {
@@ -193,6 +200,16 @@ class Importer {
     if (isWritten && !isDryRun)
       isWritten = await writeInChunks(this.#job, destination.client!, item, joined(first, rest), replaces);
     this.#tally.count(destination.name, item, first.type, isWritten);
+  }
+
+  async #createIndex(index: IndexItem): Promise<void> {
+    const keyspace = this.#keyspaceOf(index);
+    const refuse = (reason: string): void => this.#tally.refusals.add({ keyspace }, reason);
+    const destination = await this.#destinations.open(keyspace);
+    if (typeof destination === "string") return refuse(destination);
+    const ask = destination.client && askerOf(this.#job, destination.client);
+    const outcome = await createIndex(ask, index, this.#options.isDryRun, refuse);
+    if (outcome !== undefined) this.#tally.indexes[outcome]++;
   }
 
   async #loadLibrary(code: Uint8Array): Promise<void> {

@@ -5,11 +5,11 @@
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { type CollectionType, KEY_TYPE_ROWS, type KeyType } from "../../../protocol/key-types.ts";
 import type { KeyspaceOptions } from "../../client/options.ts";
-import { equalBytes, utf8 } from "../../lib/bytes.ts";
+import { equalBytes, nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { uncheckedDocument } from "../../redis/rdb/module-codec.ts";
 import { EXPORT_FORMAT, EXPORT_VERSIONS } from "../export/json-lines.ts";
-import { type Collection, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
+import { type Collection, type IndexItem, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
 import { type Job, JobError } from "../job.ts";
 import { plainName } from "./csv.ts";
 import { DATABASE_COLUMN, DatabaseColumn } from "./database-column.ts";
@@ -195,6 +195,7 @@ export class RecordReader {
   #otherItemOf(fields: JsonFields): Item | undefined {
     if (fields.has("library")) return { kind: "library", code: bytesOf(fields.get("library")) };
     const name = keyspaceOf(fields.get("keyspace"));
+    if (fields.has("index") && fields.has("args")) return indexOf(fields, name);
     if (name !== undefined && typeof fields.get("options") === "object")
       return { kind: "keyspace", name, options: fields.get("options") as KeyspaceOptions };
     if (fields.get("format") !== EXPORT_FORMAT) throw missing(this.#keyField, "--key-column", fields);
@@ -219,6 +220,19 @@ export class RecordReader {
         );
     }
   }
+}
+
+function indexOf(fields: JsonFields, keyspace: string | undefined): IndexItem {
+  const wordOf = (word: unknown): string => nameOfBytes(bytesOf(word));
+  const wordsOf = (words: unknown): string[] => arrayOf(words ?? []).map(wordOf);
+  return {
+    kind: "index",
+    keyspace,
+    name: wordOf(fields.get("index")),
+    args: wordsOf(fields.get("args")),
+    added: arrayOf(fields.get("added") ?? []).map(wordsOf),
+    aliases: wordsOf(fields.get("aliases")),
+  };
 }
 
 function typeOf(fields: JsonFields): KeyType {

@@ -1,3 +1,4 @@
+import { describeIndex } from "../index-info.ts";
 import type { ItemPage } from "./source.ts";
 
 /** Puts `prefix` before each key of a source. */
@@ -10,6 +11,10 @@ export async function* withKeyPrefix(
 
 /** A generator, because the importer must read each value before the source produces the next item. */
 function* prefixed(itemPage: ItemPage, prefix: Uint8Array): ItemPage {
-  for (const item of itemPage)
-    yield item.kind === "key" ? { ...item, key: Buffer.concat([prefix, item.key]) } : item;
+  for (const item of itemPage) {
+    if (item.kind === "index") {
+      const reason = `${describeIndex(item.name)}: --key-prefix renames the keys that it covers`;
+      yield { kind: "refused", keyspace: item.keyspace, reason };
+    } else yield item.kind === "key" ? { ...item, key: Buffer.concat([prefix, item.key]) } : item;
+  }
 }

@@ -5,6 +5,7 @@
 import { errorCodeOf } from "../../../../protocol/resp/single-command.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import { RdbError } from "../../../redis/rdb/value.ts";
+import { askerOf } from "../../index-info.ts";
 import { Refusal } from "../../items.ts";
 import { type Job, JobError } from "../../job.ts";
 import { isRejection, settled } from "../../retries.ts";
@@ -12,6 +13,7 @@ import { AppliedFilter, type AppliedRange, rangesOf } from "./applied-ranges.ts"
 import { commandsOf, inBlocks } from "./blocks.ts";
 import { possibleLoss, withFilterDefaults } from "./filter-defaults.ts";
 import { possibleDifference } from "./hidden-changes.ts";
+import { applyIndexCommand, dropIndexes, isIndexCommand } from "./index-commands.ts";
 import { piecesOfCopy } from "./key-copies.ts";
 import { lanesOf } from "./lanes.ts";
 import { missingOptions } from "./missing-commands.ts";
@@ -128,7 +130,10 @@ export class Applier {
     const writes = units.flatMap((unit) => unit.writes);
     const [first] = units as [Unit];
     const flush = writes.find(({ name }) => name === "FLUSHDB");
-    if (flush !== undefined) this.#expectNoCluster(flush, first.database);
+    if (flush !== undefined) {
+      this.#expectNoCluster(flush, first.database);
+      await dropIndexes(askerOf(this.#job, database.client));
+    }
     const { commands, origins } = commandsOf(writes, database);
     const key = writes[0]!.keys[0] ?? database.shardKeys[0]!;
     const isDivisible = units.length > 1;
@@ -181,11 +186,17 @@ export class Applier {
     const [write] = unit.writes as [Write];
     if (write.name === "MOVE" || write.name === "COPY") return this.#transfer(unit);
     if (write.name === "FUNCTION") await this.#changeFunctions(unit);
-    else if (write.name === "FLUSHDB" || write.name === "FLUSHALL") {
+    else if (isIndexCommand(write.name)) {
+      const ask = askerOf(this.#job, (await this.#databaseOf(unit)).client);
+      await applyIndexCommand(this.#job, ask, write.name, write.args.slice(1).map(nameOfBytes));
+    } else if (write.name === "FLUSHDB" || write.name === "FLUSHALL") {
       this.#expectNoCluster(write, unit.database);
       const databases =
         write.name === "FLUSHALL" ? await target.existingDatabases() : [await this.#databaseOf(unit)];
-      for (const database of databases) await target.flush(database);
+      for (const database of databases) {
+        await dropIndexes(askerOf(this.#job, database.client));
+        await target.flush(database);
+      }
     } else if (SLOT_COMMANDS.includes(write.name) && this.#source.isCluster)
       throw new JobError("UNAVAILABLE", `${SLOTS_MOVED}. ${START_AGAIN}`);
     else if (write.name.startsWith("EVAL"))

@@ -15,7 +15,9 @@ import type { Features } from "../../../../protocol/features.ts";
 import { Client } from "../../../client/cluster-client.ts";
 import type { FileHandle } from "../../../env/env.ts";
 import { formatAddress } from "../../../lib/address.ts";
+import { askerOf } from "../../index-info.ts";
 import { type Job, JobError } from "../../job.ts";
+import { createIndex } from "../create-index.ts";
 import { isUnreachable } from "../redis/redis-link.ts";
 import { parseRedisUrl } from "../redis/redis-url.ts";
 import { connectorOf, type ServerOptions } from "../redis/server-source.ts";
@@ -24,6 +26,7 @@ import { Applier } from "./applier.ts";
 import { type CommandInfo, keyFinderOf } from "./command-keys.ts";
 import { CHANGED_DEFAULTS, encodeFilterDefaults } from "./filter-defaults.ts";
 import { Follower } from "./follower.ts";
+import { dropIndexes } from "./index-commands.ts";
 import type { FoundCopy, Mark, Position } from "./marks.ts";
 import { BacklogLost, RedisReplica } from "./replica.ts";
 import { checkSnapshot, loadSnapshot, streamDatabaseOf } from "./snapshot.ts";
@@ -103,6 +106,8 @@ class Run {
   readonly #replicas: RedisReplica[] = [];
   #hasCaughtUp = false;
   #haveDefaultsChanged = false;
+  /** Whether the user has allowed the import to empty the cluster. Otherwise existing indexes stay. */
+  #mayEmpty = false;
 
   constructor(outer: Job, client: Client, options: FollowOptions, result: FollowResult) {
     this.#outer = outer;
@@ -244,7 +249,8 @@ class Run {
   }
 
   async #expectPermission(reason: string): Promise<void> {
-    if (await this.#options.mayEmpty(reason)) return;
+    this.#mayEmpty = await this.#options.mayEmpty(reason);
+    if (this.#mayEmpty) return;
     const message = `${reason}. Nothing was deleted; with --yes, the command empties the cluster and starts again`;
     throw new JobError("NOT_EMPTY", message, { outcome: "notDone" });
   }
@@ -275,11 +281,20 @@ class Run {
       positions,
     };
     target.isReadOnly ||= this.#options.isReadOnly;
+    const indexes = await source.indexes(job);
+    if (this.#mayEmpty)
+      for (const { client } of await target.existingDatabases()) await dropIndexes(askerOf(job, client));
     await target.begin({ ...state, phase: "loading" });
     this.#result.keys = 0;
     for (const [primary, file] of files.entries()) {
       this.#result.keys += await loadSnapshot(job, file, applier);
       replicas[primary]!.closeSnapshot();
+    }
+    const ask = askerOf(job, (await target.database(0)).client);
+    const refuse = (reason: string): void => job.warn(`skipped: ${reason}`);
+    for (const index of indexes) {
+      if (index.kind === "refused") refuse(index.reason);
+      else await createIndex(ask, index, false, refuse);
     }
     target.state = { ...state, phase: "following" };
     await target.save();

@@ -39,7 +39,8 @@ export async function warnOfMissingCommands(
           warnings.add(`Flotilla lacks ${shown}, which the source has run; your programs must stop using it`);
           continue;
         }
-        const missing = await missingOptions(link, name, docs);
+        // The cluster does not document each option of search. The import checks the definitions instead.
+        const missing = name.startsWith("FT.") ? [] : await missingOptions(link, name, docs);
         if (missing.length > 0)
           warnings.add(
             `the source has run ${shown}; check that your programs do not use these options, which Flotilla lacks: ${shorten(missing.join(", "))}`,

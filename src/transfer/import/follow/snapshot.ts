@@ -47,7 +47,8 @@ export async function checkSnapshot(
       if (waiting !== undefined) await waiting;
       if (record.kind === "library") continue;
       const reason = record.kind === "key" ? refusalOfKey(record, features) : record.cause;
-      if (reason === undefined) continue;
+      // The import asks the source for the definitions of its search indexes instead.
+      if (reason === undefined || (record.database === undefined && reason.includes("ft_index0"))) continue;
       if (record.database === undefined) job.warn(`skipped: ${reason}`);
       else refusals.add({ keyspace: keyspaceOf(record.database), key: record.key }, reason);
     }

@@ -1,11 +1,13 @@
 /** The server that the import follows, or the primaries of a Redis Cluster. */
 import type { Clock } from "../../../env/env.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";
-import { JobError } from "../../job.ts";
+import type { IndexItem, RefusedItem } from "../../items.ts";
+import { type Job, JobError } from "../../job.ts";
 import type { RedisLink } from "../redis/redis-link.ts";
 import {
   type ClusterLayout,
   factsOf,
+  indexesOf,
   layoutOf,
   type NodeAddress,
   type ServerFacts,
@@ -74,6 +76,12 @@ export class Source {
   async facts(primary: number): Promise<ServerFacts> {
     using link = await this.connect(primary);
     return await factsOf(link);
+  }
+
+  /** Redis has search indexes only in database 0, and all primaries have the same ones. */
+  async indexes(job: Job): Promise<(IndexItem | RefusedItem)[]> {
+    using link = await this.connect(0);
+    return await indexesOf(job, link, undefined, false);
   }
 
   async currentFilterDefaults(primary: number): Promise<FilterDefaults> {

@@ -1,13 +1,15 @@
 /** Logs in to a Redis server, and asks what it holds. */
 import { type Address, formatAddress } from "../../../lib/address.ts";
-import { fromUtf8 } from "../../../lib/bytes.ts";
+import { bytesOfName, fromUtf8 } from "../../../lib/bytes.ts";
 import { shorten } from "../../../lib/printable-text.ts";
-import type { Item } from "../../items.ts";
-import { JobError } from "../../job.ts";
+import { type Ask, plainOf, readIndexes } from "../../index-info.ts";
+import { type IndexItem, type Item, Refusal, type RefusedItem } from "../../items.ts";
+import { type Job, JobError } from "../../job.ts";
 import { ErrorReply, type RedisLink, type RedisReply } from "./redis-link.ts";
 
 export interface ServerFacts {
   readonly isCluster: boolean;
+  readonly isFlotilla: boolean;
   /** Redis 7.0 brought functions and PEXPIRETIME. */
   readonly isRedis7: boolean;
   /** A replica that has lost its primary. */
@@ -66,6 +68,7 @@ export async function factsOf(link: RedisLink): Promise<ServerFacts> {
   const databases = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)];
   return {
     isCluster: mode === "cluster",
+    isFlotilla: /^flotilla_version:/m.test(info),
     isRedis7: Number(/^redis_version:(\d+)/m.exec(info)?.[1]) >= 7,
     isStale: /^master_link_status:down/m.test(info),
     isShuttingDown: /^shutdown_in_milliseconds:/m.test(info),
@@ -131,6 +134,24 @@ export async function librariesOf(link: RedisLink): Promise<Item[]> {
     if (!(code instanceof Uint8Array)) throw link.unexpected();
     return { kind: "library", code };
   });
+}
+
+/** The search indexes of the link's database, as items for `keyspace`. */
+export async function indexesOf(
+  job: Job,
+  link: RedisLink,
+  keyspace: string | undefined,
+  isFlotilla: boolean,
+): Promise<(IndexItem | RefusedItem)[]> {
+  const ask: Ask = async (...words) => {
+    const reply = await link.call(...words.map(bytesOfName));
+    if (reply instanceof ErrorReply) throw new Refusal(reply.text);
+    return plainOf(reply, bytesOfName);
+  };
+  const items = await readIndexes(ask, keyspace);
+  if (!isFlotilla && items.some(({ kind }) => kind === "index"))
+    job.warn(`${link.name} does not report the aliases of its search indexes; add any with FT.ALIASADD`);
+  return items;
 }
 
 /** Throws if the reply is an error. */

@@ -15,6 +15,7 @@ import {
   accepted,
   type ClusterLayout,
   factsOf,
+  indexesOf,
   layoutOf,
   librariesOf,
   logIn,
@@ -61,8 +62,18 @@ export async function* readRedisServer(
     url.database === undefined ? [...keys] : [[url.database, keys.get(url.database) ?? 0]];
   const isRedirected = url.database !== undefined && options.hasKeyspace;
   const total = servers.flatMap(databasesOf).reduce((sum, [, keys]) => sum + keys, 0);
+  const indexes: Item[] = [];
+  // All primaries have the same indexes. Redis has them only in database 0, but lists them in every database.
+  const [first] = servers as [Server];
+  const databases = url.database === undefined ? new Set([0, ...first.keys.keys()]) : [url.database];
+  for (const database of [...databases].filter((number) => number === 0 || first.isFlotilla)) {
+    using link = await connect(first.address);
+    if (database !== 0) accepted(link, "SELECT", await link.call("SELECT", `${database}`));
+    const keyspace = isRedirected ? undefined : keyspaceOf(database);
+    indexes.push(...(await indexesOf(job, link, keyspace, first.isFlotilla)));
+  }
   job.progress.begin("importing", "keys", total);
-  yield libraries;
+  yield [...libraries, ...indexes];
   for (const server of servers) {
     for (const [database, keys] of databasesOf(server)) {
       using link = await openDatabase(job, connect, server, database);
