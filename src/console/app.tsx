@@ -13,13 +13,20 @@ import { mayLeave, mayNavigate } from "./keys/unsaved.ts";
 import { linkTo, usePlace } from "./location.ts";
 import { Login } from "./login.tsx";
 import { NodeView } from "./node/node-view.tsx";
+import { SearchView } from "./search/search-view.tsx";
 import { type Requested, useRequest } from "./use-request.ts";
 import { Health } from "./use-retry.ts";
 
 const POLL_MS = 1000;
 /** In the demo, the user waits for an election. */
 const DEMO_POLL_MS = 500;
-const VIEWS = { cluster: "Cluster", keys: "Keys", activity: "Activity", node: "Nodes" } as const;
+const VIEWS = {
+  cluster: "Cluster",
+  keys: "Keys",
+  search: "Search",
+  activity: "Activity",
+  node: "Nodes",
+} as const;
 const HEALTH_WORDS = { ok: "Healthy", warning: "Degraded", critical: "Critical" } as const;
 
 export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
@@ -66,6 +73,7 @@ export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
         />
       );
     if (view === "keys") return null;
+    if (view === "search") return <SearchView api={api} parameters={place.parameters} />;
     if (isDenied) return lacksPermission ? <Denied error={error!} /> : <Failure error={error} />;
     if (view === "activity") return <ActivityView api={api} />;
     if (view === "cluster")
