@@ -1,6 +1,7 @@
-/** Tab completion in the prompt: commands, actions, options, nodes, keyspaces and keys. */
+/** Tab completion in the prompt: commands, actions, options, nodes, keyspaces, search indexes and keys. */
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import { type Client, FlotillaError } from "../client/client.ts";
+import { utf8 } from "../lib/bytes.ts";
 import type { CommandSyntax } from "./prompt-commands.ts";
 import { quoteIfNeeded, unescapeText } from "./quoting.ts";
 import { CONNECTION_COMMANDS, isConnectionCommand, REDIS_COMMAND_NAMES } from "./redis/command-names.ts";
@@ -8,6 +9,7 @@ import { typedCommand } from "./typed-command.ts";
 
 const KEYS_MAX = 50;
 const REDIS_NAMES = [...REDIS_COMMAND_NAMES, ...CONNECTION_COMMANDS];
+const INDEX_COMES_SECOND = ["ft.aliasadd", "ft.aliasupdate", "ft.cursor"];
 /** The values of options, by placeholder. */
 const OPTION_VALUES: ReadonlyMap<string, readonly string[]> = new Map([
   ["level", ["one", "quorum", "all"]],
@@ -49,6 +51,12 @@ async function completions(
   if (name === "redis" || (!ownNames.includes(name) && REDIS_NAMES.includes(name))) {
     if (client === undefined) return [];
     if (redisName === "select") return await keyspacesLike(client, last);
+    if (redisName.startsWith("ft.")) {
+      const position = rest.length - Number(name === "redis");
+      return position === Number(INDEX_COMES_SECOND.includes(redisName))
+        ? await indexesLike(client, last)
+        : [];
+    }
     // The word may be a password, which must not go out as the prefix of a scan.
     return isConnectionCommand(redisName) && redisName !== "watch" ? [] : await keysLike(client, last);
   }
@@ -82,6 +90,14 @@ function matching(words: readonly string[], prefix: string): readonly string[] {
 
 async function keyspacesLike(client: Client, typed: string): Promise<readonly string[]> {
   return matching([DEFAULT_KEYSPACE, ...(await client.listKeyspaces()).map(({ name }) => name)], typed);
+}
+
+async function indexesLike(client: Client, typed: string): Promise<readonly string[]> {
+  const names = await client.commandBytes<(string | Uint8Array)[]>(["FT._LIST"]);
+  return matching(
+    names.map((name) => quoteIfNeeded(typeof name === "string" ? utf8(name) : name)),
+    typed,
+  );
 }
 
 async function keysLike(client: Client, typed: string): Promise<readonly string[]> {

@@ -199,3 +199,20 @@ test("flushdb asks on a terminal", async () => {
   expect(await prompt({ ask: async () => "n" }).say("flushdb")).toBe("nothing was changed");
   expect(await client.exists("kept")).toBe(true);
 });
+
+test("Tab completes search commands and indexes, and a result has no empty entries", async () => {
+  const { repl, say } = prompt();
+  await say("ft.create books prefix 1 book: schema values tag");
+  await say("hset book:1 values roses");
+  expect(await repl.complete("FT.SE")).toEqual([["ft.search "], "FT.SE"]);
+  for (const line of ["ft.search bo", "redis ft.info bo", "ft.aliasadd library bo"])
+    expect(await repl.complete(line)).toEqual([["books "], "bo"]);
+  expect(await repl.complete("ft.search books bo")).toEqual([[], "bo"]);
+  expect((await say("ft.search books *")).split("\n")).toEqual([
+    "1# results =>",
+    '   1) 1# id => "book:1"',
+    '      2# "values" => "roses"',
+    "2# total_results => (integer) 1",
+  ]);
+  await say("ft.dropindex books dd");
+});

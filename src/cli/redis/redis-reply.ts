@@ -22,6 +22,10 @@ const SEE_ALL = "--json, --raw or a pipe prints all of it";
  */
 const RETURNS_SCORES = /^b?z(m?score|incrby|m?pop.*|(rev)?range(byscore)?|randmember|diff|inter|union)$/;
 
+const SEARCHES = ["ft.search", "ft.aggregate", "ft.cursor"];
+/** The entries that are the same in each reply of a search. */
+const SEARCH_FRAME: readonly BytesReply[] = ["attributes", "format", "values", "warning"];
+
 /** `command`: the name of the command, in lower case. */
 export function redisReply(reply: BytesReply, command = ""): Reply {
   return {
@@ -30,10 +34,21 @@ export function redisReply(reply: BytesReply, command = ""): Reply {
     text: (look) =>
       command === "json.get" && reply instanceof Uint8Array
         ? documentText(reply, look)
-        : replyText(reply, look, returnsScores(command)),
+        : replyText(SEARCHES.includes(command) ? withoutFrame(reply) : reply, look, returnsScores(command)),
     json: () => ({ result: replyAsJson(reply) }),
     raw: () => rawBytes(reply),
   };
+}
+
+/** Also lists the fields of each result beside its id. Their names are bytes, so they never match a label. */
+function withoutFrame(reply: BytesReply): BytesReply {
+  if (Array.isArray(reply)) return reply.map(withoutFrame);
+  if (!(reply instanceof Map)) return reply;
+  const entries = [...reply].flatMap(([label, item]): [BytesReply, BytesReply][] => {
+    if (label === "extra_attributes" && item instanceof Map) return [...item];
+    return SEARCH_FRAME.includes(label) ? [] : [[label, withoutFrame(item)]];
+  });
+  return new Map(entries);
 }
 
 /** JSON text, without quotes. A terminal gets it indented, and a pipe as the node has sent it. */
