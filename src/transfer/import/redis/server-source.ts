@@ -4,7 +4,7 @@
  * different keys at different moments.
  */
 import { DATABASES } from "../../../../protocol/databases.ts";
-import { type Address, formatAddress } from "../../../lib/address.ts";
+import { formatAddress } from "../../../lib/address.ts";
 import type { Item } from "../../items.ts";
 import { type Job, JobError, type PemTexts } from "../../job.ts";
 import type { ItemPage } from "../source.ts";
@@ -45,7 +45,8 @@ interface Server extends ServerFacts {
 /** The servers that hold the data. `layout`: that of a Redis Cluster. */
 interface Survey {
   readonly servers: readonly Server[];
-  readonly libraries: readonly Item[];
+  /** The function libraries and the search indexes, which all primaries share. */
+  readonly definitions: readonly Item[];
   readonly layout: ClusterLayout | undefined;
 }
 
@@ -57,23 +58,13 @@ export async function* readRedisServer(
   const url = parseRedisUrl(location);
   // Each step has its own connection, because services close idle ones.
   const connect = connectorOf(url, job, options);
-  const { servers, libraries, layout } = await survey(url.address, connect, job);
+  const isRedirected = url.database !== undefined && options.hasKeyspace;
+  const { servers, definitions, layout } = await survey(url, isRedirected, connect, job);
   const databasesOf = ({ keys }: Server): [database: number, keys: number][] =>
     url.database === undefined ? [...keys] : [[url.database, keys.get(url.database) ?? 0]];
-  const isRedirected = url.database !== undefined && options.hasKeyspace;
   const total = servers.flatMap(databasesOf).reduce((sum, [, keys]) => sum + keys, 0);
-  const indexes: Item[] = [];
-  // All primaries have the same indexes. Redis has them only in database 0, but lists them in every database.
-  const [first] = servers as [Server];
-  const databases = url.database === undefined ? new Set([0, ...first.keys.keys()]) : [url.database];
-  for (const database of [...databases].filter((number) => number === 0 || first.isFlotilla)) {
-    using link = await connect(first.address);
-    if (database !== 0) accepted(link, "SELECT", await link.call("SELECT", `${database}`));
-    const keyspace = isRedirected ? undefined : keyspaceOf(database);
-    indexes.push(...(await indexesOf(job, link, keyspace, first.isFlotilla)));
-  }
   job.progress.begin("importing", "keys", total);
-  yield [...libraries, ...indexes];
+  yield definitions;
   for (const server of servers) {
     for (const [database, keys] of databasesOf(server)) {
       using link = await openDatabase(job, connect, server, database);
@@ -153,13 +144,25 @@ export function connectorOf(url: RedisUrl, job: Job, options: ServerOptions): Co
   return connect;
 }
 
-async function survey(address: Address, connect: Connect, job: Job): Promise<Survey> {
+async function survey(
+  { address, database }: RedisUrl,
+  isRedirected: boolean,
+  connect: Connect,
+  job: Job,
+): Promise<Survey> {
   using link = await connect(address);
   const facts = await factsOf(link);
-  const libraries = facts.isRedis7 ? await librariesOf(link) : [];
+  const definitions = facts.isRedis7 ? await librariesOf(link) : [];
+  for (const number of database === undefined ? new Set([0, ...facts.keys.keys()]) : [database]) {
+    // Redis has indexes only in database 0, but lists them in every database.
+    if (number !== 0 && !facts.isFlotilla) continue;
+    if (number !== 0) accepted(link, "SELECT", await link.call("SELECT", `${number}`));
+    const keyspace = isRedirected ? undefined : keyspaceOf(number);
+    definitions.push(...(await indexesOf(job, link, keyspace, facts.isFlotilla)));
+  }
   if (!facts.isCluster) {
     if (facts.isStale) job.warn(`${link.name} is a replica without a primary, so its data may be stale`);
-    return { servers: [{ address, ...facts }], libraries, layout: undefined };
+    return { servers: [{ address, ...facts }], definitions, layout: undefined };
   }
   const layout = await layoutOf(link, address.host);
   job.warn(
@@ -170,5 +173,5 @@ async function survey(address: Address, connect: Connect, job: Job): Promise<Sur
     using other = await connect(primary);
     servers.push({ address: primary, ...(await factsOf(other)) });
   }
-  return { servers, libraries, layout };
+  return { servers, definitions, layout };
 }
