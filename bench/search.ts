@@ -8,6 +8,7 @@ import { workloadCommand } from "./harness/command-line.ts";
 import { startFlotilla } from "./harness/nodes.ts";
 import { positive, someOf, whole } from "./harness/options.ts";
 import { type Cell, formatNumber, report, tableOf, tell } from "./harness/output.ts";
+import { startPostgres } from "./harness/postgres.ts";
 import { isInstalled } from "./harness/programs.ts";
 import { callRedis, redisClient } from "./harness/servers.ts";
 import { median, percentile, sum } from "./harness/statistics.ts";
@@ -15,7 +16,7 @@ import { latenciesUntil, timeMs } from "./harness/timing.ts";
 import { MIB } from "./harness/usage.ts";
 import { type Query, TABLES, type Table } from "./search/cases.ts";
 import { documentOf } from "./search/data.ts";
-import { type Found, flotillaStore, type Store, startPostgres } from "./search/stores.ts";
+import { type Found, flotillaStore, postgresStore, type Store } from "./search/stores.ts";
 
 const BATCH = 100;
 const ROUNDS = 200;
@@ -42,7 +43,7 @@ const builds: Cell[][] = [];
 
 for (const table of TABLES.filter(({ name }) => tables.includes(name))) {
   using ours = flotillaStore(servers);
-  const stores: Store[] = postgres === undefined ? [ours] : [ours, postgres];
+  const stores: Store[] = postgres === undefined ? [ours] : [ours, postgresStore(postgres)];
   addRow(`a write of ${table.what}`, await fill(table, stores));
   await postgres?.run(`vacuum analyze ${table.name}`);
   for (const query of table.queries) addRow(query.what, await measure(table, query, stores, true));

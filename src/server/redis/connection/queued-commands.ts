@@ -45,7 +45,12 @@ export class QueuedCommands {
     memory: Holding,
   ): string | undefined {
     const isLocal = isLocalInMulti(command);
-    if (!isLocal && (this.#hasDrop || (this.#hasSearch && command.isWrite)))
+    if (
+      !isLocal &&
+      (command.isWrite
+        ? this.#hasDrop || this.#hasSearch
+        : this.#hasDrop && command.row.flags.includes("readonly"))
+    )
       return "ERR search commands run after the rest of their transaction, so they must follow its writes; a drop must come last";
     this.#hasSearch ||= isLocal && command.row.group === "search" && !command.isWrite;
     this.#hasDrop ||= isLocal && command.name.startsWith("ft.drop");
