@@ -36,9 +36,11 @@ export class OpenSearch {
   readonly part: Part;
   readonly generation: number;
   view: IndexView | undefined;
-  /** The request that is being served, and when it arrived. */
+  /** The only request that the search may serve. Each is answered once, because its hits may then be freed. */
   sequence = 0;
+  /** When the latest request arrived. */
   askedMs: number;
+  #isAsked = true;
   readonly #indexes: NodeIndexes;
   readonly #time: TimeBudget;
   readonly #memory: SearchMemory;
@@ -68,7 +70,7 @@ export class OpenSearch {
 
   /** Works on a request for one slice of time. */
   serve(request: SearchRequest, nowMs: number): Progress {
-    if (request.sequence > this.sequence) [this.sequence, this.askedMs] = [request.sequence, nowMs];
+    if (!this.#isAsked) [this.#isAsked, this.askedMs] = [true, nowMs];
     const time = this.#time;
     const endMs = time.countedMs(WORK.reads) + SLICE_MS;
     for (;;) {
@@ -148,6 +150,7 @@ export class OpenSearch {
 
   #respond(request: SearchRequest, isDone: boolean): Progress {
     const { count } = this.#results;
+    [this.#isAsked, this.sequence] = [false, this.sequence + 1];
     // Hits of an unordered task are read only once.
     if (this.#task.count === undefined) this.#search?.skipTo(request.from + count);
     const figures = this.#task.kind === "info" ? this.#indexes.figuresOf(this.part) : undefined;

@@ -59,8 +59,7 @@ export class Searches {
       this.#close(token);
       search = undefined;
     }
-    if (search === undefined ? sequence > 0 : sequence < search.sequence)
-      return responseOf(encodePart({ state: "gone" }));
+    if (sequence !== (search?.sequence ?? 0)) return responseOf(encodePart({ state: "gone" }));
     if (search === undefined) {
       const { end } = data.shards;
       if (request.shardEnd > end) return responseOf(encodePart({ state: "split", end }));
