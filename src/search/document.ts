@@ -17,7 +17,7 @@ import type { Transaction } from "../data/transaction.ts";
 import type { Work } from "../data/work-meter.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
 import type { Charge } from "../time/time-budget.ts";
-import { isTrue as holds, type Row } from "./aggregate/values.ts";
+import { chargeOfRow, isTrue as holds, type Row } from "./aggregate/values.ts";
 import type { Definition, Field, Source } from "./definition.ts";
 import { SearchError, shown } from "./errors.ts";
 import { blobBytesOf, blobOf } from "./vector/space.ts";
@@ -203,7 +203,7 @@ export function passesFilter(
       const text = nameOfBytes(bytes);
       row.set(name, "type" in source && source.type === "NUMERIC" ? (numberOf(text) ?? text) : text);
     }
-    return holds(filter.expression(row, charge));
+    return holds(filter.expression(row, chargeOfRow(charge)));
   } catch (error) {
     if (error instanceof SearchError || error instanceof InvalidDocument) return false;
     throw error;

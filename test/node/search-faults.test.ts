@@ -23,3 +23,28 @@ test("an aggregation is complete although a response is lost and its request is 
   });
   expect(await redis.run("FT.AGGREGATE lost * GROUPBY 0 REDUCE COUNT 0 AS n")).toEqual(["1", ["n", "3000"]]);
 });
+
+test("refuses expressions and groups that need too much work for one row", async () => {
+  await redis.run("FT.CREATE heavy PREFIX 1 heavy: SCHEMA n NUMERIC");
+  await redis.run("HSET heavy:1 text", "a".repeat(1024 * 1024), "list", "a,".repeat(64));
+  const run = (steps: string) => redis.run(`FT.AGGREGATE heavy * LOAD 2 text list ${steps} GROUPBY 0`);
+  const lists = "APPLY split(@list) AS list";
+  for (const steps of [
+    Array(8)
+      .fill(`FILTER ${Array(8).fill("strlen(@text)").join("+")}`)
+      .join(" "),
+    `FILTER ${Array(64).fill("(@text==@text)").join("+")}`,
+    `${lists} GROUPBY 2 @list @text`,
+    `${lists} GROUPBY 1 @list REDUCE COUNT_DISTINCT 1 @text`,
+  ])
+    await expect(run(steps), steps).rejects.toThrow("too much work");
+  await run("APPLY upper(@text) AS text GROUPBY 1 @text");
+});
+
+test("leaves out a document for which the filter of its index needs too much work", async () => {
+  const filter = Array(64).fill("strlen(@text)").join("+");
+  await redis.run(`FT.CREATE filtered PREFIX 1 filtered: FILTER ${filter} SCHEMA n NUMERIC`);
+  await redis.run("HSET filtered:large text", "a".repeat(1024 * 1024));
+  await redis.run("HSET filtered:small text a");
+  expect(await redis.found("filtered", "*")).toBe("small");
+});

@@ -3,11 +3,10 @@ import jsep from "jsep";
 import type { Charge } from "../../time/time-budget.ts";
 import { SearchError, shown, unsupported } from "../errors.ts";
 import { FUNCTIONS } from "./functions.ts";
-import { compareValues, expectNumber, isTrue, type Row, type Value } from "./values.ts";
+import { charged, compareValues, expectNumber, isTrue, type Row, type Value } from "./values.ts";
 
 /** The parser and the compiler are recursive, so this also bounds their depth. */
 export const EXPRESSION_BYTES_MAX = 4096;
-const BYTE_US = 0.002;
 
 export type Expression = (row: Row, charge: Charge) => Value;
 
@@ -112,7 +111,8 @@ function binary(operator: string, left: Expression, right: Expression): Expressi
   if (operator === "||")
     return (row, charge) => Number(isTrue(left(row, charge)) || isTrue(right(row, charge)));
   const run = OPERATORS.find((level) => operator in level)![operator]!;
-  return (row, charge) => Number(run(left(row, charge), right(row, charge)));
+  return (row, charge) =>
+    Number(run(charged(left(row, charge), charge), charged(right(row, charge), charge)));
 }
 
 function call(name: string, nodes: readonly jsep.Expression[], args: readonly Expression[]): Expression {
@@ -124,9 +124,5 @@ function call(name: string, nodes: readonly jsep.Expression[], args: readonly Ex
   const { arity: [min, max] = [1, 0], run } = FUNCTIONS.get(name) ?? {};
   if (args.length < min || args.length > max)
     throw new SearchError(`Unknown function name '${shown(name)}', or wrong arguments for it`);
-  return (row, charge) => {
-    const values = args.map((argument) => argument(row, charge));
-    for (const value of values) if (typeof value === "string") charge(value.length * BYTE_US);
-    return run!(...values);
-  };
+  return (row, charge) => run!(...args.map((argument) => charged(argument(row, charge), charge)));
 }

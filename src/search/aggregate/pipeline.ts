@@ -6,7 +6,16 @@ import type { Charge } from "../../time/time-budget.ts";
 import { SearchError } from "../errors.ts";
 import type { Expression } from "./expression.ts";
 import type { Accumulator } from "./reducers.ts";
-import { bytesOfRow, compareValues, identityOf, isTrue, type Row, type Value } from "./values.ts";
+import {
+  bytesOfRow,
+  charged,
+  chargeOfRow,
+  compareValues,
+  identityOf,
+  isTrue,
+  type Row,
+  type Value,
+} from "./values.ts";
 
 export type Step =
   | { readonly kind: "apply"; readonly name: string; readonly expression: Expression }
@@ -36,7 +45,7 @@ export interface Resources {
 }
 
 interface Stage {
-  add(row: Row): void;
+  add(row: Row, charge: Charge): void;
   /** Passes on the rows that had to wait for the end of the input. */
   finish?(): Job;
 }
@@ -66,7 +75,7 @@ export class Pipeline {
 
   *add(rows: Iterable<Row>): Job {
     for (const row of rows) {
-      this.#stages[0]!.add(row);
+      this.#stages[0]!.add(row, chargeOfRow(this.#resources.charge));
       yield this.#stages.length * ROW_US;
     }
   }
@@ -76,24 +85,23 @@ export class Pipeline {
   }
 
   #stageOf(step: Step, next: Stage): Stage {
-    const { charge } = this.#resources;
     if (step.kind === "apply")
-      return { add: (row) => next.add(row.set(step.name, step.expression(row, charge))) };
+      return { add: (row, charge) => next.add(row.set(step.name, step.expression(row, charge)), charge) };
     if (step.kind === "filter")
-      return { add: (row) => isTrue(step.expression(row, charge)) && next.add(row) };
+      return { add: (row, charge) => isTrue(step.expression(row, charge)) && next.add(row, charge) };
     if (step.kind === "group") return this.#group(step, next);
     return step.order.length > 0 ? this.#sort(step, next) : this.#limit(step, next);
   }
 
   #group({ properties, reducers }: Grouping, next: Stage): Stage {
-    const { hold, random, charge } = this.#resources;
+    const { hold, random } = this.#resources;
     const groups = new Map<
       string,
       { readonly row: Row; readonly accumulators: Accumulator[]; bytes: number }
     >();
-    const add = (input: Row): void => {
+    const add = (input: Row, charge: Charge): void => {
       for (const values of combinationsOf(properties.map((name) => input.get(name) ?? null))) {
-        const identity = identityOf(values);
+        const identity = charged(identityOf(values), charge);
         let group = groups.get(identity);
         let bytes = 0;
         if (group === undefined) {
@@ -102,7 +110,7 @@ export class Pipeline {
           groups.set(identity, group);
           bytes = identity.length + bytesOfRow(row) + reducers.size * ACCUMULATOR_BYTES;
         }
-        for (const accumulator of group.accumulators) bytes += accumulator.add(input, random);
+        for (const accumulator of group.accumulators) bytes += accumulator.add(input, charge, random);
         group.bytes += bytes;
         if (bytes !== 0) hold(bytes);
         charge(reducers.size * ROW_US);
@@ -115,7 +123,7 @@ export class Pipeline {
         for (const [at, name] of [...reducers.keys()].entries()) row.set(name, accumulators[at]!.result());
         groups.delete(identity);
         hold(-bytes);
-        next.add(row);
+        next.add(row, chargeOfRow(pipeline.#resources.charge));
         yield ROW_US;
       }
     }
@@ -126,7 +134,7 @@ export class Pipeline {
     let count = 0;
     const pipeline = this;
     return {
-      add: (row) => ++count > offset && count <= offset + limit && next.add(row),
+      add: (row, charge) => ++count > offset && count <= offset + limit && next.add(row, charge),
       *finish() {
         pipeline.arranged = count;
         yield 0;
@@ -158,7 +166,7 @@ export class Pipeline {
       for (let rank = 0; rows.length > 0; rank++, yield ROW_US) {
         const row = rows.pop()!;
         hold(-bytesOfRow(row));
-        if (rank >= offset) next.add(row);
+        if (rank >= offset) next.add(row, chargeOfRow(pipeline.#resources.charge));
       }
     }
     return { add, finish };

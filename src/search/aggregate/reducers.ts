@@ -1,8 +1,17 @@
 /** The functions of GROUPBY ... REDUCE. All are exact, also those that Redis estimates. */
 import type { Random } from "../../lib/prng.ts";
+import type { Charge } from "../../time/time-budget.ts";
 import { SearchError, shown } from "../errors.ts";
 import type { Words } from "../words.ts";
-import { asNumber, bytesOfValue, compareValues, identityOf, type Row, type Value } from "./values.ts";
+import {
+  asNumber,
+  bytesOfValue,
+  charged,
+  compareValues,
+  identityOf,
+  type Row,
+  type Value,
+} from "./values.ts";
 
 const SAMPLE_MAX = 1000;
 const NUMBER_BYTES = 24;
@@ -10,7 +19,7 @@ const NUMBER_BYTES = 24;
 /** The state of one reducer for one group. */
 export interface Accumulator {
   /** Returns by how many bytes the state has grown. */
-  add(row: Row, random: Random): number;
+  add(row: Row, charge: Charge, random: Random): number;
   result(): Value;
 }
 
@@ -94,9 +103,9 @@ function quantile(property: string, share: number): Accumulator {
 function distinct(property: string, isList: boolean): Accumulator {
   const values = new Map<string, Value>();
   return {
-    add(row) {
+    add(row, charge) {
       let bytes = 0;
-      const found = row.get(property) ?? null;
+      const found = charged(row.get(property) ?? null, charge);
       for (const value of isList && Array.isArray(found) ? found : [found]) {
         const identity = identityOf(value);
         if (value === null || values.has(identity)) continue;
@@ -113,8 +122,8 @@ function first(property: string, by: string | undefined, isDescending: boolean):
   let best: { readonly value: Value; readonly rank: Value } | undefined;
   const bytesOf = (): number => (best === undefined ? 0 : bytesOfValue(best.value) + bytesOfValue(best.rank));
   return {
-    add(row) {
-      const rank = by === undefined ? null : (row.get(by) ?? null);
+    add(row, charge) {
+      const rank = by === undefined ? null : charged(row.get(by) ?? null, charge);
       const isBetter =
         best === undefined ||
         (rank !== null && (best.rank === null || compareValues(rank, best.rank) === (isDescending ? 1 : -1)));
@@ -132,7 +141,7 @@ function sample(property: string, size: number): Accumulator {
   const values: Value[] = [];
   let count = 0;
   return {
-    add(row, random) {
+    add(row, _charge, random) {
       const value = row.get(property);
       if (value === undefined) return 0;
       const at = ++count <= size ? count - 1 : random.below(count);

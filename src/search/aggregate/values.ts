@@ -1,7 +1,9 @@
 /** The values in the rows of an aggregation. */
 import { formatNumber } from "../../lib/format-number.ts";
+import type { Charge } from "../../time/time-budget.ts";
 import { SearchError, shown } from "../errors.ts";
 import { numberOf } from "../words.ts";
+import { limited } from "../work-limit.ts";
 
 /** A string is a byte string. */
 export type Value = string | number | null | readonly Value[];
@@ -10,6 +12,7 @@ export type Row = Map<string, Value>;
 
 const VALUE_BYTES = 64;
 const ROW_BYTES = 192;
+const BYTE_US = 0.002;
 
 /** As Redis prints it: an integer in full, and another number with 12 digits. */
 export function textOfNumber(number: number): string {
@@ -63,4 +66,15 @@ export function bytesOfRow(row: Row): number {
   let bytes = ROW_BYTES;
   for (const [name, value] of row) bytes += name.length + bytesOfValue(value);
   return bytes;
+}
+
+/** Charges for reading a value, and returns it. */
+export function charged<Read extends Value>(value: Read, charge: Charge): Read {
+  if (typeof value !== "number") charge(bytesOfValue(value) * BYTE_US);
+  return value;
+}
+
+/** The `Charge` for the expressions and reducers of one row. */
+export function chargeOfRow(charge: Charge): Charge {
+  return limited(charge, () => new SearchError("ERR the aggregation needs too much work for one row"));
 }
