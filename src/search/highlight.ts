@@ -48,8 +48,10 @@ export function highlighted(
   for (token.begin(text); token.next(); charge(WORD_US)) column.add(token.word, token.length, 0, 0);
   const found: number[] = [];
   for (const { fields, patterns } of wordsIn(query))
-    for (const pattern of fields.includes(field) ? patterns : [])
+    for (const pattern of fields.includes(field) ? patterns : []) {
+      charge(WORD_US);
       for (const cost of expand(pattern, column, found, charge)) charge(cost);
+    }
   const matching = new Set(found);
   const parts: Uint8Array[] = [];
   let written = 0;

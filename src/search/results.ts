@@ -5,12 +5,13 @@ import type { ShardId } from "../../protocol/ids.ts";
 import { RespWriter } from "../../protocol/resp/resp.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
 import { textOfNumber } from "./aggregate/values.ts";
-import type { Document } from "./document.ts";
+import { type Document, InvalidDocument } from "./document.ts";
 import { highlighted } from "./highlight.ts";
 import { bytesOfHit, type Hit } from "./hits.ts";
 import type { Task } from "./task.ts";
 import { distanceTo } from "./vector/neighbors.ts";
 import type { View } from "./view.ts";
+import { limited } from "./work-limit.ts";
 
 /** A part ends after the row with which it reaches this size. */
 export const PART_BYTES = 256 * 1024;
@@ -115,13 +116,17 @@ export class ResultsWriter {
 
 function* fieldsOf(document: Document, task: Task, output: OutputSettings): ReturnType<Document["entries"]> {
   const { outputs, outputsAll, highlight, query } = task;
+  const marking = highlight && {
+    seed: output.seed,
+    charge: limited(output.charge, () => new InvalidDocument("HIGHLIGHT needs too much work for a document")),
+  };
   for (const { name, source } of outputs) {
     const value =
       "vector" in source ? textOfDistance(distanceTo(document, source)) : document.replyValue(source);
     if (value === undefined) continue;
     const isText = "type" in source && source.type === "TEXT";
     if (isText && highlight !== undefined && (highlight.names?.includes(source.name) ?? true)) {
-      const parts = highlighted(value, source, query, highlight, output);
+      const parts = highlighted(value, source, query, highlight, marking!);
       yield [bytesOfName(name), Buffer.concat(parts)];
     } else yield [bytesOfName(name), value];
   }

@@ -48,3 +48,11 @@ test("leaves out a document for which the filter of its index needs too much wor
   await redis.run("HSET filtered:small text a");
   expect(await redis.found("filtered", "*")).toBe("small");
 });
+
+test("refuses to highlight a document that needs too much work", async () => {
+  await redis.run("FT.CREATE marked PREFIX 1 marked: SCHEMA text TEXT NOSTEM");
+  await redis.run("HSET marked:1 text", Array.from({ length: 5000 }, (_, n) => `w${n}`).join(" "));
+  const query = Array.from({ length: 500 }, (_, n) => `%${"x".repeat(20)}${n}%`).join("|");
+  await expect(redis.search("marked", `w1|${query}`, "HIGHLIGHT")).rejects.toThrow("too much work");
+  expect(String(await redis.search("marked", "w1", "HIGHLIGHT"))).toContain("<b>w1</b>");
+});
