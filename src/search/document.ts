@@ -29,7 +29,12 @@ export const INDEXED_BYTES_MAX = 8 * 1024 * 1024;
  * Limits on evaluating the paths of one JSON document. They count work instead of time, so that all replicas
  * index the same documents.
  */
-const PATH_WORK = { bytesMax: 256 * 1024 * 1024, bytesPerStep: 64, heldBytesMax: 32 * 1024 * 1024 } as const;
+const PATH_WORK = {
+  bytesMax: 256 * 1024 * 1024,
+  bytesPerStep: 64,
+  vectorBytes: 512,
+  heldBytesMax: 32 * 1024 * 1024,
+} as const;
 const BYTES_PER_US = 1024;
 const STEP_BYTES_MAX = 32 * 1024;
 const PARSED_BYTE_WORK = 4;
@@ -160,6 +165,7 @@ class JsonDocument implements Document, Work {
     const parsed: unknown = text.length > INDEXED_BYTES_MAX ? false : JSON.parse(nameOfBytes(text));
     if (parsed === null) return [];
     return (Array.isArray(parsed) && Array.isArray(parsed[0]) ? parsed : [parsed]).map((numbers) => {
+      this.hold(PATH_WORK.vectorBytes);
       const isVector =
         Array.isArray(numbers) &&
         numbers.length === space!.dimensions &&

@@ -56,3 +56,9 @@ test("refuses to highlight a document that needs too much work", async () => {
   await expect(redis.search("marked", `w1|${query}`, "HIGHLIGHT")).rejects.toThrow("too much work");
   expect(String(await redis.search("marked", "w1", "HIGHLIGHT"))).toContain("<b>w1</b>");
 });
+
+test("does not index a JSON document with too many vectors", async () => {
+  await redis.run("FT.CREATE many ON JSON SCHEMA $.v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2");
+  await redis.run("JSON.SET many $", `{"v":[${"[1],".repeat(70_000)}[1]]}`);
+  expect(await redis.found("many", "*")).toBe("");
+});
