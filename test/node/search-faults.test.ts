@@ -62,3 +62,13 @@ test("does not index a JSON document with too many vectors", async () => {
   await redis.run("JSON.SET many $", `{"v":[${"[1],".repeat(70_000)}[1]]}`);
   expect(await redis.found("many", "*")).toBe("");
 });
+
+test("refuses a sample of nested lists, which a cursor could not send to another node", async () => {
+  const sample = "GROUPBY 0 REDUCE RANDOM_SAMPLE 2 @n 1 AS n";
+  await redis.run("FT.CREATE nested PREFIX 1 nested: SCHEMA n NUMERIC");
+  await redis.run("HSET nested:1 n 1");
+  expect(await redis.run(`FT.AGGREGATE nested * ${sample} ${sample}`)).toEqual(["1", ["n", [["1"]]]]);
+  await expect(redis.run(`FT.AGGREGATE nested * ${sample} ${sample} ${sample}`)).rejects.toThrow(
+    "lists of lists",
+  );
+});

@@ -141,9 +141,13 @@ function sample(property: string, size: number): Accumulator {
   const values: Value[] = [];
   let count = 0;
   return {
-    add(row, _charge, random) {
+    add(row, charge, random) {
       const value = row.get(property);
       if (value === undefined) return 0;
+      charged(value, charge);
+      // A cursor sends its rows to other nodes, which accept only a limited depth.
+      if (Array.isArray(value) && value.some(Array.isArray))
+        throw new SearchError("ERR RANDOM_SAMPLE does not take lists of lists");
       const at = ++count <= size ? count - 1 : random.below(count);
       if (at >= size) return 0;
       const before = at < values.length ? bytesOfValue(values[at]!) : 0;
