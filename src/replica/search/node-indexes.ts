@@ -19,8 +19,8 @@ export const DEFAULT_INDEX_MEMORY: IndexMemory = { ownBytes: 256 * MIB, bytesMax
 /** Builds stop at this share of the memory, and leave the rest for later writes. */
 const BUILD_SHARE = 3 / 4;
 /**
- * An index below the first share may go on to the second, so that a large index does not slow down small
- * ones.
+ * A leader's part below the first share may go on to the second, so that a large index does not slow down
+ * small ones. A follower's may not, because a leader's build would free it again and again.
  */
 const SMALL_INDEX = { share: 1 / 64, buildShare: 7 / 8 } as const;
 const SEGMENT = { share: 1 / 8, bytesMax: 24 * MIB } as const;
@@ -327,10 +327,8 @@ export class NodeIndexes {
 
   #hasRoom(part: Part): boolean {
     const { bytesMax } = this.#deps.memory;
-    return (
-      this.bytes <
-      bytesMax * (part.bytes < SMALL_INDEX.share * bytesMax ? SMALL_INDEX.buildShare : BUILD_SHARE)
-    );
+    const isFavored = part.replica.isLeader && part.bytes < SMALL_INDEX.share * bytesMax;
+    return this.bytes < bytesMax * (isFavored ? SMALL_INDEX.buildShare : BUILD_SHARE);
   }
 
   /** Returns the cost of the step, as a `Job` yields it. */
