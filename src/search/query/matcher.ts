@@ -152,7 +152,7 @@ export class Matcher {
     for (const [row, sparse] of byRow) {
       // A part has no list if the row matches it by a tag or a number.
       const lists = sparse.filter((list) => list.sort((a, b) => a - b));
-      if (!areNear(lists, query, this.#view.charge)) deleteRow(found, row);
+      if (!(yield* areNear(lists, query))) deleteRow(found, row);
       yield lists.length * NUMBERS_US;
     }
     this.#hold(-bytes);
