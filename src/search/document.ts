@@ -49,11 +49,15 @@ export class InvalidDocument extends Error {
   override readonly name = "InvalidDocument";
 }
 
+/** For a document that fails the filter, but may pass it when a field expires. Its row keeps that deadline. */
+export const EXCLUDED = new InvalidDocument("the filter excludes the document");
+
 /** Its bytes are borrowed until the next use of the transaction. Methods may throw `InvalidDocument`. */
 export interface Document {
   readonly revision: number;
   /** The log time at which the key or one of its fields expires next, or 0 for never. */
   readonly deadline: number;
+  readonly hasExpiringFields?: boolean;
   /** The values to index. Only a JSON document can have several. A vector is a blob of its field's type. */
   valuesOf(field: Field): readonly Uint8Array[];
   /** The value for a reply. */
@@ -88,6 +92,10 @@ class HashDocument implements Document {
     this.#hash = hash;
     this.revision = revision;
     this.deadline = deadline;
+  }
+
+  get hasExpiringFields(): boolean {
+    return this.#hash.hasDeadlines;
   }
 
   valuesOf(field: Field): readonly Uint8Array[] {

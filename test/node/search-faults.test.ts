@@ -1,5 +1,6 @@
 /** Searches whose requests are repeated, and commands that try to take a node's time. */
 import { afterAll, expect, spyOn, test } from "bun:test";
+import { eventually } from "../support/eventually.ts";
 import { SearchClient } from "../support/search/search-client.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 
@@ -71,4 +72,18 @@ test("refuses a sample of nested lists, which a cursor could not send to another
   await expect(redis.run(`FT.AGGREGATE nested * ${sample} ${sample} ${sample}`)).rejects.toThrow(
     "lists of lists",
   );
+});
+
+test("finds documents as soon as the expiry of a field lets them pass the filter", async () => {
+  const keys = Array.from({ length: 2000 }, (_, n) => `free:${n}`);
+  await redis.run("FT.CREATE free PREFIX 1 free: FILTER !exists(@lock) SCHEMA n NUMERIC");
+  await redis.runAll([...keys, "free:held"].map((key) => ["HSET", key, "n", "1", "lock", "1"]));
+  await redis.run("HEXPIRE free:held 1000 FIELDS 1 lock");
+  const deadline = String(Date.now() + 2000);
+  await redis.runAll(keys.map((key) => ["HPEXPIREAT", key, deadline, "FIELDS", "1", "lock"]));
+  await eventually("the fields expire", async () => (await redis.run("HEXISTS free:0 lock")) === "0", {
+    intervalMs: 1,
+  });
+  expect(await redis.search("free", "*", "LIMIT 0 0")).toEqual(["2000"]);
+  expect((await redis.info("free")).hash_indexing_failures).toBe("0");
 });

@@ -4,7 +4,15 @@ import { storedBytesOf, typeOf } from "../../data/collection-header.ts";
 import { UNMETERED } from "../../data/work-meter.ts";
 import { compareBytes, prefixEnd, startsWith } from "../../lib/bytes.ts";
 import type { Definition } from "../../search/definition.ts";
-import { type Document, passesFilter, readDocument } from "../../search/document.ts";
+import {
+  type Content,
+  contentFor,
+  type Document,
+  EXCLUDED,
+  type InvalidDocument,
+  passesFilter,
+  readDocument,
+} from "../../search/document.ts";
 import type { StoredKey } from "../../search/segment/segment.ts";
 import type { Snapshot } from "../../storage/engine.ts";
 import type { Charge } from "../../time/time-budget.ts";
@@ -66,12 +74,11 @@ export class Documents {
     return readDocument(this.#transaction, key, this.definition.type, this.#charge);
   }
 
-  /** Like `open`, for a document that the filter of the index may exclude. */
-  openToIndex(stored: StoredKey, logMs: number, snapshot?: Snapshot): Document | undefined {
-    const document = this.open(stored, logMs, snapshot);
-    return document && passesFilter(this.definition, stored.key, document, this.#charge)
-      ? document
-      : undefined;
+  /** Returns `undefined` if the document needs no row, because the filter of the index excludes it. */
+  contentOf({ key }: StoredKey, document: Document): Content | InvalidDocument | undefined {
+    if (passesFilter(this.definition, key, document, this.#charge))
+      return contentFor(this.definition, document);
+    return document.hasExpiringFields ? EXCLUDED : undefined;
   }
 
   /** Sorts a part of the engine's recent writes. Returns whether `list` will find them all sorted. */

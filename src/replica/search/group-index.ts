@@ -1,7 +1,6 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import type { KeyMutation } from "../../../protocol/log/mutations.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
-import { contentFor } from "../../search/document.ts";
 import { SEGMENT_ROWS_MAX } from "../../search/segment/arrays.ts";
 import { Segment, type StoredKey } from "../../search/segment/segment.ts";
 import type { Job } from "../../time/background-work.ts";
@@ -69,7 +68,7 @@ export class GroupIndex {
     return this.#sealedBytes + (last?.isSealed === false ? last.bytes : 0) + this.#changedBytes;
   }
 
-  /** The number of documents, including the invalid ones. */
+  /** The number of documents, including those whose row is not live. */
   get size(): number {
     return this.segments.reduce((sum, { currentRows }) => sum + currentRows, 0);
   }
@@ -145,8 +144,8 @@ export class GroupIndex {
   #index(stored: StoredKey): void {
     const { key } = stored;
     const { definition } = this.documents;
-    const document = this.documents.openToIndex(stored, this.#logMs());
-    const content = document && contentFor(definition, document);
+    const document = this.documents.open(stored, this.#logMs());
+    const content = document && this.documents.contentOf(stored, document);
     const hash = this.segments[0]?.keys.hashOf(key, 0, key.length);
     for (let at = this.segments.length - 1; at >= 0; at--) {
       const segment = this.segments[at]!;

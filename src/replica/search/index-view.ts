@@ -2,7 +2,7 @@ import type { ShardId } from "../../../protocol/ids.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
 import { broken } from "../../lib/assert.ts";
 import type { Definition } from "../../search/definition.ts";
-import { contentFor, DOCUMENT_US, type Document } from "../../search/document.ts";
+import { DOCUMENT_US, type Document } from "../../search/document.ts";
 import { type FrozenSegment, Segment } from "../../search/segment/segment.ts";
 import type { View } from "../../search/view.ts";
 import type { Snapshot } from "../../storage/engine.ts";
@@ -86,8 +86,9 @@ export class IndexView implements View {
       frontier = next;
       yield DOCUMENT_US;
       for (const stored of keys) {
-        const document = documents.openToIndex(stored, this.#logMs, this.#snapshot);
-        const rest = document && segment.add(stored, document, contentFor(definition, document), this.charge);
+        const document = documents.open(stored, this.#logMs, this.#snapshot);
+        const content = document && documents.contentOf(stored, document);
+        const rest = content && segment.add(stored, document!, content, this.charge);
         if (rest !== undefined) yield* rest;
         yield DOCUMENT_US;
         if (!isFull(segment, settings)) continue;

@@ -187,14 +187,14 @@ export class NodeIndexes {
   figuresOf(part: Part): IndexFigures {
     const { segments, size, bytes, isComplete, documents: source, frontier } = part.index;
     const documents = segments.reduce((sum, { liveRows }) => sum + liveRows, 0);
-    const lastFailure = segments.findLast((segment) => segment.currentRows > segment.liveRows)?.lastFailure;
+    const lastFailure = segments.findLast(({ failedRows }) => failedRows > 0)?.lastFailure;
     const isBuilding = this.#isBuilding(part);
     const pendingDocuments = isComplete ? 0 : source.estimateFrom(frontier);
     const lacksMemory = !isBuilding && !part.hasFailed;
     const missingBytes = lacksMemory
       ? Math.ceil(pendingDocuments * (size > 0 ? bytes / size : DOCUMENT_BYTES))
       : 0;
-    const failures = size - documents;
+    const failures = segments.reduce((sum, { failedRows }) => sum + failedRows, 0);
     return {
       documents,
       failures,

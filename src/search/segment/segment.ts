@@ -12,13 +12,15 @@ import { hasExpired } from "../../data/deadlines.ts";
 import type { Job } from "../../time/background-work.ts";
 import type { Charge } from "../../time/time-budget.ts";
 import type { Definition } from "../definition.ts";
-import { type Content, type Document, InvalidDocument } from "../document.ts";
+import { type Content, type Document, EXCLUDED, InvalidDocument } from "../document.ts";
 import { addRow, type Bits, deleteRow, grown, hasRow, rowsOf } from "./arrays.ts";
 import { Dictionary } from "./dictionary.ts";
 import { FieldColumn } from "./field-column.ts";
 
 /** The memory of the objects of a segment, for each field. */
 const COLUMN_BYTES = 1024;
+/** The digest of a row whose document is invalid. */
+const FAILED = -1;
 
 const [REVISION, DEADLINE, DIGEST, VERSION_FACTS] = [0, 1, 2, 3];
 const [KEY, SHARD, PLACE_FACTS] = [0, 1, 2];
@@ -44,6 +46,8 @@ export class Segment {
   /** The rows that are the latest of their key, and those among them whose document is valid. */
   currentRows = 0;
   liveRows = 0;
+  /** The current rows whose document is invalid. */
+  failedRows = 0;
   /** No current row has an earlier deadline. */
   firstDeadline = Number.POSITIVE_INFINITY;
   lastFailure: { readonly key: string; readonly message: string } | undefined;
@@ -108,7 +112,10 @@ export class Segment {
     this.#shards.last = Math.max(this.#shards.last, shard);
     this.currentRows++;
     this.renew(row, document);
+    if (content === EXCLUDED) return undefined;
     if (content instanceof InvalidDocument) {
+      this.#versions[VERSION_FACTS * row + DIGEST] = FAILED;
+      this.failedRows++;
       this.lastFailure = { key: this.keys.textOf(term), message: content.message };
       return undefined;
     }
@@ -155,6 +162,7 @@ export class Segment {
   remove(row: number): void {
     this.#rowEnds[this.#places[PLACE_FACTS * row + KEY]!] = 0;
     this.currentRows--;
+    if (this.#versions[VERSION_FACTS * row + DIGEST] === FAILED) this.failedRows--;
     if (!hasRow(this.#live, row)) return;
     deleteRow(this.#live, row);
     this.#frozen = undefined;
