@@ -8,6 +8,8 @@ import { widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
 import { type ClusterRestore, endOfRestore } from "../replica/state/restore-state.ts";
+import { definitionOf } from "../search/definition.ts";
+import { SearchError, shown } from "../search/errors.ts";
 import { usersSchema } from "../security/user-facts.ts";
 import type { ClusterMetadata } from "./system/cluster-metadata.ts";
 import {
@@ -120,6 +122,17 @@ export class Restores {
   }
 
   #validated({ catalog }: ChangeRestore): Catalog | ErrorResponse {
+    for (const index of catalog!.indexes ?? []) {
+      try {
+        definitionOf(index);
+      } catch (error) {
+        if (!(error instanceof SearchError)) throw error;
+        return errorResponse(
+          "BAD_REQUEST",
+          `cannot restore the index ${shown(index.name)}: ${error.message}`,
+        );
+      }
+    }
     try {
       return { ...catalog!, users: usersSchema(catalog!.users, "users") };
     } catch (error) {
