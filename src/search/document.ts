@@ -49,7 +49,9 @@ export class InvalidDocument extends Error {
   override readonly name = "InvalidDocument";
 }
 
-/** For a document that fails the filter, but may pass it when a field expires. Its row keeps that deadline. */
+/**
+ * For a document that fails the filter, but may pass it when a field expires. Its row keeps that deadline.
+ */
 export const EXCLUDED = new InvalidDocument("the filter excludes the document");
 
 /** Its bytes are borrowed until the next use of the transaction. Methods may throw `InvalidDocument`. */

@@ -36,7 +36,9 @@ export class OpenSearch {
   readonly part: Part;
   readonly generation: number;
   view: IndexView | undefined;
-  /** The only request that the search may serve. Each is answered once, because its hits may then be freed. */
+  /**
+   * The only request that the search may serve. Each is answered once, because its hits may then be freed.
+   */
   sequence = 0;
   /** When the latest request arrived. */
   askedMs: number;
