@@ -30,6 +30,8 @@ export interface Results {
    * With `done`, the total is final, and no requested hit follows the rows. Otherwise the node asks again.
    */
   readonly state: "more" | "done";
+  /** When the leader began the search, by its own clock. All parts of one search have the same value. */
+  readonly startedMs: number;
   readonly total: number;
   readonly rows: readonly ResultRow[];
   /** Only for FT.INFO. */
@@ -176,5 +178,5 @@ export function decodePart(bytes: Uint8Array): Part {
       };
     },
   );
-  return { state: part.state, total: part.total, figures: part.figures, rows };
+  return { state: part.state, startedMs: part.startedMs, total: part.total, figures: part.figures, rows };
 }

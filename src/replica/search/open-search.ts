@@ -43,6 +43,7 @@ export class OpenSearch {
   /** When the latest request arrived. */
   askedMs: number;
   #isAsked = true;
+  readonly #startedMs: number;
   readonly #indexes: NodeIndexes;
   readonly #time: TimeBudget;
   readonly #memory: SearchMemory;
@@ -65,7 +66,7 @@ export class OpenSearch {
     this.#memory = deps.memory;
     this.part = part;
     this.generation = part.generation;
-    this.askedMs = nowMs;
+    this.askedMs = this.#startedMs = nowMs;
     this.#task = decodeTask(request.task, part.index.documents.definition);
     this.#job = this.#run(request, checksClockExpiry ? clockMs : 0);
   }
@@ -158,6 +159,7 @@ export class OpenSearch {
     const figures = this.#task.kind === "info" ? this.#indexes.figuresOf(this.part) : undefined;
     const part = this.#results.finish({
       state: isDone ? "done" : "more",
+      startedMs: this.#startedMs,
       total: this.#search?.total ?? 0,
       figures,
     });

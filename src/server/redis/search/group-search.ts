@@ -55,6 +55,7 @@ export class GroupSearch {
   /** Whether the leader may hold the search. */
   #isOpen = false;
   #rowBytes = 0;
+  #startedMs: number | undefined;
   #abandonedFromMs: number;
 
   constructor(
@@ -120,6 +121,9 @@ export class GroupSearch {
     if (response.kind !== "value") throw new CommandError(errorText(response));
     const part = decodePart(response.value!);
     if (!("rows" in part)) throw new Restart(part);
+    // After a lost response, two leaders may have begun the search, and the first may lead again.
+    this.#startedMs ??= part.startedMs;
+    if (part.startedMs !== this.#startedMs) throw new Restart({ state: "gone" });
     this.#received(part, response.value!.length + part.rows.length * ROW_BYTES);
     if (this.isDone) return;
     const { server, hasLeft } = this.#context;
