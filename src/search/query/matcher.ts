@@ -51,16 +51,13 @@ export class Matcher {
         return without(within, yield* this.match(query.child, within));
       case "and":
         return yield* this.#matchAll(query, within);
-      case "or": {
-        const found = new Int32Array(within.length);
-        for (const child of query.children) unite(found, yield* this.match(child, within));
-        return found;
-      }
+      case "or":
       case "terms": {
         const found = new Int32Array(within.length);
-        yield* this.read(query, (occurrence) => {
-          while (occurrence.next()) if (hasRow(within, occurrence.row)) addRow(found, occurrence.row);
-        });
+        for (const child of query.kind === "or" ? query.children : [query])
+          if (child.kind !== "terms") unite(found, yield* this.match(child, within));
+          else if (this.mayMatch(child))
+            yield* this.read(child, (occurrences) => addRows(occurrences, within, found));
         return found;
       }
       case "range":
@@ -79,6 +76,17 @@ export class Matcher {
       default:
         return unreachable(query, "a part of a query");
     }
+  }
+
+  /** A quick test for a single word. Most words have no other forms, so their stems match nothing. */
+  mayMatch({ fields, patterns }: Terms): boolean {
+    const [pattern] = patterns;
+    if (patterns.length !== 1 || (pattern!.kind !== "exact" && pattern!.kind !== "stem")) return true;
+    const { kind, bytes } = pattern!;
+    return fields.some(({ number }) => {
+      const column = this.segment.columns[number]!.terms!;
+      return kind === "exact" ? column.terms.find(bytes) !== 0 : column.wordsOf(bytes).length > 0;
+    });
   }
 
   /** Calls `visit` with the occurrences of each term that matches. */
@@ -163,6 +171,10 @@ export class Matcher {
     this.#view.hold(bytes);
     this.#heldBytes += bytes;
   }
+}
+
+function addRows(occurrence: PostingReader, within: Bits, found: Bits): void {
+  while (occurrence.next()) if (hasRow(within, occurrence.row)) addRow(found, occurrence.row);
 }
 
 /** The parts of a query for which `hasWords` holds. */

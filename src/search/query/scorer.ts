@@ -2,15 +2,7 @@
  * Ranks the matches of a query. The statistics are those of one group's documents, at the moment of the view.
  */
 import type { Job } from "../../time/background-work.ts";
-import {
-  type Bits,
-  borrowNumbers,
-  countRows,
-  hasRow,
-  isEmpty,
-  returnNumbers,
-  rowsOf,
-} from "../segment/arrays.ts";
+import { type Bits, borrowNumbers, countRows, hasRow, isEmpty, returnNumbers } from "../segment/arrays.ts";
 import type { FrozenSegment, Segment } from "../segment/segment.ts";
 import { type Matcher, wordsIn } from "./matcher.ts";
 import { hasWords, type Query, type Terms } from "./query.ts";
@@ -49,17 +41,18 @@ export class Scorer {
     this.#documents += countRows(live);
     this.#length += length;
     for (const [terms, frequency] of this.#frequencies)
-      this.#frequencies.set(terms, frequency + countRows(yield* matcher.match(terms, live)));
+      if (matcher.mayMatch(terms))
+        this.#frequencies.set(terms, frequency + countRows(yield* matcher.match(terms, live)));
   }
 
   /** Returns a function that gives the score of each row among `matches`, until the next call. */
   *scoresOf(matcher: Matcher, matches: Bits): Job<(row: number) => number> {
     const { segment } = matcher;
     if (!this.hasWords) return (row) => segment.scoreOf(row);
-    this.#counts ??= borrowNumbers();
+    this.#counts ??= borrowNumbers().fill(0);
     this.#sums ??= borrowNumbers();
     const sums = this.#sums;
-    for (const row of rowsOf(matches)) sums[row] = 0;
+    sums.fill(0, 0, 32 * matches.length);
     yield* this.#add(sums, matcher, this.#query, matches, 1);
     return (row) => sums[row]! * segment.scoreOf(row);
   }

@@ -16,9 +16,12 @@ export const SEGMENT_ROWS_MAX = 16_384;
 const SPARE_MAX = 4;
 const spare: Float64Array[] = [];
 
-/** One zero for each row that a segment can have. Allocating these would cost more than a short search. */
+/**
+ * One arbitrary number for each row that a segment can have. Allocating these would cost more than a short
+ * search.
+ */
 export function borrowNumbers(): Float64Array {
-  return spare.pop()?.fill(0) ?? new Float64Array(SEGMENT_ROWS_MAX);
+  return spare.pop() ?? new Float64Array(SEGMENT_ROWS_MAX);
 }
 
 /** A search that ends early need not return its numbers. */

@@ -72,7 +72,7 @@ export class SearchClients {
       void this.#loops.repeat(networkOf(`author${writer}`), isOver, (each) => this.#write(each, writer));
     for (const host of ["searcher0", "searcher1"])
       void this.#loops.repeat(networkOf(host), isOver, async (connection) => {
-        if (this.#options.random.below(60) === 0) await exchange(connection, [["FT.DROPINDEX", "index"]]);
+        if (this.#options.random.below(60) === 0) await changeIndex(connection, ["FT.DROPINDEX", "index"]);
         else await this.#search(connection);
       });
   }
@@ -140,7 +140,7 @@ export class SearchClients {
     const { outcome, reply } = await exchange(connection, [["FT.SEARCH", "index", query, ...options]]).catch(
       async (error: Error) => {
         if (!error.message.includes("no such index")) throw error;
-        await this.#create(connection);
+        await changeIndex(connection, ["FT.CREATE", "index", "PREFIX", "1", "a-search:", ...SCHEMA]);
         return { outcome: "aborted", reply: "" };
       },
     );
@@ -154,14 +154,13 @@ export class SearchClients {
     this.counts.searchHits += Number((reply as readonly Reply[])[0]);
     return true;
   }
+}
 
-  async #create(connection: RedisConnection): Promise<void> {
-    await exchange(connection, [["FT.CREATE", "index", "PREFIX", "1", "a-search:", ...SCHEMA]]).catch(
-      (error: Error) => {
-        if (!error.message.includes("already exists")) throw error;
-      },
-    );
-  }
+/** The other client may have made the same change. */
+async function changeIndex(connection: RedisConnection, command: Words): Promise<void> {
+  await exchange(connection, [command]).catch((error: Error) => {
+    if (!/^(Index already exists|Unknown Index name)$/.test(error.message)) throw error;
+  });
 }
 
 function problemOf(
