@@ -126,6 +126,12 @@ test("BM25STD follows its formula", async () => {
   expect(Number(score)).toBeCloseTo(expected, 9);
 });
 
+test("a numeric sort key is a string only beside the whole hash", async () => {
+  const keyWith = async (options: string) =>
+    (await redis.search("books", "*", `SORTBY year WITHSORTKEYS ${options}`))[2];
+  expect([await keyWith(""), await keyWith("RETURN 1 title")]).toEqual(["$-5", "#-5"]);
+});
+
 test("RETURN chooses and renames fields", async () => {
   expect(await redis.search("books", "@year:[1999 1999]", "RETURN 5 code year AS y none")).toEqual([
     "1",

@@ -175,12 +175,16 @@ function writeRowAsMap(writer: RespWriter, row: ResultRow, command: SearchComman
   writer.arrayHeader(0);
 }
 
-function writeSortKey(writer: RespWriter, { sortValue }: ResultRow, { order }: SearchCommand): void {
+function writeSortKey(
+  writer: RespWriter,
+  { sortValue }: ResultRow,
+  { order, outputsAll }: SearchCommand,
+): void {
   if (order === undefined || sortValue === undefined) writer.nullBulk();
   else if (typeof sortValue === "string") writer.bulk(bytesOfName(`$${sortValue}`));
   else {
-    // Redis reads such a number from its hash, and so reports it as a string.
-    const isText = "flags" in order && order.path === undefined && !order.flags.has("SORTABLE");
+    // If Redis loads the whole hash, it reports such a number as a string.
+    const isText = outputsAll && "flags" in order && order.path === undefined && !order.flags.has("SORTABLE");
     writer.bulk(bytesOfName((isText ? "$" : "#") + formatDouble(sortValue)));
   }
 }
