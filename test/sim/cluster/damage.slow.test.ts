@@ -434,9 +434,13 @@ test.each(["damaged", "down"])(
   },
 );
 
-test.each(["up", "down"])(
-  "a node that was down during a salvage keeps its data: the third node is %s",
-  async (state) => {
+test.each([
+  ["up", "a read"],
+  ["down", "a read"],
+  ["up", "an entry"],
+])(
+  "a node that was down during a salvage keeps its data: the third node is %s, and %s has met the damage",
+  async (state, finder) => {
     const cluster = await DamagedCluster.start(SEED, { autoRebuild: "off" });
     const salvaged = cluster.leader;
     const [absent, third] = cluster.followers as [SimulatedMachine, SimulatedMachine];
@@ -444,10 +448,16 @@ test.each(["up", "down"])(
       machine.components!.rebuild.request();
       await cluster.untilRepaired([machine]);
     };
-    cluster.damage(absent);
-    const { appliedIndex } = cluster.replicaOn(absent)!;
-    absent.end("killed");
     const send = await cluster.connect(salvaged);
+    if (finder === "a read") cluster.damage(absent);
+    else {
+      cluster.flip(absent);
+      await cluster.run(send(forAllKeys((key) => `APPEND ${key} +`)));
+      await cluster.flush();
+    }
+    const { appliedIndex, hasData } = cluster.replicaOn(absent)!;
+    expect(hasData).toBe(finder === "a read");
+    absent.end("killed");
     await cluster.run(send("SET missed 1"));
     await cluster.flush();
     cluster.damage(salvaged);
