@@ -32,6 +32,9 @@ export interface ExchangeDependencies {
 /** The status of another member of the group, as reported by the Raft core. */
 type Replica = Pick<RaftStatus["replicas"][number], "node" | "active" | "state">;
 
+/** The leader begins a new stream soon after each refusal, so `decline` refuses only this often. */
+const DECLINE_MS = 5000;
+
 export class SnapshotExchange {
   /** The last term in which a member needed a snapshot, and this replica's data was damaged or missing. */
   unreadableInTerm: Term | undefined;
@@ -49,6 +52,7 @@ export class SnapshotExchange {
    * safe because streams are identified by id and term, and a restarted node never leads the same term again.
    */
   #begun = 0;
+  #declinedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: ExchangeDependencies) {
     this.#deps = deps;
@@ -131,6 +135,17 @@ export class SnapshotExchange {
 
   refuse(part: SnapshotPart): void {
     this.#deps.send(this.#deps.group, this.#receiver.refuse(part));
+  }
+
+  /**
+   * Drops a part of a snapshot that this replica cannot take for some time. A stream without any answer would
+   * use up the leader's `StreamBudget` until it times out, and so hold up the snapshots of other groups.
+   */
+  decline(part: SnapshotPart): void {
+    const nowMs = this.#deps.clock.nowMs();
+    if (nowMs - this.#declinedMs < DECLINE_MS) return;
+    this.#declinedMs = nowMs;
+    this.refuse(part);
   }
 
   /**

@@ -502,6 +502,28 @@ test.each(["damage", "loseEngine"] as const)(
   },
 );
 
+test("the snapshots that a damaged node cannot take yet do not hold up that of the system group", async () => {
+  const cluster = await DamagedCluster.start(SEED, { groups: 4, sizes: { logBytesMax: 0 } });
+  const { leader } = cluster;
+  const [lagging] = cluster.followers as [SimulatedMachine];
+  lagging.components!.damage.add("engine", "1.table", "a wrong checksum");
+  lagging.end("killed");
+  await cluster.pass(3000);
+  // One node then has more snapshots to send than it may send at once.
+  for (const { components } of cluster.machines)
+    for (const replica of components?.host.replicas ?? []) {
+      components!.host.hold(replica);
+      replica.transferLeadership(nodeId(leader.name));
+    }
+  await cluster.run((await cluster.connect(leader))(forAllKeys((key) => `SET ${key} new`)));
+  await cluster.change({ kind: "recordBackup", timeMs: 1, forwarded: false });
+  await cluster.flush();
+  lagging.boot();
+  const startMs = cluster.clock.nowMs();
+  await cluster.untilRepaired([lagging]);
+  expect(cluster.clock.nowMs() - startMs).toBeLessThan(DEFAULT_SNAPSHOT_SIZES.giveUpMs / 2);
+});
+
 test("a damaged node keeps its tables while the intact nodes are down", async () => {
   const cluster = await DamagedCluster.start(SEED, { nodes: 5, replicas: 3 });
   const holders = cluster.machines.filter((machine) => cluster.replicaOn(machine) !== undefined);

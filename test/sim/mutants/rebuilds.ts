@@ -75,7 +75,13 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
     "? this.#finish() : this.#deps.kept.remove();",
   ),
   mutant("salvaged-node-passes-for-an-intact-one", STEPS, "isOlderThanSalvage() || ", ""),
-  mutant("snapshot-replaces-the-last-copy", "src/replica/replica.ts", " && !mustKeepData", ""),
+  mutant("snapshot-replaces-the-last-copy", "src/replica/replica.ts", "if (mustKeepData)", "if (false)"),
+  mutant(
+    "declined-snapshot-keeps-its-stream",
+    "src/replica/replica.ts",
+    "this.#snapshots.decline(message);",
+    "{}",
+  ),
   mutant("last-copy-is-deleted", STEPS, "if (record.mayBeLastCopy)", "if (false)"),
   mutant(
     "disputed-copy-is-deleted",

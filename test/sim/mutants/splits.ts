@@ -85,8 +85,8 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
   mutant(
     "snapshot-is-accepted-during-a-replay",
     REPLICA,
-    "!this.splits.pending?.isReplaying && !mustKeepData",
-    "!mustKeepData",
+    "else if (!this.splits.pending?.isReplaying) this",
+    "else this",
   ),
   mutant(
     "child-is-built-while-the-parent-covers-it",
