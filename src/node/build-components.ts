@@ -296,8 +296,14 @@ export async function buildComponents(
       isSupported: () => membership.features.isActive("rebuilds"),
       isDamaged: damagedNodes.isDamaged,
       differs: () => damage.differs,
-      mustKeepData: () =>
-        damage.hasFindings("engine") && (damagedNodes.isOlderThanSalvage() || !services.isMetadataCurrent),
+      beforeSnapshot: (shards) => {
+        // Only a rebuild keeps the old files.
+        if (damage.isDisputed(shards) && !damage.needsRebuild("engine"))
+          damage.addRequest("a snapshot would replace data that has differed from other replicas");
+      },
+      mustKeepData: (shards) =>
+        damage.hasFindings("engine") &&
+        (damage.isDisputed(shards) || damagedNodes.isOlderThanSalvage() || !services.isMetadataCurrent),
       mayCopyData: () => rebuild.isGranted && !damage.hasFindings("engine"),
       hasSuccessor: (group) => host.handover.hasSuccessor(host.group(group)!),
     },

@@ -3,6 +3,7 @@
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
 import type { PeerLinks } from "../../protocol/peer/peer-network.ts";
+import type { ShardRange } from "../../protocol/shard-range.ts";
 import type { WorkMeter } from "../data/work-meter.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { BacklogLimits } from "../memory/memory-shares.ts";
@@ -80,10 +81,10 @@ export interface DamagePolicy {
   readonly isDamaged: (node: NodeId) => boolean;
   /** Whether this node's data differs from that of the majority, so that no other node may copy it. */
   readonly differs: () => boolean;
-  /**
-   * Whether no snapshot may replace a shard's data now, because a rebuild may have to keep that data first.
-   */
-  readonly mustKeepData: () => boolean;
+  /** Called with each part of a snapshot that would replace the shards. It may request a rebuild. */
+  readonly beforeSnapshot: (shards: ShardRange) => void;
+  /** Whether no snapshot may replace the shards now, because a rebuild may have to keep their data first. */
+  readonly mustKeepData: (shards: ShardRange) => boolean;
   /** Whether the replicas without data may ask for snapshots now. */
   readonly mayCopyData: () => boolean;
   /** See `Handover.hasSuccessor`. */

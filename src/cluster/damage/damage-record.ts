@@ -4,6 +4,7 @@
  */
 import { basename } from "node:path";
 import type { DamageFinding, DiskFailure } from "../../../protocol/client/damage-status.ts";
+import { hasShard, type ShardRange } from "../../../protocol/shard-range.ts";
 import { type Env, FileError, type FileSystem } from "../../env/env.ts";
 import type { Damage } from "../../storage/storage-error.ts";
 import { readJson, writeJson } from "../membership/checked-json.ts";
@@ -86,6 +87,11 @@ export class DamageRecord {
     return mayBeLastCopy || disputedShards.length > 0;
   }
 
+  /** Whether one of the shards is in `disputedShards`. */
+  isDisputed(shards: ShardRange): boolean {
+    return this.#stored.disputedShards?.some((shard) => hasShard(shards, shard)) === true;
+  }
+
   isRebuilding(store: StoreName): boolean {
     return this.#stored.rebuilding.includes(store);
   }
@@ -116,8 +122,7 @@ export class DamageRecord {
   }
 
   /** Makes `engine` count as damaged, so that it is rebuilt. */
-  addRequest(): void {
-    const what = "an operator has requested a rebuild";
+  addRequest(what: string): void {
     this.#env.log.info(what);
     this.#append("engine", "", what);
   }

@@ -110,7 +110,7 @@ export class Rebuild {
     const { record } = this.#deps;
     // A replica that differs from the others needs this finding, even if another store is damaged.
     if (!record.needsRebuild("engine") && (this.#damaged.length === 0 || record.isDamaged("engine")))
-      record.addRequest();
+      record.addRequest("an operator has requested a rebuild");
     this.#isRequested = true;
   }
 

@@ -502,6 +502,31 @@ test.each(["damage", "loseEngine"] as const)(
   },
 );
 
+test.each([
+  ["differs", "intact"],
+  ["differs", "damaged"],
+  ["disputed", "intact"],
+] as const)("no snapshot replaces the data of a replica that has differed: %s, %s", async (action, files) => {
+  const cluster = await DamagedCluster.start(SEED, { sizes: { logBytesMax: 0 } });
+  const [lagging] = cluster.followers as [SimulatedMachine];
+  const verdict = { kind: "compareShard", action, shard: shardId(3), token: 0, index: 0 } as const;
+  await cluster.run(lagging.execute(verdict, "forward"));
+  if (files === "damaged") cluster.damage(lagging);
+  lagging.end("killed");
+  await cluster.run((await cluster.connect(cluster.leader))("SET missed 1"));
+  await cluster.flush();
+  const { appliedIndex } = cluster.replicaOn(cluster.leader)!;
+  lagging.boot();
+  await cluster.until(
+    "it has caught up",
+    () => (cluster.replicaOn(lagging)?.appliedIndex ?? 0) >= appliedIndex,
+  );
+  expect(keptFilesOf(lagging).length + lagging.filesIn("/data/lost-engine").length).toBeGreaterThan(0);
+  await cluster.untilRepaired([lagging]);
+  expect(lostFoldersOf(lagging)).toEqual(["lost-engine"]);
+  await cluster.expectEqualEnd();
+});
+
 test("the snapshots that a damaged node cannot take yet do not hold up that of the system group", async () => {
   const cluster = await DamagedCluster.start(SEED, { groups: 4, sizes: { logBytesMax: 0 } });
   const { leader } = cluster;

@@ -79,8 +79,14 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
   mutant(
     "declined-snapshot-keeps-its-stream",
     "src/replica/replica.ts",
-    "this.#snapshots.decline(message);",
+    "this.#snapshots.decline(part);",
     "{}",
+  ),
+  mutant(
+    "snapshot-replaces-disputed-data",
+    "src/node/build-components.ts",
+    "damage.isDisputed(shards) || ",
+    "",
   ),
   mutant("last-copy-is-deleted", STEPS, "if (record.mayBeLastCopy)", "if (false)"),
   mutant(
