@@ -176,12 +176,16 @@ export class ScanCoordinator {
     const { sets } = pending;
     if (sets.bitOf(self) !== 0) {
       const page = unlessDamaged(() => readPage(store, pageOf(pending)));
-      if (page === undefined) {
+      if (page !== undefined) {
+        pending.answered |= sets.bitOf(self);
+        pending.pages.push(page);
+      } else if ("asRecords" in pending.scan && sets.canBeEnough(pending.level, sets.bitOf(self))) {
+        // Another replica can coordinate a client's scan, but a backup always asks the shard's leader.
+        pending.failed |= sets.bitOf(self);
+      } else {
         pending.done(UNREADABLE);
         return;
       }
-      pending.answered |= sets.bitOf(self);
-      pending.pages.push(page);
     }
     this.#pending.set(pending.id, pending);
     for (const node of sets.nodes)

@@ -210,6 +210,28 @@ test("the write that discovers the damage succeeds on another replica", async ()
   expect(await read(a, "k")).toBe("new");
 });
 
+test.each([
+  [3, { entries: [{ key: utf8("k") }] }],
+  [1, { error: "INTERNAL" }],
+])(
+  "a backup reads the leader's damaged records from the other replicas, if any: %d nodes",
+  async (nodes, result) => {
+    const { a, all, execute, flush, random, write } = await start({ nodes, autoRebuild: "off" });
+    await write(a, put("k"));
+    const leader = all.find(({ components }) => components!.host.replicaOf(SHARD)!.isLeader)!;
+    leader.harm(await flush(leader), "cannot read", random);
+    const request = {
+      kind: "readRecords",
+      shard: SHARD,
+      id: KEYSPACE,
+      after: undefined,
+      forwarded: false,
+    } as const;
+    expect(await execute(a, request)).toMatchObject(result);
+    expect(statusOf(leader)).toBeDefined();
+  },
+);
+
 test("an unreadable record does not count as a missing one", async () => {
   const { a, b, c, boot, flush, harm, pass, read, write } = await start();
   b.end("killed");
