@@ -110,7 +110,7 @@ export class EngineRebuild implements RebuiltStore {
     if (members.voters.length > 0 && others.every(isDamaged)) {
       const reason =
         others.length === 0
-          ? `no other voter; restore a backup, or stop ${self} and run: flotilla engine repair <data directory>`
+          ? `no other voter; restore a backup into a new node, or stop ${self} and run: flotilla engine repair <data directory>`
           : `only damaged voters; ${LAST_COPY}`;
       return { obstacle: `${group} has ${reason}`, needsOperator: true };
     }

@@ -122,7 +122,7 @@ export class LeaderlessRebuild implements RebuiltStore {
     if (sets.nodes.length === 0) return undefined;
     if (others.length === 0)
       return refusal(
-        `has no other replica; restore a backup, or stop ${self} and run: flotilla engine repair <data directory>`,
+        `has no other replica; restore a backup into a new node, or stop ${self} and run: flotilla engine repair <data directory>`,
       );
     if (isRequested()) return undefined;
     const command = `run: flotilla rebuild ${self}`;
