@@ -9,6 +9,7 @@
 import type { RunningScrub } from "../protocol/client/scrub-status.ts";
 import { INTEGER } from "../src/client/answers.ts";
 import { Client } from "../src/client/cluster-client.ts";
+import { PLAIN_SETTINGS } from "../src/settings/plain-settings.ts";
 import { eventually } from "../test/support/eventually.ts";
 import { workloadCommand } from "./harness/command-line.ts";
 import { startFlotilla } from "./harness/nodes.ts";
@@ -20,8 +21,8 @@ import { prepareClients } from "./latency/steady-load.ts";
 import { redisRow } from "./load/redis-rows.ts";
 
 const { keys, mibPerSecond, rate, rounds, seconds } = workloadCommand("scrub")
-  .option("--keys <n>", "number of values of 1,000 bytes", whole(1), 300_000)
-  .option("--mib-per-second <n>", "rate of the scrub", whole(1), 16)
+  .option("--keys <n>", "number of values of 1,000 bytes", whole(1), 50_000)
+  .option("--mib-per-second <n>", "rate of the scrub", whole(1), PLAIN_SETTINGS.scrubMibPerSecond.default)
   .option("--rate <n>", "requests per second while p99 is measured", whole(1), 2000)
   .option("--rounds <n>", "number of turns of each phase", whole(1), 5)
   .option("--seconds <n>", "length of each of the three loads of a turn", positive, 3)
@@ -38,7 +39,8 @@ const PHASES: Readonly<Record<string, IsInPhase>> = {
 const FIGURES = ["GET/s", "SET/s", "GET p99", "SET p99"];
 const PASS_MS_MAX = 3_600_000;
 
-const flags = ["--scrub-interval-ms", "0", "--scrub-mib-per-second", String(mibPerSecond)];
+// The workload requests each scrub, so that it controls the phases.
+const flags = ["--scrub-interval-ms", "0", "--verify-mib-per-second", String(mibPerSecond)];
 await using nodes = await startFlotilla(3, { flags });
 using client = await nodes.connect();
 using steady = await prepareClients(nodes, { keys, valueBytes: 1000, rate, seconds, warmup: 0 });

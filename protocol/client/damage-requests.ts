@@ -29,6 +29,7 @@ const maintainDisk = adminRequest({
  * - `begin`: the leader logs the command `digest` with the `token`, and returns the index of the entry.
  * - `read`: a member hashes the next part of the shard. It returns `false` until it has applied the entry at
  *   `index`, then `true` while more is left, and finally the digest. No value means that it takes no part.
+ * - `readFast`: the same at the rate of `flotilla verify`.
  * - `agrees`, `differs`: whether the member's digest is that of the majority.
  * - `disputed`: the digests differ, and none has a majority.
  */
@@ -39,7 +40,7 @@ const compareShard = adminRequest({
   target: "node",
   needsShards: true,
   body: arrayBody("compareShard", {
-    action: choice("the action", ["begin", "read", "agrees", "differs", "disputed"]),
+    action: choice("the action", ["begin", "read", "agrees", "differs", "disputed", "readFast"]),
     shard: SHARD,
     token: UINT,
     index: UINT,

@@ -5,12 +5,18 @@ import { ShardDigests } from "../cluster/damage/shard-digests.ts";
 import type { Components } from "./components.ts";
 import type { Services } from "./services.ts";
 
+const MIB = 1024 * 1024;
+
 export function buildScrub(
   services: Services,
   parts: Pick<Components, "damage" | "engine" | "host" | "logStore" | "membership">,
 ): Pick<Components, "digests" | "scrubber"> {
   const { env, config, settings } = services;
-  const common = { ...parts, env, bytesPerSecond: settings.scrubMibPerSecond * 1024 * 1024 };
+  const bytesPerSecond = {
+    scheduled: settings.scrubMibPerSecond * MIB,
+    requested: settings.verifyMibPerSecond * MIB,
+  };
+  const common = { ...parts, env, bytesPerSecond };
   const digests = new ShardDigests(common);
   const comparison = new Comparison({
     ...common,

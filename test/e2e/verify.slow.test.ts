@@ -23,7 +23,7 @@ async function fillTable(cluster: TestCluster, node: NodeProcess): Promise<strin
 }
 
 test("verify names a damaged node and one that is down, all reports show the damage, and rebuild ends it", async () => {
-  const spec = { groups: 1, flags: ["--scrub-mib-per-second", "1", "--auto-rebuild", "off"] };
+  const spec = { groups: 1, flags: ["--verify-mib-per-second", "1", "--auto-rebuild", "off"] };
   await withMonitoredCluster(spec, async (cluster, [, monitor]) => {
     const run = (...words: string[]) => cli([cluster.node("n1").address], ...words);
     const table = await fillTable(cluster, cluster.node("n2"));

@@ -17,7 +17,7 @@ export const VERIFY_COMMAND: Command = {
   options: [],
   summary: "look for damage on the disks of all nodes",
   details: [
-    "Each node reads all its files at the rate of its --scrub-mib-per-second, and",
+    "Each node reads all its files at the rate of its --verify-mib-per-second, and",
     "verifies their checksums. Then the replicas of each shard are compared. Nodes",
     "also do this by themselves once a week, and continue if you interrupt the",
     "command. The exit code is 1 if a node is damaged or could not be checked.",

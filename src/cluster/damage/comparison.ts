@@ -11,7 +11,7 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { ReplicaHost } from "../../replica/replica-host.ts";
 import type { Membership } from "../membership/membership.ts";
-import type { ComparedShards, Outcome } from "./scrubber.ts";
+import type { ComparedShards, Outcome, PassKind } from "./scrubber.ts";
 import type { ShardDigests } from "./shard-digests.ts";
 
 export interface ComparisonDependencies {
@@ -49,7 +49,7 @@ export class Comparison implements ComparedShards {
     );
   }
 
-  async compare(shard: ShardId, isCancelled: () => boolean): Promise<Outcome> {
+  async compare(shard: ShardId, kind: PassKind, isCancelled: () => boolean): Promise<Outcome> {
     const { env, host, membership } = this.#deps;
     const token = env.random.below(2 ** 31);
     const ask = (node: NodeId, action: CompareShard["action"], index = 0) =>
@@ -66,7 +66,7 @@ export class Comparison implements ComparedShards {
     const digests = new Map<NodeId, string>();
     const collect = async (node: NodeId): Promise<true | undefined> => {
       let response: ClientResponse;
-      do response = await ask(node, "read", index);
+      do response = await ask(node, kind === "requested" ? "readFast" : "read", index);
       while (response.kind === "boolean" && response.value && !isCancelled());
       if (response.kind === "value" && response.value !== undefined)
         digests.set(node, fromUtf8(response.value));

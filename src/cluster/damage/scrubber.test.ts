@@ -54,7 +54,7 @@ async function createStores() {
       logStore,
       engine,
       intervalMs,
-      bytesPerSecond,
+      bytesPerSecond: { scheduled: bytesPerSecond, requested: 2 * bytesPerSecond },
       comparison,
     };
     const scrubber = new Scrubber(deps);
@@ -104,6 +104,10 @@ test("passes keep their rate and their interval, also across restarts, and nothi
   expect(clock.wallMs() - endedMs).toBeCloseTo(INTERVAL_MS, 0);
   expect(clock.timersRun - timersRun).toBeLessThan(20);
   expect(second.status.running!.number).toBe(2);
+  const requestedMs = clock.wallMs();
+  second.begin();
+  await finish(second);
+  expect(second.status.last!.endedMs - requestedMs).toBeCloseTo(totalBytes / 8, -0.5);
 });
 
 test.each(["stop", "crash"])("a pass continues after a %s", async (how) => {

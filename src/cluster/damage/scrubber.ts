@@ -25,10 +25,13 @@ import { readScrubState, type ScrubPosition, type ScrubState, writeScrubState } 
 /** `disputed`: the replicas differ, and no majority agrees. `incomplete`: a replica has taken no part. */
 export type Outcome = "compared" | "disputed" | "incomplete";
 
+/** An operator waits for a requested pass, so it reads faster. After a restart, it counts as scheduled. */
+export type PassKind = "scheduled" | "requested";
+
 export interface ComparedShards {
   /** The shards that this node must compare now, in ascending order. */
   readonly shards: readonly ShardId[];
-  compare(shard: ShardId, isCancelled: () => boolean): Promise<Outcome>;
+  compare(shard: ShardId, kind: PassKind, isCancelled: () => boolean): Promise<Outcome>;
 }
 
 export interface ScrubberDependencies {
@@ -41,7 +44,7 @@ export interface ScrubberDependencies {
   readonly comparison: ComparedShards;
   /** From the end of a pass to the beginning of the next one. With 0, only `begin` starts a pass. */
   readonly intervalMs: number;
-  readonly bytesPerSecond: number;
+  readonly bytesPerSecond: Readonly<Record<PassKind, number>>;
 }
 
 /** The log comes first, because its segments are replaced soonest. */
@@ -64,6 +67,7 @@ export function stepBytesOf(bytesPerSecond: number): number {
 }
 
 interface Pass {
+  readonly kind: PassKind;
   position: ScrubPosition;
   readonly progress: { checkedBytes: number; totalBytes: number; shardsLeft?: number };
 }
@@ -98,14 +102,14 @@ export class Scrubber {
     const { env, directory, intervalMs } = this.#deps;
     const { last, position } = readScrubState(env, directory);
     this.#last = last;
-    if (position !== undefined && intervalMs > 0) void this.#run(position);
+    if (position !== undefined && intervalMs > 0) void this.#run(position, "scheduled");
     else this.#schedule();
   }
 
   /** Begins a pass now, in place of a running one. Returns its number. */
-  begin(): number {
+  begin(kind: PassKind = "requested"): number {
     const number = ((this.#pass?.position ?? this.#last)?.number ?? 0) + 1;
-    void this.#run({ number, stage: STAGES[0]!, next: 0, ...NO_RESULTS });
+    void this.#run({ number, stage: STAGES[0]!, next: 0, ...NO_RESULTS }, kind);
     this.#save();
     return number;
   }
@@ -138,7 +142,7 @@ export class Scrubber {
     const { env, intervalMs } = this.#deps;
     if (intervalMs === 0) return;
     const wait = (delayMs: number): void => {
-      if (delayMs <= TIMER_MS_MAX) this.#timer = env.clock.timer(delayMs, () => void this.begin());
+      if (delayMs <= TIMER_MS_MAX) this.#timer = env.clock.timer(delayMs, () => void this.begin("scheduled"));
       else this.#timer = env.clock.timer(TIMER_MS_MAX, () => wait(delayMs - TIMER_MS_MAX));
     };
     const dueMs =
@@ -147,9 +151,9 @@ export class Scrubber {
     wait(Math.max(0, Math.min(dueMs, intervalMs)));
   }
 
-  async #run(position: ScrubPosition): Promise<void> {
+  async #run(position: ScrubPosition, kind: PassKind): Promise<void> {
     const { clock, log } = this.#deps.env;
-    const pass: Pass = { position, progress: { checkedBytes: 0, totalBytes: 0 } };
+    const pass: Pass = { kind, position, progress: { checkedBytes: 0, totalBytes: 0 } };
     const { progress } = pass;
     this.#timer?.cancel();
     this.#pass = pass;
@@ -186,7 +190,7 @@ export class Scrubber {
     for (const [done, shard] of shards.entries()) {
       pass.progress.shardsLeft = shards.length - done;
       if (!this.#moveTo(pass, "replicas", shard)) continue;
-      const outcome = await comparison.compare(shard, () => this.#pass !== pass);
+      const outcome = await comparison.compare(shard, pass.kind, () => this.#pass !== pass);
       const { comparedShards, disputedShards } = pass.position;
       if (outcome === "compared") pass.position = { ...pass.position, comparedShards: comparedShards + 1 };
       else if (outcome === "disputed")
@@ -217,7 +221,8 @@ export class Scrubber {
   }
 
   async #check(pass: Pass, target: Target): Promise<void> {
-    const { env, bytesPerSecond } = this.#deps;
+    const { env } = this.#deps;
+    const bytesPerSecond = this.#deps.bytesPerSecond[pass.kind];
     const { store, engine, file } = target;
     const bytesMax = stepBytesOf(bytesPerSecond);
     let from = 0;

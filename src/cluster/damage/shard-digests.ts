@@ -13,7 +13,7 @@ import type { GroupData } from "../../replica/state/group-data.ts";
 import type { Engine } from "../../storage/engine.ts";
 import { BackgroundWork } from "../../time/background-work.ts";
 import type { DamageRecord } from "./damage-record.ts";
-import { stepBytesOf } from "./scrubber.ts";
+import { type PassKind, stepBytesOf } from "./scrubber.ts";
 import { ShardHash } from "./shard-hash.ts";
 
 export interface DigestsDependencies {
@@ -21,7 +21,7 @@ export interface DigestsDependencies {
   readonly engine: Engine;
   readonly host: Pick<ReplicaHost, "replicaOf" | "disk" | "time">;
   readonly damage: DamageRecord;
-  readonly bytesPerSecond: number;
+  readonly bytesPerSecond: Readonly<Record<PassKind, number>>;
 }
 
 /** A snapshot is released this long after its last use. No request follows for a replayed entry. */
@@ -52,7 +52,8 @@ export class ShardDigests {
   async answer(request: CompareShard): Promise<ClientResponse> {
     const { action, shard, token } = request;
     const { damage, host } = this.#deps;
-    if (action === "read") return this.#read(request);
+    if (action === "read") return this.#read(request, "scheduled");
+    if (action === "readFast") return this.#read(request, "requested");
     if (action === "begin") {
       const mayLog = host.disk.readOnlyReason === undefined;
       const index = mayLog ? host.replicaOf(shard)?.proposeRaw({ kind: "digest", shard, token }) : undefined;
@@ -74,8 +75,9 @@ export class ShardDigests {
     for (const token of this.#open.keys()) this.#close(token);
   }
 
-  async #read({ shard, token, index }: CompareShard): Promise<ClientResponse> {
-    const { bytesPerSecond, damage, host } = this.#deps;
+  async #read({ shard, token, index }: CompareShard, kind: PassKind): Promise<ClientResponse> {
+    const { damage, host } = this.#deps;
+    const bytesPerSecond = this.#deps.bytesPerSecond[kind];
     const { clock, log } = this.#deps.env;
     const open = this.#open.get(token);
     const replica = host.replicaOf(shard);

@@ -173,7 +173,7 @@ test("the only intact node refuses a rebuild, and stays intact", async () => {
 
 test("a replica keeps its rate, and releases a snapshot that is not read", async () => {
   const cluster = await start();
-  const ask = (action: "begin" | "read", token: number) =>
+  const ask = (action: "begin" | "read" | "readFast", token: number) =>
     cluster.run(
       cluster.leader.execute({ kind: "compareShard", action, shard: shardId(1), token, index: 0 }, "forward"),
     );
@@ -181,9 +181,9 @@ test("a replica keeps its rate, and releases a snapshot that is not read", async
   await cluster.pass(20_000);
   const beganMs = cluster.clock.nowMs();
   expect(await ask("read", 1)).toEqual({ kind: "boolean", value: true });
-  // The step has hashed 2.2 MB, at 16 MiB a second.
-  expect(cluster.clock.nowMs() - beganMs).toBeGreaterThan(130);
+  // The step has hashed at least 256 KiB, at 2 MiB a second.
+  expect(cluster.clock.nowMs() - beganMs).toBeGreaterThanOrEqual(125);
   await cluster.pass(20_000);
-  expect(await ask("read", 1)).toMatchObject({ value: expect.any(Uint8Array) });
+  expect(await ask("readFast", 1)).toMatchObject({ value: expect.any(Uint8Array) });
   expect(await ask("read", 2)).toMatchObject({ kind: "value", value: undefined });
 });

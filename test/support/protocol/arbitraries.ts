@@ -388,6 +388,7 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
       "agrees" as const,
       "differs" as const,
       "disputed" as const,
+      "readFast" as const,
     ),
     shard,
     token: wholeNumber,
