@@ -19,7 +19,6 @@ import { itemsOfReply } from "../connection/reply-items.ts";
 import { type RoundDependencies, Rounds } from "../sharing/rounds.ts";
 import type { Deliveries } from "./deliveries.ts";
 import type { Publisher } from "./publisher.ts";
-import { PUBLISH_SUBJECTS } from "./subscriptions.ts";
 
 /**
  * The share of the usual wait for a node that delivers nothing. The block is committed already, so a client
@@ -40,7 +39,7 @@ export class BlockPublisher {
 
   constructor(deps: RoundDependencies, publisher: Publisher, deliveries: Deliveries) {
     this.#waitMs = WAIT_SHARE * deps.waitMs;
-    this.#rounds = new Rounds({ ...deps, handler: publisher, waitMs: this.#waitMs });
+    this.#rounds = new Rounds({ ...deps, waitMs: this.#waitMs });
     this.#publisher = publisher;
     this.#deliveries = deliveries;
   }
@@ -66,18 +65,16 @@ export class BlockPublisher {
     const isBehind = this.#isBehind;
     const isBusy = (node: NodeId): boolean => isBehind || this.#publisher.silentMs(node) < this.#waitMs;
     const counts = messages.map(() => 0);
-    let missing = messages.length;
-    const arrived = (): void => {
-      if (--missing === 0) done(isMultiBlock(step) ? withCounts(step, messages, counts, reply) : reply);
-    };
-    for (const [i, { topic, channel, content }] of messages.entries()) {
-      const collect = (response: ClientResponse): boolean => {
-        if (response.kind === "integer") counts[i]! += Number(response.value);
-        return false;
+    const send = (node: NodeId, answered: (isEnough: boolean) => void): void => {
+      let missing = messages.length;
+      const collect = (index: number, response: ClientResponse): void => {
+        if (response.kind === "integer") counts[index]! += Number(response.value);
+        if (--missing === 0) answered(false);
       };
-      const request = { subject: PUBLISH_SUBJECTS[topic], name: channel, content };
-      this.#rounds.run(nodes, request, collect, arrived, isBusy);
-    }
+      this.#publisher.sendTo(node, messages, { reply: collect });
+    };
+    const finish = (): void => done(isMultiBlock(step) ? withCounts(step, messages, counts, reply) : reply);
+    this.#rounds.runWith(nodes, send, finish, isBusy);
   }
 }
 

@@ -1,7 +1,7 @@
 import type { PublishedMessage } from "../../../../protocol/client/call-codec.ts";
 import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
 import type { NodeId } from "../../../../protocol/ids.ts";
-import type { ClientRequest, ErrorResponse, RedisClients } from "../../../../protocol/messages.ts";
+import type { ErrorResponse, RedisClients } from "../../../../protocol/messages.ts";
 import type { Clock, Log } from "../../../env/env.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import type { ClusterMap } from "../cluster/cluster-map.ts";
@@ -33,12 +33,21 @@ const MESSAGE_BYTES = 4096;
 /** The numbers of receivers are remembered for at most this many channels of a node. */
 const CHANNELS_MAX = 1024;
 
+/** The messages of one command, on their way to one node. */
+interface Burst {
+  readonly messages: readonly PublishedMessage[];
+  /** Gets each response, with the index of its message as the request id. */
+  readonly sink: ReplySink;
+  sent: number;
+}
+
 /** The messages to one node. */
 class Flow {
   /** Of the messages that were sent and have no response yet. */
   deliveries = 0;
-  /** Each function sends a message that has had to wait. They are numbered in the order of publishing. */
-  readonly #unsent = new Map<number, () => void>();
+  readonly #send: (message: PublishedMessage, sink: ReplySink, index: number) => void;
+  /** The bursts that have unsent messages, numbered in the order of publishing. */
+  readonly #unsent = new Map<number, Burst>();
   #first = 0;
   #isSending = false;
   /** The latest number of receivers of each channel that has more than `RECEIVERS_MIN`. */
@@ -48,9 +57,17 @@ class Flow {
   /** The value of `missed` when the node last got a message. */
   missedBefore = 0;
 
-  add(send: () => void): void {
-    if (this.#unsent.size === 0 && this.deliveries < SENT_DELIVERIES_MAX) send();
-    else this.#unsent.set(this.#first + this.#unsent.size, send);
+  constructor(send: (message: PublishedMessage, sink: ReplySink, index: number) => void) {
+    this.#send = send;
+  }
+
+  add(messages: readonly PublishedMessage[], sink: ReplySink): void {
+    if (messages.length === 1 && this.#unsent.size === 0 && this.deliveries < SENT_DELIVERIES_MAX)
+      this.#send(messages[0]!, sink, 0);
+    else {
+      this.#unsent.set(this.#first + this.#unsent.size, { messages, sink, sent: 0 });
+      this.sendWaiting();
+    }
   }
 
   /** To be called after a response. A refusal may come at once, and call this again. */
@@ -58,9 +75,10 @@ class Flow {
     if (this.#isSending) return;
     this.#isSending = true;
     while (this.#unsent.size > 0 && this.deliveries < SENT_DELIVERIES_MAX) {
-      const send = this.#unsent.get(this.#first)!;
-      this.#unsent.delete(this.#first++);
-      send();
+      const burst = this.#unsent.get(this.#first)!;
+      const index = burst.sent++;
+      if (burst.sent === burst.messages.length) this.#unsent.delete(this.#first++);
+      this.#send(burst.messages[index]!, burst.sink, index);
     }
     this.#isSending = false;
   }
@@ -74,7 +92,7 @@ class Flow {
  * connection has only one message in flight. So the queue at a busy node stays short, and a client that
  * publishes rarely passes those that flood a channel.
  */
-export class Publisher implements RequestHandler {
+export class Publisher {
   readonly #deps: PublisherDependencies;
   readonly #flows = new Map<NodeId, Flow>();
 
@@ -108,10 +126,7 @@ export class Publisher implements RequestHandler {
   }
 
   /** `done` gets the number of receivers, or the error of a node that is overloaded. */
-  publish(
-    { topic, channel, content }: PublishedMessage,
-    done: (count: number | ErrorResponse) => void,
-  ): void {
+  publish(message: PublishedMessage, done: (count: number | ErrorResponse) => void): void {
     const { nodes } = this;
     let pending = nodes.length;
     let count = 0;
@@ -123,25 +138,33 @@ export class Publisher implements RequestHandler {
         if (--pending === 0) this.#deps.vacancies.afterRevocation(() => done(refusal ?? count));
       },
     };
-    const subject = PUBLISH_SUBJECTS[topic];
-    for (const node of nodes)
-      this.execute({ kind: "redisClients", node, subject, name: channel, content }, sink, 0);
+    for (const node of nodes) this.sendTo(node, [message], sink);
   }
 
-  /** Sends a message to one node. */
-  execute(message: ClientRequest, sink: ReplySink, requestId: number): void {
-    const request = message as RedisClients;
-    const flow = this.#flowTo(request.node);
-    flow.add(() => this.#send(flow, request, sink, requestId));
+  /**
+   * Sends at least one message to `node`. `sink` gets each response, with the index of its message as the
+   * request id. The messages that have to wait cost no time or memory yet, because one script can publish
+   * millions.
+   */
+  sendTo(node: NodeId, messages: readonly PublishedMessage[], sink: ReplySink): void {
+    this.#flowTo(node).add(messages, sink);
   }
 
-  #send(flow: Flow, request: RedisClients, sink: ReplySink, requestId: number): void {
-    const { node, name, content } = request;
+  #send(node: NodeId, message: PublishedMessage, sink: ReplySink, index: number): void {
+    const { topic, channel: name, content } = message;
+    const request: RedisClients = {
+      kind: "redisClients",
+      node,
+      subject: PUBLISH_SUBJECTS[topic],
+      name,
+      content,
+    };
+    const flow = this.#flowTo(node);
     const { cluster, deliveries, handler } = this.#deps;
     const known = flow.receivers.size === 0 ? undefined : flow.receivers.get(nameOfBytes(name));
     const cost = (known ?? RECEIVERS_MIN) * Math.ceil((1 + content.length) / MESSAGE_BYTES);
     flow.deliveries += cost;
-    const reply: ReplySink["reply"] = (id, response) => {
+    const reply: ReplySink["reply"] = (_requestId, response) => {
       flow.deliveries -= cost;
       if (response.kind === "error") this.#noteMiss(node, flow, response.message);
       else if (response.kind === "integer") {
@@ -151,17 +174,17 @@ export class Publisher implements RequestHandler {
         if (count > RECEIVERS_MIN) flow.receivers.set(nameOfBytes(name), count);
         else if (known !== undefined) flow.receivers.delete(nameOfBytes(name));
       }
-      sink.reply(id, response);
+      sink.reply(index, response);
       flow.sendWaiting();
     };
-    if (node === cluster.self) deliveries.add(request, { reply }, requestId);
-    else handler.execute(request, { reply }, requestId, "forward");
+    if (node === cluster.self) deliveries.add(request, { reply }, 0);
+    else handler.execute(request, { reply }, 0, "forward");
   }
 
   #flowTo(node: NodeId): Flow {
     let flow = this.#flows.get(node);
     if (flow === undefined) {
-      flow = new Flow();
+      flow = new Flow((message, sink, index) => this.#send(node, message, sink, index));
       this.#flows.set(node, flow);
     }
     return flow;
