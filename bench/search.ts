@@ -25,7 +25,7 @@ const TURNS = 4;
 const names = TABLES.map(({ name }) => name);
 const { documents, seconds, tables, memoryMib, approximate } = workloadCommand("search")
   .option("--documents <n>", "documents of each table", whole(BATCH), 100_000)
-  .option("--seconds <s>", "time for each query and store, after as much to warm up", positive, 1)
+  .option("--seconds <s>", "time for each query and store, after as much to warm up", positive, 4)
   .option("--tables <names>", `some of ${names}`, someOf(names), names)
   .option("--memory-mib <n>", "the node's memory, to see an index that does not fit", whole(512))
   .option("--approximate", "also measure pgvector's HNSW index, whose build takes minutes")

@@ -60,9 +60,10 @@ export class BestHits<Kept extends Hit = Hit> {
     this.#heap = new Heap((a, b) => compareHits(b, a, isDescending));
   }
 
-  /** The value of the worst hit, once there are enough. */
-  get limit(): SortValue {
-    return this.#heap.size < this.#count ? undefined : this.#heap.top!.sortValue;
+  /** The value of the worst hit, once there are enough, and if it is a number. Otherwise NaN. */
+  get limit(): number {
+    const value = this.#heap.size < this.#count ? undefined : this.#heap.top!.sortValue;
+    return typeof value === "number" ? value : Number.NaN;
   }
 
   /** A quick test that spares most rows the creation of a `Hit`. */

@@ -28,6 +28,16 @@ import type { View } from "./view.ts";
 const ROWS_PER_STEP = 2048;
 const ROW_US = 0.005;
 
+/** See `Scorer.ranksOf`. Unset if the task needs no scores. */
+type Ranks = Float64Array | undefined;
+
+interface RowValues {
+  readonly ranks: Ranks;
+  /** The results of `sortValueOf` by row, if they are numbers. They let most rows be rejected quickly. */
+  readonly numbers: Float64Array | undefined;
+  sortValueOf(row: number): SortValue;
+}
+
 /** One task on one view. */
 export class Search {
   /** The number of matches so far. */
@@ -83,14 +93,14 @@ export class Search {
     this.#matchers.delete(segment);
     const matches = yield* matcher.match(this.#task.query, live);
     const count = countRows(matches);
-    const scoreOf =
-      scorer === undefined || count === 0 ? (): number => 0 : yield* scorer.scoresOf(matcher, matches);
-    if (this.#nearest !== undefined)
-      this.total += yield* this.#offerNearest(best!, segment, matches, scoreOf);
-    else {
-      this.total += count;
-      if (best === undefined) this.#addAll(segment, matches, scoreOf);
-      else if (this.#task.count !== 0) yield* this.#offerAll(best, segment, matches, scoreOf);
+    if (this.#nearest === undefined) this.total += count;
+    if (count > 0 && (this.#task.count !== 0 || this.#nearest !== undefined)) {
+      const rows = rowsOf(matches);
+      const ranks = scorer && (yield* scorer.ranksOf(matcher, matches, rows));
+      if (this.#nearest !== undefined)
+        this.total += yield* this.#offerNearest(best!, segment, matches, ranks);
+      else if (best === undefined) this.#addAll(segment, rows, ranks);
+      else yield* this.#offerAll(best, segment, rows, ranks);
     }
     matcher.close();
     yield count * ROW_US;
@@ -103,7 +113,7 @@ export class Search {
       let isLive = false;
       while (!isLive && occurrence.next()) isLive = hasRow(live, occurrence.row);
       if (isLive) {
-        const hit = { ...hitOf(segment, occurrence.row, 0, undefined), key: terms.textOf(term) };
+        const hit = { ...hitOf(segment, occurrence.row, undefined, undefined), key: terms.textOf(term) };
         this.#view.hold(bytesOfHit(hit));
         this.hits.push(hit);
       }
@@ -111,46 +121,43 @@ export class Search {
     }
   }
 
-  #addAll(segment: Segment, matches: Bits, scoreOf: (row: number) => number): void {
-    const hits = Array.from(rowsOf(matches), (row) => hitOf(segment, row, scoreOf(row), undefined));
+  #addAll(segment: Segment, rows: Uint16Array, ranks: Ranks): void {
+    const hits = Array.from(rows, (row) => hitOf(segment, row, ranks, undefined));
     this.#view.hold(hits.reduce((bytes, hit) => bytes + bytesOfHit(hit), 0));
     this.hits = this.hits.concat(hits.sort((a, b) => a.revision - b.revision));
   }
 
   /** Returns the number of matches that have a vector. */
-  #offerNearest(
-    best: BestHits,
-    segment: Segment,
-    matches: Bits,
-    scoreOf: (row: number) => number,
-  ): Job<number> {
+  #offerNearest(best: BestHits, segment: Segment, matches: Bits, ranks: Ranks): Job<number> {
     const { order, nearest } = this.#task;
-    const finalValueOf = this.#sortValues(segment, scoreOf);
+    const finalValueOf = this.#sortValues(segment, ranks);
     return this.#nearest!.search(segment, matches, (row, distance) => {
       const { bytes } = best;
       const finalValue = order === nearest!.distance ? distance : finalValueOf(row);
-      best.offer({ ...hitOf(segment, row, scoreOf(row), distance), finalValue });
+      best.offer({ ...hitOf(segment, row, ranks, distance), finalValue });
       this.#view.hold(best.bytes - bytes);
     });
   }
 
-  *#offerAll(best: BestHits, segment: Segment, matches: Bits, scoreOf: (row: number) => number): Job {
+  *#offerAll(best: BestHits, segment: Segment, rows: Uint16Array, ranks: Ranks): Job {
     const { order, isDescending } = this.#task;
-    const rows = isDescending ? rowsOf(matches).reverse() : rowsOf(matches);
+    if (isDescending) rows.reverse();
     const isInDocument = order !== undefined && !isInColumn(order);
-    const sortValueOf = this.#sortValues(segment, scoreOf);
+    const isNumeric = order !== undefined && "type" in order && order.type === "NUMERIC";
+    const numbers = isNumeric ? segment.columns[order.number]!.numbers!.first : order ? undefined : ranks;
+    const values = { numbers, ranks, sortValueOf: this.#sortValues(segment, ranks) };
     const rowsPerStep = isInDocument ? 1 : ROWS_PER_STEP;
     for (let first = 0; first < rows.length; first += rowsPerStep) {
       const { bytes } = best;
-      offer(best, segment, rows.subarray(first, first + rowsPerStep), sortValueOf, scoreOf);
+      offer(best, segment, rows, first, Math.min(rows.length, first + rowsPerStep), values);
       this.#view.hold(best.bytes - bytes);
       yield isInDocument ? DOCUMENT_US : 0;
     }
   }
 
-  #sortValues(segment: Segment, scoreOf: (row: number) => number): (row: number) => SortValue {
+  #sortValues(segment: Segment, ranks: Ranks): (row: number) => SortValue {
     const { order } = this.#task;
-    if (order === undefined) return (row) => -scoreOf(row);
+    if (order === undefined) return (row) => ranks?.[row] ?? 0;
     if (!("vector" in order) && isInColumn(order)) {
       const column = segment.columns[order.number]!;
       return (row) => column.sortValueAt(row);
@@ -174,22 +181,29 @@ function offer(
   best: BestHits,
   segment: Segment,
   rows: Uint16Array,
-  sortValueOf: (row: number) => SortValue,
-  scoreOf: (row: number) => number,
+  first: number,
+  end: number,
+  { numbers, ranks, sortValueOf }: RowValues,
 ): void {
-  const { isDescending } = best;
-  for (let at = 0, { limit } = best; at < rows.length; at++) {
+  const sign = best.isDescending ? -1 : 1;
+  // A comparison with NaN, which stands for no limit or no value, is false.
+  let limit = sign * best.limit;
+  for (let at = first; at < end; at++) {
     const row = rows[at]!;
+    if (numbers !== undefined && sign * numbers[row]! > limit) continue;
     const sortValue = sortValueOf(row);
-    // A comparison with `undefined` is false.
-    if (isDescending ? sortValue! < limit! : sortValue! > limit!) continue;
     if (!best.mayAccept(sortValue, segment.revisionOf(row))) continue;
-    best.offer(hitOf(segment, row, scoreOf(row), sortValue));
-    limit = best.limit;
+    best.offer(hitOf(segment, row, ranks, sortValue));
+    limit = sign * best.limit;
   }
 }
 
-function hitOf(segment: Segment, row: number, score: number, sortValue: SortValue): Hit {
-  const [key, shard, revision] = [segment.keyOf(row), segment.shardOf(row), segment.revisionOf(row)];
-  return { key, shard, revision, score, sortValue };
+function hitOf(segment: Segment, row: number, ranks: Ranks, sortValue: SortValue): Hit {
+  return {
+    key: segment.keyOf(row),
+    shard: segment.shardOf(row),
+    revision: segment.revisionOf(row),
+    score: ranks === undefined ? 0 : -ranks[row]!,
+    sortValue,
+  };
 }

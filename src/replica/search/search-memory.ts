@@ -41,7 +41,8 @@ export class SearchMemory {
     if (charged > this.#chargedBytes && !this.#account.mayKeep(USE.pausedReads, this.#chargedBytes, charged))
       return false;
     if (charged !== this.#chargedBytes) this.#account.add(USE.pausedReads, charged - this.#chargedBytes);
-    [this.#heldBytes, this.#chargedBytes] = [heldBytes, charged];
+    this.#heldBytes = heldBytes;
+    this.#chargedBytes = charged;
     return true;
   }
 

@@ -3,6 +3,7 @@
  */
 import type { Job } from "../../time/background-work.ts";
 import { type Bits, borrowNumbers, countRows, hasRow, isEmpty, returnNumbers } from "../segment/arrays.ts";
+import type { PostingReader } from "../segment/postings.ts";
 import type { FrozenSegment, Segment } from "../segment/segment.ts";
 import { type Matcher, wordsIn } from "./matcher.ts";
 import { hasWords, type Query, type Terms } from "./query.ts";
@@ -21,9 +22,9 @@ export class Scorer {
   readonly #frequencies: Map<Terms, number>;
   #documents = 0;
   #length = 0;
-  /** By row: how often the current word occurs. All are 0 between two words. */
-  #counts: Float64Array | undefined;
-  #sums: Float64Array | undefined;
+  /** By row: how often the current word occurs. Those of the matches are 0 between two words. */
+  readonly #counts = borrowNumbers();
+  readonly #sums = borrowNumbers();
 
   constructor(name: ScorerName, query: Query) {
     this.#name = name;
@@ -36,7 +37,7 @@ export class Scorer {
     return this.#frequencies.size > 0;
   }
 
-  /** Adds a segment to the statistics. Call it for all segments before `scoresOf`. */
+  /** Adds a segment to the statistics. Call it for all segments before `ranksOf`. */
   *count(matcher: Matcher, { live, length }: FrozenSegment): Job {
     this.#documents += countRows(live);
     this.#length += length;
@@ -45,20 +46,23 @@ export class Scorer {
         this.#frequencies.set(terms, frequency + countRows(yield* matcher.match(terms, live)));
   }
 
-  /** Returns a function that gives the score of each row among `matches`, until the next call. */
-  *scoresOf(matcher: Matcher, matches: Bits): Job<(row: number) => number> {
-    const { segment } = matcher;
-    if (!this.hasWords) return (row) => segment.scoreOf(row);
-    this.#counts ??= borrowNumbers().fill(0);
-    this.#sums ??= borrowNumbers();
+  /**
+   * Returns the negated scores by row, until the next call. Only those of `matches` are set, and `rows` lists
+   * these.
+   */
+  *ranksOf(matcher: Matcher, matches: Bits, rows: Uint16Array): Job<Float64Array> {
     const sums = this.#sums;
-    sums.fill(0, 0, 32 * matches.length);
-    yield* this.#add(sums, matcher, this.#query, matches, 1);
-    return (row) => sums[row]! * segment.scoreOf(row);
+    fillRows(sums, rows, this.hasWords ? 0 : 1);
+    if (this.hasWords) {
+      fillRows(this.#counts, rows, 0);
+      yield* this.#add(sums, matcher, this.#query, matches, 1);
+    }
+    toRanks(sums, rows, matcher.segment);
+    return sums;
   }
 
   close(): void {
-    if (this.#sums !== undefined) returnNumbers(this.#sums, this.#counts!);
+    returnNumbers(this.#sums, this.#counts);
   }
 
   /** Adds the scores of `query` to `sums`, for the `rows` that match it. */
@@ -79,23 +83,20 @@ export class Scorer {
   *#addTerms(sums: Float64Array, matcher: Matcher, terms: Terms, rows: Bits, weight: number): Job {
     const frequency = this.#frequencies.get(terms)!;
     if (frequency === 0) return;
-    const counts = this.#counts!;
     const counted: number[] = [];
-    yield* matcher.read(terms, (occurrence, field) => {
-      while (field.weight > 0 && occurrence.next()) {
-        if (!hasRow(rows, occurrence.row)) continue;
-        if (counts[occurrence.row] === 0) counted.push(occurrence.row);
-        counts[occurrence.row]! += field.weight;
-      }
+    yield* matcher.read(terms, (occurrences, field) => {
+      if (field.weight > 0) countOccurrences(occurrences, rows, field.weight, this.#counts, counted);
     });
     this.#addCounted(sums, matcher.segment, counted, weight * this.#rarity(frequency));
     yield counted.length * ROW_US;
   }
 
   #addCounted(sums: Float64Array, segment: Segment, rows: readonly number[], factor: number): void {
-    const counts = this.#counts!;
-    for (const row of rows) {
-      sums[row]! += factor * this.#relevance(counts[row]!, segment, row);
+    const counts = this.#counts;
+    const meanLength = this.#length / this.#documents;
+    for (let at = 0; at < rows.length; at++) {
+      const row = rows[at]!;
+      sums[row]! += factor * this.#relevance(counts[row]!, segment, row, meanLength);
       counts[row] = 0;
     }
   }
@@ -107,12 +108,35 @@ export class Scorer {
       : Math.floor(Math.log2(1 + this.#documents / frequency));
   }
 
-  #relevance(count: number, segment: Segment, row: number): number {
-    const meanLength = this.#length / this.#documents;
+  #relevance(count: number, segment: Segment, row: number, meanLength: number): number {
     if (this.#name === "BM25STD")
       return (count * (K1 + 1)) / (count + K1 * (1 - B + (B * segment.lengthOf(row)) / meanLength));
     // Redis' older scorer of this name ignores the length of the document.
     if (this.#name === "BM25") return count / (count + (K1 * (1 + meanLength)) / 2);
     return count / (this.#name === "TFIDF" ? segment.countMaxOf(row) : segment.lengthOf(row));
+  }
+}
+
+function fillRows(numbers: Float64Array, rows: Uint16Array, value: number): void {
+  for (let at = 0; at < rows.length; at++) numbers[rows[at]!] = value;
+}
+
+function toRanks(sums: Float64Array, rows: Uint16Array, segment: Segment): void {
+  for (let at = 0; at < rows.length; at++) sums[rows[at]!]! *= -segment.scoreOf(rows[at]!);
+}
+
+/** Adds `weight` to the count of each occurrence's row, and lists the rows whose count was 0. */
+function countOccurrences(
+  occurrence: PostingReader,
+  rows: Bits,
+  weight: number,
+  counts: Float64Array,
+  counted: number[],
+): void {
+  while (occurrence.next()) {
+    const { row } = occurrence;
+    if (!hasRow(rows, row)) continue;
+    if (counts[row] === 0) counted.push(row);
+    counts[row]! += weight;
   }
 }

@@ -23,6 +23,11 @@ export class NumberColumn {
     return this.#first.byteLength + this.#further.byteLength + this.#furtherRows.byteLength;
   }
 
+  /** For a width of 1, `at` by row. It has NaN or nothing in place of `undefined`. */
+  get first(): Float64Array {
+    return this.#first.subarray(0, this.#rows);
+  }
+
   /** Rows must ascend. A row that is left out has no value. */
   add(row: number, numbers: readonly number[]): void {
     const width = this.#width;
