@@ -20,11 +20,12 @@ type Transfers = Pick<ShortCalls, "writeSync"> & { readonly readSync: ReturnType
  */
 export function bunFileSystem(calls: ShortCalls = nodeFs, permissions = 0o666): FileSystem {
   const held = new HeldDirectories();
+  const directCalls = { writeSync: calls.writeSync, readSync: alignedReads() };
   return {
     open: (path, mode) => {
       if (mode === "direct") {
         const direct = attempt(`cannot open ${path}`, () => openDirect(path));
-        return new BunFileHandle(path, direct, { writeSync: calls.writeSync, readSync: alignedReads() });
+        return new BunFileHandle(path, direct, directCalls);
       }
       const fd = attempt(`cannot open ${path}`, () => nodeFs.openSync(path, FLAGS[mode], permissions));
       if (mode === "write") {

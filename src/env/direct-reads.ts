@@ -18,7 +18,10 @@ export function openDirect(path: string): number {
   }
 }
 
-/** Returns a `readSync` for descriptors of `openDirect`. It reads whole blocks into an aligned buffer. */
+/**
+ * Returns a `readSync` for descriptors of `openDirect`. It reads whole blocks into an aligned buffer, which
+ * all files should share, because collecting it as garbage costs more than the reads.
+ */
 export function alignedReads() {
   let buffer: Uint8Array | undefined;
   return (

@@ -55,16 +55,11 @@ const NO_RESULTS = { damagedFiles: 0, uncheckedFiles: 0, comparedShards: 0, disp
 const FIRST_PASS_MS = 3_600_000;
 /** Timers cannot wait for more than 24 days. */
 const TIMER_MS_MAX = 86_400_000;
-const STEPS_PER_SECOND = 8;
-const STEP_BYTES_MAX = 16 * 1024 * 1024;
+/** Each step opens its file again, so it reads as much as the rate allows in a second, up to this size. */
+const STEP_BYTES_MAX = 4 * 1024 * 1024;
 const SECOND_READ_MS = 100;
 /** Saving the position blocks the event loop for two syncs. */
 const SAVE_MS = 60_000;
-
-/** The bytes that a step of a pass reads before it pauses. */
-export function stepBytesOf(bytesPerSecond: number): number {
-  return Math.min(bytesPerSecond / STEPS_PER_SECOND, STEP_BYTES_MAX);
-}
 
 interface Pass {
   readonly kind: PassKind;
@@ -224,7 +219,7 @@ export class Scrubber {
     const { env } = this.#deps;
     const bytesPerSecond = this.#deps.bytesPerSecond[pass.kind];
     const { store, engine, file } = target;
-    const bytesMax = stepBytesOf(bytesPerSecond);
+    const bytesMax = Math.min(bytesPerSecond, STEP_BYTES_MAX);
     let from = 0;
     let hasFailed = false;
     while (from < file.bytes && this.#pass === pass) {

@@ -13,7 +13,7 @@ import type { GroupData } from "../../replica/state/group-data.ts";
 import type { Engine } from "../../storage/engine.ts";
 import { BackgroundWork } from "../../time/background-work.ts";
 import type { DamageRecord } from "./damage-record.ts";
-import { type PassKind, stepBytesOf } from "./scrubber.ts";
+import type { PassKind } from "./scrubber.ts";
 import { ShardHash } from "./shard-hash.ts";
 
 export interface DigestsDependencies {
@@ -26,6 +26,8 @@ export interface DigestsDependencies {
 
 /** A snapshot is released this long after its last use. No request follows for a replayed entry. */
 const UNUSED_MS = 30_000;
+const STEPS_PER_SECOND = 8;
+const STEP_BYTES_MAX = 16 * 1024 * 1024;
 const NO_PART: ClientResponse = { kind: "value", value: undefined, ageMs: 0 };
 
 export class ShardDigests {
@@ -86,7 +88,8 @@ export class ShardDigests {
     open.usedMs = clock.nowMs();
     const { hash } = open;
     try {
-      const bytes = await this.#work.resultOf(hash.advance(stepBytesOf(bytesPerSecond)));
+      const bytesMax = Math.min(bytesPerSecond / STEPS_PER_SECOND, STEP_BYTES_MAX);
+      const bytes = await this.#work.resultOf(hash.advance(bytesMax));
       this.#freeMs = Math.max(this.#freeMs, open.usedMs) + (1000 * bytes) / bytesPerSecond;
     } catch (error) {
       // The engine has reported any damage, and a rebuild releases all snapshots.
