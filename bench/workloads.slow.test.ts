@@ -97,8 +97,8 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
   scrape: ["--shards 2 --seconds 1 --settle-seconds 0.1", '"series":#.*"scrapeMs":."median":#'],
   scrub: [
     "--keys 4000 --mib-per-second 1 --rate 100 --rounds 1 --seconds 0.1",
-    "files # # # #",
-    "replicas # # # #",
+    "files # # # # #",
+    "replicas # # # # #",
   ],
   security: ["--seconds 0.2 --rounds 1", '"handshakesPerSecond":#', '"get".*"ratio":#'],
   soak: ["--minutes 0.07 --interval-seconds 1 --rate 50", "n3 requests: # succeeded, 0 failed"],
