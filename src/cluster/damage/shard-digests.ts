@@ -26,8 +26,12 @@ export interface DigestsDependencies {
 
 /** A snapshot is released this long after its last use. No request follows for a replayed entry. */
 const UNUSED_MS = 30_000;
-const STEPS_PER_SECOND = 8;
+/** All replicas hash at the same time, so only short steps keep the delay of requests low. */
+const STEPS_PER_SECOND = 64;
 const STEP_BYTES_MAX = 16 * 1024 * 1024;
+const TIMER_SLACK_MS = 1;
+/** A request is answered after the step that ends this long after its arrival. */
+const REQUEST_MS = 250;
 const NO_PART: ClientResponse = { kind: "value", value: undefined, ageMs: 0 };
 
 export class ShardDigests {
@@ -87,10 +91,10 @@ export class ShardDigests {
     if (open === undefined) return replica.appliedIndex < index ? { kind: "boolean", value: false } : NO_PART;
     open.usedMs = clock.nowMs();
     const { hash } = open;
+    const endMs = open.usedMs + REQUEST_MS;
     try {
-      const bytesMax = Math.min(bytesPerSecond / STEPS_PER_SECOND, STEP_BYTES_MAX);
-      const bytes = await this.#work.resultOf(hash.advance(bytesMax));
-      this.#freeMs = Math.max(this.#freeMs, open.usedMs) + (1000 * bytes) / bytesPerSecond;
+      do await this.#step(hash, bytesPerSecond);
+      while (hash.digest === undefined && clock.nowMs() < endMs && this.#open.get(token) === open);
     } catch (error) {
       // The engine has reported any damage, and a rebuild releases all snapshots.
       log.warn("cannot hash a shard", { shard, error });
@@ -98,9 +102,24 @@ export class ShardDigests {
       return NO_PART;
     }
     if (hash.digest !== undefined) this.#close(token);
-    await new Promise<void>((resolve) => clock.timer(Math.max(0, this.#freeMs - clock.nowMs()), resolve));
     if (hash.digest === undefined) return { kind: "boolean", value: true };
     return { kind: "value", value: utf8(hash.digest.toString(16)), ageMs: 0 };
+  }
+
+  /**
+   * Hashes a few rows if the rate allows it, and waits until it allows more. After a large value, that wait
+   * continues in later requests, so that none reaches its timeout.
+   */
+  async #step(hash: ShardHash, bytesPerSecond: number): Promise<void> {
+    const { clock } = this.#deps.env;
+    const beganMs = clock.nowMs();
+    if (this.#freeMs <= beganMs + TIMER_SLACK_MS) {
+      const bytesMax = Math.min(bytesPerSecond / STEPS_PER_SECOND, STEP_BYTES_MAX);
+      const bytes = await this.#work.resultOf(hash.advance(bytesMax));
+      this.#freeMs = Math.max(this.#freeMs, beganMs) + (1000 * bytes) / bytesPerSecond;
+    }
+    const waitMs = Math.min(REQUEST_MS, Math.max(0, this.#freeMs - clock.nowMs()));
+    await new Promise<void>((resolve) => clock.timer(waitMs, resolve));
   }
 
   #close(token: number): void {

@@ -177,13 +177,15 @@ test("a replica keeps its rate, and releases a snapshot that is not read", async
     cluster.run(
       cluster.leader.execute({ kind: "compareShard", action, shard: shardId(1), token, index: 0 }, "forward"),
     );
-  for (const token of [1, 2]) await ask("begin", token);
+  for (const token of [1, 2, 3]) await ask("begin", token);
   await cluster.pass(20_000);
   const beganMs = cluster.clock.nowMs();
-  expect(await ask("read", 1)).toEqual({ kind: "boolean", value: true });
-  // The step has hashed at least 256 KiB, at 2 MiB a second.
-  expect(cluster.clock.nowMs() - beganMs).toBeGreaterThanOrEqual(125);
+  let requests = 1;
+  while ((await ask("read", 1)).kind === "boolean") requests++;
+  // One value of 2.2 MB takes a second at the scheduled rate, and no request may wait that long.
+  expect(requests).toBeGreaterThan(2);
+  expect(cluster.clock.nowMs() - beganMs).toBeGreaterThan(1000);
+  expect(await ask("readFast", 2)).toMatchObject({ value: expect.any(Uint8Array) });
   await cluster.pass(20_000);
-  expect(await ask("readFast", 1)).toMatchObject({ value: expect.any(Uint8Array) });
-  expect(await ask("read", 2)).toMatchObject({ kind: "value", value: undefined });
+  expect(await ask("read", 3)).toMatchObject({ kind: "value", value: undefined });
 });
