@@ -39,7 +39,8 @@ const QUIET_TURNS = 8;
 
 // The workload requests each scrub, so that it controls the phases.
 const flags = ["--scrub-interval-ms", "0", "--verify-mib-per-second", String(mibPerSecond)];
-await using nodes = await startFlotilla(3, { flags });
+// With few shards, each takes seconds to compare, as on a node with much more data.
+await using nodes = await startFlotilla(3, { flags, shards: 4 });
 using client = await nodes.connect();
 using steady = await prepareClients(nodes, { keys, valueBytes: 1000, rate, seconds, warmup: 0 });
 const rows = [redisRow({ name: "GET", keys: 1000 }), redisRow({ name: "SET", keys: 1000 })];
