@@ -1,5 +1,6 @@
 /** Search on several groups, and with the features that concern all keys. */
 import { afterAll, describe, expect, test } from "bun:test";
+import { CURSORS_MAX } from "../../src/server/redis/search/cursors.ts";
 import { eventually } from "../support/eventually.ts";
 import { SearchClient } from "../support/search/search-client.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
@@ -142,4 +143,23 @@ describe.each([
       await expect(guest.run(line), line).rejects.toThrow("NOPERM");
     await expect(guest.run("FT.CREATE all SCHEMA n NUMERIC")).rejects.toThrow("NOPERM");
   });
+});
+
+test("a user with too many cursors does not keep other users from opening one", async () => {
+  const [first] = await startMemoryNodes(1, { secrets: () => ["s".repeat(32)] });
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => first!.node.stop());
+  using owner = await SearchClient.connect(first!.port);
+  await owner.run("FT.CREATE pair SCHEMA n NUMERIC");
+  await owner.runAll(["a", "b"].map((key) => ["HSET", key, "n", "1"]));
+  await owner.run("ACL SETUSER guest on >a-long-password +@read ~*");
+  using guest = await SearchClient.connect(first!.port);
+  await guest.run("AUTH guest a-long-password");
+  const open = "FT.AGGREGATE pair * WITHCURSOR COUNT 1";
+  const [, id] = (await guest.run(open)) as [unknown, string];
+  await guest.runAll(Array(CURSORS_MAX - 1).fill(open.split(" ")));
+  await expect(guest.run(open)).rejects.toThrow("Too many cursors");
+  await owner.run(open);
+  await guest.run(`FT.CURSOR READ pair ${id}`);
+  await guest.run(open);
 });

@@ -13,11 +13,12 @@ import { CommandError, OUT_OF_MEMORY } from "../../../redis/errors.ts";
 import { bytesOfRow, type Row, type Value } from "../../../search/aggregate/values.ts";
 import { type RoundDependencies, Rounds, valueIn } from "../sharing/rounds.ts";
 
+/** For each user, so that one user cannot lock out the others. The memory account bounds their total. */
 export const CURSORS_MAX = 1024;
 /** A page ends after the row with which it reaches this size. */
 const PAGE_BYTES = 4 * 1024 * 1024;
 
-/** Identifies an index and a user. */
+/** The id of an index, a space, and the name of a user. */
 export type CursorOwner = string;
 
 export interface CursorPage {
@@ -45,6 +46,7 @@ export class SearchCursors {
   readonly #account: MemoryAccount;
   readonly #rounds: Rounds;
   readonly #cursors = new Map<number, Cursor>();
+  readonly #countsByUser = new Map<string, number>();
 
   constructor(deps: RoundDependencies, random: Random, account: MemoryAccount) {
     this.#clock = deps.clock;
@@ -59,12 +61,14 @@ export class SearchCursors {
     { total, rows }: Pick<Cursor, "total" | "rows">,
     settings: Pick<Cursor, "count" | "idleMs">,
   ): CursorPage {
-    if (this.#cursors.size === CURSORS_MAX) throw new CommandError("Too many cursors allocated for index");
+    if (this.#countsByUser.get(userOf(owner)) === CURSORS_MAX)
+      throw new CommandError("Too many cursors allocated for index");
     const bytes = rows.reduce((sum, row) => sum + bytesOfRow(row), 0);
     if (!this.#account.mayKeep(USE.pausedReads, 0, bytes)) throw new CommandError(OUT_OF_MEMORY);
     this.#account.add(USE.pausedReads, bytes);
     const id = 1 + this.#random.below(2 ** 26) * 2 ** 26 + this.#random.below(2 ** 26);
     this.#cursors.set(id, { owner, total, rows: rows.reverse(), readMs: 0, ...settings });
+    this.#count(owner, 1);
     return this.#take(id, owner, undefined)!;
   }
 
@@ -111,12 +115,25 @@ export class SearchCursors {
       if (count !== 0) rows.push(row);
     }
     this.#account.add(USE.pausedReads, -bytes);
-    if (cursor.rows.length === 0) this.#cursors.delete(id);
-    return { total: cursor.total, rows, next: cursor.rows.length === 0 ? 0 : id };
+    if (cursor.rows.length > 0) return { total: cursor.total, rows, next: id };
+    this.#cursors.delete(id);
+    this.#count(owner, -1);
+    return { total: cursor.total, rows, next: 0 };
+  }
+
+  #count(owner: CursorOwner, change: 1 | -1): void {
+    const user = userOf(owner);
+    const count = (this.#countsByUser.get(user) ?? 0) + change;
+    if (count === 0) this.#countsByUser.delete(user);
+    else this.#countsByUser.set(user, count);
   }
 
   sweep(): void {
     for (const [id, { owner, readMs, idleMs }] of this.#cursors)
       if (this.#clock.nowMs() > readMs + idleMs) this.#take(id, owner, 0);
   }
+}
+
+function userOf(owner: CursorOwner): string {
+  return owner.slice(owner.indexOf(" ") + 1);
 }
