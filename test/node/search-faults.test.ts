@@ -87,3 +87,23 @@ test("finds documents as soon as the expiry of a field lets them pass the filter
   expect(await redis.search("free", "*", "LIMIT 0 0")).toEqual(["2000"]);
   expect((await redis.info("free")).hash_indexing_failures).toBe("0");
 });
+
+test("FT.DROPINDEX DD keeps a key that has become another type, and deletes a changed document", async () => {
+  await redis.run("FT.CREATE racing PREFIX 1 racing: SCHEMA n NUMERIC");
+  await redis.runAll(["same", "changed", "replaced"].map((name) => ["HSET", `racing:${name}`, "n", "1"]));
+  await redis.search("racing", "*");
+  using other = await SearchClient.connect(port);
+  const execute = handler.execute.bind(handler);
+  using spy = spyOn(handler, "execute");
+  let writes: Promise<void> | undefined;
+  spy.mockImplementation((request, ...rest) => {
+    if (request.kind !== "delete" && request.kind !== "transaction") return execute(request, ...rest);
+    writes ??= other.runAll([
+      ["SET", "racing:replaced", "text"],
+      ["HSET", "racing:changed", "n", "2"],
+    ]);
+    void writes.then(() => execute(request, ...rest));
+  });
+  await redis.run("FT.DROPINDEX racing DD");
+  expect(await redis.run("KEYS racing:*")).toEqual(["racing:replaced"]);
+});

@@ -5,12 +5,14 @@ import {
   type SearchIndex,
   UNKNOWN_INDEX,
 } from "../../../../protocol/client/search-indexes.ts";
+import { decodeTransactionResult } from "../../../../protocol/client/transaction-codec.ts";
 import type { KeyspaceId } from "../../../../protocol/ids.ts";
 import { type ClientRequest, type ClientResponse, NO_SESSION } from "../../../../protocol/messages.ts";
 import { bytesOfName } from "../../../lib/bytes.ts";
 import { CommandError, errorText, partialWriteText } from "../../../redis/errors.ts";
 import { definitionOf, parseDefinition } from "../../../search/definition.ts";
 import { unsupported } from "../../../search/errors.ts";
+import type { Hit } from "../../../search/hits.ts";
 import { encodeTask } from "../../../search/tasks.ts";
 import { Words } from "../../../search/words.ts";
 import type { PendingCommand } from "../connection/pending-command.ts";
@@ -23,6 +25,7 @@ import { newToken } from "./group-search.ts";
 import { currentIndexes, expectAccess, findIndex } from "./index-lookup.ts";
 
 const DELETIONS_IN_FLIGHT = 512;
+const DELETION_PASSES_MAX = 4;
 const ATTEMPTS_MAX = 64;
 const PLUS = 0x2b;
 
@@ -107,27 +110,58 @@ export function hasFlag(options: readonly string[], flag: string): boolean {
   throw words.unknownOption();
 }
 
-function deleteDocuments(context: CommandContext, find: () => Promise<SearchIndex>): Promise<void> {
-  return searchGroups(context, find, async ({ index, open }) => {
-    expectAccess(context, definitionOf(index), "write");
-    await streamAll(
-      open(encodeTask("keys")).map((group) => group.neverAbandon()),
-      async ({ rows }) => {
-        for (let first = 0; first < rows.length; first += DELETIONS_IN_FLIGHT) {
-          const keys = rows.slice(first, first + DELETIONS_IN_FLIGHT).map(({ key }) => bytesOfName(key));
-          const responses = keys.map((key) => send(context, { kind: "delete", stamp: NO_SESSION, key }));
-          const failure = (await Promise.all(responses)).find(({ kind }) => kind === "error");
-          if (failure !== undefined) throw new CommandError(partialWriteText(failure));
-        }
-      },
-    );
-  });
+/**
+ * A key that another client has written since it was listed may no longer be a document, so a pass leaves it
+ * to the next. The last pass deletes whatever it lists, or a document that keeps changing would survive.
+ */
+async function deleteDocuments(context: CommandContext, find: () => Promise<SearchIndex>): Promise<void> {
+  for (let pass = 1, isDone = false; !isDone; pass++)
+    isDone = await searchGroups(context, find, async ({ index, open }) => {
+      expectAccess(context, definitionOf(index), "write");
+      let hasDeletedAll = true;
+      await streamAll(
+        open(encodeTask("keys")).map((group) => group.neverAbandon()),
+        async ({ rows }) => {
+          for (let first = 0; first < rows.length; first += DELETIONS_IN_FLIGHT) {
+            const deletions = rows
+              .slice(first, first + DELETIONS_IN_FLIGHT)
+              .map((hit) => deleteDocument(context, hit, pass < DELETION_PASSES_MAX));
+            for (const outcome of await Promise.all(deletions)) {
+              if (outcome instanceof CommandError) throw outcome;
+              hasDeletedAll &&= outcome;
+            }
+          }
+        },
+      );
+      return hasDeletedAll;
+    });
 }
 
-function send(context: CommandContext, request: ClientRequest): Promise<ClientResponse> {
-  return new Promise((resolve) =>
-    context.execute(request, { reply: (_id, response) => resolve(response) }, 0),
-  );
+/** Resolves to whether the key was deleted, or to the failure. */
+function deleteDocument(
+  context: CommandContext,
+  hit: Hit,
+  onlyIfUnchanged: boolean,
+): Promise<boolean | CommandError> {
+  const key = bytesOfName(hit.key);
+  const request: ClientRequest = {
+    kind: "transaction",
+    stamp: NO_SESSION,
+    key,
+    compare: onlyIfUnchanged ? [{ kind: "revision", key, revisions: [hit.revision] }] : [],
+    success: [{ kind: "delete", key }],
+    failure: [],
+  };
+  return new Promise((resolve) => {
+    const reply = (_id: number, response: ClientResponse): void =>
+      resolve(
+        response.kind === "value"
+          ? decodeTransactionResult(response.value).succeeded
+          : new CommandError(partialWriteText(response)),
+      );
+    // The keys are distinct, so a retry may change the order of their deletions.
+    context.execute(request, { reply, ordersWrites: true }, 0);
+  });
 }
 
 /**
