@@ -37,6 +37,7 @@ test("refuses expressions and groups that need too much work for one row", async
     `FILTER ${Array(64).fill("(@text==@text)").join("+")}`,
     `${lists} GROUPBY 2 @list @text`,
     `${lists} GROUPBY 1 @list REDUCE COUNT_DISTINCT 1 @text`,
+    `SORTBY 64 ${Array(64).fill("@text").join(" ")}`,
   ])
     await expect(run(steps), steps).rejects.toThrow("too much work");
   await run("APPLY upper(@text) AS text GROUPBY 1 @text");

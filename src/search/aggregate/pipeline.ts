@@ -101,7 +101,7 @@ export class Pipeline {
     >();
     const add = (input: Row, charge: Charge): void => {
       for (const values of combinationsOf(properties.map((name) => input.get(name) ?? null))) {
-        const identity = charged(identityOf(values), charge);
+        const identity = identityOf(charged(values, charge));
         let group = groups.get(identity);
         let bytes = 0;
         if (group === undefined) {
@@ -144,17 +144,19 @@ export class Pipeline {
 
   /** A missing value comes last in both directions, and equal rows keep their order. */
   #sort({ order, offset, limit }: Arrangement, next: Stage): Stage {
-    const { hold } = this.#resources;
+    const { hold, charge: chargeComparison } = this.#resources;
     const worstFirst = new Heap<{ readonly row: Row; readonly number: number }>((b, a) => {
       for (const { property, isDescending } of order) {
         const [x = null, y = null] = [a.row.get(property), b.row.get(property)];
-        const found = compareValues(x, y);
+        const found = compareValues(charged(x, chargeComparison), charged(y, chargeComparison));
         if (found !== 0) return isDescending || x === null || y === null ? -found : found;
       }
       return a.number - b.number;
     });
     let count = 0;
-    const add = (row: Row): void => {
+    const add = (row: Row, charge: Charge): void => {
+      // The number of comparisons depends on the other rows, so only one counts toward the row's limit.
+      for (const { property } of order) charged(row.get(property) ?? null, charge);
       worstFirst.add({ row, number: count++ });
       hold(bytesOfRow(row) - (worstFirst.size > offset + limit ? bytesOfRow(worstFirst.takeTop()!.row) : 0));
     };
