@@ -10,6 +10,8 @@ import { asNumber, expectNumber, textOf, type Value } from "./values.ts";
 /** The longest string that `format` may return, and the most items of `split`. Functions cannot pause. */
 const TEXT_BYTES_MAX = 1024 * 1024;
 const ITEMS_MAX = 1024;
+/** The search in a string may compare the whole part at each position. The search in a buffer is linear. */
+const SHORT_PART_BYTES = 8;
 const DAY_SECONDS = 86_400;
 const YEAR_10000_SECONDS = 253_402_300_800;
 const TIME_FORMAT_BYTES_MAX = 256;
@@ -88,8 +90,11 @@ export const FUNCTIONS: ReadonlyMap<string, Function> = new Map(
 
 function occurrences(text: string, part: string): number {
   if (part === "") return text.length + 1;
+  const bytes =
+    part.length > SHORT_PART_BYTES ? ([Buffer.from(text, "latin1"), bytesOfName(part)] as const) : undefined;
+  const find = (from: number): number => bytes?.[0].indexOf(bytes[1], from) ?? text.indexOf(part, from);
   let count = 0;
-  for (let at = text.indexOf(part); at >= 0; at = text.indexOf(part, at + part.length)) count++;
+  for (let at = find(0); at >= 0; at = find(at + part.length)) count++;
   return count;
 }
 
