@@ -1,5 +1,6 @@
 /** Searches whose requests are repeated, and commands that try to take a node's time. */
 import { afterAll, expect, spyOn, test } from "bun:test";
+import { SCORERS } from "../../src/search/query/scorer.ts";
 import { eventually } from "../support/eventually.ts";
 import { SearchClient } from "../support/search/search-client.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
@@ -107,4 +108,14 @@ test("FT.DROPINDEX DD keeps a key that has become another type, and deletes a ch
   });
   await redis.run("FT.DROPINDEX racing DD");
   expect(await redis.run("KEYS racing:*")).toEqual(["racing:replaced"]);
+});
+
+test("gives a number as the score of an empty text, and of zero times an infinite factor", async () => {
+  await redis.run("FT.CREATE blank PREFIX 1 blank: SCORE_FIELD factor SCHEMA text TEXT INDEXEMPTY");
+  const scoreOf = async (query: string, scorer: string) =>
+    Number((await redis.search("blank", query, `NOCONTENT WITHSCORES SCORER ${scorer}`))[2]);
+  await redis.run("HSET blank:1 text", "");
+  for (const scorer of SCORERS) expect(await scoreOf('@text:""', scorer), scorer).toBeWithin(0.1, 10);
+  await redis.run("HSET blank:1 factor 1e39");
+  expect(await scoreOf("~absent", "BM25STD")).toBe(0);
 });

@@ -93,7 +93,8 @@ export class Scorer {
 
   #addCounted(sums: Float64Array, segment: Segment, rows: readonly number[], factor: number): void {
     const counts = this.#counts;
-    const meanLength = this.#length / this.#documents;
+    // An empty text matches with INDEXEMPTY, but has no length.
+    const meanLength = this.#length / this.#documents || 1;
     for (let at = 0; at < rows.length; at++) {
       const row = rows[at]!;
       sums[row]! += factor * this.#relevance(counts[row]!, segment, row, meanLength);
@@ -113,7 +114,7 @@ export class Scorer {
       return (count * (K1 + 1)) / (count + K1 * (1 - B + (B * segment.lengthOf(row)) / meanLength));
     // Redis' older scorer of this name ignores the length of the document.
     if (this.#name === "BM25") return count / (count + (K1 * (1 + meanLength)) / 2);
-    return count / (this.#name === "TFIDF" ? segment.countMaxOf(row) : segment.lengthOf(row));
+    return count / ((this.#name === "TFIDF" ? segment.countMaxOf(row) : segment.lengthOf(row)) || 1);
   }
 }
 
@@ -121,8 +122,12 @@ function fillRows(numbers: Float64Array, rows: Uint16Array, value: number): void
   for (let at = 0; at < rows.length; at++) numbers[rows[at]!] = value;
 }
 
+/** Zero times an infinite weight or factor counts as 0, because NaN has no place in an order. */
 function toRanks(sums: Float64Array, rows: Uint16Array, segment: Segment): void {
-  for (let at = 0; at < rows.length; at++) sums[rows[at]!]! *= -segment.scoreOf(rows[at]!);
+  for (let at = 0; at < rows.length; at++) {
+    const row = rows[at]!;
+    sums[row] = -(sums[row]! * segment.scoreOf(row) || 0);
+  }
 }
 
 /** Adds `weight` to the count of each occurrence's row, and lists the rows whose count was 0. */
