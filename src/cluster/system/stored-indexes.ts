@@ -85,16 +85,21 @@ export function withoutOrphanedIndexes<Full extends Metadata>(metadata: Full): F
   return { ...metadata, indexes: withToken(indexes, live, `keyspaces-${keyspaces.version}`) };
 }
 
-/** The indexes of a backup get new ids, and replace those with the same names. */
+/** The indexes of a backup get new ids. Their names and aliases replace the same names and aliases. */
 export function withRestoredIndexes(
   stored: StoredIndexes | undefined,
   restored: readonly SearchIndex[],
   epoch: number,
 ): StoredIndexes {
   const { live: existing } = stored ?? NO_INDEXES;
-  const kept = existing.filter((own) =>
-    restored.every(({ keyspace, name }) => keyspace !== own.keyspace || name !== own.name),
-  );
+  const kept = existing.flatMap((own) => {
+    const isFree = (word: string): boolean =>
+      !restored.some(
+        ({ keyspace, name, aliases }) =>
+          keyspace === own.keyspace && (name === word || aliases?.includes(word)),
+      );
+    return isFree(own.name) ? { ...own, ...(own.aliases && { aliases: own.aliases.filter(isFree) }) } : [];
+  });
   const token = `restore-${epoch}`;
   const added = restored.map((index, at) => ({ ...index, id: `${token}-${at}` }));
   return withToken(stored ?? NO_INDEXES, [...kept, ...added], token);
