@@ -15,16 +15,21 @@ import { workloadCommand } from "./harness/command-line.ts";
 import { startFlotilla } from "./harness/nodes.ts";
 import { positive, whole } from "./harness/options.ts";
 import { report, tableOf, tell } from "./harness/output.ts";
-import { spreadOf } from "./harness/statistics.ts";
+import { median } from "./harness/statistics.ts";
 import { prepareClients } from "./latency/steady-load.ts";
 import { redisRow } from "./load/redis-rows.ts";
 
 const { keys, mibPerSecond, rate, rounds, seconds } = workloadCommand("scrub")
-  .option("--keys <n>", "number of values of 1,000 bytes", whole(1), 30_000)
+  .option("--keys <n>", "number of values of 1,000 bytes", whole(1), 40_000)
   .option("--mib-per-second <n>", "rate of the scrub", whole(1), PLAIN_SETTINGS.scrubMibPerSecond.default)
   .option("--rate <n>", "requests per second while p99 is measured", whole(1), 2000)
-  .option("--rounds <n>", "number of scrubs", whole(1), 4)
-  .option("--seconds <n>", "length of each of the three loads of a turn", positive, 1)
+  .option("--rounds <n>", "number of scrubs", whole(1), 3)
+  .option(
+    "--seconds <n>",
+    "length of a turn of GET or SET; one at the fixed rate takes twice that",
+    positive,
+    1,
+  )
   .parse()
   .opts<Record<"keys" | "mibPerSecond" | "rate" | "rounds" | "seconds", number>>();
 
@@ -34,8 +39,7 @@ const PHASES: Readonly<Record<string, (passes: readonly (RunningScrub | undefine
   files: (passes) => passes.every((pass) => pass !== undefined && pass.shardsLeft === undefined),
   replicas: (passes) => passes.some((pass) => pass?.shardsLeft !== undefined),
 };
-const FIGURES = ["GET/s", "SET/s", "GET p99", "SET p99"];
-const QUIET_TURNS = 8;
+const QUIET_TURNS = 12;
 
 // The workload requests each scrub, so that it controls the phases.
 const flags = ["--scrub-interval-ms", "0", "--verify-mib-per-second", String(mibPerSecond)];
@@ -46,43 +50,54 @@ using steady = await prepareClients(nodes, { keys, valueBytes: 1000, rate, secon
 const rows = [redisRow({ name: "GET", keys: 1000 }), redisRow({ name: "SET", keys: 1000 })];
 for (const row of rows) await row.prepare!(nodes);
 
-const samples = Object.fromEntries(Object.keys(PHASES).map((phase): [string, number[][]] => [phase, []]));
-let turns = 0;
-for (let round = 0; round <= rounds; round++) {
-  tell(round === 0 ? "warming up" : `round ${round} of ${rounds}`);
-  for (let turn = 0; turn < QUIET_TURNS; turn++) await takeTurn(round > 0);
-  if (round === 0) continue;
-  for (const { id } of (await client.status()).nodes)
-    await Client.runnerOf(client).run({ kind: "maintainDisk", node: id, action: "scrub" }, INTEGER, "any");
-  while ((await currentPhase()) !== "no scrub") await takeTurn(true);
-}
-for (const [phase, { length }] of Object.entries(samples))
-  if (length === 0) throw new Error(`the phase "${phase}" is shorter than a turn; raise --keys`);
+let seed = 0;
+const rates = await measure(["GET/s", "SET/s"], async () => {
+  const figures: number[] = [];
+  for (const row of rows) figures.push((await row.measure(nodes, seconds)).opsPerSecond);
+  return figures;
+});
+// These have scrubs of their own, because the compactions after a saturating load would dominate them.
+const latencies = await measure(["GET p99, ms", "SET p99, ms"], async () => {
+  seed += 2;
+  return (await steady.send(2 * seconds, seed)).map(({ p99 }) => p99);
+});
+report(rates, latencies, "Figures are medians of the turns.");
 
-const medianOf = (phase: string, figure: number): number =>
-  spreadOf(samples[phase]!.map((turn) => turn[figure]!)).median;
-report(
-  tableOf(
-    ["phase", "turns", ...FIGURES.flatMap((name) => [name, "ratio"])],
-    Object.keys(PHASES).map((phase) => [
+/** Runs `turn` again and again, and returns a table of its results by phase. */
+async function measure(names: readonly string[], turn: () => Promise<readonly number[]>): Promise<string> {
+  const samples = new Map(Object.keys(PHASES).map((phase) => [phase, [] as (readonly number[])[]]));
+  const takeTurn = async (): Promise<string | undefined> => {
+    const before = await currentPhase();
+    const figures = await turn();
+    const after = await currentPhase();
+    if (before !== undefined && before === after) samples.get(before)!.push(figures);
+    return after;
+  };
+  tell("warming up");
+  for (let count = 0; count < QUIET_TURNS; count++) await turn();
+  for (let round = 1; round <= rounds; round++) {
+    tell(`${names.join(", ")}: round ${round} of ${rounds}`);
+    for (let count = 0; count < QUIET_TURNS; count++) await takeTurn();
+    for (const { id } of (await client.status()).nodes)
+      await Client.runnerOf(client).run({ kind: "maintainDisk", node: id, action: "scrub" }, INTEGER, "any");
+    while ((await takeTurn()) !== "no scrub");
+  }
+  const medianOf = (phase: string, at: number): number => {
+    const turns = samples.get(phase)!;
+    if (turns.length === 0) throw new Error(`the phase "${phase}" is shorter than a turn; raise --keys`);
+    return median(turns.map((figures) => figures[at]!));
+  };
+  return tableOf(
+    ["phase", "turns", ...names.flatMap((name) => [name, "ratio"])],
+    Array.from(samples, ([phase, turns]) => [
       phase,
-      samples[phase]!.length,
-      ...FIGURES.flatMap((_, at) => [medianOf(phase, at), medianOf(phase, at) / medianOf("no scrub", at)]),
+      turns.length,
+      ...names.flatMap((_, at) => [medianOf(phase, at), medianOf(phase, at) / medianOf("no scrub", at)]),
     ]),
-  ),
-  "Figures are medians of the turns. Latencies are milliseconds.",
-);
+  );
+}
 
 async function currentPhase(): Promise<string | undefined> {
   const passes = (await client.status()).nodes.map(({ status }) => status?.scrub?.running);
   return Object.keys(PHASES).find((phase) => PHASES[phase]!(passes));
-}
-
-async function takeTurn(isCounted: boolean): Promise<void> {
-  const phase = await currentPhase();
-  const rates: number[] = [];
-  for (const row of rows) rates.push((await row.measure(nodes, seconds)).opsPerSecond);
-  const latencies = await steady.send(seconds, 2 * ++turns);
-  if (isCounted && phase !== undefined && phase === (await currentPhase()))
-    samples[phase]!.push([...rates, ...latencies.map(({ p99 }) => p99)]);
 }
