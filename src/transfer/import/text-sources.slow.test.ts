@@ -367,7 +367,7 @@ test.each<[string, string | Uint8Array, string]>([
     '{"format":"flotilla-export","version":1}\n{"key":"a","value":""}\n',
     "line 2: the export is incomplete",
   ],
-  ["jsonl", '{"format":"flotilla-export","version":4}\n', "another version"],
+  ["jsonl", '{"format":"flotilla-export","version":5}\n', "another version"],
   [
     "jsonl",
     '{"key":"a","type":"set","value":[1],"more":true}\n{"key":"b","value":[1]}',
