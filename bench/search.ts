@@ -1,7 +1,8 @@
 /**
  * `bun run bench search` fills one node and PostgreSQL with the same documents, and compares the rates of one
  * client's writes and queries. The stores take turns, and must find the same. Then it restarts the node, and
- * times the build of each index. Without `postgres` on the PATH, it measures Flotilla alone.
+ * times the build of each index. Without `postgres` on the PATH, it measures Flotilla alone, and without
+ * pgvector it does so for vectors.
  */
 import { eventually } from "../test/support/eventually.ts";
 import { workloadCommand } from "./harness/command-line.ts";
@@ -37,19 +38,25 @@ await using servers = await startFlotilla(1, {
   flags: memoryMib ? ["--memory-mib", `${memoryMib}`] : [],
 });
 await using postgres = isInstalled("postgres") ? await startPostgres() : undefined;
+const extensions = await postgres?.sql.unsafe(
+  "select name from pg_available_extensions where name = 'vector'",
+);
+const hasVectors = extensions?.length === 1;
+if (postgres !== undefined && !hasVectors) tell("PostgreSQL lacks the extension pgvector");
 const port = servers.ports[0]!;
 const rows: Cell[][] = [];
 const builds: Cell[][] = [];
 
 for (const table of TABLES.filter(({ name }) => tables.includes(name))) {
   using ours = flotillaStore(servers);
-  const stores: Store[] = postgres === undefined ? [ours] : [ours, postgresStore(postgres)];
+  const peer = table.extra === "vector" && !hasVectors ? undefined : postgres;
+  const stores: Store[] = peer === undefined ? [ours] : [ours, postgresStore(peer)];
   addRow(`a write of ${table.what}`, await fill(table, stores));
-  await postgres?.run(`vacuum analyze ${table.name}`);
+  await peer?.run(`vacuum analyze ${table.name}`);
   for (const query of table.queries) addRow(query.what, await measure(table, query, stores, true));
   if (approximate && table.extra === "vector") {
     tell("building pgvector's index");
-    await postgres?.run(
+    await peer?.run(
       "set maintenance_work_mem = '1GB'; create index on vectors using hnsw (vector vector_cosine_ops)",
     );
     addRow("exact neighbors beside HNSW", await measure(table, table.queries[0]!, stores, false));
