@@ -88,7 +88,7 @@ function registerBlock(keys: readonly Uint8Array[]): void {
   let turn = 0;
   group("block", () => {
     bench("block: build, 30 entries, 4 KiB", () => do_not_optimize(build()));
-    bench("block: search", () => {
+    bench("block: lookup", () => {
       cursor.seek(sorted[turn++ % sorted.length]!, SEQUENCE_MAX);
       do_not_optimize(cursor.entry.valueStart);
     });

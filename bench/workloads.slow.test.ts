@@ -150,7 +150,7 @@ test("the cleanup spares the children of the shell that the run has replaced", a
 test.each([
   ["--help", 0, "headline the published tables"],
   ["cpu --help", 0, "--baseline <version>"],
-  ["block:.search", 0, "/iter"],
+  ["block:.lookup", 0, "/iter"],
   // As a filter, this also shows that no workload hides a microbenchmark.
   [WORKLOADS.map(({ name }) => name).join("|"), 2, "is not a workload"],
   ["cpu --rounds 0", 2, "Expected a whole number"],
