@@ -22,7 +22,7 @@ import { redisRow } from "./load/redis-rows.ts";
 const { keys, mibPerSecond, rate, rounds, seconds } = workloadCommand("scrub")
   .option("--keys <n>", "number of values of 1,000 bytes", whole(1), 40_000)
   .option("--mib-per-second <n>", "rate of the scrub", whole(1), PLAIN_SETTINGS.scrubMibPerSecond.default)
-  .option("--rate <n>", "requests per second while p99 is measured", whole(1), 2000)
+  .option("--rate <n>", "requests per second while p99 is measured", whole(1), 1000)
   .option("--rounds <n>", "number of scrubs", whole(1), 3)
   .option(
     "--seconds <n>",
@@ -51,17 +51,18 @@ const rows = [redisRow({ name: "GET", keys: 1000 }), redisRow({ name: "SET", key
 for (const row of rows) await row.prepare!(nodes);
 
 let seed = 0;
+// The latencies come first, because the compactions after a saturating load would dominate them.
+const latencies = await measure(["GET p99, ms", "SET p99, ms"], async () => {
+  seed += 2;
+  return (await steady.send(2 * seconds, seed)).map(({ p99 }) => p99);
+});
+report(latencies);
 const rates = await measure(["GET/s", "SET/s"], async () => {
   const figures: number[] = [];
   for (const row of rows) figures.push((await row.measure(nodes, seconds)).opsPerSecond);
   return figures;
 });
-// These have scrubs of their own, because the compactions after a saturating load would dominate them.
-const latencies = await measure(["GET p99, ms", "SET p99, ms"], async () => {
-  seed += 2;
-  return (await steady.send(2 * seconds, seed)).map(({ p99 }) => p99);
-});
-report(rates, latencies, "Figures are medians of the turns.");
+report(rates, "Figures are medians of the turns.");
 
 /** Runs `turn` again and again, and returns a table of its results by phase. */
 async function measure(names: readonly string[], turn: () => Promise<readonly number[]>): Promise<string> {
