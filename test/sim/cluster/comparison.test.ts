@@ -181,7 +181,7 @@ test("a replica keeps its rate, and releases a snapshot that is not read", async
   await cluster.pass(20_000);
   const beganMs = cluster.clock.nowMs();
   let requests = 1;
-  while ((await ask("read", 1)).kind === "boolean") requests++;
+  while (Bun.deepEquals(await ask("read", 1), { kind: "boolean", value: true })) requests++;
   // One value of 2.2 MB takes a second at the scheduled rate, and no request may wait that long.
   expect(requests).toBeGreaterThan(2);
   expect(cluster.clock.nowMs() - beganMs).toBeGreaterThan(1000);
