@@ -18,3 +18,26 @@ test("the builds of a node come to rest if its indexes do not fit into memory", 
     await Promise.all(nodes.map(({ node }) => node.stop()));
   }
 });
+
+test("the cursors of one user leave memory for those of others", async () => {
+  const accountBytes = 4 * 1024 * 1024;
+  const [first] = await startMemoryNodes(1, { secrets: () => ["s".repeat(32)], server: { accountBytes } });
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => first!.node.stop());
+  using owner = await SearchClient.connect(first!.port);
+  await owner.run("FT.CREATE all SCHEMA n NUMERIC");
+  const text = "x".repeat(20_000);
+  await owner.runAll(Array.from({ length: 30 }, (_, n) => ["HSET", `k${n}`, "n", `${n}`, "text", text]));
+  await owner.run("ACL SETUSER guest on >a-long-password +@read ~*");
+  using guest = await SearchClient.connect(first!.port);
+  await guest.run("AUTH guest a-long-password");
+  const open = (rows: number) => `FT.AGGREGATE all * LOAD 1 text LIMIT 0 ${rows} WITHCURSOR COUNT 1`;
+  const ids: string[] = [];
+  const fill = async () => {
+    while (ids.length < accountBytes / text.length) ids.push(((await guest.run(open(2))) as string[])[1]!);
+  };
+  await expect(fill()).rejects.toThrow("the cursors of this user");
+  await owner.run(open(30));
+  for (const id of ids) await guest.run(`FT.CURSOR DEL all ${id}`);
+  await guest.run(open(30));
+});

@@ -13,8 +13,10 @@ import { CommandError, OUT_OF_MEMORY } from "../../../redis/errors.ts";
 import { bytesOfRow, type Row, type Value } from "../../../search/aggregate/values.ts";
 import { type RoundDependencies, Rounds, valueIn } from "../sharing/rounds.ts";
 
-/** For each user, so that one user cannot lock out the others. The memory account bounds their total. */
+/** These limits apply to each user, so that one user cannot lock out the others. */
 export const CURSORS_MAX = 1024;
+/** A user whose cursors hold this share of the memory account can open no further one. */
+const ACCOUNT_SHARE = 1 / 4;
 /** A page ends after the row with which it reaches this size. */
 const PAGE_BYTES = 4 * 1024 * 1024;
 
@@ -46,7 +48,7 @@ export class SearchCursors {
   readonly #account: MemoryAccount;
   readonly #rounds: Rounds;
   readonly #cursors = new Map<number, Cursor>();
-  readonly #countsByUser = new Map<string, number>();
+  readonly #heldByUser = new Map<string, { cursors: number; bytes: number }>();
 
   constructor(deps: RoundDependencies, random: Random, account: MemoryAccount) {
     this.#clock = deps.clock;
@@ -61,14 +63,17 @@ export class SearchCursors {
     { total, rows }: Pick<Cursor, "total" | "rows">,
     settings: Pick<Cursor, "count" | "idleMs">,
   ): CursorPage {
-    if (this.#countsByUser.get(userOf(owner)) === CURSORS_MAX)
-      throw new CommandError("Too many cursors allocated for index");
+    const held = this.#heldByUser.get(userOf(owner));
+    if (held?.cursors === CURSORS_MAX) throw new CommandError("Too many cursors allocated for index");
+    if (held !== undefined && held.bytes >= ACCOUNT_SHARE * this.#account.maxBytes)
+      throw new CommandError(
+        "OOM the cursors of this user hold too much of this node's memory (--memory-mib); read or delete them first",
+      );
     const bytes = rows.reduce((sum, row) => sum + bytesOfRow(row), 0);
     if (!this.#account.mayKeep(USE.pausedReads, 0, bytes)) throw new CommandError(OUT_OF_MEMORY);
-    this.#account.add(USE.pausedReads, bytes);
     const id = 1 + this.#random.below(2 ** 26) * 2 ** 26 + this.#random.below(2 ** 26);
     this.#cursors.set(id, { owner, total, rows: rows.reverse(), readMs: 0, ...settings });
-    this.#count(owner, 1);
+    this.#hold(owner, 1, bytes);
     return this.#take(id, owner, undefined)!;
   }
 
@@ -114,18 +119,21 @@ export class SearchCursors {
       bytes += bytesOfRow(row);
       if (count !== 0) rows.push(row);
     }
-    this.#account.add(USE.pausedReads, -bytes);
-    if (cursor.rows.length > 0) return { total: cursor.total, rows, next: id };
-    this.#cursors.delete(id);
-    this.#count(owner, -1);
-    return { total: cursor.total, rows, next: 0 };
+    const isOver = cursor.rows.length === 0;
+    if (isOver) this.#cursors.delete(id);
+    this.#hold(owner, isOver ? -1 : 0, -bytes);
+    return { total: cursor.total, rows, next: isOver ? 0 : id };
   }
 
-  #count(owner: CursorOwner, change: 1 | -1): void {
+  /** Negative numbers release cursors and memory. */
+  #hold(owner: CursorOwner, cursors: number, bytes: number): void {
+    this.#account.add(USE.pausedReads, bytes);
     const user = userOf(owner);
-    const count = (this.#countsByUser.get(user) ?? 0) + change;
-    if (count === 0) this.#countsByUser.delete(user);
-    else this.#countsByUser.set(user, count);
+    const held = this.#heldByUser.get(user) ?? { cursors: 0, bytes: 0 };
+    held.cursors += cursors;
+    held.bytes += bytes;
+    if (held.cursors === 0) this.#heldByUser.delete(user);
+    else this.#heldByUser.set(user, held);
   }
 
   sweep(): void {
