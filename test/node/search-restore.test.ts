@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { INDEXES_MAX } from "../../protocol/client/search-indexes.ts";
 import { keyspaceId } from "../../protocol/ids.ts";
 import { RestoreTarget } from "../../src/backup/restore/target.ts";
 import { connect } from "../../src/client/client.ts";
@@ -58,6 +59,26 @@ test("the restored names and aliases take precedence over those of the new clust
     );
     const names = await Promise.all(["books", "library", "shelves", "kept"].map(nameOf));
     expect(names).toEqual(["books", "books", "books", "own"]);
+  } finally {
+    await store.close();
+    await first!.node.stop();
+  }
+});
+
+test("a restore does not begin if its indexes and those of the cluster exceed the limit", async () => {
+  const [first] = await startMemoryNodes(1);
+  const store = await connect(`127.0.0.1:${first!.port}`);
+  try {
+    await runLines(store, "FT.CREATE own SCHEMA n NUMERIC");
+    const aliases = Array.from({ length: INDEXES_MAX - 1 }, (_, at) => `alias${at}`);
+    const catalog = {
+      ...EMPTY,
+      indexes: [{ id: "a", name: "books", aliases, args: ["SCHEMA", "t", "TEXT"] }],
+    };
+    const target = new RestoreTarget(Client.runnerOf(store), testJob());
+    await expect(target.begin(catalog, 0)).rejects.toThrow(`at most ${INDEXES_MAX} indexes and aliases`);
+    await runLines(store, "FT.DROPINDEX own");
+    await target.begin(catalog, 0);
   } finally {
     await store.close();
     await first!.node.stop();

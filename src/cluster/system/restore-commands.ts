@@ -90,6 +90,9 @@ export function faultOfCatalog(metadata: RestorableMetadata, catalog: Catalog): 
     return "the keyspace numbers of the backup are too high";
   const functions = withLibraries(metadata, catalog);
   if (typeof functions === "string") return `cannot restore the functions: ${functions}`;
+  const indexes = withRestoredIndexes(metadata.indexes, catalog.indexes ?? [], metadata.epoch);
+  if (typeof indexes === "string")
+    return `cannot restore the search indexes: ${indexes.replace(/^ERR /, "")}; drop those of the new cluster`;
   return catalog.users.map(({ name }) => faultOfName(name)).find((fault) => fault !== undefined);
 }
 
@@ -126,7 +129,7 @@ export function afterRestoreCommand<Metadata extends RestorableMetadata>(
         users: [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1)),
         functions: withLibraries(metadata, catalog) as StoredFunctions,
         ...(catalog.indexes && {
-          indexes: withRestoredIndexes(metadata.indexes, catalog.indexes, restore.epoch),
+          indexes: withRestoredIndexes(metadata.indexes, catalog.indexes, restore.epoch) as StoredIndexes,
         }),
         restore: { ...restore, isRunning: false, finishedEpoch: restore.epoch, isPinned: catalog.isPinned },
       };

@@ -85,12 +85,15 @@ export function withoutOrphanedIndexes<Full extends Metadata>(metadata: Full): F
   return { ...metadata, indexes: withToken(indexes, live, `keyspaces-${keyspaces.version}`) };
 }
 
-/** The indexes of a backup get new ids. Their names and aliases replace the same names and aliases. */
+/**
+ * The indexes of a backup get new ids. Their names and aliases replace the same names and aliases. Returns
+ * the error reply if the result exceeds a limit.
+ */
 export function withRestoredIndexes(
   stored: StoredIndexes | undefined,
   restored: readonly SearchIndex[],
   epoch: number,
-): StoredIndexes {
+): StoredIndexes | string {
   const { live: existing } = stored ?? NO_INDEXES;
   const kept = existing.flatMap((own) => {
     const isFree = (word: string): boolean =>
@@ -102,7 +105,8 @@ export function withRestoredIndexes(
   });
   const token = `restore-${epoch}`;
   const added = restored.map((index, at) => ({ ...index, id: `${token}-${at}` }));
-  return withToken(stored ?? NO_INDEXES, [...kept, ...added], token);
+  const live = withinLimits([...kept, ...added]);
+  return typeof live === "string" ? live : withToken(stored ?? NO_INDEXES, live, token);
 }
 
 function withToken({ tokens }: StoredIndexes, live: readonly SearchIndex[], token: string): StoredIndexes {
