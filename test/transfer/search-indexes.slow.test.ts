@@ -155,7 +155,9 @@ test("--follow copies the indexes, and applies their changes, also if they are r
   await follow.caughtUp();
   expect(follow.err).not.toContain("skipped");
   redis.replicate("FT._CREATEIFNX brief TEMPORARY 9 SCHEMA a TAG", "FT._CREATEIFNX mine SCHEMA other TAG");
+  redis.replicate("FT._ALTERIFNX unreported SCHEMA ADD year NUMERIC");
   await follow.complete();
+  expect(follow.err).toContain('FT.ALTER of the search index "unreported": Unknown');
   expect(follow.err).toContain('"brief": search does not support the option TEMPORARY');
   expect(follow.err).toContain('"mine": it exists with another definition');
   expect(await namesIn(copy)).toEqual(["books", "mine"]);

@@ -9,7 +9,7 @@ import { createIndex } from "../create-index.ts";
 
 /** Redis replicates `FT.CREATE` as `FT._CREATEIFNX`, and a node of a Redis Cluster may prepend `_`. */
 const INDEX_COMMAND = /^_?FT\._?(CREATE|ALTER|DROP|DROPINDEX|ALIAS(?:ADD|UPDATE|DEL))(?:IFN?X)?$/;
-const ALREADY_APPLIED = /^(Unknown index name|Duplicate field|Alias does not exist)/i;
+const ALREADY_APPLIED = /^(Duplicate field|Alias does not exist)/i;
 
 export function isIndexCommand(name: string): boolean {
   return INDEX_COMMAND.test(name);
@@ -27,7 +27,7 @@ export async function applyIndexCommand(
   try {
     if (action === "CREATE") await createIndex(ask, { name, args, added: [], aliases: [] }, false, refuse);
     // The source sends a DEL for each document that it deletes with an index.
-    else if (action.startsWith("DROP")) await ask("FT.DROPINDEX", name);
+    else if (action.startsWith("DROP")) await dropIndex(ask, name);
     else await ask(`FT.${action.replace("ADD", "UPDATE")}`, name, ...args);
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
@@ -37,5 +37,9 @@ export async function applyIndexCommand(
 }
 
 export async function dropIndexes(ask: Ask): Promise<void> {
-  for (const name of await indexNames(ask)) await ask("FT.DROPINDEX", name).catch(ignoring(ALREADY_APPLIED));
+  for (const name of await indexNames(ask)) await dropIndex(ask, name);
+}
+
+async function dropIndex(ask: Ask, name: string): Promise<void> {
+  await ask("FT.DROPINDEX", name).catch(ignoring(/^Unknown index name/i));
 }
