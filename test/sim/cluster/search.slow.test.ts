@@ -39,8 +39,10 @@ test("a node that is rebuilt gets its indexes back, and no search fails meanwhil
   await cluster.run(send(`${CREATE}; ${FILL}`));
   await cluster.flush();
   const found = [String(DOCUMENTS.length), ...DOCUMENTS];
+  // RETURN makes the leader read the documents, and so meet the damage.
+  const read = [found[0], ...DOCUMENTS.flatMap((key, at) => [key, ["n", `${at}`]])];
   cluster.repeat(async () =>
-    expect(await send("FT.SEARCH docs * SORTBY n LIMIT 0 1000 RETURN 1 none")).toHaveLength(1),
+    expect(await send("FT.SEARCH docs * SORTBY n LIMIT 0 1000 RETURN 1 n")).toEqual([read]),
   );
   cluster.damage(leader);
   await cluster.untilRepaired([leader]);
