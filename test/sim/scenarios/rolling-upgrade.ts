@@ -46,7 +46,8 @@ export class RollingUpgrade {
     const order = [...founders.slice(first), ...founders.slice(0, first)];
     if (random.below(2) === 0) order.reverse();
     for (const [number, machine] of order.entries()) {
-      if (number > 0 && number === order.length - 1 && random.below(3) === 0) {
+      // Removing the last old node completes the upgrade too.
+      if (number > 0 && number === order.length - 1 && random.below(3) === 0 && !machine.isRemoved) {
         await this.#restart(order[0]!, this.#oldProgram);
         await this.#restart(order[0]!, THIS_PROGRAM);
       }
