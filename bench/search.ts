@@ -14,7 +14,7 @@ import { isInstalled } from "./harness/programs.ts";
 import { callRedis, redisClient } from "./harness/servers.ts";
 import { median, percentile, sum } from "./harness/statistics.ts";
 import { latenciesUntil, timeMs } from "./harness/timing.ts";
-import { MIB } from "./harness/usage.ts";
+import { MIB, peakMibOf } from "./harness/usage.ts";
 import { type Query, TABLES, type Table } from "./search/cases.ts";
 import { documentOf } from "./search/data.ts";
 import { type Found, flotillaStore, postgresStore, type Store } from "./search/stores.ts";
@@ -56,9 +56,9 @@ for (const table of TABLES.filter(({ name }) => tables.includes(name))) {
   for (const query of table.queries) addRow(query.what, await measure(table, query, stores, true));
   if (approximate && table.extra === "vector") {
     tell("building pgvector's index");
-    await peer?.run(
-      "set maintenance_work_mem = '1GB'; create index on vectors using hnsw (vector vector_cosine_ops)",
-    );
+    const create =
+      "set maintenance_work_mem = '1GB'; create index on vectors using hnsw (vector vector_cosine_ops)";
+    rows.push(["the build of HNSW", undefined, peer && (await timeMs(() => peer.run(create))), undefined]);
     addRow("exact neighbors beside HNSW", await measure(table, table.queries[0]!, stores, false));
   }
   builds.push(await restart(table));
@@ -67,7 +67,14 @@ report(
   `${formatNumber(documents)} documents`,
   tableOf(["", "ours, ms", "PostgreSQL, ms", "our rate ÷ PostgreSQL's"], rows),
   tableOf(
-    ["index of", "bytes per document", "missing MiB", "build after a restart, s", "GET meanwhile: p99, ms"],
+    [
+      "index of",
+      "bytes per document",
+      "missing MiB",
+      "peak of the node, MiB",
+      "build after a restart, s",
+      "GET meanwhile: p99, ms",
+    ],
     builds,
   ),
 );
@@ -123,6 +130,7 @@ async function restart({ name, what }: Table): Promise<Cell[]> {
   tell("restarting");
   const infoOf = (): Promise<Record<string, number>> => callRedis(port, ["FT.INFO", name]);
   const { total_index_memory_sz_mb: mib, missing_index_memory_sz_mb: missingMib } = await infoOf();
+  const peakMib = peakMibOf(...servers.processes);
   await servers.processes[0]!.kill();
   await servers.processes[0]!.start();
   await eventually("the node serves", () => callRedis(port, ["SET", "key", "1"]));
@@ -132,5 +140,12 @@ async function restart({ name, what }: Table): Promise<Cell[]> {
   );
   const latencies = await latenciesUntil(build, () => client.get("key"), 1);
   await client.send("FLUSHALL", []);
-  return [what, (mib! * MIB) / documents, missingMib, (await build) / 1000, percentile(latencies, 99)];
+  return [
+    what,
+    (mib! * MIB) / documents,
+    missingMib,
+    peakMib,
+    (await build) / 1000,
+    percentile(latencies, 99),
+  ];
 }
