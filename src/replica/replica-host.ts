@@ -465,12 +465,21 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return network.silentMs(leader) >= timings.silentLeaderMs;
   }
 
+  /**
+   * Whether the replica's data is damaged, and no intact node is known to lead. A lagging member may then
+   * have the only intact tables, and could catch up only from the log.
+   */
+  #mayLackSnapshotSource({ hasData, leader }: Replica): boolean {
+    return this.isDamaged && hasData && (leader === undefined || !this.#balancer.isWilling(leader));
+  }
+
   #maintain(nowMs: number): void {
     const { logStore, seals, engine } = this.#deps;
     engine.advanceTime(seals.flushedTimeMs, seals.appliedTimeMs);
     this.history.update(logStore.segments, nowMs, this.#deps.freeDiskBytes());
-    const mayForget = logStore.byteLength > this.#deps.logBytesMax;
+    const isTooLong = logStore.byteLength > this.#deps.logBytesMax;
     for (const replica of this.#replicas) {
+      const mayForget = isTooLong && !this.#mayLackSnapshotSource(replica);
       replica.compactor.compact(seals.flushedIndex(replica.group), this.history.oldestSegment, mayForget);
     }
     this.followMembers();

@@ -11,7 +11,7 @@ import { SimulatedProcess } from "../world/process.ts";
 
 export interface Layout
   extends Pick<MachineOptions, "timings" | "autoRebuild" | "replicas">,
-    Partial<Pick<MachineOptions, "sizes">> {
+    Partial<Pick<MachineOptions, "sizes" | "historyMs">> {
   readonly nodes: number;
   readonly groups: number;
 }
