@@ -15,6 +15,7 @@ import {
 } from "../../search/document.ts";
 import type { StoredKey } from "../../search/segment/segment.ts";
 import type { Snapshot } from "../../storage/engine.ts";
+import { unlessDamaged } from "../../storage/storage-error.ts";
 import type { Charge } from "../../time/time-budget.ts";
 import { ReadTransaction } from "../read/read-transaction.ts";
 import { prefixBytesOf } from "../state/engine-keys.ts";
@@ -116,12 +117,15 @@ export class Documents {
     return { keys, next: before(entry.isInterrupted ? keyAfter(currentKey()) : range.end) };
   }
 
-  /** Estimates the number of keys with the prefixes of the index, from a frontier on. */
+  /**
+   * Estimates the number of keys with the prefixes of the index, from a frontier on. Damaged ranges count as
+   * empty, because the node's status needs this figure.
+   */
   estimateFrom(frontier: Frontier): number {
     let keys = 0;
     for (let { shard } = frontier; shard < this.data.shards.end; shard = shardId(shard + 1))
       for (const { start, end } of this.#rangesFrom(shard === frontier.shard ? frontier.key : FIRST_KEY))
-        keys += this.data.estimateKeys(shard, this.keyspace, start, end);
+        keys += unlessDamaged(() => this.data.estimateKeys(shard, this.keyspace, start, end)) ?? 0;
     return Math.max(0, Math.ceil(keys));
   }
 

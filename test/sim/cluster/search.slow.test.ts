@@ -51,6 +51,19 @@ test("a node that is rebuilt gets its indexes back, and no search fails meanwhil
   await cluster.expectEqualEnd();
 });
 
+test("a node that cannot build an index because of damage still reports its status", async () => {
+  const cluster = await DamagedCluster.start(SEED, { nodes: 1 });
+  const node = cluster.leader;
+  const send = await cluster.connect(node);
+  await cluster.run(send(FILL));
+  await cluster.flush();
+  for (const { kind, path } of node.components!.engine.files())
+    if (kind === "table") node.harm(path, "cannot read", cluster.random);
+  await cluster.run(send(CREATE));
+  expect(await cluster.run(send(SEARCH)).catch(String)).toContain("damaged on the node's disk");
+  expect(node.status()).toMatchObject({ search: { indexes: 1, building: 0 }, damage: {} });
+});
+
 test("evicted documents leave the index", async () => {
   const cluster = await DamagedCluster.start(SEED, { groups: 2 });
   const send = await cluster.connect(cluster.leader);
