@@ -1,5 +1,6 @@
 /** Tests of the simulator, and some random runs of it. `bun run sim --runs N` makes more runs. */
 import { expect, test } from "bun:test";
+import { HANG_MS } from "../support/hang-limit.ts";
 import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { FAULT_KINDS } from "./faults/fault-kinds.ts";
@@ -52,6 +53,12 @@ test("a seed always gives the same run, to the byte, and another seed another on
   expect(again.trace).toBe(first.trace);
   expect(again.events).toBe(first.events);
   expect((await simulate({ ...SHORT, seed: 8 })).trace).not.toBe(first.trace);
+});
+
+test("the first script of a process takes no more virtual time than a later one", async () => {
+  const options: SimulationOptions = { ...DEFAULT_OPTIONS, seed: 201034, minutes: 0.02, hasSearch: true };
+  await simulate(options);
+  expect((await runApart(options, HANG_MS)).trace).toBe((await simulate(options)).trace);
 });
 
 test("a seed gives the same run in any process, after any other runs", async () => {

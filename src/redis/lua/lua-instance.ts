@@ -36,13 +36,10 @@ export class LuaInstance {
       work.chargeTime(CHECK_INTERVAL_US);
       work.check();
     };
-    // In a bundle the path is relative to this module.
-    compiled ??= new WebAssembly.Module(
-      patchLua(readFileSync(new URL(wasmFile, import.meta.url)), checkTime),
-    );
+    const code = compileLua(checkTime);
     checkTime();
     const imports = {
-      ...unavailableImports(compiled),
+      ...unavailableImports(code),
       invoke_vii: (pointer: number, thread: number, data: number) =>
         this.#runProtected(pointer, thread, data),
       _emscripten_throw_longjmp: () => {
@@ -56,7 +53,7 @@ export class LuaInstance {
       // The C library reads the environment when it starts. An error number leaves the environment empty.
       environ_sizes_get: () => 1,
     };
-    const { exports } = new WebAssembly.Instance(compiled, { env: imports, wasi_snapshot_preview1: imports });
+    const { exports } = new WebAssembly.Instance(code, { env: imports, wasi_snapshot_preview1: imports });
     const module = exports as unknown as LuaModule;
     this.module = module;
     this.heap = new Uint8Array(module.memory.buffer);
@@ -149,4 +146,11 @@ function wasmFunction(
     adapters.set(signature, adapter);
   }
   return new WebAssembly.Instance(adapter, { f: { f: implementation } }).exports.f;
+}
+
+/** Only the first call of a process compiles, and calls `onProgress` meanwhile. */
+export function compileLua(onProgress: () => void): WebAssembly.Module {
+  // In a bundle the path is relative to this module.
+  compiled ??= new WebAssembly.Module(patchLua(readFileSync(new URL(wasmFile, import.meta.url)), onProgress));
+  return compiled;
 }
