@@ -3,6 +3,7 @@
  * of the keys for the whole run. The others begin again and again: now, with the current keys, or after any
  * earlier event.
  */
+
 import { type KeyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";
 import type { Client } from "../../../src/client/cluster-client.ts";
@@ -14,6 +15,7 @@ import type { CommittedWrite, CommittedWrites } from "../checks/committed-writes
 import { type WatchedKeys, WatchProgress } from "../checks/watch-progress.ts";
 import { shardOf } from "./keys.ts";
 import type { LibraryClient } from "./library-client.ts";
+import { DAMAGE_ERROR } from "./redis-replies.ts";
 import { WATCHED_NAMES, WATCHED_PREFIX, WATCHED_TAGS } from "./watched-writes.ts";
 
 export interface WatchCounts {
@@ -143,6 +145,8 @@ export class Watchers {
       await this.#follow(name, watcher, progress);
     } catch (error) {
       if (!(error instanceof FlotillaError)) throw error;
+      // Without a successor, a damaged leader cannot list the current keys. The changes need only its log.
+      if (!progress.isReady && error.message.includes(DAMAGE_ERROR)) return undefined;
       if (error.code !== "COMPACTED" || keepsHistory)
         throw new Error(`${name} has failed with ${error.code}: ${error.message}`);
       counts.compacted++;
