@@ -109,6 +109,8 @@ export const FLAG_WANTS_REBUILD = 16;
 export const FLAG_LEADERLESS_DAMAGED = 32;
 /** `engine repair` has salvaged the sender, and the cluster metadata does not say so yet. */
 export const FLAG_SALVAGED = 64;
+/** The sender's metadata lists the receiver in `olderThanSalvage`. The receiver's own may be outdated. */
+export const FLAG_OLDER_THAN_SALVAGE = 128;
 
 /** Writes a frame that reports the members of Raft groups. The receiver does not respond. */
 export function encodeReports(writer: ByteWriter, reports: readonly ConfigurationReport[]): void {

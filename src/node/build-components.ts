@@ -8,6 +8,7 @@ import { Requirements } from "../cluster/access/requirements.ts";
 import { DamageRecord } from "../cluster/damage/damage-record.ts";
 import { DamagedNodes } from "../cluster/damage/damaged-nodes.ts";
 import { KeptFiles } from "../cluster/damage/kept-files.ts";
+import { LastCopies } from "../cluster/damage/last-copies.ts";
 import { openEngine } from "../cluster/damage/open-engine.ts";
 import type { Rebuild } from "../cluster/damage/rebuild.ts";
 import { Keyspaces } from "../cluster/keyspaces.ts";
@@ -252,6 +253,7 @@ export async function buildComponents(
     requestTimeoutMs: services.timings.requestTimeoutMs,
     onFatal,
   });
+  const lastCopies = new LastCopies({ env, dataDirectory, engine, damage, damagedNodes });
   const replicas = new Replicas({
     env,
     clock: services.clock,
@@ -304,6 +306,7 @@ export async function buildComponents(
       mustKeepData: (shards) =>
         damage.hasFindings("engine") &&
         (damage.isDisputed(shards) || damagedNodes.isOlderThanSalvage() || !services.isMetadataCurrent),
+      prepareDeletion: (shards) => lastCopies.prepareDeletion(shards),
       mayCopyData: () => rebuild.isGranted && !damage.hasFindings("engine"),
       hasSuccessor: (group) => host.handover.hasSuccessor(host.group(group)!),
     },

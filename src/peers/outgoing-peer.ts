@@ -740,7 +740,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
 
   #flags(): number {
     const { leading, damage } = this.#deps;
-    const flags = damage?.flags() ?? 0;
+    const flags = damage?.flags(this.#node) ?? 0;
     return (
       (leading?.declines() === true ? FLAG_DECLINES : 0) |
       (flags !== 0 && this.#supports("rebuilds") ? flags : 0)

@@ -46,7 +46,7 @@ export interface PeersDependencies {
   };
   /** The same for `FLAG_DAMAGED` and `FLAG_WANTS_REBUILD`. `heard` gets all flags of a frame. */
   readonly damage?: {
-    readonly flags: () => number;
+    readonly flags: (to: NodeId) => number;
     readonly heard: (node: NodeId, flags: number) => void;
   };
   /** Connect only with TLS. Without it, nodes connect with TLS if both take it. */

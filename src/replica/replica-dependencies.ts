@@ -85,6 +85,8 @@ export interface DamagePolicy {
   readonly beforeSnapshot: (shards: ShardRange) => void;
   /** Whether no snapshot may replace the shards now, because a rebuild may have to keep their data first. */
   readonly mustKeepData: (shards: ShardRange) => boolean;
+  /** Starts to keep the files if the shards may be the last copy. Returns whether they may be deleted now. */
+  readonly prepareDeletion: (shards: ShardRange) => boolean;
   /** Whether the replicas without data may ask for snapshots now. */
   readonly mayCopyData: () => boolean;
   /** See `Handover.hasSuccessor`. */

@@ -3,6 +3,7 @@ import type { NodeId } from "../../../protocol/ids.ts";
 import {
   FLAG_DAMAGED,
   FLAG_LEADERLESS_DAMAGED,
+  FLAG_OLDER_THAN_SALVAGE,
   FLAG_SALVAGED,
   FLAG_WANTS_REBUILD,
 } from "../../../protocol/peer/peer-codec.ts";
@@ -20,6 +21,11 @@ export class DamagedNodes {
     this.#self = self;
     this.#membership = membership;
     this.#ownFlags = ownFlags;
+  }
+
+  flagsFor(peer: NodeId): number {
+    const isOlder = this.#membership.metadata.olderThanSalvage?.includes(peer);
+    return this.#ownFlags() | (isOlder ? FLAG_OLDER_THAN_SALVAGE : 0);
   }
 
   heard(node: NodeId, flags: number): void {
@@ -44,7 +50,7 @@ export class DamagedNodes {
   /** Whether another member has been salvaged since this node has joined, and so may lack its data. */
   readonly isOlderThanSalvage = (): boolean =>
     this.#membership.metadata.olderThanSalvage?.includes(this.#self) === true ||
-    this.#heard.values().some((flags) => (flags & FLAG_SALVAGED) !== 0);
+    this.#heard.values().some((flags) => (flags & (FLAG_SALVAGED | FLAG_OLDER_THAN_SALVAGE)) !== 0);
 
   /** The commands with which the leader of the system group brings the metadata up to date. */
   commands(): readonly NoteDamage[] {

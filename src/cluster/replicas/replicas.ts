@@ -144,7 +144,8 @@ export class Replicas {
         if (widthOf(initialRangeOf(metadata, set.shards.first)) > 1) compactFirstEntry(this.#deps, replica);
         if (set.split !== undefined && !this.#hasExpired(set.split)) replica.splits.request(set.split);
         const mayBeLastCopy = (): boolean =>
-          replica.hasData && set.current.voters.every(this.#deps.damage.isDamaged);
+          (replica.hasData && set.current.voters.every(this.#deps.damage.isDamaged)) ||
+          !this.#deps.damage.prepareDeletion(replica.shards);
         if (!isOurs && replica.canBeRemoved(set.current) && !mayBeLastCopy() && this.#areSplitsFlushed())
           this.#destroy(replica, set);
       } else if (host.canTake(set.shards)) {

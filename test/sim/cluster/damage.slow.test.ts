@@ -20,6 +20,8 @@ const SLOW_SNAPSHOTS = { snapshots: { ...DEFAULT_SNAPSHOT_SIZES, partBytes: 256,
 const rebuildOf = (machine: SimulatedMachine) => machine.status()?.damage?.rebuild;
 const keptFilesOf = (machine: SimulatedMachine) => machine.filesIn("/data/damaged/1");
 const lostFoldersOf = (machine: SimulatedMachine) => machine.status()?.damage?.lostFolders;
+const keptValuesOf = (machine: SimulatedMachine, folder: string) =>
+  machine.valuesIn(`/data/lost-engine/${folder}`);
 const forAllKeys = (command: (key: string) => string): string => KEYS.map(command).join("; ");
 
 describe.each([1, 4])("with %d groups", (groups) => {
@@ -524,8 +526,62 @@ test.each([
   expect(keptFilesOf(lagging).length + lagging.filesIn("/data/lost-engine").length).toBeGreaterThan(0);
   await cluster.untilRepaired([lagging]);
   expect(lostFoldersOf(lagging)).toEqual(["lost-engine"]);
+  expect(lagging.filesIn("/data/lost-engine")).toEqual(["/data/lost-engine/1"]);
   await cluster.expectEqualEnd();
 });
+
+test.each([1, 4])(
+  "an intact node keeps its data once before the snapshots of %d salvaged groups",
+  async (groups) => {
+    const cluster = await DamagedCluster.start(SEED, { groups, sizes: { logBytesMax: 0 } });
+    const salvaged = cluster.leader;
+    const [lagging, third] = cluster.followers as [SimulatedMachine, SimulatedMachine];
+    const catchUp = async (): Promise<void> => {
+      third.boot();
+      await cluster.pass(5000);
+      await cluster.run((await cluster.connect(cluster.leader))(forAllKeys((key) => `SET ${key} missed`)));
+      await cluster.change({ kind: "recordBackup", timeMs: 1, forwarded: false });
+      await cluster.flush();
+      third.end("killed");
+      lagging.boot();
+      await cluster.pass(10_000);
+      expect(lagging.digest(shardId(3))).toEqual(salvaged.digest(shardId(3))!);
+    };
+    cluster.flip(salvaged);
+    for (const machine of [lagging, salvaged]) machine.end("killed");
+    expect(await salvaged.salvage()).toBe(0);
+    salvaged.boot();
+    await catchUp();
+    expect(await keptValuesOf(lagging, "before-salvage")).toEqual(
+      expect.arrayContaining(KEYS.map(storedValue)),
+    );
+    lagging.end("powerLost");
+    await catchUp();
+    expect(lagging.filesIn("/data/lost-engine")).toHaveLength(1);
+    expect(lostFoldersOf(salvaged)).toBeUndefined();
+  },
+);
+
+test.each(["before-salvage", "disputed"])(
+  "a node keeps the data of a removed replica: %s",
+  async (folder) => {
+    const cluster = await DamagedCluster.start(SEED, { nodes: 4, replicas: 3 });
+    const holders = cluster.followers.filter((machine) => cluster.replicaOn(machine) !== undefined);
+    const [drained, salvaged] = holders as [SimulatedMachine, SimulatedMachine];
+    if (folder === "disputed") drained.components!.damage.setDisputed(3, true);
+    else {
+      cluster.flip(salvaged);
+      salvaged.end("killed");
+      expect(await salvaged.salvage()).toBe(0);
+      salvaged.boot();
+      await cluster.pass(5000);
+    }
+    const node = nodeId(drained.name);
+    await cluster.change({ kind: "changeMember", action: "drain", node, successor: "", forwarded: false });
+    await cluster.until("the replica is removed", () => cluster.replicaOn(drained) === undefined);
+    expect(await keptValuesOf(drained, folder)).toEqual(expect.arrayContaining(KEYS.map(storedValue)));
+  },
+);
 
 test("the snapshots that a damaged node cannot take yet do not hold up that of the system group", async () => {
   const cluster = await DamagedCluster.start(SEED, { groups: 4, sizes: { logBytesMax: 0 } });

@@ -88,6 +88,7 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
     "damage.isDisputed(shards) || ",
     "",
   ),
+  mutant("lagging-node-misses-a-salvage", "src/cluster/damage/damaged-nodes.ts", "isOlder ?", "false ?"),
   mutant("last-copy-is-deleted", STEPS, "if (record.mayBeLastCopy)", "if (false)"),
   mutant(
     "disputed-copy-is-deleted",
