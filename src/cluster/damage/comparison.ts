@@ -30,12 +30,16 @@ const WAIT_MS_MAX = 10_000;
  * For how long comparisons wait for a majority in all. A node that has just started has no connections yet.
  */
 const MINORITY_MS_MAX = 2000;
+/** After a comparison has waited in vain for a leader, the one that follows it waits only this long. */
+const NEXT_WAIT_MS_MAX = 500;
 const FIRST_PAUSE_MS = 2;
 
 export class Comparison implements ComparedShards {
   readonly #deps: ComparisonDependencies;
   /** Since when the comparisons have found no majority. */
   #minoritySinceMs: number | undefined;
+  /** When a comparison last found no leader that could log its command. */
+  #gaveUpMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: ComparisonDependencies) {
     this.#deps = deps;
@@ -55,11 +59,13 @@ export class Comparison implements ComparedShards {
     const ask = (node: NodeId, action: CompareShard["action"], index = 0) =>
       this.#ask(node, { kind: "compareShard", action, shard, token, index });
     const givesUp = (): boolean => isCancelled() || this.#lacksMajority(shard);
-    const index = await this.#retry(givesUp, async () => {
+    const waitMsMax = env.clock.nowMs() - this.#gaveUpMs < NEXT_WAIT_MS_MAX ? NEXT_WAIT_MS_MAX : WAIT_MS_MAX;
+    const index = await this.#retry(givesUp, waitMsMax, async () => {
       const leader = host.replicaOf(shard)?.leader;
       const response = leader && (await ask(leader, "begin"));
       return response?.kind === "integer" ? Number(response.value) : undefined;
     });
+    if (index === undefined && !givesUp()) this.#gaveUpMs = env.clock.nowMs();
     if (index === undefined) return "incomplete";
     const { voters, learners } = membership.replicaSets[shard]!.current;
     const members = [...voters, ...learners];
@@ -72,7 +78,7 @@ export class Comparison implements ComparedShards {
         digests.set(node, fromUtf8(response.value));
       return response.kind === "boolean" ? undefined : true;
     };
-    await Promise.all(members.map((node) => this.#retry(givesUp, () => collect(node))));
+    await Promise.all(members.map((node) => this.#retry(givesUp, WAIT_MS_MAX, () => collect(node))));
     if (isCancelled()) return "incomplete";
 
     const distinct = [...new Set(digests.values())];
@@ -106,9 +112,10 @@ export class Comparison implements ComparedShards {
   /** Repeats `attempt` with growing pauses until it has a result, or the pauses have reached their limit. */
   async #retry<Result>(
     isCancelled: () => boolean,
+    waitMsMax: number,
     attempt: () => Promise<Result | undefined>,
   ): Promise<Result | undefined> {
-    for (let pauseMs = FIRST_PAUSE_MS; pauseMs < WAIT_MS_MAX && !isCancelled(); pauseMs *= 2) {
+    for (let pauseMs = FIRST_PAUSE_MS; pauseMs < waitMsMax && !isCancelled(); pauseMs *= 2) {
       const result = await attempt();
       if (result !== undefined) return result;
       await new Promise<void>((resolve) => this.#deps.env.clock.timer(pauseMs, resolve).unref?.());

@@ -1,7 +1,8 @@
 /** The comparison of replicas in a scrub, on three nodes with one group of two shards. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
+import { Replica } from "../../../src/replica/replica.ts";
 import { spanOfShards } from "../../../src/replica/state/engine-keys.ts";
 import type { EngineIterator, WriteBatch } from "../../../src/storage/engine.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
@@ -161,6 +162,14 @@ test("a replica that has differed without a majority keeps its files, until a ma
   await cluster.send(cluster.leader, "SET a old");
   expect(await scrub(cluster)).toEqual(EQUAL);
   expect(await keepsFiles(second)).toBe(false);
+});
+
+test("a pass waits only once for a leader that cannot log", async () => {
+  const cluster = await start();
+  using _ = spyOn(Replica.prototype, "proposeRaw").mockReturnValue(undefined);
+  const beganMs = cluster.clock.nowMs();
+  expect(await scrub(cluster)).toEqual({ ...EQUAL, comparedShards: 0 });
+  expect(cluster.clock.nowMs() - beganMs).toBeWithin(10_000, 20_000);
 });
 
 test("the only intact node refuses a rebuild, and stays intact", async () => {
