@@ -59,7 +59,12 @@ export function createLeaderlessFiles(deps: {
   readonly record: DamageRecord;
   readonly time: TimeBudget;
 }): LeaderlessFiles {
-  const options = { ...deps.engineOptions, keyBytesMax: ENGINE_KEY_BYTES_MAX, opensDamaged: true };
+  const options = {
+    ...deps.engineOptions,
+    keyBytesMax: ENGINE_KEY_BYTES_MAX,
+    opensDamaged: true,
+    anchorsWal: true,
+  };
   return new LeaderlessFiles({
     ...deps,
     firstActor: actor(Number.parseInt(deps.incarnation.slice(0, ACTOR_DIGITS), 16) || 1),

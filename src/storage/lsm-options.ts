@@ -51,6 +51,8 @@ export interface LsmOptions
   readonly onDamage: ((damage: Damage) => void) | undefined;
   /** With `onDamage`: the store also opens if a table is missing, truncated or has a damaged footer. */
   readonly opensDamaged: boolean;
+  /** The store notices the loss of its newest log file, for one more sync with each new file. */
+  readonly anchorsWal: boolean;
 }
 
 const MIB = 1024 * 1024;
@@ -88,6 +90,7 @@ export const LSM_DEFAULTS: LsmOptions = {
   onFatal: () => {},
   onDamage: undefined,
   opensDamaged: false,
+  anchorsWal: false,
 };
 
 /**

@@ -148,6 +148,7 @@ export async function openLsm(
     {
       newMemtable: () => memtables.newMemtable(),
       memtableBytes: all.memtableBytes,
+      isAnchored: all.anchorsWal,
       flush: async (memtable, fileNumber) => {
         const table = tableOptions(all, 0);
         const argument: FlushArgument = {
@@ -178,8 +179,12 @@ interface EngineParts {
   readonly memtables: MemtablePool;
 }
 
-function walOptions({ walFileBytes: fileBytes, walSpareFiles: spareFiles }: LsmOptions): WalOptions {
-  return { fileBytes, spareFiles };
+function walOptions({
+  walFileBytes: fileBytes,
+  walSpareFiles: spareFiles,
+  anchorsWal,
+}: LsmOptions): WalOptions {
+  return { fileBytes, spareFiles, isAnchored: anchorsWal };
 }
 
 class LsmEngine implements DurableEngine {

@@ -46,7 +46,7 @@ export type {
 };
 export { compareBytes, StorageError };
 
-export interface OpenOptions extends Partial<Omit<LsmOptions, "onDamage" | "opensDamaged">> {
+export interface OpenOptions extends Partial<Omit<LsmOptions, "onDamage" | "opensDamaged" | "anchorsWal">> {
   /**
    * Files, clock and background thread, for tests; the caller closes the thread. Default: Bun's files and
    * clock, and a Worker.

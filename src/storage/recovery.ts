@@ -11,6 +11,7 @@ import type { FileLock, FileSystem } from "../env/env.ts";
 import { makeDurableDirectory } from "./files/durable-directory.ts";
 import { CURRENT, filePath, LOCK, parseFileName, TEMPORARY_SUFFIX } from "./files/file-names.ts";
 import { Levels } from "./levels.ts";
+import { anchorOf } from "./log/wal-anchor.ts";
 import type { RecoveredWal } from "./log/wal-recovery.ts";
 import { replayWal, surveyWal } from "./log/wal-recovery.ts";
 import {
@@ -33,6 +34,8 @@ export interface Replay {
   newMemtable(): Memtable;
   /** A memtable that has reached this many bytes becomes a table. */
   readonly memtableBytes: number;
+  /** Whether the newest log file keeps its anchor, unless all its records are in tables. */
+  readonly isAnchored?: boolean;
   /** Writes a memtable as a table of level 0 with this file number, durably. */
   flush(memtable: Memtable, fileNumber: number): Promise<TableMeta>;
 }
@@ -155,9 +158,10 @@ async function recoverLocked(
     if (parsed !== undefined && parsed.number >= nextFileNumber) nextFileNumber = parsed.number + 1;
   }
   const needed = new Set(state.tables.map(({ number }) => number));
+  const anchored = replay.isAnchored ? survey.files.at(-1) : undefined;
   const isLeftOver = ({ name, parsed }: (typeof files)[number]): boolean =>
     parsed === undefined
-      ? name.endsWith(TEMPORARY_SUFFIX)
+      ? name.endsWith(TEMPORARY_SUFFIX) && name !== (anchored && anchorOf(anchored.number))
       : parsed.kind === "table" && !needed.has(parsed.number);
   const leftOver = files.filter(isLeftOver);
   // The edit that dropped a table may exist only in the page cache. After a power loss the manifest would
@@ -184,7 +188,9 @@ async function recoverLocked(
   const newState: ManifestState = { ...found, nextFileNumber };
   const manifest = await ManifestWriter.create(fs, directory, manifestNumber, newState);
 
-  const neededLogs = survey.files.filter(({ lastRecord }) => lastRecord > found.flushedRecord);
+  const neededLogs = survey.files.filter(
+    (file) => file.lastRecord > found.flushedRecord || file === anchored,
+  );
   for (const { number } of neededLogs) needed.add(number);
   try {
     for (const { name, parsed } of files)

@@ -77,6 +77,11 @@ export class MemoryFileSystem implements FileSystem {
   /** Simulates a power loss. Returns the disk for the next boot. All further operations on this one fail. */
   crash(random: Random): MemoryFileSystem {
     this.#crashed = true;
+    return this.afterPowerLoss(random);
+  }
+
+  /** What a power loss at this moment could leave. This disk keeps working. */
+  afterPowerLoss(random: Random): MemoryFileSystem {
     const next = new MemoryFileSystem();
     next.#root = new Survivors(random).directory(this.#root);
     return next;

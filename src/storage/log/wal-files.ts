@@ -12,8 +12,9 @@ import { assert } from "../../lib/assert.ts";
 import { filePath } from "../files/file-names.ts";
 import { isOutOfDescriptors, isShortage } from "../storage-error.ts";
 import { LOG_FILE_BYTES_MAX, LOG_HEADER_BYTES } from "./record-format.ts";
-import { RecordLogWriter, removeQuietly } from "./record-log.ts";
+import { RecordLogWriter, removeQuietly, syncOrFail } from "./record-log.ts";
 import { SpareFiles } from "./spare-files.ts";
+import { moveAnchor } from "./wal-anchor.ts";
 
 export const WAL_MAGIC = "FLOTWAL1";
 
@@ -32,6 +33,8 @@ export interface WalOptions {
   readonly fileBytes: number;
   /** How many files are kept for reuse. */
   readonly spareFiles: number;
+  /** Whether the newest file has an anchor (`wal-anchor.ts`). */
+  readonly isAnchored?: boolean;
 }
 
 /** Once this part of a file is synced, the log is in regular use, and a spare file is worth allocating. */
@@ -116,6 +119,14 @@ export class WalFiles {
         return old;
       }
     }
+    if (this.#options.isAnchored) {
+      // A failure is final, because the old file must not continue. `abandon` then closes the new one.
+      this.#next = log;
+      await syncOrFail(
+        moveAnchor(this.#env.fs, this.#directory, this.#anchored?.number, log.number),
+        log.path,
+      );
+    }
     this.#next = undefined;
     this.#current = log;
     if (old !== undefined) {
@@ -147,7 +158,7 @@ export class WalFiles {
   removeFlushed(flushedRecord: number): void {
     const kept: WalFile[] = [];
     for (const file of this.#old) {
-      if (file.lastRecord > flushedRecord) kept.push(file);
+      if (file.lastRecord > flushedRecord || file === this.#anchored) kept.push(file);
       else this.#spares.offer(filePath(this.#directory, file.number, "wal"), file.fileBytes);
     }
     this.#old = kept;
@@ -179,6 +190,10 @@ export class WalFiles {
     this.#next?.close();
     this.#next = undefined;
     await this.#spares.close();
+  }
+
+  get #anchored(): { readonly number: number } | undefined {
+    return this.#options.isAnchored ? (this.#current ?? this.#old.at(-1)) : undefined;
   }
 
   #syncAhead(log: RecordLogWriter): void {

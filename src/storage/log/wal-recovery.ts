@@ -11,6 +11,7 @@ import { corrupt } from "../storage-error.ts";
 import { assertBatch, BATCH_HEADER_BYTES } from "../write-batch.ts";
 import { settleTail } from "./record-log.ts";
 import { RecordReader } from "./record-reader.ts";
+import { lostWalFile } from "./wal-anchor.ts";
 import { WAL_MAGIC, type WalFile } from "./wal-files.ts";
 
 export const RECORD_BATCH = 1;
@@ -43,6 +44,8 @@ export function surveyWal(
   numbers: readonly number[],
   flushedRecord: number,
 ): WalSurvey {
+  const lost = lostWalFile(fs, directory);
+  if (lost !== undefined) throw corrupt(lost, 0, "the newest log file is missing");
   const files: WalFile[] = [];
   let lastRecord = flushedRecord;
   let durableOffset = 0;

@@ -12,6 +12,7 @@ import { flushMemtable } from "../compaction/flush-job.ts";
 import { makeDurableDirectory } from "../files/durable-directory.ts";
 import { CURRENT, fileName, filePath } from "../files/file-names.ts";
 import { syncOrFail } from "../log/record-log.ts";
+import { isAnchor } from "../log/wal-anchor.ts";
 import { LSM_DEFAULTS, tableOptions } from "../lsm-options.ts";
 import { ManifestWriter, metaOf, type TableMeta } from "../manifest/manifest.ts";
 import { Memtable } from "../memtable/memtable.ts";
@@ -203,6 +204,7 @@ class Repair {
     const stays = new Set(this.#tables.map(({ number }) => number));
     return [
       ...inventory.tables.filter((number) => !stays.has(number)).map((number) => fileName(number, "table")),
+      ...(replacesLog ? inventory.temporary.filter(isAnchor) : []),
       ...(replacesLog ? inventory.logs : []).map((number) => fileName(number, "wal")),
       ...inventory.manifests.map((number) => fileName(number, "manifest")),
     ];

@@ -6,6 +6,7 @@
 import type { FileSystem } from "../../env/env.ts";
 import { readU32, readU64 } from "../encoding.ts";
 import { filePath } from "../files/file-names.ts";
+import { lostWalFile } from "../log/wal-anchor.ts";
 import { WAL_MAGIC } from "../log/wal-files.ts";
 import { RECORD_BATCH, RECORD_END } from "../log/wal-recovery.ts";
 import { assertBatch, BATCH_HEADER_BYTES } from "../write-batch.ts";
@@ -84,6 +85,6 @@ export function* salvageLog(
       lastApplied = record;
     }
   }
-  if (openDamage) gaps.push([highest + 1, undefined]);
+  if (openDamage || lostWalFile(fs, directory) !== undefined) gaps.push([highest + 1, undefined]);
   return { applied, lastApplied, gaps, passedOver, highest };
 }

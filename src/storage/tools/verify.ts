@@ -6,6 +6,7 @@ import type { FileSystem } from "../../env/env.ts";
 import { counted } from "../../lib/counted.ts";
 import { CURRENT, fileName, filePath, LOCK, parseFileName, TEMPORARY_SUFFIX } from "../files/file-names.ts";
 import { byStart, overlap } from "../key-range.ts";
+import { isAnchor } from "../log/wal-anchor.ts";
 import { WAL_MAGIC } from "../log/wal-files.ts";
 import { RECORD_BATCH, RECORD_END, surveyWal } from "../log/wal-recovery.ts";
 import { MANIFEST_MAGIC, type ManifestState, readManifest, type TableMeta } from "../manifest/manifest.ts";
@@ -113,7 +114,7 @@ export function verifyStore(disk: FileSystem, directory: string, progress: Progr
   const records = verifyLogs(fs, directory, inventory.logs, state, problems, notes, progress);
   problems.unshift(...pages.found);
   for (const name of inventory.temporary)
-    notes.push(`${directory}/${name}: left over; removed when the store is opened`);
+    if (!isAnchor(name)) notes.push(`${directory}/${name}: left over; removed when the store is opened`);
   for (const name of inventory.foreign) notes.push(`${directory}/${name}: not a file of the store; it stays`);
   for (const number of inventory.manifests.slice(0, -1))
     notes.push(`${filePath(directory, number, "manifest")}: left over; removed when the store is opened`);

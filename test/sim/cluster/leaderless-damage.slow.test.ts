@@ -456,7 +456,7 @@ test.each([2, 3])("%d damaged replicas restore each other's records, and keep th
   }
 });
 
-test.each(["CURRENT", ""])("an engine that has lost the files *%s is refilled", async (suffix) => {
+test.each(["CURRENT", ".wal", ""])("an engine that has lost the files *%s is refilled", async (suffix) => {
   const { a, harm, read, until, write } = await start();
   await write(a, put("k"));
   await harm(
