@@ -2,7 +2,8 @@ import type { SimulatedMachine } from "../world/machine.ts";
 
 /**
  * Whether a group has no intact copy, and so needs an operator: two of its nodes are damaged, and all others
- * were so far behind that only a snapshot could help them.
+ * were so far behind that only a snapshot could help them. A damaged leader that serves does not hand over to
+ * another damaged node, so then only its own log counts.
  */
 export function lacksIntactCopy(
   machines: readonly SimulatedMachine[],
@@ -12,7 +13,9 @@ export function lacksIntactCopy(
     return false;
   const others = machines.filter((machine) => !victims.includes(machine));
   return victims[0]!.components!.host.replicas.some(({ group }) => {
-    const firstIndex = Math.min(...victims.map((victim) => victim.describeGroup(group, 0)?.firstIndex ?? 0));
+    const leader = victims.find(({ components }) => components!.host.group(group)?.isLeader);
+    const sources = leader === undefined ? victims : [leader];
+    const firstIndex = Math.min(...sources.map((victim) => victim.describeGroup(group, 0)?.firstIndex ?? 0));
     return others.every((other) => (other.describeGroup(group, 0)?.lastIndex ?? 0) + 1 < firstIndex);
   });
 }
