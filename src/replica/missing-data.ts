@@ -19,7 +19,7 @@ import type { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
-  "self" | "group" | "logStore" | "space" | "send" | "log" | "damage"
+  "self" | "group" | "logStore" | "space" | "send" | "log" | "damage" | "limits"
 >;
 
 interface Parts {
@@ -36,11 +36,14 @@ interface Parts {
 
 /** How often the request for a snapshot is repeated. */
 const REQUEST_TICKS = 5;
+/** For how many election timeouts a leader waits for an intact voter, which may be unable to log. */
+const CATCH_UP_TIMEOUTS = 5;
 
 export class MissingData {
   readonly #deps: Dependencies;
   readonly #parts: Parts;
   #ticks = 0;
+  #ledTicks = 0;
 
   constructor(deps: Dependencies, parts: Parts) {
     this.#deps = deps;
@@ -86,6 +89,7 @@ export class MissingData {
   tick(): void {
     const { core, state, installer } = this.#parts;
     if (state.hasData) return;
+    this.#ledTicks = core.role === "leader" ? this.#ledTicks + 1 : 0;
     if (core.role === "leader") {
       this.#handOver();
       return;
@@ -142,20 +146,23 @@ export class MissingData {
 
   /**
    * Transfers leadership to a voter that has the committed entries. It prefers intact nodes. Damaged ones
-   * take turns, because some of them may still have their data.
+   * take turns, because some of them may still have their data. But each new term interrupts replication, so
+   * an intact voter that can catch up from this log first gets time for that.
    */
   #handOver(): void {
     const { core, wake } = this.#parts;
     const { replicas, commitIndex, membership, term } = core.status();
-    const able = replicas
-      .filter(
-        ({ node, active, matchIndex }) =>
-          active && matchIndex > 0 && matchIndex >= commitIndex && isVoter(membership.configuration, node),
-      )
-      .map(({ node }) => node);
-    const to = able.find((node) => !this.#deps.damage?.isDamaged(node)) ?? able[(term >> 1) % able.length];
+    const { damage, limits } = this.#deps;
+    const voters = replicas.filter(({ node, active }) => active && isVoter(membership.configuration, node));
+    const able = voters.filter(({ matchIndex }) => matchIndex > 0 && matchIndex >= commitIndex);
+    const intact = voters.filter(({ node }) => !damage?.isDamaged(node));
+    const waits =
+      this.#ledTicks < CATCH_UP_TIMEOUTS * limits.electionTicks &&
+      intact.some(({ state }) => state !== "snapshot");
+    const to =
+      able.find((voter) => intact.includes(voter)) ?? (waits ? undefined : able[(term >> 1) % able.length]);
     if (to === undefined) return;
-    core.transferLeadership(to);
+    core.transferLeadership(to.node);
     wake();
   }
 }

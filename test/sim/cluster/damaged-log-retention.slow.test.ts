@@ -1,4 +1,4 @@
-/** A damaged node may be unable to send a snapshot, which decides how much of its log it must keep. */
+/** A damaged node may be unable to send a snapshot, so a lagging member must catch up from its log. */
 import { expect, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
 import { testSeed } from "../../support/seed.ts";
@@ -40,4 +40,17 @@ test("a damaged node limits its log while an intact node leads", async () => {
   const { cluster, follower, lastIndex } = await outgrowLog(false);
   const { firstIndex } = follower.describeGroup(cluster.replicaOn(follower)!.group, 0)!;
   expect(firstIndex).toBeGreaterThan(lastIndex + 1);
+});
+
+test("a leader without data lets a distant intact node catch up, before it tries a damaged one", async () => {
+  const cluster = await DamagedCluster.start(SEED);
+  const { leader } = cluster;
+  const [follower, distant] = cluster.followers as [SimulatedMachine, SimulatedMachine];
+  distant.end("killed");
+  await cluster.run((await cluster.connect(leader))("SET missed 1"));
+  for (const machine of [leader, follower]) cluster.loseEngine(machine);
+  cluster.moveAway(distant, { megabitsPerSecond: 100, roundTripMs: 200, bufferMs: 100 });
+  distant.boot();
+  await cluster.untilRepaired([leader, follower]);
+  expect(await cluster.run((await cluster.connect(leader))("GET missed"))).toEqual(["1"]);
 });

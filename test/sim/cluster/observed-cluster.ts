@@ -8,6 +8,7 @@ import { bootFounders } from "../world/boot-founders.ts";
 import type { MachineOptions, SimulatedMachine } from "../world/machine.ts";
 import { MemoryNetwork } from "../world/network.ts";
 import { SimulatedProcess } from "../world/process.ts";
+import type { LinkShape } from "../world/slow-link.ts";
 
 export interface Layout
   extends Pick<MachineOptions, "timings" | "autoRebuild" | "replicas">,
@@ -62,6 +63,11 @@ export class ObservedCluster {
     });
     await this.clock.until(() => isSettled);
     return work;
+  }
+
+  /** Gives a stopped machine slow links to all others. */
+  moveAway({ name }: SimulatedMachine, shape: LinkShape): void {
+    for (const other of this.machines) this.#network.slowDown([name, other.name], shape);
   }
 
   pass(durationMs: number): Promise<void> {
