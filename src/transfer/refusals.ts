@@ -6,7 +6,8 @@ import { Refusal, type RefusedItem } from "./items.ts";
 import type { Job } from "./job.ts";
 import { isRejection } from "./retries.ts";
 
-type Subject = Pick<RefusedItem, "keyspace" | "key" | "line">;
+/** With `isPart`, the reason names the part of the keyspace that is skipped, such as an index. */
+type Subject = Pick<RefusedItem, "keyspace" | "key" | "line"> & { readonly isPart?: boolean };
 
 const LISTED_MAX = 1000;
 const LISTED_KEY_BYTES_MAX = 1024;
@@ -24,12 +25,12 @@ export class Refusals {
     this.#job = job;
   }
 
-  add({ keyspace, key, line }: Subject, reason: string): void {
+  add({ keyspace, key, line, isPart }: Subject, reason: string): void {
     const where = [
       line !== undefined && `line ${line}`,
       keyspace !== undefined &&
         (keyspace !== DEFAULT_KEYSPACE || key === undefined) &&
-        `keyspace ${keyspace}`,
+        `${isPart ? "in " : ""}keyspace ${keyspace}`,
       key !== undefined && `key ${quoteKey(key)}`,
     ].filter(Boolean);
     this.#job.warn(`skipped${where.length === 0 ? "" : ` ${where.join(", ")}`}: ${reason}`);

@@ -126,7 +126,9 @@ test("an import from RediSearch creates the same index, and names the features t
   });
   const { code, errors } = await run("import", redis.url);
   expect(code).toBe(1);
-  expect(errors).toContain('"german": search does not support the language german');
+  expect(errors).toContain(
+    'skipped in keyspace default: the search index "german": search does not support the language german',
+  );
   expect(errors).toContain('"shapes": search does not support the field type GEOSHAPE');
   expect(errors).toContain("does not report the aliases");
   await using expected = await startNode();

@@ -204,7 +204,7 @@ class Importer {
 
   async #createIndex(index: IndexItem): Promise<void> {
     const keyspace = this.#keyspaceOf(index);
-    const refuse = (reason: string): void => this.#tally.refusals.add({ keyspace }, reason);
+    const refuse = (reason: string): void => this.#tally.refusals.add({ keyspace, isPart: true }, reason);
     const destination = await this.#destinations.open(keyspace);
     if (typeof destination === "string") return refuse(destination);
     const ask = destination.client && askerOf(this.#job, destination.client);

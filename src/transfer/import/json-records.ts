@@ -200,6 +200,8 @@ export class RecordReader {
       return { kind: "keyspace", name, options: fields.get("options") as KeyspaceOptions };
     if (fields.get("format") !== EXPORT_FORMAT) throw missing(this.#keyField, "--key-column", fields);
     const isEnd = fields.get("end") === true;
+    if (typeof fields.get("version") === "string")
+      throw new JobError("BAD_INPUT", "the export has its version as text; import the original file");
     if (!isEnd && !Object.values<unknown>(EXPORT_VERSIONS).includes(fields.get("version")))
       throw new JobError("BAD_INPUT", "the export has another version; import it with a newer Flotilla");
     this.#expectsEnd = !isEnd;

@@ -368,6 +368,7 @@ test.each<[string, string | Uint8Array, string]>([
     "line 2: the export is incomplete",
   ],
   ["jsonl", '{"format":"flotilla-export","version":5}\n', "another version"],
+  ["jsonl", '{"format":"flotilla-export","version":"1"}\n', "its version as text"],
   [
     "jsonl",
     '{"key":"a","type":"set","value":[1],"more":true}\n{"key":"b","value":[1]}',
