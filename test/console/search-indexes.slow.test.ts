@@ -15,6 +15,7 @@ describe.skipIf(CHROMIUM === null)("search indexes", () => {
     await client.command(["FT.CREATE", MARKUP, "PREFIX", 1, "secret:", "SCHEMA", MARKUP, "TAG"]);
     for (let year = 2000; year < 2025; year++)
       await client.command(["HSET", `book:${year}`, "title", "roses", "year", year]);
+    await client.command(["HSET", "book:2007", "vector", new Uint8Array(1536).fill(0xff)]);
     await client.command(["HSET", "book:invalid", "year", "soon"]);
     await client.command(["HSET", `secret:${MARKUP}`, MARKUP, MARKUP, Uint8Array.of(0xff), "binary"]);
     await client.createKeyspace("shop");
@@ -34,7 +35,7 @@ describe.skipIf(CHROMIUM === null)("search indexes", () => {
       await shows(query, "Syntax error");
       await field(page, "Query").fill("rose @year:[2007 2007]");
       await press(page, "Search");
-      await shows(query, /1 match .* book:2007 title roses year 2007/i);
+      await shows(query, /1 match .* book:2007 title: roses, year: 2007, vector: \(1,536 bytes\)/i);
       await page.getByLabel("Keyspace").selectOption("shop");
       await shows(indexes, "carts owner TAG 0");
     });
@@ -43,7 +44,7 @@ describe.skipIf(CHROMIUM === null)("search indexes", () => {
   test("shows names and values as text, and links each document to its key", async () => {
     await visit(url(), async (page) => {
       await page.getByRole("link", { name: MARKUP }).click();
-      await shows(region(page, "Query"), `secret:${MARKUP} "${MARKUP}" "${MARKUP}" "\\xff" binary`);
+      await shows(region(page, "Query"), `secret:${MARKUP} "${MARKUP}": "${MARKUP}", "\\xff": binary`);
       expect(await page.locator("img").count()).toBe(0);
       await page.getByRole("link", { name: `secret:${MARKUP}` }).click();
       await shows(page.locator("main"), "binary");

@@ -18,6 +18,7 @@ interface Results {
 }
 
 const PAGE_DOCUMENTS = 20;
+const PREVIEW_FIELDS = 16;
 const COLUMNS = [
   { name: "Key", class: "data wide" },
   { name: "Document", class: "data grow" },
@@ -91,9 +92,7 @@ export function QueryCard(props: {
                     <a key="key" href={linkTo("keys", { keyspace, key: lineOf(bytesOf(id)) })}>
                       {previewOf(bytesOf(id))}
                     </a>,
-                    previewOfWords(
-                      (Array.isArray(fields) ? fields : Object.entries(fields)).flat().map(bytesOf),
-                    ),
+                    previewOfFields(Array.isArray(fields) ? fields : Object.entries(fields)),
                   ],
                 }))}
               />
@@ -103,4 +102,14 @@ export function QueryCard(props: {
       </Loaded>
     </Card>
   );
+}
+
+/** A value that is not text, such as a vector, shows only its size. */
+function previewOfFields(fields: readonly (readonly [JsonBytes, JsonBytes])[]): string {
+  const quoted = (word: JsonBytes): string => previewOfWords([bytesOf(word)]);
+  const shown = fields.slice(0, PREVIEW_FIELDS).map(([name, value]) => {
+    const preview = typeof value === "string" ? quoted(value) : `(${count(bytesOf(value).length)} bytes)`;
+    return `${quoted(name)}: ${preview}`;
+  });
+  return `${shown.join(", ")}${fields.length > PREVIEW_FIELDS ? ", …" : ""}`;
 }
