@@ -388,3 +388,17 @@ tests:
             exp_annotations:
               summary: The scrub of a is more than a week late.
               runbook: docs/monitoring.md#flotillascruboverdue
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_search_memory_missing_bytes{job="flotilla", instance="a"}'
+        values: 0x19 1000000x30
+    alert_rule_test:
+      - { alertname: FlotillaSearchLacksMemory, eval_time: 29m, exp_alerts: [] }
+      - alertname: FlotillaSearchLacksMemory
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: The search indexes of a do not fit into its memory.
+              runbook: docs/monitoring.md#flotillasearchlacksmemory

@@ -155,6 +155,15 @@ groups:
           summary: "The scrub of {{ $labels.instance }} is more than a week late."
           runbook: docs/monitoring.md#flotillascruboverdue
 
+      - alert: FlotillaSearchLacksMemory
+        expr: flotilla_search_memory_missing_bytes > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The search indexes of {{ $labels.instance }} do not fit into its memory."
+          runbook: docs/monitoring.md#flotillasearchlacksmemory
+
       - alert: FlotillaEventLoopDelayed
         expr: histogram_quantile(0.99, rate(flotilla_event_loop_delay_seconds_bucket[5m])) > 0.1
         for: 10m
