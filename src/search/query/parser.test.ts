@@ -124,3 +124,9 @@ test.each(
 )("a long query within the limits is parsed (%#)", (query) => {
   for (const dialect of [1, 2]) expect(parse(query, dialect).kind).not.toBe("none");
 });
+
+test("a query may have exactly the most levels", () => {
+  const nested = (levels: number) => `${"(".repeat(levels)}b${")".repeat(levels)}`;
+  expect(parse(nested(DEPTH_MAX))).toEqual(parse("b"));
+  expect(() => parse(nested(DEPTH_MAX + 1))).toThrow(`${DEPTH_MAX} levels`);
+});

@@ -123,7 +123,7 @@ class Parser {
   }
 
   #unary(scope: Scope): Query | undefined {
-    if (++this.#depth > DEPTH_MAX)
+    if (this.#depth++ > DEPTH_MAX)
       throw new SearchError(`ERR a query may be nested at most ${DEPTH_MAX} levels deep`);
     this.#peek();
     const negative = this.#scanner.match(NEGATIVE)?.[0];
