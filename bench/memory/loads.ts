@@ -146,6 +146,15 @@ export const LOADS: Readonly<Record<string, Load>> = {
       return [await other.ask(command("EVAL", script, "1", "large"))];
     },
   },
+  "large aggregations": {
+    protocols: REDIS,
+    isNormal: true,
+    run: (crowd) => search(crowd, "FT.AGGREGATE big * GROUPBY 1 @n REDUCE TOLIST 1 @n", 2 * MB),
+  },
+  "large searches": {
+    protocols: REDIS,
+    run: (crowd) => search(crowd, "FT.SEARCH big * LIMIT 0 30000", 45 * MB),
+  },
   "stalled subscribers, large messages": { protocols: REDIS, run: (crowd) => publish(crowd, 28, MB) },
   "stalled subscribers, small messages": { protocols: REDIS, run: (crowd) => publish(crowd, 1000, 10_000) },
   "open transactions": {
@@ -192,6 +201,19 @@ function writeLarge({ clients, protocol }: Crowd): Promise<Outcome[]> {
     return first === "answered" ? client.ask(medium) : first;
   };
   return Promise.all(clients.map(write));
+}
+
+/** Eight clients search 60,000 vectors, whose index does not fit into a node with 512 MiB. */
+async function search({ clients, other }: Crowd, line: string, replyBytes: number): Promise<Outcome[]> {
+  const schema = "n NUMERIC v VECTOR FLAT 6 TYPE FLOAT16 DIM 768 DISTANCE_METRIC L2";
+  await other.ask(commandOf(`FT.CREATE big PREFIX 1 big: SCHEMA ${schema}`.split(" ")));
+  for (let batch = 1; batch <= 300; batch++) {
+    const writes = names(`big:${batch}`, 200).map((key, at) =>
+      command("HSET", key, "n", `${200 * batch + at}`, "v", LARGE_VALUE.subarray(0, 2 * 768)),
+    );
+    await other.ask(concatBytes(writes), writes.length * ":2\r\n".length);
+  }
+  return Promise.all(clients.slice(0, 8).map((client) => client.ask(commandOf(line.split(" ")), replyBytes)));
 }
 
 async function publish({ clients, other }: Crowd, count: number, bytes: number): Promise<Outcome[]> {

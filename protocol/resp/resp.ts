@@ -411,6 +411,11 @@ export class RespWriter {
     return this.#out.length;
   }
 
+  /** Makes room for a long reply at once, so that its buffer is not copied as it grows. */
+  reserve(bytes: number): void {
+    this.#out.reserve(bytes);
+  }
+
   truncate(length: number): void {
     this.#out.truncate(length);
   }

@@ -1,6 +1,7 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
 import { broken } from "../../lib/assert.ts";
+import { countGarbage } from "../../lib/garbage.ts";
 import type { Definition } from "../../search/definition.ts";
 import { DOCUMENT_US, type Document } from "../../search/document.ts";
 import { type FrozenSegment, Segment } from "../../search/segment/segment.ts";
@@ -93,6 +94,7 @@ export class IndexView implements View {
         yield DOCUMENT_US;
         if (!isFull(segment, settings)) continue;
         yield* visit(segment);
+        countGarbage(segment.bytes);
         segment = new Segment(definition, settings.seed);
       }
     }

@@ -8,6 +8,7 @@ import type { Expression } from "./expression.ts";
 import type { Accumulator } from "./reducers.ts";
 import {
   bytesOfRow,
+  bytesOfValue,
   charged,
   chargeOfRow,
   compareValues,
@@ -51,6 +52,7 @@ interface Stage {
 }
 
 const ROW_US = 0.3;
+const GROUP_BYTES = 160;
 const ACCUMULATOR_BYTES = 384;
 /** The most groups to which one row may belong, if its properties are lists. */
 const GROUPS_PER_ROW_MAX = 4096;
@@ -97,7 +99,7 @@ export class Pipeline {
     const { hold, random } = this.#resources;
     const groups = new Map<
       string,
-      { readonly row: Row; readonly accumulators: Accumulator[]; bytes: number }
+      { readonly values: readonly Value[]; readonly accumulators: Accumulator[]; bytes: number }
     >();
     const add = (input: Row, charge: Charge): void => {
       for (const values of combinationsOf(properties.map((name) => input.get(name) ?? null))) {
@@ -105,10 +107,9 @@ export class Pipeline {
         let group = groups.get(identity);
         let bytes = 0;
         if (group === undefined) {
-          const row: Row = new Map(properties.map((name, at) => [name, values[at]!]));
-          group = { row, accumulators: [...reducers.values()].map((create) => create()), bytes };
+          group = { values, accumulators: [...reducers.values()].map((create) => create()), bytes };
           groups.set(identity, group);
-          bytes = identity.length + bytesOfRow(row) + reducers.size * ACCUMULATOR_BYTES;
+          bytes = GROUP_BYTES + identity.length + bytesOfValue(values) + reducers.size * ACCUMULATOR_BYTES;
         }
         for (const accumulator of group.accumulators) bytes += accumulator.add(input, charge, random);
         group.bytes += bytes;
@@ -119,7 +120,8 @@ export class Pipeline {
     const pipeline = this;
     function* finish(): Job {
       pipeline.arranged = undefined;
-      for (const [identity, { row, accumulators, bytes }] of groups) {
+      for (const [identity, { values, accumulators, bytes }] of groups) {
+        const row: Row = new Map(properties.map((name, at) => [name, values[at]!]));
         for (const [at, name] of [...reducers.keys()].entries()) row.set(name, accumulators[at]!.result());
         groups.delete(identity);
         hold(-bytes);

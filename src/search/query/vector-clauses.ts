@@ -81,7 +81,7 @@ export class VectorClauses {
       throw new SearchError(
         `Error parsing vector similarity query: query vector blob size (${blob.length}) does not match index's expected size (${expected}).`,
       );
-    return { field, vector: vectorOf(bytesOfName(blob), field.space), radius };
+    return { field, vector: vectorOf(bytesOfName(blob), field.space).slice(), radius };
   }
 
   /** Parses `=>{$name: value; ...}` if that follows. Returns the name that it gives the distance. */

@@ -67,11 +67,19 @@ export function blobOf(numbers: readonly number[], { numberType }: Space): Uint8
   return fits ? new Uint8Array(array.buffer) : undefined;
 }
 
-/** Decodes a blob of the right size. For the cosine, the result has the length 1, or else 0. */
-export function vectorOf(blob: Uint8Array, { numberType, metric }: Space): Float64Array {
-  // The copy is aligned.
-  const numbers = new ARRAYS[numberType](new Uint8Array(blob).buffer);
-  const vector = new Float64Array(
+/** Without these buffers, a build would leave several times the size of its vectors as garbage. */
+let scratch: { readonly aligned: Uint8Array<ArrayBuffer>; readonly numbers: Float64Array } | undefined;
+
+/**
+ * Decodes a blob of the right size. For the cosine, the result has the length 1, or else 0. It is borrowed
+ * until the next call.
+ */
+export function vectorOf(blob: Uint8Array, { numberType, metric, dimensions }: Space): Float64Array {
+  scratch ??= { aligned: new Uint8Array(8 * DIMENSIONS_MAX), numbers: new Float64Array(DIMENSIONS_MAX) };
+  scratch.aligned.set(blob);
+  const numbers = new ARRAYS[numberType](scratch.aligned.buffer, 0, dimensions);
+  const vector = scratch.numbers.subarray(0, dimensions);
+  vector.set(
     numberType === "BFLOAT16"
       ? new Float32Array(Uint32Array.from(numbers, (half) => half << 16).buffer)
       : numbers,

@@ -146,7 +146,8 @@ export class GroupSearch {
     if (this.isDone && withContent) this.#isOpen = false;
     for (const row of rows) this.rows.push(row);
     this.#rowBytes += bytes;
-    this.#memory.add(bytes - PART_BYTES);
+    this.#memory.received(PART_BYTES);
+    this.#memory.add(bytes);
   }
 }
 

@@ -1,25 +1,31 @@
+import { USE } from "../../../memory/uses.ts";
 import { CommandError } from "../../../redis/errors.ts";
 import type { CommandContext } from "../context.ts";
+
+/**
+ * For each byte of rows, the account is charged this many more: for their copy in the reply, and for the gaps
+ * that short-lived objects leave between them on the heap. This makes large searches wait for each other, but
+ * does not count toward the limit of a single one.
+ */
+const OVERHEAD = 2;
 
 /** The memory that a search has reserved on its connection. */
 export class ReplyMemory {
   readonly #context: CommandContext;
   #bytes = 0;
+  #overheadBytes = 0;
   #isReleased = false;
 
   constructor(context: CommandContext) {
     this.#context = context;
   }
 
-  /** Throws `CommandError` if the connection holds too much. A negative number releases memory. */
+  /** Accounts for rows, or releases them. Throws `CommandError` if the connection holds too much. */
   add(bytes: number): void {
-    if (this.#isReleased) return;
-    this.#bytes += bytes;
-    if (!this.#context.reserve(bytes))
-      throw new CommandError(`${this.#context.tooManyBytes}; ask for fewer results`);
+    this.#reserve(bytes, OVERHEAD * bytes);
   }
 
-  /** Like `add`, but first waits until the node has room. */
+  /** Waits until the node has room for a response, and reserves that room until `received`. */
   request(bytes: number): Promise<void> {
     const { memory } = this.#context;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
@@ -27,7 +33,7 @@ export class ReplyMemory {
       try {
         if (this.#isReleased) throw new CommandError("ERR the search was abandoned");
         if (!memory.request(bytes, attempt)) return;
-        this.add(bytes);
+        this.#reserve(bytes, 0);
         resolve();
       } catch (error) {
         reject(error);
@@ -37,8 +43,24 @@ export class ReplyMemory {
     return promise;
   }
 
+  received(requestedBytes: number): void {
+    this.#reserve(-requestedBytes, 0);
+  }
+
   release(): void {
-    this.add(-this.#bytes);
+    this.#reserve(-this.#bytes, -this.#overheadBytes);
     this.#isReleased = true;
+  }
+
+  #reserve(bytes: number, overheadBytes: number): void {
+    if (this.#isReleased) return;
+    const context = this.#context;
+    this.#bytes += bytes;
+    this.#overheadBytes += overheadBytes;
+    context.memory.add(USE.replies, overheadBytes);
+    if (!context.reserve(bytes))
+      throw new CommandError(
+        `${context.tooManyBytes}; ask for fewer results or fields. All groups and rows of an aggregation count, also with a cursor`,
+      );
   }
 }

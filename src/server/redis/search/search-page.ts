@@ -21,6 +21,8 @@ import { findSearched } from "./index-lookup.ts";
  */
 const SINGLE_ROUND_OFFSET_MAX = 32;
 const ROW_US = 0.2;
+/** An estimate of what a row of the reply has besides its key and its content. */
+const FRAME_BYTES = 96;
 
 export function search(
   context: CommandContext,
@@ -37,6 +39,9 @@ export function search(
       page = (await work.resultOf(sortedAgain(page, offset + limit, finalOrder.isDescending))).slice(offset);
     const total = totalOf(groups, command);
     const writer = context.begin(position);
+    writer.reserve(
+      page.reduce((sum, { key, content }) => sum + key.length + content.length + FRAME_BYTES, 0),
+    );
     writeResults(
       writer,
       total,
