@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { NodeId } from "../../protocol/ids.ts";
-import { n1, n2, n3, Solo } from "../../test/support/raft/solo.ts";
+import { n1, n2, n3, Solo, voteRequest } from "../../test/support/raft/solo.ts";
 
 /** How long n1 waits for the silent leader n2, if `preferred` gets a priority after the election of n2. */
 function ticksUntilCampaign(term: number, preferred?: NodeId): number {
@@ -19,4 +19,16 @@ test("priorities fix the order of the campaigns, and add no time", () => {
   expect(waits(n1)).toEqual([11, 11]);
   expect(waits(n3)).toEqual([13, 13]);
   expect(waits(n2)).toEqual([11, 13]);
+});
+
+test.each([0, 8])("a pause does not excuse a former leader that asks for votes (lease %d)", (lease) => {
+  const solo = new Solo({ lease, isExcused: () => true });
+  solo.hearFrom(n2, 2);
+  solo.tick(30);
+  expect(solo.core.leader).toBe(n2);
+  solo.core.step(voteRequest(n2, 3, { preVote: true }));
+  solo.tick(9);
+  expect(solo.core.role).toBe("follower");
+  solo.tick(11);
+  expect(solo.core.role).toBe("preCandidate");
 });

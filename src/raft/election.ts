@@ -293,6 +293,8 @@ export class Election {
 
   /** Handles a vote request of this term or a later one. */
   onVoteRequest(request: VoteRequest): void {
+    // A leader that campaigns has stepped down or restarted, so the pauses of its node excuse it no longer.
+    if (request.from === this.#leader && request.term > this.#term) this.#leader = undefined;
     // Ignore candidates while the leader seems alive. Otherwise one node with a broken link could depose a
     // working leader.
     const mustIgnore = request.term > this.#term ? this.#mustProtectLeader() : this.#mustHonourLease();
