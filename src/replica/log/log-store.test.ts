@@ -680,3 +680,19 @@ describe("a group whose replica was removed", () => {
     store.close();
   });
 });
+
+test("no power loss commits an entry whose replacement is not on disk yet", async () => {
+  const random = seededRandom(testSeed("replaced entry"));
+  const fs = new MemoryFileSystem();
+  // Each flush begins a new segment.
+  const store = open(fs, 1);
+  store.append(G1, hardState(1, "n1"), [entry(1, 1), entry(2, 1)]);
+  await store.flush();
+  const images: MemoryFileSystem[] = [];
+  fs.onOperation = () => void images.push(fs.afterPowerLoss(random));
+  store.append(G1, { ...hardState(2, "n2"), commit: logIndex(2) }, [entry(2, 2)]);
+  await store.flush();
+  const logs = [...images, fs.afterPowerLoss(random)].map((image) => open(image).group(G1));
+  const committedTerms = logs.filter((log) => log.hardState.commit === 2).map((log) => log.term(logIndex(2)));
+  expect(new Set(committedTerms)).toEqual(new Set([term(2)]));
+});

@@ -175,6 +175,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
       "a connection that was accepted while the server stopped is closed",
   },
   "src/replica/log/log-store.test.ts": {
+    "new-segment-commits-entries-that-are-being-replaced": "no power loss commits an entry whose replacement",
     "new-segment-without-votes": "segments are deleted when no group needs them",
     "failed-sync-is-ignored": "a failed sync is final, even if it reports a full disk",
     "segments-are-deleted-before-their-marks-are-durable":

@@ -25,7 +25,7 @@ export const LOG_STORE_MUTANTS: readonly Mutant[] = [
   mutant(
     "new-segment-without-votes",
     LOG_STORE,
-    "      writeHardState(record, group, log.hardState);\n      if (log.floor",
+    "      writeHardState(record, group, { ...log.hardState, commit });\n      if (log.floor",
     "      if (log.floor",
   ),
   mutant(
@@ -45,6 +45,12 @@ export const LOG_STORE_MUTANTS: readonly Mutant[] = [
     "src/replica/log-compactor.ts",
     "logIndex(Math.min(flushedIndex, needed, ",
     "logIndex(Math.min(needed, ",
+  ),
+  mutant(
+    "new-segment-commits-entries-that-are-being-replaced",
+    LOG_STORE,
+    "Math.min(log.hardState.commit, log.lastIndexBefore(number))",
+    "log.hardState.commit",
   ),
   mutant(
     "snapshot-counts-before-it-is-durable",
