@@ -76,8 +76,9 @@ export class MissingData {
   tryLose(): boolean {
     const { self, group, damage, log } = this.#deps;
     const { core, state } = this.#parts;
-    if (!damage?.isSupported() || votersOf(core.membership.configuration).every((node) => node === self))
-      return false;
+    // A new replica knows no voters until it has received a change of members.
+    const voters = votersOf(core.membership.configuration);
+    if (!damage?.isSupported() || (voters.length === 1 && voters[0] === self)) return false;
     log.warn("cannot apply an entry to damaged data; the replica only votes and logs until it is rebuilt", {
       group,
       index: state.index + 1,
