@@ -27,6 +27,10 @@ export interface OverloadOptions {
 /** Keys that do not exist. */
 const KEYS = 16;
 const EXPECTED_BYTES_MAX = 500;
+/**
+ * One request may overdraw the memory account. The clients' largest, with many arguments, is charged less.
+ */
+const OVERDRAFT_BYTES = 192 * 1024;
 
 /** Sends requests in waves until the time is over. The trace then gets the number of rejected requests. */
 export function overload(options: OverloadOptions): void {
@@ -69,7 +73,8 @@ function request(random: Random): ClientRequest {
  */
 function checkQueues(machine: SimulatedMachine, forwardedBytes: number): void {
   for (const { name, used, max } of machine.status()?.queues ?? []) {
-    if (used > (name === "forwardedRequests" ? Math.max(max, forwardedBytes) : max))
+    const overdraft = name === "unfinishedRequests" ? OVERDRAFT_BYTES : 0;
+    if (used > (name === "forwardedRequests" ? Math.max(max, forwardedBytes) : max + overdraft))
       machine.failures.push(`${machine.name} has a queue over its bound: ${name} holds ${used} of ${max}`);
   }
 }
