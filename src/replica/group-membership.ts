@@ -98,6 +98,8 @@ export class GroupMembership {
     return replicas.filter((r) => r.votes && r.active && r.matchIndex >= commitIndex).map((r) => r.node);
   }
 
+  readonly isIntact = (node: NodeId): boolean => this.#deps.damage?.isDamaged(node) !== true;
+
   tick(): void {
     if (this.#core.role !== "leader") this.#yieldingTicks = 0;
   }
@@ -179,8 +181,7 @@ export class GroupMembership {
   }
 
   #dropsLastIntactVoter(before: readonly NodeId[], after: readonly NodeId[]): boolean {
-    const isIntact = (node: NodeId): boolean => this.#deps.damage?.isDamaged(node) !== true;
-    return before.some(isIntact) && !after.some(isIntact);
+    return before.some(this.isIntact) && !after.some(this.isIntact);
   }
 
   /**

@@ -8,7 +8,7 @@ interface Dependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
   readonly timings: { readonly tickMs: number; readonly handoverMs: number };
   readonly disk: Pick<DiskHealth, "syncs" | "readOnlyReason">;
-  readonly pauses: { readonly isPausing: boolean };
+  readonly pauses: { readonly isPausing: boolean; readonly excuses: (node: NodeId) => boolean };
   readonly balancer: Pick<
     LeaderBalancer,
     "successor" | "hasMajorityWithoutSelf" | "heardWhetherDeclines" | "isWilling"
@@ -96,7 +96,7 @@ export class Handover {
     const isOnlySlow = !this.#cannotLead;
     let count = 0;
     for (const replica of replicas()) {
-      const to = balancer.successor(replica);
+      const to = balancer.successor(replica) ?? this.#pausingSuccessor(replica);
       if (to === undefined) continue;
       // A successor that needs the slow disk gains nothing, and its elections time out waiting for the vote.
       if (isOnlySlow && !balancer.hasMajorityWithoutSelf(replica)) continue;
@@ -114,5 +114,15 @@ export class Handover {
     if (!this.isWanted || nowMs < this.#handedOverMs + HANDOVER_RETRY_MS) return;
     this.#handedOverMs = nowMs;
     this.transferAll();
+  }
+
+  /**
+   * Under a steady stream of large steps, all nodes pause, and so decline to lead. A damaged leader cannot
+   * wait for the end of that, because its rebuild needs an intact leader.
+   */
+  #pausingSuccessor({ isLeader, membership }: Replica): NodeId | undefined {
+    const { isDamaged, pauses } = this.#deps;
+    if (!isLeader || !isDamaged()) return undefined;
+    return membership.caughtUpVoters().find((node) => pauses.excuses(node) && membership.isIntact(node));
   }
 }

@@ -684,3 +684,19 @@ test("a single node fails only the commands that need the damaged block, and rem
   });
   expect(await cluster.stop()).toEqual([]);
 });
+
+test("a damaged leader is rebuilt while large steps make the other nodes pause all the time", async () => {
+  const cluster = await DamagedCluster.start(SEED, { sizes: { server: { largeBytes: 512 } } });
+  const { leader, followers } = cluster;
+  const send = await cluster.connect(followers[0]!);
+  cluster.repeat(() => send(`SET large ${"x".repeat(2000)}`));
+  await cluster.pass(1000);
+  expect(followers.map(({ components }) => components!.host.handover.declinesToLead)).toEqual([true, true]);
+  cluster.damage(leader);
+  await cluster.pass(2000);
+  expect(followers.map(({ name }) => name)).toContain(cluster.leader.name);
+  await cluster.untilRepaired([leader]);
+  await cluster.stop();
+  await cluster.until("the pauses have ended, and the node leads again", () => cluster.leader === leader);
+  await cluster.expectEqualEnd();
+});

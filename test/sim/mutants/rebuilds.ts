@@ -36,7 +36,12 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
     "if (true)",
   ),
   mutant("damaged-learner-is-promoted", MEMBERS, "isNew && this.#deps.damage?.isDamaged(node)", "false"),
-  mutant("last-intact-voter-is-dropped", MEMBERS, "before.some(isIntact) && !after.some(isIntact)", "false"),
+  mutant(
+    "last-intact-voter-is-dropped",
+    MEMBERS,
+    "before.some(this.isIntact) && !after.some(this.isIntact)",
+    "false",
+  ),
   mutant(
     "differing-leader-sends-snapshots",
     "src/replica/snapshot/snapshot-sender.ts",
