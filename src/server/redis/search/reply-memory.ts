@@ -32,7 +32,8 @@ export class ReplyMemory {
     const attempt = (): void => {
       try {
         if (this.#isReleased) throw new CommandError("ERR the search was abandoned");
-        if (!memory.request(bytes, attempt)) return;
+        // Rows can take many times the size of their response, and must not fill the reserve.
+        if (!memory.request(bytes + 2 * this.#overheadBytes, attempt)) return;
         this.#reserve(bytes, 0);
         resolve();
       } catch (error) {
