@@ -40,6 +40,8 @@ export interface ConnectionProtocol {
   readonly mayReadAhead?: boolean;
   /** Whether a blocking command such as `BLPOP` is waiting. The wait must end if the client disconnects. */
   readonly isWaiting?: boolean;
+  /** The number of running commands that are cancelled if the client disconnects. */
+  readonly cancellable?: number;
   /** Whether further requests have to wait for those in flight. */
   isBusy(): boolean;
   /** Throws `ProtocolError` if `input` holds more bytes than this client is allowed to send. */
@@ -562,6 +564,8 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
   #mustPause(): boolean {
     const { isBlocked, isWaiting, input } = this.#protocol;
     const { bufferedBytes } = input;
+    // A paused socket does not report a disconnect.
+    if (bufferedBytes === 0 && this.#protocol.cancellable) return false;
     const bytesMax = isWaiting ? this.#limits.replyBytesPause : this.replyBytesPause;
     const waitsForNode = this.#hasMore || this.#flushQueue.writes.holds(this);
     const hasEnough = waitsForNode

@@ -1,5 +1,8 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { MemoryAccount } from "../../src/memory/memory-account.ts";
+import { USE } from "../../src/memory/uses.ts";
 import { eventually } from "../support/eventually.ts";
+import { IDLE_HOLDER } from "../support/memory-account.ts";
 import { SearchClient } from "../support/search/search-client.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 
@@ -40,4 +43,25 @@ test("the cursors of one user leave memory for those of others", async () => {
   await owner.run(open(30));
   for (const id of ids) await guest.run(`FT.CURSOR DEL all ${id}`);
   await guest.run(open(30));
+});
+
+test("a search is cancelled if its client leaves while the node is short of memory", async () => {
+  using opened = spyOn(MemoryAccount.prototype, "open");
+  const [first] = await startMemoryNodes(1, { server: { accountBytes: 4 * 1024 * 1024 } });
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => first!.node.stop());
+  using redis = await SearchClient.connect(first!.port);
+  await redis.run("FT.CREATE all SCHEMA n NUMERIC");
+  await redis.runAll(Array.from({ length: 6000 }, (_, n) => ["HSET", `k${n}`, "n", `${n}`]));
+  const account = opened.mock.contexts.at(-1) as MemoryAccount;
+  const borrower = account.open(IDLE_HOLDER);
+  borrower.add(USE.requests, account.maxBytes);
+  await new Promise<void>((resume) => borrower.request(account.maxBytes, resume));
+  const reply = redis.run("FT.AGGREGATE all * GROUPBY 1 @n");
+  await eventually("the search waits", () => account.waiting > 0);
+  redis.client.raw.shutdown();
+  // A shorter search is never cancelled.
+  await Bun.sleep(500);
+  borrower.repay();
+  await expect(reply).rejects.toThrow("cancelled");
 });

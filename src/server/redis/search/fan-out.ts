@@ -39,6 +39,7 @@ export async function searchGroups<Result>(
       groups = ranges.map((range) => new GroupSearch(context, memory, index, range, task));
       return groups;
     };
+    context.cancellable++;
     try {
       return await run({ index, memory, open });
     } catch (error) {
@@ -58,6 +59,7 @@ export async function searchGroups<Result>(
         await pause(server, RETRY_DELAY_MS);
       }
     } finally {
+      context.cancellable--;
       memory.release();
       for (const group of groups) group.close();
     }
