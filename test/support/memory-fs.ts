@@ -103,6 +103,13 @@ export class MemoryFileSystem implements FileSystem {
     if (position < inode.durableSize) inode.durable[position]! ^= mask;
   }
 
+  /** Removes a file from the disk, so that no power loss brings it back. */
+  lose(path: string): void {
+    const { directory, name } = this.#place(path);
+    directory.names.delete(name);
+    directory.durableNames.delete(name);
+  }
+
   /** The paths of all files, in the order of their creation within a directory. */
   paths(): string[] {
     return [...walk(this.#root, "")].filter(([, entry]) => entry.kind === "file").map(([path]) => path);

@@ -20,7 +20,7 @@ const HARMS = {
       disk.flip(path, at, bytes[at]!);
   },
   "cannot read": () => {},
-  loses: (disk, path) => disk.remove(path),
+  loses: (disk, path) => disk.lose(path),
 } satisfies Record<string, (disk: MemoryFileSystem, path: string, random: Random) => void>;
 
 export type Harm = keyof typeof HARMS;
