@@ -56,7 +56,8 @@ export class SentBytes {
   #sends(from: string, to: string, bytes: Uint8Array): (() => void) | undefined {
     const network = this.#network;
     if (network.isUnreliable) this.#unreliableAtMs = network.clock.nowMs();
-    if (network.delaysMessages(from, to)) this.#delayedAtMs = network.clock.nowMs();
+    if (network.delaysMessages(from, to) || network.latencyMsMax > LATE_MS)
+      this.#delayedAtMs = network.clock.nowMs();
     if (messageFrames(bytes).some(({ isHello }) => isHello)) {
       this.#sent.delete(`${from} ${to}`);
       this.#sent.delete(`${to} ${from}`);
