@@ -361,7 +361,8 @@ export class Leadership {
     // The target of a transfer is already campaigning. It would lose to the voters that got a further entry.
     if (this.#transfer?.sent === true) return;
     this.#reconfigure(withoutOutgoing(configuration));
-    // Without the old voters, more entries may have a majority now.
+    // Without the old voters, more reads and entries may have a majority now.
+    this.#grantReads();
     this.advanceCommit();
   }
 

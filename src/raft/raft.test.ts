@@ -568,3 +568,14 @@ test("a core asserts that its limits and its log are consistent", () => {
   const zero = { term: t(0), votedFor: undefined, commit: INDEX_ZERO };
   expect(() => new Solo({}, [1, 2], zero)).toThrow("the log ends in term 2");
 });
+
+test("a read that waits for a majority proceeds once the leader is the only voter", () => {
+  const solo = new Solo();
+  solo.lead();
+  solo.ack(n2, 1);
+  expect(solo.core.changeMembers({ voters: [n1], learners: [] })).toBe(at(2));
+  const round = solo.core.readIndex()!;
+  expect(solo.takeDurable().reads).toEqual([]);
+  solo.ack(n2, 2);
+  expect(solo.takeDurable().reads).toEqual([{ round, index: at(1) }]);
+});
