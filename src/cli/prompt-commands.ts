@@ -113,7 +113,6 @@ export function promptHelp(extension?: PromptExtension): string {
     `${keys!.heading}:`,
     ...keys!.commands.map((command) => `  ${usageOf(command).padEnd(width)}  ${command.summary}`),
     ...others.map(({ heading, commands }) => `${heading}: ${commands.map(({ name }) => name).join(", ")}`),
-    "",
     'Quote keys and values that have spaces or escapes: put "a key" "\\x00\\xff"',
     "help <command> describes any command, also of Redis. See also help :set.",
   ].join("\n");
