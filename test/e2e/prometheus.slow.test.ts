@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "../house/source-files.ts";
+import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { HANGING_WAIT_MS } from "../support/hang-limit.ts";
@@ -81,6 +82,8 @@ describe.skipIf(Bun.which("prometheus") === null || Bun.which("promtool") === nu
       const port = freePorts(1)[0]!;
       await using _prometheus = startPrometheus(port, monitors);
       await (await cluster.connect()).createKeyspace("carts", { mode: "quorum" });
+      // The age of the last scrub has no value before the first one.
+      expect((await cli([cluster.node("n1").address], "verify")).code).toBe(0);
       const redis = new Bun.RedisClient(`redis://${cluster.node("n1").address}`);
       expect(dashboardQueries().length).toBeGreaterThan(25);
       for (const expression of dashboardQueries()) {
