@@ -140,7 +140,7 @@ test("the prompt completes and explains the demo's commands, and works while n1 
   };
   try {
     await type("", /Console: http:.*kill leader.*> /s);
-    await type("help\r", /Demo: nodes, kill, stop, pause, resume, start, add, load/);
+    await type("help\r", /Demo: nodes, kill, stop, pause, resume, start, damage, add, load/);
     await type("help pause\r", /Usage: pause <node>/);
     await type("load start\r", /Started the load.*> /s);
     await type("kil\t", /kill .*<node>/);
