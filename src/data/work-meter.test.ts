@@ -94,6 +94,7 @@ test("charged work starts collections of garbage, whose time counts only beyond 
     collections++;
     time.nowMs += 10;
     time.cpuMs += 10;
+    return true;
   });
   try {
     const endless = () => {
@@ -101,7 +102,7 @@ test("charged work starts collections of garbage, whose time counts only beyond 
     };
     expect(() => meter.measure(endless)).toThrow("more than 100 ms");
   } finally {
-    onGarbage(Number.POSITIVE_INFINITY, () => {});
+    onGarbage(Number.POSITIVE_INFINITY, () => false);
   }
   expect(collections).toBe(16);
 });

@@ -24,14 +24,16 @@ export function memoryCheck(
   limitBytes: number,
   residentBytes: () => number,
   collect: () => void,
-): () => void {
+): () => boolean {
   let lowestBytes = 0;
   return () => {
     const bytes = residentBytes();
     // Freed memory returns to the system with a delay.
     lowestBytes = Math.min(lowestBytes, bytes);
-    if (bytes < Math.max(COLLECTION_SHARE * limitBytes, lowestBytes + GROWTH_SHARE * limitBytes)) return;
+    if (bytes < Math.max(COLLECTION_SHARE * limitBytes, lowestBytes + GROWTH_SHARE * limitBytes))
+      return false;
     collect();
     lowestBytes = residentBytes();
+    return true;
   };
 }

@@ -4,21 +4,20 @@
  * help, because a single callback can allocate that much.
  */
 
-let listener: (() => void) | undefined;
+let listener: (() => boolean) | undefined;
 let intervalBytes = Number.POSITIVE_INFINITY;
 let countedBytes = 0;
 
-/** Calls `collect` each time that `bytes` more have been counted. */
-export function onGarbage(bytes: number, collect: () => void): void {
+/** Calls `collect` each time that `bytes` more have been counted. It returns whether it has collected. */
+export function onGarbage(bytes: number, collect: () => boolean): void {
   listener = collect;
   intervalBytes = bytes;
 }
 
-/** Returns whether the listener was called. */
+/** Returns whether garbage was collected. */
 export function countGarbage(bytes: number): boolean {
   countedBytes += bytes;
   if (countedBytes < intervalBytes) return false;
   countedBytes = 0;
-  listener?.();
-  return true;
+  return listener?.() === true;
 }
