@@ -1,4 +1,5 @@
 import { expect, spyOn, test } from "bun:test";
+import { systemClock } from "../../src/env/system-clock.ts";
 import { MemoryAccount } from "../../src/memory/memory-account.ts";
 import { USE } from "../../src/memory/uses.ts";
 import { eventually } from "../support/eventually.ts";
@@ -47,7 +48,11 @@ test("the cursors of one user leave memory for those of others", async () => {
 
 test("a search is cancelled if its client leaves while the node is short of memory", async () => {
   using opened = spyOn(MemoryAccount.prototype, "open");
-  const [first] = await startMemoryNodes(1, { server: { accountBytes: 4 * 1024 * 1024 } });
+  const clock = systemClock();
+  const realMs = clock.nowMs.bind(clock);
+  let skippedMs = 0;
+  clock.nowMs = () => realMs() + skippedMs;
+  const [first] = await startMemoryNodes(1, { clock, server: { accountBytes: 4 * 1024 * 1024 } });
   await using cleanup = new AsyncDisposableStack();
   cleanup.defer(() => first!.node.stop());
   using redis = await SearchClient.connect(first!.port);
@@ -60,8 +65,11 @@ test("a search is cancelled if its client leaves while the node is short of memo
   const reply = redis.run("FT.AGGREGATE all * GROUPBY 1 @n");
   await eventually("the search waits", () => account.waiting > 0);
   redis.client.raw.shutdown();
+  await eventually("the node notices that", () =>
+    opened.mock.calls.some(([holder]) => "hasLeft" in holder && holder.hasLeft),
+  );
   // A shorter search is never cancelled.
-  await Bun.sleep(500);
+  skippedMs = 500;
   borrower.repay();
   await expect(reply).rejects.toThrow("cancelled");
 });

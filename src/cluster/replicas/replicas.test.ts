@@ -74,7 +74,7 @@ function destroys(
     engine: {},
     timings: timingsOf(DEFAULT_TIMING_OPTIONS),
     membership: { appliedMetadata: { shards: [set] } },
-    damage: { isDamaged: (node: NodeId) => damaged.includes(node) },
+    damage: { isDamaged: (node: NodeId) => damaged.includes(node), prepareDeletion: () => true },
     host: {
       ...IDLE_HOST,
       group: (group: number) => (group === G1 ? replica : undefined),
