@@ -52,6 +52,22 @@ describe("metrics", () => {
     redis.close();
   });
 
+  // Exact counts must come before the steps across groups, whose coordinator writes again after its reply.
+  test("requests to leaderless keyspaces are counted", async () => {
+    const client = await cluster().connect();
+    await client.createKeyspace("carts", { mode: "quorum" });
+    const carts = await client.keyspace("carts");
+    await carts.put("a", "1");
+    const before = await monitor.samples();
+    await carts.put("a", "2");
+    await carts.get("a");
+    const after = await monitor.samples();
+    for (const kind of ["read", "write"]) {
+      expect(after[`requests_total{kind="${kind}"}`]).toBe(before[`requests_total{kind="${kind}"}`]! + 1);
+    }
+    expect(after['engine_memtable_bytes{engine="leaderless"}']).toBeGreaterThan(0);
+  });
+
   test("steps across groups are counted, and doctor says what is faster once they are many", async () => {
     const client = await cluster().connect();
     using redis = await RespClient.connect(cluster().node("n1").port);
@@ -77,21 +93,6 @@ describe("metrics", () => {
     expect((await advice()).findings).toMatchObject([
       { severity: "note", remedy: expect.stringMatching(/hash tag.*database from 1 to 15/) },
     ]);
-  });
-
-  test("requests to leaderless keyspaces are counted", async () => {
-    const client = await cluster().connect();
-    await client.createKeyspace("carts", { mode: "quorum" });
-    const carts = await client.keyspace("carts");
-    await carts.put("a", "1");
-    const before = await monitor.samples();
-    await carts.put("a", "2");
-    await carts.get("a");
-    const after = await monitor.samples();
-    for (const kind of ["read", "write"]) {
-      expect(after[`requests_total{kind="${kind}"}`]).toBe(before[`requests_total{kind="${kind}"}`]! + 1);
-    }
-    expect(after['engine_memtable_bytes{engine="leaderless"}']).toBeGreaterThan(0);
   });
 
   test("a node whose data fits in memory reports an idle disk", async () => {
