@@ -134,7 +134,7 @@ describe.each(RELEASED)("$version", ({ commit, main, version, featureLevel }) =>
     await untilRaised(client);
     await checkClusterData(client);
     await expect(nodes.join(main)).rejects.toThrow(
-      `n5 runs Flotilla ${version} (feature level ${featureLevel}), but the cluster uses feature level 8: start n5 with Flotilla 0.8.0 or later`,
+      `n5 runs Flotilla ${version} (feature level ${featureLevel}), but the cluster uses feature level 9: start n5 with Flotilla 0.9.0 or later`,
     );
   });
 });
