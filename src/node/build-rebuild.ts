@@ -1,23 +1,27 @@
 /** Puts together the parts with which a damaged node rebuilds itself. */
 
 import { EngineRebuild } from "../cluster/damage/engine-rebuild.ts";
-import type { KeptFiles } from "../cluster/damage/kept-files.ts";
-import type { LeaderlessFiles } from "../cluster/damage/leaderless-files.ts";
 import { LeaderlessRebuild } from "../cluster/damage/leaderless-rebuild.ts";
 import { Rebuild } from "../cluster/damage/rebuild.ts";
-import type { Components } from "./components.ts";
+import type { Parts } from "./components.ts";
 import type { Services } from "./services.ts";
 
 export function buildRebuild(
   services: Services,
   parts: Pick<
-    Components,
-    "engine" | "host" | "membership" | "damage" | "damagedNodes" | "replicas" | "leaderless"
+    Parts,
+    | "engine"
+    | "host"
+    | "membership"
+    | "damage"
+    | "damagedNodes"
+    | "replicas"
+    | "leaderless"
+    | "kept"
+    | "leaderlessFiles"
   >,
-  kept: KeptFiles,
-  leaderlessFiles: LeaderlessFiles,
 ): Rebuild {
-  const { engine, host, membership, damage: record, damagedNodes, replicas } = parts;
+  const { engine, host, membership, damage: record, damagedNodes, replicas, kept, leaderlessFiles } = parts;
   const { env, config } = services;
   const isMetadataCurrent = (): boolean => services.isMetadataCurrent;
   const common = { self: config.id, log: env.log, record, membership, isMetadataCurrent };

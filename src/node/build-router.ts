@@ -1,19 +1,14 @@
 import type { NodeStatus } from "../../protocol/messages.ts";
-import type { Administrators } from "../cluster/access/administrators.ts";
-import type { Requirements } from "../cluster/access/requirements.ts";
 import { Users } from "../cluster/access/users.ts";
 import { Administration } from "../cluster/administration.ts";
 import { BackupService } from "../cluster/backup/backup-service.ts";
 import { LeaderHints } from "../cluster/leader-hints.ts";
 import { randomId } from "../cluster/membership/identity.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
-import type { Recovery } from "../cluster/membership/recovery.ts";
-import type { Placement } from "../cluster/placement/placement.ts";
 import { groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { topologyOf } from "../cluster/topology.ts";
 import { Coordinator } from "../coordinator/coordinator.ts";
 import { seededRandom } from "../lib/prng.ts";
-import type { ChangeFeed } from "../replica/feed/change-feed.ts";
 import { CoordinatorRouter } from "../routing/coordinator-router.ts";
 import { FeedRouter } from "../routing/feed-router.ts";
 import { Forwarder, type ForwarderDependencies } from "../routing/forwarder.ts";
@@ -22,43 +17,18 @@ import { Router } from "../routing/router.ts";
 import { RequestSampler } from "../server/activity/request-sampler.ts";
 import { DEFAULT_LIMITS } from "../settings/config.ts";
 import { answerActivity, recentLoad, withVisiblePrefixes } from "./activity.ts";
-import type { Components } from "./components.ts";
+import type { Components, Parts } from "./components.ts";
 import { createLeaderlessMode } from "./leaderless.ts";
 import { maintainDisk } from "./maintain-disk.ts";
 import type { Services } from "./services.ts";
 import { collectClusterStatus, readNodeStatus } from "./status-sources.ts";
 
-interface RouterDependencies
-  extends Pick<
-    Components,
-    | "damage"
-    | "rebuild"
-    | "diskLoad"
-    | "eventLoop"
-    | "keyspaceMeter"
-    | "engine"
-    | "host"
-    | "keyspaces"
-    | "leaderless"
-    | "logStore"
-    | "membership"
-    | "readiness"
-    | "replicas"
-    | "restores"
-    | "scrubber"
-    | "searches"
-  > {
-  readonly feed: ChangeFeed;
-  readonly placement: Placement;
-  readonly recovery: Recovery;
-  readonly administrators: Administrators;
-  readonly requirements: Requirements;
-}
+type RouterParts = "router" | "status" | "backups" | "coordinator";
 
 export function buildRouter(
   services: Services,
-  dependencies: RouterDependencies,
-): Pick<Components, "router" | "status" | "backups" | "coordinator"> {
+  dependencies: Omit<Parts, RouterParts | "reconciler" | "lock">,
+): Pick<Parts, RouterParts> {
   const { administrators, requirements, placement, recovery } = dependencies;
   const { host, keyspaces, leaderless, membership, replicas } = dependencies;
   const { id } = services.config;

@@ -9,13 +9,14 @@ import type { ClusterClock } from "../cluster/cluster-clock.ts";
 import type { DamageRecord } from "../cluster/damage/damage-record.ts";
 import { LeaderlessFiles } from "../cluster/damage/leaderless-files.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
+import type { Identity } from "../cluster/membership/identity.ts";
 import type { Clock, Env } from "../env/env.ts";
 import { ReplicaSets } from "../leaderless/core/replica-sets.ts";
 import { actor } from "../leaderless/core/version.ts";
 import { ENGINE_KEY_BYTES_MAX } from "../leaderless/keys.ts";
 import { LeaderlessHost } from "../leaderless/leaderless-host.ts";
 import { LeaderlessService } from "../leaderless/leaderless-service.ts";
-import type { RepairSettings } from "../leaderless/repair.ts";
+import { DEFAULT_REPAIR, type RepairSettings } from "../leaderless/repair.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import { isMember, isVoter } from "../raft/configuration.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
@@ -27,8 +28,10 @@ import { type LsmEnv, openLsm } from "../storage/lsm.ts";
 import type { LsmOptions } from "../storage/lsm-options.ts";
 import { BackgroundWork } from "../time/background-work.ts";
 import type { TimeBudget } from "../time/time-budget.ts";
+import type { Later, Parts } from "./components.ts";
+import type { Services } from "./services.ts";
 
-export interface LeaderlessDependencies {
+interface LeaderlessDependencies {
   readonly env: Env;
   readonly self: NodeId;
   readonly files: LeaderlessFiles;
@@ -50,7 +53,45 @@ export interface LeaderlessDependencies {
 /** An actor is the first 48 bits of an incarnation, which is random. */
 const ACTOR_DIGITS = 12;
 
-export function createLeaderlessFiles(deps: {
+export function buildLeaderless(
+  services: Services,
+  identity: Identity,
+  parts: Pick<Parts, "disk" | "engineOptions" | "damage" | "scrubber" | "membership" | "host">,
+  later: Later<"keyspaces">,
+): Pick<Parts, "leaderlessFiles" | "leaderless"> {
+  const { disk, engineOptions, damage, scrubber, membership, host } = parts;
+  const { env } = services;
+  const { id, dataDirectory } = services.config;
+  const { onFatal } = services.options;
+  const leaderlessFiles = createLeaderlessFiles({
+    env: { ...env, disk },
+    dataDirectory,
+    incarnation: identity.incarnation,
+    engineOptions: { ...engineOptions, ...services.options.leaderlessEngine, onFatal },
+    record: damage,
+    time: services.time,
+  });
+  const leaderless = createLeaderlessService({
+    env,
+    clock: services.clock,
+    self: id,
+    files: leaderlessFiles,
+    record: damage,
+    onOpening: (opening) => scrubber.addLeaderless(opening),
+    stats: services.stats,
+    repair: services.options.repair ?? DEFAULT_REPAIR,
+    features: membership.features,
+    host,
+    keyspaces: later.keyspaces,
+    network: services.peers,
+    isReachable: (node) => services.peerEvents.isReachable(node),
+    requestTimeoutMs: services.timings.requestTimeoutMs,
+    onFatal,
+  });
+  return { leaderlessFiles, leaderless };
+}
+
+function createLeaderlessFiles(deps: {
   readonly env: Env & LsmEnv;
   readonly dataDirectory: string;
   /** Of this node's data directory. */
@@ -73,7 +114,7 @@ export function createLeaderlessFiles(deps: {
   });
 }
 
-export function createLeaderlessService(deps: LeaderlessDependencies): LeaderlessService {
+function createLeaderlessService(deps: LeaderlessDependencies): LeaderlessService {
   const { clock, env, files, host, isReachable, network, onFatal, record, self } = deps;
   const setsOf = replicaSetsOf(host, self);
   return new LeaderlessService({

@@ -89,8 +89,8 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "snapshot-replaces-disputed-data",
-    "src/node/build-components.ts",
-    "damage.isDisputed(shards) || ",
+    "src/cluster/damage/damage-policy.ts",
+    "record.isDisputed(shards) || ",
     "",
   ),
   mutant("lagging-node-misses-a-salvage", "src/cluster/damage/damaged-nodes.ts", "isOlder ?", "false ?"),
