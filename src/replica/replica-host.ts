@@ -342,10 +342,9 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       this.#byShard[shardOfGroup(group)]?.splits.pending?.hold(group, { message, sentMs });
       return;
     }
-    const hasEntries = message.kind === "append" && message.entries.length > 0;
-    if (hasEntries && !this.disk.takesEntries) {
-      replica.refuse(message, sentMs);
-    } else replica.receive(message, sentMs);
+    // An empty append gets no reply either. The leader would send the same entries again after each reply.
+    if (message.kind === "append" && !this.disk.takesEntries) replica.refuse(message, sentMs);
+    else replica.receive(message, sentMs);
   }
 
   /** See `SealTracker.rewind`. */

@@ -24,6 +24,7 @@ import { DEFAULT_BACKLOG } from "../memory/memory-shares.ts";
 import { initialConfiguration, type Membership } from "../raft/configuration.ts";
 import type { HardState, LogReader } from "../raft/types.ts";
 import { WORK } from "../time/kinds.ts";
+import { LARGE_BYTES } from "../time/pauses.ts";
 import { decodeMeta, emptyMeta, encodeMeta } from "./group-meta.ts";
 import { EntryBuffers } from "./log/entry-buffers.ts";
 import { LogDamageError } from "./log/log-errors.ts";
@@ -946,6 +947,7 @@ test("until an installed snapshot is durable, the log stays and only heartbeats 
   batch.put(from.keys.of(SHARD, undefined, utf8("k")), utf8("v"));
   from.engine.writeUnlogged(batch);
   const sender = new SnapshotSender({
+    largeBytes: LARGE_BYTES,
     ...FAST_LINKS,
     self: nodeId("n2"),
     to: nodeId("n1"),
@@ -1027,6 +1029,7 @@ test("a log write that a full disk delayed does not end up behind the restarted 
   };
   core.script({ install: { index: head.index, term: head.term, membership } });
   const sender = new SnapshotSender({
+    largeBytes: LARGE_BYTES,
     ...FAST_LINKS,
     self: nodeId("n2"),
     to: nodeId("n1"),

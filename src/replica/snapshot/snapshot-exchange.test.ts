@@ -1,4 +1,5 @@
 /** The transfer of a snapshot between two shards, over a network that the test simulates. */
+
 import { describe, expect, test } from "bun:test";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
@@ -9,6 +10,7 @@ import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { xxh32 } from "../../lib/hash.ts";
 import { initialConfiguration } from "../../raft/configuration.ts";
+import { LARGE_BYTES } from "../../time/pauses.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
 import { GroupSpace } from "./group-space.ts";
 import { DEFAULT_SNAPSHOT_SIZES, encodeHeadSlice, type SnapshotHead } from "./snapshot-format.ts";
@@ -61,6 +63,7 @@ function send(
   const sent: SnapshotPart[] = [];
   const time = { nowMs: 0 };
   const sender = new SnapshotSender({
+    largeBytes: LARGE_BYTES,
     ...link,
     self: n1,
     to: n2,
@@ -270,6 +273,7 @@ describe("a receiver", () => {
     const dump = "x".repeat(300_000);
     const sent: SnapshotPart[] = [];
     const sender = new SnapshotSender({
+      largeBytes: LARGE_BYTES,
       ...FAST_LINKS,
       self: n1,
       to: n2,

@@ -19,6 +19,7 @@ export interface ExchangeDependencies {
   readonly log: Pick<Log, "info" | "warn">;
   readonly machine: Pick<StateMachine, "checkDump">;
   readonly sizes: SnapshotSizes;
+  readonly largeBytes: SenderDependencies["largeBytes"];
   /** `undefined` for the system group, which has no keys in the engine. */
   readonly space: GroupSpace | undefined;
   readonly budget: StreamBudget;
@@ -82,6 +83,7 @@ export class SnapshotExchange {
       space,
       sizes,
       budget,
+      largeBytes: this.#deps.largeBytes,
       stream: ++this.#begun,
       send: (part) => send(group, part),
       isUntrusted: this.#deps.isUntrusted,

@@ -29,6 +29,8 @@ export interface SenderDependencies {
   readonly stream: number;
   readonly head: SnapshotHead;
   readonly sizes: SnapshotSizes;
+  /** See `Pauses.largeBytes`. */
+  readonly largeBytes: number;
   /** The group's data; `undefined` for the system group. Must match `head` until the constructor returns. */
   readonly space: GroupSpace | undefined;
   readonly budget: StreamBudget;
@@ -109,7 +111,8 @@ export class SnapshotSender {
   fill(): void {
     const { sizes, budget, roundTripMs } = this.#deps;
     const times = Math.min(Math.max(1, roundTripMs() / WINDOW_ROUND_TRIP_MS), WINDOW_TIMES_MAX);
-    while (!this.#ended && this.#windowBytes < times * sizes.windowBytes && budget.maySend) {
+    const bytesMax = Math.min(times * sizes.windowBytes, this.#deps.largeBytes);
+    while (!this.#ended && this.#windowBytes < bytesMax && budget.maySend) {
       const mayRead = this.#damagedMs === undefined && !this.#deps.isUntrusted?.();
       const data = mayRead ? unlessDamaged(() => this.#read()) : undefined;
       if (data === undefined) {
@@ -146,6 +149,8 @@ export class SnapshotSender {
     this.#window.splice(0, taken);
     this.#progressMs = this.#deps.nowMs();
     this.#resendMs = RESEND_MS;
+    const [first] = this.#window;
+    if (first !== undefined && first.data.length > this.#deps.largeBytes) this.#send(first);
     this.fill();
   }
 
@@ -179,8 +184,13 @@ export class SnapshotSender {
     for (const part of this.#window) this.#send(part);
   }
 
+  /**
+   * A large part makes both nodes pause, so it waits until the receiver has taken all earlier parts. A
+   * receiver with a full disk takes none. A large part is always the last one in the window.
+   */
   #send(part: SnapshotPart): void {
-    const { nowMs, budget, send } = this.#deps;
+    const { nowMs, budget, send, largeBytes } = this.#deps;
+    if (part.data.length > largeBytes && part !== this.#window[0]) return;
     this.#sentMs = nowMs();
     budget.sent(part.data.length);
     send(part);

@@ -6,6 +6,7 @@ import { FAST_LINKS, plentiful } from "../../../test/support/replica/plentiful.t
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { initialConfiguration } from "../../raft/configuration.ts";
+import { LARGE_BYTES } from "../../time/pauses.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
 import { GroupSpace } from "./group-space.ts";
 import { SnapshotExchange } from "./snapshot-exchange.ts";
@@ -42,6 +43,7 @@ function end(self: typeof n1, parts: number, streams = 4) {
   const asked: number[] = [];
   const state = { index: 10 };
   const exchange = new SnapshotExchange({
+    largeBytes: LARGE_BYTES,
     self,
     group: groupId(1),
     space,

@@ -589,7 +589,6 @@ export class WriteQueue {
     const { home, request, stamp, missedRuns } = write;
     const { work, time } = this.#deps;
     time.charge(WRITE_US);
-    time.pauses.expect(write.bytes);
     this.#hasRunCall ||= request.kind === "call";
     const startCpuMs = work.measuredCpuMs;
     let wait = this.#parked.waitBefore(write) ?? this.#waitForRoom(write) ?? this.#waitForClients(write);
@@ -597,6 +596,7 @@ export class WriteQueue {
     else if (wait !== undefined) write.response = ON_DISK;
     else if (this.#locked?.holdsBack(write)) write.response = LOCKED;
     else {
+      time.pauses.expect(write.bytes);
       const { disk } = this.#deps;
       const mayMiss = disk !== undefined && missedRuns < MISSED_RUNS_MAX;
       write.response = executor.execute(home, request, stamp, this.#encoder, mayMiss);
