@@ -44,11 +44,11 @@ export const FLAG_CLOCK = 8;
  * is the highest timestamp that a replica may give to the write.
  */
 export const FLAG_LIMIT = 16;
-/** Set on a forwarded request whose reads do not count as uses for eviction (`client/no-touch.ts`). */
+/** Set on a forwarded request whose reads do not count as uses for eviction. */
 export const FLAG_NO_TOUCH = 32;
 /** Set on a forwarded read that ends with the sender's group and term (`client/read-mark.ts`). */
 export const FLAG_READ_MARK = 64;
-/** Set on a forwarded request that a busy leader may return unexecuted (`client/may-return.ts`). */
+/** Set on a forwarded request that a busy leader may return unexecuted. */
 export const FLAG_MAY_RETURN = 128;
 
 export const LENGTH_BYTES = 4;

@@ -20,7 +20,6 @@ import { anyGossip } from "../test/support/protocol/gossip.ts";
 import { testSeed } from "../test/support/seed.ts";
 import { CborReader } from "./cbor.ts";
 import { decodeObject } from "./cbor-object.ts";
-import { withCaller } from "./client/caller.ts";
 import { setMark } from "./client/read-mark.ts";
 import { decodeForwarded, decodeRequest, encodeRequest } from "./client/request-codec.ts";
 import { REQUEST_TYPES } from "./client/request-kinds.ts";
@@ -197,7 +196,7 @@ describe("random and damaged input", () => {
   test("as forwarded requests with a caller and a mark", () => {
     const frames = sample(anyRequest).map((request) =>
       written((writer) => {
-        const called = withCaller(request, { user: "app", isCommand: true });
+        const called = { ...request, caller: { user: "app", isCommand: true } };
         setMark(called, groupId(1), term(300));
         encodeRequest(writer, called, 7, FLAG_FORWARDED);
       }),

@@ -1,6 +1,7 @@
 /** Requests and responses. `request-codec.ts` and `response-codec.ts` turn them into frames and back. */
 
 import type { AdminRequest } from "./client/admin-requests.ts";
+import type { ResponseClock } from "./client/causal-clock.ts";
 import type { Count, Counted } from "./client/count-messages.ts";
 import type {
   Batch,
@@ -26,6 +27,7 @@ import type {
 import type { ChangePage, Changes, WatchStart } from "./client/feed-messages.ts";
 import type { Keyspace } from "./client/keyspaces.ts";
 import type { ReadKeys } from "./client/participant-requests.ts";
+import type { RequestContext } from "./client/request-context.ts";
 import type { RestoreData } from "./client/restore-messages.ts";
 import type { Search } from "./client/search-messages.ts";
 import type {
@@ -138,9 +140,11 @@ export type ReadRequest =
   | Query
   | WatchStart;
 
-export type ClientRequest = WriteRequest | ReadRequest | Changes | AdminRequest;
+export type ClientRequest = (WriteRequest | ReadRequest | Changes | AdminRequest) & RequestContext;
 
-export type ClientResponse =
+export type ClientResponse = ResponseBody & ResponseClock;
+
+type ResponseBody =
   | { readonly kind: "pong" }
   /**
    * To get, and to writes that answer with the old value. `ageMs`: how long ago the replica was known to be

@@ -3,7 +3,6 @@
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../src/lib/bytes.ts";
 import { frameOf, written } from "../test/support/protocol/frames.ts";
-import { withCaller } from "./client/caller.ts";
 import { coordinated } from "./client/coordinated.ts";
 import { decodeRequest, encodeRequest } from "./client/request-codec.ts";
 import { REQUEST_TYPES } from "./client/request-kinds.ts";
@@ -227,8 +226,8 @@ const requests: Record<string, ClientRequest> = {
     condition: "always",
     keyspace: keyspaceId(3),
     clock: 1_700_000_000_000 * 2048,
-    limit: 1_700_000_001_000 * 2048,
-  } as ClientRequest,
+    timestampLimit: 1_700_000_001_000 * 2048,
+  },
   "repair shard 3": { kind: "repair", shard: shardId(3), sinceMs: undefined },
   "dropKeyspace 3": { kind: "dropKeyspace", id: keyspaceId(3), forwarded: false },
   listKeyspaces: { kind: "listKeyspaces", consistency: "linearizable", forwarded: false },
@@ -584,7 +583,7 @@ const others: Record<string, Uint8Array> = {
   "report: shard 2 has n1 and n2": written((writer) => encodeReports(writer, reports)),
   'get "k" for the user app, forwarded': written((writer) => {
     const get = { kind: "get", key: utf8("k"), consistency: "linearizable" } as const;
-    encodeRequest(writer, withCaller(get, { user: "app", isCommand: true }), ID, FLAG_FORWARDED);
+    encodeRequest(writer, { ...get, caller: { user: "app", isCommand: true } }, ID, FLAG_FORWARDED);
   }),
   "peer ping": written((writer) => encodePeerPing(writer, 0)),
   "challenge, with the proof for another one": written((writer) =>

@@ -9,7 +9,6 @@
  * partitioned may still execute the attempt, but the attempt then loses against every later write of that
  * client.
  */
-import type { ClientRequest, ClientResponse } from "../messages.ts";
 
 /** A clock value counts _moments_ since the Unix epoch. One millisecond has this many moments. */
 export const MOMENTS_PER_MS = 2048;
@@ -28,52 +27,15 @@ const ATTEMPT_MS = 1_000;
  */
 const ATTEMPT_AHEAD_MS = 100;
 
-type Clocked = { clock?: number | undefined; limit?: number | undefined; timeMs?: number | undefined };
-
-/**
- * Returns the hybrid logical clock value in a message. A client that has seen no clock yet sends 0. Returns
- * `undefined` if the client does not track clocks.
- */
-export function clockOf(message: ClientRequest | ClientResponse): number | undefined {
-  return (message as Clocked).clock;
-}
-
-/** Attaches a clock value to `message` in place, so other code must not share the message. */
-export function setClock(message: ClientRequest | ClientResponse, clock: number): void {
-  (message as Clocked).clock = clock;
-}
-
-/**
- * Returns the responding node's estimate of real time, in milliseconds since the Unix epoch, or 0 if the node
- * has no reliable estimate. The node's logical clock may be ahead of this time.
- */
-export function timeOf(response: ClientResponse): number {
-  return (response as Clocked).timeMs ?? 0;
-}
-
-/** Attaches the node's estimate of real time. It is sent only if `setClock` is also called on `response`. */
-export function setTime(response: ClientResponse, timeMs: number): void {
-  (response as Clocked).timeMs = timeMs;
-}
-
-/**
- * Returns the highest timestamp that this attempt of a write may get, or `undefined` if there is no limit.
- */
-export function limitOf(request: ClientRequest): number | undefined {
-  return (request as Clocked).limit;
-}
-
-/**
- * Sets the highest timestamp that the write may get. This limit is sent only if `setClock` is also called.
- */
-export function setLimit(request: ClientRequest, limit: number): void {
-  (request as Clocked).limit = limit;
-}
-
-/** Removes the clock and the limit from a request, because they are valid for only one attempt. */
-export function clearClock(request: ClientRequest): void {
-  (request as Clocked).clock = undefined;
-  (request as Clocked).limit = undefined;
+/** What the response of a leaderless replica carries besides its body, if the request has a clock. */
+export interface ResponseClock {
+  /** The node's hybrid logical clock value. */
+  clock?: number | undefined;
+  /**
+   * The node's estimate of real time, in milliseconds since the Unix epoch, or 0 if it has no reliable
+   * estimate. The logical clock may be ahead of this time. It is sent only together with `clock`.
+   */
+  timeMs?: number | undefined;
 }
 
 /**

@@ -19,10 +19,6 @@ export function isAtomicRequest(request: { readonly kind: string }): request is 
   return kind === "batch" || kind === "transaction" || kind === "call" || kind === "query";
 }
 
-export function isCoordinated(request: object): boolean {
-  return (request as { readonly isCoordinated?: true }).isCoordinated === true;
-}
-
 /** Returns a copy of `request` that is marked to be routed to the coordinator. */
 export function coordinated<Request extends { readonly kind: AtomicRequest["kind"] }>(
   request: Request,

@@ -2,6 +2,7 @@
 
 import type { KeyspaceId, ShardId } from "../ids.ts";
 import type { CollectionType } from "../key-types.ts";
+import type { RequestContext } from "./request-context.ts";
 
 /**
  * `linearizable`: reads the latest acknowledged write (ReadIndex, Raft thesis §6.4). `stale`: reads what the
@@ -35,7 +36,7 @@ export interface SessionStamp {
 export const NO_SESSION: SessionStamp = { session: 0, sequence: 0, acknowledgedBelow: 0 };
 
 /** A request on keys. */
-export interface InKeyspace {
+export interface InKeyspace extends RequestContext {
   /** The keyspace of the keys; `undefined`: `default`. */
   readonly keyspace?: KeyspaceId | undefined;
   /** For writes to leaderless keyspaces. */
@@ -175,7 +176,7 @@ export interface Call extends InKeyspace {
   readonly protocolVersion: 2 | 3;
 }
 
-export interface OpenSession {
+export interface OpenSession extends RequestContext {
   readonly kind: "openSession";
   readonly shard: ShardId;
 }

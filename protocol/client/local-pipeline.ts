@@ -6,7 +6,6 @@
 import { ByteWriter } from "../cbor.ts";
 import { decodePipeline, encodePipeline, type Pipeline } from "./call-codec.ts";
 import type { Call, Query } from "./data-messages.ts";
-import { setMayReturn } from "./may-return.ts";
 
 export interface LocalPipeline extends Pipeline {
   /** An estimate of the pipeline's size when encoded. */
@@ -36,6 +35,6 @@ export function encodedCommandsOf({ pipeline, commands }: LocalCall): Uint8Array
 export function releaseOf(read: LocalCall, cursor: number): LocalCall {
   const pipeline = { database: undefined, scripts: [], steps: [NO_COMMAND], cursor, bytes: 0 };
   const release = { ...read, pipeline };
-  setMayReturn(release, false);
+  release.mayReturn = false;
   return release;
 }

@@ -23,6 +23,7 @@ import {
   type ValueOf,
 } from "./body-items.ts";
 import { type AdminKind, adminRequest, arrayBody, type RequestOf } from "./declare-request.ts";
+import type { RequestContext } from "./request-context.ts";
 
 const PLACE = { shard: SHARD, keyspace: orNil(KEYSPACE) };
 const TOKENS = listOf(TEXT, ITEMS_MAX, "tokens");
@@ -93,7 +94,7 @@ export type Room = Extract<Found, { kind: "room" | "overdraft" }>;
  * Locks keys for a batch, and reads them. The response is a value: the group's log time, and then a `Found`
  * for each of the first needs. That is null if the shard belongs to another group or refuses the batch.
  */
-export interface LockKeys {
+export interface LockKeys extends RequestContext {
   readonly kind: "lockKeys";
   readonly shard: ShardId;
   readonly id: BatchId;
@@ -113,7 +114,7 @@ const lockKeys: AdminKind<LockKeys, 93, "participant"> = adminRequest({
  * Like `lockKeys`, but a linearizable read that takes no locks. In the response, the group's revision follows
  * its log time.
  */
-export interface ReadKeys extends Pick<LockKeys, "shard" | "needs"> {
+export interface ReadKeys extends Pick<LockKeys, "shard" | "needs">, RequestContext {
   readonly kind: "readKeys";
 }
 const readKeys: Omit<AdminKind<ReadKeys, 95, "participant">, "access"> & { readonly access: "read" } = {
@@ -146,7 +147,7 @@ const KEY_WAIT = tupleOf({
  * Applies the mutations of a batch in `shards`, and releases their locks. The response is a value that lists
  * the shards of this group.
  */
-export interface FinishBatch extends RequestOf<typeof finishBatch> {}
+export interface FinishBatch extends RequestOf<typeof finishBatch>, RequestContext {}
 const finishBatch = adminRequest({
   type: 94,
   feature: "coordinator",

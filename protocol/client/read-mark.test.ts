@@ -4,8 +4,6 @@ import { ProtocolError } from "../errors.ts";
 import { FLAG_FORWARDED, type Frame, FrameReader } from "../frame.ts";
 import { groupId, nodeId, term } from "../ids.ts";
 import type { ClientRequest } from "../messages.ts";
-import { callerOf, withCaller } from "./caller.ts";
-import { noTouch } from "./no-touch.ts";
 import { clearMark, markedBy, setMark } from "./read-mark.ts";
 import { decodeForwarded, decodeRequest, encodeRequest } from "./request-codec.ts";
 
@@ -27,9 +25,9 @@ function frameOf(request: ClientRequest): Frame {
 
 test("a mark counts for the peer that has sent it, also with a caller and NO-TOUCH", () => {
   const caller = { user: "app", isCommand: true };
-  const received = decodeForwarded(frameOf(noTouch(withCaller(markedRead(), caller))), PEER);
+  const received = decodeForwarded(frameOf({ ...markedRead(), caller, isNoTouch: true }), PEER);
   expect(markedBy(received, GROUP, TERM)).toBe(PEER);
-  expect(callerOf(received)).toEqual(caller);
+  expect(received.caller).toEqual(caller);
 });
 
 test("neither a received mark nor a cleared one is sent", () => {

@@ -3,50 +3,39 @@
  * like the sender's reply to a heartbeat (`docs/internals/decisions/read-confirmations.md`).
  *
  * The mark to send and the mark that was received are separate fields, so that a relay cannot pass a mark on.
- * They are stored in the request itself, which saves an object for each read.
  */
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import type { GroupId, NodeId, Term } from "../ids.ts";
 import type { ClientRequest } from "../messages.ts";
 
-interface Marked {
-  ownGroup?: number;
-  ownTerm?: number | undefined;
-  sender?: NodeId;
-  senderGroup?: number;
-  senderTerm?: number;
-}
-
 /** Marks a read in place, for one attempt. Call `clearMark` once the read is encoded. */
 export function setMark(request: ClientRequest, group: GroupId, term: Term): void {
-  (request as Marked).ownGroup = group;
-  (request as Marked).ownTerm = term;
+  request.ownGroup = group;
+  request.ownTerm = term;
 }
 
 export function clearMark(request: ClientRequest): void {
-  if (hasMark(request)) (request as Marked).ownTerm = undefined;
+  if (hasMark(request)) request.ownTerm = undefined;
 }
 
 export function hasMark(request: ClientRequest): boolean {
-  return (request as Marked).ownTerm !== undefined;
+  return request.ownTerm !== undefined;
 }
 
 export function encodeMark(writer: ByteWriter, request: ClientRequest): void {
-  const marked = request as Marked;
-  writer.uint(marked.ownGroup!);
-  writer.uint(marked.ownTerm!);
+  writer.uint(request.ownGroup!);
+  writer.uint(request.ownTerm!);
 }
 
 /** Reads a mark into `request`. `sender` is the peer at the other end of the connection. */
 export function decodeMark(reader: CborReader, request: ClientRequest, sender: NodeId): void {
-  const marked = request as Marked;
-  marked.sender = sender;
-  marked.senderGroup = reader.uint();
-  marked.senderTerm = reader.uint();
+  request.sender = sender;
+  request.senderGroup = reader.uint();
+  request.senderTerm = reader.uint();
 }
 
 /** Returns the peer that has sent the read, if its mark names this group and term. */
 export function markedBy(request: ClientRequest, group: GroupId, term: Term): NodeId | undefined {
-  const { sender, senderGroup, senderTerm } = request as Marked;
+  const { sender, senderGroup, senderTerm } = request;
   return senderGroup === group && senderTerm === term ? sender : undefined;
 }

@@ -6,7 +6,7 @@ import { frameOf } from "../../test/support/protocol/frames.ts";
 import { ByteWriter, CborReader } from "../cbor.ts";
 import { decodeObject, encodeObject } from "../cbor-object.ts";
 import { ProtocolError } from "../errors.ts";
-import { FLAG_FORWARDED, type Frame } from "../frame.ts";
+import { FLAG_CLOCK, FLAG_FORWARDED, type Frame } from "../frame.ts";
 import {
   BATCH_KEYS_MAX,
   KEY_BYTES_MAX,
@@ -45,6 +45,18 @@ const put = (key: Uint8Array, value: Uint8Array): ClientRequest => ({
   key,
   value,
   condition: "always",
+});
+
+test("the limit of a scan and the limit of a timestamp are separate", () => {
+  const range = { start: utf8("a"), end: undefined, shard: undefined };
+  const scan = { kind: "scan", ...range, limit: 10, keysOnly: false, consistency: "one", clock: 5 } as const;
+  const sent = (request: ClientRequest): Frame => {
+    const writer = new ByteWriter();
+    encodeRequest(writer, request, 1);
+    return frameOf(writer.copy());
+  };
+  expect(sent(scan).flags).toBe(FLAG_CLOCK);
+  expect(decodeRequest(sent({ ...scan, timestampLimit: 2 ** 40 }))).toMatchObject({ limit: 10 });
 });
 
 test("every request arrives as it was sent", () => {

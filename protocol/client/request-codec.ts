@@ -24,11 +24,7 @@ import {
 import type { NodeId } from "../ids.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../limits.ts";
 import type { ClientRequest } from "../messages.ts";
-import { callerOf, setCaller } from "./caller.ts";
-import { clockOf, limitOf, setClock, setLimit } from "./causal-clock.ts";
-import { COORDINATED, coordinated, isAtomicRequest, isCoordinated } from "./coordinated.ts";
-import { mayReturn, setMayReturn } from "./may-return.ts";
-import { isNoTouch, noTouch } from "./no-touch.ts";
+import { COORDINATED, coordinated, isAtomicRequest } from "./coordinated.ts";
 import { decodeMark, encodeMark, hasMark } from "./read-mark.ts";
 import { kindOfType, REQUEST_KINDS } from "./request-kinds.ts";
 
@@ -44,18 +40,18 @@ export function encodeRequest(
   bytesMax = CLIENT_FRAME_BYTES_MAX,
 ): void {
   const kind = REQUEST_KINDS[request.kind];
-  const caller = (flags & FLAG_FORWARDED) === 0 ? undefined : callerOf(request);
-  const clock = clockOf(request);
-  const limit = clock === undefined ? undefined : limitOf(request);
+  const caller = (flags & FLAG_FORWARDED) === 0 ? undefined : request.caller;
+  const clock = request.clock;
+  const limit = clock === undefined ? undefined : request.timestampLimit;
   const isMarked = hasMark(request);
   const more =
     (caller === undefined ? 0 : FLAG_CALLER) |
     (clock === undefined ? 0 : FLAG_CLOCK) |
     (limit === undefined ? 0 : FLAG_LIMIT) |
-    (isNoTouch(request) ? FLAG_NO_TOUCH : 0) |
-    (mayReturn(request) ? FLAG_MAY_RETURN : 0) |
+    (request.isNoTouch ? FLAG_NO_TOUCH : 0) |
+    (request.mayReturn ? FLAG_MAY_RETURN : 0) |
     (isMarked ? FLAG_READ_MARK : 0);
-  const type = isCoordinated(request) ? COORDINATED : kind.type;
+  const type = request.isCoordinated ? COORDINATED : kind.type;
   const mark = beginFrame(writer, type, flags | more, requestId);
   try {
     if (type === COORDINATED) writer.uint(kind.type);
@@ -95,18 +91,18 @@ export function decodeRequest(frame: Frame): ClientRequest {
  */
 export function decodeForwarded(frame: Frame, peer: NodeId): ClientRequest {
   const request = decode(frame, peer);
-  if ((frame.flags & FLAG_MAY_RETURN) !== 0) setMayReturn(request, true);
-  return (frame.flags & FLAG_NO_TOUCH) === 0 ? request : noTouch(request);
+  if ((frame.flags & FLAG_MAY_RETURN) !== 0) request.mayReturn = true;
+  return (frame.flags & FLAG_NO_TOUCH) === 0 ? request : { ...request, isNoTouch: true };
 }
 
 function decode(frame: Frame, peer: NodeId | undefined): ClientRequest {
   const reader = new CborReader(frame.body);
   const request = frame.type === COORDINATED ? decodeCoordinated(reader) : decodeBody(frame.type, reader);
   const hasCaller = peer !== undefined && (frame.flags & FLAG_CALLER) !== 0;
-  if (hasCaller) setCaller(request, { user: reader.text(), isCommand: reader.bool() });
+  if (hasCaller) request.caller = { user: reader.text(), isCommand: reader.bool() };
   if ((frame.flags & FLAG_CLOCK) !== 0) {
-    setClock(request, reader.uint());
-    if ((frame.flags & FLAG_LIMIT) !== 0) setLimit(request, reader.uint());
+    request.clock = reader.uint();
+    if ((frame.flags & FLAG_LIMIT) !== 0) request.timestampLimit = reader.uint();
   }
   if (peer !== undefined && (frame.flags & FLAG_READ_MARK) !== 0) decodeMark(reader, request, peer);
   reader.expectEnd();

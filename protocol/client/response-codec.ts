@@ -9,7 +9,6 @@ import { isNodeId, shardId } from "../ids.ts";
 import { KEY_TYPES } from "../key-types.ts";
 import { SCAN_ENTRIES_MAX } from "../limits.ts";
 import type { ClientResponse, ErrorResponse, KeyValue, LeaderHint } from "../messages.ts";
-import { clockOf, setClock, setTime, timeOf } from "./causal-clock.ts";
 import { COUNT_STATES } from "./count-messages.ts";
 import { decodeChangePage, encodeChangePage } from "./feed-codec.ts";
 import { keyspacesSchema } from "./keyspaces.ts";
@@ -47,13 +46,13 @@ export const RESPONSE_TYPES = {
 } as const satisfies Record<ClientResponse["kind"], number>;
 
 export function encodeResponse(writer: ByteWriter, response: ClientResponse, requestId: number): void {
-  const clock = clockOf(response);
+  const clock = response.clock;
   const flags = clock === undefined ? 0 : FLAG_CLOCK;
   const mark = beginFrame(writer, RESPONSE_TYPES[response.kind], flags, requestId);
   encodeResponseBody(writer, response);
   if (clock !== undefined) {
     writer.uint(clock);
-    writer.uint(timeOf(response));
+    writer.uint(response.timeMs ?? 0);
   }
   endFrame(writer, mark);
 }
@@ -85,8 +84,8 @@ export function decodeResponse(frame: Frame): ClientResponse {
   const reader = new CborReader(body);
   const response = decodeResponseBody(frame.type, reader);
   if ((frame.flags & FLAG_CLOCK) !== 0) {
-    setClock(response, reader.uint());
-    setTime(response, reader.uint());
+    response.clock = reader.uint();
+    response.timeMs = reader.uint();
   }
   reader.expectEnd();
   return response;

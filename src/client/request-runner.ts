@@ -13,7 +13,6 @@
  * Otherwise both the group and the coordinator might execute the request.
  */
 
-import { clockOf, limitOf, setClock, setLimit, timeOf } from "../../protocol/client/causal-clock.ts";
 import { describeRequest } from "../../protocol/client/request-kinds.ts";
 import { refusalOfSize } from "../../protocol/client/request-size.ts";
 import { withoutSiblings } from "../../protocol/client/siblings.ts";
@@ -311,10 +310,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 
   answered(pending: PendingRequest, found: ClientResponse): void {
     const response = asExpected(found, pending.answer.kind);
-    const clock = pending.isLeaderless ? clockOf(found) : undefined;
+    const clock = pending.isLeaderless ? found.clock : undefined;
     if (clock !== undefined) {
       this.#time.passed(clock);
-      this.#time.heard(timeOf(found), this.#env.clock.nowMs());
+      this.#time.heard(found.timeMs ?? 0, this.#env.clock.nowMs());
     }
     const { address } = pending.connection!;
     pending.connection = undefined;
@@ -524,8 +523,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #noteTime({ isWrite, lateAttempts, request }: PendingRequest): void {
-    setClock(request, this.#time.highest);
-    if (isWrite) setLimit(request, this.#time.limit(this.#env.clock.nowMs(), lateAttempts));
+    request.clock = this.#time.highest;
+    if (isWrite) request.timestampLimit = this.#time.limit(this.#env.clock.nowMs(), lateAttempts);
   }
 
   /**
@@ -539,7 +538,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   #doubt(pending: PendingRequest): void {
     if (!pending.isChange) return;
     pending.mayHaveHappened = true;
-    if (pending.isLeaderless) this.#time.passed(limitOf(pending.request)!);
+    if (pending.isLeaderless) this.#time.passed(pending.request.timestampLimit!);
   }
 
   /**

@@ -1,4 +1,3 @@
-import { isNoTouch } from "../../protocol/client/no-touch.ts";
 import {
   isKeyNeed,
   type KeyNeed,
@@ -93,7 +92,7 @@ export class CoordinatorBatch {
     this.#keys = new FetchedKeys(
       shardRange(0, deps.shards()),
       keptPages,
-      requests.some(({ request }) => isNoTouch(request)),
+      requests.some(({ request }) => request.isNoTouch === true),
     );
     this.runs = new Runs(deps, machine, this.#keys);
     this.fetcher = new Fetcher(deps, id, this.#keys, silentMs);

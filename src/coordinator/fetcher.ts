@@ -1,5 +1,4 @@
 import { CborReader } from "../../protocol/cbor.ts";
-import { noTouch } from "../../protocol/client/no-touch.ts";
 import {
   FOUND,
   isKeyNeed,
@@ -98,7 +97,7 @@ export class Fetcher {
     // could use up the timeout itself, and mistake a healthy group for an unavailable one.
     const response = await exchange(
       this.#deps,
-      this.#keys.touched === undefined ? request : noTouch(request),
+      this.#keys.touched === undefined ? request : { ...request, isNoTouch: true },
       this.#silentMs,
       (received) => {
         error = received;

@@ -5,7 +5,6 @@ import {
   weightOf,
 } from "../../protocol/client/coordinated.ts";
 import { type LocalCall, pipelineOf } from "../../protocol/client/local-pipeline.ts";
-import { mayReturn } from "../../protocol/client/may-return.ts";
 import { isKeyNeed, type KeyNeed, type Need } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
@@ -189,7 +188,8 @@ export class RequestQueue {
     const lateMs = Math.min(takenMs, this.#deps.env.clock.nowMs() - LATE_MS);
     const returned: PendingRequest[] = [];
     this.#remove((pending) => {
-      const isLate = pending.startedMs <= lateMs && mayReturn(pending.request) && waitsOnlyForTurn(pending);
+      const isLate =
+        pending.startedMs <= lateMs && pending.request.mayReturn === true && waitsOnlyForTurn(pending);
       if (isLate) returned.push(pending);
       return isLate;
     });

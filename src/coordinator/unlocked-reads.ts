@@ -1,4 +1,3 @@
-import { isNoTouch } from "../../protocol/client/no-touch.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { ClientResponse, Query } from "../../protocol/messages.ts";
@@ -97,7 +96,11 @@ export class UnlockedReads {
     await batch.prepare();
     if (batch.runs.list.length === 0 || this.#isStopped) return false;
     const checks = [...view.checks];
-    const checked = new FetchedKeys(shardRange(0, deps.shards()), keptPages, isNoTouch(pending.request));
+    const checked = new FetchedKeys(
+      shardRange(0, deps.shards()),
+      keptPages,
+      pending.request.isNoTouch === true,
+    );
     await new Fetcher(deps, view, checked, deps.timings.waitMs).fetch(checks);
     const run = checks.every((need) => checked.has(need)) ? batch.runs.confirm() : undefined;
     if (run === undefined) return false;

@@ -2,7 +2,6 @@
  * Executes clients' writes: reads the key from other replicas, gives the change its only timestamp, stores it
  * and replicates it.
  */
-import { limitOf, setLimit } from "../../protocol/client/causal-clock.ts";
 import { ERRORS, errorResponse } from "../../protocol/errors.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type {
@@ -102,10 +101,10 @@ export class KeyWriter {
       if (failure === undefined) reply({ kind: "boolean", value: true });
       else reply(mayHaveWritten ? partlyWritten(failure) : failure);
     };
-    const limit = limitOf(batch);
+    const limit = batch.timestampLimit;
     for (const { key, value } of entries) {
       const put: KeyWrite = { kind: "put", stamp, key, value, condition: "always", keyspace, quorum };
-      if (limit !== undefined) setLimit(put, limit);
+      if (limit !== undefined) put.timestampLimit = limit;
       this.write(shard, put, sets, settings, collect);
     }
   }
@@ -167,7 +166,7 @@ export class KeyWriter {
     const { clock, failureResponse, nextTimestamp, store } = this.#context;
     try {
       const latest = before === undefined ? NO_TIMESTAMP : latestTimestampOf(before);
-      const timestamp = nextTimestamp(latest, limitOf(request) as Timestamp | undefined);
+      const timestamp = nextTimestamp(latest, request.timestampLimit as Timestamp | undefined);
       if (typeof timestamp === "string") return TIMESTAMP_ERRORS[timestamp];
       // An actor's sum in a counter includes all its increments, so a node that has deleted its data
       // continues as another actor.

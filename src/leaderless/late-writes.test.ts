@@ -3,7 +3,7 @@
  * (`protocol/client/causal-clock.ts`).
  */
 import { expect, test } from "bun:test";
-import { clockOf, limitAt, limitOf, setClock, setLimit, timeOf } from "../../protocol/client/causal-clock.ts";
+import { limitAt } from "../../protocol/client/causal-clock.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import { NO_SESSION, type WriteRequest } from "../../protocol/messages.ts";
 import { KEYSPACE, LeaderlessCluster, LWW } from "../../test/support/leaderless/leaderless-cluster.ts";
@@ -38,8 +38,8 @@ function attempt<Request extends WriteRequest>(
   clock = 0,
 ): Request {
   const sent = { ...request };
-  setClock(sent, clock);
-  setLimit(sent, limitAt(cluster.clock.wallMs(), clock));
+  sent.clock = clock;
+  sent.timestampLimit = limitAt(cluster.clock.wallMs(), clock);
   return sent;
 }
 
@@ -57,7 +57,7 @@ test("a write that arrives after its limit is refused, and tells the time", asyn
     await cluster.pass(2_000);
     const answer = await cluster.answer(n1, late);
     expect(answer).toMatchObject({ error: "TOO_LATE" });
-    expect(timeOf(answer)).toBe(Math.floor(cluster.clock.wallMs()));
+    expect(answer.timeMs).toBe(Math.floor(cluster.clock.wallMs()));
     expect(cluster.recordsOf(n1)).toEqual({});
     expect(await cluster.answer(n1, attempt(cluster, put("k", "new")))).toMatchObject(DONE);
   }
@@ -71,9 +71,9 @@ test("a write that its coordinator brings to the others late loses against what 
   const unheard = cluster.execute(n1, first);
   await cluster.clock.until(() => Object.keys(cluster.recordsOf(n1)).length === 1);
   cluster.isolate(n1);
-  const clock = limitOf(first)!;
+  const clock = first.timestampLimit!;
   const retry = await cluster.answer(n2, attempt(cluster, put("k", "old"), clock));
-  await cluster.answer(n2, attempt(cluster, { ...TARGET, kind: "delete", key: utf8("k") }, clockOf(retry)!));
+  await cluster.answer(n2, attempt(cluster, { ...TARGET, kind: "delete", key: utf8("k") }, retry.clock!));
   cluster.heal();
   await cluster.pass(3_000);
   expect((await unheard).kind).toBe("error");
@@ -109,9 +109,9 @@ test("a batch of which only a part came too late may have taken effect", async (
   const cluster = await started();
   const entries = Array.from({ length: 1_000 }, (_, at) => ({ key: utf8(`k${at}`), value: utf8("v") }));
   const clock = timestampAt(cluster.clock.wallMs() + 1_000);
-  const batch = attempt(cluster, { ...TARGET, kind: "batch", entries } as const, clock);
+  const batch: WriteRequest = attempt(cluster, { ...TARGET, kind: "batch", entries } as const, clock);
   // Each key takes a timestamp, and there is room for about half of them.
-  setLimit(batch, clock + 500);
+  batch.timestampLimit = clock + 500;
   expect(await cluster.answer(n1, batch)).toMatchObject({ error: "TIMEOUT" });
   expect([await read(cluster, "k0"), await read(cluster, "k999")]).toEqual(["v", undefined]);
 });

@@ -1,5 +1,4 @@
 import { describe, expect, test } from "bun:test";
-import { clockOf, setClock } from "../../protocol/client/causal-clock.ts";
 import { keyspaceId, logIndex, type NodeId, nodeId, shardId } from "../../protocol/ids.ts";
 import {
   type ClientResponse,
@@ -41,7 +40,7 @@ const add = (key: string, delta: bigint) =>
   ({ kind: "increment", stamp: NO_SESSION, key: utf8(key), delta, keyspace: KEYSPACE }) as const;
 
 function clocked<Request extends Put | Get>(request: Request, clock: number): Request {
-  setClock(request, clock);
+  request.clock = clock;
   return request;
 }
 
@@ -97,15 +96,15 @@ describe("a leaderless keyspace", () => {
     cluster.members.get(n2)!.skewMs = -5_000;
     cluster.isolate(n2);
     const answer = await cluster.answer(n1, clocked(put("k", "first", "one"), 0));
-    expect(clockOf(answer)).toBeGreaterThan(0);
-    await cluster.answer(n2, clocked(put("k", "second", "one"), clockOf(answer)!));
+    expect(answer.clock).toBeGreaterThan(0);
+    await cluster.answer(n2, clocked(put("k", "second", "one"), answer.clock!));
     cluster.heal();
     await cluster.pass(500);
     expect(await read(cluster, n3, "k", "all")).toBe("second");
     // A client can't push the clock into the future.
     const farMs = cluster.clock.wallMs() + 3_600_000;
     await cluster.answer(n1, clocked(put("k", "third"), timestampAt(farMs)));
-    const late = clockOf(await cluster.answer(n1, clocked(get("k"), 0)));
+    const late = (await cluster.answer(n1, clocked(get("k"), 0))).clock;
     expect(late).toBeLessThan(timestampAt(farMs));
   });
 

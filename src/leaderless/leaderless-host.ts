@@ -19,7 +19,6 @@
  * It does not choose the replicas: they are the voters of the shard's Raft group.
  */
 
-import { clockOf } from "../../protocol/client/causal-clock.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isRead } from "../../protocol/client/request-kinds.ts";
 import type { Features } from "../../protocol/features.ts";
@@ -216,7 +215,7 @@ export class LeaderlessHost {
 
   /** Executes a request on a shard of which this node has a replica. */
   execute(shard: ShardId, request: KeyspaceRequest, sink: ReplySink, requestId: number): void {
-    const clock = clockOf(request);
+    const clock = request.clock;
     // The client has seen changes up to this timestamp, perhaps on replicas that this one can't reach: its
     // next write has to be later.
     if (clock !== undefined) this.#context.observe(clock as Timestamp);

@@ -1,5 +1,5 @@
 import { expect, spyOn, test } from "bun:test";
-import { clockOf, limitOf, MOMENTS_PER_MS, setClock, setLimit } from "../../protocol/client/causal-clock.ts";
+import { MOMENTS_PER_MS } from "../../protocol/client/causal-clock.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { type ClientResponse, NO_SESSION, type WriteRequest } from "../../protocol/messages.ts";
 import { inlineBackground } from "../../test/support/inline-background.ts";
@@ -37,20 +37,20 @@ test("a node whose clock is far behind the replicas' gives its next attempt a li
   // The replica's clock is ahead by a minute: it was wrong once, and never goes back.
   const theirs = (nowMs + 60_000) * MOMENTS_PER_MS;
   const refusal: ClientResponse = { ...errorResponse("TOO_LATE", "the write came after its limit") };
-  setClock(refusal, theirs);
+  refusal.clock = theirs;
   const first = attempt();
   const limit = timestamps.limit(first);
-  expect(limitOf(first)!).toBeLessThan(theirs);
+  expect(first.timestampLimit!).toBeLessThan(theirs);
   timestamps.heard(limit, refusal);
   const second = attempt();
   timestamps.limit(second);
-  expect(limitOf(second)!).toBeGreaterThan(theirs);
-  expect(clockOf(second)).toBe(theirs);
+  expect(second.timestampLimit!).toBeGreaterThan(theirs);
+  expect(second.clock).toBe(theirs);
   // A forwarded write keeps the clock and the limit of its client.
   const forwarded = attempt();
-  setClock(forwarded, 7);
-  setLimit(forwarded, 9);
-  expect([timestamps.limit(forwarded), clockOf(forwarded), limitOf(forwarded)]).toEqual([undefined, 7, 9]);
+  forwarded.clock = 7;
+  forwarded.timestampLimit = 9;
+  expect([timestamps.limit(forwarded), forwarded.clock, forwarded.timestampLimit]).toEqual([undefined, 7, 9]);
   // Its own changes keep the right time.
   expect(timestamps.next(0 as never, undefined)).toBeLessThan((nowMs + 10_000) * MOMENTS_PER_MS);
   await engine.close();

@@ -3,14 +3,7 @@
  * the limits of attempts (`protocol/client/causal-clock.ts`).
  */
 
-import {
-  clockOf,
-  limitAt,
-  limitOf,
-  setClock,
-  setLimit,
-  setTime,
-} from "../../protocol/client/causal-clock.ts";
+import { limitAt } from "../../protocol/client/causal-clock.ts";
 import { ERRORS } from "../../protocol/errors.ts";
 import type { ClientResponse, WriteRequest } from "../../protocol/messages.ts";
 import type { Clock } from "../env/env.ts";
@@ -79,8 +72,8 @@ export class Timestamps {
     const { clock, isTimeSettled } = this.#deps;
     this.#toldMs ??= isTimeSettled() ? Math.floor(clock.wallMs()) : 0;
     const copy = { ...response };
-    setClock(copy, this.#hybridClock.last);
-    setTime(copy, this.#toldMs);
+    copy.clock = this.#hybridClock.last;
+    copy.timeMs = this.#toldMs;
     return copy;
   }
 
@@ -90,18 +83,18 @@ export class Timestamps {
    */
   limit(request: WriteRequest): number | undefined {
     const { clock, isTimeSettled } = this.#deps;
-    if (!isTimeSettled() || limitOf(request) !== undefined) return undefined;
+    if (!isTimeSettled() || request.timestampLimit !== undefined) return undefined;
     const latest = Math.max(this.#hybridClock.last, this.#heard);
     const limit = limitAt(clock.wallMs(), latest);
-    setClock(request, latest);
-    setLimit(request, limit);
+    request.clock = latest;
+    request.timestampLimit = limit;
     return limit;
   }
 
   /** The answer to such a write. If it leaves the outcome open, later writes must win over that one. */
   heard(limit: number | undefined, response: ClientResponse): void {
     const isOpen = response.kind === "error" && ERRORS[response.error].outcome === "unknown";
-    const clock = isOpen ? limit : clockOf(response);
+    const clock = isOpen ? limit : response.clock;
     if (clock === undefined) return;
     this.observe(clock as Timestamp);
     this.#heard = Math.max(this.#heard, clock) as Timestamp;

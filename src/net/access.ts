@@ -1,5 +1,5 @@
 /** Users as the server sees them: for which one a connection acts, and what that user may do. */
-import type { Caller } from "../../protocol/client/caller.ts";
+import type { Caller } from "../../protocol/client/request-context.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { ClientRequest } from "../../protocol/messages.ts";

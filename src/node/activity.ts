@@ -1,4 +1,4 @@
-import type { Caller } from "../../protocol/client/caller.ts";
+import type { Caller } from "../../protocol/client/request-context.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import type { KeyPrefix } from "../../protocol/client/status-messages.ts";
 import type { Activity, ClientResponse, NodeStatus } from "../../protocol/messages.ts";

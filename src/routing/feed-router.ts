@@ -1,4 +1,3 @@
-import { callerOf, withCaller } from "../../protocol/client/caller.ts";
 import type { Changes } from "../../protocol/client/feed-messages.ts";
 import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
@@ -83,7 +82,7 @@ export class FeedRouter {
   ): void {
     const { self, network } = this.#deps;
     const unasked = [...voters, ...learners].filter((node) => node !== self);
-    const fallback = withCaller({ ...request, isFallback: true }, callerOf(request));
+    const fallback = { ...request, isFallback: true, caller: request.caller };
     const lacking = new Set([self]);
     const askNext = (): void => {
       const node = unasked.shift();

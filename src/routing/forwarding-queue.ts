@@ -1,6 +1,3 @@
-import { clearClock } from "../../protocol/client/causal-clock.ts";
-import { isCoordinated } from "../../protocol/client/coordinated.ts";
-import { setMayReturn } from "../../protocol/client/may-return.ts";
 import { clearMark } from "../../protocol/client/read-mark.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
@@ -287,7 +284,7 @@ export class ForwardingQueue {
     this.#target = target;
     if (this.#inFlight.count === 0) this.#leaderChangedMs = undefined;
     const id = this.#inFlight.add(pending);
-    if (pending.mayHaveHappened) setMayReturn(request, false);
+    if (pending.mayHaveHappened) request.mayReturn = false;
     if (isLargeStep(request)) pending.largeSinceMs = this.#deps.clock.nowMs();
     // Stamp the request in place, and remove the stamp after sending. That saves a copy of each write.
     const stamped = request as { stamp: SessionStamp };
@@ -297,7 +294,11 @@ export class ForwardingQueue {
       this.#deps.scheduleRetry();
       pending.limit = this.#mode.sending(request, pending.shard);
       this.#deps.network.forward(target, request, this.#inFlight, id, target === this.#relay);
-      if (pending.limit !== undefined) clearClock(request);
+      // A clock and a limit that this node has chosen are valid for only one attempt.
+      if (pending.limit !== undefined) {
+        request.clock = undefined;
+        request.timestampLimit = undefined;
+      }
       clearMark(request);
     }
     if (session === 0) return;
@@ -448,7 +449,7 @@ export class ForwardingQueue {
 
   #giveUp(pending: PendingRequest): void {
     const response = this.#mode.unavailable(this.#shards.first);
-    if (isCoordinated(pending.request))
+    if (pending.request.isCoordinated)
       this.#finish(pending, { ...response, message: `${NEEDS_COORDINATOR}: ${response.message}` });
     else this.#finish(pending, response);
   }

@@ -1,5 +1,4 @@
 import { isMultiBlock } from "../../protocol/client/call-codec.ts";
-import { isCoordinated } from "../../protocol/client/coordinated.ts";
 import type { LocalCall } from "../../protocol/client/local-pipeline.ts";
 import type { ShardRequest } from "./mode.ts";
 
@@ -11,7 +10,7 @@ const ARGUMENTS_MIN = 100_000;
  * loses its leadership.
  */
 export function isLargeStep(request: ShardRequest): boolean {
-  const steps = isCoordinated(request) ? (request as LocalCall).pipeline?.steps : undefined;
+  const steps = request.isCoordinated ? (request as LocalCall).pipeline?.steps : undefined;
   if (steps?.length !== 1) return false;
   const commands = isMultiBlock(steps[0]!) ? steps[0].commands : [steps[0]!];
   return commands.reduce((sum, args) => sum + args.length, 0) >= ARGUMENTS_MIN;

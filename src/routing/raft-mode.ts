@@ -3,10 +3,9 @@
  * stale read.
  */
 
-import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordinated.ts";
+import type { AtomicRequest } from "../../protocol/client/coordinated.ts";
 import type { FinishBatch, LockKeys } from "../../protocol/client/participant-requests.ts";
 import { setMark } from "../../protocol/client/read-mark.ts";
-import { seriesOf } from "../../protocol/client/read-series.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isRead } from "../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../protocol/errors.ts";
@@ -139,7 +138,7 @@ export class RaftMode implements Mode {
   sending(request: ShardRequest, shard: ShardId): undefined {
     if (!isRead(request)) return;
     // The other node may return newer data than this node has, and later reads must not go back in time.
-    const series = seriesOf(request);
+    const series = request.series;
     if (series !== undefined) series.group = undefined;
     const { host, features } = this.#deps;
     const own = features.isActive("readMarks") ? host.replicaOf(shard) : undefined;
@@ -190,7 +189,7 @@ export class RaftMode implements Mode {
       sink.reply(requestId, this.redirect(shard, leaders.leaderOf(shard)));
     } else if (!reads) {
       this.#write(replica, shard, request, sink, requestId);
-    } else if (request.kind === "query" && isCoordinated(request)) {
+    } else if (request.kind === "query" && request.isCoordinated) {
       this.#deps.coordinate(request, sink, requestId);
     } else {
       replica.reads.add(shard, request, sink, requestId, this.#turn.nowMs());
@@ -229,7 +228,7 @@ export class RaftMode implements Mode {
       );
     } else if (request.kind !== "openSession" && request.quorum !== undefined) {
       sink.reply(requestId, errorResponse("BAD_REQUEST", NO_LEVELS));
-    } else if (isCoordinated(request)) {
+    } else if (request.isCoordinated) {
       this.#deps.coordinate(request as AtomicRequest, sink, requestId);
     } else {
       replica.write(shard, request, sink, requestId, this.#turn.nowMs());

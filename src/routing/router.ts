@@ -19,10 +19,10 @@
  * (`coordinator-router.ts`). Nor does it keep the order of requests to different groups.
  */
 
-import { type Caller, callerOf } from "../../protocol/client/caller.ts";
-import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordinated.ts";
+import type { AtomicRequest } from "../../protocol/client/coordinated.ts";
 import type { CompareShard, MaintainDisk } from "../../protocol/client/damage-requests.ts";
 import type { LocalCall } from "../../protocol/client/local-pipeline.ts";
+import type { Caller } from "../../protocol/client/request-context.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
 import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/client/request-kinds.ts";
 import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
@@ -182,7 +182,7 @@ export class Router implements RequestHandler {
     }
     const feature = remembersOldValue(request) ? "effects" : featureOf(request);
     const isSupported = feature === undefined || this.#deps.features.isActive(feature);
-    const needsCoordinator = isCoordinated(request) && !this.#isBootstrapping(request);
+    const needsCoordinator = request.isCoordinated && !this.#isBootstrapping(request);
     const refusal =
       this.#refusalOfSize(request) ?? (needsCoordinator ? this.#deps.coordinator.refusal : undefined);
     if (refusal !== undefined) sink.reply(requestId, refusal);
@@ -268,7 +268,7 @@ export class Router implements RequestHandler {
       sink.reply(requestId, refusal ?? denial);
       return;
     }
-    if (isCoordinated(request)) {
+    if (request.isCoordinated) {
       coordinator.toCoordinator(request as AtomicRequest, sink, requestId, routing);
       return;
     }
@@ -335,7 +335,7 @@ export class Router implements RequestHandler {
         break;
       case "status":
         if (request.scope === "node") sink.reply(requestId, this.#deps.nodeStatus());
-        else this.#deps.clusterStatus(callerOf(request), sink, requestId);
+        else this.#deps.clusterStatus(request.caller, sink, requestId);
         break;
       case "activity":
         sink.reply(requestId, this.#deps.activity(request));

@@ -1,4 +1,4 @@
-import type { Caller } from "../../protocol/client/caller.ts";
+import type { Caller } from "../../protocol/client/request-context.ts";
 import { ProtocolError } from "../../protocol/errors.ts";
 import type { Clock, Connection } from "../env/env.ts";
 import type { Access, Login } from "../net/access.ts";

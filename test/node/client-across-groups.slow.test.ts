@@ -1,6 +1,5 @@
 /** The client library's atomic requests on the keys of several groups, with real nodes in this process. */
 import { afterAll, expect, test } from "bun:test";
-import { isCoordinated } from "../../protocol/client/coordinated.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { shardId } from "../../protocol/ids.ts";
 import type { ClientRequest } from "../../protocol/messages.ts";
@@ -53,7 +52,7 @@ function routesAt({ handler }: MemoryNode, losesResponse = (_request: ClientRequ
   const execute = handler.execute.bind(handler);
   handler.execute = (request, sink, requestId, routing) => {
     const isAtomic = request.kind === "batch" || request.kind === "transaction";
-    if (isAtomic) routes.push(isCoordinated(request) ? "coordinator" : "group");
+    if (isAtomic) routes.push(request.isCoordinated ? "coordinator" : "group");
     const reply = (id: number): void => sink.reply(id, errorResponse("TIMEOUT", "the response was lost"));
     execute(request, isAtomic && losesResponse(request) ? { reply } : sink, requestId, routing);
   };

@@ -1,6 +1,5 @@
 /** After CLIENT NO-TOUCH ON, only TOUCH counts as a use for eviction, whichever way a command takes. */
 import { afterEach, expect, spyOn, test } from "bun:test";
-import { isNoTouch } from "../../protocol/client/no-touch.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { RecentReads } from "../../src/replica/limits/recent-reads.ts";
 import { eventually } from "../support/eventually.ts";
@@ -113,7 +112,7 @@ test("steps across groups of both kinds of connections may arrive together", asy
   await eventually("both steps have arrived", () => held.length === 2);
   handler.held = undefined;
   // The unmarked step goes first.
-  held.sort((a, b) => Number(isNoTouch(a.request)) - Number(isNoTouch(b.request)));
+  held.sort((a, b) => Number(a.request.isNoTouch === true) - Number(b.request.isNoTouch === true));
   for (const request of held) handler.release(request);
   expect(await used).toEqual([HASH, B].sort());
   await read;

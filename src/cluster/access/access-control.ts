@@ -2,7 +2,6 @@
  * Decides what clients may do. Permissions are checked on the node that receives a request, and again on the
  * node that executes it. For Redis commands, `admission.ts` first checks the command itself.
  */
-import { callerOf } from "../../../protocol/client/caller.ts";
 import type { RequestHandler } from "../../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
@@ -229,7 +228,7 @@ export class AccessControl implements Access {
    */
   authorize(request: ClientRequest): ErrorResponse | undefined {
     if (this.isOpen) return undefined;
-    const caller = callerOf(request);
+    const caller = request.caller;
     if (caller === undefined) return undefined;
     const permissions = this.permissionsOf(caller.user);
     const refusal = refusalOf(permissions, request, caller.isCommand, this.#deps.nameOf);
@@ -249,7 +248,7 @@ export class AccessControl implements Access {
     return {
       execute: (request, sink, requestId, routing) => {
         if (!this.areUsersKnown && !HARMLESS.has(request.kind)) sink.reply(requestId, UNKNOWN_USERS);
-        else if (this.isOpen || HARMLESS.has(request.kind) || callerOf(request) !== undefined) {
+        else if (this.isOpen || HARMLESS.has(request.kind) || request.caller !== undefined) {
           handler.execute(request, sink, requestId, routing);
         } else sink.reply(requestId, errorResponse("UNAUTHENTICATED", "authenticate first"));
       },
@@ -263,7 +262,7 @@ export class AccessControl implements Access {
 
   /** Whether a request has a caller with all permissions for it, that for its command included. */
   #allows(request: ClientRequest): boolean {
-    const caller = callerOf(request);
+    const caller = request.caller;
     if (caller === undefined) return false;
     return refusalOf(this.permissionsOf(caller.user), request, false, this.#deps.nameOf) === undefined;
   }
@@ -348,7 +347,7 @@ export class AccessControl implements Access {
 
 /** The hash of the token with which a joining node has authenticated. */
 export function tokenOf(request: ClientRequest): string | undefined {
-  const user = callerOf(request)?.user;
+  const user = request.caller?.user;
   return user?.startsWith(JOINING_PREFIX) === true ? user.slice(JOINING_PREFIX.length) : undefined;
 }
 

@@ -4,7 +4,6 @@
  */
 import type { ByteWriter } from "../../../protocol/cbor.ts";
 import { type CallResult, isMultiBlock, type Pipeline } from "../../../protocol/client/call-codec.ts";
-import { callerOf } from "../../../protocol/client/caller.ts";
 import { decodeStep, encodeStepResult } from "../../../protocol/client/single-step-codec.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { Call, ErrorResponse, Query } from "../../../protocol/messages.ts";
@@ -36,7 +35,7 @@ export function runSingleStep(
   const sent = decodeStep(request);
   const commands = isMultiBlock(sent) ? sent.commands : [sent];
   if (commands.some((args) => nameOf(args).startsWith("fcall"))) return NO_FUNCTIONS;
-  const user = access.isOpen ? undefined : callerOf(request)?.user;
+  const user = access.isOpen ? undefined : request.caller?.user;
   const permissions = user === undefined ? undefined : access.permissionsOf(user);
   const scripts: Script[] = [];
   // The sender has replaced EVALSHA with EVAL, which the user may lack the permission for.

@@ -13,7 +13,6 @@
  * them (`lock-table.ts`).
  */
 
-import { isNoTouch } from "../../../protocol/client/no-touch.ts";
 import {
   type FinishBatch,
   type Found,
@@ -118,7 +117,7 @@ export class Participant {
         if (isKeyNeed(need)) {
           if (!locks.has(keyspaceShard)) locks.set(keyspaceShard, { shard, keyspace, hashes: [] });
           locks.get(keyspaceShard)!.hashes?.push(lockHashOf(need.key));
-          return this.#readKey(need, entry, budget, !isNoTouch(request));
+          return this.#readKey(need, entry, budget, !request.isNoTouch);
         }
         const locksAll = locks.has(keyspaceShard) && locks.get(keyspaceShard)!.hashes === undefined;
         return need.kind === "scan" && locksAll

@@ -1,4 +1,3 @@
-import { isNoTouch } from "../../../protocol/client/no-touch.ts";
 import { isKeyNeed, type Need, type ReadKeys } from "../../../protocol/client/participant-requests.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
@@ -35,7 +34,7 @@ export function readUnlocked(
     const entry = data.get(shard, keyspace, need.key);
     const exists = entry !== undefined && !hasExpired(endOf(entry), time.clockMs);
     const unchanged = need.tokens.map((token) => data.isUnchanged(shard, keyspace, need.key, exists, token));
-    if (exists && !isNoTouch(request)) data.touch(shard, keyspace, need.key);
+    if (exists && !request.isNoTouch) data.touch(shard, keyspace, need.key);
     return foundKey(applied, need, entry, unchanged);
   });
 }

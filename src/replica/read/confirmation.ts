@@ -3,7 +3,6 @@
  * the safety argument.
  */
 import { markedBy } from "../../../protocol/client/read-mark.ts";
-import { seriesOf } from "../../../protocol/client/read-series.ts";
 import type { GroupId, LogIndex, NodeId, Term } from "../../../protocol/ids.ts";
 import type { ReadRequest } from "../../../protocol/messages.ts";
 import { isJoint } from "../../raft/configuration.ts";
@@ -24,7 +23,7 @@ export function isConfirmed(
 ): boolean {
   const { role, term, commitIndex } = core;
   if (role !== "leader") return false;
-  const series = seriesOf(request);
+  const series = request.series;
   if (series !== undefined && series.group === group && series.term === term) return true;
   const sender = markedBy(request, group, term);
   // A new leader does not know what is committed until it has committed an entry of its own term (Raft §8).
@@ -38,7 +37,7 @@ export function isConfirmed(
 
 /** Records in the series of a read, if it has one, that the read is confirmed and its index is applied. */
 export function confirmSeries(request: ReadRequest, group: GroupId, term: Term): void {
-  const series = seriesOf(request);
+  const series = request.series;
   if (series === undefined) return;
   series.group = group;
   series.term = term;

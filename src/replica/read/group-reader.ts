@@ -1,4 +1,3 @@
-import { isNoTouch } from "../../../protocol/client/no-touch.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
@@ -130,7 +129,7 @@ export class GroupReader {
       default:
         transaction.begin(home, request.keyspace, time, undefined, deletedKeysMax);
         transaction.scope.respect(locks);
-        transaction.scope.isNoTouch = isNoTouch(request);
+        transaction.scope.isNoTouch = request.isNoTouch === true;
         transaction.scope.mayMiss = mayMiss;
         transaction.scope.allowMisses(true);
         try {

@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
 import type { Query } from "../../../protocol/client/data-messages.ts";
-import { setMayReturn } from "../../../protocol/client/may-return.ts";
 import { isLeaderBusy } from "../../../protocol/errors.ts";
 import { groupId, type LogIndex, logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
 import type { ClientResponse, Scan } from "../../../protocol/messages.ts";
@@ -160,7 +159,7 @@ test("a long queue of late queries that cannot be returned is not searched again
   let checks = 0;
   const firm = Object.defineProperty({ ...query }, "mayReturn", { get: () => ++checks < 0 });
   for (let i = 0; i < length; i++) reads.readStale(SHARD, firm, sink, i, 0);
-  setMayReturn(query, true);
+  query.mayReturn = true;
   reads.readStale(SHARD, query, sink, length, 0);
   time.run(WORK.reads, () => time.charge(2000 * LATE_MS));
   while (reads.hasPostponed) time.run(WORK.reads, () => reads.servePostponed(0));

@@ -9,7 +9,6 @@
  * locked key waits for that part too.
  */
 
-import { mayReturn } from "../../../protocol/client/may-return.ts";
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { LEADER_BUSY } from "../../../protocol/errors.ts";
 import { INDEX_ZERO, type LogIndex, type ShardId, TERM_ZERO, type Term } from "../../../protocol/ids.ts";
@@ -378,7 +377,7 @@ export class ReadPath {
     if (lateMs < this.#searchedMs + SEARCH_EVERY_MS) return;
     this.#searchedMs = lateMs;
     const { returned = [], staying = [] } = Object.groupBy(this.#queries, ({ read, behindMs }) =>
-      behindMs < lateMs && mayReturn(read.request) && !read.missedRuns ? "returned" : "staying",
+      behindMs < lateMs && read.request.mayReturn && !read.missedRuns ? "returned" : "staying",
     );
     this.#queries = staying;
     for (const { read } of returned) read.sink.reply(read.requestId, LEADER_BUSY);

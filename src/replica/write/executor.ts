@@ -19,7 +19,6 @@
  */
 
 import { UNCOPIED_BYTES } from "../../../protocol/cbor.ts";
-import { isNoTouch } from "../../../protocol/client/no-touch.ts";
 import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import type { Features } from "../../../protocol/features.ts";
@@ -636,7 +635,7 @@ export class Executor implements EntryBuilder {
   #runNative(request: DataWrite): WriteResponse {
     const transaction = this.#transaction;
     if (transaction.onRefusal !== undefined && mayAddData(request)) transaction.expectRoom();
-    transaction.scope.isNoTouch = isNoTouch(request);
+    transaction.scope.isNoTouch = request.isNoTouch === true;
     transaction.scope.allowMisses(true);
     try {
       // Limit the CPU time of `transaction` and `batch` requests, which can read many large values. All other

@@ -1,4 +1,3 @@
-import { callerOf } from "../../../protocol/client/caller.ts";
 import { pipelineOf } from "../../../protocol/client/local-pipeline.ts";
 import type { FinishBatch, LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { itemsOf } from "../../../protocol/client/transaction-messages.ts";
@@ -82,7 +81,7 @@ export function holdOf(write: GroupWrite, runner: CommandRunner): Hold | undefin
   if (write.kind !== "call") return waiters.holdOf(write.keyspace, nativeKeysOf(write));
   try {
     const ticket = write.isPipeline ? pipelineOf(write).ticket : undefined;
-    if (ticket !== undefined) return waiters.turnOf(callerOf(write)?.user, ticket);
+    if (ticket !== undefined) return waiters.turnOf(write.caller?.user, ticket);
     if (!hasReservedKeys) return undefined;
     return waiters.holdOf(
       write.keyspace,

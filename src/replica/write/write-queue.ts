@@ -1,4 +1,3 @@
-import { mayReturn } from "../../../protocol/client/may-return.ts";
 import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../../protocol/client/request-memory.ts";
@@ -329,7 +328,7 @@ export class WriteQueue {
       const hasWaited = write.isExempt || write.missedRuns > 0 || write.hasLackedRoom || write.wasHeld;
       const isLarge = write.bytes > this.#deps.time.pauses.largeBytes;
       if (hasWaited || isLarge || write.behindMs >= lateMs) return "staying";
-      return mayReturn(write.request) || write.startedMs < startedBeforeMs ? "returned" : "staying";
+      return write.request.mayReturn === true || write.startedMs < startedBeforeMs ? "returned" : "staying";
     });
     this.#queue = [...passing, ...staying];
     this.#hasRunCall &&= passing.length === 0;

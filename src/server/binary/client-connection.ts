@@ -6,7 +6,6 @@
  * the connection, because the beginning of the next frame is unknown.
  */
 
-import { setCaller } from "../../../protocol/client/caller.ts";
 import { inFirstVersion } from "../../../protocol/client/first-version.ts";
 import { decodeRequest } from "../../../protocol/client/request-codec.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../../protocol/client/request-handler.ts";
@@ -385,7 +384,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       this.#blocked = frame;
       return;
     }
-    setCaller(request, this.#parts.access.isOpen ? undefined : this.#identity.caller);
+    request.caller = this.#parts.access.isOpen ? undefined : this.#identity.caller;
     if (request.kind === "topology" && request.forward !== undefined) {
       this.#routing = request.forward ? "forward" : "redirect";
     }

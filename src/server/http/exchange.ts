@@ -1,4 +1,4 @@
-import { type Caller, setCaller } from "../../../protocol/client/caller.ts";
+import type { Caller } from "../../../protocol/client/request-context.ts";
 import type { ReplySink, Routing } from "../../../protocol/client/request-handler.ts";
 import { isWrite, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
 import { bytesOfRequest, isDeferrable } from "../../../protocol/client/request-memory.ts";
@@ -56,7 +56,7 @@ export class Exchange {
     request: ClientRequest,
     expected: Kind,
   ): Promise<ResponseOf<Kind>> {
-    setCaller(request, this.caller);
+    request.caller = this.caller;
     const redirects =
       (this.query.redirect ?? this.node.redirects) && REQUEST_KINDS[request.kind].target === "key";
     let response = await this.#send(request, redirects ? "redirect" : "forward", expected);

@@ -3,7 +3,7 @@
  * turns it into the native requests that the binary protocol carries, so routing, permissions and sessions
  * are those of the main port.
  */
-import type { Caller } from "../../../protocol/client/caller.ts";
+import type { Caller } from "../../../protocol/client/request-context.ts";
 import type { Connection } from "../../env/env.ts";
 import type { Holding } from "../../memory/memory-account.ts";
 import { failureResponse } from "../../net/request-failure.ts";

@@ -3,7 +3,6 @@
  * that their histories must keep what `checks/quorum-history.ts` checks. Other keys expire, or are written on
  * single replicas: those only have to be the same on all replicas in the end.
  */
-import { setClock } from "../../../protocol/client/causal-clock.ts";
 import { ERRORS } from "../../../protocol/errors.ts";
 import { type KeyspaceId, keyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import {
@@ -319,7 +318,7 @@ export class LeaderlessClients {
       answersOld: false,
       keyspace: this.#keyspaces.get("lww")!,
     };
-    setClock(request, timestampAt(this.#options.clock.wallMs() + CLOCK_AHEAD_MS));
+    request.clock = timestampAt(this.#options.clock.wallMs() + CLOCK_AHEAD_MS);
     return request;
   }
 

@@ -136,7 +136,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   mutant(
     "given-up-attempt-may-win",
     "src/client/request-runner.ts",
-    "if (pending.isLeaderless) this.#time.passed(limitOf(pending.request)!);",
+    "if (pending.isLeaderless) this.#time.passed(pending.request.timestampLimit!);",
     "",
   ),
   // Found by the simulator.

@@ -29,7 +29,7 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
     file: "src/coordinator/request-queue.ts",
     // A call that is not returned early is returned before its timeout, so this bug removes both.
     edits: [
-      { find: "mayReturn(pending.request)", replace: "false" },
+      { find: "pending.request.mayReturn === true", replace: "false" },
       { find: "this.#executedMs > pending.startedMs", replace: "false" },
     ],
   },
@@ -38,7 +38,7 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
     file: "src/routing/forwarding-queue.ts",
     // The queue has a second defence against the mark, so this bug removes both.
     edits: [
-      { find: "if (pending.mayHaveHappened) setMayReturn(request, false);", replace: "" },
+      { find: "if (pending.mayHaveHappened) request.mayReturn = false;", replace: "" },
       {
         find: "const waitsForTime = pending.mayHaveHappened && isLeaderBusy(response);",
         replace: "const waitsForTime = false; if (isLeaderBusy(response)) pending.mayHaveHappened = false;",

@@ -7,7 +7,7 @@ const MODE = "src/routing/raft-mode.ts";
 
 export const READ_MUTANTS: readonly Mutant[] = [
   mutant("deposed-leader-accepts-a-mark", MARK, " && senderTerm === term", ""),
-  mutant("relay-passes-a-mark-on", MARK, "marked.ownTerm!", "marked.senderTerm ?? marked.ownTerm!"),
+  mutant("relay-passes-a-mark-on", MARK, "request.ownTerm!", "request.senderTerm ?? request.ownTerm!"),
   mutant("learner-confirms-a-read", CONFIRMATION, "return confirming >=", "return 2 >="),
   mutant("two-of-five-voters-confirm-a-read", CONFIRMATION, "majority(configuration.voters.length)", "2"),
   mutant(

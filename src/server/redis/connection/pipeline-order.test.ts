@@ -3,7 +3,6 @@
  * and `b`, `c` and `f` are in the other.
  */
 import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
-import { isCoordinated } from "../../../../protocol/client/coordinated.ts";
 import { type LocalCall, pipelineOf } from "../../../../protocol/client/local-pipeline.ts";
 import { errorResponse } from "../../../../protocol/errors.ts";
 import type { ClientRequest } from "../../../../protocol/messages.ts";
@@ -359,7 +358,12 @@ test.each(["group", "connection"] as const)(
         .fill([`*2\r\n${bulk("1")}\r\n${bulk("2")}`, bulk("2"), "$-1"])
         .flat(),
     );
-    expect(requests().map(isCoordinated)).toEqual([false, false, false, false]);
+    expect(requests().map(({ isCoordinated }) => isCoordinated === true)).toEqual([
+      false,
+      false,
+      false,
+      false,
+    ]);
     expect(await client.pipeline(parse("MGET a c; GET c"))).toEqual([
       `*2\r\n${bulk("1")}\r\n$-1`,
       expect.stringMatching(/^-WRONGTYPE/),
@@ -398,7 +402,7 @@ test("while the coordinator does not respond, the waiting batches are sent toget
   const { held } = handler;
   for (const client of clients) client.raw.write("INCR a\r\nINCR b\r\n".repeat(150));
   await waitFor(() => held.length >= 5);
-  expect(held.map(({ request }) => isCoordinated(request))).toEqual(Array(5).fill(true));
+  expect(held.map(({ request }) => request.isCoordinated === true)).toEqual(Array(5).fill(true));
   for (const client of clients) client.raw.close();
 });
 
@@ -426,7 +430,7 @@ test("BLPOP gets an element although its key is locked whenever it reaches the l
   });
   const execute = handler.execute.bind(handler);
   handler.execute = (request, ...rest) => {
-    if (request.kind !== "call" || isCoordinated(request)) execute(request, ...rest);
+    if (request.kind !== "call" || request.isCoordinated === true) execute(request, ...rest);
     else pops.push(() => execute(request, ...rest));
   };
   let popped: string | undefined;
@@ -466,7 +470,7 @@ test.each([
   await split(node, 1, true);
   // The node has learned of the split once it sends a write of both groups to the coordinator.
   const requests = requestsOf(node);
-  while (!isCoordinated(requests().at(-1) ?? {})) await witness.call("MSET", "{a}x", "1", "{b}x", "1");
+  while (!requests().at(-1)?.isCoordinated) await witness.call("MSET", "{a}x", "1", "{b}x", "1");
   handler.release(held[0]!);
   expect((await replies).at(-1)).toBe(bulk("1"));
 });

@@ -1,4 +1,4 @@
-import { type ReadSeries, setSeries } from "../../../../protocol/client/read-series.ts";
+import type { ReadSeries } from "../../../../protocol/client/request-context.ts";
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import { isWrite } from "../../../../protocol/client/request-kinds.ts";
 import { isDeferrable } from "../../../../protocol/client/request-memory.ts";
@@ -131,7 +131,7 @@ export class ScatterGather implements ReplySink {
       if (request.kind === "batch") keys += request.entries.length;
       if (request.kind === "scan") {
         this.#pages ??= { group: undefined, term: TERM_ZERO };
-        setSeries(request, this.#pages);
+        request.series = this.#pages;
       }
       // Taken before the response can arrive, so a scan reads one page per turn.
       this.#next = this.#series.next();

@@ -1,4 +1,3 @@
-import { withCaller } from "../../../../protocol/client/caller.ts";
 import {
   type ClientRequest,
   type ClientResponse,
@@ -147,7 +146,7 @@ function send(
     if (typeof result === "string") context.error(position, result);
     else done(result);
   };
-  const sent = withCaller(withTouchMode(context, request), access.isOpen ? undefined : SERVER);
+  const sent = { ...withTouchMode(context, request), caller: access.isOpen ? undefined : SERVER };
   // The handler must not be called from within its own response.
   clock.endOfTurn(() => handler.execute(sent, { reply, ordersWrites: true }, 0, "forward"));
 }

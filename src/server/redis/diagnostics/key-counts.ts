@@ -1,5 +1,4 @@
 import { decodeResult } from "../../../../protocol/client/call-codec.ts";
-import { withCaller } from "../../../../protocol/client/caller.ts";
 import type { Counted } from "../../../../protocol/client/count-messages.ts";
 import type { Routing } from "../../../../protocol/client/request-handler.ts";
 import type { ShardId } from "../../../../protocol/ids.ts";
@@ -255,7 +254,7 @@ export class KeyCounts implements DatabaseCounts {
       else resolve(use(response));
     };
     const { access, handler } = this.#server;
-    handler.execute(access.isOpen ? request : withCaller(request, SERVER), { reply }, 0, routing);
+    handler.execute(access.isOpen ? request : { ...request, caller: SERVER }, { reply }, 0, routing);
     return promise;
   }
 }

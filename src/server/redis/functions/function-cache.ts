@@ -1,5 +1,4 @@
 import { decodeObject } from "../../../../protocol/cbor-object.ts";
-import { withCaller } from "../../../../protocol/client/caller.ts";
 import {
   FUNCTION_LEASE_MS,
   FUNCTION_NAME_BYTES_MAX,
@@ -8,7 +7,7 @@ import {
   functionCatalogSchema,
 } from "../../../../protocol/client/function-libraries.ts";
 import type { SearchIndex } from "../../../../protocol/client/search-indexes.ts";
-import type { ClientResponse } from "../../../../protocol/messages.ts";
+import type { ClientRequest, ClientResponse } from "../../../../protocol/messages.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { SERVER } from "../../../net/access.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
@@ -90,7 +89,13 @@ export class FunctionCache {
   #read(): void {
     const { clock, handler, info } = this.#server;
     const { version } = this.#catalog;
-    const request = withCaller({ kind: "readFunctions", node: info.node, version, forwarded: false }, SERVER);
+    const request: ClientRequest = {
+      kind: "readFunctions",
+      node: info.node,
+      version,
+      forwarded: false,
+      caller: SERVER,
+    };
     let attempt = { startMs: 0, revocations: 0, commands: [] as Arguments[] };
     this.#isReading = true;
     askSystemGroup(

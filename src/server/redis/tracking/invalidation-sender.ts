@@ -4,7 +4,7 @@
  */
 
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
-import { callerOf, withCaller } from "../../../../protocol/client/caller.ts";
+import type { RequestContext } from "../../../../protocol/client/request-context.ts";
 import { errorResponse } from "../../../../protocol/errors.ts";
 import { appendCommand, nextCommand } from "../../../../protocol/log/command-list.ts";
 import type { ClientResponse, RedisClients } from "../../../../protocol/messages.ts";
@@ -112,7 +112,7 @@ function sendToConnection(
     content,
   } as const;
   const caller = user === undefined ? undefined : { user, isCommand: true };
-  handler.execute(withCaller(request, caller), { reply }, 0, "forward");
+  handler.execute({ ...request, caller }, { reply }, 0, "forward");
 }
 
 /**
@@ -129,11 +129,14 @@ function mayReceive({ identity }: Receiver, onlyUser: string | undefined): boole
 }
 
 /** Answers `sendToConnection` of another node. */
-export function receiveInvalidations(server: ReceiverServer, request: RedisClients): ClientResponse {
+export function receiveInvalidations(
+  server: ReceiverServer,
+  request: RedisClients & RequestContext,
+): ClientResponse {
   const { name, content } = request;
   const receiver = server.connection(Number(fromUtf8(name)));
   if (receiver === undefined) return { kind: "boolean", value: false };
-  if (!mayReceive(receiver, callerOf(request)?.user)) return OTHER_USER;
+  if (!mayReceive(receiver, request.caller?.user)) return OTHER_USER;
   const reader = new CborReader(content);
   for (let keys = nextCommand(reader); keys !== undefined; keys = nextCommand(reader))
     pushInvalidation(receiver, keys);
