@@ -56,7 +56,7 @@ test("doctor warns about upgraded nodes that have users but require no login", a
 });
 
 test("verify checks an upgraded node, and names those that are too old", async () => {
-  const { commit, main } = (await releasedNodes()).at(-1)!;
+  const { commit, main } = (await releasedNodes()).findLast(({ featureLevel }) => featureLevel < 8)!;
   using data = await unpackReleased(commit, "three");
   await using nodes = new ReleasedCluster(data.path, { hasSecret: true });
   await nodes.start(main);

@@ -55,6 +55,13 @@ export const RELEASES = [
     nodeFile: "src/bin/node.ts",
     redisCasesFile: "test/support/server/redis-cases.ts",
   },
+  {
+    version: "0.8.0",
+    commit: "921160f",
+    featureLevel: 8,
+    nodeFile: "src/bin/node.ts",
+    redisCasesFile: "test/support/server/redis-cases.ts",
+  },
 ] as const;
 
 export type Release = (typeof RELEASES)[number];

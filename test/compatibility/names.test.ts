@@ -89,11 +89,13 @@ const lines = new Set(
     "names-6c03f0f.txt",
     "names-2d57251.txt",
     "names-b986592.txt",
+    "names-921160f.txt",
     "http-f69d13a.txt",
     "http-3286e11.txt",
     "http-6c03f0f.txt",
     "http-2d57251.txt",
     "http-b986592.txt",
+    "http-921160f.txt",
   ].flatMap((name) =>
     readFileSync(join(import.meta.dir, "released", name), "utf8")
       .trim()

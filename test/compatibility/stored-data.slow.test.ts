@@ -23,6 +23,7 @@ import { checkCollectionData, TYPES_PORT } from "./released-collections.ts";
 import { checkClusterData, engineEntries, LATER_MS, unpackReleased } from "./released-data.ts";
 import { checkDocumentData, DOCUMENTS_PORT } from "./released-documents.ts";
 import { checkLimitedData, LIMITS_PORT } from "./released-limits.ts";
+import { checkSearchData, SEARCH_PORT } from "./released-search.ts";
 import { checkStepData, STEPS_PORT } from "./released-steps.ts";
 import { restoredNode } from "./restored-node.ts";
 
@@ -286,4 +287,40 @@ test.each(COMMITS.slice(6))(
     await checkStepData(copy.client);
   },
   90_000,
+);
+
+test.each(COMMITS.slice(7))(
+  "a killed cluster of %s keeps a large value and its search indexes",
+  async (release) => {
+    using data = await unpackReleased(release, "search");
+    await using cluster = new ReleasedCluster(data.path, { basePort: SEARCH_PORT });
+    for (const _ of startsOf(release, [1, 2])) {
+      await cluster.start();
+      await checkSearchData(await cluster.connect());
+      await cluster.stop();
+    }
+  },
+);
+
+test.each(COMMITS.slice(7))(
+  "a backup of %s with a large value and search indexes can be restored",
+  async (release) => {
+    using data = await unpackReleased(release, "backup-search");
+    await using copy = await restoredNode(new DirectoryStore(data.path), {
+      stepMib: 65,
+      server: { writeFrameBytesMax: 64 * 1024 * 1024 },
+    });
+    await checkSearchData(copy.client);
+  },
+);
+
+test.each(COMMITS.slice(7))(
+  "an export of %s with a large value and search indexes can be imported",
+  async (release) => {
+    using data = await unpackReleased(release, "export-search.jsonl");
+    await withCluster({ nodes: 1 }, async (cluster) => {
+      expect(await cli(cluster.addresses(), "import", data.path)).toMatchObject({ code: 0 });
+      await checkSearchData(await cluster.connect());
+    });
+  },
 );
