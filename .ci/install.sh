@@ -1,4 +1,4 @@
-# Installs everything that the tests need, and sets their environment. run and nightly source this file in the
+# Installs everything that the tests need, and sets their environment. run, nightly and search source this file in the
 # root of the repository. It needs root on Debian, micromamba, npm and the full Git history.
 
 # Runs an installation up to three times. If it never succeeds, prints its last output and ends the run.
@@ -15,8 +15,8 @@ retry() {
 
 # test/support/prerequisites.ts says which tests need each program.
 packages=(chromium curl iproute2 libfaketime prometheus python3-django-redis python3-redis redis-server ruby-sidekiq)
-# Only the nightly stage "components" runs the benchmarks. nightly sets the variable stages.
-runs_benchmarks() { [[ " ${stages[*]-} " == *" components "* ]]; }
+# Only the nightly stage "components" runs the benchmarks. nightly sets this variable.
+runs_benchmarks() { [ "${benchmarks-}" = yes ]; }
 if runs_benchmarks; then packages+=(etcd-server zstd); fi
 install_debian() {
   # An attempt that timed out may have left packages unconfigured.

@@ -14,6 +14,7 @@ jobs:
     uses: ./.github/workflows/script.yml
     with:
       script: run
+      name: run
 
   # What a newcomer runs: no privileges and no optional programs.
   npm-test:

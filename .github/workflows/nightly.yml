@@ -15,6 +15,8 @@ jobs:
       matrix:
         stage:
           [
+            quick,
+            gate,
             components,
             e2e,
             generated,
@@ -29,4 +31,7 @@ jobs:
     uses: ./.github/workflows/script.yml
     with:
       script: nightly
-      stage: ${{ matrix.stage }}
+      arguments: ${{ matrix.stage }}
+      name: ${{ matrix.stage }}
+      # A job that is started again resumes its stage. The next night begins anew, because Bun may have changed.
+      records: ${{ matrix.stage }}-${{ github.run_id }}

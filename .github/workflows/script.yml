@@ -6,7 +6,15 @@ on:
       script:
         type: string
         required: true
-      stage:
+      arguments:
+        description: One on each line.
+        type: string
+      name:
+        description: The name of the job's artifact.
+        type: string
+        required: true
+      records:
+        description: Jobs with the same value continue each other's records.
         type: string
 
 permissions:
@@ -31,14 +39,33 @@ jobs:
           init-shell: none
       - name: Let root use the clone, which belongs to the runner's user
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash ".ci/$SCRIPT" ${STAGE:+"$STAGE"}
+      - uses: actions/cache/restore@v4
+        if: inputs.records
+        with:
+          path: .git/test-records
+          key: records-${{ inputs.records }}-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: records-${{ inputs.records }}-
+      - run: |
+          mapfile -t arguments < <(grep . <<<"$ARGUMENTS")
+          bash ".ci/$SCRIPT" "${arguments[@]}"
+        shell: bash
+        # The records are saved even if this step runs out of time.
+        timeout-minutes: 170
         env:
           SCRIPT: ${{ inputs.script }}
-          STAGE: ${{ inputs.stage }}
-      - name: Keep the timings and the logs
+          ARGUMENTS: ${{ inputs.arguments }}
+      - uses: actions/cache/save@v4
+        if: always() && inputs.records
+        with:
+          path: .git/test-records
+          key: records-${{ inputs.records }}-${{ github.run_id }}-${{ github.run_attempt }}
+      - name: Keep the timings, the logs and the records
         if: always()
         uses: actions/upload-artifact@v6
         with:
-          name: tests-${{ inputs.stage || inputs.script }}
-          path: build/tests
+          name: tests-${{ inputs.name }}-${{ github.run_attempt }}
+          path: |
+            build/tests
+            .git/test-records
+          include-hidden-files: true
           if-no-files-found: ignore

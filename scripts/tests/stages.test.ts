@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { RELEASES } from "../../test/compatibility/earlier-release.ts";
 import { ROOT, withoutCommentsAndStrings } from "../../test/house/source-files.ts";
 import { TIMING_LANE } from "../../test/support/lanes.ts";
+import { LONG_STAGES, nightlyStages } from "../nightly/checks.ts";
 import { isSlow } from "./parts.ts";
 import { COVERING_STAGES, GATE, type Stage, testFiles } from "./stages.ts";
 
@@ -23,13 +24,11 @@ test("every test file is in exactly one stage, and so is each release of a test 
 });
 
 test("the scripts of CI run every stage, and the workflow has a job for each nightly stage", () => {
-  const listOf = (name: string): string[] =>
-    new RegExp(`^${name}=\\((.*)\\)$`, "m").exec(textOf(".ci/nightly"))![1]!.split(" ");
   expect(textOf(".ci/run")).toMatch(/^npm test\n.* --stage gate$/m);
-  expect(["quick", "gate", ...listOf("long")]).toEqual(Object.keys(COVERING_STAGES));
+  expect(["quick", "gate", ...LONG_STAGES]).toEqual(Object.keys(COVERING_STAGES));
   expect(Bun.YAML.parse(textOf(".github/workflows/nightly.yml"))).toHaveProperty(
     "jobs.stage.strategy.matrix.stage",
-    [...listOf("long"), ...listOf("searches")],
+    Object.keys(nightlyStages(1)),
   );
 });
 

@@ -1,6 +1,6 @@
 /**
  * Which test files run when. `.ci/run` runs the stages `quick` and `gate` for every change. `.ci/nightly`
- * runs the others.
+ * runs all stages (`scripts/nightly/checks.ts`).
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -62,6 +62,8 @@ export interface Stage {
   readonly has: (file: string) => boolean;
   /** The releases that the tests of upgrades start from. Default: all. */
   readonly releases?: readonly Release[];
+  /** Additions to the environment of the tests. */
+  readonly variables?: Readonly<Record<string, string>>;
 }
 
 /** Between them, these stages run every test once. */
@@ -84,8 +86,14 @@ const SEEDED = /testSeed|fast-check|like-redis|rounds\.ts/;
 export const STAGES: Readonly<Record<string, Stage>> = {
   ...COVERING_STAGES,
   // Many quick tests get the seed only through their nodes in memory.
-  seeded: { has: (file) => !isSlow(file) || SEEDED.test(readFileSync(join(ROOT, file), "utf8")) },
-  balanced: { has: (file) => readFileSync(join(ROOT, file), "utf8").includes("/entry-ports.ts") },
+  seeded: {
+    has: (file) => !isSlow(file) || SEEDED.test(readFileSync(join(ROOT, file), "utf8")),
+    variables: { FLOTILLA_TEST_NIGHTLY: "1" },
+  },
+  balanced: {
+    has: (file) => readFileSync(join(ROOT, file), "utf8").includes("/entry-ports.ts"),
+    variables: { FLOTILLA_TEST_BALANCED: "1" },
+  },
   all: { has: () => true },
 };
 
