@@ -12,6 +12,7 @@ import { isSlow } from "./parts.ts";
 /** Each promise of the README, and the test that checks it with real processes for every change. */
 const PROMISES = {
   "no acknowledged write is lost, and every later read sees it": "test/e2e/faults.slow.test.ts",
+  "a node with a damaged table repairs itself": "test/e2e/demo.slow.test.ts",
   "Redis' data types and transactions": "test/e2e/redis-replies.slow.test.ts",
   "Lua scripts": "test/e2e/redis-scripts.test.ts",
   "pub/sub, and any Redis client on any node": "test/e2e/redis.test.ts",
@@ -52,6 +53,9 @@ export const GATE = [
   "test/package/",
   "test/compatibility/stored-data.slow.test.ts",
   ...UPGRADES,
+  "test/e2e/overload.slow.test.ts",
+  "test/e2e/verify.slow.test.ts",
+  "test/sim/cluster/long-steps.slow.test.ts",
   "test/sim/cluster/stalls.slow.test.ts",
   "test/sim/documents.slow.test.ts",
   "test/sim/runs.slow.test.ts",
