@@ -1,3 +1,4 @@
+import { type ErrorReason, REASONS, reasonInText } from "./error-reasons.ts";
 import type { NodeId } from "./ids.ts";
 
 /**
@@ -90,59 +91,34 @@ export function errorResponse(error: ErrorName, message: string, leader?: Leader
   return { kind: "error", error, message, leader };
 }
 
-/**
- * The response to a write that has waited for room for half of its timeout, while eviction made progress. The
- * client's node recognizes the message, and sends the write again.
- */
-export const STILL_EVICTING: ErrorResponse = {
-  kind: "error",
-  error: "BLOCKED",
-  message: "eviction is still making room in the keyspace; nothing was done, try again",
-  leader: undefined,
-};
-
-/**
- * A leader or the coordinator returns a call or query that has waited behind other commands. The client's
- * node recognizes the message, and keeps the request in its backlog. Needs feature level 8.
- */
-export const LEADER_BUSY = errorResponse(
-  "BLOCKED",
-  "the leader is busy with other requests; nothing was done, try again",
-);
-
-export function isLeaderBusy(response: { readonly kind: string; readonly message?: string }): boolean {
-  return response.kind === "error" && response.message === LEADER_BUSY.message;
+/** Returns an error that has arrived or was stored as a code and a text, with the reason that they imply. */
+export function decodedError(error: ErrorName, message: string, leader?: LeaderHint): ErrorResponse {
+  const response = errorResponse(error, message, leader);
+  const reason = reasonInText(error, message);
+  return reason === undefined ? response : { ...response, reason };
 }
 
-/** A leader has dropped the long response of a forwarded read. The client's node repeats the read later. */
-export const NO_ROOM: ErrorResponse = {
-  kind: "error",
-  error: "UNAVAILABLE",
-  message: "too many large values wait to be sent between two nodes; try again",
-  leader: undefined,
-};
-
-export function isNoRoom(response: { readonly kind: string; readonly message?: string }): boolean {
-  return response.kind === "error" && response.message === NO_ROOM.message;
+/** Returns the error that has this reason, with the text by which earlier versions recognize it. */
+export function errorWithReason(reason: ErrorReason, detail = ""): ErrorResponse {
+  const { error, text } = REASONS[reason];
+  return { ...errorResponse(error, text + detail), reason };
 }
 
-const BLOCKED_PREFIX = "blocked: ";
+/** The response to a write that has waited for room for half of its timeout, while eviction made progress. */
+export const STILL_EVICTING = errorWithReason("stillEvicting");
 
 /**
- * Released clients would take the code BLOCKED for an unknown outcome. So it becomes UNAVAILABLE, and the
- * message marks it.
+ * A leader or the coordinator returns a call or query that has waited behind other commands. Needs feature
+ * level 8.
  */
+export const LEADER_BUSY = errorWithReason("leaderBusy");
+
+/** A leader has dropped the long response of a forwarded read. */
+export const RESPONSE_DROPPED = errorWithReason("responseDropped");
+
+/** Released clients would take the code BLOCKED for an unknown outcome, so it becomes UNAVAILABLE. */
 export function errorForClients(response: ErrorResponse): ErrorResponse {
-  if (response.error !== "BLOCKED") return response;
-  return errorResponse("UNAVAILABLE", BLOCKED_PREFIX + response.message);
-}
-
-/**
- * Whether the message of an UNAVAILABLE says that only this request cannot proceed. The node and the leader
- * are then available.
- */
-export function isBlockedMessage(message: string): boolean {
-  return message.startsWith(BLOCKED_PREFIX);
+  return response.error === "BLOCKED" ? errorWithReason("blocked", response.message) : response;
 }
 
 /** A message breaks the protocol or exceeds its limits. */
@@ -161,6 +137,7 @@ export interface ErrorResponse {
   readonly message: string;
   /** With NOT_LEADER: the leader, if this node knows it. */
   readonly leader: LeaderHint | undefined;
+  readonly reason?: ErrorReason;
 }
 
 export interface LeaderHint {

@@ -4,7 +4,7 @@ import { concatBytes, utf8 } from "../src/lib/bytes.ts";
 import { cpuMsOf } from "../test/support/cpu-time.ts";
 import { ByteWriter } from "./cbor.ts";
 import { ProtocolError } from "./errors.ts";
-import { beginFrame, endFrame, type Frame, FrameReader } from "./frame.ts";
+import { beginExtendedFrame, beginFrame, endFrame, type Frame, FrameReader } from "./frame.ts";
 
 function frameBytes(type: number, flags: number, requestId: number, body: Uint8Array): Uint8Array {
   const writer = new ByteWriter();
@@ -32,8 +32,9 @@ function failure(bytes: Uint8Array, bytesMax = 1000): ProtocolError {
   throw new Error("nothing was thrown");
 }
 
+const EXTENDED = 192;
 const anyFrame = fc.record({
-  type: fc.nat(255),
+  type: fc.nat(255).filter((type) => type !== EXTENDED),
   flags: fc.nat(255),
   requestId: fc.nat(0xffff_ffff),
   body: fc.uint8Array({ maxLength: 200 }),
@@ -69,6 +70,20 @@ describe("frames", () => {
           expect(reader.bufferedBytes).toBe(0);
         },
       ),
+    );
+  });
+
+  test("of any type may have an extension field", () => {
+    fc.assert(
+      fc.property(anyFrame, fc.uint8Array({ maxLength: 700, size: "max" }), (frame, extension) => {
+        const writer = new ByteWriter();
+        const mark = beginExtendedFrame(writer, frame.type, frame.flags, frame.requestId, extension);
+        writer.append(frame.body);
+        endFrame(writer, mark);
+        const reader = new FrameReader(1000);
+        reader.push(writer.copy());
+        expect(all(reader)).toEqual([{ ...frame, extension }]);
+      }),
     );
   });
 
@@ -124,6 +139,11 @@ describe("a malformed stream is refused", () => {
     const error = failure(Uint8Array.of(0, 0, 0, 9, 0));
     expect(error.error).toBe("BAD_FRAME");
     expect(error.message).toBe("a frame has a length of 9, at least 10 is required");
+  });
+
+  test.each([[[]], [[1, 0]], [[1, 0, 2, 0]]])("if a frame ends within its extension field: %j", (body) => {
+    const error = failure(frameBytes(EXTENDED, 0, 1, Uint8Array.from(body)));
+    expect([error.error, error.message]).toEqual(["BAD_FRAME", "a frame ends within its extension field"]);
   });
 
   test("if any bit after the length is flipped", () => {

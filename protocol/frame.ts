@@ -6,6 +6,11 @@
  * Numbers are big-endian. `length` counts everything after itself. The checksum is CRC-32 (IEEE 802.3, as in
  * zlib) of everything from the type to the body. It finds damage that TCP's checksum misses, for example by
  * broken memory in a router.
+ *
+ * A frame of any type may have an extension field (`frame-extension.ts`), if its receiver has announced that
+ * it accepts one. No flag bit is free, so the type `EXTENDED` marks such a frame, and its real type follows:
+ *
+ * | u32 length | u8 192 | u8 flags | u32 request id | u8 type | u16 length | extension | body | u32 checksum |
  */
 import { crc32, crc32OfAll } from "../src/lib/crc32.ts";
 import type { ByteWriter } from "./cbor.ts";
@@ -19,6 +24,7 @@ export interface Frame {
   /** Chosen by the sender of the request, 0 to 2^32 - 1. The response carries the same id. */
   readonly requestId: number;
   readonly body: Uint8Array;
+  readonly extension?: Uint8Array;
 }
 
 /**
@@ -51,6 +57,10 @@ export const FLAG_READ_MARK = 64;
 /** Set on a forwarded request that a busy leader may return unexecuted. */
 export const FLAG_MAY_RETURN = 128;
 
+const EXTENDED = 192;
+/** The real type of an extended frame, and the length of its extension. */
+const EXTENSION_HEADER_BYTES = 3;
+
 export const LENGTH_BYTES = 4;
 const HEADER_BYTES = 6;
 const CHECKSUM_BYTES = 4;
@@ -71,6 +81,22 @@ export function beginFrame(writer: ByteWriter, type: number, flags: number, requ
   writer.u8(type);
   writer.u8(flags);
   writer.u32(requestId);
+  return mark;
+}
+
+/** Like `beginFrame`, for a frame with an extension field. */
+export function beginExtendedFrame(
+  writer: ByteWriter,
+  type: number,
+  flags: number,
+  requestId: number,
+  extension: Uint8Array,
+): number {
+  const mark = beginFrame(writer, EXTENDED, flags, requestId);
+  writer.u8(type);
+  writer.u8(extension.length >>> 8);
+  writer.u8(extension.length & 0xff);
+  writer.append(extension);
   return mark;
 }
 
@@ -141,7 +167,7 @@ export class FrameReader {
 
   /**
    * The next frame, or `undefined` if it is not complete. Throws `ProtocolError`: TOO_LARGE if the length
-   * exceeds the limit, BAD_FRAME if the length is too small or the checksum is wrong. The reader can't be
+   * exceeds the limit, BAD_FRAME if a length or the checksum is wrong. The reader can't be
    * used after that, since it does not know where the next frame begins.
    */
   next(): Frame | undefined {
@@ -235,12 +261,20 @@ function parseFrame(bytes: Uint8Array, start: number, end: number): Frame {
       `a frame of type ${bytes[from]} has checksum ${hex(expected)}, but its bytes have ${hex(computed)}`,
     );
   }
-  return {
+  const frame = {
     type: bytes[from]!,
     flags: bytes[from + 1]!,
     requestId: readU32(bytes, from + 2),
     body: bytes.subarray(from + HEADER_BYTES, bodyEnd),
   };
+  return frame.type === EXTENDED ? withExtension(frame) : frame;
+}
+
+function withExtension({ flags, requestId, body }: Frame): Frame {
+  const end = EXTENSION_HEADER_BYTES + ((body[1]! << 8) | body[2]!);
+  if (end > body.length) throw new ProtocolError("BAD_FRAME", "a frame ends within its extension field");
+  const extension = body.subarray(EXTENSION_HEADER_BYTES, end);
+  return { type: body[0]!, flags, requestId, body: body.subarray(end), extension };
 }
 
 function readU32(bytes: Uint8Array, at: number): number {

@@ -15,7 +15,9 @@ export const PROTOCOL_VERSION = 1;
 export const MODULE_TYPES_VERSION = 2;
 /** From this version on, frames may exceed `CLIENT_FRAME_BYTES_MAX`. */
 export const LARGE_FRAMES_VERSION = 3;
-export const PROTOCOL_VERSION_MAX = 3;
+/** From this version on, frames may have an extension field. */
+export const EXTENSIONS_VERSION = 4;
+export const PROTOCOL_VERSION_MAX = 4;
 /** Length of a caller's preamble. */
 export const PREAMBLE_BYTES = 8;
 /** The first byte of a binary connection. */

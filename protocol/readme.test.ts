@@ -7,7 +7,8 @@ import { coordinated } from "./client/coordinated.ts";
 import { decodeRequest, encodeRequest } from "./client/request-codec.ts";
 import { REQUEST_TYPES } from "./client/request-kinds.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "./client/response-codec.ts";
-import { ERRORS } from "./errors.ts";
+import { REASONS } from "./error-reasons.ts";
+import { ERRORS, errorWithReason } from "./errors.ts";
 import { FLAG_FORWARDED, type Frame } from "./frame.ts";
 import { groupId, keyspaceId, logIndex, nodeId, shardId, term } from "./ids.ts";
 import * as limits from "./limits.ts";
@@ -570,6 +571,9 @@ const gossip: Record<string, GossipMessage> = {
 };
 
 const others: Record<string, Uint8Array> = {
+  "error UNAVAILABLE with the reason blocked": written((writer) =>
+    encodeResponse(writer, errorWithReason("blocked", "busy"), ID, true),
+  ),
   "client preamble": encodePreamble("client"),
   "peer preamble": encodePreamble("peer"),
   "preamble accepted": encodePreambleReply(undefined, 1),
@@ -651,6 +655,18 @@ describe("tables", () => {
     // A forwarded request shares its connection with the other frames.
     const types = [REQUEST_TYPES, RESPONSE_TYPES, PEER_TYPES].flatMap((each) => Object.values(each));
     expect(new Set(types).size).toBe(types.length);
+  });
+
+  test("reasons of errors", () => {
+    expect(table("number", "reason").map((row) => row.slice(0, 5))).toEqual(
+      Object.entries(REASONS).map(([name, { number, error, place, text }]) => [
+        `${number}`,
+        name,
+        error,
+        place,
+        `\`"${text}"\``,
+      ]),
+    );
   });
 
   test("kinds of Raft messages", () => {

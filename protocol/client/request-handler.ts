@@ -13,7 +13,9 @@ export interface ReplySink {
    * reorder its writes.
    */
   readonly ordersWrites?: boolean;
-  /** The sender repeats a read that has failed with `NO_ROOM`, once it has memory for the response. */
+  /**
+   * The sender repeats a read that has failed with `RESPONSE_DROPPED`, once it has memory for the response.
+   */
   readonly defersReads?: boolean;
   /**
    * Asked before a waiting request is sent. `true`: its client has left, and the request fails instead.

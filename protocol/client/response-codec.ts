@@ -3,8 +3,10 @@
 import { unreachable } from "../../src/lib/assert.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";
 import { decodeObject, encodeObject } from "../cbor-object.ts";
-import { ERRORS, errorName, ProtocolError } from "../errors.ts";
-import { beginFrame, endFrame, FLAG_CLOCK, type Frame } from "../frame.ts";
+import { REASONS, reasonOfNumber } from "../error-reasons.ts";
+import { decodedError, ERRORS, errorName, ProtocolError } from "../errors.ts";
+import { beginExtendedFrame, beginFrame, endFrame, FLAG_CLOCK, type Frame } from "../frame.ts";
+import { decodeExtension, encodeExtension } from "../frame-extension.ts";
 import { isNodeId, shardId } from "../ids.ts";
 import { KEY_TYPES } from "../key-types.ts";
 import { SCAN_ENTRIES_MAX } from "../limits.ts";
@@ -45,10 +47,27 @@ export const RESPONSE_TYPES = {
   error: 191,
 } as const satisfies Record<ClientResponse["kind"], number>;
 
-export function encodeResponse(writer: ByteWriter, response: ClientResponse, requestId: number): void {
+/** The reason of an error is sent only if the receiver has announced that it `acceptsExtensions`. */
+export function encodeResponse(
+  writer: ByteWriter,
+  response: ClientResponse,
+  requestId: number,
+  acceptsExtensions = false,
+): void {
   const clock = response.clock;
   const flags = clock === undefined ? 0 : FLAG_CLOCK;
-  const mark = beginFrame(writer, RESPONSE_TYPES[response.kind], flags, requestId);
+  const type = RESPONSE_TYPES[response.kind];
+  const reason = response.kind === "error" && acceptsExtensions ? response.reason : undefined;
+  const mark =
+    reason === undefined
+      ? beginFrame(writer, type, flags, requestId)
+      : beginExtendedFrame(
+          writer,
+          type,
+          flags,
+          requestId,
+          encodeExtension({ reason: REASONS[reason].number }),
+        );
   encodeResponseBody(writer, response);
   if (clock !== undefined) {
     writer.uint(clock);
@@ -88,9 +107,12 @@ export function decodeResponse(frame: Frame): ClientResponse {
     response.timeMs = reader.uint();
   }
   reader.expectEnd();
-  return response;
+  if (response.kind !== "error" || frame.extension === undefined) return response;
+  const reason = reasonOfNumber(decodeExtension(frame.extension).reason);
+  return reason === undefined ? response : { ...response, reason };
 }
 
+/** The log stores this form too. It never holds the reason of an error, so every version can read it. */
 export function encodeResponseBody(writer: ByteWriter, response: ClientResponse): void {
   switch (response.kind) {
     case "pong":
@@ -286,7 +308,7 @@ function decodeError(reader: CborReader): ErrorResponse {
   expectItems(reader, 3);
   const error = errorName(reader.uint());
   const message = reader.text();
-  return { kind: "error", error, message, leader: reader.takeNil() ? undefined : decodeLeader(reader) };
+  return decodedError(error, message, reader.takeNil() ? undefined : decodeLeader(reader));
 }
 
 function decodeLeader(reader: CborReader): LeaderHint {

@@ -16,7 +16,7 @@
 import { describeRequest } from "../../protocol/client/request-kinds.ts";
 import { refusalOfSize } from "../../protocol/client/request-size.ts";
 import { withoutSiblings } from "../../protocol/client/siblings.ts";
-import { ERRORS, type ErrorName, isBlockedMessage, type ProtocolError } from "../../protocol/errors.ts";
+import { ERRORS, type ErrorName, type ProtocolError } from "../../protocol/errors.ts";
 import { type FeatureName, type Features, levelOf } from "../../protocol/features.ts";
 import { shardId } from "../../protocol/ids.ts";
 import { SLOTS } from "../../protocol/limits.ts";
@@ -655,7 +655,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#fail(pending, error);
       return;
     }
-    if (error === "UNAVAILABLE" && isBlockedMessage(response.message)) pending.session?.blocked(pending);
+    if (response.reason === "blocked") pending.session?.blocked(pending);
     else if (error !== "OVERLOADED" && error !== "READ_ONLY") {
       // The node knows no leader, or has lost its leadership. Another node may know more.
       if (pending.slot >= 0) this.#topology.forgetLeader(this.#shardOf(pending), address);

@@ -25,6 +25,7 @@ import { pipelineOf } from "../../protocol/client/local-pipeline.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { RESTORING } from "../../protocol/client/restore-messages.ts";
 import type { CoordinatorStatus } from "../../protocol/client/status-messages.ts";
+import { errorResponse } from "../../protocol/errors.ts";
 import type { ClientResponse, Query } from "../../protocol/messages.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -131,7 +132,7 @@ export class Coordinator {
       if (!isBlocked || env.clock.nowMs() - this.#diskFullMs >= timings.waitMs)
         sink.reply(requestId, response);
       else if (this.#mayBeUnlocked(request)) this.#unlockedReads(replica).add(request, sink, requestId);
-      else sink.reply(requestId, { ...response, message: `${response.message}; ${FULL_DISK_HINT}` });
+      else sink.reply(requestId, errorResponse("BLOCKED", `${response.message}; ${FULL_DISK_HINT}`));
     };
     const queued: ReplySink = {
       reply,

@@ -1,5 +1,5 @@
 /** The errors with which a coordinator responds. */
-import { errorResponse } from "../../protocol/errors.ts";
+import { errorResponse, errorWithReason } from "../../protocol/errors.ts";
 import type { ErrorResponse, QuorumLevel } from "../../protocol/messages.ts";
 import { type ReplicaSets, repliesNeeded } from "./core/replica-sets.ts";
 import type { WriteFailure } from "./write-coordinator.ts";
@@ -13,10 +13,7 @@ export const REFILLING = errorResponse(
   "this node is rebuilding its replica of the key; try again",
 );
 /** Clients get this error only if the key has no other replica. */
-export const UNREADABLE = errorResponse(
-  "INTERNAL",
-  "the request needs a record that is damaged on the node's disk; nothing was changed. Run: flotilla doctor",
-);
+export const UNREADABLE = errorWithReason("damagedRecord");
 export const STOPPED = errorResponse("SHUTTING_DOWN", "this node is stopping; try again");
 export const TIMESTAMP_ERRORS = {
   noTime: errorResponse("UNAVAILABLE", "this node does not know the time of the cluster yet; try again"),

@@ -1,3 +1,4 @@
+import { REASONS } from "../../protocol/error-reasons.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
 import {
   chooseVersion,
@@ -24,7 +25,7 @@ export interface ProtocolAcceptor {
   acceptPeer(connection: Connection): ServerConnection | undefined;
 }
 
-export const ONLY_TLS = "this node takes only encrypted connections: use TLS";
+const ONLY_TLS = REASONS.needsTls.text;
 
 /**
  * A new connection whose protocol is not known yet. It may be silent for any time, as the idle connections of

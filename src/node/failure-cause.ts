@@ -1,3 +1,4 @@
+import { reasonInText } from "../../protocol/error-reasons.ts";
 import { FileError } from "../env/env.ts";
 import { LostEntriesError, PeersLostEntriesError } from "../raft/lost-entries.ts";
 import { LogDamageError } from "../replica/log/log-errors.ts";
@@ -42,9 +43,7 @@ function causeOf(error: Error): FailureCause | undefined {
   if (damageOf(error) !== undefined) return "damagedTables";
   if (error instanceof FileError) return FILE_ERRORS.find(([, codes]) => codes.includes(error.code))?.[0];
   if (!(error instanceof StartError)) return undefined;
-  // Released versions refuse an outdated copy with the error code for a wrong cluster, so only the text
-  // tells the two apart.
-  if (error.refusal === "WRONG_CLUSTER" && error.message.includes("outdated copy")) return "outdatedCopy";
+  if (reasonInText(error.refusal, error.message) === "outdatedCopy") return "outdatedCopy";
   const isDamaged =
     error.cause instanceof SyntaxError || /: (its checksum is|it is incomplete)/.test(error.message);
   return isDamaged ? "damagedFile" : undefined;

@@ -2,7 +2,7 @@ import { decodeResult } from "../../protocol/client/call-codec.ts";
 import { releaseOf } from "../../protocol/client/local-pipeline.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { bytesOfResponse } from "../../protocol/client/request-memory.ts";
-import { NO_ROOM } from "../../protocol/errors.ts";
+import { RESPONSE_DROPPED } from "../../protocol/errors.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import type { Clock } from "../env/env.ts";
 import type { ServerLimits } from "../net/limits.ts";
@@ -34,8 +34,8 @@ const IGNORED: ReplySink = { reply() {} };
 /**
  * Backpressure for the reads that a peer forwards. The peer cannot know the size of the values, so it may
  * request more than the connection can buffer. If there is no room for a long value, this node discards the
- * value and repeats the read once the peer has consumed enough. After a short time it responds with `NO_ROOM`
- * instead, and the read waits in its client's connection, where it has no timeout.
+ * value and repeats the read once the peer has consumed enough. After a short time it responds with
+ * `RESPONSE_DROPPED` instead, and the read waits in its client's connection, where it has no timeout.
  */
 export class ForwardedReads {
   readonly #output: Output;
@@ -84,7 +84,7 @@ export class ForwardedReads {
   expire(nowMs: number): void {
     const oldestMs = nowMs - WAIT_SHARE * this.#limits.forwardMsMax;
     while (this.#deferred.length > 0 && this.#deferred[0]!.deferredMs <= oldestMs)
-      this.#output.reply(this.#deferred.shift()!.requestId, NO_ROOM);
+      this.#output.reply(this.#deferred.shift()!.requestId, RESPONSE_DROPPED);
   }
 
   /**

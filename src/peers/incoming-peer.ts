@@ -6,6 +6,7 @@ import { isDeferrable } from "../../protocol/client/request-memory.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../protocol/frame.ts";
+import { acceptsExtensions } from "../../protocol/frame-extension.ts";
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import { HELLO_BYTES_MAX, LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
@@ -86,6 +87,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
    */
   #challenge: string | undefined;
   #isProven = false;
+  #acceptsExtensions = false;
   #inFlight = 0;
   /** The sizes of the large requests in flight, by their id. */
   readonly #largeRequests = new Map<number, number>();
@@ -168,7 +170,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     if (this.#closed) return;
     const start = this.#writer.length;
     const bytesMax = frameBytesMaxOf(this.#hello?.program);
-    encodeResponse(this.#writer, response, requestId);
+    encodeResponse(this.#writer, response, requestId, this.#acceptsExtensions);
     if (this.#writer.length - start > bytesMax) {
       this.#writer.truncate(start);
       const message = `a response between nodes may have at most ${bytesMax} bytes`;
@@ -298,6 +300,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     }
     this.#reader = new FrameReader(LARGE_FRAME_BYTES_MAX);
     this.#hello = hello;
+    this.#acceptsExtensions = acceptsExtensions(hello.program);
     this.#output.admitted(lanesOf("incoming", hello.program));
     encodeHello(this.#writer, this.#deps.hello());
     this.#send();

@@ -2,7 +2,7 @@ import { clearMark } from "../../protocol/client/read-mark.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
 import { unpinned } from "../../protocol/client/request-memory.ts";
-import { type ErrorName, isLeaderBusy, isNoRoom, STILL_EVICTING } from "../../protocol/errors.ts";
+import type { ErrorName } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION, type SessionStamp } from "../../protocol/messages.ts";
 import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
@@ -311,8 +311,9 @@ export class ForwardingQueue {
   #received(pending: PendingRequest, response: ClientResponse): void {
     const { self, expiredBefore } = this.#deps;
     if (this.#target !== self) this.#mode.answered(pending.limit, response);
+    const reason = response.kind === "error" ? response.reason : undefined;
     // A retry of a long read would hold up the whole queue, so the read's connection repeats it instead.
-    const isDeferred = isNoRoom(response) && pending.sink.defersReads === true;
+    const isDeferred = reason === "responseDropped" && pending.sink.defersReads === true;
     if (response.kind === "error" && !isDeferred && this.#shouldRetry(pending, response.error)) {
       this.#mode.refused(this.#shards.first, this.#target!, response.leader?.node);
       this.#leaveRelay();
@@ -330,9 +331,9 @@ export class ForwardingQueue {
       this.#failWaiting((waiting) => isOvertaken(waiting, pending), OVERTAKEN);
     }
     // If the sender does not order its writes, a later write of the same key could overtake the next attempt.
-    const waitsForRoom = response.kind === "error" && response.message === STILL_EVICTING.message;
+    const waitsForRoom = reason === "stillEvicting";
     // A write that may have been applied cannot wait in the backlog, which takes it for unexecuted.
-    const waitsForTime = pending.mayHaveHappened && isLeaderBusy(response);
+    const waitsForTime = pending.mayHaveHappened && reason === "leaderBusy";
     if ((waitsForRoom || waitsForTime) && pending.sink.ordersWrites === true) this.#restart(pending);
     else if (this.#outwaitsBlock(pending, response)) this.#restart(pending);
     else this.#finish(pending, response);

@@ -9,7 +9,6 @@ import { errorResponse } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import { type ShardRange, shardRange } from "../../protocol/shard-range.ts";
-import { UNREADABLE } from "../leaderless/errors.ts";
 import type { LeaderlessHost } from "../leaderless/leaderless-host.ts";
 import { broken } from "../lib/assert.ts";
 import { type ClusterRestore, refusalOfEpoch } from "../replica/state/restore-state.ts";
@@ -132,7 +131,7 @@ export class LeaderlessMode implements Mode {
       // Damage that blocks compactions makes the engine read-only.
       const isDamage =
         response.kind === "error" &&
-        (response.message === UNREADABLE.message || (response.error === "READ_ONLY" && host.isDamaged));
+        (response.reason === "damagedRecord" || (response.error === "READ_ONLY" && host.isDamaged));
       if (!isDamage || replicasOf(shard).every((node) => node === self)) sink.reply(requestId, response);
       else if (forward !== undefined) forward(shard, request, sink, requestId);
       else sink.reply(requestId, this.#redirect(shard) ?? NO_INTACT_REPLICA);

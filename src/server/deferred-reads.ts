@@ -1,5 +1,4 @@
 import { bytesOfResponse } from "../../protocol/client/request-memory.ts";
-import { isNoRoom } from "../../protocol/errors.ts";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import { countGarbage } from "../lib/garbage.ts";
@@ -119,7 +118,7 @@ export function droppedBytes(
   hasRoom = true,
 ): number {
   // The leader has dropped the value already, and does not tell its length.
-  const isRefused = isNoRoom(response);
+  const isRefused = response.kind === "error" && response.reason === "responseDropped";
   const bytes = isRefused ? Math.max(reservedBytes, VALUE_BYTES_MAX) : bytesOfResponse(response);
   // A repeated read may have grown a little. But it may also be a large value whose length was guessed.
   const isPaid = reservedBytes > 0 && bytes <= reservedBytes + VALUE_BYTES_MAX;

@@ -3,7 +3,8 @@
  * receives a command routes it, and executes it once even if the leader changes. The client cannot know what
  * a node did before it died, so it repeats a command only if that was not sent, was refused, or only reads.
  */
-import { ERRORS, isBlockedMessage } from "../../../protocol/errors.ts";
+import { reasonInText } from "../../../protocol/error-reasons.ts";
+import { ERRORS } from "../../../protocol/errors.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import type { RespCommand } from "../../../protocol/resp/resp.ts";
@@ -244,7 +245,7 @@ function homeSlotOf(keyspace: Keyspace | undefined): number {
 
 /** If a transaction across groups blocks the command, another node would not help. */
 function isNodeUnavailable({ code, message }: FlotillaError): boolean {
-  return code === "UNAVAILABLE" && !isBlockedMessage(message.slice(message.indexOf(" ") + 1));
+  return code === "UNAVAILABLE" && reasonInText(code, message.slice(message.indexOf(" ") + 1)) !== "blocked";
 }
 
 /** The address in a MOVED error, which nodes with `--redirect moved` send. */

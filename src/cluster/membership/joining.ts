@@ -1,3 +1,4 @@
+import { reasonInText } from "../../../protocol/error-reasons.ts";
 import type { ErrorName } from "../../../protocol/errors.ts";
 import { FIRST_LEVEL, featuresAt, levelOf } from "../../../protocol/features.ts";
 import type { Join, JoinedCluster, Topology } from "../../../protocol/messages.ts";
@@ -7,7 +8,6 @@ import { FlotillaError } from "../../client/errors.ts";
 import { ConnectError, type ConnectionHandler, type Env, type Transport } from "../../env/env.ts";
 import { UNPROVEN_CAUSE, UNPROVEN_REMEDY } from "../../health/unproven-nodes.ts";
 import { formatAddress, parseAddress } from "../../lib/address.ts";
-import { ONLY_TLS } from "../../net/handshake.ts";
 import { StartError } from "../../settings/start-error.ts";
 import { JOINING_USER } from "../access/access-control.ts";
 import { METADATA_AGE_MS_MAX, type NodeFact } from "../system/cluster-metadata.ts";
@@ -66,7 +66,9 @@ export async function joinCluster(
       if (!(error instanceof FlotillaError)) throw error;
       const isUnknown = error.code === "UNAUTHENTICATED";
       const isTokenRejected =
-        isUnknown && credentials.token !== undefined && !error.message.includes(ONLY_TLS);
+        isUnknown &&
+        credentials.token !== undefined &&
+        reasonInText(error.code, error.message) !== "needsTls";
       const isTlsMissing = isUnknown && !isTokenRejected && hasCertificate && !isEncrypted;
       isEncrypted = hasCertificate && (handshakes.failed === 0 || handshakes.succeeded > 0);
       if (isTokenRejected && !wasTokenRejected) pauseMs = REJECTED_TOKEN_PAUSE_MS;
@@ -89,7 +91,7 @@ export async function joinCluster(
 }
 
 function adviceOn({ code, message }: FlotillaError): string {
-  if (message.includes(ONLY_TLS)) {
+  if (reasonInText(code, message) === "needsTls") {
     return "; the cluster requires TLS, so start the new node with --tls-cert, --tls-key and --tls-ca";
   }
   if (code !== "UNAUTHENTICATED" && code !== "DENIED") return "";

@@ -9,6 +9,7 @@
  * only an operator can readmit the original: `--supersede-start` advances its count beyond the range that
  * peers can check.
  */
+import { REASONS } from "../../../protocol/error-reasons.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { PeerHello, Starts } from "../../../protocol/peer/peer-messages.ts";
 import type { Env } from "../../env/env.ts";
@@ -81,7 +82,7 @@ export class StartHistory {
       // refuses.
       error: "WRONG_CLUSTER",
       message:
-        `${node} at ${address} runs on an outdated copy of its data directory, unless the refusing node runs on a backup: ` +
+        `${node} at ${address} runs on an ${REASONS.outdatedCopy.text} of its data directory, unless the refusing node runs on a backup: ` +
         `start ${missing} of ${node} used another directory. Use that one, or join a new node with --replaces ${node} and run: flotilla replace ${node} <new name>. ` +
         `To keep this directory, read docs/operations.md#readmit-a-data-directory and restart ${node} with --supersede-start ${missing}`,
     };

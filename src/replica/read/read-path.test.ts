@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Query } from "../../../protocol/client/data-messages.ts";
-import { isLeaderBusy } from "../../../protocol/errors.ts";
+import { LEADER_BUSY } from "../../../protocol/errors.ts";
 import { groupId, type LogIndex, logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
 import type { ClientResponse, Scan } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
@@ -163,7 +163,7 @@ test("a long queue of late queries that cannot be returned is not searched again
   reads.readStale(SHARD, query, sink, length, 0);
   time.run(WORK.reads, () => time.charge(2000 * LATE_MS));
   while (reads.hasPostponed) time.run(WORK.reads, () => reads.servePostponed(0));
-  expect(responses.map(isLeaderBusy)).toEqual([true, ...Array(length).fill(false)]);
+  expect(responses.map((response) => response === LEADER_BUSY)).toEqual([true, ...Array(length).fill(false)]);
   expect(checks).toBeLessThan(10 * length);
   await engine.close();
 });

@@ -1,6 +1,6 @@
 /** The session table as plain data, in a group's meta and in snapshots. */
 
-import { ERRORS, type ErrorName, errorResponse, ProtocolError } from "../../../protocol/errors.ts";
+import { decodedError, ERRORS, type ErrorName, ProtocolError } from "../../../protocol/errors.ts";
 import type { WriteResponse } from "../../../protocol/log/effects.ts";
 import { text, whole } from "../../../protocol/schema.ts";
 import { copiedValue } from "../../data/responses.ts";
@@ -34,7 +34,7 @@ export function toPlain(response: KeptResponse): PlainResponse {
 export function fromPlain(plain: PlainResponse): KeptResponse {
   if (typeof plain === "boolean") return { kind: "boolean", value: plain };
   if (typeof plain !== "object") return { kind: "integer", value: BigInt(plain) };
-  if (plain.length === 2) return errorResponse(...plain);
+  if (plain.length === 2) return decodedError(...plain);
   const [value] = plain;
   return typeof value === "number" ? { kind: "stored", bytes: value } : copiedValue(value ?? undefined);
 }

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { encodeRequest } from "../../../protocol/client/request-codec.ts";
+import { errorWithReason } from "../../../protocol/errors.ts";
 import { beginFrame, endFrame } from "../../../protocol/frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
@@ -34,6 +35,20 @@ test("requests are answered under their ids, in the order of their responses", a
   expect(await client.next()).toEqual({ id: 10, response: { kind: "boolean", value: true } });
   handler.release(second!);
   expect(await client.next()).toMatchObject({ id: 11, response: { kind: "value", value: utf8("v") } });
+});
+
+test.each([
+  [1, undefined],
+  [3, undefined],
+  [4, "responseDropped"],
+])("with protocol version %d, the reason of an error arrives as %p", async (version, reason) => {
+  const { port, handler } = await start();
+  // The client cannot derive the reason from this text.
+  handler.answer = { ...errorWithReason("responseDropped"), message: "reworded" };
+  const client = await BinaryClient.connect(port, version);
+  client.send(put("k", utf8("v")), 1);
+  const { response } = await client.next();
+  expect<unknown>(response).toEqual({ kind: "error", error: "UNAVAILABLE", message: "reworded", reason });
 });
 
 test("all replies of a turn of the event loop leave in one write", async () => {

@@ -23,7 +23,11 @@ import type {
   ClientResponse,
   ErrorResponse,
 } from "../../../protocol/messages.ts";
-import { LARGE_FRAMES_VERSION, MODULE_TYPES_VERSION } from "../../../protocol/preamble.ts";
+import {
+  EXTENSIONS_VERSION,
+  LARGE_FRAMES_VERSION,
+  MODULE_TYPES_VERSION,
+} from "../../../protocol/preamble.ts";
 import type { Connection } from "../../env/env.ts";
 import { USE, type Use } from "../../memory/uses.ts";
 import { type Access, UNKNOWN_USERS } from "../../net/access.ts";
@@ -462,7 +466,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     const { output } = this.connection;
     const start = output.length;
     try {
-      encodeResponse(output, response, requestId);
+      encodeResponse(output, response, requestId, this.#version >= EXTENSIONS_VERSION);
       if (oldRequest !== undefined && output.length - start > LENGTH_BYTES + CLIENT_FRAME_BYTES_MAX) {
         output.truncate(start);
         encodeResponse(output, inSmallFrame(oldRequest, response), requestId);

@@ -40,8 +40,8 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
     edits: [
       { find: "if (pending.mayHaveHappened) request.mayReturn = false;", replace: "" },
       {
-        find: "const waitsForTime = pending.mayHaveHappened && isLeaderBusy(response);",
-        replace: "const waitsForTime = false; if (isLeaderBusy(response)) pending.mayHaveHappened = false;",
+        find: 'const waitsForTime = pending.mayHaveHappened && reason === "leaderBusy";',
+        replace: 'const waitsForTime = false; if (reason === "leaderBusy") pending.mayHaveHappened = false;',
       },
     ],
   },

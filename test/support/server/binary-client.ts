@@ -17,9 +17,9 @@ export class BinaryClient {
     this.raw = raw;
   }
 
-  static async connect(port: number): Promise<BinaryClient> {
+  static async connect(port: number, versionMax?: number): Promise<BinaryClient> {
     const raw = await RawClient.connect(port);
-    raw.write(encodePreamble("client"));
+    raw.write(encodePreamble("client", 1, versionMax));
     const reply = parsePreambleReply(await raw.take(8), 0);
     if (reply.kind !== "reply" || reply.error !== undefined) throw new Error(JSON.stringify(reply));
     return new BinaryClient(raw);

@@ -9,7 +9,6 @@
  * Neighboring GETs and MGETs of a pipeline share one double read, and so take effect at the same moment.
  */
 import { decodeResult } from "../../../../protocol/client/call-codec.ts";
-import { isNoRoom } from "../../../../protocol/errors.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import {
   decodeVersionedRead,
@@ -127,7 +126,9 @@ function parse(response: ClientResponse, known: VersionedRead | undefined): Resu
     return decodeVersionedRead(decodeResult(response.value).replies[0]!, known);
   const mayFallBack =
     response.kind === "error" && (response.error === "CROSS_SHARD" || response.error === "TOO_LARGE");
-  return mayFallBack || isNoRoom(response) ? undefined : errorText(response);
+  return mayFallBack || (response.kind === "error" && response.reason === "responseDropped")
+    ? undefined
+    : errorText(response);
 }
 
 function bytesOf(values: VersionedRead["values"]): number {
