@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bunFileSystem, type ShortCalls } from "./bun-fs.ts";
-import { FileError } from "./env.ts";
+import { FileError, type FileSystem } from "./env.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "flotilla-fs-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -210,4 +210,48 @@ test("direct reads work at any position, and go to the disk although the file is
   }
   handle.close();
   if (isOnDisk) expect(diskBytes() - before).toBeGreaterThan(2_500_000);
+});
+
+/** A file system whose direct reads fail with `code`, unless their position is a multiple of 64 KiB. */
+function withLargePages(code: string): FileSystem {
+  const readSync = (fd: number, target: Uint8Array, offset: number, length: number, position: number) => {
+    const flags = /^flags:\s+(\d+)/m.exec(nodeFs.readFileSync(`/proc/self/fdinfo/${fd}`, "latin1"))![1]!;
+    const isDirect = (Number.parseInt(flags, 8) & nodeFs.constants.O_DIRECT) !== 0;
+    if (isDirect && position % 65_536 !== 0) throw Object.assign(new Error(code), { code });
+    return nodeFs.readSync(fd, target, offset, length, position);
+  };
+  return bunFileSystem({ readSync, writeSync: nodeFs.writeSync } as ShortCalls);
+}
+
+function hasDirectReads(): boolean {
+  if (process.platform !== "linux") return false;
+  const { O_CREAT, O_DIRECT } = nodeFs.constants;
+  try {
+    nodeFs.closeSync(nodeFs.openSync(path("probe"), O_CREAT | O_DIRECT));
+    return true;
+  } catch {
+    return false;
+  } finally {
+    rmSync(path("probe"), { force: true });
+  }
+}
+
+test.if(hasDirectReads())("a direct read that fails with EINVAL is repeated through the page cache", () => {
+  const bytes = Uint8Array.from({ length: 100_000 }, (_, at) => at % 251);
+  nodeFs.writeFileSync(path("large pages"), bytes);
+  const descriptors = (): number => nodeFs.readdirSync("/proc/self/fd").length;
+  const read = (code: string): Uint8Array => {
+    const handle = withLargePages(code).open(path("large pages"), "direct");
+    try {
+      const target = new Uint8Array(3 + bytes.length);
+      return target.subarray(3, 3 + handle.read(target, 3, bytes.length, 5000));
+    } finally {
+      handle.close();
+    }
+  };
+  const before = descriptors();
+  expect(read("EINVAL")).toEqual(bytes.subarray(5000));
+  expect(descriptors()).toBe(before);
+  // The page cache would hide a bad sector.
+  expect(codeOf(() => read("EIO"))).toBe("EIO");
 });

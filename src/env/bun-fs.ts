@@ -4,7 +4,7 @@
  */
 import * as nodeFs from "node:fs";
 import { LinuxCachedReads } from "./cached-reads.ts";
-import { alignedReads, openDirect } from "./direct-reads.ts";
+import { directReads, openDirect, type Read } from "./direct-reads.ts";
 import { type CachedReads, FileError, type FileHandle, type FileSystem } from "./env.ts";
 import { attempt, fileError, refuseOtherNames } from "./file-errors.ts";
 import { lockFile, lockHolder } from "./file-lock.ts";
@@ -12,7 +12,7 @@ import { pageCacheCalls } from "./system-calls.ts";
 
 /** The calls that may transfer less than requested. */
 export type ShortCalls = Pick<typeof nodeFs, "readSync" | "writeSync">;
-type Transfers = Pick<ShortCalls, "writeSync"> & { readonly readSync: ReturnType<typeof alignedReads> };
+type Transfers = Pick<ShortCalls, "writeSync"> & { readonly readSync: Read };
 
 /**
  * `calls` lets tests shorten reads and writes. `permissions`: the mode of new files, which the umask may
@@ -20,12 +20,12 @@ type Transfers = Pick<ShortCalls, "writeSync"> & { readonly readSync: ReturnType
  */
 export function bunFileSystem(calls: ShortCalls = nodeFs, permissions = 0o666): FileSystem {
   const held = new HeldDirectories();
-  const directCalls = { writeSync: calls.writeSync, readSync: alignedReads() };
+  const directReadOf = directReads(calls.readSync);
   return {
     open: (path, mode) => {
       if (mode === "direct") {
         const direct = attempt(`cannot open ${path}`, () => openDirect(path));
-        return new BunFileHandle(path, direct, directCalls);
+        return new BunFileHandle(path, direct, { writeSync: calls.writeSync, readSync: directReadOf(path) });
       }
       const fd = attempt(`cannot open ${path}`, () => nodeFs.openSync(path, FLAGS[mode], permissions));
       if (mode === "write") {

@@ -18,23 +18,48 @@ export function openDirect(path: string): number {
   }
 }
 
+export type Read = (
+  descriptor: number,
+  target: Uint8Array,
+  offset: number,
+  length: number,
+  position: number,
+) => number;
+
 /**
- * Returns a `readSync` for descriptors of `openDirect`. It reads whole blocks into an aligned buffer, which
- * all files should share, because collecting it as garbage costs more than the reads.
+ * Returns a function that makes the `Read` for a file that `openDirect` has opened.
+ *
+ * Some file systems accept the flag, but fail a read with `EINVAL` because they need a larger alignment, such
+ * as a page of 64 KiB. Such a read is repeated through the page cache.
  */
-export function alignedReads() {
+export function directReads(read: Read): (path: string) => Read {
+  const readAligned = alignedReads(read);
+  return (path) => (descriptor, target, offset, length, position) => {
+    try {
+      return readAligned(descriptor, target, offset, length, position);
+    } catch (error) {
+      if (codeOf(error) !== "EINVAL") throw error;
+    }
+    const ordinary = nodeFs.openSync(path, "r");
+    try {
+      return read(ordinary, target, offset, length, position);
+    } finally {
+      nodeFs.closeSync(ordinary);
+    }
+  };
+}
+
+/**
+ * Reads whole blocks into an aligned buffer. All files share that buffer, because collecting it as garbage
+ * costs more than the reads.
+ */
+function alignedReads(read: Read): Read {
   let buffer: Uint8Array | undefined;
-  return (
-    descriptor: number,
-    target: Uint8Array,
-    offset: number,
-    length: number,
-    position: number,
-  ): number => {
+  return (descriptor, target, offset, length, position) => {
     buffer ??= alignedBuffer();
     const skipped = position % BLOCK_BYTES;
     const wanted = Math.min(READ_BYTES_MAX, Math.ceil((skipped + length) / BLOCK_BYTES) * BLOCK_BYTES);
-    const found = nodeFs.readSync(descriptor, buffer, 0, wanted, position - skipped);
+    const found = read(descriptor, buffer, 0, wanted, position - skipped);
     const bytes = buffer.subarray(skipped, Math.min(found, skipped + length));
     target.set(bytes, offset);
     return bytes.length;
