@@ -391,6 +391,35 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'flotilla_scrub_unchecked_files{job="flotilla", instance="a"}'
+        values: 0x19 1x30
+    alert_rule_test:
+      - { alertname: FlotillaScrubIncomplete, eval_time: 24m, exp_alerts: [] }
+      - alertname: FlotillaScrubIncomplete
+        eval_time: 26m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: The last scrub of a could not read all files.
+              runbook: docs/monitoring.md#flotillascrubincomplete
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_failing_step_failures{job="flotilla", instance="a", step="command SORT"}'
+        values: _x20 3x9 stale
+    alert_rule_test:
+      - { alertname: FlotillaStepFailing, eval_time: 19m, exp_alerts: [] }
+      - alertname: FlotillaStepFailing
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a, step: command SORT }
+            exp_annotations:
+              summary: The command SORT keeps reaching a limit on a.
+              runbook: docs/monitoring.md#flotillastepfailing
+      - { alertname: FlotillaStepFailing, eval_time: 31m, exp_alerts: [] }
+
+  - interval: 1m
+    input_series:
       - series: 'flotilla_search_memory_missing_bytes{job="flotilla", instance="a"}'
         values: 0x19 1000000x30
     alert_rule_test:

@@ -155,6 +155,24 @@ groups:
           summary: "The scrub of {{ $labels.instance }} is more than a week late."
           runbook: docs/monitoring.md#flotillascruboverdue
 
+      - alert: FlotillaScrubIncomplete
+        expr: flotilla_scrub_unchecked_files > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The last scrub of {{ $labels.instance }} could not read all files."
+          runbook: docs/monitoring.md#flotillascrubincomplete
+
+      - alert: FlotillaStepFailing
+        expr: flotilla_failing_step_failures > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.step }} keeps reaching a limit on {{ $labels.instance }}."
+          runbook: docs/monitoring.md#flotillastepfailing
+
       - alert: FlotillaSearchLacksMemory
         expr: flotilla_search_memory_missing_bytes > 0
         for: 10m

@@ -49,4 +49,9 @@ export const DAMAGE_METRICS: readonly Metric[] = [
     "Damaged files that the last scrub found, including those that the node has replaced since.",
     ({ status }) => status.scrub?.last?.damagedFiles ?? 0,
   ),
+  gauge(
+    "flotilla_scrub_unchecked_files",
+    "Files that the last scrub could not read, for a reason other than damage.",
+    ({ status }) => status.scrub?.last?.uncheckedFiles ?? 0,
+  ),
 ];

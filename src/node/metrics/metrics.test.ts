@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { DurationHistogram } from "../../lib/duration-histogram.ts";
+import { DAMAGE_METRICS } from "./damage-metrics.ts";
 import { gauge, histogram } from "./metric.ts";
 import { ElectionCounter } from "./raft-metrics.ts";
 
@@ -33,4 +34,10 @@ test("replicas that come and go do not count as elections", () => {
   const count = (...terms: number[]): number =>
     elections.count(terms.map((term, shard) => ({ shard, term })));
   expect([count(5), count(7, 0), count(7, 40), count(7, 41), count(7)]).toEqual([0, 2, 2, 3, 3]);
+});
+
+test("a scrub that could not read files does not look like one without damage", () => {
+  const metric = DAMAGE_METRICS.find(({ name }) => name === "flotilla_scrub_unchecked_files")!;
+  const read = (scrub: object): number => metric.read({ status: { scrub } } as never)[0]!.value;
+  expect([read({}), read({ last: { damagedFiles: 0, uncheckedFiles: 2 } })]).toEqual([0, 2]);
 });
