@@ -4,7 +4,7 @@
  */
 
 import { ByteWriter } from "../cbor.ts";
-import { decodePipeline, encodePipeline, type Pipeline } from "./call-codec.ts";
+import { decodePipeline, encodePipeline, type Pipeline, type Ticket } from "./call-codec.ts";
 import type { Call, Query } from "./data-messages.ts";
 
 export interface LocalPipeline extends Pipeline {
@@ -20,6 +20,15 @@ const scratch = new ByteWriter();
 
 export function pipelineOf(request: LocalCall): Pipeline {
   return request.pipeline ?? decodePipeline(request.commands);
+}
+
+/** The ticket of a blocking command. A malformed call has none, and gets its error when it is executed. */
+export function ticketOf(request: LocalCall): Ticket | undefined {
+  try {
+    return request.isPipeline ? pipelineOf(request).ticket : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 export function encodedCommandsOf({ pipeline, commands }: LocalCall): Uint8Array {

@@ -12,6 +12,7 @@ export type MessageStream =
   | GroupId
   | ReplicaStream
   | "requests"
+  | "pops"
   | "reads"
   | "writeResponses"
   | "shortResponses"

@@ -36,7 +36,7 @@ export interface BatchContext {
   readonly finisher: Pick<Finisher, "behindSinceMs">;
   readonly keptPages: KeptPages;
   readonly stats: CoordinatorStats;
-  readonly queue: Pick<RequestQueue, "length">;
+  readonly queue: Pick<RequestQueue, "length" | "stalePops">;
   /** Whether this node has ceased to be the coordinator. */
   readonly isOver: () => boolean;
 }
@@ -191,7 +191,7 @@ export class CoordinatorBatch {
   }
 
   async #runRemaining(guessesMax: number): Promise<void> {
-    const { deps, stats } = this.#context;
+    const { deps, queue, stats } = this.#context;
     const { clock } = deps.env;
     const { runs } = this;
     const endMs = clock.nowMs() + deps.timings.waitMs * ROUND_SHARE;
@@ -203,7 +203,10 @@ export class CoordinatorBatch {
       }
       stats.runs++;
       const index = runs.list.length;
-      if (!time.run(WORK.writes, () => runs.add(this.#requests[index]!, guessesMax)))
+      const pending = this.#requests[index]!;
+      if (pending.request.kind === "call")
+        pending.request = queue.stalePops.review(pending.request, pending.startedMs, clock.nowMs());
+      if (!time.run(WORK.writes, () => runs.add(pending, guessesMax)))
         this.postponed.push(...this.#requests.splice(index, 1));
       if (clock.nowMs() >= endMs) break;
     }

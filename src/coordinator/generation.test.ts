@@ -24,7 +24,7 @@ async function generationsSentAs(state: { isLeader: boolean; term: number }): Pr
   const replica = { isLeader: true, term: 1, locks: { write } };
   const deps = {
     env: { clock },
-    host: { work: { keepAlive() {} } },
+    host: { work: { keepAlive() {} }, time: {} },
     epoch: () => 0,
     shards: () => 1,
     groupOf: () => shardRange(0),

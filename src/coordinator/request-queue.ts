@@ -20,9 +20,9 @@ import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { DeclaredKey } from "../data/command-runner.ts";
 import { mayKeepWaiting, NO_ROOM } from "../replica/limits/limited-keyspace.ts";
 import { VacatedPlaces } from "../replica/limits/vacated-places.ts";
-import { withoutPop } from "../replica/locks/waiting-writes.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { GroupSessions } from "../replica/state/group-sessions.ts";
+import { StalePops, withoutPop } from "../replica/write/stale-pops.ts";
 import { LATE_MS } from "../time/time-budget.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import type { Finisher } from "./finisher.ts";
@@ -101,6 +101,7 @@ export function hasSeveralSteps({ request }: Pick<PendingRequest, "request">): b
  * steps take turns with them.
  */
 export class RequestQueue {
+  readonly stalePops: StalePops;
   readonly #deps: CoordinatorDependencies;
   readonly #finisher: Pick<Finisher, "behindSinceMs">;
   readonly #replica: Pick<Replica, "members">;
@@ -119,6 +120,7 @@ export class RequestQueue {
     finisher: Pick<Finisher, "behindSinceMs">,
     replica: Pick<Replica, "members">,
   ) {
+    this.stalePops = new StalePops(deps.host.time.stalls);
     this.#deps = deps;
     this.#replica = replica;
     this.#finisher = finisher;

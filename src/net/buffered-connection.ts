@@ -16,6 +16,7 @@ import { WORK } from "../time/kinds.ts";
 import { LATE_MS } from "../time/time-budget.ts";
 import { Backpressure } from "./backpressure.ts";
 import { ConnectionMemory } from "./connection-memory.ts";
+import { GIVE_UP_MS } from "./departures.ts";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
 import type { ServerLimits } from "./limits.ts";
 import { failureResponse } from "./request-failure.ts";
@@ -202,6 +203,11 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
   /** Whether no further reply can reach the client. */
   get isClosed(): boolean {
     return this.#phase === "closed" || this.#onDone !== undefined;
+  }
+
+  /** Whether the connection is closed, or its client has left and may have stopped waiting for replies. */
+  get isGone(): boolean {
+    return this.isClosed || (this.hasLeft && this.#env.clock.nowMs() - this.lastReceivedMs >= GIVE_UP_MS);
   }
 
   /** Bytes of replies that wait for the operating system to take them. */

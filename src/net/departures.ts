@@ -2,7 +2,7 @@ import type { Clock } from "../env/env.ts";
 import { RunningTime } from "../lib/running-time.ts";
 
 /** A client that closes its connection this long after its last byte has waited for a reply. */
-const GIVE_UP_MS = 250;
+export const GIVE_UP_MS = 250;
 /** A stall of the node counts as at most this long. It matches the interval of `tick`. */
 const GAP_MS_MAX = 100;
 /** Queues prefer their newest requests for this long after a request was cancelled. */

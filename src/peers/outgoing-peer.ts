@@ -1,4 +1,5 @@
 import type { ByteWriter } from "../../protocol/cbor.ts";
+import { ticketOf } from "../../protocol/client/local-pipeline.ts";
 import { encodeRequest } from "../../protocol/client/request-codec.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
@@ -358,7 +359,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       return;
     }
     this.#forwards.add(wireId, request, sink, requestId, this.#deps.env.clock.nowMs());
-    this.#assign(isDeferrable(request) ? "reads" : "requests", start);
+    this.#assign(streamOf(request), start);
   }
 
   /** Sends a message of a leaderless keyspace. Drops it if there is no connection, or the queue is full. */
@@ -766,6 +767,12 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#isQueued = true;
     this.#flushQueue.add(this);
   }
+}
+
+/** A pop passes other requests, because its client could leave while it waits behind them. */
+function streamOf(request: ClientRequest): MessageStream {
+  if (isDeferrable(request)) return "reads";
+  return request.kind === "call" && ticketOf(request) !== undefined ? "pops" : "requests";
 }
 
 function dataBytesOf(message: AppendRequest | SnapshotPart): number {

@@ -423,6 +423,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#keepAliveAtMs = nowMs + LATE_TICKS * this.#deps.timings.tickMs;
     this.#tickedAtMs = nowMs;
     this.#running.tick(nowMs);
+    this.time.stalls.tick(this.#deps.timings.tickMs);
     if (this.time.pauses.tick()) this.#deps.network.keepAlive();
     if (!this.time.pauses.isPausing) this.#deps.logStore.releaseLargeEntry();
     const mayTakePart = this.#deps.mayTakePart();

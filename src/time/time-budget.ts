@@ -22,6 +22,7 @@ import type { Clock } from "../env/env.ts";
 import { DurationHistogram } from "../lib/duration-histogram.ts";
 import { WORK, WORK_NAMES, type WorkKind } from "./kinds.ts";
 import { type PauseOptions, Pauses, UNANNOUNCED_MS } from "./pauses.ts";
+import { Stalls } from "./stalls.ts";
 
 /** The budget of a turn. One kind gets at most half, so that another can begin in the same turn. */
 const TURN_MS = 10;
@@ -63,6 +64,7 @@ export class TimeBudget {
   /** The total length of the turns that left work of clients undone. */
   saturatedMs = 0;
   readonly pauses: Pauses;
+  readonly stalls: Stalls;
   readonly #clock: Pick<Clock, "nowMs" | "endOfTurn" | "spend">;
   readonly #keepAlive: () => void;
   readonly #shares = WORK_NAMES.map(() => new Share());
@@ -82,6 +84,7 @@ export class TimeBudget {
     this.#clock = clock;
     this.#keepAlive = keepAlive;
     this.pauses = new Pauses(clock, pauses);
+    this.stalls = new Stalls(clock);
   }
 
   /** Begins work of a kind, possibly within other work. Pass the result to `leave`, also after an error. */

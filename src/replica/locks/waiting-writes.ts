@@ -1,8 +1,8 @@
-import { type LocalCall, pipelineOf } from "../../../protocol/client/local-pipeline.ts";
 import type { Clock } from "../../env/env.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { RequestStats } from "../request-stats.ts";
 import { type GroupWrite, nativeKeysOf } from "../write/group-write.ts";
+import { withoutPop } from "../write/stale-pops.ts";
 import { type LockTimeouts, LockWaits, type WaitingRequest } from "./lock-waits.ts";
 
 interface Write extends WaitingRequest {
@@ -79,13 +79,4 @@ export function dropStalePops(writes: readonly Write[], nowMs: number): void {
     if (write.startedMs < nowMs - staleMs && write.request.kind === "call")
       write.request = withoutPop(write.request);
   }
-}
-
-/**
- * Empties the call of a blocking command. Its node then sends the command again, unless the client has left
- * and would lose the element.
- */
-export function withoutPop<Request extends LocalCall>(call: Request): Request {
-  if (!call.isPipeline || pipelineOf(call).ticket === undefined) return call;
-  return { ...call, pipeline: { database: undefined, scripts: [], steps: [], bytes: 0 } };
 }

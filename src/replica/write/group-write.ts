@@ -1,4 +1,4 @@
-import { pipelineOf } from "../../../protocol/client/local-pipeline.ts";
+import { pipelineOf, ticketOf } from "../../../protocol/client/local-pipeline.ts";
 import type { FinishBatch, LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { itemsOf } from "../../../protocol/client/transaction-messages.ts";
 import type { Term } from "../../../protocol/ids.ts";
@@ -53,12 +53,7 @@ export function nativeKeysOf(request: GroupWrite): readonly Uint8Array[] {
 export function isUrgent(request: GroupWrite): boolean {
   const { kind } = request;
   if (kind !== "call") return kind === "openSession" || kind === "finishBatch" || kind === "coordinatorWrite";
-  try {
-    return request.isPipeline === true && pipelineOf(request).ticket !== undefined;
-  } catch {
-    // The call is malformed. Let it through, so that the executor answers it with an error.
-    return true;
-  }
+  return ticketOf(request) !== undefined;
 }
 
 /** Whether a write may add data, and so must wait while its keyspace is at its size limit. */
@@ -80,7 +75,7 @@ export function holdOf(write: GroupWrite, runner: CommandRunner): Hold | undefin
   if (isCrossGroupWrite(write) || write.kind === "openSession") return undefined;
   if (write.kind !== "call") return waiters.holdOf(write.keyspace, nativeKeysOf(write));
   try {
-    const ticket = write.isPipeline ? pipelineOf(write).ticket : undefined;
+    const ticket = ticketOf(write);
     if (ticket !== undefined) return waiters.turnOf(write.caller?.user, ticket);
     if (!hasReservedKeys) return undefined;
     return waiters.holdOf(

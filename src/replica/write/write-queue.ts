@@ -44,6 +44,7 @@ import {
   mayHaveBeenUndone,
 } from "./group-write.ts";
 import { countLimited, Proposal, ProposalQueue, type WaitingWrite } from "./proposals.ts";
+import { StalePops } from "./stale-pops.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
@@ -143,6 +144,7 @@ export class WriteQueue {
   #executed = 0;
   #locked: WaitingWrites<QueuedWrite> | undefined;
   readonly #parked: ParkedWrites<QueuedWrite>;
+  readonly #stalePops: StalePops;
   #arrivals = 0;
   readonly #vacated = new VacatedPlaces<KeyspaceId | undefined>();
   readonly #expiry: PrefetchingWork;
@@ -170,6 +172,7 @@ export class WriteQueue {
   /** `wake` is called when data has arrived from the disk, or a parked write's wait for room has ended. */
   constructor(deps: Dependencies, core: RaftCore, state: State, wake: () => void) {
     this.#parked = new ParkedWrites(wake);
+    this.#stalePops = new StalePops(deps.time.stalls);
     this.#expiry = new PrefetchingWork(deps.disk, wake);
     this.#eviction = deps.sizeLimits && new Eviction(deps.sizeLimits, deps.disk, wake);
     this.#deps = deps;
@@ -567,10 +570,14 @@ export class WriteQueue {
 
   /** Executes queued writes for one entry. Returns how many writes it has processed. */
   #executeQueued(executor: EntryBuilder): number {
-    const { limits } = this.#deps;
+    const { clock, limits } = this.#deps;
+    // A long write uses up the budget, so no call follows it in the same entry.
+    const nowMs = clock.nowMs();
     let count = 0;
     for (const write of this.#queue) {
       this.#executed = ++count;
+      if (write.request.kind === "call")
+        write.request = this.#stalePops.review(write.request, write.startedMs, nowMs);
       this.#executeOne(executor, write, count);
       if (
         this.#encoder.byteLength >= limits.entryBytesMax ||
@@ -655,9 +662,11 @@ export class WriteQueue {
     for (const { bytes } of writes) this.#queuedBytes += bytes;
   }
 
-  /** Returns the next write. While writes are throttled, urgent ones such as `openSession` go first. */
+  /**
+   * Returns the next write. While writes are throttled or held, urgent ones such as `openSession` go first.
+   */
   #first(): QueuedWrite | undefined {
-    if (this.#deps.pacer?.isHolding) {
+    if (this.#deps.pacer?.isHolding || this.#deps.time.stalls.holdsCalls()) {
       for (const write of this.#queue) write.isUrgent ??= isUrgent(write.request);
       const urgent = this.#queue.filter((write) => write.isUrgent);
       if (urgent.length > 0) this.#queue = [...urgent, ...this.#queue.filter((write) => !write.isUrgent)];
@@ -673,6 +682,7 @@ export class WriteQueue {
     const { time, pacer } = this.#deps;
     if (write === undefined || (pacer?.holds(write.startedMs) && !write.isUrgent)) return false;
     if (write.request.kind === "call" && !time.hasTime(WORK.writes)) return false;
+    if (time.stalls.holdsCalls() && write.request.kind === "call" && !isUrgent(write.request)) return false;
     const { largeBytes, isPausing } = time.pauses;
     const mayBeLarge = write.bytes > largeBytes || (isPausing && mayHaveBeenUndone(write.request));
     return !mayBeLarge || this.#deps.executor!.admitsLargeStep();

@@ -322,6 +322,14 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "gossip-ignores-a-pause": "in its pause causes no election",
     "runaway-gets-no-penalty": "on one node an endless script",
   },
+  "test/sim/cluster/stale-pops.slow.test.ts": {
+    "old-pop-runs": "wait in the write queue for a stalled disk",
+    "pop-does-not-age-in-a-socket": "through a follower pops that arrive during a long step",
+    "slow-node-returns-every-pop": "from a disk that is always slow",
+    "node-pops-before-it-reads-its-sockets": "while the client's node is",
+    "long-steps-starve-pops": "through a follower a worker gets its jobs between long steps",
+    "pop-waits-behind-a-large-request": "behind a large request on a slow link",
+  },
   "test/sim/cluster/coordinator-failures.slow.test.ts": {
     "retry-changes-its-route": "is not repeated by the coordinator",
     "fence-overtakes-a-record": "a new coordinator finishes a committed batch",

@@ -3,6 +3,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 
 const GATE = "src/replica/write/large-step-gate.ts";
 const PAUSES = "src/time/pauses.ts";
+const STALE_POPS = "src/replica/write/stale-pops.ts";
 
 export const LONG_STEP_MUTANTS: readonly Mutant[] = [
   mutant("timeouts-run-during-a-pause", PAUSES, "if (this.#recent.length === 0) return", "return"),
@@ -30,4 +31,15 @@ export const LONG_STEP_MUTANTS: readonly Mutant[] = [
     "first.hasRested = true;",
     ";",
   ),
+  mutant("old-pop-runs", STALE_POPS, "    return withoutPop(call);", "    return call;"),
+  mutant("pop-does-not-age-in-a-socket", STALE_POPS, "this.#stalls.arrivalOf(readMs)", "readMs"),
+  mutant("slow-node-returns-every-pop", STALE_POPS, "staleMs: 2 * staleMs", "staleMs"),
+  mutant(
+    "node-pops-before-it-reads-its-sockets",
+    "src/server/redis/blocking/blocked-command.ts",
+    "!stalls.isCatchingUp ||",
+    "true ||",
+  ),
+  mutant("long-steps-starve-pops", "src/time/stalls.ts", "const HOLD_MS = 250;", "const HOLD_MS = 0;"),
+  mutant("pop-waits-behind-a-large-request", "src/peers/outgoing-peer.ts", '? "pops" :', '? "requests" :'),
 ];

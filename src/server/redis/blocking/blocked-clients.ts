@@ -7,20 +7,16 @@ import type { BlockedCommand } from "./blocked-command.ts";
 
 /** How often the node checks whether leaders have changed. */
 const CHECK_MS = 25;
-/** A check that is this late shows that the process was paused, or its event loop blocked. */
-const STALL_MS = 500;
 
 /** The blocking commands of this node's clients, by client id. */
 export class BlockedClients {
-  readonly #clock: Pick<Clock, "nowMs" | "timer">;
+  readonly #clock: Pick<Clock, "timer">;
   readonly #cluster: Pick<ClusterMap, "topology">;
   readonly #commands = new Map<number, BlockedCommand>();
   #topology: Topology | undefined;
-  /** Set while a check is scheduled. */
-  #scheduledAtMs: number | undefined;
-  #stallEndedMs = Number.NEGATIVE_INFINITY;
+  #isScheduled = false;
 
-  constructor(clock: Pick<Clock, "nowMs" | "timer">, cluster: Pick<ClusterMap, "topology">) {
+  constructor(clock: Pick<Clock, "timer">, cluster: Pick<ClusterMap, "topology">) {
     this.#clock = clock;
     this.#cluster = cluster;
   }
@@ -28,12 +24,6 @@ export class BlockedClients {
   /** The number of clients that have found nothing, and wait. */
   get count(): number {
     return [...this.#commands.values()].filter(({ hasBlocked }) => hasBlocked).length;
-  }
-
-  /** Whether the event loop has just stood still for long, while a blocking command was running. */
-  get hasJustStalled(): boolean {
-    const nowMs = this.#clock.nowMs();
-    return nowMs - (this.#scheduledAtMs ?? nowMs) > STALL_MS || nowMs - this.#stallEndedMs < CHECK_MS;
   }
 
   get(client: number): BlockedCommand | undefined {
@@ -69,12 +59,10 @@ export class BlockedClients {
   }
 
   #scheduleCheck(): void {
-    if (this.#scheduledAtMs !== undefined || this.#commands.size === 0) return;
-    this.#scheduledAtMs = this.#clock.nowMs();
+    if (this.#isScheduled || this.#commands.size === 0) return;
+    this.#isScheduled = true;
     this.#clock.timer(CHECK_MS, () => {
-      const nowMs = this.#clock.nowMs();
-      if (nowMs - this.#scheduledAtMs! > STALL_MS) this.#stallEndedMs = nowMs;
-      this.#scheduledAtMs = undefined;
+      this.#isScheduled = false;
       const topology = this.#cluster.topology();
       if (topology !== this.#topology)
         for (const command of [...this.#commands.values()]) command.followLeader();

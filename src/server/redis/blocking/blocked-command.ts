@@ -2,13 +2,18 @@ import type { Blocked, Ticket } from "../../../../protocol/client/call-codec.ts"
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { Clock, Timer } from "../../../env/env.ts";
 import { WAIT_RENEWAL_MS } from "../../../redis/blocking.ts";
+import type { Stalls } from "../../../time/stalls.ts";
 
 const SLOW_ATTEMPT_MS = 100;
 /** After an attempt has failed, the command is repeated this much later, or when a leader changes. */
 const RETRY_MS = 250;
+const POSTPONED_MS = 25;
+/** The node reads its sockets after each postponement. It may never catch up, if it stalls in every turn. */
+const POSTPONEMENTS_MAX = 6;
 
 export interface BlockedCommandDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
+  readonly stalls: Pick<Stalls, "isCatchingUp" | "awaitPop">;
   readonly node: NodeId;
   readonly client: number;
   /** How long the command keeps waiting while its attempts get no result. */
@@ -37,6 +42,7 @@ export class BlockedCommand {
   readonly #deps: BlockedCommandDependencies;
   readonly #startedMs: number;
   #order = 0;
+  #postponements = 0;
   #leadership = "";
   #deadlineMs = Number.POSITIVE_INFINITY;
   #timeoutReply: Uint8Array | undefined;
@@ -75,6 +81,21 @@ export class BlockedCommand {
   get isPatient(): boolean {
     const { clock, outageMs } = this.#deps;
     return this.#unansweredSinceMs === undefined || clock.nowMs() - this.#unansweredSinceMs < outageMs;
+  }
+
+  /**
+   * Whether the next attempt of a pop must wait, because the node has stalled and may not know yet that the
+   * client has left. The command is then repeated soon.
+   */
+  postpones(): boolean {
+    const { clock, stalls } = this.#deps;
+    if (!stalls.isCatchingUp || this.#postponements++ >= POSTPONEMENTS_MAX) {
+      this.#postponements = 0;
+      return false;
+    }
+    stalls.awaitPop();
+    this.#timer = clock.timer(POSTPONED_MS, () => this.#continue(false));
+    return true;
   }
 
   /** To be called for each attempt. */
