@@ -28,6 +28,7 @@ import type { Members } from "../raft/configuration.ts";
 import type { TimeBudget } from "../time/time-budget.ts";
 import { ActiveReplicas } from "./active-replicas.ts";
 import { DiskHealth } from "./disk-health.ts";
+import { ElectionLog } from "./election-log.ts";
 import { Handover } from "./handover.ts";
 import { LeaderBalancer, type LeaderPreference } from "./leader-balancer.ts";
 import { LogFlusher, type LogFlusherOptions } from "./log/log-flusher.ts";
@@ -110,6 +111,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   readonly disk: DiskHealth;
   readonly handover: Handover;
   readonly history: LogHistory;
+  readonly elections: ElectionLog;
   readonly pacer: WritePacer;
   readonly turns: TurnLoop;
   readonly #deps: HostDependencies;
@@ -150,6 +152,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
         this.keepAlive();
       };
     }
+    const clock = { nowMs: () => env.clock.nowMs(), timer: this.#timer.bind(this) };
+    this.elections = new ElectionLog(self, clock, env.log);
     this.history = new LogHistory({ ms: deps.historyMs, bytes: deps.logBytesMax });
     this.pacer = new WritePacer({
       clock: env.clock,
@@ -390,6 +394,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
     this.#stopped = true;
+    this.elections.close();
     while (this.#flusher.isFlushing && this.#flusher.diskFull === undefined) {
       await new Promise<void>((resolve) => this.#deps.env.clock.timer(1, resolve));
     }

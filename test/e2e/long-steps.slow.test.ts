@@ -121,5 +121,8 @@ test.each([
       const { output } = await cli(cluster.addresses(), "doctor");
       expect(output).toMatch(/the script [0-9a-f]{40} has reached a limit 3 times/);
       expect(cluster.nodes[0]!.lines.join()).toContain("a step keeps reaching a limit");
+      expect(cluster.nodes[0]!.lines.join()).toMatch(
+        /a long step was undone step="script \w+" \S+ error=[A-Z_]+/,
+      );
     }),
 );

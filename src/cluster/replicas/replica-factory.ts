@@ -206,6 +206,7 @@ export class ReplicaFactory {
         links: this.#deps.links,
         damage,
         wake: (replica) => host.turns.wake(replica),
+        elections: host.elections,
         rewound: (replica) => host.rewound(replica),
       },
       meta,

@@ -28,6 +28,7 @@ import type { WritePressure } from "../../../src/storage/engine.ts";
 import { TimeBudget } from "../../../src/time/time-budget.ts";
 import { inlineBackground } from "../inline-background.ts";
 import { MemoryFileSystem } from "../memory-fs.ts";
+import { MemoryLog } from "../server/memory-log.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { VirtualClock } from "../virtual-clock.ts";
 import { WORK_LIMITS } from "../work-meters.ts";
@@ -148,6 +149,7 @@ export class Member {
   readonly logStore: LogStore;
   readonly clock: VirtualClock;
   readonly fatal: Error[] = [];
+  readonly log = new MemoryLog();
   /** The duration of a sync of its disk. */
   syncMs = 0;
   entrySpacingMs = 0;
@@ -171,7 +173,7 @@ export class Member {
     const logStore = LogStore.open({ fs: disk, background: inlineBackground(disk) }, "/log", sizes);
     this.logStore = logStore;
     const host: ReplicaHost = new ReplicaHost({
-      env: { clock, log: { debug: silent, info: silent, warn: silent, error: silent } },
+      env: { clock, log: this.log },
       time: new TimeBudget(clock, () => host.keepAlive()),
       self: id,
       mayTakePart: () => true,
@@ -255,6 +257,7 @@ export class Member {
                 runner: hosts,
               })),
           send: (of, message) => hosts.send(of, message),
+          elections: host.elections,
           wake: (shard) => host.turns.wake(shard),
         },
         meta,

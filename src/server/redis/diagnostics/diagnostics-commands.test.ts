@@ -180,7 +180,7 @@ test("CONFIG SET logs a warning once for each setting that has no effect", async
   ])
     expect(await client.call("CONFIG", "SET", ...settings.split(" "))).toBe("+OK");
   expect(await client.call("CONFIG", "SET", "hz", "20", "port", "1")).toStartWith("-ERR");
-  expect(log.lines).toEqual([
+  expect(log.lines.filter((line) => line.includes("CONFIG"))).toEqual([
     expect.stringContaining("CONFIG SET maxmemory has no effect: to limit a cache"),
     expect.stringContaining("CONFIG SET maxmemory-policy has no effect: to limit a cache"),
     expect.stringContaining("CONFIG SET timeout has no effect"),
