@@ -72,6 +72,7 @@ export function buildRouter(
       waitMs: services.timings.forwardWaitMs,
       silentMs: services.timings.electionTicks * services.timings.tickMs,
       bytesMax: services.waiting.forwardedBytesMax,
+      largeBytes: services.time.pauses.largeBytes,
     },
     network: services.peers,
     startedBefore: (timeoutMs, shard) =>

@@ -67,7 +67,14 @@ function forwardersOf(hosts: Hosts, random: Random): Map<NodeId, Forwarder> {
       new Forwarder({
         self: id,
         clock,
-        limits: { waitMs: 2_500, retryMs: 20, silentMs: 500, waitingMax: 1_000, bytesMax: 1_000_000 },
+        limits: {
+          waitMs: 2_500,
+          retryMs: 20,
+          silentMs: 500,
+          waitingMax: 1_000,
+          bytesMax: 1_000_000,
+          largeBytes: 1_000_000,
+        },
         network: { forward, silentMs: () => 0 },
         startedBefore: (timeoutMs) => clock.nowMs() - timeoutMs,
         modeOf: () => mode,

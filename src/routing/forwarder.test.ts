@@ -37,7 +37,12 @@ const answer = ({ sink, id }: Sent, response: ClientResponse) => sink.reply(id, 
  * to answer.
  */
 function setUp(
-  options: { readonly hasSessions?: boolean; readonly isLeaderless?: boolean; readonly relay?: NodeId } = {},
+  options: {
+    readonly hasSessions?: boolean;
+    readonly isLeaderless?: boolean;
+    readonly relay?: NodeId;
+    readonly isPaused?: boolean;
+  } = {},
 ) {
   let nowMs = 0;
   const silent = new Set<NodeId>();
@@ -99,9 +104,16 @@ function setUp(
   const forwarder = new Forwarder({
     self: SELF,
     clock,
-    limits: { waitMs: 1000, retryMs: 20, silentMs: 500, waitingMax: 2, bytesMax: BYTES_MAX },
+    limits: {
+      waitMs: 1000,
+      retryMs: 20,
+      silentMs: 500,
+      waitingMax: 2,
+      bytesMax: BYTES_MAX,
+      largeBytes: 50_000,
+    },
     network: { forward, silentMs: (node) => (silent.has(node) ? 500 : 0) },
-    startedBefore: (timeoutMs) => clock.nowMs() - timeoutMs,
+    startedBefore: (timeoutMs) => (options.isPaused ? -1 : clock.nowMs() - timeoutMs),
     modeOf: () => mode,
   });
   const get = { kind: "get", key: utf8("k"), consistency: "linearizable" } as const;
@@ -158,6 +170,20 @@ test("a request is executed here if it is not to be forwarded, if this node lead
   elect("n1");
   execute(4, "linearizable", "forward");
   expect(sent[3]!.node).toBe(SELF);
+});
+
+test.each([
+  ["a small request", 100, []],
+  ["no large request, whose own attempts cause pauses", 60_000, [[1, { error: "NOT_LEADER" }]]],
+])("a pause extends the retries of %s", (_, bytes, expected) => {
+  const { answers, put, elect, refuseAtOnce, wait } = setUp({ isPaused: true });
+  elect("n2");
+  refuseAtOnce(true);
+  put(1, "k", "v".repeat(bytes));
+  for (let waitedMs = 0; waitedMs < 900; waitedMs += 20) wait(20);
+  expect(answers).toEqual([]);
+  for (let waitedMs = 0; waitedMs < 200; waitedMs += 20) wait(20);
+  expect(answers).toMatchObject(expected);
 });
 
 test("a node that becomes a leaderless replica executes a write after those that it has forwarded", () => {

@@ -24,6 +24,8 @@ export interface QueueLimits {
   readonly waitingMax: number;
   /** A node that was silent for this long counts as lost. */
   readonly silentMs: number;
+  /** See `Pauses.largeBytes`. */
+  readonly largeBytes: number;
 }
 
 export interface QueueDependencies {
@@ -309,8 +311,7 @@ export class ForwardingQueue {
   }
 
   #received(pending: PendingRequest, response: ClientResponse): void {
-    const { self, expiredBefore } = this.#deps;
-    if (this.#target !== self) this.#mode.answered(pending.limit, response);
+    if (this.#target !== this.#deps.self) this.#mode.answered(pending.limit, response);
     const reason = response.kind === "error" ? response.reason : undefined;
     // A retry of a long read would hold up the whole queue, so the read's connection repeats it instead.
     const isDeferred = reason === "responseDropped" && pending.sink.defersReads === true;
@@ -318,9 +319,8 @@ export class ForwardingQueue {
       this.#mode.refused(this.#shards.first, this.#target!, response.leader?.node);
       this.#leaveRelay();
       this.#allowForElection(pending);
-      const isExpired =
-        pending !== this.#opening.get(pending.shard) && pending.startedMs <= expiredBefore(pending.shard);
-      if ((isExpired && !pending.isPatient) || this.#mayHaveDeposed(pending)) this.#finish(pending, response);
+      if ((this.#isExpired(pending) && !pending.isPatient) || this.#mayHaveDeposed(pending))
+        this.#finish(pending, response);
       else this.#requeue(pending);
       if (this.#mayResume || this.#hasSplit) this.#scheduleSend();
       return;
@@ -339,6 +339,19 @@ export class ForwardingQueue {
     else this.#finish(pending, response);
     // A session limits its unanswered writes, so this response may allow a waiting write to be sent.
     if (this.#waiting.length > 0) this.#scheduleSend();
+  }
+
+  /**
+   * Whether a request whose attempt has failed has no time left for another. Pauses extend that time. But
+   * each attempt of a large request causes a pause itself, so its retries get `waitMs` of real time.
+   */
+  #isExpired(pending: PendingRequest): boolean {
+    const { clock, limits, expiredBefore } = this.#deps;
+    if (pending === this.#opening.get(pending.shard)) return false;
+    if (pending.startedMs <= expiredBefore(pending.shard)) return true;
+    if (pending.bytes <= limits.largeBytes) return false;
+    pending.refusedMs ??= clock.nowMs();
+    return clock.nowMs() >= pending.refusedMs + limits.waitMs;
   }
 
   /**
@@ -429,6 +442,7 @@ export class ForwardingQueue {
     }
     pending.startedMs = this.#deps.clock.nowMs();
     pending.hasFailedBefore = false;
+    pending.refusedMs = undefined;
     pending.isDelayed = true;
     this.#wait(pending);
   }
