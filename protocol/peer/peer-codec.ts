@@ -22,6 +22,7 @@ import {
   term,
 } from "../ids.ts";
 import { HELLO_BYTES_MAX, SHARDS_MAX } from "../limits.ts";
+import { type Candidacy, encodeCandidacy } from "./candidacy.ts";
 import { decodeConfiguration } from "./configuration-codec.ts";
 import type {
   AppendRequest,
@@ -90,10 +91,7 @@ export function decodeChallenge({ body }: Frame): PeerChallenge {
   return challengeSchema(decodeObject(body), "challenge");
 }
 
-/**
- * A flag of pings and bundles: the sender does not want to lead, because its disk is slow or full or it is
- * about to stop.
- */
+/** A flag of pings and bundles: the sender is reluctant or unable to lead. `Candidacy` has the reason. */
 export const FLAG_DECLINES = 1;
 /** A flag of pings: Sentinel may name the sender to clients. It belongs to the feature `spreadClients`. */
 export const FLAG_SERVING = 2;
@@ -136,8 +134,10 @@ export function decodeReports(frame: Frame): readonly ConfigurationReport[] {
   return reportsSchema(decodeObject(frame.body), "reports");
 }
 
-export function encodePeerPing(writer: ByteWriter, requestId: number, flags = 0): void {
-  endFrame(writer, beginFrame(writer, PEER_TYPES.ping, flags, requestId));
+export function encodePeerPing(writer: ByteWriter, requestId: number, flags = 0, news?: Candidacy): void {
+  const mark = beginFrame(writer, PEER_TYPES.ping, flags, requestId);
+  if (news !== undefined) writer.append(encodeCandidacy(news));
+  endFrame(writer, mark);
 }
 
 /** Writes the response to a ping. `wallMs` is this node's wall-clock time. */

@@ -61,6 +61,8 @@ export interface PeerNetwork {
    * a second.
    */
   silentMs(node: NodeId): number;
+  /** The time since a message from `node` has arrived. Unlike `silentMs`, it causes no pings. */
+  unheardMs(node: NodeId): number;
 }
 
 /** What a sender of bulk data needs to know about its links. */

@@ -101,6 +101,7 @@ export function buildReplicas(
       isMetadataCurrent: () => services.isMetadataCurrent,
       isRebuildGranted: () => later.rebuild().isGranted,
       hasSuccessor: (group) => host.handover.hasSuccessor(host.group(group)!),
+      handOver: (group, among) => host.succession.transfer(host.group(group)!, "lacksData", among),
     }),
     fail: services.options.onFatal,
   });

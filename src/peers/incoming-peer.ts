@@ -10,6 +10,7 @@ import { acceptsExtensions } from "../../protocol/frame-extension.ts";
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import { HELLO_BYTES_MAX, LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
+import { type Candidacy, DECLINING, decodeCandidacy, WILLING } from "../../protocol/peer/candidacy.ts";
 import { FrameParts, frameBytesMaxOf, lanesOf } from "../../protocol/peer/frame-parts.ts";
 import { decodeGossip } from "../../protocol/peer/gossip-codec.ts";
 import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
@@ -88,6 +89,9 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   #challenge: string | undefined;
   #isProven = false;
   #acceptsExtensions = false;
+  /** The last candidacy on this connection, and the flags of the last ping. An older peer sends none. */
+  #candidacy: Candidacy | undefined;
+  #pingFlags = 0;
   #inFlight = 0;
   /** The sizes of the large requests in flight, by their id. */
   readonly #largeRequests = new Map<number, number>();
@@ -331,8 +335,10 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     return true;
   }
 
-  #heardFlags(node: NodeId, flags: number): void {
-    this.#deps.leading?.heard(node, (flags & FLAG_DECLINES) !== 0);
+  /** A peer that sends candidacies announces all changes in pings. The flags of a bundle may be older. */
+  #heardFlags(node: NodeId, ofFrame: number): void {
+    const flags = this.#candidacy === undefined ? ofFrame : this.#pingFlags;
+    this.#deps.leading?.heard(node, this.#candidacy ?? ((flags & FLAG_DECLINES) === 0 ? WILLING : DECLINING));
     this.#deps.damage?.heard(node, flags);
   }
 
@@ -347,6 +353,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
         this.#deps.heardGossip(decodeGossip(frame, node, this.#deps.self));
         return;
       case PEER_TYPES.ping:
+        if (frame.body.length > 0) this.#candidacy = decodeCandidacy(frame.body);
+        this.#pingFlags = frame.flags;
         this.#heardFlags(node, frame.flags);
         this.#deps.time.pauses.heard(node, (frame.flags & FLAG_PAUSING) !== 0);
         this.isServing = (frame.flags & FLAG_SERVING) !== 0;

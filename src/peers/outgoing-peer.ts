@@ -11,6 +11,7 @@ import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../proto
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import { LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, PeerStatus } from "../../protocol/messages.ts";
+import type { Candidacy } from "../../protocol/peer/candidacy.ts";
 import { FrameParts, frameBytesMaxOf, lanesOf } from "../../protocol/peer/frame-parts.ts";
 import { decodeGossip } from "../../protocol/peer/gossip-codec.ts";
 import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
@@ -94,6 +95,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #hello: PeerHello | undefined;
   #isServing = false;
   #takesAges = false;
+  #takesCandidacies = false;
+  /** What the last ping on this connection said. */
+  #announced: Candidacy | undefined;
+  #announcedFlags = 0;
   /** The random challenge in this node's hello. Empty if none was sent, or the peer has answered it. */
   #challenge = "";
   /**
@@ -298,14 +303,14 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     if (isStreamed && !this.#output.isDirect(dataBytes)) {
       this.#deps.time.pauses.expect(dataBytes);
       this.#endBundle();
-      const start = beginBundle(this.#writer, this.#flags(), this.dates.header());
+      const start = beginBundle(this.#writer, this.#announce(), this.dates.header());
       appendMessage(this.#writer, group, message, this.#takesAges);
       endBundle(this.#writer, start);
       this.#assign(group, start);
       return;
     }
     if (this.#bundleStart < 0) {
-      this.#bundleStart = beginBundle(this.#writer, this.#flags(), this.dates.header());
+      this.#bundleStart = beginBundle(this.#writer, this.#announce(), this.dates.header());
     }
     appendMessage(this.#writer, group, message, this.#takesAges);
     if (this.#writer.length - this.#bundleStart >= this.#deps.limits.peerBundleBytes) this.#endBundle();
@@ -321,7 +326,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#deps.time.pauses.expect(dataBytesOf(message));
     this.#output.addLarge(
       group,
-      encodeLoneEntry(this.#flags(), this.dates.header(), group, message, this.#takesAges),
+      encodeLoneEntry(this.#announce(), this.dates.header(), group, message, this.#takesAges),
     );
     this.#mark();
   }
@@ -422,7 +427,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
         this.#lose(`nothing was heard for ${Math.round(silentMs)} ms`);
         return;
       }
-      const pingMs = this.#isWatched(nowMs) ? limits.peerPingMs : limits.peerIdlePingMs;
+      this.#announce();
+      // A pause excuses only silence, so the pongs must show when a pausing peer is not silent.
+      const isWatched = this.#isWatched(nowMs) || time.pauses.excuses(this.#node);
+      const pingMs = isWatched ? limits.peerPingMs : limits.peerIdlePingMs;
       const sincePingMs = nowMs - this.#pingedMs;
       if ((nowMs - this.#connectionHeardMs >= pingMs && sincePingMs >= pingMs) || sincePingMs >= CLOCK_MS)
         this.#ping(nowMs);
@@ -586,6 +594,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#hello = hello;
     this.#output.admitted(lanesOf("outgoing", hello.program));
     this.#takesAges = this.#supports("commitAges");
+    this.#takesCandidacies = this.#supports("candidacies");
+    this.#announced = undefined;
     this.#retryMs = this.#deps.limits.reconnectMsMin;
     this.#loggedReason = "";
     if (this.#isServing) this.ping();
@@ -735,15 +745,30 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#endBundle();
     const isPausing = this.#deps.time.pauses.isPausing && this.#supports("longSteps");
     const state = (this.#isServing ? FLAG_SERVING : 0) | (isPausing ? FLAG_PAUSING : 0);
-    encodePeerPing(this.#writer, this.#pingNumber, this.#flags() | state);
+    const candidacy = this.#deps.leading?.own();
+    const news = this.#takesCandidacies && candidacy !== this.#announced ? candidacy : undefined;
+    this.#announced = candidacy;
+    this.#announcedFlags = this.#flagsOf(candidacy);
+    encodePeerPing(this.#writer, this.#pingNumber, this.#announcedFlags | state, news);
     this.flush();
   }
 
-  #flags(): number {
-    const { leading, damage } = this.#deps;
-    const flags = damage?.flags(this.#node) ?? 0;
+  /**
+   * Sends a ping if this node's candidacy or flags have changed, and returns the flags. A bundle carries them
+   * too, but it may wait in a stream while newer frames pass it. Pings keep their order.
+   */
+  #announce(): number {
+    const candidacy = this.#deps.leading?.own();
+    const flags = this.#flagsOf(candidacy);
+    if (this.#takesCandidacies && (candidacy !== this.#announced || flags !== this.#announcedFlags))
+      this.ping();
+    return flags;
+  }
+
+  #flagsOf(candidacy: Candidacy | undefined): number {
+    const flags = this.#deps.damage?.flags(this.#node) ?? 0;
     return (
-      (leading?.declines() === true ? FLAG_DECLINES : 0) |
+      (candidacy?.reason === undefined ? 0 : FLAG_DECLINES) |
       (flags !== 0 && this.#supports("rebuilds") ? flags : 0)
     );
   }

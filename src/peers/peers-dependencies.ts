@@ -3,6 +3,7 @@
 import type { RequestHandler } from "../../protocol/client/request-handler.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
 import type { NodeId } from "../../protocol/ids.ts";
+import type { Candidacy } from "../../protocol/peer/candidacy.ts";
 import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import type { PeerHello } from "../../protocol/peer/peer-messages.ts";
 import type { PeerListener } from "../../protocol/peer/peer-network.ts";
@@ -39,10 +40,10 @@ export interface PeersDependencies {
    * that does not send it.
    */
   readonly heardClock?: (node: NodeId, wallMs: number | undefined, askedMs: number) => void;
-  /** Whether this node declines to lead, which all its messages say; and what the messages of others say. */
+  /** This node's candidacy, which must stay the same object until it changes; and those of the others. */
   readonly leading?: {
-    readonly declines: () => boolean;
-    readonly heard: (node: NodeId, declines: boolean) => void;
+    readonly own: () => Candidacy | undefined;
+    readonly heard: (node: NodeId, candidacy: Candidacy) => void;
   };
   /** The same for `FLAG_DAMAGED` and `FLAG_WANTS_REBUILD`. `heard` gets all flags of a frame. */
   readonly damage?: {

@@ -12,6 +12,7 @@ import type { AppliedState } from "./applied-state.ts";
 import type { ReplicaDependencies } from "./replica-dependencies.ts";
 import type { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
 import type { Splitter } from "./split/splitter.ts";
+import type { Candidate } from "./successor.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
@@ -28,6 +29,8 @@ interface Parts {
   /** Keeps the group from becoming quiescent for a while. */
   readonly noteWork: () => void;
 }
+
+type HandOver = (among: readonly NodeId[]) => boolean;
 
 /**
  * A leader that is to be removed from the voters first tries to transfer leadership, for this many election
@@ -89,16 +92,17 @@ export class GroupMembership {
     );
   }
 
-  /**
-   * The other voters that have recently answered this leader and have all committed entries. Each of them can
-   * take over as leader without catching up first.
-   */
-  caughtUpVoters(): readonly NodeId[] {
+  /** On a leader: how far the log of another member is, if that has recently answered. */
+  logOf(node: NodeId): Candidate["log"] {
     const { replicas, commitIndex } = this.#core.status();
-    return replicas.filter((r) => r.votes && r.active && r.matchIndex >= commitIndex).map((r) => r.node);
+    const follower = replicas.find((replica) => replica.node === node);
+    if (follower?.active !== true) return "behind";
+    if (follower.matchIndex >= commitIndex) return "committed";
+    // Under load, a distant voter always lacks the entries of one round trip. A transfer stops new entries.
+    return this.#core.mayVote(node) ? "near" : "behind";
   }
 
-  readonly isIntact = (node: NodeId): boolean => this.#deps.damage?.isDamaged(node) !== true;
+  readonly #isIntact = (node: NodeId): boolean => this.#deps.damage?.isDamaged(node) !== true;
 
   tick(): void {
     if (this.#core.role !== "leader") this.#yieldingTicks = 0;
@@ -108,9 +112,10 @@ export class GroupMembership {
    * On a leader, makes the next membership change toward `desired`, unless a change is in progress. Returns
    * `true` if more changes remain, in which case the caller should call again soon.
    *
-   * A leader that is to be removed first hands over its leadership, but never to a node in `declining`.
+   * A leader that is to be removed first calls `handOver` with the voters that remain. That returns whether
+   * one of them takes over.
    */
-  follow(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
+  follow(desired: Members, handOver?: HandOver): boolean {
     const { installer, splits, noteWork, wake } = this.#parts;
     if (this.#core.role !== "leader" || installer.isInProgress || !splits.allowsMemberChanges) return false;
     const members = this.#core.membership.configuration;
@@ -126,7 +131,7 @@ export class GroupMembership {
     if (
       next !== undefined &&
       !this.#dropsLastIntactVoter(members.voters, next.voters) &&
-      !this.#yieldsTo(next.voters, declining) &&
+      !this.#yieldsTo(next.voters, handOver) &&
       typeof this.#core.changeMembers(next) === "number"
     )
       this.#deps.log.debug("changes the members of a group", { group: this.#deps.group, ...next });
@@ -169,19 +174,17 @@ export class GroupMembership {
    *
    * Returns `false` if this node must make the change itself, for example because no voter took over in time.
    */
-  #yieldsTo(voters: readonly NodeId[], declining: ReadonlySet<NodeId> | undefined): boolean {
-    const to = voters.includes(this.#deps.self)
-      ? undefined
-      : this.caughtUpVoters().find((node) => voters.includes(node) && !declining?.has(node));
-    if (to === undefined || ++this.#yieldingTicks > YIELDING_TIMEOUTS * this.#deps.limits.electionTicks) {
+  #yieldsTo(voters: readonly NodeId[], handOver: HandOver | undefined): boolean {
+    const { self, limits } = this.#deps;
+    if (voters.includes(self) || this.#yieldingTicks >= YIELDING_TIMEOUTS * limits.electionTicks)
       return false;
-    }
-    this.#core.transferLeadership(to);
+    if (handOver?.(voters) !== true) return false;
+    this.#yieldingTicks++;
     return true;
   }
 
   #dropsLastIntactVoter(before: readonly NodeId[], after: readonly NodeId[]): boolean {
-    return before.some(this.isIntact) && !after.some(this.isIntact);
+    return before.some(this.#isIntact) && !after.some(this.#isIntact);
   }
 
   /**

@@ -1,78 +1,89 @@
-import type { NodeId } from "../../protocol/ids.ts";
+import type { Candidacy, DeclineReason } from "../../protocol/peer/candidacy.ts";
 import type { Clock } from "../env/env.ts";
+import type { Pauses } from "../time/pauses.ts";
 import type { DiskHealth } from "./disk-health.ts";
-import type { LeaderBalancer } from "./leader-balancer.ts";
 import type { Replica } from "./replica.ts";
+import type { Succession } from "./succession.ts";
+import type { Motive } from "./successor.ts";
 
 interface Dependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
-  readonly timings: { readonly tickMs: number; readonly handoverMs: number };
+  readonly timings: { readonly tickMs: number; readonly handoverMs: number; readonly slowSyncMs: number };
   readonly disk: Pick<DiskHealth, "syncs" | "readOnlyReason">;
-  readonly pauses: { readonly isPausing: boolean; readonly excuses: (node: NodeId) => boolean };
-  readonly balancer: Pick<
-    LeaderBalancer,
-    "successor" | "hasMajorityWithoutSelf" | "heardWhetherDeclines" | "isWilling"
-  >;
+  readonly pauses: Pick<Pauses, "isPausing" | "wasJustBlocked">;
+  readonly succession: Succession;
   readonly isDamaged: () => boolean;
   readonly isWarmingUp: () => boolean;
   readonly replicas: () => readonly Replica[];
 }
 
-/** How often a node with a full or slow disk tries to hand over the groups that it still leads. */
+/** How often a node that must give up its leaderships tries to hand over the groups that it still leads. */
 const HANDOVER_RETRY_MS = 200;
 
 /**
- * Gives this node's leaderships to other nodes while its disk is slow, full or damaged, and before it stops.
+ * Judges this node's own fitness to lead. The node tells its peers why it declines, and gives its leaderships
+ * away while it has a motive (`successor.ts`).
  */
 export class Handover {
   readonly #deps: Dependencies;
   #isStopping = false;
   /** When this node last began to hand over its leaderships. */
   #handedOverMs = Number.NEGATIVE_INFINITY;
+  #candidacy: Candidacy | undefined;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
   }
 
+  /** What this node tells its peers. The object is replaced only when its content changes. */
+  get candidacy(): Candidacy {
+    const reason = this.#reason;
+    const { reaches } = this.#deps.succession;
+    if (this.#candidacy?.reaches !== reaches || this.#candidacy.reason !== reason)
+      this.#candidacy = { reason, reaches };
+    return this.#candidacy;
+  }
+
   /**
-   * Whether this node asks its peers to transfer no leadership to it. A node does so before its disk counts
-   * as slow. So if all disks slow down together, their nodes find no successors, and the leaders stay.
+   * A node reports a slow or stalled disk before that becomes its motive. So if all disks slow down together,
+   * their nodes find no successors, and the leaders stay.
    */
-  get declinesToLead(): boolean {
-    const { disk, pauses, isWarmingUp } = this.#deps;
-    return disk.syncs.isSuspect || this.isWanted || pauses.isPausing || isWarmingUp();
+  get #reason(): DeclineReason | undefined {
+    const { disk, pauses, timings, isDamaged, isWarmingUp } = this.#deps;
+    // These two come first, because the peers must learn that this node cannot write.
+    if (disk.readOnlyReason !== undefined) return "fullDisk";
+    if (disk.syncs.unfinishedSyncMs >= timings.slowSyncMs / 2) return "stalledDisk";
+    if (this.#isStopping) return "stopping";
+    if (isDamaged()) return "damaged";
+    if (pauses.wasJustBlocked) return "blocked";
+    if (disk.syncs.isSuspect) return "slowDisk";
+    if (isWarmingUp()) return "buildingIndexes";
+    return pauses.isPausing ? "pausing" : undefined;
+  }
+
+  /** Why this node gives up all its leaderships, if it does. */
+  get motive(): Motive | undefined {
+    const { disk, timings, isDamaged } = this.#deps;
+    if (disk.readOnlyReason !== undefined) return "fullDisk";
+    if (this.#isStopping) return "stopping";
+    if (disk.syncs.unfinishedSyncMs >= timings.slowSyncMs) return "stalledDisk";
+    if (isDamaged()) return "damaged";
+    return disk.syncs.isDelaying ? "slowDisk" : undefined;
   }
 
   /**
-   * Whether this node gives up its leaderships, because its disk is slow, full or damaged, or it is stopping.
-   */
-  get isWanted(): boolean {
-    return this.#deps.disk.syncs.isDelaying || this.#cannotLead;
-  }
-
-  get #cannotLead(): boolean {
-    const { disk, isDamaged } = this.#deps;
-    return this.#isStopping || disk.readOnlyReason !== undefined || isDamaged();
-  }
-
-  /**
-   * Whether another voter is willing to lead. A request that meets damage here can then be repeated there.
+   * Whether another voter could lead instead. A request that meets damage here can then be repeated there.
    */
   hasSuccessor(replica: Replica): boolean {
-    return replica.members.voters.some((node) => this.#deps.balancer.isWilling(node));
+    return this.#deps.succession.hasCandidate(replica, "damaged");
   }
 
-  /**
-   * Whether this node leads the group, wants to give up leadership, and has found a node that can take over
-   * at once.
-   */
+  /** Whether this node leads the group, must give up its leadership, and has found a successor. */
   isHandingOver(replica: Replica): boolean {
-    return this.isWanted && this.#deps.balancer.successor(replica) !== undefined;
-  }
-
-  /** Records a peer's report of whether it declines to lead. */
-  heardWhetherDeclines(node: NodeId, declines: boolean): void {
-    this.#deps.balancer.heardWhetherDeclines(node, declines);
+    const { motive } = this;
+    return (
+      motive !== undefined && replica.isLeader && this.#deps.succession.choose(replica, motive) !== undefined
+    );
   }
 
   /**
@@ -90,39 +101,24 @@ export class Handover {
     }
   }
 
-  /** Begins to transfer every leadership that another node can take. Returns the number of transfers. */
+  /** Begins to transfer every leadership that this node should give up. Returns the number of transfers. */
   transferAll(): number {
-    const { balancer, replicas } = this.#deps;
-    const isOnlySlow = !this.#cannotLead;
+    const { succession, replicas } = this.#deps;
+    const ofNode = this.motive;
     let count = 0;
     for (const replica of replicas()) {
-      const to = balancer.successor(replica) ?? this.#pausingSuccessor(replica);
-      if (to === undefined) continue;
-      // A successor that needs the slow disk gains nothing, and its elections time out waiting for the vote.
-      if (isOnlySlow && !balancer.hasMajorityWithoutSelf(replica)) continue;
-      count++;
-      replica.transferLeadership(to);
+      if (!replica.isLeader) continue;
+      const motive = ofNode ?? (succession.reachesMajority(replica) ? undefined : "cutOff");
+      if (motive !== undefined && succession.transfer(replica, motive)) count++;
     }
     return count;
   }
 
-  /**
-   * Transfers the leaderships of a node that must give them up. It retries after `HANDOVER_RETRY_MS`, because
-   * a successor may have declined, or may not have had the whole log.
-   */
+  /** Retries after `HANDOVER_RETRY_MS`, because there may have been no successor, or a transfer may fail. */
   tick(nowMs: number): void {
-    if (!this.isWanted || nowMs < this.#handedOverMs + HANDOVER_RETRY_MS) return;
+    if (nowMs < this.#handedOverMs + HANDOVER_RETRY_MS) return;
+    if (this.motive === undefined && !this.#deps.succession.hasPeerThatCannotWrite) return;
     this.#handedOverMs = nowMs;
     this.transferAll();
-  }
-
-  /**
-   * Under a steady stream of large steps, all nodes pause, and so decline to lead. A damaged leader cannot
-   * wait for the end of that, because its rebuild needs an intact leader.
-   */
-  #pausingSuccessor({ isLeader, membership }: Replica): NodeId | undefined {
-    const { isDamaged, pauses } = this.#deps;
-    if (!isLeader || !isDamaged()) return undefined;
-    return membership.caughtUpVoters().find((node) => pauses.excuses(node) && membership.isIntact(node));
   }
 }

@@ -171,7 +171,7 @@ describe("a group without work", () => {
       await hosts.pass(3_000);
       const { isQuiescent, isLeader } = leader.host.replicas[1]!;
       expect({ isQuiescent, isLeader }).toEqual({ isQuiescent: false, isLeader: true });
-      expect(leader.host.replicas[1]!.membership.caughtUpVoters()).not.toContain(dead.id);
+      expect(leader.host.replicas[1]!.membership.logOf(dead.id)).toBe("behind");
       letBack(hosts, dead);
       await atRest(hosts);
     }

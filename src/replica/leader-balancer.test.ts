@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
-import { HELD_MS, LeaderBalancer } from "./leader-balancer.ts";
+import { HELD_MS, LeaderBalancer, type LeaderPreference } from "./leader-balancer.ts";
 import type { Replica } from "./replica.ts";
+import { Succession } from "./succession.ts";
 
 const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];
 const MEMBERS = [n1, n2, n3];
@@ -21,18 +22,50 @@ function replica(
     leader,
     members,
     isLeader: leads,
-    membership: { caughtUpVoters: () => caughtUp },
+    membership: { logOf: (node: NodeId) => (caughtUp.includes(node) ? "committed" : "behind") },
   } as unknown as Replica;
 }
 
+/** A balancer on n1, whose transfers succeed at once. */
+class Balancer {
+  readonly succession: Succession;
+  readonly #balancer: LeaderBalancer;
+  #nowMs = 0;
+
+  constructor(preference: LeaderPreference = () => [], priorityOf = (_node: NodeId) => 0) {
+    const clock = { nowMs: () => this.#nowMs };
+    this.succession = new Succession({ self: n1, clock, electionTimeoutMs: 1000, priorityOf });
+    this.#balancer = new LeaderBalancer(n1, SETTLE_MS, preference, priorityOf, this.succession);
+  }
+
+  readonly added = (replica: Replica, nowMs: number) => this.#balancer.added(replica, nowMs);
+  readonly removed = (replica: Replica) => this.#balancer.removed(replica);
+  readonly hold = (replica: Replica, nowMs: number) => this.#balancer.hold(replica, nowMs);
+  readonly toCampaign = (nowMs: number) => this.#balancer.toCampaign(nowMs);
+
+  connected(node: NodeId, nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.succession.connected(node);
+  }
+
+  disconnected(node: NodeId): void {
+    this.#balancer.disconnected(node);
+    this.succession.disconnected(node);
+  }
+
+  toTransfer(replicas: readonly Replica[], nowMs: number) {
+    const transfers: { replica: Replica; to: NodeId }[] = [];
+    for (const replica of replicas) replica.transferLeadership = (to) => void transfers.push({ replica, to });
+    this.#nowMs = nowMs;
+    this.#balancer.balance(replicas, nowMs);
+    for (const replica of replicas) this.succession.removed(replica);
+    return transfers;
+  }
+}
+
 /** A balancer on n1, with replicas that were added at time 0. */
-function planOf(...replicas: readonly Replica[]): LeaderBalancer {
-  const plan = new LeaderBalancer(
-    n1,
-    SETTLE_MS,
-    () => [],
-    () => 0,
-  );
+function planOf(...replicas: readonly Replica[]): Balancer {
+  const plan = new Balancer();
   for (const each of replicas) plan.added(each, 0);
   return plan;
 }
@@ -84,12 +117,7 @@ test("a removed replica neither campaigns nor is handed over", () => {
 });
 
 test("leadership moves to the preferred member once it is steady and caught up", () => {
-  const plan = new LeaderBalancer(
-    n1,
-    SETTLE_MS,
-    () => [],
-    () => 0,
-  );
+  const plan = new Balancer();
   const replicas = [
     replica(0, { leads: true }),
     replica(1, { leads: true }),
@@ -106,12 +134,7 @@ test("leadership moves to the preferred member once it is steady and caught up",
 });
 
 test("a member that reconnects must be steady again first", () => {
-  const plan = new LeaderBalancer(
-    n1,
-    SETTLE_MS,
-    () => [],
-    () => 0,
-  );
+  const plan = new Balancer();
   const replicas = [replica(1, { leads: true })];
   plan.connected(n2, 0);
   plan.disconnected(n2);
@@ -122,24 +145,14 @@ test("a member that reconnects must be steady again first", () => {
 });
 
 test("at most four leaderships move in a round", () => {
-  const plan = new LeaderBalancer(
-    n1,
-    SETTLE_MS,
-    () => [],
-    () => 0,
-  );
+  const plan = new Balancer();
   plan.connected(n2, 0);
   const replicas = Array.from({ length: 20 }, (_, i) => replica(1 + 3 * i, { leads: true }));
   expect(plan.toTransfer(replicas, LONG_MS)).toHaveLength(4);
 });
 
 test("a leadership moved on demand stays for a while, unless the preferred member disconnects", () => {
-  const plan = new LeaderBalancer(
-    n1,
-    SETTLE_MS,
-    () => [],
-    () => 0,
-  );
+  const plan = new Balancer();
   plan.connected(n2, 0);
   const given = [replica(1, { leads: true })];
   plan.hold(given[0]!, LONG_MS);
@@ -154,9 +167,7 @@ test("a leadership moved on demand stays for a while, unless the preferred membe
 test("the cluster's preference comes first, among the group's voters", () => {
   const n4 = nodeId("n4");
   const orders: Readonly<Record<number, readonly NodeId[]>> = { 1: [n3, n2], 2: [n4, n2], 4: [n1, n3] };
-  const plan = new LeaderBalancer(
-    n1,
-    SETTLE_MS,
+  const plan = new Balancer(
     (group) => orders[group] ?? [],
     () => 0,
   );
@@ -183,10 +194,8 @@ test("leadership stays while a member depends on a snapshot of this leader", () 
 });
 
 /** A balancer on n1 that is connected to n2 and n3. The priorities are those of n1, n2 and n3. */
-function prioritized(order: readonly NodeId[], ...priorities: number[]): LeaderBalancer {
-  const plan = new LeaderBalancer(
-    n1,
-    SETTLE_MS,
+function prioritized(order: readonly NodeId[], ...priorities: number[]): Balancer {
+  const plan = new Balancer(
     () => order,
     (node) => priorities[MEMBERS.indexOf(node)]!,
   );
@@ -195,22 +204,20 @@ function prioritized(order: readonly NodeId[], ...priorities: number[]): LeaderB
 }
 
 test("leadership goes to the highest priority that can take it, and never to a lower one", () => {
-  const target = (plan: LeaderBalancer, ...caughtUp: NodeId[]) =>
+  const target = (plan: Balancer, ...caughtUp: NodeId[]) =>
     plan.toTransfer([replica(0, { leads: true, caughtUp })], LONG_MS)[0]?.to;
   expect(target(prioritized(MEMBERS, 0, 1, 2), n2, n3)).toBe(n3);
   expect(target(prioritized(MEMBERS, 0, 1, 2), n2)).toBe(n2);
   expect(target(prioritized([n2, n1, n3], 1, 1, 2), n2)).toBeUndefined();
   expect(target(prioritized([n2, n1, n3], 1, 0, 0), n2, n3)).toBeUndefined();
   const plan = prioritized(MEMBERS, 0, 1, 2);
-  plan.heardWhetherDeclines(n3, true);
+  plan.succession.heard(n3, { reason: "pausing", reaches: [n1, n2] });
   expect(target(plan, n2, n3)).toBe(n2);
 });
 
 test("while the preferred voter lags, leadership goes to the next priority", () => {
   const voters = [...MEMBERS, nodeId("n4")];
-  const plan = new LeaderBalancer(
-    n1,
-    SETTLE_MS,
+  const plan = new Balancer(
     () => voters,
     (node) => voters.indexOf(node),
   );
@@ -220,8 +227,9 @@ test("while the preferred voter lags, leadership goes to the next priority", () 
 
 test("the successor has the highest priority among the willing followers", () => {
   const plan = prioritized(MEMBERS, 2, 0, 1);
-  const successors = () => [0, 1].map((group) => plan.successor(replica(group, { leads: true })));
+  const successors = () =>
+    [0, 1].map((group) => plan.succession.choose(replica(group, { leads: true }), "stopping"));
   expect(successors()).toEqual([n3, n3]);
-  plan.heardWhetherDeclines(n3, true);
+  plan.succession.heard(n3, { reason: "pausing", reaches: [n1, n2] });
   expect(successors()).toEqual([n2, n2]);
 });

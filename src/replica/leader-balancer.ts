@@ -1,6 +1,7 @@
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import { highest } from "../lib/highest.ts";
 import type { Replica } from "./replica.ts";
+import type { Succession } from "./succession.ts";
 
 /** A member must have been connected for this long before leadership moves back to it. */
 const STEADY_MS = 2000;
@@ -18,20 +19,18 @@ export type LeaderPreference = (group: GroupId) => readonly NodeId[];
 /**
  * Spreads leaders over the nodes. Every group has a preferred voter: the first voter that `LeaderPreference`
  * lists, or else one chosen by the group's id. In a new group, the preferred voter campaigns first. Any other
- * leader transfers its leadership once the preferred voter is connected and has the whole log.
+ * leader transfers its leadership once the preferred voter is steadily connected, and `Succession` accepts
+ * it.
  *
  * Leader priorities come before the order of that list. While the preferred voter is unavailable, a leader
  * transfers only to a voter with a higher priority than its own, so leadership cannot move in a circle.
- *
- * The balancer gives no leadership to a node that declines to lead, for example because its disk is slow.
  */
 export class LeaderBalancer {
   readonly #self: NodeId;
   readonly #settleMs: number;
   readonly #preference: LeaderPreference;
   readonly #priorityOf: (node: NodeId) => number;
-  readonly #connectedSinceMs = new Map<NodeId, number>();
-  readonly #declining = new Set<NodeId>();
+  readonly #succession: Succession;
   /** The new replicas that `toCampaign` has not decided on yet, with the time at which each was added. */
   readonly #young = new Map<Replica, number>();
   /**
@@ -49,15 +48,13 @@ export class LeaderBalancer {
     settleMs: number,
     preference: LeaderPreference,
     priorityOf: (node: NodeId) => number,
+    succession: Succession,
   ) {
+    this.#succession = succession;
     this.#self = self;
     this.#preference = preference;
     this.#priorityOf = priorityOf;
     this.#settleMs = settleMs;
-  }
-
-  get declining(): ReadonlySet<NodeId> {
-    return this.#declining;
   }
 
   added(replica: Replica, nowMs: number): void {
@@ -69,20 +66,9 @@ export class LeaderBalancer {
     this.#held.delete(replica);
   }
 
-  connected(node: NodeId, nowMs: number): void {
-    this.#connectedSinceMs.set(node, nowMs);
-  }
-
   disconnected(node: NodeId): void {
-    this.#connectedSinceMs.delete(node);
-    this.#declining.delete(node);
     for (const replica of this.#held.keys())
       if (this.#preferred(replica) === node) this.#held.delete(replica);
-  }
-
-  heardWhetherDeclines(node: NodeId, declines: boolean): void {
-    if (declines) this.#declining.add(node);
-    else if (this.#declining.size > 0) this.#declining.delete(node);
   }
 
   /**
@@ -109,67 +95,23 @@ export class LeaderBalancer {
     return campaigners;
   }
 
-  /** The groups that this node leads and should hand to the member that they prefer. */
-  toTransfer(
-    replicas: readonly Replica[],
-    nowMs: number,
-  ): readonly { readonly replica: Replica; readonly to: NodeId }[] {
-    const transfers: { replica: Replica; to: NodeId }[] = [];
+  /** Transfers some of the groups that this node leads to the voters that they prefer. */
+  balance(replicas: readonly Replica[], nowMs: number): void {
+    let transfers = 0;
     for (const replica of replicas) {
-      if (!replica.isLeader || transfers.length === TRANSFERS_MAX) continue;
-      const better = this.#betterLeaders(replica).filter(
-        (node) => this.isWilling(node) && nowMs >= this.#connectedSinceMs.get(node)! + STEADY_MS,
-      );
-      if (better.length === 0) continue;
+      if (!replica.isLeader || transfers === TRANSFERS_MAX) continue;
+      const preferred = this.#preferred(replica);
+      if (preferred === undefined || preferred === this.#self) continue;
       if (nowMs < (this.#held.get(replica) ?? 0) || replica.hasLaggingReceiver) continue;
-      const caughtUp = replica.membership.caughtUpVoters();
-      const [to] = highest(
-        better.filter((node) => caughtUp.includes(node)),
-        this.#priorityOf,
-      );
-      if (to !== undefined) transfers.push({ replica, to });
+      const own = this.#priorityOf(this.#self);
+      const higher = this.#preference(replica.group).filter((node) => this.#priorityOf(node) > own);
+      if (this.#transfer(replica, [preferred], nowMs) || this.#transfer(replica, higher, nowMs)) transfers++;
     }
-    return transfers;
   }
 
-  /** Whether another node is connected, and does not decline to lead. */
-  isWilling(node: NodeId): boolean {
-    return this.#connectedSinceMs.has(node) && !this.#declining.has(node);
-  }
-
-  /** The nodes that should lead the group rather than this node, the preferred voter first. */
-  #betterLeaders(replica: Replica): readonly NodeId[] {
-    const preferred = this.#preferred(replica);
-    if (preferred === undefined || preferred === this.#self) return [];
-    const own = this.#priorityOf(this.#self);
-    return [preferred, ...this.#preference(replica.group).filter((node) => this.#priorityOf(node) > own)];
-  }
-
-  /**
-   * Returns a follower that is caught up and willing to lead. Returns `undefined` if there is none, or if
-   * this node does not lead. The choice is deterministic, so that a repeated call does not make a second
-   * follower campaign against the first.
-   */
-  successor(replica: Replica): NodeId | undefined {
-    if (!replica.isLeader) return undefined;
-    const able = replica.membership.caughtUpVoters().filter((node) => !this.#declining.has(node));
-    const best = highest(able, this.#priorityOf);
-    return best[replica.group % best.length];
-  }
-
-  /** Whether other voters of the group are connected, and all of those decline to lead. */
-  othersDecline(replica: Replica): boolean {
-    const others = this.#connectedVoters(replica);
-    return others.length > 0 && others.every((node) => this.#declining.has(node));
-  }
-
-  /** Whether the other connected voters are a majority, so that they need no vote from this node. */
-  hasMajorityWithoutSelf(replica: Replica): boolean {
-    return 2 * this.#connectedVoters(replica).length > replica.members.voters.length;
-  }
-
-  #connectedVoters(replica: Replica): NodeId[] {
-    return replica.members.voters.filter((node) => node !== this.#self && this.#connectedSinceMs.has(node));
+  #transfer(replica: Replica, among: readonly NodeId[], nowMs: number): boolean {
+    const steady = among.filter((node) => nowMs >= this.#succession.connectedSinceMs(node) + STEADY_MS);
+    return steady.length > 0 && this.#succession.transfer(replica, "balance", steady);
   }
 
   /**
@@ -180,9 +122,7 @@ export class LeaderBalancer {
     const { voters } = replica.members;
     if (voters.length <= 1) return addedMs;
     const others = voters.filter((voter) => voter !== this.#self);
-    const sinceMs = others
-      .map((voter) => this.#connectedSinceMs.get(voter) ?? Number.POSITIVE_INFINITY)
-      .sort((a, b) => a - b);
+    const sinceMs = others.map((voter) => this.#succession.connectedSinceMs(voter)).sort((a, b) => a - b);
     const needed = Math.floor(voters.length / 2);
     return Math.max(addedMs, sinceMs[needed - 1]!) + this.#settleMs;
   }

@@ -153,15 +153,21 @@ export class MissingData {
   #handOver(): void {
     const { core, wake } = this.#parts;
     const { replicas, commitIndex, membership, term } = core.status();
-    const { damage, limits } = this.#deps;
+    const { group, damage, limits } = this.#deps;
     const voters = replicas.filter(({ node, active }) => active && isVoter(membership.configuration, node));
     const able = voters.filter(({ matchIndex }) => matchIndex > 0 && matchIndex >= commitIndex);
     const intact = voters.filter(({ node }) => !damage?.isDamaged(node));
+    if (
+      damage?.handOver(
+        group,
+        intact.map(({ node }) => node),
+      )
+    )
+      return;
     const waits =
       this.#ledTicks < CATCH_UP_TIMEOUTS * limits.electionTicks &&
       intact.some(({ state }) => state !== "snapshot");
-    const to =
-      able.find((voter) => intact.includes(voter)) ?? (waits ? undefined : able[(term >> 1) % able.length]);
+    const to = waits ? undefined : able[(term >> 1) % able.length];
     if (to === undefined) return;
     core.transferLeadership(to.node);
     wake();

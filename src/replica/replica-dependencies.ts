@@ -91,6 +91,8 @@ export interface DamagePolicy {
   readonly mayCopyData: () => boolean;
   /** See `Handover.hasSuccessor`. */
   readonly hasSuccessor: (group: GroupId) => boolean;
+  /** Transfers the leadership of a replica without data to one of these voters, if one can take it. */
+  readonly handOver: (group: GroupId, among: readonly NodeId[]) => boolean;
 }
 
 export interface ReplicaLimits {

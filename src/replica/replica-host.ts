@@ -7,7 +7,8 @@
  * the nodes that should lead (`leader-balancer.ts`).
  *
  * The replicas do their work at the end of each turn of the event loop (`turn-loop.ts`). If the disk is full
- * or slow (`disk-health.ts`), or the node stops, its leaderships go to other nodes (`handover.ts`).
+ * or slow (`disk-health.ts`), or the node stops, its leaderships go to other nodes (`handover.ts`). One
+ * function chooses the successor for every transfer (`successor.ts`).
  *
  * The host does not decide which replicas belong here, nor which nodes are members of a group: `src/cluster`
  * does. It does not route requests to replicas: `src/routing` does.
@@ -38,10 +39,13 @@ import type { Replica } from "./replica.ts";
 import { ReplicaRemovals } from "./replica-removals.ts";
 import type { RequestStats } from "./request-stats.ts";
 import type { SealTracker } from "./seal-tracker.ts";
+import { Succession } from "./succession.ts";
 import { type TurnDependencies, TurnLoop } from "./turn-loop.ts";
 import { WritePacer } from "./write-pacer.ts";
 
 export interface HostTimings extends LogFlusherOptions {
+  readonly heartbeatTicks: number;
+  readonly electionTicks: number;
   /** A quiescent group considers its leader dead once the leader's node has been silent for this long. */
   readonly silentLeaderMs: number;
   /** A request that waits longer than this is answered with an error. */
@@ -110,6 +114,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   readonly work: WorkMeter;
   readonly disk: DiskHealth;
   readonly handover: Handover;
+  readonly succession: Succession;
   readonly history: LogHistory;
   readonly elections: ElectionLog;
   readonly pacer: WritePacer;
@@ -165,7 +170,16 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
         for (const replica of this.#active) replica.resumeWrites();
       },
     });
-    this.#balancer = new LeaderBalancer(self, timings.settleMs, deps.leaderPreference, deps.leaderPriority);
+    const { leaderPreference, leaderPriority: priorityOf } = deps;
+    const electionTimeoutMs = timings.electionTicks * timings.tickMs;
+    this.succession = new Succession({ self, clock: env.clock, electionTimeoutMs, priorityOf });
+    this.#balancer = new LeaderBalancer(
+      self,
+      timings.settleMs,
+      leaderPreference,
+      priorityOf,
+      this.succession,
+    );
     this.#removals = new ReplicaRemovals({ engine, logStore, fail: (error) => this.#fail(error) });
     this.#flusher = new LogFlusher(
       {
@@ -177,7 +191,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
         stats: deps.stats,
         wake: (replica) => this.turns.wake(replica),
         handOver: () => void this.handover.transferAll(),
-        othersDecline: (replica) => this.#balancer.othersDecline(replica),
+        othersHaveSlowDisks: (replica) => this.succession.othersHaveSlowDisks(replica),
         guard: (work) => this.#guard(work),
         timer: (delayMs, callback) => this.#timer(delayMs, callback),
       },
@@ -197,7 +211,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       timings,
       disk: this.disk,
       pauses: this.time.pauses,
-      balancer: this.#balancer,
+      succession: this.succession,
       isDamaged: deps.isDamaged ?? (() => false),
       isWarmingUp: deps.isWarmingUp ?? (() => false),
       replicas: () => this.#replicas,
@@ -270,6 +284,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#flusher.removed(replica);
     this.#deps.seals.detach(replica);
     this.#balancer.removed(replica);
+    this.succession.removed(replica);
     this.#removals.begin(replica.group, replica.shards);
   }
 
@@ -369,12 +384,26 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   /** A node that is disconnected or declines to lead loses its priority, so that no election waits for it. */
   electionPriority(node: NodeId): number {
     const isWilling =
-      node === this.#deps.self ? !this.handover.declinesToLead : this.#balancer.isWilling(node);
+      node === this.#deps.self
+        ? this.handover.candidacy.reason === undefined
+        : this.succession.isWilling(node);
     return isWilling ? this.#deps.leaderPriority(node) : 0;
   }
 
+  /**
+   * Whether a node's pause explains why a group hears nothing from it now. It does so only while the whole
+   * node is silent. A blocked node that still sends pings also sends the heartbeats of its groups, so one
+   * that sends no heartbeats with them has stopped leading, or has lost its replica.
+   */
+  readonly isExcused = (node: NodeId): boolean => {
+    const { network, timings } = this.#deps;
+    return (
+      this.time.pauses.excuses(node) && network.unheardMs(node) > timings.heartbeatTicks * timings.tickMs
+    );
+  };
+
   connected(node: NodeId): void {
-    this.#balancer.connected(node, this.#deps.env.clock.nowMs());
+    this.succession.connected(node);
     // The peer may have been down and know no leaders, so quiescent groups must send heartbeats again.
     for (const replica of this.#replicas) {
       this.#active.activate(replica);
@@ -384,6 +413,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   disconnected(node: NodeId): void {
     this.#balancer.disconnected(node);
+    this.succession.disconnected(node);
     for (const replica of this.#replicas) replica.unreachable(node);
   }
 
@@ -453,6 +483,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#flusher.tick(nowMs);
     for (const replica of this.#changingMembers) this.#followMembersOf(replica);
     if (mayTakePart) for (const replica of this.#balancer.toCampaign(nowMs)) replica.campaign();
+    this.succession.tick();
     this.handover.tick(nowMs);
     this.#deps.onTick();
     if (nowMs - this.#lastMaintenanceMs < this.#deps.timings.maintenanceMs) return;
@@ -475,7 +506,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
    * have the only intact tables, and could catch up only from the log.
    */
   #mayLackSnapshotSource({ hasData, leader }: Replica): boolean {
-    return this.isDamaged && hasData && (leader === undefined || !this.#balancer.isWilling(leader));
+    return this.isDamaged && hasData && (leader === undefined || !this.succession.isAble(leader));
   }
 
   #maintain(nowMs: number): void {
@@ -488,9 +519,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       replica.compactor.compact(seals.flushedIndex(replica.group), this.history.oldestSegment, mayForget);
     }
     this.followMembers();
-    if (!this.handover.isWanted)
-      for (const { replica, to } of this.#balancer.toTransfer(this.#replicas, nowMs))
-        replica.transferLeadership(to);
+    if (this.handover.motive === undefined) this.#balancer.balance(this.#replicas, nowMs);
     this.#deps.onMaintenance();
     // Compacting may have added marks to the log store. Flush them now, because on an idle
     // node nothing else starts a flush.
@@ -511,7 +540,9 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   #followMembersOf(replica: Replica): void {
     const desired = replica.isLeader ? this.#deps.desiredMembers(replica.group) : undefined;
-    if (desired === undefined || !replica.membership.follow(desired, this.#balancer.declining)) {
+    const handOver = (among: readonly NodeId[]): boolean =>
+      this.succession.transfer(replica, "removal", among);
+    if (desired === undefined || !replica.membership.follow(desired, handOver)) {
       this.#changingMembers.delete(replica);
       return;
     }

@@ -24,6 +24,7 @@ function setUp() {
     isMetadataCurrent: () => world.isMetadataCurrent,
     isRebuildGranted: () => world.isRebuildGranted,
     hasSuccessor: () => true,
+    handOver: () => false,
   });
   return { record, world, policy };
 }

@@ -8,7 +8,7 @@ import type { DamageRecord } from "./damage-record.ts";
 import type { DamagedNodes } from "./damaged-nodes.ts";
 import type { LastCopies } from "./last-copies.ts";
 
-export interface DamagePolicyDependencies extends Pick<DamagePolicy, "hasSuccessor"> {
+export interface DamagePolicyDependencies extends Pick<DamagePolicy, "hasSuccessor" | "handOver"> {
   readonly record: DamageRecord;
   readonly damagedNodes: Pick<DamagedNodes, "isDamaged" | "isOlderThanSalvage">;
   readonly lastCopies: Pick<LastCopies, "prepareDeletion">;
@@ -35,6 +35,7 @@ export function createDamagePolicy(deps: DamagePolicyDependencies): DamagePolicy
     prepareDeletion: (shards) => lastCopies.prepareDeletion(shards),
     mayCopyData: () => deps.isRebuildGranted() && !record.hasFindings("engine"),
     hasSuccessor: deps.hasSuccessor,
+    handOver: deps.handOver,
   };
 }
 

@@ -221,7 +221,7 @@ export class ReplicaFactory {
             electionTicks: timings.electionTicks,
             random: env.random,
             priorityOf: (node) => host.electionPriority(node),
-            isExcused: host.time.pauses.excuses,
+            isExcused: host.isExcused,
             mayLeaveJoint: () =>
               holdsForAll(machine, (shard) => leaderless.hasMerged(shard)) && hasIntactVoter(),
             ...this.#deps.replication,

@@ -15,7 +15,7 @@ function setUp() {
   const deps = {
     log: { warn: (_message: string, fields: unknown) => warnings.push(fields) },
     handOver: () => {},
-    othersDecline: () => false,
+    othersHaveSlowDisks: () => false,
     clock: { nowMs: () => state.nowMs },
     logStore: { hasGathered: true, flush: async () => syncOn("pool"), flushNow: () => syncOn("loop") },
     removals: { flushStarted: () => {}, flushEnded: () => {} },

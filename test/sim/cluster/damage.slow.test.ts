@@ -691,7 +691,10 @@ test("a damaged leader is rebuilt while large steps make the other nodes pause a
   const send = await cluster.connect(followers[0]!);
   cluster.repeat(() => send(`SET large ${"x".repeat(2000)}`));
   await cluster.pass(1000);
-  expect(followers.map(({ components }) => components!.host.handover.declinesToLead)).toEqual([true, true]);
+  expect(followers.map(({ components }) => components!.host.handover.candidacy.reason)).toEqual([
+    "pausing",
+    "pausing",
+  ]);
   cluster.damage(leader);
   await cluster.pass(2000);
   expect(followers.map(({ name }) => name)).toContain(cluster.leader.name);

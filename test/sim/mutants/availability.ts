@@ -17,8 +17,8 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     "",
   ]),
   unavailable("node-without-room-for-tables-keeps-its-shards", "src/replica/handover.ts", [
-    " || disk.readOnlyReason !== undefined ||",
-    " ||",
+    'if (disk.readOnlyReason !== undefined) return "fullDisk";\n    if (this.#isStopping)',
+    "if (this.#isStopping)",
   ]),
   unavailable("deposed-leader-lets-its-writes-wait", "src/replica/replica.ts", [
     "led || ++this.#deposedTicks >= this.#ticksToLearn",

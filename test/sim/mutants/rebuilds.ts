@@ -39,7 +39,7 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
   mutant(
     "last-intact-voter-is-dropped",
     MEMBERS,
-    "before.some(this.isIntact) && !after.some(this.isIntact)",
+    "before.some(this.#isIntact) && !after.some(this.#isIntact)",
     "false",
   ),
   mutant(
@@ -107,5 +107,10 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
     " && response !== TRY_SUCCESSOR;",
     ";",
   ),
-  mutant("damaged-leader-stays", "src/replica/handover.ts", " || isDamaged();", ";"),
+  mutant(
+    "damaged-leader-stays",
+    "src/replica/handover.ts",
+    'if (isDamaged()) return "damaged";\n    return disk',
+    "return disk",
+  ),
 ];

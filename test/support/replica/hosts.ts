@@ -42,6 +42,8 @@ export const TIMINGS = {
   maintenanceMs: 1000,
   diskFullRetryMs: 500,
   handoverMs: 2000,
+  heartbeatTicks: 2,
+  electionTicks: 10,
   settleMs: 200,
   slowSyncMs: 250,
   sluggishSyncMs: 62.5,
@@ -100,7 +102,7 @@ export class Hosts {
   #ping(): void {
     for (const { id, host } of this.members.values()) {
       for (const other of this.members.values()) {
-        if (other.id !== id) other.host.handover.heardWhetherDeclines(id, host.handover.declinesToLead);
+        if (other.id !== id) other.host.succession.heard(id, host.handover.candidacy);
       }
     }
     this.clock.timer(500, () => this.#ping());
@@ -112,10 +114,10 @@ export class Hosts {
 
   send(group: GroupId, message: GroupMessage): void {
     if (!this.passes(message)) return;
-    const declines = this.members.get(message.from)?.host.handover.declinesToLead === true;
+    const candidacy = this.members.get(message.from)?.host.handover.candidacy;
     this.clock.timer(0, () => {
       const to = this.members.get(message.to)?.host;
-      to?.handover.heardWhetherDeclines(message.from, declines);
+      if (candidacy !== undefined) to?.succession.heard(message.from, candidacy);
       to?.received(group, message);
     });
   }
@@ -202,6 +204,7 @@ export class Member {
         sendToReplica: silent,
         ...FAST_LINKS,
         report: silent,
+        unheardMs: () => 0,
         silentMs: (node) => {
           hosts.watched.add(node);
           return clock.nowMs() - (hosts.diedAtMs.get(node) ?? clock.nowMs());

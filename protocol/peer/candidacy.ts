@@ -1,0 +1,54 @@
+/**
+ * What a node tells its peers about its fitness to lead, in the body of a ping. It belongs to the feature
+ * `candidacies`. `src/replica/successor.ts` says what follows from it.
+ */
+import { decodeObject, encodeObject } from "../cbor-object.ts";
+import type { NodeId } from "../ids.ts";
+import { list, node, optional, record, text } from "../schema.ts";
+
+export interface Candidacy {
+  /** Why the node declines to lead, or `undefined` if it is willing. */
+  readonly reason: DeclineReason | undefined;
+  /**
+   * The peers that the node is connected to, and that can write to their logs. It is `undefined` for a node
+   * below feature level 9.
+   */
+  readonly reaches: readonly NodeId[] | undefined;
+}
+
+/** From the best successor to the worst. */
+export const DECLINE_REASONS = [
+  // A reluctant node could lead.
+  "pausing",
+  "buildingIndexes",
+  // An unable node would delay or refuse writes.
+  "slowDisk",
+  /** A long step blocks the event loop. */
+  "blocked",
+  /** A sync of the log does not end. */
+  "stalledDisk",
+  "fullDisk",
+  "damaged",
+  "stopping",
+  /** The reason of an older node, or one that only a newer version knows. */
+  "unknown",
+] as const;
+
+export type DeclineReason = (typeof DECLINE_REASONS)[number];
+
+/** The candidacies of an older node, which only sets or clears `FLAG_DECLINES`. */
+export const WILLING: Candidacy = { reason: undefined, reaches: undefined };
+export const DECLINING: Candidacy = { reason: "unknown", reaches: undefined };
+
+const schema = record({ reason: optional(text), reaches: optional(list(node)) });
+
+export function encodeCandidacy({ reason, reaches }: Candidacy): Uint8Array {
+  return encodeObject({ ...(reason && { reason }), ...(reaches && { reaches }) });
+}
+
+/** Throws `ProtocolError` (BAD_REQUEST). */
+export function decodeCandidacy(body: Uint8Array): Candidacy {
+  const { reason, reaches } = schema(decodeObject(body), "candidacy");
+  if (reason === undefined) return { reason, reaches };
+  return { reason: DECLINE_REASONS.find((known) => known === reason) ?? "unknown", reaches };
+}
