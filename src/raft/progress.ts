@@ -4,7 +4,10 @@ import type { RaftConfig } from "./types.ts";
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
 /** Limits on what may be in flight to one follower. */
-export type FlowLimits = Pick<RaftConfig, "appendBytesMax" | "inflightAppendsMax" | "inflightBytesMax">;
+export type FlowLimits = Pick<
+  RaftConfig,
+  "appendBytesMax" | "probeBytesMax" | "inflightAppendsMax" | "inflightBytesMax"
+>;
 
 /** A probe may be rejected, and is repeated until it is answered. So it must be cheap to send. */
 const PROBE_BYTES_MAX = 16 * 1024;
@@ -144,12 +147,16 @@ export class Progress {
   get appendBytesMax(): number {
     const { appendBytesMax, inflightBytesMax } = this.#limits;
     const bytesMax = Math.min(appendBytesMax, inflightBytesMax - this.#inflightBytes);
-    return this.#state === "probe" ? Math.min(bytesMax, PROBE_BYTES_MAX) : bytesMax;
+    return this.#state === "probe" ? Math.min(bytesMax, this.#probeBytesMax) : bytesMax;
   }
 
   /** Whether an entry of this size must wait until the follower has accepted an empty probe. */
   isTooLongForProbe(bytes: number): boolean {
-    return this.#state === "probe" && bytes > PROBE_BYTES_MAX;
+    return this.#state === "probe" && bytes > this.#probeBytesMax;
+  }
+
+  get #probeBytesMax(): number {
+    return this.#limits.probeBytesMax ?? PROBE_BYTES_MAX;
   }
 
   /**

@@ -56,6 +56,8 @@ export interface RaftConfig {
   readonly electionTicks: number;
   /** The maximum number of bytes of entries in one append. */
   readonly appendBytesMax: number;
+  /** The same for a probe (`progress.ts`). The default is 16 KiB. */
+  readonly probeBytesMax?: number;
   /** The maximum number of appends in flight to one follower, and of bytes of them. */
   readonly inflightAppendsMax: number;
   readonly inflightBytesMax: number;

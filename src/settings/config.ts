@@ -78,6 +78,8 @@ const MIB = 1024 * 1024;
 export interface ReplicationLimits {
   /** The maximum number of bytes of entries in one append. */
   readonly appendBytesMax: number;
+  /** The same for a probe. It is repeated, so it must stay below the size that makes a node pause. */
+  readonly probeBytesMax?: number;
   /** The maximum number of unacknowledged appends to one follower, and their bytes. */
   readonly inflightAppendsMax: number;
   readonly inflightBytesMax: number;

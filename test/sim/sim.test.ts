@@ -23,6 +23,9 @@ test("the flags of a run give the same options again", () => {
     isCold: false,
     hasSlowLinks: true,
     hasPriorities: true,
+    hasFiveVoters: false,
+    hasCpuTime: true,
+    hasLastingFaults: true,
     library: "0.2.0",
     operationsMax: 40,
     only: [1, 4],
@@ -82,7 +85,7 @@ test("every mutant applies, and has its own name", () => {
 test("every mutant has one detector, whose flags are valid or whose file exists", () => {
   expect(DETECTORS.map(([name]) => name).sort()).toEqual(MUTANTS.map(({ name }) => name).sort());
   for (const [, detector] of DETECTORS) {
-    if ("sim" in detector) parseSimArguments(detector.sim.split(" "));
+    if ("sim" in detector) parseSimArguments(detector.sim.split(" ").filter(Boolean));
     else expect(existsSync(join(ROOT, detector.file)), detector.file).toBe(true);
   }
 });

@@ -117,7 +117,8 @@ export class StateChecks {
     for (const [number, machine] of this.#machines.entries()) {
       const node = this.#seenOf(number);
       const { process } = machine;
-      if (process === undefined || process.isPaused || node.turns === process.turns) continue;
+      if (process === undefined || process.isPaused || process.isInTurn) continue;
+      if (node.turns === process.turns) continue;
       node.turns = process.turns;
       for (const { group } of machine.components?.host.replicas ?? [])
         this.#checkReplica(number, group, true);

@@ -230,6 +230,11 @@ export class SimulatedFaults {
     return letBack;
   }
 
+  /** After `heal`, keeps a machine from restarting until the next `heal`. */
+  keepDown(machine: SimulatedMachine): void {
+    this.#off = [...this.#off, machine];
+  }
+
   /** Lets the machines that stayed down start again. */
   healAll(): void {
     this.#off = [];

@@ -24,6 +24,7 @@ import { OVERLOAD_MUTANTS } from "./overload.ts";
 import { PAGE_CACHE_MUTANTS } from "./page-caches.ts";
 import { PIPELINE_MUTANTS } from "./pipelines.ts";
 import { PLACEMENT_MUTANTS } from "./placement.ts";
+import { PROGRESS_MUTANTS } from "./progress.ts";
 import { READ_MUTANTS } from "./reads.ts";
 import { REBUILD_MUTANTS } from "./rebuilds.ts";
 import { RECOVERY_MUTANTS } from "./recovery.ts";
@@ -73,6 +74,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LONG_STEP_MUTANTS,
   ...REBUILD_MUTANTS,
   ...AVAILABILITY_MUTANTS,
+  ...PROGRESS_MUTANTS,
   ...FEATURE_LEVEL_MUTANTS,
   ...WATCH_MUTANTS,
   ...BACKUP_MUTANTS,

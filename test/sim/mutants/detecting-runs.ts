@@ -1,10 +1,16 @@
 /**
  * By the flags of `bun run sim`: the planted bugs that such a run catches. Most seeds must do so, because any
  * change of the code changes the run of a seed. Bugs that need a rarer situation belong in
- * `detecting-tests.ts`. Disks are cold only with `--cold`, links are slow only with `--slow-links`, and nodes
- * have leader priorities only with `--priorities`.
+ * `detecting-tests.ts`. What a seed may otherwise draw, such as cold disks or lasting faults, needs its flag
+ * here. The exception is the entry without flags, which stands for the general random runs.
  */
 export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
+  "": [
+    "reluctant-voter-is-no-successor",
+    "leadership-goes-to-a-voter-that-is-cut-off",
+    "full-disk-prolongs-a-pause",
+    "pause-excuses-a-former-leader",
+  ],
   "--scenario gates --nodes 1 --clients 60": [
     "oldest-read-waits-for-the-window",
     "reply-queue-never-shrinks",

@@ -32,6 +32,10 @@ export interface Hunt {
 }
 
 export const DEFAULT_SEEDS_MAX = 40;
+/** The general runs get more seeds, because only some of them draw what a bug needs. */
+const GENERAL_SEEDS_MAX = 100;
+/** A detector with flags gets nothing that it does not ask for. */
+const PLAIN = "--no-cold --no-slow-links --no-priorities --no-five-voters --no-cpu-time --no-lasting";
 
 /** These errors show that the text of a planted bug no longer fits the code around it. */
 const OUTDATED = /\bReferenceError\b.*|\S+ is not (defined|a function)\b/;
@@ -94,12 +98,13 @@ interface Attempts {
 function attemptsOf(tree: MutantTree, detector: Detector, seedsMax: number): Attempts {
   if ("test" in detector)
     return { ownSeed: 1, seedsMax: 1, run: (seed) => tree.test(detector.file, detector.test, seed) };
+  const isGeneral = detector.sim === "";
   const { options } = parseSimArguments(
-    `--seed 1 --no-cold --no-slow-links --no-priorities ${detector.sim}`.trim().split(/\s+/),
+    `--seed 1 ${isGeneral ? "" : PLAIN} ${detector.sim}`.trim().split(/\s+/),
   );
   return {
     ownSeed: options.seed,
-    seedsMax,
+    seedsMax: isGeneral ? Math.ceil((seedsMax * GENERAL_SEEDS_MAX) / DEFAULT_SEEDS_MAX) : seedsMax,
     run: (seed, seeds) => tree.simulate({ ...options, seed }, seeds),
   };
 }

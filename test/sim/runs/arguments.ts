@@ -48,6 +48,12 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     .option("--no-slow-links", "without them")
     .option("--priorities", "with leader priorities (default: the seed decides)")
     .option("--no-priorities", "without them")
+    .option("--five-voters", "with five voters in each group (default: the seed decides)")
+    .option("--no-five-voters", "without them")
+    .option("--cpu-time", "with work that takes time, long steps and backlogs (default: the seed decides)")
+    .option("--no-cpu-time", "without them")
+    .option("--lasting", "with rounds of lasting faults after the others (default: the seed decides)")
+    .option("--no-lasting", "without them")
     .option("--evict", "with an evicting keyspace beside the others")
     .option("--search", "with a search index, whose results are compared with a model")
     .option("--documents", "with a JSON document and a Bloom filter beside the other keys")
@@ -77,6 +83,9 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     isCold: given.cold,
     hasSlowLinks: given.slowLinks,
     hasPriorities: given.priorities,
+    hasFiveVoters: given.fiveVoters,
+    hasCpuTime: given.cpuTime,
+    hasLastingFaults: given.lasting,
     evicts: given.evict,
     hasDocuments: given.documents,
     hasSearch: given.search,

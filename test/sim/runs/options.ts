@@ -24,6 +24,12 @@ export interface SimulationOptions {
   readonly hasSlowLinks?: boolean | undefined;
   /** Whether the nodes have leader priorities. With `undefined` the seed decides. */
   readonly hasPriorities?: boolean | undefined;
+  /** Whether the groups have five voters. With `undefined` the seed decides. */
+  readonly hasFiveVoters?: boolean | undefined;
+  /** Whether work takes time, and some clients cause much of it. With `undefined` the seed decides. */
+  readonly hasCpuTime?: boolean | undefined;
+  /** Whether rounds of lasting faults follow the others. With `undefined` the seed decides. */
+  readonly hasLastingFaults?: boolean | undefined;
   /** Whether clients keep an evicting keyspace full beside the others. */
   readonly evicts?: boolean | undefined;
   /** Whether clients use a JSON document and a Bloom filter beside the other keys. */
@@ -60,19 +66,27 @@ export const DEFAULT_OPTIONS: SimulationOptions = {
   only: undefined,
 };
 
+/** The options that the seed decides unless their flag, or its form with `--no-`, is given. */
+const DRAWN_FLAGS = {
+  isLeaderless: "leaderless",
+  isCold: "cold",
+  hasSlowLinks: "slow-links",
+  hasPriorities: "priorities",
+  hasFiveVoters: "five-voters",
+  hasCpuTime: "cpu-time",
+  hasLastingFaults: "lasting",
+} as const;
+
 /** The command line flags for `options`. Defaults are left out. */
 export function flagsOf(options: SimulationOptions): string {
   const flags = [`--seed ${options.seed}`];
   if (options.nodes !== DEFAULT_OPTIONS.nodes) flags.push(`--nodes ${options.nodes}`);
   if (options.faults !== undefined) flags.push(`--faults ${options.faults.join() || "none"}`);
   if (options.scenario !== undefined) flags.push(`--scenario ${options.scenario}`);
-  if (options.isLeaderless !== undefined)
-    flags.push(options.isLeaderless ? "--leaderless" : "--no-leaderless");
-  if (options.isCold !== undefined) flags.push(options.isCold ? "--cold" : "--no-cold");
-  if (options.hasSlowLinks !== undefined)
-    flags.push(options.hasSlowLinks ? "--slow-links" : "--no-slow-links");
-  if (options.hasPriorities !== undefined)
-    flags.push(options.hasPriorities ? "--priorities" : "--no-priorities");
+  for (const [option, flag] of Object.entries(DRAWN_FLAGS)) {
+    const isOn = options[option as keyof typeof DRAWN_FLAGS];
+    if (isOn !== undefined) flags.push(isOn ? `--${flag}` : `--no-${flag}`);
+  }
   if (options.evicts) flags.push("--evict");
   if (options.hasDocuments) flags.push("--documents");
   if (options.hasSearch) flags.push("--search");

@@ -73,6 +73,10 @@ export interface Profile {
   readonly links?: LinkShape;
   /** The label `leader-priority` of each node, the founders first. */
   readonly priorities?: readonly number[];
+  /** Work takes this many times the estimates that the nodes charge. Without it, work takes no time. */
+  readonly costFactor?: number;
+  /** The number of rounds of lasting faults, which follow the planned ones. */
+  readonly lastingRounds?: number;
   readonly sizes: Pick<
     NodeOptions,
     "engine" | "log" | "replication" | "snapshots" | "feed" | "waiting" | "server" | "pageCacheBytes"

@@ -15,7 +15,8 @@ const END_OF_TURN_MS_MAX = 1;
 export class SimulatedProcess implements Clock {
   readonly #world: VirtualClock;
   readonly #onUncaught: (error: unknown) => void;
-  readonly #costFactor: number;
+  /** It may change, but neither from nor to 0. */
+  costFactor: number;
   #phase: "running" | "paused" | "dead" = "running";
   /** Events that arrived while the process was paused or busy, in order. */
   #held: (() => void)[] = [];
@@ -40,7 +41,7 @@ export class SimulatedProcess implements Clock {
   /** `onUncaught` gets what a callback throws while the process is alive. */
   constructor(world: VirtualClock, onUncaught: (error: unknown) => void, costFactor = 0) {
     this.#world = world;
-    this.#costFactor = costFactor;
+    this.costFactor = costFactor;
     this.#onUncaught = onUncaught;
   }
 
@@ -63,7 +64,12 @@ export class SimulatedProcess implements Clock {
 
   /** Whether a new event must wait for earlier work. */
   get isBusy(): boolean {
-    return this.#costFactor > 0 && !this.#isInCallback && (this.aheadMs > 0 || this.#held.length > 0);
+    return this.costFactor > 0 && !this.#isInCallback && (this.aheadMs > 0 || this.#held.length > 0);
+  }
+
+  /** Whether callbacks for the end of a turn still wait for earlier work. */
+  get isInTurn(): boolean {
+    return this.#ends.length > 0;
   }
 
   get #ownWorldMs(): number {
@@ -71,7 +77,7 @@ export class SimulatedProcess implements Clock {
   }
 
   spend(durationMs: number): void {
-    if (!this.isDead) this.#busyUntilMs = this.#ownWorldMs + durationMs * this.#costFactor;
+    if (!this.isDead) this.#busyUntilMs = this.#ownWorldMs + durationMs * this.costFactor;
   }
 
   /** Runs `callback` now, when the process resumes or has time, or never if the process ends. */
@@ -146,7 +152,7 @@ export class SimulatedProcess implements Clock {
       this.#suspendedAtMs = undefined;
     }
     this.#phase = "running";
-    if (this.#costFactor > 0) this.#schedule();
+    if (this.costFactor > 0) this.#schedule();
     else for (const callback of this.#held.splice(0)) this.run(callback);
   }
 
@@ -187,7 +193,7 @@ export class SimulatedProcess implements Clock {
   }
 
   endOfTurn(callback: () => void): void {
-    if (this.#costFactor > 0) {
+    if (this.costFactor > 0) {
       this.#ends.push(callback);
       this.#schedule();
       return;
