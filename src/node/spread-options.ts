@@ -8,18 +8,20 @@ import type { Peers } from "../peers/peers.ts";
 import type { SpreadOptions } from "../server/redis/sentinel/spread.ts";
 import type { NodeConfig } from "../settings/config.ts";
 import type { NodeTimings } from "../settings/timings.ts";
+import type { TimeBudget } from "../time/time-budget.ts";
 import type { Components } from "./components.ts";
 
 interface SpreadingNode {
   readonly config: NodeConfig;
   readonly timings: NodeTimings;
   readonly peers: Peers;
+  readonly time: TimeBudget;
   readonly components: Components | undefined;
 }
 
 /** Connects the spreading of Sentinel clients to the node's metadata, readiness and peers. */
 export function spreadOptions(node: SpreadingNode): SpreadOptions {
-  const { config, peers, timings } = node;
+  const { config, peers, time, timings } = node;
   let known: ClusterMetadata | undefined;
   let applies = false;
   return {
@@ -33,7 +35,7 @@ export function spreadOptions(node: SpreadingNode): SpreadOptions {
     isServing: (id) => peers.isServing(id),
     priorityOf: (id) => leaderPriorityOf(node.components!.membership.metadata, id),
     announce: (isCutOff) => peers.setServing(!isCutOff && node.components!.readiness.isServing),
-    unheardMs: (id) => (id === config.id ? 0 : peers.unheardMs(id)),
+    unheardMs: (id) => (id === config.id || time.pauses.excuses(id) ? 0 : peers.unheardMs(id)),
     timeoutMs: timings.electionTicks * timings.tickMs,
   };
 }

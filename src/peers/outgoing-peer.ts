@@ -123,6 +123,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   readonly #running: RunningTime;
   /** `#nodeHeardMs` in running time. */
   #nodeSilentSinceMs = Number.NEGATIVE_INFINITY;
+  /** The running time up to which a pause has excused the silence of the node. */
+  #excusedMs = Number.NEGATIVE_INFINITY;
   /** The running time at which the peer last sent bytes on this connection, or read a part of a backlog. */
   #connectionSilentSinceMs = 0;
   /** At the last periodic check: how many of the sent bytes were still in the send queue. */
@@ -228,10 +230,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#askedMs = nowMs;
     if (this.#nodeHeardMs === undefined) return Number.POSITIVE_INFINITY;
     this.#excusePause(runningMs);
-    return runningMs - Math.max(this.#nodeSilentSinceMs, this.#watchedSinceMs);
+    return runningMs - Math.max(this.#nodeSilentSinceMs, this.#watchedSinceMs, this.#excusedMs);
   }
 
-  /** Like `silentMs`, but causes no pings, and includes the time in which the peer was rarely pinged. */
+  /** Like `silentMs`, but causes no pings, and includes pauses and the time in which pings were rare. */
   get unheardMs(): number {
     return this.#running.at(this.#deps.env.clock.nowMs()) - this.#nodeSilentSinceMs;
   }
@@ -727,7 +729,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #excusePause(runningMs: number): void {
     if (!this.#deps.time.pauses.excuses(this.#node)) return;
     this.#connectionSilentSinceMs = runningMs;
-    this.#nodeSilentSinceMs = runningMs;
+    this.#excusedMs = runningMs;
   }
 
   #supports(feature: FeatureName): boolean {
