@@ -20,11 +20,11 @@ function setUp() {
   return { time, meter, compute };
 }
 
-test("only CPU time counts, so a paused process aborts nothing", () => {
+test("only CPU time counts, so a process that is paused for 40 s aborts nothing", () => {
   const { time, meter, compute } = setUp();
   meter.measure(() => {
     compute(50);
-    time.nowMs += 60_000;
+    time.nowMs += 40_000;
     compute(50);
     expect(() => compute(1)).toThrow(
       /^the command ran for more than 100 ms of CPU time; .* --command-cpu-ms$/,
@@ -120,4 +120,30 @@ test("the real time of a long transaction follows its own limit, and not that of
     }
   };
   expect(() => meter.measure(endless, () => {})).toThrow("more than 45000 ms of real time");
+});
+
+/** Runs an endless script on a node that gets a fiftieth of a CPU. */
+function starve(given: Parameters<typeof cpuLimitsOf>[0]): void {
+  const { usual, long } = cpuLimitsOf(given);
+  let nowMs = 0;
+  const clock = { nowMs: () => nowMs, cpuMs: () => nowMs / 50 };
+  const meter = new WorkMeter(clock, { ...usual, heldBytesMax: 0, long }, () => {});
+  const endless = (): void => {
+    meter.enterScript();
+    for (; ; nowMs += 100) meter.check();
+  };
+  meter.measure(endless, () => expect.unreachable("the step has become long"));
+}
+
+test.each([{}, { scriptCpuMs: 3000 }, { scriptCpuMs: 45_000 }])(
+  "with the limits %j, a script that lacks CPU time ends after 45 s",
+  (given) => {
+    expect(() => starve(given)).toThrow(
+      "the script ran for more than 45000 ms of real time, but got only 902 ms of CPU time; nothing was changed. Divide the work, or give the node more CPU time or a faster disk",
+    );
+  },
+);
+
+test("a CPU limit above 45 s turns the limit on real time off", () => {
+  expect(() => starve({ scriptCpuMs: 50_000 })).toThrow("more than 50000 ms of CPU time");
 });

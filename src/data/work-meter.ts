@@ -82,18 +82,22 @@ const ITEMS_SHARE_MAX = 2 / 3;
 const EXCUSED_SHARE_MAX = 1 / 2;
 
 /**
- * A long step also ends after this multiple of its CPU limit in real time, because a CPU quota or a slow disk
- * could stretch it beyond the pause that the other nodes excuse.
+ * A step also ends after this much real time, unless its CPU limit is higher. A CPU quota or a slow disk
+ * could otherwise stretch it beyond the pause that the other nodes excuse, and that a liveness probe
+ * tolerates.
  */
-const REAL_TIME_FACTOR = 1.5;
+const REAL_MS_MAX = 45_000;
 
 export class CpuLimitExceeded extends LimitExceeded {
-  constructor(subject: "command" | "script" | "transaction", limitMs: number, clock = "CPU") {
+  /** If `usedCpuMs` is given, `limitMs` is the limit on real time. */
+  constructor(subject: "command" | "script" | "transaction", limitMs: number, usedCpuMs?: number) {
     super(
       // A command gets TOO_LARGE, because that code makes the client's node divide a read of several keys,
       // such as MGET, into smaller reads.
       subject === "command" ? "TOO_LARGE" : "BAD_REQUEST",
-      `the ${subject} ran for more than ${limitMs} ms of ${clock} time; nothing was changed. Divide the work, or raise --${subject}-cpu-ms`,
+      usedCpuMs === undefined
+        ? `the ${subject} ran for more than ${limitMs} ms of CPU time; nothing was changed. Divide the work, or raise --${subject}-cpu-ms`
+        : `the ${subject} ran for more than ${limitMs} ms of real time, but got only ${usedCpuMs} ms of CPU time; nothing was changed. Divide the work, or give the node more CPU time or a faster disk`,
     );
   }
 }
@@ -283,9 +287,8 @@ export class WorkMeter implements Work {
     const { transactionCpuMs } = isLong ? this.#limits.long! : this.#limits;
     if (isTransaction && usedMs > transactionCpuMs)
       return new CpuLimitExceeded("transaction", transactionCpuMs);
-    const realMsMax = Math.floor(REAL_TIME_FACTOR * (isTransaction ? transactionCpuMs : limitMs));
-    return current.isLong && elapsedMs > realMsMax
-      ? new CpuLimitExceeded(subject, realMsMax, "real")
+    return elapsedMs > REAL_MS_MAX && (isTransaction ? transactionCpuMs : limitMs) <= REAL_MS_MAX
+      ? new CpuLimitExceeded(subject, REAL_MS_MAX, Math.floor(usedMs))
       : undefined;
   }
 

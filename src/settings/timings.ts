@@ -186,7 +186,7 @@ function milliseconds(byDefault: number, min = 1): Omit<Timing, "help" | "cost" 
 }
 
 function lowerDefault(usualMs: number): string {
-  return `The default is ${usualMs} where a step [may not run long](../limits.md#long-steps). A value that you set applies to all steps. The other nodes excuse a pause of at most 60 s, so keep the value below 45000.`;
+  return `The default is ${usualMs} where a step [may not run long](../limits.md#long-steps). A value that you set applies to all steps. A step also ends after 45 s of real time, unless the value is above 45000. Avoid such a value, because the other nodes excuse a pause of at most 60 s.`;
 }
 
 type CpuLimits = Pick<TimingOptions, "commandCpuMs" | "scriptCpuMs" | "transactionCpuMs">;
