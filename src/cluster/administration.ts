@@ -118,7 +118,7 @@ export class Administration {
 
   constructor(deps: AdministrationDependencies) {
     this.#deps = deps;
-    this.#pending = new PendingAnswers(deps.clock, deps.timeoutMs);
+    this.#pending = new PendingAnswers(deps.clock, deps.host.time.pauses, deps.timeoutMs);
     this.#systemRequests = new SystemRequests({ ...deps, pending: this.#pending });
     this.#leaderTransfer = new LeaderTransfer({ ...deps, pending: this.#pending });
     this.#handlers = handlers(deps, this.#pending);

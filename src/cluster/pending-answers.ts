@@ -1,6 +1,7 @@
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 import type { Clock, Timer } from "../env/env.ts";
+import type { Timeouts } from "../time/pauses.ts";
 
 const POLL_MS = 20;
 const TIMED_OUT: ClientResponse = {
@@ -12,7 +13,7 @@ const TIMED_OUT: ClientResponse = {
 
 interface PendingAnswer {
   readonly answer: () => ClientResponse | undefined;
-  readonly deadlineMs: number;
+  readonly startedMs: number;
   readonly sink: ReplySink;
   readonly requestId: number;
 }
@@ -20,18 +21,20 @@ interface PendingAnswer {
 /** Requests whose effect takes time. Each is answered when its effect is visible, or with TIMEOUT. */
 export class PendingAnswers {
   readonly #clock: Clock;
+  readonly #timeouts: Timeouts;
   readonly #timeoutMs: number;
   #pending: PendingAnswer[] = [];
   #timer: Timer | undefined;
 
-  constructor(clock: Clock, timeoutMs: number) {
+  constructor(clock: Clock, timeouts: Timeouts, timeoutMs: number) {
     this.#clock = clock;
+    this.#timeouts = timeouts;
     this.#timeoutMs = timeoutMs;
   }
 
   /** Replies as soon as `answer` returns a response. */
   add(answer: () => ClientResponse | undefined, sink: ReplySink, requestId: number): void {
-    this.#pending.push({ answer, deadlineMs: this.#clock.nowMs() + this.#timeoutMs, sink, requestId });
+    this.#pending.push({ answer, startedMs: this.#clock.nowMs(), sink, requestId });
     this.check();
   }
 
@@ -43,10 +46,10 @@ export class PendingAnswers {
     const pending = this.#pending;
     if (pending.length === 0) return;
     this.#pending = [];
-    const nowMs = this.#clock.nowMs();
+    const startedBeforeMs = this.#timeouts.startedBefore(this.#timeoutMs);
     for (const request of pending) {
       const response = request.answer();
-      if (response === undefined && nowMs < request.deadlineMs) this.#pending.push(request);
+      if (response === undefined && request.startedMs > startedBeforeMs) this.#pending.push(request);
       else request.sink.reply(request.requestId, response ?? TIMED_OUT);
     }
     if (this.#timer !== undefined || this.#pending.length === 0) return;

@@ -190,7 +190,7 @@ export class LeaderlessHost {
     });
     this.#survey = new ShardSurvey(clock, background, engine, this.#store);
     this.hints = new Hints(this.#context, engine, this.#frames, takeId);
-    this.#questions = new Questions(this.#context, deps.repair.timeoutMs, takeId);
+    this.#questions = new Questions(this.#context, deps.time.pauses, deps.repair.timeoutMs, takeId);
     this.#coordinator = new LeaderlessCoordinator({
       context: this.#context,
       actor: deps.actor,

@@ -3,6 +3,7 @@
  * request.
  */
 import type { NodeId } from "../../protocol/ids.ts";
+import type { Timeouts } from "../time/pauses.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
 
@@ -24,6 +25,7 @@ export function ignoreNoAnswer(error: unknown): undefined {
 
 export class Questions {
   readonly #context: LeaderlessContext;
+  readonly #timeouts: Timeouts;
   readonly #timeoutMs: number;
   readonly #takeId: () => number;
   readonly #waiting = new Map<
@@ -31,7 +33,8 @@ export class Questions {
     { readonly node: NodeId; readonly resolve: (answer?: ReplicaMessage) => void }
   >();
 
-  constructor(context: LeaderlessContext, timeoutMs: number, takeId: () => number) {
+  constructor(context: LeaderlessContext, timeouts: Timeouts, timeoutMs: number, takeId: () => number) {
+    this.#timeouts = timeouts;
     this.#context = context;
     this.#timeoutMs = timeoutMs;
     this.#takeId = takeId;
@@ -48,10 +51,16 @@ export class Questions {
     if (!isReachable(node)) throw new NoAnswer(`${node} can't be reached`);
     const id = this.#takeId();
     const answer = await new Promise<ReplicaMessage | undefined>((resolve) => {
-      const timer = clock.timer(this.#timeoutMs, () => {
-        this.#waiting.delete(id);
-        resolve(undefined);
-      });
+      const startedMs = clock.nowMs();
+      const expire = (): void => {
+        const leftMs = startedMs - this.#timeouts.startedBefore(this.#timeoutMs, [node]);
+        if (leftMs > 0) timer = clock.timer(Math.min(Math.ceil(leftMs), this.#timeoutMs), expire);
+        else {
+          this.#waiting.delete(id);
+          resolve(undefined);
+        }
+      };
+      let timer = clock.timer(this.#timeoutMs, expire);
       this.#waiting.set(id, {
         node,
         resolve: (found) => {

@@ -4,6 +4,7 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import { type NodeId, nodeId, shardId } from "../../../protocol/ids.ts";
 import type { ChangeMember, ClientRequest, ClientResponse, Get } from "../../../protocol/messages.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
+import { Pauses } from "../../time/pauses.ts";
 import { PendingAnswers } from "../pending-answers.ts";
 import type { SystemCommand } from "./cluster-metadata.ts";
 import { decodeSystemCommand } from "./system-encoding.ts";
@@ -33,7 +34,7 @@ function setUp({ leader = n1 as NodeId | undefined, clusterId = "c", handsOver =
   const proposed: SystemCommand[] = [];
   const forwarded: [NodeId, ClientRequest][] = [];
   const answers: ClientResponse[] = [];
-  const pending = new PendingAnswers(clock, 1000);
+  const pending = new PendingAnswers(clock, new Pauses(clock), 1000);
   const applied = { index: 0 };
   const requests = new SystemRequests({
     self: n1,

@@ -13,7 +13,7 @@ import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import type { RoundDependencies } from "../sharing/rounds.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
-type Dependencies = Omit<RoundDependencies, "waitMs">;
+type Dependencies = Pick<RoundDependencies, "clock" | "cluster" | "handler">;
 
 interface HeldLease {
   askedMs: number;

@@ -6,6 +6,7 @@
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
+import { RunningTime } from "../../../lib/running-time.ts";
 import { Rounds } from "./rounds.ts";
 import type { SharingDependencies } from "./sharing.ts";
 
@@ -21,12 +22,15 @@ export class MetadataWait {
     this.#rounds = new Rounds(deps);
   }
 
-  /** Calls `done` when all nodes that answer have the same metadata. No poll starts after `waitMs`. */
+  /**
+   * Calls `done` when all nodes that answer have the same metadata. No poll starts after `waitMs`. A poll
+   * counts as at most half of that, so that a node has time to apply the change after its pause.
+   */
   untilApplied(done: () => void): void {
     const { clock, cluster, isActive, waitMs } = this.#deps;
-    const untilMs = clock.nowMs() + waitMs;
+    const time = new RunningTime(clock.nowMs(), waitMs / 2);
     if (isActive("metadataVersions"))
-      clock.endOfTurn(() => this.#poll([cluster.self, ...this.#rounds.liveNodes()], untilMs, done));
+      clock.endOfTurn(() => this.#poll([cluster.self, ...this.#rounds.liveNodes()], time, done));
     else done();
   }
 
@@ -47,16 +51,17 @@ export class MetadataWait {
     );
   }
 
-  #poll(nodes: readonly NodeId[], untilMs: number, done: () => void): void {
-    const { clock } = this.#deps;
+  #poll(nodes: readonly NodeId[], time: RunningTime, done: () => void): void {
+    const { clock, waitMs } = this.#deps;
     const versions = new Set<bigint>();
     const collect = (response: ClientResponse): boolean => {
       if (response.kind === "integer") versions.add(response.value);
       return false;
     };
     this.#rounds.run(nodes, { subject: "metadataVersion", name: NOTHING, content: NOTHING }, collect, () => {
-      if (versions.size <= 1 || clock.nowMs() >= untilMs) done();
-      else clock.timer(POLL_MS, () => this.#poll(nodes, untilMs, done));
+      time.tick(clock.nowMs());
+      if (versions.size <= 1 || time.at(clock.nowMs()) >= waitMs) done();
+      else clock.timer(POLL_MS, () => this.#poll(nodes, time, done));
     });
   }
 }
