@@ -2,7 +2,7 @@ import { DamageRecord } from "../cluster/damage/damage-record.ts";
 import { KeptFiles } from "../cluster/damage/kept-files.ts";
 import { openEngine } from "../cluster/damage/open-engine.ts";
 import type { Identity } from "../cluster/membership/identity.ts";
-import { LogStore } from "../replica/log/log-store.ts";
+import { DEFAULT_LOG_STORE_OPTIONS, LogStore } from "../replica/log/log-store.ts";
 import { SealTracker } from "../replica/seal-tracker.ts";
 import { ApplyBuffer } from "../replica/state/apply-buffer.ts";
 import { ENGINE_LIMITS } from "../replica/state/engine-keys.ts";
@@ -32,11 +32,12 @@ export async function openStorage(
   const damage = new DamageRecord(env, dataDirectory);
   const onDamage = (found: Damage): void => damage.found("engine", found);
   const kept = new KeptFiles(env, dataDirectory, "damaged");
+  const { log = DEFAULT_LOG_STORE_OPTIONS } = services.options;
+  const logOptions = { ...log, beforeRead: services.time.pauses.expect };
   let openedLog: LogStore | undefined;
   // If it can, the engine opens first. It removes leftover files, whose space a full disk may need for the
   // log.
-  const openLog = (): LogStore =>
-    (openedLog ??= LogStore.open(env, `${dataDirectory}/raft-log`, services.options.log));
+  const openLog = (): LogStore => (openedLog ??= LogStore.open(env, `${dataDirectory}/raft-log`, logOptions));
   const directory = `${dataDirectory}/engine`;
   const { engine, isEmptied } = await openEngine({
     env,

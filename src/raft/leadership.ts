@@ -100,11 +100,11 @@ export class Leadership {
 
   /**
    * Whether the follower has answered recently, and its connection has not broken since. `isActive` alone
-   * does not prove that: just after an election or an idle period, a follower counts as active without having
-   * answered.
+   * does not prove that: just after an election or an idle period, and during its pause, a follower counts as
+   * active without having answered.
    */
-  #responds(follower: Progress): boolean {
-    return follower.hasAnswered && this.isActive(follower);
+  #responds({ answeredAt }: Progress): boolean {
+    return answeredAt !== undefined && this.#now - answeredAt < this.#config.electionTicks;
   }
 
   /**
@@ -394,13 +394,13 @@ export class Leadership {
   }
 
   /**
-   * Tells the most up-to-date active voter to campaign at once, since this node is no longer a voter. The
+   * Tells the most up-to-date responding voter to campaign at once, since this node is no longer a voter. The
    * group then need not wait for an election timeout.
    */
   transferAfterRemoval(outbox: Outbox): void {
     let best: Progress | undefined;
     for (const follower of this.#voterSets[0]!.followers) {
-      if (this.isActive(follower) && (best === undefined || follower.match > best.match)) best = follower;
+      if (this.#responds(follower) && (best === undefined || follower.match > best.match)) best = follower;
     }
     if (best !== undefined) this.#sendTimeoutNow(best, outbox);
   }
@@ -456,11 +456,14 @@ export class Leadership {
         return;
       }
       const end = indexPlus(log.lastIndex, 1);
-      let entries = follower.next < end ? log.entries(follower.next, end, follower.appendBytesMax) : NOTHING;
-      if (follower.isTooLongForProbe(entries[0]?.data.length ?? 0)) entries = NOTHING;
+      // Read only entries that will be sent, because reading a large one from the disk makes the node pause.
+      const firstBytes = log.bytesOf(follower.next);
+      if (!follower.admits(firstBytes)) break;
+      const isEmpty = follower.next >= end || follower.isTooLongForProbe(firstBytes);
+      const entries = isEmpty ? NOTHING : log.entries(follower.next, end, follower.appendBytesMax);
       let bytes = 0;
       for (const entry of entries) bytes += entry.data.length;
-      if (!follower.send(indexPlus(prevIndex, entries.length), bytes, this.#now)) break;
+      follower.send(indexPlus(prevIndex, entries.length), bytes, this.#now);
       this.#sendAppend(follower, prevIndex, prevTerm, entries, outbox);
       sent = true;
     }

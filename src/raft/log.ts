@@ -115,6 +115,13 @@ export class RaftLog {
     return index >= first ? this.#tail[index - first]!.term : this.#stored.term(index);
   }
 
+  /** See `LogReader.bytesOf`. */
+  bytesOf(index: LogIndex): number {
+    if (index > this.#last) return 0;
+    const first = this.#tailFirst();
+    return index >= first ? this.#tail[index - first]!.data.length : this.#stored.bytesOf(index);
+  }
+
   /**
    * Entries [low, high), up to `bytesMax` of data, but at least one unless the range is empty. The array is
    * borrowed and may be shared with an Output: do not change it.
@@ -350,6 +357,7 @@ function emptyLog(last: LogIndex, lastTerm: Term): LogReader {
     firstIndex: indexPlus(last, 1),
     lastIndex: last,
     term: (index) => (index === last ? lastTerm : undefined),
+    bytesOf: () => 0,
     entries: () => [],
     configurations: () => NOTHING,
   };

@@ -129,6 +129,36 @@ describe("a membership change", () => {
     expect(solo.core.changeMembers(smaller)).toBe(at(3));
   });
 
+  test("does not count a silent follower whose pause is excused", () => {
+    const solo = new Solo({ isExcused: (node) => node === n3 });
+    solo.lead();
+    solo.ack(n2, 1);
+    solo.ack(n3, 1);
+    solo.tick(9);
+    solo.heard(n2);
+    solo.tick(2);
+    const smaller = { voters: [n1, n3], learners: [] };
+    expect(solo.core.changeMembers(smaller)).toBe("notHeard");
+    solo.heard(n3);
+    expect(solo.core.changeMembers(smaller)).toBe(at(2));
+  });
+
+  test("does not promote a silent learner whose pause is excused", () => {
+    const solo = new Solo({ isExcused: (node) => node === n4 });
+    solo.lead();
+    solo.ack(n2, 1);
+    solo.core.changeMembers({ voters: [n1, n2, n3], learners: [n4] });
+    solo.takeDurable();
+    for (const node of [n2, n3, n4]) solo.ack(node, 2);
+    solo.tick(9);
+    for (const node of [n2, n3]) solo.heard(node);
+    solo.tick(2);
+    const larger = { voters: [n1, n2, n3, n4], learners: [] };
+    expect(solo.core.changeMembers(larger)).toBe("notCaughtUp");
+    solo.heard(n4);
+    expect(solo.core.changeMembers(larger)).toBe(at(3));
+  });
+
   test("does not count followers that have not answered a new leader", () => {
     const solo = new Solo();
     solo.lead();

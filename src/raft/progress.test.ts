@@ -82,7 +82,8 @@ describe("replication", () => {
     const progress = replicating();
     for (const last of [12, 13, 14]) {
       expect(progress.wantsAppend(at(20))).toBe(true);
-      expect(progress.send(at(last), 1, 0)).toBe(true);
+      expect(progress.admits(1)).toBe(true);
+      progress.send(at(last), 1, 0);
     }
     expect(progress.wantsAppend(at(20))).toBe(false);
     progress.accepted(at(13), at(0), 0);
@@ -92,14 +93,14 @@ describe("replication", () => {
 
   test("stops at the limit of bytes, but lets a single larger append through", () => {
     const progress = replicating();
-    expect(progress.send(at(12), 150, 0)).toBe(true);
+    progress.send(at(12), 150, 0);
     expect(progress.appendBytesMax).toBe(50);
-    expect(progress.send(at(13), 60, 0)).toBe(false);
+    expect(progress.admits(60)).toBe(false);
     expect(progress.next).toBe(at(13));
     expect(progress.wantsAppend(at(20))).toBe(false);
     progress.accepted(at(12), at(0), 0);
     expect(progress.appendBytesMax).toBe(100);
-    expect(progress.send(at(13), 1000, 0)).toBe(true);
+    expect(progress.admits(1000)).toBe(true);
   });
 
   test("ignores an old acknowledgement", () => {

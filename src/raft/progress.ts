@@ -32,10 +32,10 @@ export class Progress {
    */
   heardAt: number;
   /**
-   * Whether the follower has answered since the leader was elected. It is reset when the connection breaks,
-   * and when a quiescent group wakes up.
+   * The tick of the follower's last answer to this leader. Unlike `heardAt`, no excuse moves it. It is reset
+   * when the connection breaks, and when a quiescent group wakes up.
    */
-  hasAnswered = false;
+  answeredAt: number | undefined;
   /**
    * The newest round of reads for which this follower has confirmed the leadership, by answering a heartbeat
    * with that `readRound`.
@@ -70,7 +70,7 @@ export class Progress {
 
   heard(now: number): void {
     this.heardAt = now;
-    this.hasAnswered = true;
+    this.answeredAt = now;
   }
 
   /**
@@ -79,7 +79,7 @@ export class Progress {
    * became quiescent.
    */
   slept(wasActive: boolean, now: number): void {
-    this.hasAnswered = false;
+    this.answeredAt = undefined;
     if (wasActive) this.heardAt = now;
   }
 
@@ -160,24 +160,28 @@ export class Progress {
   }
 
   /**
-   * Records that an append with the entries from `next` to `last` is being sent. Returns `false` if too many
-   * bytes are in flight already; the caller must then not send the append.
+   * Whether the limit on the bytes in flight leaves room for an append whose first entry has this size. If
+   * not, the follower wants no further entries until it has accepted some.
    */
-  send(last: LogIndex, bytes: number, now: number): boolean {
-    if (this.#state === "probe") {
-      this.#probeSent = true;
-      this.#waitingSince = now;
-      return true;
-    }
+  admits(bytes: number): boolean {
     if (this.#inflight.length > 0 && this.#inflightBytes + bytes > this.#limits.inflightBytesMax) {
       this.#full = true;
       return false;
+    }
+    return true;
+  }
+
+  /** Records that an append with the entries from `next` to `last` is being sent. */
+  send(last: LogIndex, bytes: number, now: number): void {
+    if (this.#state === "probe") {
+      this.#probeSent = true;
+      this.#waitingSince = now;
+      return;
     }
     if (this.#match === this.#next - 1) this.#waitingSince = now;
     this.#inflight.push({ last, bytes });
     this.#inflightBytes += bytes;
     this.#next = indexPlus(last, 1);
-    return true;
   }
 
   /** Stops appends, because the next entry that the follower needs was compacted. */
@@ -266,7 +270,7 @@ export class Progress {
   unreachable(now: number): void {
     // Require a new answer. Otherwise the leader could quiesce (stop its heartbeats) now, and would never
     // notice that the follower is gone.
-    this.hasAnswered = false;
+    this.answeredAt = undefined;
     // Keep the state during a snapshot transfer: the transfer resumes after the reconnect, or reports its own
     // failure.
     if (this.#state === "snapshot") return;

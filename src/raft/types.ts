@@ -36,6 +36,8 @@ export interface LogReader {
    * log.
    */
   term(index: LogIndex): Term | undefined;
+  /** The length of an entry's data, without reading it; 0 outside the log. */
+  bytesOf(index: LogIndex): number;
   /** Entries [low, high), up to `bytesMax` of data, but at least one unless the range is empty. */
   entries(low: LogIndex, high: LogIndex, bytesMax: number): Entry[];
   /** All config entries that are kept, in order. Called once, when a core is built over the log. */

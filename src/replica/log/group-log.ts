@@ -58,6 +58,12 @@ export class GroupLog implements LogReader {
   #head = 0;
   #compactedIndex: LogIndex = INDEX_ZERO;
   #compactedTerm: Term = TERM_ZERO;
+  readonly #beforeRead: ((bytes: number) => void) | undefined;
+
+  /** `beforeRead` is called before an entry is read from its file, which blocks the event loop. */
+  constructor(beforeRead?: (bytes: number) => void) {
+    this.#beforeRead = beforeRead;
+  }
 
   get firstIndex(): LogIndex {
     return indexPlus(this.#compactedIndex, 1);
@@ -76,6 +82,10 @@ export class GroupLog implements LogReader {
     return index === this.#compactedIndex ? this.#compactedTerm : this.#locationAt(index)?.term;
   }
 
+  bytesOf(index: LogIndex): number {
+    return this.#locationAt(index)?.length ?? 0;
+  }
+
   entries(low: LogIndex, high: LogIndex, bytesMax: number): Entry[] {
     const { firstIndex, lastIndex } = this;
     if (low < firstIndex) broken(`cannot read entries from ${low}: the log begins at ${firstIndex}`);
@@ -86,6 +96,7 @@ export class GroupLog implements LogReader {
       const location = this.#locationAt(index)!;
       bytes += location.length;
       if (bytes > bytesMax && found.length > 0) break;
+      if (location.data === undefined) this.#beforeRead?.(location.length);
       found.push({
         index,
         term: location.term,

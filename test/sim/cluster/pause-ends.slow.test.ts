@@ -1,6 +1,10 @@
-/** A pause ends when its work makes no progress, so that it does not stop the timeouts of a failure. */
+/**
+ * A pause begins before its work. It ends when its work makes no progress, so that it does not stop the
+ * timeouts of a failure.
+ */
 import { expect, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
+import type { SimulatedMachine } from "../world/machine.ts";
 import { keyIn, type Words } from "../world/several-groups.ts";
 import { ask, type Busy, type Layout, startBusy } from "./busy-cluster.ts";
 
@@ -82,4 +86,53 @@ test("a follower with a full disk does not get a large part of a snapshot again 
   n3.fillTables(false);
   const { appliedIndex } = cluster.replicaOn(n1, 0)!;
   await cluster.until(() => cluster.replicaOn(n3, 0)!.appliedIndex >= appliedIndex);
+});
+
+/**
+ * Lets each read of a large entry from the log of `machine` block it for 3 s. Returns the list of those
+ * reads.
+ */
+function slowLargeReads(machine: SimulatedMachine): number[] {
+  const reads: number[] = [];
+  machine.onRead = (path, bytes) => {
+    if (!path.includes("raft-log") || bytes < VALUE.length) return;
+    reads.push(bytes);
+    machine.process!.spend(3000);
+  };
+  return reads;
+}
+
+test("a leader announces a pause before it reads a large entry for a follower, and reads it once", async () => {
+  const busy = await start("cold entry", { costFactor: 1 });
+  const { cluster } = busy;
+  const [n1, , n3] = cluster.machines;
+  n3.limitDisk(0);
+  await call(busy, ["SET", keyIn(1, "filler"), "f".repeat(200 * KIB)]);
+  await cluster.until(() => n3.components!.host.disk.readOnlyReason);
+  await call(busy, large());
+  for (let i = 0; i < 3; i++) await call(busy, ["SET", keyIn(1, "filler"), "f".repeat(60 * KIB)]);
+  await cluster.wait(3000);
+  const reads = slowLargeReads(n1);
+  n3.limitDisk(undefined);
+  const { appliedIndex } = cluster.replicaOn(n1, 0)!;
+  await cluster.until(() => cluster.replicaOn(n3, 0)!.appliedIndex >= appliedIndex);
+  busy.expectNoElection();
+  expect(reads).toHaveLength(1);
+});
+
+test("a leader does not read a large entry for the probe after a lost connection", async () => {
+  const busy = await start("probes", { costFactor: 1 });
+  const { cluster } = busy;
+  const [n1, , n3] = cluster.machines;
+  const release = cluster.stall(0, (from, to) => from === n3.name || to === n3.name);
+  cluster.network.breakConnections(n1.name, n3.name, "both");
+  await call(busy, large());
+  for (let i = 0; i < 3; i++) await call(busy, ["SET", keyIn(1, "filler"), "f".repeat(60 * KIB)]);
+  await cluster.wait(3000);
+  const reads = slowLargeReads(n1);
+  release();
+  const { appliedIndex } = cluster.replicaOn(n1, 0)!;
+  await cluster.until(() => cluster.replicaOn(n3, 0)!.appliedIndex >= appliedIndex);
+  expect(reads).toHaveLength(1);
+  busy.expectNoElection();
 });

@@ -109,6 +109,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "elects-shorter-log": "a log is up to date by its last term, then by its length (Raft §5.4.1)",
   },
   "src/raft/members.test.ts": {
+    "excused-node-counts-for-a-change-of-members": "a silent follower whose pause is excused",
     "truncated-configuration-stays": "is undone when its entry is truncated",
     "probed-learner-is-not-caught-up": "promotes a learner that is up to date, even after its connection",
     "changes-members-before-the-terms-own-commit": "waits for the first commit of the leader's own term",
@@ -321,6 +322,15 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "leader-ignores-a-pause": "still counts for the majority",
     "gossip-ignores-a-pause": "in its pause causes no election",
     "runaway-gets-no-penalty": "on one node an endless script",
+  },
+  "test/sim/cluster/paused-peers.slow.test.ts": {
+    "round-ignores-a-pause": "5000 ms into it",
+    "round-ends-before-a-pause-is-announced": "100 ms into it",
+    "change-of-metadata-ignores-a-pause": "waits for a voter in a long step",
+  },
+  "test/sim/cluster/pause-ends.slow.test.ts": {
+    "large-entry-is-read-unannounced": "announces a pause before it reads",
+    "leader-reads-a-large-entry-for-a-probe": "does not read a large entry for the probe",
   },
   "test/sim/cluster/stale-pops.slow.test.ts": {
     "old-pop-runs": "wait in the write queue for a stalled disk",

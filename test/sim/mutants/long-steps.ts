@@ -3,6 +3,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 
 const GATE = "src/replica/write/large-step-gate.ts";
 const PAUSES = "src/time/pauses.ts";
+const ROUNDS = "src/server/redis/sharing/rounds.ts";
 const STALE_POPS = "src/replica/write/stale-pops.ts";
 
 export const LONG_STEP_MUTANTS: readonly Mutant[] = [
@@ -30,6 +31,32 @@ export const LONG_STEP_MUTANTS: readonly Mutant[] = [
     "src/server/redis/connection/dispatcher.ts",
     "first.hasRested = true;",
     ";",
+  ),
+  mutant("round-ignores-a-pause", ROUNDS, "pauses.excuses(node) || mayBeBlocked(node)", "mayBeBlocked(node)"),
+  mutant("round-ends-before-a-pause-is-announced", ROUNDS, " || mayBeBlocked(node)", ""),
+  mutant(
+    "change-of-metadata-ignores-a-pause",
+    "src/cluster/pending-answers.ts",
+    "this.#timeouts.startedBefore(this.#timeoutMs)",
+    "this.#clock.nowMs() - this.#timeoutMs",
+  ),
+  mutant(
+    "excused-node-counts-for-a-change-of-members",
+    "src/raft/leadership.ts",
+    "follower !== undefined && this.#responds(follower)",
+    "follower?.answeredAt !== undefined && this.isActive(follower)",
+  ),
+  mutant(
+    "large-entry-is-read-unannounced",
+    "src/replica/log/group-log.ts",
+    "this.#beforeRead?.(location.length)",
+    "",
+  ),
+  mutant(
+    "leader-reads-a-large-entry-for-a-probe",
+    "src/raft/leadership.ts",
+    "log.bytesOf(follower.next)",
+    "follower.next < end ? log.entries(follower.next, end, 0)[0]!.data.length : 0",
   ),
   mutant("old-pop-runs", STALE_POPS, "    return withoutPop(call);", "    return call;"),
   mutant("pop-does-not-age-in-a-socket", STALE_POPS, "this.#stalls.arrivalOf(readMs)", "readMs"),

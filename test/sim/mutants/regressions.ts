@@ -33,8 +33,8 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   mutant(
     "silent-follower-counts-as-active",
     "src/raft/progress.ts",
-    "\n  hasAnswered = false;\n",
-    "\n  hasAnswered = true;\n",
+    "    this.#waitingSince = now;\n  }\n\n  heard(",
+    "    this.#waitingSince = this.answeredAt = now;\n  }\n\n  heard(",
   ),
   mutant("only-holder-of-a-shard-is-not-waited-for", PLAN, "    if (mayHoldAll) continue;\n", ""),
   mutant(

@@ -6,7 +6,8 @@ import type { SimulatedProcess } from "./process.ts";
 /**
  * The disk as one process sees it. It fails once the process has ended. Each sync takes `syncMs`
  * milliseconds. `beforeChange` runs before each change, and prevents it by throwing. `gone` gets the path of
- * each file that was removed or renamed. Without a `cache`, files have no reads that do not wait.
+ * each file that was removed or renamed. `reading` runs before each read that waits. Without a `cache`, files
+ * have no reads that do not wait.
  */
 export function processFiles(
   disk: MemoryFileSystem,
@@ -14,6 +15,7 @@ export function processFiles(
   beforeChange: () => void,
   gone: (path: string) => void,
   syncMs: (path: string) => number,
+  reading: (path: string, bytes: number) => void,
   cache: PageCache | undefined,
 ): FileSystem {
   const alive = (): void => {
@@ -28,7 +30,7 @@ export function processFiles(
     open: (path, mode) => {
       if (mode === "create") changing();
       else alive();
-      return processFile(disk.open(path, mode), alive, changing, slowly, cache);
+      return processFile(disk.open(path, mode), alive, changing, slowly, reading, cache);
     },
     exists: (path) => {
       alive();
@@ -82,6 +84,7 @@ function processFile(
   alive: () => void,
   changing: () => void,
   slowly: (path: string) => Promise<void>,
+  reading: (path: string, bytes: number) => void,
   cache: PageCache | undefined,
 ): FileHandle {
   let cached = cache?.readsOf(file, () => {
@@ -98,6 +101,7 @@ function processFile(
     },
     read: (target, targetOffset, length, position) => {
       alive();
+      reading(file.path, length);
       return file.read(target, targetOffset, length, position);
     },
     write: (bytes, start, end, position) => {

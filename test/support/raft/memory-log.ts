@@ -26,6 +26,10 @@ export class MemoryLog implements LogReader {
     return this.#entries[index - this.#firstIndex]?.term;
   }
 
+  bytesOf(index: LogIndex): number {
+    return this.#entries[index - this.#firstIndex]?.data.length ?? 0;
+  }
+
   entries(low: LogIndex, high: LogIndex, bytesMax: number): Entry[] {
     assert(low >= this.#firstIndex && high <= this.lastIndex + 1, `memory log: no [${low}, ${high})`);
     const found: Entry[] = [];
