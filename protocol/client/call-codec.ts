@@ -108,8 +108,8 @@ export interface MultiBlock {
 export interface CallResult {
   /**
    * One RESP reply for each step that was executed. The sender must resend the remaining steps. An empty list
-   * means that the leader lacks a script, so the sender must add the scripts' source code, unless the result
-   * has `restMs`.
+   * means that the leader lacks a script, or has dropped a stale attempt of a blocking command, unless the
+   * result has `restMs`.
    */
   readonly replies: readonly Uint8Array[];
   /**

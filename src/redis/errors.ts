@@ -95,3 +95,11 @@ export function notSupported(what: string): string {
 /** The reply to a command that would add to what the node keeps for a connection. */
 export const OUT_OF_MEMORY =
   "OOM other clients hold too much of this node's memory (--memory-mib); nothing was done, try again";
+
+/**
+ * Whether a reply is a RESP error, `-...\r\n`. The last byte is checked too, because a reply may also be
+ * a WATCH token that begins with "-".
+ */
+export function isErrorReply(reply: Uint8Array): boolean {
+  return reply[0] === 0x2d && reply.at(-1) === 0x0a;
+}

@@ -2,12 +2,13 @@ import { clearMark } from "../../protocol/client/read-mark.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
 import { unpinned } from "../../protocol/client/request-memory.ts";
-import type { ErrorName } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION, type SessionStamp } from "../../protocol/messages.ts";
 import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import { type ShardRange, shardsIn, widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
+import { outcomeOf, type RetryReason } from "../net/outcome.ts";
+import { type Resend, resendOf } from "../net/retry-policy.ts";
 import { isLargeStep } from "./large-steps.ts";
 import type { Mode } from "./mode.ts";
 import { insertInOrder, PendingRequest, RequestsInFlight } from "./pending-requests.ts";
@@ -55,7 +56,7 @@ const DELAYED_MS = 100;
 
 /**
  * Sends the requests for one group in arrival order, and retries them. Each write gets a sequence number from
- * this node's session, so that a resent write is applied only once.
+ * this node's session, so that a resent write is applied only once. `resendOf` decides what is resent.
  *
  * After a rejection, the queue pauses until all requests in flight are answered, and then resends in the
  * original order.
@@ -312,11 +313,11 @@ export class ForwardingQueue {
 
   #received(pending: PendingRequest, response: ClientResponse): void {
     if (this.#target !== this.#deps.self) this.#mode.answered(pending.limit, response);
-    const reason = response.kind === "error" ? response.reason : undefined;
-    // A retry of a long read would hold up the whole queue, so the read's connection repeats it instead.
-    const isDeferred = reason === "responseDropped" && pending.sink.defersReads === true;
-    if (response.kind === "error" && !isDeferred && this.#shouldRetry(pending, response.error)) {
-      this.#mode.refused(this.#shards.first, this.#target!, response.leader?.node);
+    const outcome = outcomeOf(response);
+    const resend = outcome.kind === "retry" ? this.#resendOf(pending, outcome.reason) : undefined;
+    if (resend === "inOrder") {
+      const leader = response.kind === "error" ? response.leader?.node : undefined;
+      this.#mode.refused(this.#shards.first, this.#target!, leader);
       this.#leaveRelay();
       this.#allowForElection(pending);
       if ((this.#isExpired(pending) && !pending.isPatient) || this.#mayHaveDeposed(pending))
@@ -330,12 +331,7 @@ export class ForwardingQueue {
     if (this.#waiting.length > 0 && this.#waiting[0]!.order < pending.order && !isRejection(response)) {
       this.#failWaiting((waiting) => isOvertaken(waiting, pending), OVERTAKEN);
     }
-    // If the sender does not order its writes, a later write of the same key could overtake the next attempt.
-    const waitsForRoom = reason === "stillEvicting";
-    // A write that may have been applied cannot wait in the backlog, which takes it for unexecuted.
-    const waitsForTime = pending.mayHaveHappened && reason === "leaderBusy";
-    if ((waitsForRoom || waitsForTime) && pending.sink.ordersWrites === true) this.#restart(pending);
-    else if (this.#outwaitsBlock(pending, response)) this.#restart(pending);
+    if (resend === "withNewTimeout") this.#restart(pending);
     else this.#finish(pending, response);
     // A session limits its unanswered writes, so this response may allow a waiting write to be sent.
     if (this.#waiting.length > 0) this.#scheduleSend();
@@ -354,46 +350,26 @@ export class ForwardingQueue {
     return clock.nowMs() >= pending.refusedMs + limits.waitMs;
   }
 
-  /**
-   * Whether to resend a patient write that has failed with BLOCKED, for example because the coordinator waits
-   * for another group. Other writes succeed meanwhile, and would stall once this write's sequence number has
-   * used up the window of the session. So the write gives up before that.
-   */
-  #outwaitsBlock(pending: PendingRequest, response: ClientResponse): boolean {
-    if (response.kind !== "error" || response.error !== "BLOCKED") return false;
-    return pending.isPatient && pending.isRepeatable && !this.#deps.sessionOf(pending.shard).isCrowded;
-  }
-
-  /**
-   * Returns whether to resend a request that has failed with `error`. As a side effect, records that the
-   * request's outcome is unknown (TIMEOUT), or that its session has ended (SESSION_EXPIRED).
-   */
-  #shouldRetry(pending: PendingRequest, error: ErrorName): boolean {
-    switch (error) {
-      case "NOT_LEADER":
-      case "UNAVAILABLE":
-      case "SHUTTING_DOWN":
-        return true;
-      case "TOO_LATE":
-        // A leaderless write arrived after its time limit. A retry helps only if this node chose the limit,
-        // because the retry then gets a later limit. A client's own limit stays the same.
-        return pending.limit !== undefined;
-      case "OVERLOADED":
-        // Normally the error is passed on to the client, which retries. But Redis clients do not retry, so
-        // the queue retries their writes. It also retries any write whose earlier attempt may have been
-        // applied.
-        return pending.mayHaveHappened || (pending.sink.ordersWrites === true && isWrite(pending.request));
-      case "TIMEOUT":
-        pending.mayHaveHappened = isWrite(pending.request);
-        return pending.isRepeatable;
-      case "SESSION_EXPIRED":
-        if (pending.session === 0) return false;
-        this.#deps.sessionOf(pending.shard).expired(pending.session);
-        this.#mayResume = true;
-        return !pending.mayHaveHappened;
-      default:
-        return false;
+  /** Records what a failed attempt says about the write and its session, and then asks the policy. */
+  #resendOf(pending: PendingRequest, reason: RetryReason): Resend | undefined {
+    const session = this.#deps.sessionOf(pending.shard);
+    const { request, sink } = pending;
+    if (reason === "timedOut") pending.mayHaveHappened = isWrite(request);
+    if (reason === "sessionExpired" && pending.session !== 0) {
+      session.expired(pending.session);
+      this.#mayResume = true;
     }
+    return resendOf(reason, {
+      isWrite: isWrite(request),
+      mayHaveHappened: pending.mayHaveHappened,
+      isRepeatable: pending.isRepeatable,
+      usesOwnSession: pending.session !== 0,
+      isSessionCrowded: session.isCrowded,
+      hasOwnLimit: pending.limit !== undefined,
+      isPatient: pending.isPatient,
+      ordersWrites: sink.ordersWrites === true,
+      defersReads: sink.defersReads === true,
+    });
   }
 
   /**

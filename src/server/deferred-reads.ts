@@ -4,6 +4,8 @@ import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import { countGarbage } from "../lib/garbage.ts";
 import type { Holding } from "../memory/memory-account.ts";
 import { USE } from "../memory/uses.ts";
+import { outcomeOf } from "../net/outcome.ts";
+import { needsRoom } from "../net/retry-policy.ts";
 
 /**
  * The reads of one connection whose values did not fit into its output or into the node's memory. A value's
@@ -118,7 +120,7 @@ export function droppedBytes(
   hasRoom = true,
 ): number {
   // The leader has dropped the value already, and does not tell its length.
-  const isRefused = response.kind === "error" && response.reason === "responseDropped";
+  const isRefused = needsRoom(outcomeOf(response));
   const bytes = isRefused ? Math.max(reservedBytes, VALUE_BYTES_MAX) : bytesOfResponse(response);
   // A repeated read may have grown a little. But it may also be a large value whose length was guessed.
   const isPaid = reservedBytes > 0 && bytes <= reservedBytes + VALUE_BYTES_MAX;

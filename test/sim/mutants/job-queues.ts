@@ -2,7 +2,7 @@
 import { type Mutant, mutant } from "./mutant.ts";
 
 const QUEUE = "src/routing/forwarding-queue.ts";
-const DISPATCHER = "src/server/redis/connection/dispatcher.ts";
+const ATTEMPTS = "src/server/redis/connection/blocking-attempts.ts";
 const DELIVERY = "src/server/redis/blocking/delivery.ts";
 const EXECUTOR = "src/replica/write/executor.ts";
 const RETURNS = "src/replica/write/receipt-returns.ts";
@@ -56,7 +56,7 @@ const SETTLEMENTS: readonly Mutant[] = [
   ),
   mutant(
     "reply-to-a-departed-client-is-confirmed",
-    DISPATCHER,
+    ATTEMPTS,
     'server.settlements.settle(receipt, "abandoned");',
     'server.settlements.settle(receipt, "delivered");',
   ),

@@ -28,8 +28,8 @@ export const LONG_STEP_MUTANTS: readonly Mutant[] = [
   mutant("large-steps-run-together", GATE, "this.#longestPendingBytes() > this.bytesMin", "false"),
   mutant(
     "undone-step-takes-no-turn",
-    "src/server/redis/connection/dispatcher.ts",
-    "first.hasRested = true;",
+    "src/server/redis/connection/sent-batch.ts",
+    "this.hasRested = true;",
     ";",
   ),
   mutant("round-ignores-a-pause", ROUNDS, "pauses.excuses(node) || mayBeBlocked(node)", "mayBeBlocked(node)"),

@@ -40,8 +40,8 @@ export const OVERLOAD_MUTANTS: readonly Mutant[] = [
     edits: [
       { find: "if (pending.mayHaveHappened) request.mayReturn = false;", replace: "" },
       {
-        find: 'const waitsForTime = pending.mayHaveHappened && reason === "leaderBusy";',
-        replace: 'const waitsForTime = false; if (reason === "leaderBusy") pending.mayHaveHappened = false;',
+        find: 'if (reason === "timedOut")',
+        replace: 'if (reason === "leaderBusy") pending.mayHaveHappened = false;\nif (reason === "timedOut")',
       },
     ],
   },

@@ -14,9 +14,9 @@ const SERVE = "for (let number = 1; ";
 const OF_COORDINATOR: readonly Mutant[] = [
   mutant(
     "retry-changes-its-route",
-    "src/server/redis/connection/dispatcher.ts",
-    'if (error !== "CROSS_SHARD") return false;',
-    'if (error !== "CROSS_SHARD" && error !== "TIMEOUT") return false;',
+    "src/net/retry-policy.ts",
+    'case "crossShard":\n      // An atomic read',
+    'case "crossShard":\ncase "timedOut":\n      // An atomic read',
   ),
   {
     name: "fence-overtakes-a-record",

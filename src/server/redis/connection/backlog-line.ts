@@ -1,4 +1,4 @@
-/** A batch from the first time that it waits in the `Backlog`. Its first command holds it. */
+/** A batch from the first time that it waits in the `Backlog`. Its `SentBatch` holds this record. */
 export interface BackloggedBatch {
   readonly send: () => void;
   readonly kind: string;

@@ -9,7 +9,7 @@ import type { Departures } from "../../../net/departures.ts";
 import type { TimeBudget } from "../../../time/time-budget.ts";
 import { type BackloggedBatch, Line } from "./backlog-line.ts";
 import { BatchKinds, isLong } from "./batch-kinds.ts";
-import type { PendingCommand } from "./pending-command.ts";
+import type { ActiveBatch, PendingCommand } from "./pending-command.ts";
 
 export interface BacklogDependencies {
   readonly clock: Pick<Clock, "nowMs" | "endOfTurn">;
@@ -43,24 +43,24 @@ export class Backlog {
   }
 
   /** Whether a new batch must wait behind others of its kind. */
-  holds(commands: readonly PendingCommand[]): boolean {
+  holds(sent: ActiveBatch): boolean {
     // A burst of long pipelines would hold many locks at the coordinator before it could return the first
     // one.
-    if (commands[0]!.isGuest && isLong(commands)) return true;
-    return this.#lines.size > 0 && (this.#lines.get(this.#kindOf(commands))?.waiting.length ?? 0) > 0;
+    if (sent.isGuest && isLong(sent.commands)) return true;
+    return this.#lines.size > 0 && (this.#lines.get(this.#kindOf(sent))?.waiting.length ?? 0) > 0;
   }
 
   /**
    * Calls `send` in a later turn. Call `responded` at the response, or if the batch is not sent after all.
    */
-  add(commands: readonly PendingCommand[], send: BackloggedBatch["send"]): void {
-    const kind = this.#kindOf(commands);
+  add(sent: ActiveBatch, send: BackloggedBatch["send"]): void {
+    const kind = this.#kindOf(sent);
     const name = this.#lines.has(kind) || this.#lines.size < LINES_MAX ? kind : "";
     const line = this.#lines.get(name) ?? new Line();
     this.#lines.set(name, line);
-    const sinceMs = commands[0]!.backlogged?.sinceMs ?? this.#deps.clock.nowMs();
+    const sinceMs = sent.backlogged?.sinceMs ?? this.#deps.clock.nowMs();
     const batch = { send, kind, sinceMs, line, isSent: false, isFirm: false };
-    commands[0]!.backlogged = batch;
+    sent.backlogged = batch;
     line.add(batch);
     this.#schedule();
   }
@@ -71,10 +71,14 @@ export class Backlog {
     this.#schedule();
   }
 
-  /** To be called with the first command of any batch. Only the first call for each sending counts. */
-  responded(first: PendingCommand, isReturned: boolean): void {
-    if (first.isDone) this.#kinds.executed(first);
-    const batch = first.backlogged;
+  /** To be called when any command has its reply. A batch may fail before it gets a response. */
+  replied(pending: PendingCommand): void {
+    this.#kinds.executed(pending);
+    if (pending.batch !== undefined) this.responded(pending.batch, false);
+  }
+
+  /** To be called for any batch. Only the first call for each sending counts. */
+  responded({ backlogged: batch }: ActiveBatch, isReturned: boolean): void {
     if (batch?.line === undefined || !batch.isSent) return;
     const { line } = batch;
     line.responded(batch, this.#runningMs);
@@ -95,8 +99,8 @@ export class Backlog {
     return this.#deps.departures.at(this.#deps.clock.nowMs());
   }
 
-  #kindOf(commands: readonly PendingCommand[]): string {
-    return commands[0]!.backlogged?.kind ?? this.#kinds.of(commands);
+  #kindOf(sent: ActiveBatch): string {
+    return sent.backlogged?.kind ?? this.#kinds.of(sent);
   }
 
   /** A replica on this node may be delivering a response, and must not get a request until it returns. */

@@ -1,7 +1,7 @@
 import { isMultiBlock } from "../../../../protocol/client/call-codec.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import type { Script } from "../../../redis/lua/script.ts";
-import type { PendingCommand } from "./pending-command.ts";
+import type { ActiveBatch, PendingCommand } from "./pending-command.ts";
 
 const SHORT_STEPS_MAX = 8;
 
@@ -21,9 +21,8 @@ export class BatchKinds {
     if (script !== undefined) this.#known.add(script);
   }
 
-  of(commands: readonly PendingCommand[]): string {
-    const first = commands[0]!;
-    const place = first.isGuest || first.plan === "coordinated" ? "coordinator" : first.group;
+  of({ commands, first, isGuest }: ActiveBatch): string {
+    const place = isGuest || first.plan === "coordinated" ? "coordinator" : first.group;
     const { step } = first;
     const count = commands.length + (isMultiBlock(step) ? step.commands.length : (first.keys?.length ?? 0));
     // Lengths within a factor of eight count as similar.

@@ -3,13 +3,12 @@
  * in parts. The first unanswered command of the batch holds the series.
  */
 import { TERM_ZERO } from "../../../../protocol/ids.ts";
-import type { BatchSeries, PendingCommand } from "./pending-command.ts";
+import type { ActiveBatch, BatchSeries, PendingCommand } from "./pending-command.ts";
 
 /** Gives the first command a series before the batch is sent, if the batch can use one. */
-export function beginSeries(commands: readonly PendingCommand[], nowMs: number): void {
-  const first = commands[0]!;
+export function beginSeries({ commands, first, isGuest }: ActiveBatch, nowMs: number): void {
   if (!first.isReadOnly || first.blocking !== undefined) return;
-  if (first.plan === "coordinated" || first.isGuest) first.series = undefined;
+  if (first.plan === "coordinated" || isGuest) first.series = undefined;
   else if (first.series !== undefined) first.series.sentMs = nowMs;
   else if (commands.length > 1 || !first.command.row.flags.includes("fast"))
     first.series = { group: undefined, term: TERM_ZERO, commands, steps: commands.length, sentMs: nowMs };
@@ -23,8 +22,8 @@ export function continueSeries(series: BatchSeries, replies: number): void {
 }
 
 /** If the query of this command has finished a confirmed series, returns the series' length, or else 0. */
-export function finishedSteps({ series, pipeline }: PendingCommand): number {
-  return series?.group !== undefined && series.commands.length === pipeline?.length ? series.steps : 0;
+export function finishedSteps({ series, batch }: PendingCommand): number {
+  return series?.group !== undefined && series.commands.length === batch?.commands.length ? series.steps : 0;
 }
 
 /** Shortens a batch that continues a series to the commands of that series. Later ones need a new round. */

@@ -10,6 +10,8 @@
  */
 import { decodeResult } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
+import { outcomeOf } from "../../../net/outcome.ts";
+import { needsCoordinator } from "../../../net/retry-policy.ts";
 import {
   decodeVersionedRead,
   type VersionedRead,
@@ -124,11 +126,7 @@ export class DoubleRead {
 function parse(response: ClientResponse, known: VersionedRead | undefined): Result {
   if (response.kind === "value" && response.value !== undefined)
     return decodeVersionedRead(decodeResult(response.value).replies[0]!, known);
-  const mayFallBack =
-    response.kind === "error" && (response.error === "CROSS_SHARD" || response.error === "TOO_LARGE");
-  return mayFallBack || (response.kind === "error" && response.reason === "responseDropped")
-    ? undefined
-    : errorText(response);
+  return needsCoordinator(outcomeOf(response)) ? undefined : errorText(response);
 }
 
 function bytesOf(values: VersionedRead["values"]): number {

@@ -8,7 +8,7 @@ import { GroupMap } from "../cluster/group-map.ts";
 import { findCommand } from "../commands/command-table.ts";
 import type { Client } from "./client.ts";
 import { PendingCommand } from "./pending-command.ts";
-import { callOf } from "./requests.ts";
+import { callOf, PLAIN_CALL } from "./requests.ts";
 import { Scheduler } from "./scheduler.ts";
 
 /** Of four shards, the key `b` is in shard 0, `c` in shard 1 and `a` in shard 3. */
@@ -82,6 +82,6 @@ test.each([
   const { client, enqueue, take } = connect(level);
   enqueue("get a");
   enqueue("get a");
-  const { pipeline } = callOf(client, take(), false);
+  const { pipeline } = callOf(client, take(), PLAIN_CALL);
   expect([pipeline?.steps.length, pipeline?.cursor]).toEqual([2, cursor]);
 });

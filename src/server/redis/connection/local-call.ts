@@ -3,7 +3,7 @@ import { decodeResult, type Step, sizeOfStep } from "../../../../protocol/client
 import type { LocalCall, LocalPipeline } from "../../../../protocol/client/local-pipeline.ts";
 import { type ClientResponse, type Consistency, NO_SESSION } from "../../../../protocol/messages.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
-import { errorText } from "../../../redis/errors.ts";
+import { errorText, isErrorReply } from "../../../redis/errors.ts";
 
 /** An upper bound on the bytes that encoding adds to a pipeline, and to each script in it. */
 export const HEADER_BYTES = 256;
@@ -37,13 +37,5 @@ export function localCall(
 export function replyIn(response: ClientResponse): Uint8Array | string {
   if (response.kind !== "value" || response.value === undefined) return errorText(response);
   const reply = decodeResult(response.value).replies[0]!;
-  return isError(reply) ? fromUtf8(reply.subarray(1, -2)) : reply;
-}
-
-/**
- * Whether a reply is a RESP error, `-...\r\n`. The last byte is checked too, because a reply may also be
- * a WATCH token that begins with "-".
- */
-export function isError(reply: Uint8Array): boolean {
-  return reply[0] === 0x2d && reply.at(-1) === 0x0a;
+  return isErrorReply(reply) ? fromUtf8(reply.subarray(1, -2)) : reply;
 }
