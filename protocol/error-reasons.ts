@@ -5,12 +5,12 @@
  * Versions before 0.9.0 send no reason, and recognize these errors by their text. So the texts below are part
  * of the protocol, and must never change. Only `reasonInText` compares them.
  */
-import type { ErrorName } from "./errors.ts";
 
 interface ReasonRow {
   /** A number is never given a second meaning. */
   readonly number: number;
-  readonly error: ErrorName;
+  /** A name in `ERRORS`. */
+  readonly error: string;
   readonly text: string;
   /** Which part of the message the text is. */
   readonly place: "whole" | "start" | "anywhere";
@@ -66,7 +66,7 @@ export function reasonOfNumber(number: number | undefined): ErrorReason | undefi
  * Derives the reason of an error that has arrived without one: from an earlier version, from a stored
  * response, in a handshake, or in a Redis reply.
  */
-export function reasonInText(error: ErrorName | undefined, message: string): ErrorReason | undefined {
+export function reasonInText(error: string | undefined, message: string): ErrorReason | undefined {
   return NAMES.find((name) => {
     const row = REASONS[name];
     if (row.error !== error) return false;
