@@ -429,15 +429,20 @@ test("BLPOP gets an element although its key is locked whenever it reaches the l
     return finish.apply(this, args);
   });
   const execute = handler.execute.bind(handler);
+  let attempts = 0;
   handler.execute = (request, ...rest) => {
     if (request.kind !== "call" || request.isCoordinated === true) execute(request, ...rest);
-    else pops.push(() => execute(request, ...rest));
+    else {
+      attempts++;
+      pops.push(() => execute(request, ...rest));
+    }
   };
   let popped: string | undefined;
   void worker.call("BLPOP", "b", "0").then((reply) => {
     popped = reply;
   });
-  for (let round = 0; round < 20 && popped === undefined; round++)
+  // The jumps of the clock are stalls, which postpone each attempt. So the number of rounds varies.
+  while (attempts < 5 && popped === undefined)
     await producer.pipeline(parse("INCR a; RPUSH b job; INCR a; RPUSH b job"));
   expect(popped).toBe(`*2\r\n${bulk("b")}\r\n${bulk("job")}`);
 });
