@@ -83,3 +83,16 @@ test("a node that stops logs the number of omitted lines at once", async () => {
   await Promise.all([member.host.stop(), hosts.pass(100)]);
   expect(member.log.lines.slice(20)).toEqual([`${LEADER} {"omitted":10}`]);
 });
+
+test("a leader logs once to whom it transfers its leadership, and why", async () => {
+  const hosts = await start();
+  const n2 = hosts.of("n2");
+  takeLines(n2);
+  hosts.prefers = [nodeId("n3")];
+  await hosts.pass(5000);
+  expect(takeLines(n2)).toEqual([
+    line("this node transfers the leadership of a group", 1, { to: "n3", motive: "balance" }),
+    line(STEPPED_DOWN, 2, { reason: "a new term has begun" }),
+    line(FOLLOWER, 2, { leader: "n3" }),
+  ]);
+});

@@ -4,6 +4,7 @@ import type { Log } from "../env/env.ts";
 import { LogQuota, type QuotaClock } from "../lib/log-quota.ts";
 import { votersOf } from "../raft/configuration.ts";
 import type { RaftCore } from "../raft/types.ts";
+import type { Motive } from "./successor.ts";
 
 /** The failure of one node can cause elections in hundreds of groups at once. */
 const LINES_MAX = 20;
@@ -15,6 +16,7 @@ const MESSAGES = {
   steppedDown: "this node has stepped down as the leader of a group",
   follower: "this node follows the leader of a group",
 } as const;
+const TRANSFERS = "this node transfers the leadership of a group";
 
 type Event = keyof typeof MESSAGES;
 type Core = Pick<RaftCore, "role" | "term" | "leader" | "membership">;
@@ -63,6 +65,10 @@ export class ElectionLog {
       } else if (leader !== undefined && (last !== "follower" || term !== lastTerm))
         write("follower", { leader });
     };
+  }
+
+  transfers(details: { group: GroupId; term: Term; to: NodeId; motive: Motive }): void {
+    if (this.#quota.take(TRANSFERS)) this.#log.info(TRANSFERS, details);
   }
 
   /** Logs the numbers of omitted lines now, because the node stops. */

@@ -34,7 +34,13 @@ class Balancer {
 
   constructor(preference: LeaderPreference = () => [], priorityOf = (_node: NodeId) => 0) {
     const clock = { nowMs: () => this.#nowMs };
-    this.succession = new Succession({ self: n1, clock, electionTimeoutMs: 1000, priorityOf });
+    this.succession = new Succession({
+      self: n1,
+      clock,
+      electionTimeoutMs: 1000,
+      priorityOf,
+      elections: { transfers() {} },
+    });
     this.#balancer = new LeaderBalancer(n1, SETTLE_MS, preference, priorityOf, this.succession);
   }
 

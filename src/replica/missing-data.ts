@@ -151,25 +151,20 @@ export class MissingData {
    * an intact voter that can catch up from this log first gets time for that.
    */
   #handOver(): void {
-    const { core, wake } = this.#parts;
-    const { replicas, commitIndex, membership, term } = core.status();
+    const { replicas, commitIndex, membership, term } = this.#parts.core.status();
     const { group, damage, limits } = this.#deps;
     const voters = replicas.filter(({ node, active }) => active && isVoter(membership.configuration, node));
     const able = voters.filter(({ matchIndex }) => matchIndex > 0 && matchIndex >= commitIndex);
     const intact = voters.filter(({ node }) => !damage?.isDamaged(node));
-    if (
-      damage?.handOver(
-        group,
-        intact.map(({ node }) => node),
-      )
-    )
-      return;
+    const handOver = (among: typeof voters): boolean => {
+      const nodes = among.map(({ node }) => node);
+      return damage?.handOver(group, nodes) === true;
+    };
+    if (handOver(intact)) return;
     const waits =
       this.#ledTicks < CATCH_UP_TIMEOUTS * limits.electionTicks &&
       intact.some(({ state }) => state !== "snapshot");
     const to = waits ? undefined : able[(term >> 1) % able.length];
-    if (to === undefined) return;
-    core.transferLeadership(to.node);
-    wake();
+    if (to !== undefined) handOver([to]);
   }
 }

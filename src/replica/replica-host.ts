@@ -172,7 +172,13 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     });
     const { leaderPreference, leaderPriority: priorityOf } = deps;
     const electionTimeoutMs = timings.electionTicks * timings.tickMs;
-    this.succession = new Succession({ self, clock: env.clock, electionTimeoutMs, priorityOf });
+    this.succession = new Succession({
+      self,
+      clock: env.clock,
+      electionTimeoutMs,
+      priorityOf,
+      elections: this.elections,
+    });
     this.#balancer = new LeaderBalancer(
       self,
       timings.settleMs,

@@ -5,6 +5,7 @@
 import type { NodeId } from "../../protocol/ids.ts";
 import type { Candidacy, DeclineReason } from "../../protocol/peer/candidacy.ts";
 import type { Clock } from "../env/env.ts";
+import type { ElectionLog } from "./election-log.ts";
 import type { Replica } from "./replica.ts";
 import { type Candidate, canWrite, chooseSuccessor, isAble, isMajority, type Motive } from "./successor.ts";
 
@@ -14,6 +15,7 @@ interface Dependencies {
   /** Raft gives up a transfer after this time. */
   readonly electionTimeoutMs: number;
   readonly priorityOf: (node: NodeId) => number;
+  readonly elections: Pick<ElectionLog, "transfers">;
 }
 
 /** The transfers of one group to one node, none of which has succeeded so far. */
@@ -129,7 +131,8 @@ export class Succession {
     if (to === undefined) return false;
     replica.transferLeadership(to);
     if (this.#isTransferring(replica, to)) return true;
-    const { clock, electionTimeoutMs } = this.#deps;
+    const { clock, electionTimeoutMs, elections } = this.#deps;
+    elections.transfers({ group: replica.group, term: replica.term, to, motive });
     const attempts = this.#attempts.get(replica) ?? new Map<NodeId, Attempts>();
     attempts.set(to, { count: (attempts.get(to)?.count ?? 0) + 1, endMs: clock.nowMs() + electionTimeoutMs });
     this.#attempts.set(replica, attempts);

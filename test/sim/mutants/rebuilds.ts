@@ -13,7 +13,7 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
     ";",
   ),
   mutant("replica-without-data-serves-stale-reads", MEMBERS, "index > 0 && hasData &&", "index > 0 &&"),
-  mutant("leader-without-data-never-hands-over", MISSING, "core.transferLeadership(to.node);", ""),
+  mutant("leader-without-data-never-hands-over", MISSING, "damage?.handOver(group, nodes) === true", "false"),
   mutant(
     "replica-without-data-wins-no-election",
     "src/raft/raft.ts",
