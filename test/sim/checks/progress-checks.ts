@@ -34,8 +34,11 @@ const COMMIT_MS_MAX = 10 * RUN_TIMING_OPTIONS.electionTimeoutMs;
  * replaced, and the balancer may find a better leader after each.
  */
 const LATE_TERMS_MAX = 3;
-/** A pause outlasts its work by a second. The rest allows for a sync on a slow disk. */
-const PAUSE_MS_MAX = 3000;
+/**
+ * A node sends a refused large request again until that times out, and a pause outlasts its work by a second.
+ * The rest allows for a sync on a slow disk.
+ */
+export const PAUSE_MS_MAX = RUN_TIMINGS.forwardWaitMs + 3000;
 /** A voter is not healthy while its current step lasts for this much longer. */
 const BLOCKED_MS = RUN_TIMING_OPTIONS.electionTimeoutMs / 2;
 
@@ -172,13 +175,16 @@ export class ProgressChecks {
   }
 }
 
-/** No client request changes the system group without side effects. */
+/**
+ * No client request changes the system group without side effects. Like the writes, these entries also keep
+ * their group awake: a quiescent follower cannot notice that only the messages of its group are lost.
+ */
 function proposeEmptyEntry(held: readonly Held[], watch: Watch): void {
   for (const { machine, replica } of held) {
     if (!replica.isLeader) continue;
     if (replica.appliedIndex > watch.appliedIndex) watch.stalledMs = 0;
     watch.appliedIndex = Math.max(watch.appliedIndex, replica.appliedIndex);
-    if (watch.stalledMs >= 4 * CHECK_MS) machine.process!.run(() => void replica.proposeRaw(undefined));
+    if (watch.stalledMs >= CHECK_MS) machine.process!.run(() => void replica.proposeRaw(undefined));
   }
 }
 

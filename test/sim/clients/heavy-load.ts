@@ -46,7 +46,7 @@ export class HeavyLoad {
   /** Draws which kinds of load run until `stop`. Those that last once begin within `withinMs`. */
   start(withinMs: number): void {
     const { random, largeBytes, costFactor } = this.#options;
-    if (largeBytes !== undefined && random.below(3) > 0) this.#writeLarge(largeBytes);
+    if (largeBytes !== undefined && random.below(4) > 0) this.#writeLarge(largeBytes);
     if (costFactor < COST_FACTOR_MIN) return;
     if (random.below(2) === 0) this.#runLongStep(random.float() * withinMs);
     if (random.below(2) === 0) this.#buildBacklog(random.float() * withinMs);

@@ -25,13 +25,21 @@ type Fault = (victim: SimulatedMachine, group: GroupId, endMs: number) => void;
 
 /** On this processor, the indexes of `HeavyLoad` take about ten seconds to build. */
 const SLOW_COST_FACTOR = 400;
+/** How often a fault is drawn, if more than once. Raft itself does not notice these faults. */
+const WEIGHTS: Readonly<Record<string, number>> = {
+  "has a hung disk": 2,
+  "has a full disk": 3,
+  "loses the messages of a group": 4,
+};
+/** Among three voters, a node that keeps one link still has a majority. */
+const WEIGHTS_OF_FIVE: typeof WEIGHTS = { "is cut off": 2, "keeps one link": 16 };
 
 export class LastingFaults {
   readonly #options: LastingFaultsOptions;
   /** The machines that are down or paused, or have a bad disk. */
   readonly #victims = new Set<SimulatedMachine>();
-  /** The machines whose Raft messages of one group are lost. */
-  readonly #muted = new Map<SimulatedMachine, GroupId>();
+  /** The machines whose Raft messages of a group are lost. */
+  #muted: readonly { readonly victim: SimulatedMachine; readonly group: GroupId }[] = [];
   #killsSuccessor = false;
   count = 0;
 
@@ -48,7 +56,7 @@ export class LastingFaults {
   connects(group: GroupId, a: SimulatedMachine, b: SimulatedMachine): boolean {
     const { network } = this.#options;
     if (a === b) return true;
-    if (this.#muted.get(a) === group || this.#muted.get(b) === group) return false;
+    if (this.#muted.some((muted) => muted.group === group && [a, b].includes(muted.victim))) return false;
     return network.link(a.name, b.name) === "open" && network.link(b.name, a.name) === "open";
   }
 
@@ -66,9 +74,9 @@ export class LastingFaults {
     const voters = members.machines.filter(({ name }) => replica.members.voters.some((id) => id === name));
     const victim = random.below(3) > 0 || voters.length === 0 ? leader : this.#any(voters);
     if (!this.spares(victim)) return;
-    // Among three voters, every partial cut leaves a node that reaches all others.
-    const cuts = Array<string>(voters.length > 3 ? 6 : 1).fill("is cut off");
-    const kind = this.#any([...Object.keys(this.#faults), "has a hung disk", "has a full disk", ...cuts]);
+    const weights = { ...WEIGHTS, ...(voters.length > 3 && WEIGHTS_OF_FIVE) };
+    const kinds = Object.keys(this.#faults).flatMap((kind) => Array<string>(weights[kind] ?? 1).fill(kind));
+    const kind = this.#any(kinds);
     trace(`lasting fault: ${victim.name} ${kind}`);
     this.count++;
     onFault();
@@ -107,7 +115,7 @@ export class LastingFaults {
       machine.restoreProcessor();
     }
     this.#victims.clear();
-    this.#muted.clear();
+    this.#muted = [];
     this.#killsSuccessor = false;
     faults.heal([]);
   }
@@ -122,11 +130,17 @@ export class LastingFaults {
     },
     "has a full disk": (victim) => this.#hit(victim).limitDisk(this.#options.random.below(1024)),
     "has no room for tables": (victim) => this.#hit(victim).fillTables(true),
-    "is cut off": (victim) => this.#cut(victim),
+    "is cut off": (victim) => {
+      const { random } = this.#options;
+      const keepsSome = random.below(2) === 0;
+      this.#cut(victim, (others) => others.filter(() => keepsSome && random.below(2) === 0));
+    },
+    "keeps one link": (victim) =>
+      this.#cut(victim, (others) => others.toSorted((a, b) => priorityOf(b) - priorityOf(a)).slice(0, 1)),
     "loses the messages of a group": (victim, muted) => {
       const { network, random } = this.#options;
       const way = random.below(3);
-      this.#muted.set(victim, muted);
+      this.#muted = [...this.#muted, { victim, group: muted }];
       network.filters.add(
         (group, from, to) =>
           group === muted && ((way !== 0 && from === victim.name) || (way !== 1 && to === victim.name)),
@@ -150,13 +164,11 @@ export class LastingFaults {
     victim.end(random.below(2) === 0 ? "killed" : "powerLost");
   }
 
-  /** The victim keeps no link, some links, or one link: that to the node with the highest priority. */
-  #cut(victim: SimulatedMachine): void {
+  /** The victim keeps only its links to the nodes that `select` returns. */
+  #cut(victim: SimulatedMachine, select: (others: SimulatedMachine[]) => SimulatedMachine[]): void {
     const { random, network, members, trace } = this.#options;
-    const priorityOf = ({ labels }: SimulatedMachine): number => Number(labels["leader-priority"] ?? 0);
     const others = members.machines.filter((machine) => machine !== victim);
-    const best = others.toSorted((a, b) => priorityOf(b) - priorityOf(a)).slice(0, 1);
-    const kept = this.#any([[], others.filter(() => random.below(2) === 0), best, best]);
+    const kept = select(others);
     const state: LinkState = random.below(3) === 0 ? "refused" : "stalled";
     const way = this.#any(["both ways", "both ways", "out", "in"]);
     trace(
@@ -172,4 +184,8 @@ export class LastingFaults {
   #any<Item>(items: readonly Item[]): Item {
     return items[this.#options.random.below(items.length)]!;
   }
+}
+
+function priorityOf({ labels }: SimulatedMachine): number {
+  return Number(labels["leader-priority"] ?? 0);
 }

@@ -4,7 +4,7 @@
  */
 import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
-import { CHECK_MS, type ProgressChecks } from "../checks/progress-checks.ts";
+import { CHECK_MS, PAUSE_MS_MAX, type ProgressChecks } from "../checks/progress-checks.ts";
 import type { HeavyLoad } from "../clients/heavy-load.ts";
 import type { LastingFaults } from "./lasting-faults.ts";
 
@@ -16,12 +16,13 @@ export interface LastingRound {
   readonly checks: ProgressChecks;
   /** Whether the round begins with indexes, and with restarts that build them. */
   readonly buildsIndexes: boolean;
+  readonly hasLoad: boolean;
 }
 
 const FAULTS_MS = { from: 700, until: 2000 };
 /** After the last fault, a group has ten election timeouts to settle, and is then watched for longer. */
 const LOAD_MS = 13_000;
-const ROUND_MS = LOAD_MS + 5000;
+const ROUND_MS = LOAD_MS + PAUSE_MS_MAX + 1500;
 /** The longest time of a round, including the creation of indexes. */
 export const ROUND_MS_MAX = 120_000;
 
@@ -35,7 +36,7 @@ export async function runRound(round: LastingRound): Promise<void> {
   }
   const startMs = clock.nowMs();
   checks.restart();
-  load.start(LOAD_MS / 2);
+  if (round.hasLoad) load.start(LOAD_MS / 2);
   for (let left = [1, 1, 2, 2, 3][random.below(5)]!; left > 0; left--) {
     const delayMs = FAULTS_MS.from + random.below(FAULTS_MS.until - FAULTS_MS.from);
     clock.timer(delayMs, () => faults.inject(startMs + ROUND_MS));

@@ -23,7 +23,7 @@ const COST_FACTORS = [3, 30, 30, 100];
 const LARGE_BYTES = 4096;
 
 export function withFiveVoters(random: Random, profile: Profile, options: SimulationOptions): Profile {
-  const isDrawn = random.below(3) === 0 && WITH_FIVE_VOTERS.includes(profile.scenario) && options.nodes === 0;
+  const isDrawn = random.below(2) === 0 && WITH_FIVE_VOTERS.includes(profile.scenario) && options.nodes === 0;
   if (!(options.hasFiveVoters ?? isDrawn)) return profile;
   return { ...profile, nodes: Math.max(5, profile.nodes), replicas: 5 };
 }
@@ -46,5 +46,5 @@ export function withLastingFaults(random: Random, profile: Profile, options: Sim
     ...(sizes.replication ?? DEFAULT_LIMITS.replication),
     probeBytesMax: server.largeBytes,
   };
-  return { ...profile, lastingRounds: replicas === 5 ? 3 : 2, sizes: { ...sizes, server, replication } };
+  return { ...profile, lastingRounds: replicas === 5 ? 4 : 3, sizes: { ...sizes, server, replication } };
 }
