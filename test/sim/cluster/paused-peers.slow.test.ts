@@ -49,15 +49,18 @@ test("a node that hangs without a pause delays NOSCRIPT by only a second", async
 });
 
 test("a change of the metadata waits for a voter in a long step", async () => {
-  const busy = await start("metadata");
+  const links = { megabitsPerSecond: 100, roundTripMs: 100, bufferMs: 50 };
+  const busy = await startBusy("metadata", { groups: 4, costFactor: 200, links });
   const { machines } = busy.cluster;
   const leader = machines.find(({ components }) => components!.host.replicas[0]!.isLeader)!;
   const [blocked, lost] = machines.filter((machine) => machine !== leader);
   await busy.cluster.lead(0, blocked!);
   lost!.end("killed");
   await busy.cluster.wait(3000);
-  void send(busy, counting([keyIn(0, "count")], 2000), blocked);
-  await busy.cluster.wait(100);
   const request = { kind: "createKeyspace", name: "new", mode: "raft", token: 1, forwarded: false } as const;
-  expect(await busy.finish(leader.execute(request, "forward"))).toMatchObject({ kind: "integer" });
+  const answer = leader.execute(request, "forward");
+  // The voter has confirmed the leadership, but has not received the change yet.
+  await busy.cluster.wait(links.roundTripMs);
+  void send(busy, counting([keyIn(0, "count")], 2000), blocked);
+  expect(await busy.finish(answer)).toMatchObject({ kind: "integer" });
 });
