@@ -19,6 +19,11 @@ interface Dependencies {
 
 /** How often a node that must give up its leaderships tries to hand over the groups that it still leads. */
 const HANDOVER_RETRY_MS = 200;
+/**
+ * A disk hangs if a sync takes this many times `slowSyncMs`. Before that, a voter with a slow disk may be no
+ * better, and the election could time out while that voter stores its vote.
+ */
+const HANG_FACTOR = 2.5;
 
 /**
  * Judges this node's own fitness to lead. The node tells its peers why it declines, and gives its leaderships
@@ -66,7 +71,7 @@ export class Handover {
     const { disk, timings, isDamaged } = this.#deps;
     if (disk.readOnlyReason !== undefined) return "fullDisk";
     if (this.#isStopping) return "stopping";
-    if (disk.syncs.unfinishedSyncMs >= timings.slowSyncMs) return "stalledDisk";
+    if (disk.syncs.unfinishedSyncMs >= HANG_FACTOR * timings.slowSyncMs) return "stalledDisk";
     if (isDamaged()) return "damaged";
     return disk.syncs.isDelaying ? "slowDisk" : undefined;
   }
