@@ -339,15 +339,17 @@ export class ForwardingQueue {
 
   /**
    * Whether a request whose attempt has failed has no time left for another. Pauses extend that time. But
-   * each attempt of a large request causes a pause itself, so its retries get `waitMs` of real time.
+   * each attempt of a large request causes a pause itself, so its retries at one node get `waitMs` of real
+   * time.
    */
   #isExpired(pending: PendingRequest): boolean {
     const { clock, limits, expiredBefore } = this.#deps;
     if (pending === this.#opening.get(pending.shard)) return false;
     if (pending.startedMs <= expiredBefore(pending.shard)) return true;
     if (pending.bytes <= limits.largeBytes) return false;
-    pending.refusedMs ??= clock.nowMs();
-    return clock.nowMs() >= pending.refusedMs + limits.waitMs;
+    const [node, nowMs] = [this.#target!, clock.nowMs()];
+    if (pending.refusals?.node !== node) pending.refusals = { node, sinceMs: nowMs };
+    return nowMs >= pending.refusals.sinceMs + limits.waitMs;
   }
 
   /** Records what a failed attempt says about the write and its session, and then asks the policy. */
@@ -418,7 +420,7 @@ export class ForwardingQueue {
     }
     pending.startedMs = this.#deps.clock.nowMs();
     pending.hasFailedBefore = false;
-    pending.refusedMs = undefined;
+    pending.refusals = undefined;
     pending.isDelayed = true;
     this.#wait(pending);
   }
