@@ -238,10 +238,10 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
   const replyBytes = reader.isUint() ? Math.min(reader.uint(), PIPELINE_REPLY_BYTES_MAX) : undefined;
   const scripts = readArray(reader, readScript);
   const steps: Step[] = [];
-  do {
+  while (reader.remaining > 0) {
     if (!reader.takeNil()) steps.push(readCommand(reader));
     else steps.push({ watched: watchedIn(readList(reader)), commands: readArray(reader, readCommand) });
-  } while (reader.remaining > 0);
+  }
   return { database, scripts, steps, ticket, cursor, wantsScriptKeys, isRepeat, seed, ageMs, replyBytes };
 }
 

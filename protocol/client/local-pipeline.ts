@@ -31,6 +31,12 @@ export function ticketOf(request: LocalCall): Ticket | undefined {
   }
 }
 
+/** Empties the call if it is a blocking command. */
+export function withoutPop<Call extends LocalCall>(call: Call): Call {
+  if (ticketOf(call) === undefined) return call;
+  return { ...call, pipeline: { database: undefined, scripts: [], steps: [], bytes: 0 } };
+}
+
 export function encodedCommandsOf({ pipeline, commands }: LocalCall): Uint8Array {
   if (pipeline === undefined) return commands;
   scratch.reserve(pipeline.bytes);

@@ -4,7 +4,7 @@ import {
   COORDINATOR_SHARD,
   weightOf,
 } from "../../protocol/client/coordinated.ts";
-import { type LocalCall, pipelineOf } from "../../protocol/client/local-pipeline.ts";
+import { type LocalCall, pipelineOf, withoutPop } from "../../protocol/client/local-pipeline.ts";
 import { isKeyNeed, type KeyNeed, type Need } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
@@ -22,7 +22,7 @@ import { mayKeepWaiting, NO_ROOM } from "../replica/limits/limited-keyspace.ts";
 import { VacatedPlaces } from "../replica/limits/vacated-places.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { GroupSessions } from "../replica/state/group-sessions.ts";
-import { StalePops, withoutPop } from "../replica/write/stale-pops.ts";
+import { StalePops } from "../replica/write/stale-pops.ts";
 import { LATE_MS } from "../time/time-budget.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import type { Finisher } from "./finisher.ts";

@@ -145,6 +145,7 @@ export function buildRouter(
     groups: () => groupsOf(membership.replicaSets).map(({ shards }) => shards),
     shards,
     clock: services.time.pauses.excludedFrom(clock),
+    stalls: services.time.stalls,
     forwarder,
     coordinator: coordinatorRouter,
     feed: new FeedRouter({

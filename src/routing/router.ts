@@ -21,7 +21,7 @@
 
 import type { AtomicRequest } from "../../protocol/client/coordinated.ts";
 import type { CompareShard, MaintainDisk } from "../../protocol/client/damage-requests.ts";
-import type { LocalCall } from "../../protocol/client/local-pipeline.ts";
+import { type LocalCall, withoutPop } from "../../protocol/client/local-pipeline.ts";
 import type { Caller } from "../../protocol/client/request-context.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
 import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/client/request-kinds.ts";
@@ -61,6 +61,7 @@ import type { Clock } from "../env/env.ts";
 import { NO_FEED } from "../leaderless/errors.ts";
 import { unreachable } from "../lib/assert.ts";
 import type { ScanSnapshots } from "../replica/read/scan-snapshots.ts";
+import type { Stalls } from "../time/stalls.ts";
 import type { CoordinatorRouter } from "./coordinator-router.ts";
 import type { FeedRouter } from "./feed-router.ts";
 import type { Forwarder } from "./forwarder.ts";
@@ -77,6 +78,7 @@ export interface RouterDependencies {
    */
   readonly groups: () => readonly ShardRange[];
   readonly clock: Pick<Clock, "nowMs" | "timer">;
+  readonly stalls: Pick<Stalls, "isCatchingUp">;
   /** How long a request waits for this node to learn of its keyspace, which may have just been created. */
   readonly newKeyspaceWaitMs: number;
   readonly forwarder: Forwarder;
@@ -210,7 +212,14 @@ export class Router implements RequestHandler {
   executeForPeer(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     if (request.kind === "status" && request.scope === "node")
       sink.reply(requestId, this.#deps.memberStatus());
-    else this.#admit(request, sink, requestId, routing, true);
+    else this.#admit(routing === "relay" ? this.#toRelay(request) : request, sink, requestId, routing, true);
+  }
+
+  /** The leader cannot know that a pop has waited in this node's socket, while its client may have left. */
+  #toRelay(request: ClientRequest): ClientRequest {
+    const { stalls, features } = this.#deps;
+    const mayBeOld = request.kind === "call" && stalls.isCatchingUp;
+    return mayBeOld && features.isActive("emptyPipelines") ? withoutPop(request) : request;
   }
 
   /**

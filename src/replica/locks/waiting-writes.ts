@@ -1,8 +1,8 @@
+import { withoutPop } from "../../../protocol/client/local-pipeline.ts";
 import type { Clock } from "../../env/env.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { RequestStats } from "../request-stats.ts";
 import { type GroupWrite, nativeKeysOf } from "../write/group-write.ts";
-import { withoutPop } from "../write/stale-pops.ts";
 import { type LockTimeouts, LockWaits, type WaitingRequest } from "./lock-waits.ts";
 
 interface Write extends WaitingRequest {

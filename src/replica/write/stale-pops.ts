@@ -3,7 +3,7 @@
  * the element. The leader _returns_ such a pop: it empties the call, whose result then has no replies. The
  * client's node sends the command again if the client is still connected.
  */
-import { type LocalCall, ticketOf } from "../../../protocol/client/local-pipeline.ts";
+import { type LocalCall, ticketOf, withoutPop } from "../../../protocol/client/local-pipeline.ts";
 import type { Stalls } from "../../time/stalls.ts";
 
 /** No pop on a healthy node is this old when it runs, even if it locks keys in distant groups. */
@@ -58,10 +58,4 @@ export class StalePops {
     this.#stalls.awaitPop();
     return withoutPop(call);
   }
-}
-
-/** Empties the call if it is a blocking command. */
-export function withoutPop<Call extends LocalCall>(call: Call): Call {
-  if (ticketOf(call) === undefined) return call;
-  return { ...call, pipeline: { database: undefined, scripts: [], steps: [], bytes: 0 } };
 }

@@ -196,3 +196,19 @@ test("a cluster at the feature level of 0.8.0 returns old pops too", async () =>
   const busy = await start("level 8", { ...FOLLOWER, program: { ...THIS_PROGRAM, featureLevel: 8 } });
   await expectOnlyOnePop(busy, POPS, () => send(busy, [script(4)]));
 });
+
+test("a pop that has waited in the socket of its relay runs only if its client is still there", async () => {
+  const busy = await start("relay", { groups: 4 });
+  const { cluster } = busy;
+  const [, relay, n3] = cluster.machines;
+  cluster.network.setLinks("n1", [n3], "stalled");
+  await cluster.wait(8000);
+  const connections = await busy.connect(5, n3);
+  const step = send(busy, [script(8, 1)], 300_000, relay);
+  await cluster.wait(1200);
+  const patient = send(busy, [POP], 300_000, n3);
+  await leave(busy, Array(5).fill([POP]), async () => connections);
+  await busy.finish(step);
+  expect(await busy.finish(patient)).toEqual([LIST, JOBS.at(-1)]);
+  await expectJobs(busy, 1);
+});
