@@ -140,6 +140,9 @@ export function encodePeerPing(writer: ByteWriter, requestId: number, flags = 0,
   endFrame(writer, mark);
 }
 
+/** The id in a pong that answers no ping. Pings are numbered from 1. */
+export const NO_PING = 0;
+
 /** Writes the response to a ping. `wallMs` is this node's wall-clock time. */
 export function encodePeerPong(writer: ByteWriter, requestId: number, wallMs: number): void {
   const mark = beginFrame(writer, PEER_TYPES.pong, 0, requestId);

@@ -61,8 +61,11 @@ export interface PeerNetwork {
    * a second.
    */
   silentMs(node: NodeId): number;
-  /** The time since a message from `node` has arrived. Unlike `silentMs`, it causes no pings. */
-  unheardMs(node: NodeId): number;
+  /**
+   * For how long a short message from `node` may have been on its way. That is infinite while a long frame
+   * arrives. With `isAnswer`, it includes the way of the message that `node` answers.
+   */
+  lagMs(node: NodeId, isAnswer: boolean): number;
 }
 
 /** What a sender of bulk data needs to know about its links. */

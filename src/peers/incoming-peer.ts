@@ -23,6 +23,7 @@ import {
   FLAG_DECLINES,
   FLAG_PAUSING,
   FLAG_SERVING,
+  NO_PING,
   PEER_TYPES,
 } from "../../protocol/peer/peer-codec.ts";
 import type { GroupMessage, PeerHello } from "../../protocol/peer/peer-messages.ts";
@@ -39,8 +40,6 @@ import { PeerOutput } from "./peer-output.ts";
 import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeersDependencies } from "./peers-dependencies.ts";
 
-/** The id in a pong that answers no ping. Pings are numbered from 1. */
-const NO_PING = 0;
 /** Smaller requests in flight count as having this size, which saves remembering theirs. */
 const LARGE_REQUEST_BYTES = 1024;
 const SHORT_RESPONSE_BYTES = 16 * 1024;
@@ -143,6 +142,11 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     let bytes = this.unreadBytes + this.#reader.bufferedBytes + this.#parts.announcedBytes;
     for (const size of this.#largeRequests.values()) bytes += size - LARGE_REQUEST_BYTES;
     return bytes + this.#inFlight * LARGE_REQUEST_BYTES;
+  }
+
+  /** Whether only a part of some frame has arrived. */
+  get isWithinFrame(): boolean {
+    return this.#reader.bufferedBytes + this.#parts.announcedBytes > 0;
   }
 
   received(bytes: Uint8Array): void {

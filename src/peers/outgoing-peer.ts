@@ -29,6 +29,7 @@ import {
   FLAG_DECLINES,
   FLAG_PAUSING,
   FLAG_SERVING,
+  NO_PING,
   PEER_TYPES,
 } from "../../protocol/peer/peer-codec.ts";
 import type {
@@ -117,6 +118,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #startedMs = 0;
   /** When bytes last arrived on this connection. */
   #connectionHeardMs = 0;
+  #pongMs = Number.NEGATIVE_INFINITY;
   /** When bytes last arrived from the admitted peer, on this connection or on the one that it opened. */
   #nodeHeardMs: number | undefined;
   /** Silence is measured on this clock, so that a stall of this node does not count. */
@@ -236,6 +238,11 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   /** Like `silentMs`, but causes no pings, and includes pauses and the time in which pings were rare. */
   get unheardMs(): number {
     return this.#running.at(this.#deps.env.clock.nowMs()) - this.#nodeSilentSinceMs;
+  }
+
+  /** The time since the peer has last answered a ping. */
+  get unansweredMs(): number {
+    return this.#deps.env.clock.nowMs() - this.#pongMs;
   }
 
   /** Tells the peer whether this node is ready for clients, now and on each later connection. */
@@ -430,12 +437,11 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
         return;
       }
       this.#announce();
-      // A pause excuses only silence, so the pongs must show when a pausing peer is not silent.
-      const isWatched = this.#isWatched(nowMs) || time.pauses.excuses(this.#node);
-      const pingMs = isWatched ? limits.peerPingMs : limits.peerIdlePingMs;
+      const pingMs = this.#isWatched(nowMs) ? limits.peerPingMs : limits.peerIdlePingMs;
       const sincePingMs = nowMs - this.#pingedMs;
-      if ((nowMs - this.#connectionHeardMs >= pingMs && sincePingMs >= pingMs) || sincePingMs >= CLOCK_MS)
-        this.#ping(nowMs);
+      const isDue = nowMs - this.#connectionHeardMs >= pingMs && sincePingMs >= pingMs;
+      // Pongs show whether a pausing peer needs its excuse.
+      if (isDue || sincePingMs >= CLOCK_MS || time.pauses.excuses(this.#node)) this.#ping(nowMs);
     } else if (this.#connection !== undefined && nowMs - this.#startedMs > limits.peerHandshakeMsMax) {
       this.#lose(`no response within ${limits.peerHandshakeMsMax} ms (${this.#phase})`);
     }
@@ -627,6 +633,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       return;
     }
     if (frame.type === PEER_TYPES.pong) {
+      if (frame.requestId !== NO_PING) this.#pongMs = this.#connectionHeardMs;
       this.#roundTrips.answered(frame.requestId, this.#connectionHeardMs);
       if (frame.requestId === this.#pingNumber) {
         this.confirmedAliveMs = this.#pingedMs;

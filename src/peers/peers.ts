@@ -48,6 +48,8 @@ export interface Peers extends PeerNetwork, GossipNetwork, PeerAcceptor {
    * Whether `node`, which may be this one, has said on its current connection that it is ready for clients.
    */
   isServing(node: NodeId): boolean;
+  /** The time since a message from `node` has arrived. Unlike `silentMs`, it causes no pings. */
+  unheardMs(node: NodeId): number;
   isConnected(node: NodeId): boolean;
   /** The handshake message (hello) of `node`, or `undefined` if it is not connected. */
   helloOf(node: NodeId): PeerHello | undefined;
@@ -220,6 +222,12 @@ class PeerSet implements Peers {
 
   unheardMs(node: NodeId): number {
     return this.#outgoing.get(node)?.unheardMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  lagMs(node: NodeId, isAnswer: boolean): number {
+    const outgoing = this.#outgoing.get(node);
+    if (outgoing === undefined || this.#incoming.get(node)?.isWithinFrame) return Number.POSITIVE_INFINITY;
+    return isAnswer ? outgoing.unansweredMs : outgoing.unheardMs;
   }
 
   isConnected(node: NodeId): boolean {

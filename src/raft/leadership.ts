@@ -136,8 +136,8 @@ export class Leadership {
 
   tick(): void {
     this.#now++;
-    // An excused tick does not count as silence.
-    for (const follower of this.#followers) if (this.#config.isExcused?.(follower.node)) follower.heardAt++;
+    for (const follower of this.#followers)
+      if (this.#config.isExcused?.(follower.node, "follower")) follower.heardAt = this.#now;
     this.#leaveJoint();
     if (++this.#ticksSinceHeartbeat >= this.#config.heartbeatTicks) this.#heartbeatDue = true;
     if (this.#now % this.#config.electionTicks === 0) {

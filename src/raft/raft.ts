@@ -211,7 +211,7 @@ class Raft implements RaftCore {
     this.#patience.tick();
     if (this.#leadership === undefined) {
       const { leader } = this;
-      if (leader === undefined || !this.#config.isExcused?.(leader)) this.#election.tick();
+      if (leader === undefined || !this.#config.isExcused?.(leader, "leader")) this.#election.tick();
     } else {
       this.#leadership.tick();
       if (this.#leadership.lostQuorum) {

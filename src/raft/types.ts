@@ -86,7 +86,7 @@ export interface RaftConfig {
    */
   readonly priorityOf?: (node: NodeId) => number;
   /** Whether a node has announced a pause, so that its silence does not count. This confirms no read. */
-  readonly isExcused?: (node: NodeId) => boolean;
+  readonly isExcused?: (node: NodeId, role: "leader" | "follower") => boolean;
   /** A random integer in [0, bound). */
   readonly random: { below(bound: number): number };
 }

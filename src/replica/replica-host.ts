@@ -397,14 +397,15 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * Whether a node's pause explains why a group hears nothing from it now. It does so only while the whole
-   * node is silent. A blocked node that still sends pings also sends the heartbeats of its groups, so one
-   * that sends no heartbeats with them has stopped leading, or has lost its replica.
+   * Whether a node's pause explains why a group hears nothing from it now. It does not while short messages
+   * pass. A blocked leader sends heartbeats with its pings, so pings alone show that it has stopped leading.
+   * A follower that answers pings would also answer heartbeats.
    */
-  readonly isExcused = (node: NodeId): boolean => {
+  readonly isExcused = (node: NodeId, role: "leader" | "follower"): boolean => {
     const { network, timings } = this.#deps;
+    const ticksMax = role === "leader" ? timings.heartbeatTicks : timings.electionTicks / 2;
     return (
-      this.time.pauses.excuses(node) && network.unheardMs(node) > timings.heartbeatTicks * timings.tickMs
+      this.time.pauses.excuses(node) && network.lagMs(node, role === "follower") > ticksMax * timings.tickMs
     );
   };
 

@@ -12,7 +12,7 @@ import type { SimulatedMachine } from "../world/machine.ts";
 import { visitMessages } from "../world/message-frames.ts";
 import { MemoryNetwork } from "../world/network.ts";
 import { keyIn, type Words } from "../world/several-groups.ts";
-import { ask } from "./busy-cluster.ts";
+import { ask, counting } from "./busy-cluster.ts";
 
 const SEED = testSeed("successors");
 const LARGE_BYTES = 32 * 1024;
@@ -223,4 +223,40 @@ test("the voters elect a leader if a pausing leader has removed itself, and its 
   await cluster.until(() => successor, 60_000);
   await cluster.repeat(n1, largeWrite(2), 100);
   await cluster.until(() => cluster.leader() !== undefined && cluster.leader() !== n1, 3000);
+});
+
+test("the leader stays if all disks need more than two seconds for each sync", async () => {
+  const cluster = await start(3);
+  const successesMs = await cluster.repeat(cluster.machines[2], WRITE, 20);
+  await cluster.pass(1000);
+  const [term, before] = [cluster.term(), successesMs.length];
+  for (const [at, machine] of cluster.machines.entries()) machine.logDelaysMs = [2700 - 200 * at];
+  await cluster.pass(30_000);
+  expect([cluster.term(), successesMs.length > before + 2]).toEqual([term, true]);
+});
+
+test("a leader that is elected during the long step of a follower waits for that follower", async () => {
+  compileLua();
+  const cluster = await start(3, { costFactor: 200 });
+  const [n1, n2, n3] = cluster.machines;
+  await cluster.repeat(n3, WRITE, 100);
+  const term = cluster.term();
+  cluster.clock.timer(3000, () => n1.stop());
+  expect(await cluster.send(n2, counting([keyIn(2, "count")], 1200))).toHaveLength(1);
+  await cluster.pass(3000);
+  expect([cluster.leader(), cluster.term()]).toEqual([n3, term + 1]);
+});
+
+test("a large write on a slow link outlasts two failovers", async () => {
+  const names = ["n1", "n2", "n3", "n4", "n5"];
+  const cluster = await start(5, { replicas: 5 }, (network) =>
+    network.slowDown(names, { megabitsPerSecond: 2, roundTripMs: 10, bufferMs: 50 }),
+  );
+  // The client's node must not be among the first two successors.
+  await cluster.restart(cluster.machines[2], 1);
+  await cluster.restart(cluster.machines[3]!, 2);
+  await cluster.until(() => cluster.leader()?.name === "n4");
+  for (const delayMs of [1000, 8000]) cluster.clock.timer(delayMs, () => cluster.leader()!.end("killed"));
+  const write = ["SET", keyIn(0, "large"), "v".repeat(2 << 20)];
+  expect(await cluster.send(cluster.machines[4]!, write)).toEqual(["OK"]);
 });

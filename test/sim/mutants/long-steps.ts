@@ -10,11 +10,16 @@ export const LONG_STEP_MUTANTS: readonly Mutant[] = [
   mutant("timeouts-run-during-a-pause", PAUSES, "if (this.#recent.length === 0) return", "return"),
   mutant("excuse-never-ends", PAUSES, "const EXCUSED_MS = 10_000;", "const EXCUSED_MS = 60_000;"),
   mutant("node-does-not-rest", PAUSES, "if (blockedMs > BLOCKED_MS)", "if (false)"),
-  mutant("follower-ignores-a-pause", "src/raft/raft.ts", "!this.#config.isExcused?.(leader)", "true"),
+  mutant(
+    "follower-ignores-a-pause",
+    "src/raft/raft.ts",
+    '!this.#config.isExcused?.(leader, "leader")',
+    "true",
+  ),
   mutant(
     "leader-ignores-a-pause",
     "src/raft/leadership.ts",
-    "this.#config.isExcused?.(follower.node)",
+    'this.#config.isExcused?.(follower.node, "follower")',
     "false",
   ),
   mutant("gossip-ignores-a-pause", "src/gossip/gossip.ts", "this.#isExcused?.(node)", "false"),

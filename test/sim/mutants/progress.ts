@@ -27,7 +27,7 @@ export const PROGRESS_MUTANTS: readonly Mutant[] = [
   mutant(
     "pause-excuses-a-former-leader",
     "src/replica/replica-host.ts",
-    "network.unheardMs(node) > timings.heartbeatTicks * timings.tickMs",
+    'network.lagMs(node, role === "follower") > ticksMax * timings.tickMs',
     "true",
   ),
 ];

@@ -204,7 +204,7 @@ export class Member {
         sendToReplica: silent,
         ...FAST_LINKS,
         report: silent,
-        unheardMs: () => 0,
+        lagMs: () => 0,
         silentMs: (node) => {
           hosts.watched.add(node);
           return clock.nowMs() - (hosts.diedAtMs.get(node) ?? clock.nowMs());
