@@ -348,8 +348,9 @@ export class ForwardingQueue {
     if (pending.startedMs <= expiredBefore(pending.shard)) return true;
     if (pending.bytes <= limits.largeBytes) return false;
     const [node, nowMs] = [this.#target!, clock.nowMs()];
-    if (pending.refusals?.node !== node) pending.refusals = { node, sinceMs: nowMs };
-    return nowMs >= pending.refusals.sinceMs + limits.waitMs;
+    pending.refusals ??= new Map();
+    if (!pending.refusals.has(node)) pending.refusals.set(node, nowMs);
+    return nowMs >= pending.refusals.get(node)! + limits.waitMs;
   }
 
   /** Records what a failed attempt says about the write and its session, and then asks the policy. */

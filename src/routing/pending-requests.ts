@@ -29,11 +29,8 @@ export class PendingRequest {
   /** The request is a write, and an earlier attempt has an unknown outcome. */
   mayHaveHappened = false;
   hasFailedBefore = false;
-  /**
-   * For a request that is so large that each attempt makes nodes pause: the node that refuses it, and since
-   * when.
-   */
-  refusals: { readonly node: NodeId; readonly sinceMs: number } | undefined = undefined;
+  /** For a request that is so large that each attempt makes nodes pause: when each node first refused it. */
+  refusals: Map<NodeId, number> | undefined = undefined;
   /**
    * When the last attempt was sent. It is set only for a huge step, such as a very long MSET. Such a step can
    * stall the coordinator until a new one is elected, so it is not retried after a long silence.
