@@ -1,3 +1,4 @@
+import type { LocalCall } from "../../../../protocol/client/local-pipeline.ts";
 import {
   type ClientRequest,
   type ClientResponse,
@@ -15,7 +16,7 @@ import { decodePayload } from "../../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE, type RdbValue } from "../../../redis/rdb/value.ts";
 import { SHAPE } from "../../../redis/reply-shapes.ts";
 import type { CommandRow } from "../commands/server-command.ts";
-import { replyIn, requestOf } from "../connection/local-call.ts";
+import { outcomeOfStep, replyIn, requestOf } from "../connection/local-call.ts";
 import { withTouchMode } from "../connection/requests.ts";
 import type { CommandContext } from "../context.ts";
 import { findDatabase } from "./database-search.ts";
@@ -137,18 +138,31 @@ function writeString(
 function send(
   context: CommandContext,
   position: number,
-  request: ClientRequest,
+  request: LocalCall,
   done: (reply: Uint8Array) => void,
 ): void {
-  const { access, clock, handler } = context.server;
-  const reply = (_id: number, response: ClientResponse): void => {
-    const result = replyIn(response);
-    if (typeof result === "string") context.error(position, result);
-    else done(result);
-  };
+  const { access, clock, features, handler } = context.server;
+  const startedMs = clock.nowMs();
   const sent = { ...withTouchMode(context, request), caller: access.isOpen ? undefined : SERVER };
+  const execute = (attempt: ClientRequest): void =>
+    handler.execute(attempt, { reply, ordersWrites: true }, 0, "forward");
+  const repeat = (): void => {
+    // The age gives a step that was undone its turn among the large steps.
+    const hasAge = request.kind === "call" && features.isActive("pipelineAges");
+    const ageMs = hasAge ? Math.floor(clock.nowMs() - startedMs) : undefined;
+    execute({ ...sent, pipeline: { ...request.pipeline!, ageMs } } as LocalCall);
+  };
+  const reply = (_id: number, response: ClientResponse): void => {
+    const outcome = outcomeOfStep(response);
+    if (outcome.kind === "retry" && outcome.reason === "mustRest") clock.timer(outcome.restMs, repeat);
+    else {
+      const result = replyIn(response);
+      if (typeof result === "string") context.error(position, result);
+      else done(result);
+    }
+  };
   // The handler must not be called from within its own response.
-  clock.endOfTurn(() => handler.execute(sent, { reply, ordersWrites: true }, 0, "forward"));
+  clock.endOfTurn(() => execute(sent));
 }
 
 /** Parses a reply like `*2 $3 abc :-1`. `undefined`: there is no such key. A string is the error of DUMP. */
