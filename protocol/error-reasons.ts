@@ -51,6 +51,7 @@ export const REASONS = {
     place: "anywhere",
   },
   outdatedCopy: { number: 7, error: "WRONG_CLUSTER", text: "outdated copy", place: "anywhere" },
+  overflow: { number: 8, error: "NOT_AN_INTEGER", text: "overflow", place: "anywhere" },
 } as const satisfies Record<string, ReasonRow>;
 
 export type ErrorReason = keyof typeof REASONS;

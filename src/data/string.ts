@@ -1,6 +1,6 @@
 /** Operations on strings. The engine stores a string's bytes unchanged, without a type tag. */
 
-import { errorResponse } from "../../protocol/errors.ts";
+import { decodedError, errorResponse } from "../../protocol/errors.ts";
 import type { WriteResponse } from "../../protocol/log/effects.ts";
 import type { CompareAndSet, Increment, Put, PutWith } from "../../protocol/messages.ts";
 import { equalBytes } from "../lib/bytes.ts";
@@ -15,7 +15,7 @@ type PutOptions = Pick<PutWith, "expiry" | "expiryMs" | "answersOld">;
 
 const PLAIN_PUT: PutOptions = { expiry: "clear", expiryMs: 0, answersOld: false };
 const NOT_AN_INTEGER = errorResponse("NOT_AN_INTEGER", "value is not an integer or out of range");
-const OVERFLOW = errorResponse("NOT_AN_INTEGER", "the sum would overflow 64 bits");
+const OVERFLOW = decodedError("NOT_AN_INTEGER", "the sum would overflow 64 bits");
 
 /**
  * Returns the entry of a string key, or `undefined` if the key is missing. Throws `DataError` (WRONG_TYPE) if

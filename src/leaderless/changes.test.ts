@@ -6,6 +6,7 @@ import { GET, increment, put, putExpiring, remove } from "../../test/support/lea
 import { testSeed } from "../../test/support/seed.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
+import { errorText, OVERFLOW } from "../redis/errors.ts";
 import { encodeVector } from "./core/record-format.ts";
 import { actor, timestampAt } from "./core/version.ts";
 import { recordKey } from "./keys.ts";
@@ -108,7 +109,7 @@ describe("the range of a counter", () => {
     const cluster = clusterOf("counter");
     for (let i = 0; i < 5; i++) {
       expect(await cluster.answer(n1, increment(INT64_MAX))).toEqual({ kind: "integer", value: INT64_MAX });
-      expect(await cluster.answer(n2, increment(1n))).toMatchObject({ error: "NOT_AN_INTEGER" });
+      expect(errorText(await cluster.answer(n2, increment(1n)))).toBe(OVERFLOW);
       expect(await cluster.answer(n2, increment(-INT64_MAX))).toEqual({ kind: "integer", value: 0n });
     }
   });

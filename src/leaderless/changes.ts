@@ -1,6 +1,6 @@
 /** What a client's write makes of a key's record, or why a leaderless keyspace refuses it. */
 
-import { errorResponse, ProtocolError } from "../../protocol/errors.ts";
+import { decodedError, errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import type { ClientResponse, ErrorResponse, QuorumSettings, WriteRequest } from "../../protocol/messages.ts";
 import { deadlineAllows, deadlineOf, hasExpired } from "../data/deadlines.ts";
 import { isInt64 } from "../data/integer.ts";
@@ -219,7 +219,7 @@ function changeCounter(
   }
   const value = totalOf(before) + write.delta;
   if (!isInt64(value))
-    return errorResponse("NOT_AN_INTEGER", `the counter would be ${value}, beyond 64 bits`);
+    return decodedError("NOT_AN_INTEGER", `the counter would be ${value}, beyond 64 bits: an overflow`);
   // This node's sum can overflow while those of other nodes cancel it out. The node then continues in another
   // sum.
   for (let sum = 0; sum < SUMS_MAX; sum++) {

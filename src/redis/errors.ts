@@ -56,8 +56,8 @@ export const OVERFLOW = "ERR increment or decrement would overflow";
  */
 export function errorText(response: ClientResponse): string {
   if (response.kind !== "error") return `ERR the node responded with an unexpected ${response.kind}`;
-  const { error, message } = errorForClients(response);
-  if (error === "NOT_AN_INTEGER") return message.includes("overflow") ? OVERFLOW : NOT_AN_INTEGER;
+  const { error, message, reason } = errorForClients(response);
+  if (error === "NOT_AN_INTEGER") return reason === "overflow" ? OVERFLOW : NOT_AN_INTEGER;
   if (error === "CROSS_SHARD") return OTHER_SHARD;
   if (error === "WRONG_TYPE") return WRONG_TYPE;
   if (error === "KEYSPACE_FULL") return `OOM command not allowed when used memory > 'maxmemory': ${message}`;
