@@ -257,7 +257,10 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
       // The batch keeps its length, by which `finishedSteps` sees that its series ends here.
       owner.putBack(this.commands.slice(1));
       owner.replies.list(this.first.position, streamReply(owner.client, this.first, this.#query!, result));
-    } else waitForElement(owner.client, this.first, outcome.blocked, result.replies[0]!);
+    } else {
+      this.#staleAttempts = 0;
+      waitForElement(owner.client, this.first, outcome.blocked, result.replies[0]!);
+    }
   }
 
   #fail(response: ClientResponse): void {
