@@ -50,7 +50,7 @@ test("an entry says once which feature level its commands need", () => {
 test("a command of a later version stops the node with the version that it needs", () => {
   const buffers = new EntryBuffers(1024);
   const writer = buffers.lend();
-  encodeRequirement(writer, { level: 9, since: "3.1.0" });
+  encodeRequirement(writer, { level: THIS_PROGRAM.featureLevel + 1, since: "3.1.0" });
   writer.u8(23);
   const batch = new EntryEncoder(buffers);
   batch.addRaw(writer.view());
