@@ -5,6 +5,7 @@ import { REPLICAS_MAX } from "../../protocol/limits.ts";
 import type { ChangeMember, ChangeReplica, ClientResponse, Get, Join } from "../../protocol/messages.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
+import { Pauses } from "../time/pauses.ts";
 import { Administration, type AdministrationDependencies } from "./administration.ts";
 import type { PlacementInput } from "./placement/placement-driver.ts";
 import {
@@ -73,6 +74,7 @@ function setUp() {
     requirements: { inherited: [] },
     placement: { view },
     host: {
+      time: { pauses: new Pauses(clock) },
       systemReplica: {
         isLeader: true,
         leader: n1,

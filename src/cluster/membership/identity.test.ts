@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type FeatureLevel, FIRST_RELEASE, featureLevel } from "../../../protocol/features.ts";
+import { type FeatureLevel, FIRST_RELEASE, featureLevel, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
@@ -308,7 +308,7 @@ test("above the first feature level, older versions refuse the file, and this on
   expect(() => readIdentity(env, config(), FIRST_RELEASE)).toThrow(
     "its cluster uses feature level 2, but this is Flotilla 0.1.0 (feature level 1); start Flotilla 0.2.0 or later; nothing was changed",
   );
-  write({ level: 9, since: "3.1.0" });
+  write({ level: THIS_PROGRAM.featureLevel + 1, since: "3.1.0" });
   expect(() => readIdentity(env, config())).toThrow("start Flotilla 3.1.0 or later");
 });
 
