@@ -41,6 +41,8 @@ export interface ConnectionProtocol {
   readonly mayReadAhead?: boolean;
   /** Whether a blocking command such as `BLPOP` is waiting. The wait must end if the client disconnects. */
   readonly isWaiting?: boolean;
+  /** Whether that wait may last, and is not merely the delay of a busy node. */
+  readonly isStuck?: boolean;
   /** The number of running commands that are cancelled if the client disconnects. */
   readonly cancellable?: number;
   /** Whether further requests have to wait for those in flight. */
@@ -361,7 +363,7 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
   #reviewPause(): void {
     this.#pauseOrResume();
     if (!this.#isPaused) this.#backpressure.extendDeadline();
-    else if (!this.#hasMore && this.#protocol.isWaiting && !this.#mayReadAhead()) {
+    else if (!this.#hasMore && this.#protocol.isStuck && !this.#mayReadAhead()) {
       // The commands behind a waiting `BLPOP` have filled the input buffer, so the node has stopped reading.
       // Without reading, the node cannot notice a disconnect, and might pop an element for a client that is
       // gone. So close the connection.

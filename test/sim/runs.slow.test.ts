@@ -112,6 +112,14 @@ test("with tiny windows and little memory, every client gets its replies, and ev
     await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "gates" });
 });
 
+test("a client keeps its connection if its pop is only slow while memory is short", async () => {
+  await run({ ...DEFAULT_OPTIONS, seed: 454345954, scenario: "gates" });
+});
+
+test("a large request that two nodes refuse in turn prolongs no pause", async () => {
+  await run({ ...DEFAULT_OPTIONS, seed: 454345635 });
+});
+
 test("job queues lose no element under random faults, and blocked workers learn their outcomes", async () => {
   const seed = testSeed("queues");
   let pops = 0;

@@ -5,6 +5,8 @@ import { WAIT_RENEWAL_MS } from "../../../redis/blocking.ts";
 import type { Stalls } from "../../../time/stalls.ts";
 
 const SLOW_ATTEMPT_MS = 100;
+/** A node that is only busy answers the first attempt within this time. */
+const STUCK_ATTEMPT_MS = 800;
 /** After an attempt has failed, the command is repeated this much later, or when a leader changes. */
 const RETRY_MS = 250;
 const POSTPONED_MS = 25;
@@ -71,6 +73,11 @@ export class BlockedCommand {
   /** Whether the command waits for an element, or for the leader. */
   get isWaiting(): boolean {
     return this.hasBlocked || this.#deps.clock.nowMs() - this.#startedMs >= SLOW_ATTEMPT_MS;
+  }
+
+  /** Whether the first attempt is slow, but may still take an element soon. */
+  get isOnlySlow(): boolean {
+    return !this.hasBlocked && this.#deps.clock.nowMs() - this.#startedMs < STUCK_ATTEMPT_MS;
   }
 
   get isInFlight(): boolean {
