@@ -32,3 +32,14 @@ test.each([0, 8])("a pause does not excuse a former leader that asks for votes (
   solo.tick(11);
   expect(solo.core.role).toBe("preCandidate");
 });
+
+test.each([
+  [n1, "preCandidate"],
+  [undefined, "preCandidate"],
+  [n2, "follower"],
+] as const)("of two pre-candidates, only the preferred one (%s) continues", (preferred, role) => {
+  const solo = new Solo({ priorityOf: (node) => Number(node === preferred) });
+  solo.tick(19);
+  solo.core.step(voteRequest(n2, solo.core.term + 1, { preVote: true }));
+  expect(solo.core.role).toBe(role);
+});

@@ -314,7 +314,15 @@ export class Election {
       this.#timer.restart();
     } else if (granted) this.#timer.postpone(2 * SUCCESSION_TICKS);
     this.answer(request, granted);
+    // Two pre-candidates that grant each other's pre-votes would split the vote, so one of them withdraws.
+    if (granted && this.#role === "preCandidate" && request.preVote && this.#yieldsTo(request.from))
+      this.becomeFollower(this.#term);
     if (request.preVote && free && !granted && this.#isOnlyAlternativeTo(request.from)) this.campaign();
+  }
+
+  #yieldsTo(rival: NodeId): boolean {
+    const lead = this.#priorityOf(rival) - this.#priorityOf(this.#id);
+    return lead === 0 ? rival < this.#id : lead > 0;
   }
 
   /**
