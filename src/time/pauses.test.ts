@@ -105,6 +105,16 @@ test("a node rests for 10 s after being blocked for more than 5 s", () => {
   expect(pauses.restMs(clock.ms)).toBe(0);
 });
 
+test("the undone attempt of a step causes no new rest, however slow it is", () => {
+  const { clock, pauses, run, block } = create();
+  block(6000);
+  run(50);
+  const startMs = clock.ms;
+  block(8000);
+  run(pauses.restMs(startMs));
+  expect(pauses.restMs(clock.ms)).toBe(0);
+});
+
 test("no long step starts later than 10 s into a pause", () => {
   const { clock, pauses, run, block } = create();
   for (let i = 0; i < 3; i++) {

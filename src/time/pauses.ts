@@ -53,6 +53,8 @@ export class Pauses {
   /** When this node's pause ends. It is infinite until the first tick after the work. */
   #calmMs = 0;
   #restEndMs = Number.NEGATIVE_INFINITY;
+  /** The time that undone steps have taken since the last tick. */
+  #undoneMs = 0;
   #unblockedMs = Number.NEGATIVE_INFINITY;
   /** The total time in which any node has paused, up to `#countedMs`. */
   #stoppedMs = 0;
@@ -100,11 +102,16 @@ export class Pauses {
     if (!this.isPausing) this.#add(undefined, this.#tickedMs, this.#tickedMs + PAUSE_MS_MAX);
   }
 
-  /** How long a step that started at `startMs` must wait before it may run long, or 0 if it may continue. */
+  /**
+   * How long a step that started at `startMs` must wait before it may run long, or 0 if it may continue. The
+   * caller undoes a step that must wait. Its time causes no new rest, or a slow node would never admit it.
+   */
   restMs(startMs: number): number {
     const own = this.#open.get(undefined);
     if (startMs >= this.#restEndMs && (own === undefined || startMs <= own.startMs + OPEN_MS)) return 0;
-    return Math.ceil(Math.max(this.#restEndMs - this.#clock.nowMs(), 2 * CALM_MS));
+    const nowMs = this.#clock.nowMs();
+    this.#undoneMs += nowMs - startMs;
+    return Math.ceil(Math.max(this.#restEndMs - nowMs, 2 * CALM_MS));
   }
 
   /**
@@ -113,12 +120,14 @@ export class Pauses {
   tick(): boolean {
     const nowMs = this.#clock.nowMs();
     const blockedMs = nowMs - this.#tickedMs;
+    const workedMs = blockedMs - this.#undoneMs;
     this.#tickedMs = nowMs;
+    this.#undoneMs = 0;
     if (this.#recent.some(({ endMs }) => endMs < nowMs - PAUSE_MS_MAX))
       this.#recent = this.#recent.filter(({ endMs }) => endMs >= nowMs - PAUSE_MS_MAX);
     if (!this.isPausing) return false;
     if (blockedMs > CALM_MS) this.#unblockedMs = nowMs;
-    if (blockedMs > BLOCKED_MS) this.#restEndMs = nowMs + REST_MS;
+    if (workedMs > BLOCKED_MS) this.#restEndMs = nowMs + REST_MS;
     this.#calmMs = Math.min(this.#calmMs, nowMs + CALM_MS);
     if (nowMs < this.#calmMs) return false;
     this.#end(undefined);

@@ -9,7 +9,7 @@ const STALE_POPS = "src/replica/write/stale-pops.ts";
 export const LONG_STEP_MUTANTS: readonly Mutant[] = [
   mutant("timeouts-run-during-a-pause", PAUSES, "if (this.#recent.length === 0) return", "return"),
   mutant("excuse-never-ends", PAUSES, "const EXCUSED_MS = 10_000;", "const EXCUSED_MS = 60_000;"),
-  mutant("node-does-not-rest", PAUSES, "if (blockedMs > BLOCKED_MS)", "if (false)"),
+  mutant("node-does-not-rest", PAUSES, "if (workedMs > BLOCKED_MS)", "if (false)"),
   mutant(
     "follower-ignores-a-pause",
     "src/raft/raft.ts",
