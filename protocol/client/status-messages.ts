@@ -482,6 +482,8 @@ const clusterStatus = {
       load: nullable(nodeLoad),
       status: nullable(nodeStatusSchema),
       error: nullable(text),
+      /** Set if the node has not answered, but has announced a long step or a large write. */
+      isPausing: optional(boolean),
     }),
   ),
   shards: list(

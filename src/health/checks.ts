@@ -78,6 +78,7 @@ const CERTIFICATE_CRITICAL_MS = 7 * 86_400_000;
 /** The same threshold as in the alert FlotillaBackupOverdue. */
 const BACKUP_AGE_MS_MAX = 26 * 3_600_000;
 const JOIN = "flotilla node --id <new id> --join <address>";
+const AWAIT_PAUSE = "Check again in a minute. The node's log names each long step.";
 const MAKE_SPACE = "Free space or enlarge the volume. Never delete files in the data directory.";
 
 function onEachNode(check: (status: NodeStatus, nowMs: number) => Iterable<Finding>): Check {
@@ -98,8 +99,17 @@ function* checkNodes({ available, featureLevel, nodes }: ClusterStatus): Iterabl
   const responding = new Set(
     nodes.filter(({ status, standing }) => status !== null && standing !== "removed").map(({ id }) => id),
   );
-  for (const { address, id, lastSeenMs, standing, state, status } of nodes) {
+  for (const { address, id, isPausing, lastSeenMs, standing, state, status } of nodes) {
     if (standing === "removed") continue;
+    if (isPausing) {
+      yield finding(
+        "warning",
+        id,
+        "is busy with a long step or a large write, and was not checked",
+        AWAIT_PAUSE,
+      );
+      continue;
+    }
     if (status === null) {
       const flag = canReplace(featureLevel) ? ` with --replaces ${id},` : "";
       // A replacement needs a majority, and `checkReplacements` reports one that has begun.
@@ -157,7 +167,16 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
       ? "Check the network between the nodes, and their disks."
       : `Start ${down}. Only if the disks are lost for good, see: flotilla recover --dry-run`;
   const unavailable = shards.filter(({ leader }) => leader === null).length;
-  if (unavailable > 0) {
+  const isOnlyPausing = down !== "" && members.every(({ status, isPausing }) => status !== null || isPausing);
+  if (isOnlyPausing) {
+    if (unavailable > 0)
+      yield finding(
+        "warning",
+        null,
+        `the requests for ${unavailable} of ${counted(shards.length, "shard")} wait for ${down}`,
+        AWAIT_PAUSE,
+      );
+  } else if (unavailable > 0) {
     yield finding(
       "critical",
       null,

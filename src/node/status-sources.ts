@@ -134,6 +134,10 @@ export function collectClusterStatus(
       address,
       state: view.stateOf(node) ?? "alive",
       load: view.loadOf(node),
+      // A step announces its pause only after it has begun, so this is read when the answers are due.
+      get isPausing() {
+        return services.time.pauses.excuses(node);
+      },
       standing: membership.metadata.nodes[node]?.state ?? "member",
       replaces: replacedBy(membership.metadata.nodes, node),
     })),

@@ -86,6 +86,7 @@ function summary(status: ClusterStatus, look: Look): string {
   const moving = status.moves.length;
   const full = status.nodes.filter((node) => node.status?.readOnly === true).length;
   const damaged = status.nodes.filter((node) => node.status !== null && isDamaged(node.status)).length;
+  const pausing = nodes.filter(({ isPausing }) => isPausing).map(({ id }) => id);
   const whole =
     alive === nodes.length && led === status.shards.length && status.available === 1 && full + damaged === 0;
   const paint = whole ? colors.green : status.available === 1 ? colors.yellow : colors.red;
@@ -96,6 +97,7 @@ function summary(status: ClusterStatus, look: Look): string {
   const state =
     `${alive} of ${nodes.length} nodes alive, ` +
     `${led} of ${status.shards.length} shards led, ${service}` +
+    (pausing.length === 0 ? "" : `, ${colors.yellow(`${pausing.join(", ")} busy with a long step`)}`) +
     (moving === 0 ? "" : `, ${moving} moving`) +
     (full === 0 ? "" : `, ${colors.yellow(`${full} read-only (disk full)`)}`) +
     (damaged === 0 ? "" : `, ${colors.yellow(`${damaged} damaged`)}`);

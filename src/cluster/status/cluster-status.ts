@@ -33,6 +33,7 @@ export interface ClusterMember {
   readonly standing: ClusterStatus["nodes"][number]["standing"];
   readonly replaces?: NodeId | undefined;
   readonly load: NodeLoad | undefined;
+  readonly isPausing?: boolean;
 }
 
 /** The members of the cluster, and removed nodes that still hold replicas or vote in the system group. */
@@ -205,6 +206,7 @@ export function clusterStatus(
       load: member.load ?? null,
       status: statuses[index] ?? null,
       error: statuses[index] !== undefined ? null : (errors[index] ?? "no response in time"),
+      ...(member.isPausing && statuses[index] === undefined && { isPausing: true }),
     })),
     shards,
     moves: movesOf(sets, shards, answered),

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { type Program, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { shardId } from "../../../protocol/ids.ts";
+import { CHECKS } from "../../../src/health/checks.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import { keyIn, multi, type Words } from "../world/several-groups.ts";
 import { ask, type Busy, counting, FOLLOWER, LAYOUTS, type Layout, startBusy } from "./busy-cluster.ts";
@@ -266,4 +267,19 @@ test.each([3000, 19_000])("a script takes effect once if its leader is killed af
   busy.cluster.machines[0].end("killed");
   expect((await busy.finish(result)).reply).toBe("1");
   expect(await busy.counters([KEY])).toEqual(["1"]);
+});
+
+test("status and doctor name a leader in a long step as busy, and not as lost", async () => {
+  const busy = await startBusy("status", FOLLOWER);
+  const [connection] = await busy.connect(1);
+  const step = ask(connection!, [counting([keyIn(0, "count")], 8000)]);
+  await busy.cluster.wait(3000);
+  const response = await busy.cluster.execute(busy.entry, { kind: "status", scope: "cluster" });
+  if (typeof response === "string" || response.kind !== "clusterStatus") throw new Error("no status");
+  const findings = [CHECKS.nodes!, CHECKS.redundancy!].flatMap((check) => [...check(response.status, 0)]);
+  expect(findings.map(({ severity, cause }) => `${severity}: ${cause}`)).toEqual([
+    "warning: is busy with a long step or a large write, and was not checked",
+    "warning: the requests for 4 of 4 shards wait for n1",
+  ]);
+  await busy.finish(step);
 });
