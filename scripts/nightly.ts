@@ -44,7 +44,12 @@ async function runStages(): Promise<boolean> {
 }
 
 function printRecord(revision: string): boolean {
-  const commit = checkout.resolve(revision);
+  let commit: string;
+  try {
+    commit = checkout.resolve(revision);
+  } catch {
+    return command.error(`error: "${revision}" is no commit`);
+  }
   const hasPassed = progress.report(commit, chosen);
   const seeds = new Seeds(checkout.recordsDirectory);
   console.log(seeds.report(commit).join("\n"));
