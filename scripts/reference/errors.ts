@@ -30,7 +30,7 @@ const OF_CLIENTS = {
     "the keys the same `{hash tag}`.",
   SHUTTING_DOWN: "The node is stopping. Use another node.",
   READ_ONLY:
-    "The node's disk is full, or the node can open no more files. The node still serves reads, unless the disks of all replicas are full.",
+    "The node's disk is full, or the node can open no more files. The node still serves reads, unless the disks of most replicas are full.",
   INTERNAL:
     "The node failed unexpectedly. Its log has the cause. A client also reports an error number that it " +
     "does not know as `INTERNAL`.",
