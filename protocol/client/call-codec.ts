@@ -202,7 +202,8 @@ export function encodePipeline(
   if (cursor === undefined) scratch.nil();
   else scratch.uint(cursor);
   if (isRepeat) scratch.nil();
-  if (seed !== undefined) scratch.uint(seed);
+  // The age is recognized by its place after the seed.
+  if (seed !== undefined || ageMs !== undefined) scratch.uint(seed ?? 0);
   if (ageMs !== undefined) scratch.uint(ageMs);
   scratch.bool(wantsScriptKeys);
   if (replyBytes !== undefined) scratch.uint(replyBytes);
@@ -242,6 +243,8 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
     if (!reader.takeNil()) steps.push(readCommand(reader));
     else steps.push({ watched: watchedIn(readList(reader)), commands: readArray(reader, readCommand) });
   }
+  if (steps.length === 0 && (ticket !== undefined || cursor !== undefined))
+    reader.refuse("a ticket or cursor without a step");
   return { database, scripts, steps, ticket, cursor, wantsScriptKeys, isRepeat, seed, ageMs, replyBytes };
 }
 

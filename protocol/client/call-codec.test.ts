@@ -1,0 +1,19 @@
+import { expect, test } from "bun:test";
+import { ByteWriter } from "../cbor.ts";
+import { nodeId } from "../ids.ts";
+import { decodePipeline, encodePipeline, type Pipeline } from "./call-codec.ts";
+
+function roundTrip(fields: Partial<Pipeline>): Pipeline {
+  const pipeline = { database: undefined, scripts: [], steps: [], ...fields };
+  return decodePipeline(encodePipeline(new ByteWriter(), pipeline).commands);
+}
+
+test("a pipeline keeps its age without a seed", () => {
+  expect(roundTrip({ steps: [[Uint8Array.of(1)]], ageMs: 4000 }).ageMs).toBe(4000);
+});
+
+test("a pipeline may have no steps, unless it has a ticket or a cursor", () => {
+  expect(roundTrip({}).steps).toEqual([]);
+  expect(() => roundTrip({ cursor: 1 })).toThrow("without a step");
+  expect(() => roundTrip({ ticket: { node: nodeId("n1"), client: 1, order: 1 } })).toThrow("without a step");
+});
