@@ -7,7 +7,8 @@
  *
  * - One of the two nodes has opened a new connection to the other.
  * - The network has recently lost, duplicated or reordered messages.
- * - The receiver has lost the entries, and has said so in a rejection.
+ * - The receiver has lost the entries, and has said so in a rejection. The leader cannot tell whether that
+ *   rejection is older than the copies that it has sent meanwhile, so it may send them once more.
  * - For snapshots and leaderless writes: the acknowledgement was late, the link has stalled, or the sender
  *   has paused. Their senders have only a timer, whereas a leader can ask for entries with an empty append.
  */
@@ -20,6 +21,8 @@ import type { MemoryNetwork } from "../world/network.ts";
 const BULK_BYTES = 32 * 1024;
 /** An acknowledgement is late if it is sent this long after the data has arrived. */
 const LATE_MS = 50;
+/** A leader reacts to a rejection within this time. */
+const REACTION_MS = 500;
 /** A copy that a fault has caused may wait this long in its sender's queue. */
 const AFTERMATH_MS = 2000;
 
@@ -28,6 +31,8 @@ interface Original {
   readonly sentMs: number;
   readonly arrivedMs: number;
   acknowledgedMs: number;
+  /** When the receiver last said that it lacks the entry. */
+  rejectedMs?: number;
 }
 
 /** By the index of an entry, the number of a part, or the id of a write. */
@@ -78,8 +83,10 @@ export class SentBytes {
             message.kind === "snapshotAck" ? index < message.next : message.accepted && index <= message.index
           )
             this.#acknowledge(original);
-          else if (message.kind === "appendReply" && !message.accepted && index > message.hintIndex)
+          else if (message.kind === "appendReply" && !message.accepted && index > message.hintIndex) {
             original.acknowledgedMs = Number.POSITIVE_INFINITY;
+            original.rejectedMs = network.clock.nowMs();
+          }
         }
       }
     });
@@ -102,7 +109,7 @@ export class SentBytes {
     const sizes = items.map(({ index, data }) => [index, data.length] as const);
     this.bulkMessages++;
     return () => {
-      const repeated = sizes.filter(([index]) => this.#hasSufficed(originals.get(index), hasTimer));
+      const repeated = sizes.filter(([index]) => this.#hasSufficed(originals.get(index), hasTimer, sentMs));
       const bytes = repeated.reduce((sum, [, length]) => sum + length, 0);
       if (bytes > BULK_BYTES)
         this.#fail(
@@ -119,8 +126,9 @@ export class SentBytes {
     };
   }
 
-  #hasSufficed(original: Original | undefined, hasTimer: boolean): boolean {
+  #hasSufficed(original: Original | undefined, hasTimer: boolean, copiedMs: number): boolean {
     if (original === undefined || original.sentMs < this.#unreliableAtMs + AFTERMATH_MS) return false;
+    if (original.rejectedMs !== undefined && copiedMs < original.rejectedMs + REACTION_MS) return false;
     const { sentMs, arrivedMs, acknowledgedMs } = original;
     if (!hasTimer) return Number.isFinite(acknowledgedMs);
     return acknowledgedMs < arrivedMs + LATE_MS && sentMs >= this.#delayedAtMs + AFTERMATH_MS;
