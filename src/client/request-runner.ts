@@ -584,7 +584,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
           : this.#topology.leaderOf(shard);
       if (address !== undefined && this.#isUsable(address)) return address;
     }
-    return this.#topology.nextAddress(this.#isUsable);
+    // Other requests advance the turn too, so it could come back to a cut-off node for every attempt.
+    const isOther = (address: string): boolean => address !== pending.refusedBy && this.#isUsable(address);
+    return this.#topology.nextAddress(this.#topology.addresses.some(isOther) ? isOther : this.#isUsable);
   }
 
   readonly #stateOf = (address: string): ReplicaState | undefined => this.#connections.get(address);
