@@ -3,7 +3,12 @@
 import { expect, spyOn, test } from "bun:test";
 import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { keyspaceId, nodeId, shardId } from "../../../protocol/ids.ts";
-import { type ClientRequest, NO_SESSION, type QuorumSettings } from "../../../protocol/messages.ts";
+import {
+  type ClientRequest,
+  type ClientResponse,
+  NO_SESSION,
+  type QuorumSettings,
+} from "../../../protocol/messages.ts";
 import { decodeVector } from "../../../src/leaderless/core/record-format.ts";
 import type { Timestamp } from "../../../src/leaderless/core/version.ts";
 import { deadKey, recordKey } from "../../../src/leaderless/keys.ts";
@@ -498,17 +503,20 @@ test("a counter keeps the increments of a rebuilt node", async () => {
 });
 
 test("requests that are in flight when the rebuild begins get their responses", async () => {
-  const { a, b, c, flush, network, random, settle, until, write } = await start();
+  const { a, flush, pass, settle, until, write } = await start();
   await write(a, put("k"));
-  a.harm(await flush(a), "flips a bit of", random);
+  // Damage in the first block leaves the node able to read other keys.
+  a.harm(await flush(a), "flips a bit of", { ...seededRandom(1), below: () => 0 });
   await write(a, put("other"));
   a.components!.scrubber.begin();
-  await until(() => a.components!.rebuild.isGranted);
-  network.setLinks(a.name, [b, c], "stalled");
-  const answer = a.execute(get("other"), "redirect");
-  await until(() => statusOf(a)?.isRunning);
-  network.healAll();
-  expect(await settle(answer)).toMatchObject({ kind: expect.stringMatching(/value|error/) });
+  // A read takes longer than this interval, so one is always in flight.
+  const answers = [];
+  for (; a.components!.leaderless.host !== undefined; await pass(0.5))
+    answers.push(a.execute(get("other"), "redirect"));
+  await until(() => a.isRepaired);
+  const kinds = (await settle(Promise.all(answers))).map((answer) => (answer as ClientResponse).kind);
+  expect(kinds[0]).toBe("value");
+  expect(kinds.filter((kind) => kind !== "value" && kind !== "error")).toEqual([]);
 });
 
 test("a rebuild survives a power loss at each disk operation, and a stop during its copy", async () => {

@@ -183,6 +183,9 @@ test("a confirmation waits until the key's group has stored the receipt of a pop
   await ask(cluster, `RPUSH ${QUEUE} a`);
   const { reply, release } = await cluster.holdFinish(SHARD, words(`BLPOP ${OTHER} ${QUEUE} 0`));
   expect(reply).toEqual([QUEUE, "a"]);
+  // Without a coordinator, the confirmation arrives before the finish.
+  cluster.stall(0);
+  await cluster.wait(2000);
   release();
   await waitLong(cluster, 45_000);
   expect(await ask(cluster, `EXISTS ${QUEUE}`)).toBe("0");
