@@ -146,6 +146,10 @@ export class Succession {
       leader: this.#deps.self,
       voterSets,
       candidates,
+      pausing: this.#connectedVoters(replica).filter((node) => {
+        const reason = this.#reasonOf(node);
+        return reason === "pausing" || reason === "blocked";
+      }),
       rotation: replica.group,
     });
   }

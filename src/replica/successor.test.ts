@@ -28,7 +28,7 @@ function candidate(node = N2!, traits: Partial<Candidate> = {}): Candidate {
 }
 
 function choose(motive: Motive, ...candidates: Candidate[]) {
-  return chooseSuccessor({ motive, leader: N1!, voterSets: [FIVE], candidates, rotation: 0 });
+  return chooseSuccessor({ motive, leader: N1!, voterSets: [FIVE], candidates, pausing: [], rotation: 0 });
 }
 
 describe.each(ALL_MOTIVES)("the motive %s", (motive) => {
@@ -95,15 +95,32 @@ test("during a change of members, a successor must reach a majority of both sets
       leader: N1!,
       voterSets,
       candidates: [candidate(N3, { reaches })],
+      pausing: [],
       rotation: 0,
     });
   expect([chooseWith([N1!, N2!]), chooseWith([N1!, N5!])]).toEqual([undefined, N3]);
 });
 
+test("only the balancer distrusts the links of a successor to pausing voters", () => {
+  const choice = { leader: N1!, voterSets: [FIVE], candidates: [candidate(N2)], rotation: 0 };
+  const pausing = FIVE.slice(2);
+  expect(ALL_MOTIVES.filter((motive) => !chooseSuccessor({ ...choice, motive, pausing }))).toEqual([
+    "balance",
+  ]);
+  expect(chooseSuccessor({ ...choice, motive: "balance", pausing: pausing.slice(1) })).toBe(N2);
+});
+
 test("the groups of a node spread over equal voters, and all go to a higher priority", () => {
   const chosen = (candidates: Candidate[]) =>
     [0, 1, 2, 3].map((rotation) =>
-      chooseSuccessor({ motive: "stopping", leader: N1!, voterSets: [FIVE], candidates, rotation }),
+      chooseSuccessor({
+        motive: "stopping",
+        leader: N1!,
+        voterSets: [FIVE],
+        candidates,
+        pausing: [],
+        rotation,
+      }),
     );
   expect(chosen([candidate(N2), candidate(N3)])).toEqual([N2, N3, N2, N3]);
   expect(chosen([candidate(N2), candidate(N3, { priority: 1 })])).toEqual([N3, N3, N3, N3]);

@@ -32,6 +32,8 @@ export interface Choice {
   /** One set, or two during a membership change. */
   readonly voterSets: readonly (readonly NodeId[])[];
   readonly candidates: readonly Candidate[];
+  /** The voters that pause. A candidate notices only after many seconds that it has lost its link to one. */
+  readonly pausing: readonly NodeId[];
   /** Selects among equal candidates, so that the groups of a node spread over the others. */
   readonly rotation: number;
 }
@@ -41,16 +43,17 @@ interface Rule {
   readonly accepts: DeclineReason | undefined;
   /**
    * The majority that a successor must reach. With `withoutLeader`, one that needs the leader's disk would
-   * gain nothing. With `preferred`, any leader is better than this one.
+   * gain nothing. With `preferred`, any leader is better than this one. With `certain`, the transfer can
+   * wait until the successor's links are known.
    */
-  readonly majority: "required" | "withoutLeader" | "preferred";
+  readonly majority: "certain" | "required" | "withoutLeader" | "preferred";
   /** A transfer stops writes for up to an election timeout. So only a leader that serves waits after one. */
   readonly backsOff: boolean;
 }
 
 export const MOTIVES = {
   /** Another voter has a higher priority, or placement prefers it. */
-  balance: { accepts: undefined, majority: "required", backsOff: true },
+  balance: { accepts: undefined, majority: "certain", backsOff: true },
   /** The leader is about to be removed from the voters. */
   removal: { accepts: "buildingIndexes", majority: "required", backsOff: true },
   slowDisk: { accepts: "buildingIndexes", majority: "withoutLeader", backsOff: true },
@@ -68,12 +71,11 @@ export type Motive = keyof typeof MOTIVES;
 
 /** Returns `undefined` if the leader should stay. */
 export function chooseSuccessor(choice: Choice): NodeId | undefined {
-  const { motive, leader, voterSets, rotation } = choice;
+  const { motive, leader, voterSets, pausing, rotation } = choice;
   const rule: Rule = MOTIVES[motive];
-  const hasMajority = ({ node, reaches }: Candidate): boolean => {
-    const others = reaches.filter((other) => rule.majority !== "withoutLeader" || other !== leader);
-    return isMajority([node, ...others], voterSets);
-  };
+  const ignored = rule.majority === "withoutLeader" ? [leader] : rule.majority === "certain" ? pausing : [];
+  const hasMajority = ({ node, reaches }: Candidate): boolean =>
+    isMajority([node, ...reaches.filter((other) => !ignored.includes(other))], voterSets);
   let best = choice.candidates.filter(
     (candidate) =>
       candidate.log !== "behind" &&

@@ -14,7 +14,10 @@ export const PROGRESS_MUTANTS: readonly Mutant[] = [
     name: "leadership-goes-to-a-voter-that-is-cut-off",
     file: SUCCESSOR,
     edits: [
-      { find: "return isMajority([node, ...others], voterSets);", replace: "return true;" },
+      {
+        find: "isMajority([node, ...reaches.filter((other) => !ignored.includes(other))], voterSets);",
+        replace: "true;",
+      },
       { find: "(!rule.backsOff || candidate.failures === 0)", replace: "true" },
     ],
   },
