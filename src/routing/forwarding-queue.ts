@@ -48,6 +48,8 @@ export interface QueueDependencies {
 
 /** After a leader change, the former leader has this long to answer the requests in flight. */
 const FORMER_LEADER_MS = 50;
+/** A large request may be repeated this often, however long each attempt takes. */
+const LARGE_ATTEMPTS_MIN = 5;
 /**
  * A request that is still unsent after this time is presumably waiting for an election. From then on, it may
  * be cancelled if its client disconnects.
@@ -339,18 +341,19 @@ export class ForwardingQueue {
 
   /**
    * Whether a request whose attempt has failed has no time left for another. Pauses extend that time. But
-   * each attempt of a large request causes a pause itself, so its retries at one node get `waitMs` of real
-   * time.
+   * each attempt of a large request causes a pause itself, so its retries get `waitMs` of real time. A
+   * slow attempt or a failover uses only a part of that.
    */
   #isExpired(pending: PendingRequest): boolean {
     const { clock, limits, expiredBefore } = this.#deps;
     if (pending === this.#opening.get(pending.shard)) return false;
     if (pending.startedMs <= expiredBefore(pending.shard)) return true;
     if (pending.bytes <= limits.largeBytes) return false;
-    const [node, nowMs] = [this.#target!, clock.nowMs()];
-    pending.refusals ??= new Map();
-    if (!pending.refusals.has(node)) pending.refusals.set(node, nowMs);
-    return nowMs >= pending.refusals.get(node)! + limits.waitMs;
+    const nowMs = clock.nowMs();
+    const { lastMs, countedMs } = pending.refusals ?? { lastMs: nowMs, countedMs: 0 };
+    const attemptMs = Math.min(nowMs - lastMs, limits.waitMs / LARGE_ATTEMPTS_MIN);
+    pending.refusals = { lastMs: nowMs, countedMs: countedMs + attemptMs };
+    return pending.refusals.countedMs >= limits.waitMs;
   }
 
   /** Records what a failed attempt says about the write and its session, and then asks the policy. */

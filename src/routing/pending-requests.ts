@@ -1,5 +1,5 @@
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
-import type { NodeId, ShardId } from "../../protocol/ids.ts";
+import type { ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 import type { ShardRequest } from "./mode.ts";
 
@@ -29,8 +29,10 @@ export class PendingRequest {
   /** The request is a write, and an earlier attempt has an unknown outcome. */
   mayHaveHappened = false;
   hasFailedBefore = false;
-  /** For a request that is so large that each attempt makes nodes pause: when each node first refused it. */
-  refusals: Map<NodeId, number> | undefined = undefined;
+  /**
+   * For a request that is so large that each attempt makes nodes pause: its last refusal, and its time spent.
+   */
+  refusals: { readonly lastMs: number; readonly countedMs: number } | undefined = undefined;
   /**
    * When the last attempt was sent. It is set only for a huge step, such as a very long MSET. Such a step can
    * stall the coordinator until a new one is elected, so it is not retried after a long silence.
