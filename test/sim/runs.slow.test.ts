@@ -116,8 +116,11 @@ test("a client keeps its connection if its pop is only slow while memory is shor
   await run({ ...DEFAULT_OPTIONS, seed: 454345954, scenario: "gates" });
 });
 
-test("a large request that two nodes refuse in turn prolongs no pause", async () => {
-  await run({ ...DEFAULT_OPTIONS, seed: 454345635 });
+test.each([
+  ["a large request that two nodes refuse in turn", 454345635],
+  ["a watcher whose leader has no majority", 1116],
+])("%s prolongs no pause", async (_, seed) => {
+  await run({ ...DEFAULT_OPTIONS, seed });
 });
 
 test("job queues lose no element under random faults, and blocked workers learn their outcomes", async () => {

@@ -147,13 +147,14 @@ export class ChangeFeed {
       const page = this.#pages.read(logStore.group(replica.group), replica.appliedIndex, request, from, now);
       const { next, isCut, body } = page;
       const isAtEnd = next.index > replica.appliedIndex;
-      const hasHelpedLeader = request.isFallback && next.index > from.index;
-      const hasNews = body.length > 0 || next.shards.end < from.shards.end || !isAtEnd || hasHelpedLeader;
+      const mayLag = request.isFallback || this.#deps.ageMs(replica) > AGE_MS_MAX;
+      // After an error, each retry would read the same entries again, and large ones would prolong a pause.
+      const hasSkipped = mayLag && next.index > from.index;
+      const hasNews = body.length > 0 || next.shards.end < from.shards.end || !isAtEnd || hasSkipped;
       cost = page.cost + body.length;
       read.from = next;
       if (isAtEnd && next.shards.end !== replica.shards.end) response = unrelated(request);
-      else if (!hasNews && (request.isFallback || this.#deps.ageMs(replica) > AGE_MS_MAX))
-        response = NOT_CURRENT;
+      else if (!hasNews && mayLag) response = NOT_CURRENT;
       else if (hasNews || read.waitMs === 0) {
         const completeMs = Math.max(0, this.#nextTimeMs(replica, from, page) - 1);
         response = { kind: "changes", history: history(), next, completeMs, isCut, cursor: undefined, body };
