@@ -1,9 +1,9 @@
 import { nodeId, shardId } from "../../../protocol/ids.ts";
-import type { ChangeMember, ChangeReplica } from "../../../protocol/messages.ts";
+import type { ChangeMember, ChangeReplica, ClientRequest } from "../../../protocol/messages.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import { type Scenario, SPLITS_FROM_MS } from "../scenarios/scenarios.ts";
-import type { SimulatedMachine } from "../world/machine.ts";
+import type { Answer, SimulatedMachine } from "../world/machine.ts";
 import type { SimulatedFaults } from "./faults.ts";
 
 export interface MemberChangesOptions {
@@ -38,6 +38,7 @@ const CHANGES_MAX = 6;
  * more.
  */
 const CHURNS_MAX = 4;
+const ANSWER_MS_MAX = 15_000;
 const CHURN_MS_MAX = 9000;
 /** Longest wait until a node has lost, or gained, its replicas. */
 const HOLDS_MS_MAX = 6000;
@@ -311,7 +312,7 @@ export class MemberChanges {
     const { machines, trace } = this.#options;
     const request = { kind: "setReplicas", replicas, dryRun: false, forwarded: false } as const;
     for (let attempt = 0; ; attempt++) {
-      const answer = await machines[attempt % machines.length]!.execute(request, "redirect");
+      const answer = await this.#ask(machines[attempt % machines.length]!, request);
       if (typeof answer !== "string" && answer.kind === "value") break;
       await this.#sleep(RETRY_MS);
     }
@@ -444,7 +445,7 @@ export class MemberChanges {
     if (ends) for (const shard of meant) this.#lastingLearners[shard]!.delete(name);
     const deadlineMs = clock.nowMs() + PATIENCE_MS;
     for (let attempt = 0; clock.nowMs() < deadlineMs; attempt++) {
-      const answer = await machines[attempt % machines.length]!.execute(request, "redirect");
+      const answer = await this.#ask(machines[attempt % machines.length]!, request);
       const isDone = typeof answer !== "string" && answer.kind === "boolean";
       const isRefused =
         typeof answer !== "string" && answer.kind === "error" && answer.error === "BAD_REQUEST";
@@ -489,7 +490,7 @@ export class MemberChanges {
     };
     if (action !== "undrain") for (const lasting of this.#lastingLearners) lasting.delete(name);
     for (let attempt = 0; ; attempt++) {
-      const answer = await machines[attempt % machines.length]!.execute(request, "redirect");
+      const answer = await this.#ask(machines[attempt % machines.length]!, request);
       if (typeof answer !== "string" && answer.kind === "boolean") break;
       const isKnown = typeof answer !== "string" && answer.kind === "error" && answer.error !== "TIMEOUT";
       if (!isKnown) this.#unsureStandings.add(name);
@@ -508,6 +509,12 @@ export class MemberChanges {
       this.#states.delete(name);
       this.#removed.add(name);
     }
+  }
+
+  /** Gives up as a client would, because pauses extend a node's own timeout by up to a minute. */
+  #ask(machine: SimulatedMachine, request: ClientRequest): Promise<Answer> {
+    const timeout = this.#sleep(ANSWER_MS_MAX).then((): Answer => "lost");
+    return Promise.race([machine.execute(request, "redirect"), timeout]);
   }
 
   #sleep(delayMs: number): Promise<void> {

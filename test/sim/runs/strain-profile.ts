@@ -40,7 +40,8 @@ export function withLastingFaults(random: Random, profile: Profile, options: Sim
   const isEligible = WITH_LASTING_FAULTS.includes(scenario) && replicas >= 3 && options.faults === undefined;
   const isDrawn = (random.below(2) === 0 || replicas === 5) && isEligible;
   if (!(options.hasLastingFaults ?? isDrawn)) return profile;
-  const server = { largeBytes: LARGE_BYTES, ...sizes.server };
+  // As with the real sizes, no blocking pop may be large, because it is resent throughout an outage.
+  const server = { ...sizes.server, largeBytes: Math.max(1024, sizes.server?.largeBytes ?? LARGE_BYTES) };
   // As with the real sizes, no probe may be large.
   const replication = {
     ...(sizes.replication ?? DEFAULT_LIMITS.replication),
