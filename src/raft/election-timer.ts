@@ -12,6 +12,7 @@ export class ElectionTimer {
   #elapsed = 0;
   #timeout = 0;
   #isShortened = false;
+  #heldTicks = 0;
 
   constructor(config: Pick<RaftConfig, "electionTicks" | "random">) {
     this.#electionTicks = config.electionTicks;
@@ -21,6 +22,7 @@ export class ElectionTimer {
 
   tick(): void {
     this.#elapsed++;
+    if (this.#heldTicks > 0) this.#heldTicks--;
   }
 
   /**
@@ -67,8 +69,14 @@ export class ElectionTimer {
     if (this.#isShortened) this.#timeout = Math.max(this.#timeout, this.#elapsed + ticks);
   }
 
+  /** Keeps an ordinary timeout from expiring within `ticks`, so that another candidate has time to win. */
+  holdFor(ticks: number): void {
+    if (!this.#isShortened) this.#heldTicks = ticks;
+  }
+
   /** Whether the timeout, extended by `extra` ticks, has passed. After `shorten`, no extension applies. */
   expiredBy(extra: number): boolean {
-    return this.#elapsed >= this.#timeout + (this.#isShortened ? 0 : extra);
+    if (this.#isShortened) return this.#elapsed >= this.#timeout;
+    return this.#heldTicks === 0 && this.#elapsed >= this.#timeout + extra;
   }
 }

@@ -43,3 +43,14 @@ test.each([
   solo.core.step(voteRequest(n2, solo.core.term + 1, { preVote: true }));
   expect(solo.core.role).toBe(role);
 });
+
+test("a voter that has granted the pre-vote of a preferred one waits for its election", () => {
+  const solo = new Solo({ priorityOf: (node) => Number(node === n3) });
+  solo.hearFrom(n2, 2);
+  solo.tick(12);
+  solo.core.step(voteRequest(n3, 3, { preVote: true }));
+  solo.tick(4);
+  expect(solo.core.role).toBe("follower");
+  solo.tick(1);
+  expect(solo.core.role).toBe("preCandidate");
+});

@@ -314,9 +314,12 @@ export class Election {
       this.#timer.restart();
     } else if (granted) this.#timer.postpone(2 * SUCCESSION_TICKS);
     this.answer(request, granted);
-    // Two pre-candidates that grant each other's pre-votes would split the vote, so one of them withdraws.
-    if (granted && this.#role === "preCandidate" && request.preVote && this.#yieldsTo(request.from))
-      this.becomeFollower(this.#term);
+    // Two voters that grant each other's pre-votes would split the vote, so one of them lets the other go
+    // first.
+    if (granted && request.preVote && this.#yieldsTo(request.from)) {
+      if (this.#role === "preCandidate") this.becomeFollower(this.#term);
+      else this.#timer.holdFor(this.#electionTicks >> 1);
+    }
     if (request.preVote && free && !granted && this.#isOnlyAlternativeTo(request.from)) this.campaign();
   }
 
