@@ -9,6 +9,7 @@ import { type ShardRange, shardsIn, widthOf } from "../../protocol/shard-range.t
 import type { Clock } from "../env/env.ts";
 import { outcomeOf, type RetryReason } from "../net/outcome.ts";
 import { type Resend, resendOf } from "../net/retry-policy.ts";
+import { LARGE_STEP_MS } from "../time/pauses.ts";
 import { isLargeStep } from "./large-steps.ts";
 import type { Mode } from "./mode.ts";
 import { insertInOrder, PendingRequest, RequestsInFlight } from "./pending-requests.ts";
@@ -48,8 +49,6 @@ export interface QueueDependencies {
 
 /** After a leader change, the former leader has this long to answer the requests in flight. */
 const FORMER_LEADER_MS = 50;
-/** A large request may be repeated this often, however long each attempt takes. */
-const LARGE_ATTEMPTS_MIN = 5;
 /**
  * A request that is still unsent after this time is presumably waiting for an election. From then on, it may
  * be cancelled if its client disconnects.
@@ -351,7 +350,7 @@ export class ForwardingQueue {
     if (pending.bytes <= limits.largeBytes) return false;
     const nowMs = clock.nowMs();
     const { lastMs, countedMs } = pending.refusals ?? { lastMs: nowMs, countedMs: 0 };
-    const attemptMs = Math.min(nowMs - lastMs, limits.waitMs / LARGE_ATTEMPTS_MIN);
+    const attemptMs = Math.min(nowMs - lastMs, LARGE_STEP_MS);
     pending.refusals = { lastMs: nowMs, countedMs: countedMs + attemptMs };
     return pending.refusals.countedMs >= limits.waitMs;
   }
