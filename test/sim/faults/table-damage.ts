@@ -15,8 +15,11 @@ const HARMS = {
     disk.flip(path, random.below(disk.readFile(path).length), 1 << random.below(8)),
   "zeroes a block of": (disk, path, random) => {
     const bytes = disk.readFile(path);
-    const start = random.below(bytes.length);
-    for (let at = start; at < Math.min(bytes.length, start + ZEROED_BYTES); at++)
+    const drawn = random.below(bytes.length);
+    // A block inside a value of zeros would stay intact.
+    const isZero = bytes.subarray(drawn, drawn + ZEROED_BYTES).every((byte) => byte === 0);
+    const start = isZero ? bytes.findLastIndex((byte) => byte !== 0) : drawn;
+    for (let at = Math.max(0, start); at < Math.min(bytes.length, start + ZEROED_BYTES); at++)
       disk.flip(path, at, bytes[at]!);
   },
   "cannot read": () => {},
