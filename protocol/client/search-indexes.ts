@@ -1,5 +1,15 @@
 /** The definitions of search indexes, as the system group stores them, and what a node reports about them. */
-import { keyspaceIdSchema, list, number, oneOf, optional, type RecordOf, record, text } from "../schema.ts";
+import {
+  keyspaceIdSchema,
+  list,
+  number,
+  oneOf,
+  optional,
+  type RecordOf,
+  record,
+  text,
+  whole,
+} from "../schema.ts";
 
 /** The most indexes and aliases of a cluster together. */
 export const INDEXES_MAX = 1000;
@@ -26,6 +36,8 @@ const searchIndex = {
   aliases: optional(list(text)),
   /** The arguments of FT.CREATE after the name. */
   args: list(text),
+  /** See `src/search/grammar.ts`. Missing for grammar 1. */
+  grammar: optional(whole(2, 2)),
 };
 export const indexesSchema = list(record<SearchIndex>(searchIndex));
 

@@ -29,7 +29,10 @@ import type { Proposal } from "./system/system-requests.ts";
 
 export interface FunctionRequestsDependencies {
   readonly clock: Pick<Clock, "nowMs">;
-  readonly metadata: () => Pick<ClusterMetadata, "functions" | "indexes" | "keyspaces" | "nodes">;
+  readonly metadata: () => Pick<
+    ClusterMetadata,
+    "featureLevel" | "functions" | "indexes" | "keyspaces" | "nodes"
+  >;
   /** The term of the system group. */
   readonly term: () => number;
   readonly send: (request: RedisClients, sink: ReplySink) => void;

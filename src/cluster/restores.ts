@@ -18,6 +18,7 @@ import {
   faultOfRestore,
   type RestoreCommand,
 } from "./system/restore-commands.ts";
+import { atLevel } from "./system/stored-indexes.ts";
 import type { Proposal } from "./system/system-requests.ts";
 
 export interface RestoresDependencies {
@@ -124,7 +125,7 @@ export class Restores {
   #validated({ catalog }: ChangeRestore): Catalog | ErrorResponse {
     for (const index of catalog!.indexes ?? []) {
       try {
-        definitionOf(index);
+        definitionOf(atLevel(index, this.#deps.metadata().featureLevel));
       } catch (error) {
         if (!(error instanceof SearchError)) throw error;
         return errorResponse(

@@ -7,6 +7,7 @@ import { UNMETERED } from "../data/work-meter.ts";
 import { bytesOfName } from "../lib/bytes.ts";
 import { compileExpression, type Expression } from "./aggregate/expression.ts";
 import { SearchError, shown, unsupported } from "./errors.ts";
+import { type Grammar, NEWEST_GRAMMAR } from "./grammar.ts";
 import { Dictionary } from "./segment/dictionary.ts";
 import { DEFAULT_STOP_WORDS, folded } from "./text.ts";
 import { parseSpace, type Space } from "./vector/space.ts";
@@ -15,6 +16,8 @@ import { Words } from "./words.ts";
 export const FIELDS_MAX = 1024;
 
 export interface Definition {
+  /** That of the definition, and of the commands that are parsed with it. */
+  readonly grammar: Grammar;
   readonly type: "hash" | "json";
   /** As the client gave them. */
   readonly prefixes: readonly string[];
@@ -83,12 +86,12 @@ const PARSED = new WeakMap<SearchIndex, Definition>();
 
 /** `parseDefinition` for a stored index. All users of the same object share the result. */
 export function definitionOf(index: SearchIndex): Definition {
-  if (!PARSED.has(index)) PARSED.set(index, parseDefinition(index.args));
+  if (!PARSED.has(index)) PARSED.set(index, parseDefinition(index.args, (index.grammar ?? 1) as Grammar));
   return PARSED.get(index)!;
 }
 
 /** `args` are the arguments after the name of the index. Throws `SearchError`. */
-export function parseDefinition(args: readonly string[]): Definition {
+export function parseDefinition(args: readonly string[], grammar = NEWEST_GRAMMAR): Definition {
   const words = new Words(args, "FT.CREATE");
   let type: Definition["type"] = "hash";
   let prefixes: readonly string[] = [];
@@ -119,6 +122,7 @@ export function parseDefinition(args: readonly string[]): Definition {
   if (prefixes.length === 0) prefixes = [""];
   const fieldsByName = parseFields(words, type);
   return {
+    grammar,
     type,
     prefixes,
     keyPrefixes: withoutNested(prefixes).map(bytesOfName),
@@ -129,16 +133,21 @@ export function parseDefinition(args: readonly string[]): Definition {
     givenStopWords,
     stopWords: Dictionary.of(givenStopWords ?? DEFAULT_STOP_WORDS),
     tuning,
-    filter: filter === undefined ? undefined : parseFilter(filter, fieldsByName, type),
+    filter: filter === undefined ? undefined : parseFilter(filter, fieldsByName, type, grammar),
   };
 }
 
-function parseFilter(text: string, fields: ReadonlyMap<string, Field>, type: Definition["type"]): Filter {
+function parseFilter(
+  text: string,
+  fields: ReadonlyMap<string, Field>,
+  type: Definition["type"],
+  grammar: Grammar,
+): Filter {
   const sources = new Map<string, Source | Field>();
   const use = (name: string): void => {
     if (name !== "__key") sources.set(name, fields.get(name) ?? sourceOf(name, type));
   };
-  return { text, expression: compileExpression(text, use), sources };
+  return { text, expression: compileExpression(text, { use, grammar, isOfIndex: true }), sources };
 }
 
 export function expectEnglish(words: Words): void {

@@ -17,9 +17,8 @@ import type { Transaction } from "../data/transaction.ts";
 import type { Work } from "../data/work-meter.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
 import type { Charge } from "../time/time-budget.ts";
-import { chargeOfRow, isTrue as holds, type Row } from "./aggregate/values.ts";
 import type { Definition, Field, Source } from "./definition.ts";
-import { SearchError, shown } from "./errors.ts";
+import { shown } from "./errors.ts";
 import { blobBytesOf, blobOf } from "./vector/space.ts";
 import { numberOf, placeOf } from "./words.ts";
 
@@ -201,29 +200,6 @@ class JsonDocument implements Document, Work {
   }
 
   addedItem(): void {}
-}
-
-/** As in Redis, a document for which the filter fails, for example because it lacks a field, is left out. */
-export function passesFilter(
-  { filter }: Definition,
-  key: Uint8Array,
-  document: Document,
-  charge: Charge,
-): boolean {
-  if (filter === undefined) return true;
-  try {
-    const row: Row = new Map([["__key", nameOfBytes(key)]]);
-    for (const [name, source] of filter.sources) {
-      const bytes = document.replyValue(source);
-      if (bytes === undefined) continue;
-      const text = nameOfBytes(bytes);
-      row.set(name, "type" in source && source.type === "NUMERIC" ? (numberOf(text) ?? text) : text);
-    }
-    return holds(filter.expression(row, chargeOfRow(charge)));
-  } catch (error) {
-    if (error instanceof SearchError || error instanceof InvalidDocument) return false;
-    throw error;
-  }
 }
 
 /** What an index keeps of a document. */

@@ -1,4 +1,6 @@
 /** How a restore and a recovery change the cluster metadata. */
+
+import type { FeatureLevel } from "../../../protocol/features.ts";
 import { keyspaceId, type NodeId } from "../../../protocol/ids.ts";
 import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
@@ -11,6 +13,7 @@ import { type StoredIndexes, withRestoredIndexes } from "./stored-indexes.ts";
 
 /** The part of the cluster metadata that these commands use. */
 export interface RestorableMetadata {
+  readonly featureLevel: FeatureLevel;
   readonly settings: { readonly shards: number };
   readonly keyspaces: KeyspaceMetadata;
   /** Sorted by name. */
@@ -90,7 +93,7 @@ export function faultOfCatalog(metadata: RestorableMetadata, catalog: Catalog): 
     return "the keyspace numbers of the backup are too high";
   const functions = withLibraries(metadata, catalog);
   if (typeof functions === "string") return `cannot restore the functions: ${functions}`;
-  const indexes = withRestoredIndexes(metadata.indexes, catalog.indexes ?? [], metadata.epoch);
+  const indexes = withRestoredIndexes(metadata, catalog.indexes ?? [], metadata.epoch);
   if (typeof indexes === "string")
     return `cannot restore the search indexes: ${indexes.replace(/^ERR /, "")}; drop those of the new cluster`;
   return catalog.users.map(({ name }) => faultOfName(name)).find((fault) => fault !== undefined);
@@ -129,7 +132,7 @@ export function afterRestoreCommand<Metadata extends RestorableMetadata>(
         users: [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1)),
         functions: withLibraries(metadata, catalog) as StoredFunctions,
         ...(catalog.indexes && {
-          indexes: withRestoredIndexes(metadata.indexes, catalog.indexes, restore.epoch) as StoredIndexes,
+          indexes: withRestoredIndexes(metadata, catalog.indexes, restore.epoch) as StoredIndexes,
         }),
         restore: { ...restore, isRunning: false, finishedEpoch: restore.epoch, isPinned: catalog.isPinned },
       };

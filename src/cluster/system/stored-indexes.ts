@@ -7,6 +7,7 @@ import {
   type SearchIndex,
   UNKNOWN_INDEX,
 } from "../../../protocol/client/search-indexes.ts";
+import { type FeatureLevel, levelOf } from "../../../protocol/features.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { list, record, text } from "../../../protocol/schema.ts";
 import type { KeyspaceMetadata } from "../../replica/state/keyspaces.ts";
@@ -20,6 +21,7 @@ export interface StoredIndexes {
 interface Metadata {
   readonly keyspaces: KeyspaceMetadata;
   readonly indexes?: StoredIndexes;
+  readonly featureLevel: FeatureLevel;
 }
 
 const NO_INDEXES: StoredIndexes = { live: [], tokens: [] };
@@ -29,23 +31,30 @@ export const storedIndexesSchema = record<StoredIndexes>({ live: indexesSchema, 
 
 /** The state after `change`, or the error reply. The same object if the change was applied before. */
 export function afterIndexChange(
-  { keyspaces, indexes = NO_INDEXES }: Metadata,
+  { keyspaces, indexes = NO_INDEXES, featureLevel }: Metadata,
   change: IndexChange,
 ): StoredIndexes | string {
   if (indexes.tokens.includes(change.token)) return indexes;
   if (!exists(keyspaces, change.keyspace)) return "ERR the keyspace was dropped";
-  const live = changed(indexes.live, change);
+  const live = changed(indexes.live, change, featureLevel);
   return typeof live === "string" ? live : withToken(indexes, live, change.token);
 }
 
-function changed(live: readonly SearchIndex[], change: IndexChange): readonly SearchIndex[] | string {
+function changed(
+  live: readonly SearchIndex[],
+  change: IndexChange,
+  level: FeatureLevel,
+): readonly SearchIndex[] | string {
   const { action, token, keyspace, index, args } = change;
   if (action === "flush") return live.filter((other) => other.keyspace !== keyspace);
   const own = live.filter((other) => other.keyspace === keyspace);
   if (action === "create") {
     if (own.some((other) => other.name === index || other.aliases?.includes(index)))
       return "Index already exists";
-    return withinLimits([...live, { id: token, ...(keyspace && { keyspace }), name: index, args }]);
+    return withinLimits([
+      ...live,
+      atLevel({ id: token, ...(keyspace && { keyspace }), name: index, args }, level),
+    ]);
   }
   const target = own.find(({ id }) => id === index);
   if (target === undefined) return UNKNOWN_INDEX;
@@ -90,7 +99,7 @@ export function withoutOrphanedIndexes<Full extends Metadata>(metadata: Full): F
  * the error reply if the result exceeds a limit.
  */
 export function withRestoredIndexes(
-  stored: StoredIndexes | undefined,
+  { indexes: stored, featureLevel }: Metadata,
   restored: readonly SearchIndex[],
   epoch: number,
 ): StoredIndexes | string {
@@ -104,9 +113,30 @@ export function withRestoredIndexes(
     return isFree(own.name) ? { ...own, ...(own.aliases && { aliases: own.aliases.filter(isFree) }) } : [];
   });
   const token = `restore-${epoch}`;
-  const added = restored.map((index, at) => ({ ...index, id: `${token}-${at}` }));
+  const added = restored.map((index, at) => atLevel({ ...index, id: `${token}-${at}` }, featureLevel));
   const live = withinLimits([...kept, ...added]);
   return typeof live === "string" ? live : withToken(stored ?? NO_INDEXES, live, token);
+}
+
+/**
+ * Gives all indexes the grammar of a new feature level. An index with a FILTER may then cover other keys, so
+ * it gets a new id, which makes each replica build it again.
+ */
+export function withGrammarOfLevel<Full extends Metadata>(metadata: Full): Full {
+  const { indexes = NO_INDEXES, featureLevel } = metadata;
+  const token = `level-${featureLevel.level}`;
+  const live = indexes.live.map((index, at) => {
+    const next = atLevel(index, featureLevel);
+    if (next.grammar === index.grammar) return index;
+    return index.args.some((word) => /^filter$/i.test(word)) ? { ...next, id: `${token}-${at}` } : next;
+  });
+  if (live.every((index, at) => index === indexes.live[at])) return metadata;
+  return { ...metadata, indexes: withToken(indexes, live, token) };
+}
+
+/** The index with the grammar that a cluster uses at a feature level. */
+export function atLevel({ grammar: _, ...index }: SearchIndex, { level }: FeatureLevel): SearchIndex {
+  return level < levelOf("searchGrammar").level ? index : { ...index, grammar: 2 };
 }
 
 function withToken({ tokens }: StoredIndexes, live: readonly SearchIndex[], token: string): StoredIndexes {

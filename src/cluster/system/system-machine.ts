@@ -24,7 +24,7 @@ import {
 import { afterDamageNote } from "./damage-commands.ts";
 import { afterRestoreCommand } from "./restore-commands.ts";
 import { afterFunctionChange } from "./stored-functions.ts";
-import { afterIndexChange, withoutOrphanedIndexes } from "./stored-indexes.ts";
+import { afterIndexChange, withGrammarOfLevel, withoutOrphanedIndexes } from "./stored-indexes.ts";
 import {
   decodeSystemCommand,
   dumpMetadata,
@@ -150,11 +150,11 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
         split: command.split,
       }));
     case "raiseLevel":
-      return {
+      return withGrammarOfLevel({
         ...metadata,
         featureLevel: command.to,
         programs: { ...metadata.programs, ...command.programs },
-      };
+      });
     case "notePrograms":
       return { ...metadata, programs: { ...metadata.programs, ...command.programs } };
     case "changeUser": {

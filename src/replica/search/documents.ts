@@ -10,9 +10,9 @@ import {
   type Document,
   EXCLUDED,
   type InvalidDocument,
-  passesFilter,
   readDocument,
 } from "../../search/document.ts";
+import { passesFilter } from "../../search/index-filter.ts";
 import type { StoredKey } from "../../search/segment/segment.ts";
 import type { Snapshot } from "../../storage/engine.ts";
 import { unlessDamaged } from "../../storage/storage-error.ts";

@@ -143,7 +143,11 @@ class AggregateParser {
         `ERR the expressions of an aggregation may have at most ${EXPRESSIONS_BYTES_MAX} bytes`,
       );
     this.#later(() => {
-      const expression = compileExpression(text, this.#use, this.#selection.parameters);
+      const expression = compileExpression(text, {
+        use: this.#use,
+        grammar: this.#definition.grammar,
+        parameters: this.#selection.parameters,
+      });
       this.#steps.push(
         option === "APPLY" ? { kind: "apply", name, expression } : { kind: "filter", expression },
       );

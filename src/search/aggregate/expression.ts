@@ -2,6 +2,7 @@
 import jsep from "jsep";
 import type { Charge } from "../../time/time-budget.ts";
 import { SearchError, shown, unsupported } from "../errors.ts";
+import type { Grammar } from "../grammar.ts";
 import { FUNCTIONS } from "./functions.ts";
 import { charged, compareValues, expectNumber, isTrue, type Row, type Value } from "./values.ts";
 
@@ -48,11 +49,19 @@ for (const character of "@.") jsep.addIdentifierChar(character);
 for (const [level, names] of [["||"], ["&&"], ...OPERATORS.map(Object.keys)].entries())
   for (const name of names) jsep.addBinaryOp(name, level + 1, name === "^");
 
-/** Throws `SearchError`, and so may the result. `parameters` are the values of `$name`. */
+export interface ExpressionContext {
+  readonly use: UseProperty;
+  readonly grammar: Grammar;
+  /** The values of `$name`. */
+  readonly parameters?: ReadonlyMap<string, string>;
+  /** Set for the FILTER of FT.CREATE. */
+  readonly isOfIndex?: boolean;
+}
+
+/** Throws `SearchError`, and so may the result. */
 export function compileExpression(
   text: string,
-  use: UseProperty,
-  parameters: ReadonlyMap<string, string> = new Map(),
+  { use, parameters = new Map() }: ExpressionContext,
 ): Expression {
   if (text.length > EXPRESSION_BYTES_MAX)
     throw new SearchError(`ERR an expression may have at most ${EXPRESSION_BYTES_MAX} bytes`);

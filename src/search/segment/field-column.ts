@@ -4,8 +4,9 @@ import type { Field } from "../definition.ts";
 import { lowerCase, Tokenizer, trimmedTag } from "../text.ts";
 import { VectorColumn } from "../vector/vector-column.ts";
 import { addRow, type Bits, grown } from "./arrays.ts";
-import { Dictionary } from "./dictionary.ts";
+import type { Dictionary } from "./dictionary.ts";
 import { NumberColumn } from "./number-column.ts";
+import { SortColumn } from "./sort-column.ts";
 import { TermColumn } from "./term-column.ts";
 
 /** The distance between the words of two elements of a JSON array, so that no phrase spans them. */
@@ -35,11 +36,11 @@ export class FieldColumn {
   readonly terms: TermColumn | undefined;
   readonly numbers: NumberColumn | undefined;
   readonly vectors: VectorColumn | undefined;
+  /** Only for a sortable field that is not numeric. */
+  readonly sortValues: SortColumn | undefined;
   /** The rows with a value. Only filled for the flag INDEXMISSING. */
   present: Bits = new Int32Array(0);
   readonly #field: Field;
-  readonly #sortValues: Dictionary | undefined;
-  #sortTerms = new Int32Array(0);
 
   constructor(field: Field, seed: number) {
     const { type, flags, space } = field;
@@ -49,13 +50,12 @@ export class FieldColumn {
       this.terms = new TermColumn(seed, type === "TEXT" && !flags.has("NOSTEM"));
     if (type === "NUMERIC" || type === "GEO") this.numbers = new NumberColumn(type === "GEO" ? 2 : 1);
     if (space !== undefined) this.vectors = new VectorColumn(space);
-    if (type !== "NUMERIC" && flags.has("SORTABLE")) this.#sortValues = new Dictionary(seed);
+    if (type !== "NUMERIC" && flags.has("SORTABLE")) this.sortValues = new SortColumn(field, seed);
   }
 
   get bytes(): number {
-    const sortBytes = (this.#sortValues?.bytes ?? 0) + this.#sortTerms.byteLength;
     const valueBytes = (this.terms ?? this.numbers ?? this.vectors)?.bytes ?? 0;
-    return valueBytes + this.present.byteLength + sortBytes;
+    return valueBytes + this.present.byteLength + (this.sortValues?.bytes ?? 0);
   }
 
   /** `values` must not be empty. */
@@ -67,11 +67,7 @@ export class FieldColumn {
     }
     this.numbers?.add(row.number, numbers!);
     this.vectors?.add(row.number, values);
-    if (this.#sortValues !== undefined) {
-      const isRaw = flags.has("UNF") || flags.has("CASESENSITIVE");
-      this.#sortTerms = grown(this.#sortTerms, row.number + 1);
-      this.#sortTerms[row.number] = this.#sortValues.add(isRaw ? values[0]! : lowerCase(values[0]!));
-    }
+    this.sortValues?.add(row.number, values);
   }
 
   /** Follows `add`, for a column with `terms`. */
@@ -94,15 +90,13 @@ export class FieldColumn {
 
   /** Only for a numeric or sortable field. */
   sortValueAt(row: number): number | string | undefined {
-    if (this.#sortValues === undefined) return this.numbers!.at(row);
-    const term = this.#sortTerms[row];
-    return term ? this.#sortValues.textOf(term) : undefined;
+    return (this.sortValues ?? this.numbers!).at(row);
   }
 
   trim(): void {
     this.terms?.trim();
     this.numbers?.trim();
-    this.#sortValues?.trim();
+    this.sortValues?.trim();
   }
 
   /**

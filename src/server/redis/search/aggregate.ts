@@ -7,7 +7,6 @@ import { Pipeline } from "../../../search/aggregate/pipeline.ts";
 import { type Row, textOf, type Value } from "../../../search/aggregate/values.ts";
 import { definitionOf } from "../../../search/definition.ts";
 import { fieldsIn, type ResultRow } from "../../../search/results.ts";
-import { encodeTask } from "../../../search/tasks.ts";
 import { numberOf, Words } from "../../../search/words.ts";
 import { BackgroundWork } from "../../../time/background-work.ts";
 import type { CommandContext } from "../context.ts";
@@ -29,7 +28,7 @@ export function aggregate(
     findSearched.bind(undefined, context, name!),
     async ({ index, open, memory }) => {
       const command = parseAggregate(args, definitionOf(index));
-      const groups = open(encodeTask("aggregate", args));
+      const groups = open("aggregate", args);
       const work = new BackgroundWork(time);
       const pipeline = new Pipeline(command.steps, {
         hold: (bytes) => memory.add(bytes),

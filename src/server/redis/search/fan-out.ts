@@ -2,6 +2,8 @@
 import type { SearchIndex } from "../../../../protocol/client/search-indexes.ts";
 import { type ShardRange, shardRange } from "../../../../protocol/shard-range.ts";
 import { CommandError } from "../../../redis/errors.ts";
+import { definitionOf } from "../../../search/definition.ts";
+import { encodeTask, type TaskKind } from "../../../search/tasks.ts";
 import type { CommandContext } from "../context.ts";
 import { DatabaseScope } from "../databases/database-scope.ts";
 import { GroupSearch, pause, Restart } from "./group-search.ts";
@@ -14,8 +16,8 @@ const RETRY_DELAY_MS = 20;
 export interface Attempt {
   readonly index: SearchIndex;
   readonly memory: ReplyMemory;
-  /** Prepares one search for each group. `task` is a result of `encodeTask`. */
-  open(task: Uint8Array): readonly GroupSearch[];
+  /** Prepares one search for each group. */
+  open(kind: TaskKind, args?: readonly string[]): readonly GroupSearch[];
 }
 
 /**
@@ -35,7 +37,8 @@ export async function searchGroups<Result>(
     const index = await find();
     const memory = new ReplyMemory(context);
     let groups: readonly GroupSearch[] = [];
-    const open = (task: Uint8Array): readonly GroupSearch[] => {
+    const open = (kind: TaskKind, args: readonly string[] = []): readonly GroupSearch[] => {
+      const task = encodeTask(definitionOf(index).grammar, kind, args);
       groups = ranges.map((range) => new GroupSearch(context, memory, index, range, task));
       return groups;
     };

@@ -13,7 +13,6 @@ import { CommandError, errorText, partialWriteText } from "../../../redis/errors
 import { definitionOf, parseDefinition } from "../../../search/definition.ts";
 import { unsupported } from "../../../search/errors.ts";
 import type { Hit } from "../../../search/hits.ts";
-import { encodeTask } from "../../../search/tasks.ts";
 import { Words } from "../../../search/words.ts";
 import type { PendingCommand } from "../connection/pending-command.ts";
 import type { ReplyQueue } from "../connection/reply-queue.ts";
@@ -33,7 +32,8 @@ export async function createIndex(
   context: CommandContext,
   [name, ...args]: readonly string[],
 ): Promise<void> {
-  expectAccess(context, parseDefinition(args), "read");
+  const grammar = context.server.features.isActive("searchGrammar") ? 2 : 1;
+  expectAccess(context, parseDefinition(args, grammar), "read");
   await change(context, context.database?.id, { action: "create", index: name!, args });
   await untilApplied(context);
 }
@@ -49,7 +49,7 @@ export async function alterIndex(context: CommandContext, [name, ...args]: reado
   if (!words.take("SCHEMA") || !words.take("ADD")) words.fail("SCHEMA ADD must follow the name of the index");
   await changeIndex(context, name!, "Unknown index name", (index) => {
     const altered = [...index.args, ADDED_FIELDS, ...args.slice(2)];
-    parseDefinition(altered);
+    parseDefinition(altered, definitionOf(index).grammar);
     return { action: "alter", args: altered };
   });
   await untilApplied(context);
@@ -120,7 +120,7 @@ async function deleteDocuments(context: CommandContext, find: () => Promise<Sear
       expectAccess(context, definitionOf(index), "write");
       let hasDeletedAll = true;
       await streamAll(
-        open(encodeTask("keys")).map((group) => group.neverAbandon()),
+        open("keys").map((group) => group.neverAbandon()),
         async ({ rows }) => {
           for (let first = 0; first < rows.length; first += DELETIONS_IN_FLIGHT) {
             const deletions = rows

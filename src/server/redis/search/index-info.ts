@@ -6,7 +6,6 @@ import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { bytesOfName, fromUtf8 } from "../../../lib/bytes.ts";
 import { definitionOf, type Field, type FieldFlag } from "../../../search/definition.ts";
 import type { IndexFigures } from "../../../search/results.ts";
-import { encodeTask } from "../../../search/tasks.ts";
 import type { Space } from "../../../search/vector/space.ts";
 import type { CommandContext } from "../context.ts";
 import { searchGroups } from "./fan-out.ts";
@@ -54,7 +53,7 @@ const REDIS_STATISTICS: Readonly<Record<string, Item>> = {
 export function info(context: CommandContext, [name]: readonly string[], position: number): Promise<void> {
   const find = (): Promise<SearchIndex> => findIndex(context, name!, "Unknown index name");
   return searchGroups(context, find, async ({ index, open }) => {
-    const figures = await Promise.all(open(encodeTask("info")).map(figuresOf));
+    const figures = await Promise.all(open("info").map(figuresOf));
     const pairs = { ...descriptionOf(index), ...progressOf(figures), ...detailsOf(index, figures) };
     writeItem(context.begin(position), { pairs });
     context.end(position);

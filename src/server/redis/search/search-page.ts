@@ -8,7 +8,6 @@ import { BestHits, compareHits } from "../../../search/hits.ts";
 import type { ResultRow } from "../../../search/results.ts";
 import { parseSearch, type SearchCommand } from "../../../search/search-command.ts";
 import type { Task } from "../../../search/task.ts";
-import { encodeTask } from "../../../search/tasks.ts";
 import { BackgroundWork, type Job } from "../../../time/background-work.ts";
 import type { CommandContext } from "../context.ts";
 import { fetchAll, searchGroups } from "./fan-out.ts";
@@ -31,7 +30,7 @@ export function search(
 ): Promise<void> {
   return searchGroups(context, findSearched.bind(undefined, context, name!), async ({ index, open }) => {
     const command = parseSearch(args, definitionOf(index));
-    const groups = open(encodeTask("search", args));
+    const groups = open("search", args);
     const work = new BackgroundWork(context.server.time);
     const { finalOrder, offset, limit } = command;
     let page = await fetchPage(groups, { ...command, offset: finalOrder === undefined ? offset : 0 }, work);

@@ -1,7 +1,7 @@
 import { bytesOfName } from "../../../lib/bytes.ts";
 import { definitionOf } from "../../../search/definition.ts";
 import { bytesOfHit } from "../../../search/hits.ts";
-import { encodeTask, tagFieldOf } from "../../../search/tasks.ts";
+import { tagFieldOf } from "../../../search/tasks.ts";
 import type { CommandContext } from "../context.ts";
 import { searchGroups, streamAll } from "./fan-out.ts";
 import { findSearched } from "./index-lookup.ts";
@@ -20,7 +20,7 @@ export function tagValues(
     async ({ index, open, memory }) => {
       tagFieldOf(field!, definitionOf(index));
       const tags = new Set<string>();
-      await streamAll(open(encodeTask("tags", [field!])), async ({ rows }) => {
+      await streamAll(open("tags", [field!]), async ({ rows }) => {
         for (const row of rows) if (tags.size < tags.add(row.key).size) memory.add(bytesOfHit(row));
       });
       const writer = context.begin(position);
