@@ -196,6 +196,8 @@ test.each([
   ["FT.SEARCH books * LIMIT 999999 2", "LIMIT exceeds maximum of 1000000"],
   ["FT.SEARCH books $none DIALECT 2", "No such parameter `none`"],
   ["FT.SUGADD a b 1", "search has no suggestions"],
+  ["FT.ADD books book:9 1 FIELDS title Roses", "write a document with HSET"],
+  ["FT.MGET books book:1", "read a document with HGETALL"],
 ])("%s fails with %j", async (line, message) => {
   await expect(redis.run(line)).rejects.toThrow(message);
 });

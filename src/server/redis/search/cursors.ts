@@ -19,6 +19,8 @@ export const CURSORS_MAX = 1024;
 const ACCOUNT_SHARE = 1 / 4;
 /** A page ends after the row with which it reaches this size. */
 const PAGE_BYTES = 4 * 1024 * 1024;
+/** Redis OM for .NET keeps an id in a signed integer of 32 bits. */
+const ID_MAX = 2 ** 31 - 1;
 
 /** The id of an index, a space, and the name of a user. */
 export type CursorOwner = string;
@@ -28,6 +30,12 @@ export interface CursorPage {
   readonly rows: readonly Row[];
   /** The id of the cursor, or 0 after the last page. */
   readonly next: number;
+}
+
+/** The numbers of open cursors on one node. */
+export interface CursorCounts {
+  readonly all: number;
+  readonly ofIndex: number;
 }
 
 interface Cursor {
@@ -44,6 +52,7 @@ type EncodedPage = Omit<CursorPage, "rows"> & { readonly rows: [string, Value][]
 
 export class SearchCursors {
   readonly #clock: Clock;
+  readonly #cluster: RoundDependencies["cluster"];
   readonly #random: Random;
   readonly #account: MemoryAccount;
   readonly #rounds: Rounds;
@@ -52,6 +61,7 @@ export class SearchCursors {
 
   constructor(deps: RoundDependencies, random: Random, account: MemoryAccount) {
     this.#clock = deps.clock;
+    this.#cluster = deps.cluster;
     this.#random = random;
     this.#account = account;
     this.#rounds = new Rounds(deps);
@@ -71,7 +81,7 @@ export class SearchCursors {
       );
     const bytes = rows.reduce((sum, row) => sum + bytesOfRow(row), 0);
     if (!this.#account.mayKeep(USE.pausedReads, 0, bytes)) throw new CommandError(OUT_OF_MEMORY);
-    const id = 1 + this.#random.below(2 ** 26) * 2 ** 26 + this.#random.below(2 ** 26);
+    const id = this.#newId();
     this.#cursors.set(id, { owner, total, rows: rows.reverse(), readMs: 0, ...settings });
     this.#hold(owner, 1, bytes);
     return this.#take(id, owner, undefined)!;
@@ -79,7 +89,7 @@ export class SearchCursors {
 
   /** A `count` of 0 deletes the cursor. Resolves to `undefined` if no node has it for this owner. */
   async read(id: number, owner: CursorOwner, count: number | undefined): Promise<CursorPage | undefined> {
-    if (this.#cursors.has(id)) return this.#take(id, owner, count);
+    if (this.#cursors.get(id)?.owner === owner) return this.#take(id, owner, count);
     let found: EncodedPage | undefined;
     const collect = (response: ClientResponse): boolean => {
       const bytes = valueIn(response);
@@ -105,6 +115,26 @@ export class SearchCursors {
     const page = this.#take(Number(id), fromUtf8(name), count ? Number(count) : undefined);
     const value = page && encodeObject({ ...page, rows: page.rows.map((row) => [...row]) });
     return { kind: "value", value, ageMs: 0 };
+  }
+
+  count(index: string): CursorCounts {
+    let ofIndex = 0;
+    for (const { owner } of this.#cursors.values()) if (owner.startsWith(`${index} `)) ofIndex++;
+    return { all: this.#cursors.size, ofIndex };
+  }
+
+  /**
+   * If two nodes had the same id for one owner, a read could return the rows of the wrong aggregation. So the
+   * nodes draw from disjoint sets: the node's rank among all names is the remainder of `id - 1`.
+   */
+  #newId(): number {
+    const others = this.#rounds.otherNodes();
+    const rank = others.filter((node) => node < this.#cluster.self).length;
+    const nodes = others.length + 1;
+    for (;;) {
+      const id = 1 + rank + nodes * this.#random.below(Math.floor(ID_MAX / nodes));
+      if (!this.#cursors.has(id)) return id;
+    }
   }
 
   #take(id: number, owner: CursorOwner, count: number | undefined): CursorPage | undefined {

@@ -8,6 +8,7 @@ import { definitionOf, type Field, type FieldFlag } from "../../../search/defini
 import type { IndexFigures } from "../../../search/results.ts";
 import type { Space } from "../../../search/vector/space.ts";
 import type { CommandContext } from "../context.ts";
+import { CURSORS_MAX, type CursorCounts } from "./cursors.ts";
 import { searchGroups } from "./fan-out.ts";
 import type { GroupSearch } from "./group-search.ts";
 import { findIndex } from "./index-lookup.ts";
@@ -54,7 +55,8 @@ export function info(context: CommandContext, [name]: readonly string[], positio
   const find = (): Promise<SearchIndex> => findIndex(context, name!, "Unknown index name");
   return searchGroups(context, find, async ({ index, open }) => {
     const figures = await Promise.all(open("info").map(figuresOf));
-    const pairs = { ...descriptionOf(index), ...progressOf(figures), ...detailsOf(index, figures) };
+    const cursors = context.server.searchCursors.count(index.id);
+    const pairs = { ...descriptionOf(index), ...progressOf(figures, cursors), ...detailsOf(index, figures) };
     writeItem(context.begin(position), { pairs });
     context.end(position);
   });
@@ -110,8 +112,11 @@ function describeSpace({ algorithm, numberType, dimensions, metric, tuning }: Sp
   };
 }
 
-/** Version 4 of node-redis reads these entries by position, and throws if the reply ends before them. */
-function progressOf(groups: readonly IndexFigures[]): Record<string, Item> {
+/**
+ * Version 4 of node-redis reads these entries by position, and throws if the reply ends before them. go-redis
+ * reads the values of `cursor_stats` by position, and panics if one is missing.
+ */
+function progressOf(groups: readonly IndexFigures[], cursors: CursorCounts): Record<string, Item> {
   const documents = sumOf(groups, (group) => group.documents);
   const pending = sumOf(groups, (group) => (group.isBuilding ? Math.max(1, group.pendingDocuments) : 0));
   return {
@@ -121,7 +126,15 @@ function progressOf(groups: readonly IndexFigures[]): Record<string, Item> {
     indexing: Number(pending > 0),
     percent_indexed: { double: pending === 0 ? 1 : documents / (documents + pending) },
     gc_stats: { pairs: {} },
-    cursor_stats: { pairs: {} },
+    cursor_stats: {
+      // A cursor holds finished rows, so it is always idle.
+      pairs: {
+        global_idle: cursors.all,
+        global_total: cursors.all,
+        index_capacity: CURSORS_MAX,
+        index_total: cursors.ofIndex,
+      },
+    },
   };
 }
 

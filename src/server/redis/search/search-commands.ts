@@ -5,16 +5,17 @@
  * 2. `src/search` parses the arguments, so that a mistake is reported without asking a leader.
  * 3. `fan-out.ts` sends a `search` to each group, and `search-page.ts` merges their hits into the reply.
  */
-import { nameOfBytes } from "../../../lib/bytes.ts";
+import { bytesOfName, nameOfBytes } from "../../../lib/bytes.ts";
+import type { CommandCategory } from "../../../redis/command.ts";
 import { CommandError } from "../../../redis/errors.ts";
 import { refused } from "../../../redis/refusal.ts";
-import { SearchError } from "../../../search/errors.ts";
+import { SearchError, shown } from "../../../search/errors.ts";
 import type { CommandRow, RunCommand } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { aggregate, useCursor } from "./aggregate.ts";
 import { alterIndex, changeAlias, createIndex, dropIndex, hasFlag } from "./index-changes.ts";
 import { info, writeName } from "./index-info.ts";
-import { currentIndexes, expectSearch, mayRead } from "./index-lookup.ts";
+import { currentIndexes, expectSearch, findIndex, mayRead } from "./index-lookup.ts";
 import { search } from "./search-page.ts";
 import { tagValues } from "./tag-values.ts";
 
@@ -23,15 +24,34 @@ export const COMMAND_BYTES_MAX = 1024 * 1024;
 
 const READ = { flags: ["readonly", "noscript"], isBarrier: true } as const;
 const CHANGE = { flags: ["write", "noscript"], isBarrier: true } as const;
+const DANGEROUS = { categories: ["search", "dangerous"] } as const;
 
 const REFUSED: Readonly<Record<string, readonly string[]>> = {
   "search has no query plans or profiles": ["explain", "explaincli", "profile"],
   "search has no settings": ["config"],
   "search has no suggestions": ["sugadd", "sugdel", "sugget", "suglen"],
   "search has no spelling correction": ["spellcheck", "dictadd", "dictdel", "dictdump"],
-  "search has no synonyms": ["syndump", "synupdate"],
+  "search has no synonyms": ["synadd", "syndump", "synupdate"],
   "combine KNN with a text query in FT.SEARCH or FT.AGGREGATE": ["hybrid"],
+  "write a document with HSET or JSON.SET, and delete it with DEL": ["add", "safeadd", "del"],
+  "read a document with HGETALL or JSON.GET": ["get", "mget"],
+  "only the replication of Redis uses it": [
+    "_createifnx",
+    "_alterifnx",
+    "_dropifx",
+    "_dropindexifx",
+    "_aliasaddifnx",
+    "_aliasdelifx",
+  ],
 };
+
+/** The categories that Redis gives the refused commands, besides `search`. */
+const REFUSED_BY_CATEGORY: readonly (readonly [CommandCategory, readonly string[]])[] = [
+  ["read", ["profile", "sugget", "suglen", "hybrid", "get", "mget"]],
+  ["write", ["sugadd", "sugdel", "add", "safeadd", "del", "_dropifx", "_dropindexifx"]],
+  ["dangerous", ["_dropifx", "_dropindexifx"]],
+  ["admin", ["config"]],
+];
 
 export const SEARCH_COMMANDS: readonly CommandRow[] = [
   {
@@ -47,6 +67,7 @@ export const SEARCH_COMMANDS: readonly CommandRow[] = [
     name: "ft.dropindex",
     arity: -2,
     ...CHANGE,
+    ...DANGEROUS,
     summary: "Drops a search index, and with DD also its documents.",
     differences: [
       "With `DD`, the command is not atomic. It deletes the documents first, so you can repeat it.",
@@ -59,6 +80,7 @@ export const SEARCH_COMMANDS: readonly CommandRow[] = [
     name: "ft.drop",
     arity: -2,
     ...CHANGE,
+    ...DANGEROUS,
     summary: "Drops a search index, and without KEEPDOCS also its documents.",
     syntax: "index [KEEPDOCS]",
     run: changing((context, [name, ...options]) => dropIndex(context, name!, !hasFlag(options, "KEEPDOCS"))),
@@ -97,9 +119,18 @@ export const SEARCH_COMMANDS: readonly CommandRow[] = [
     run: changing((context, args) => changeAlias(context, "deleteAlias", args)),
   },
   {
+    name: "ft.aliaslist",
+    arity: 2,
+    ...READ,
+    summary: "Returns the aliases of a search index.",
+    syntax: "index",
+    run: running(listAliases),
+  },
+  {
     name: "ft.tagvals",
     arity: 3,
     ...READ,
+    ...DANGEROUS,
     summary: "Returns the distinct tags of a field.",
     syntax: "index field",
     run: running(tagValues),
@@ -144,6 +175,7 @@ export const SEARCH_COMMANDS: readonly CommandRow[] = [
     arity: 1,
     ...READ,
     summary: "Returns the names of the indexes that the user may search.",
+    differences: ["The command is in `@read` instead of `@admin`, because it hides the other indexes."],
     run: running(async (context, _args, position) => {
       const indexes = (await currentIndexes(context)).filter((index) => mayRead(context, index));
       const writer = context.begin(position);
@@ -158,11 +190,30 @@ export const SEARCH_COMMANDS: readonly CommandRow[] = [
         name: `ft.${name}`,
         arity: -1,
         flags: ["noscript"],
+        categories: [
+          "search",
+          ...REFUSED_BY_CATEGORY.flatMap(([one, all]) => (all.includes(name) ? one : [])),
+        ],
         ...refused(`FT.${name.toUpperCase()}`, reason),
       };
     }),
   ),
 ];
+
+/** As in Redis 8.10, which added the command, an alias cannot stand for the index. */
+async function listAliases(
+  context: CommandContext,
+  [name]: readonly string[],
+  position: number,
+): Promise<void> {
+  const unknown = `SEARCH_INDEX_NOT_FOUND Index not found: ${shown(name!)}`;
+  const { name: ownName, aliases = [] } = await findIndex(context, name!, unknown);
+  if (ownName !== name) throw new CommandError(unknown);
+  const writer = context.begin(position);
+  writer.setHeader(aliases.length);
+  for (const alias of aliases) writer.bulk(bytesOfName(alias));
+  context.end(position);
+}
 
 /** `run` gets the arguments after the command's name, as byte strings. */
 function running(
