@@ -59,6 +59,11 @@ export interface Document {
   /** The log time at which the key or one of its fields expires next, or 0 for never. */
   readonly deadline: number;
   readonly hasExpiringFields?: boolean;
+  /**
+   * The numbers of the numeric and sortable fields whose `replyValue` is not their first value, as far as
+   * `valuesOf` has read them. That is so for a JSON array, a boolean, and a null that other values follow.
+   */
+  readonly irregularFields?: ReadonlySet<number> | undefined;
   /** The values to index. Only a JSON document can have several. A vector is a blob of its field's type. */
   valuesOf(field: Field): readonly Uint8Array[];
   /** The value for a reply. */
@@ -120,6 +125,7 @@ class HashDocument implements Document {
 class JsonDocument implements Document, Work {
   readonly revision: number;
   readonly deadline: number;
+  irregularFields: Set<number> | undefined;
   readonly #root: Value;
   readonly #chargeTime: Charge;
   #workBytes = 0;
@@ -146,7 +152,10 @@ class JsonDocument implements Document, Work {
       this.hold(2 * PATH_WORK.bytesPerStep);
       values.push(kind === "string" ? contentOf(value, this) : bytesOf(value));
     };
-    for (const match of select(path!, this.#root, this)) {
+    const matches = select(path!, this.#root, this);
+    if ((type === "NUMERIC" || field.flags.has("SORTABLE")) && isIrregular(matches))
+      this.irregularFields = (this.irregularFields ?? new Set()).add(field.number);
+    for (const match of matches) {
       if (kindOf(match) !== "array") add(match);
       else
         for (let item = firstChild(match, this); item !== undefined; item = nextSibling(item, this))
@@ -202,6 +211,11 @@ class JsonDocument implements Document, Work {
   addedItem(): void {}
 }
 
+function isIrregular(matches: readonly Value[]): boolean {
+  const kind = matches.length === 0 ? "null" : kindOf(matches[0]!);
+  return kind === "null" ? matches.length > 1 : kind !== "string" && kind !== "number";
+}
+
 /** What an index keeps of a document. */
 export interface Content {
   /** By field. */
@@ -242,6 +256,7 @@ function readContent({ fields, scoreSource, defaultScore }: Definition, document
     digest = BigInt.asUintN(64, digest + 1n);
     return found;
   });
+  if (document.irregularFields) digest = Bun.hash.wyhash(String([...document.irregularFields]), digest);
   const numbers = fields.map((field) => numbersIn(values[field.number]!, field));
   const isLarge = bytes > STEP_BYTES_MAX;
   const kept = isLarge ? values.map((found) => found.map((value) => new Uint8Array(value))) : values;

@@ -11,7 +11,7 @@ import { hasShard, type ShardRange } from "../../../protocol/shard-range.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import type { Job } from "../../time/background-work.ts";
 import type { Charge } from "../../time/time-budget.ts";
-import type { Definition } from "../definition.ts";
+import type { Definition, Field } from "../definition.ts";
 import { type Content, type Document, EXCLUDED, InvalidDocument } from "../document.ts";
 import { addRow, type Bits, deleteRow, grown, hasRow, rowsOf } from "./arrays.ts";
 import { Dictionary } from "./dictionary.ts";
@@ -59,6 +59,8 @@ export class Segment {
   #places = new Uint16Array(0);
   /** Stays empty if no row needs it. */
   #ranking = new Float32Array(0);
+  /** The rows for which a field is among the `irregularFields` of the document. Most fields have none. */
+  readonly #irregular = new Map<number, Bits>();
   #length = 0;
   #addedLength = 0;
   readonly #shards = { first: Number.POSITIVE_INFINITY, last: 0 };
@@ -86,6 +88,7 @@ export class Segment {
     let bytes = this.keys.bytes + this.#live.byteLength + this.#rowEnds.byteLength;
     bytes += this.#versions.byteLength + this.#places.byteLength + this.#ranking.byteLength;
     for (const column of this.columns) bytes += COLUMN_BYTES + column.bytes;
+    for (const bits of this.#irregular.values()) bytes += bits.byteLength;
     return bytes;
   }
 
@@ -118,6 +121,11 @@ export class Segment {
       this.failedRows++;
       this.lastFailure = { key: this.keys.textOf(term), message: content.message };
       return undefined;
+    }
+    for (const field of document.irregularFields ?? []) {
+      const bits = grown(this.#irregular.get(field) ?? new Int32Array(0), (row >> 5) + 1);
+      addRow(bits, row);
+      this.#irregular.set(field, bits);
     }
     const job = this.#addContent(row, content, charge);
     if (content.isLarge) return job;
@@ -226,6 +234,11 @@ export class Segment {
 
   revisionOf(row: number): number {
     return this.#versions[VERSION_FACTS * row + REVISION]!;
+  }
+
+  /** The rows whose reply for a numeric or sortable field is not the value in its column. */
+  irregularRowsOf({ number }: Field): Bits | undefined {
+    return this.#irregular.get(number);
   }
 
   /** See `WordCounts`, for these two. */
