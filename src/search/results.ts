@@ -4,7 +4,8 @@ import { decodeObject, encodeObject } from "../../protocol/cbor-object.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import { RespWriter } from "../../protocol/resp/resp.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
-import { textOfNumber } from "./aggregate/values.ts";
+import type { PartialGroup } from "./aggregate/groups.ts";
+import { bytesOfValue, textOfNumber } from "./aggregate/values.ts";
 import { type Document, InvalidDocument } from "./document.ts";
 import { highlighted } from "./highlight.ts";
 import { bytesOfHit, type Hit } from "./hits.ts";
@@ -34,6 +35,9 @@ export interface Results {
   readonly startedMs: number;
   readonly total: number;
   readonly rows: readonly ResultRow[];
+  /** These two are only for a task with a `plan`. See `Search.failure`, which comes with `done`. */
+  readonly partials?: readonly PartialGroup[] | undefined;
+  readonly failure?: string | undefined;
   /** Only for FT.INFO. */
   readonly figures?: IndexFigures | undefined;
 }
@@ -66,13 +70,18 @@ type EncodedRow = readonly [
   fieldCount: number,
   contentEnd: number,
 ];
-type EncodedResults = Omit<Results, "rows"> & { readonly rows: EncodedRow[]; readonly content: Uint8Array };
+type EncodedResults = Omit<Results, "rows" | "partials"> & {
+  readonly rows: EncodedRow[];
+  readonly content: Uint8Array;
+  readonly partials?: unknown;
+};
 
 type OutputSettings = Pick<View, "charge"> & { readonly seed: number };
 
 /** Collects the rows of one part. */
 export class ResultsWriter {
   readonly #rows: EncodedRow[] = [];
+  readonly #partials: unknown[] = [];
   readonly #content = new ByteWriter(1024);
   readonly #fields = new RespWriter(this.#content);
   #rowBytes = 0;
@@ -108,15 +117,37 @@ export class ResultsWriter {
     this.#rowBytes += bytesOfHit(hit);
   }
 
-  finish({ figures, ...head }: Omit<Results, "rows">): Uint8Array {
-    const content = this.#content.view();
-    const encoded = encodePart({ ...head, ...(figures && { figures }), rows: this.#rows, content });
+  addPartial(partial: PartialGroup): void {
+    this.#partials.push(replaced(partial, -0, false));
+    this.#rowBytes += bytesOfValue(partial);
+  }
+
+  finish({ figures, failure, ...head }: Omit<Results, "rows" | "partials">): Uint8Array {
+    const encoded = encodePart({
+      ...head,
+      ...(figures && { figures }),
+      ...(failure && { failure }),
+      ...(this.#partials.length > 0 && { partials: this.#partials }),
+      rows: this.#rows,
+      content: this.#content.view(),
+    });
     this.#content.reset();
     return encoded;
   }
 }
 
-function* fieldsOf(document: Document, task: Task, output: OutputSettings): ReturnType<Document["entries"]> {
+/** The encoder would lose the sign of -0, so `false` stands for that. */
+function replaced(value: unknown, from: number | boolean, to: number | boolean): unknown {
+  if (Array.isArray(value)) return value.map((item) => replaced(item, from, to));
+  return Object.is(value, from) ? to : value;
+}
+
+/** The names and values of the task's outputs. They are borrowed from the document. */
+export function* fieldsOf(
+  document: Document,
+  task: Task,
+  output: OutputSettings,
+): ReturnType<Document["entries"]> {
   const { outputs, outputsAll, highlight, query } = task;
   const marking = highlight && {
     seed: output.seed,
@@ -178,5 +209,7 @@ export function decodePart(bytes: Uint8Array): Part {
       };
     },
   );
-  return { state: part.state, startedMs: part.startedMs, total: part.total, figures: part.figures, rows };
+  const { state, startedMs, total, figures, failure } = part;
+  const partials = replaced(part.partials, false, -0) as Results["partials"];
+  return { state, startedMs, total, figures, failure, partials, rows };
 }

@@ -6,7 +6,7 @@
  * For example, the leader of a group answers `FT.SEARCH books roses` like this:
  *
  *     const task = parseSearch(["roses"], definition);   // search-command.ts
- *     const search = new Search(task, view);             // the view has the segments at one moment
+ *     const search = new Search(task, view, output);     // the view has the segments at one moment
  *     yield* search.run();                               // counts the matches, and keeps the best ten
  *
  * Names, keys and arguments are byte strings here: each character stands for one byte (`nameOfBytes`).
@@ -14,8 +14,12 @@
  */
 import { nameOfBytes } from "../lib/bytes.ts";
 import type { Job } from "../time/background-work.ts";
+import { BestMatches } from "./aggregate/best-matches.ts";
+import { type GroupOutput, MatchGroups } from "./aggregate/match-groups.ts";
+import { SegmentMatches } from "./aggregate/segment-matches.ts";
 import type { Field } from "./definition.ts";
 import { DOCUMENT_US } from "./document.ts";
+import { SearchError } from "./errors.ts";
 import { BestHits, bytesOfHit, type Hit, type SortValue } from "./hits.ts";
 import { Matcher } from "./query/matcher.ts";
 import { Scorer } from "./query/scorer.ts";
@@ -40,21 +44,31 @@ interface RowValues {
 
 /** One task on one view. */
 export class Search {
-  /** The number of matches so far. */
+  /** The number of matches so far, without those that the FILTER steps of a plan have removed. */
   total = 0;
   /**
-   * The hits from the rank `skipped` on. A task with a `count` has them at the end of `run`. For another
-   * task, `run` adds those of one segment at a time.
+   * The hits from the rank `skipped` on. A task with a `count` or a `plan` has them at the end of `run`. For
+   * another task, `run` adds those of one segment at a time.
    */
   hits: Hit[] = [];
   skipped = 0;
+  /** The error of a step of the plan. It has ended the search, and counts after the earlier results. */
+  failure: string | undefined;
   readonly #task: Task;
   readonly #view: View;
   /** Kept between the two passes of a ranked search, because expanding a pattern is expensive. */
   readonly #matchers = new Map<Segment, Matcher>();
   readonly #nearest: NearestRows | undefined;
+  readonly #steps: BestMatches | MatchGroups | undefined;
 
-  constructor(task: Task, view: View) {
+  constructor(task: Task, view: View, output: GroupOutput) {
+    if (task.plan !== undefined) {
+      const { last, rowSteps } = task.plan;
+      this.#steps =
+        last.kind === "group"
+          ? new MatchGroups(last, rowSteps.length > 0, view, output)
+          : new BestMatches(task, last, view);
+    }
     this.#nearest = task.nearest && new NearestRows(view, task.nearest.distance, task.count!);
     this.#task = task;
     this.#view = view;
@@ -69,8 +83,19 @@ export class Search {
       yield* view.segments((frozen, isTemporary) => this.#count(scorer, frozen, isTemporary));
     const best = count === undefined ? undefined : new BestHits(count, isDescending);
     // Later documents tend to have higher values. If the best come first, most others are rejected quickly.
-    yield* view.segments((frozen) => this.#search(frozen, scorer, best), isDescending);
+    const isNewestFirst = this.#steps instanceof BestMatches ? this.#steps.isNewestFirst : isDescending;
+    try {
+      yield* view.segments(
+        (frozen, isTemporary) => this.#search(frozen, isTemporary, scorer, best),
+        isNewestFirst,
+      );
+    } catch (error) {
+      if (this.#steps === undefined || !(error instanceof SearchError)) throw error;
+      this.failure = error.message;
+    }
     scorer?.close();
+    if (this.#steps instanceof BestMatches) this.hits = yield* this.#steps.takeSorted();
+    else if (this.#steps !== undefined && this.failure === undefined) yield* this.#steps.flush();
     if (best !== undefined) this.hits = yield* best.takeSorted();
   }
 
@@ -88,7 +113,12 @@ export class Search {
     else this.#matchers.set(frozen.segment, matcher);
   }
 
-  *#search({ segment, live }: FrozenSegment, scorer: Scorer | undefined, best: BestHits | undefined): Job {
+  *#search(
+    { segment, live }: FrozenSegment,
+    isTemporary: boolean,
+    scorer: Scorer | undefined,
+    best: BestHits | undefined,
+  ): Job {
     const matcher = this.#matchers.get(segment) ?? new Matcher(segment, this.#view);
     this.#matchers.delete(segment);
     const matches = yield* matcher.match(this.#task.query, live);
@@ -99,6 +129,11 @@ export class Search {
       const ranks = scorer && (yield* scorer.ranksOf(matcher, matches, rows));
       if (this.#nearest !== undefined)
         this.total += yield* this.#offerNearest(best!, segment, matches, ranks);
+      else if (this.#steps !== undefined)
+        this.total -= yield* this.#steps.add(
+          new SegmentMatches(this.#task, this.#view, segment, rows, ranks),
+          isTemporary,
+        );
       else if (best === undefined) this.#addAll(segment, rows, ranks);
       else yield* this.#offerAll(best, segment, rows, ranks);
     }

@@ -1,3 +1,4 @@
+import type { LeaderPlan } from "./aggregate/steps.ts";
 import { type Definition, type Field, type Source, sourceOf } from "./definition.ts";
 import type { Highlight } from "./highlight.ts";
 import type { Selection } from "./selection.ts";
@@ -24,6 +25,8 @@ export interface Task extends Selection {
   readonly highlight?: Highlight | undefined;
   /** If set, the key of each hit is a tag of this field, and no document. */
   readonly tagField?: Field;
+  /** The steps of an aggregation that reduce the matches before they are sent. Only without a `count`. */
+  readonly plan?: LeaderPlan | undefined;
 }
 
 export interface Output {

@@ -8,6 +8,8 @@ import type { FrozenSegment } from "./segment/segment.ts";
 /** The documents of one index in one Raft group, as they were at one moment. */
 export interface View {
   readonly definition: Definition;
+  /** The segments in memory, from the oldest. */
+  readonly frozen: readonly FrozenSegment[];
   /**
    * Runs `visit` for each segment. If the index does not fit into memory, this builds temporary segments for
    * the rest, so `visit` must keep no segment that `isTemporary`.

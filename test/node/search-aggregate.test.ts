@@ -77,6 +77,7 @@ test.each([
   ["* APPLY @none AS x", "Property `none` not loaded nor in pipeline"],
   ["* GROUPBY 1 @shop SORTBY 1 @n", "Property `n` not loaded nor in pipeline"],
   ["* APPLY upper(@shop) AS x", "consider using EXISTS if applicable for shop"],
+  ["* SORTBY 1 @n MAX 5 FILTER @n>1 SORTBY 1 @shop", "Multiple SORTBY steps are not allowed"],
   ["* APPLY 1+ AS x", "Syntax error"],
   ["* APPLY [1] AS x", "Syntax error"],
   ["* APPLY constructor(1) AS x", "Unknown function name"],
@@ -105,4 +106,32 @@ test("a cursor continues on any node, and ends when it is read, deleted or idle"
   await open(" MAXIDLE 1500");
   expect(await heldBytes()).toBeGreaterThan(0);
   await eventually("the idle cursor is freed", async () => (await heldBytes()) === 0);
+});
+
+test.each([
+  ["WITHCOUNT LIMIT 0 5", 30, 5],
+  ["WITHOUTCOUNT LIMIT 0 5 APPLY @n*2 AS d", 30, 5],
+  ["WITHCOUNT FILTER @n<20 LIMIT 18 5", 20, 2],
+  ["WITHCOUNT SORTBY 1 @n MAX 4", 30, 4],
+  ["WITHCOUNT SORTBY 1 @n MAX 4 GROUPBY 1 @n", 4, 4],
+  ["WITHCOUNT GROUPBY 1 @shop LIMIT 0 1", 3, 1],
+  ["SORTBY 0", 30, 30],
+  ["SORTBY 0 MAX 3", 30, 3],
+])("%s has a total of %d, and %d rows", async (steps, total, length) => {
+  const [first, ...rows] = (await redis.run(`FT.AGGREGATE sales * ${steps}`)) as Reply[];
+  expect([Number(first), rows.length]).toEqual([total, length]);
+});
+
+test("the group of null is the lowest, whereas a missing value and nan come last", async () => {
+  expect(await aggregate("* GROUPBY 1 @shop SORTBY 1 @shop MAX 1")).toEqual([{ shop: undefined }]);
+  expect((await aggregate("* SORTBY 1 @shop MAX 30")).at(-1)).toEqual({});
+  const sums = "* APPLY case(@n%2,@n,'none') AS odd GROUPBY 1 @n REDUCE SUM 1 @odd AS sum SORTBY 2 @sum DESC";
+  expect((await aggregate(`${sums} LIMIT 13 3`)).map(({ sum }) => sum)).toEqual(["3", "1", "nan"]);
+});
+
+test("a generated alias keeps the characters beyond ASCII", async () => {
+  const reply = await redis.client.call(
+    ..."FT.AGGREGATE sales * LOAD 3 n AS Größe GROUPBY 0 REDUCE MAX 1 @Größe".split(" "),
+  );
+  expect(reply).toContain(Buffer.from("__generated_aliasmaxgröße").toString("latin1"));
 });

@@ -2,6 +2,8 @@ import type { Search as SearchRequest } from "../../../protocol/client/search-me
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { DataError } from "../../data/errors.ts";
 import { bytesOfName } from "../../lib/bytes.ts";
+import type { Random } from "../../lib/prng.ts";
+import type { PartialGroup } from "../../search/aggregate/groups.ts";
 import { DOCUMENT_US, InvalidDocument } from "../../search/document.ts";
 import type { Hit } from "../../search/hits.ts";
 import { PART_BYTES, ResultsWriter } from "../../search/results.ts";
@@ -47,6 +49,7 @@ export class OpenSearch {
   readonly #indexes: NodeIndexes;
   readonly #time: TimeBudget;
   readonly #memory: SearchMemory;
+  readonly #random: Random;
   readonly #task: ReturnType<typeof decodeTask>;
   /** Unset once the search has found all hits. */
   #job: Job | undefined;
@@ -55,7 +58,12 @@ export class OpenSearch {
   #heldResultBytes = 0;
 
   constructor(
-    deps: { readonly indexes: NodeIndexes; readonly time: TimeBudget; readonly memory: SearchMemory },
+    deps: {
+      readonly indexes: NodeIndexes;
+      readonly time: TimeBudget;
+      readonly memory: SearchMemory;
+      readonly random: Random;
+    },
     part: Part,
     request: SearchRequest,
     { checksClockExpiry, clockMs }: Readonly<ReadTime>,
@@ -64,6 +72,7 @@ export class OpenSearch {
     this.#indexes = deps.indexes;
     this.#time = deps.time;
     this.#memory = deps.memory;
+    this.#random = deps.random;
     this.part = part;
     this.generation = part.generation;
     this.askedMs = this.#startedMs = nowMs;
@@ -109,7 +118,7 @@ export class OpenSearch {
     }
     const shards = shardRange(shard, shardEnd);
     this.view = new IndexView(index, shards, replica.logTimeMs, this.#indexes.settings, this.#memory);
-    this.#search = new Search(this.#task, this.view);
+    this.#search = new Search(this.#task, this.view, { send: this.#send, random: this.#random });
     yield* this.#search.run();
   }
 
@@ -124,14 +133,14 @@ export class OpenSearch {
 
   #step(request: SearchRequest): number {
     const hit = this.#nextHit(request);
-    if (hit === undefined) {
-      const { done, value } = this.#job!.next();
-      if (done) this.#job = undefined;
-      return value ?? 0;
-    }
     const task = this.#task;
     const hasContent = request.withContent && (task.outputsAll || task.outputs.length > 0);
     try {
+      if (hit === undefined) {
+        const { done, value } = this.#job!.next();
+        if (done) this.#job = undefined;
+        return value ?? 0;
+      }
       this.#results.add(
         hit,
         task,
@@ -144,6 +153,11 @@ export class OpenSearch {
     }
     return hasContent ? DOCUMENT_US : FIELD_US;
   }
+
+  readonly #send = (partial: PartialGroup): void => {
+    this.#results.addPartial(partial);
+    this.#wrote(this.#results.bytes);
+  };
 
   readonly #wrote = (bytes: number): void => {
     this.#memory.hold(bytes - this.#heldResultBytes);
@@ -162,6 +176,7 @@ export class OpenSearch {
       startedMs: this.#startedMs,
       total: this.#search?.total ?? 0,
       figures,
+      failure: isDone ? this.#search?.failure : undefined,
     });
     const isOver = isDone && request.withContent;
     if (!isOver) {

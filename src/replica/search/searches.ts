@@ -70,6 +70,7 @@ export class Searches {
       const deps = {
         indexes: this.indexes,
         time: host.time,
+        random: this.#deps.env.random,
         memory: new SearchMemory(account, heldBytesMax),
       };
       search = new OpenSearch(deps, part, request, time, nowMs);

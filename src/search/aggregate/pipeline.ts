@@ -3,59 +3,39 @@ import { Heap } from "../../lib/heap.ts";
 import type { Random } from "../../lib/prng.ts";
 import type { Job } from "../../time/background-work.ts";
 import type { Charge } from "../../time/time-budget.ts";
-import { SearchError } from "../errors.ts";
-import type { Expression } from "./expression.ts";
-import type { Accumulator } from "./reducers.ts";
+import { Groups, type PartialGroup } from "./groups.ts";
 import {
-  bytesOfRow,
-  bytesOfValue,
-  charged,
-  chargeOfRow,
-  compareValues,
-  identityOf,
-  isTrue,
-  type Row,
-  type Value,
-} from "./values.ts";
-
-export type Step =
-  | { readonly kind: "apply"; readonly name: string; readonly expression: Expression }
-  | { readonly kind: "filter"; readonly expression: Expression }
-  | Grouping
-  | Arrangement;
-
-export interface Grouping {
-  readonly kind: "group";
-  readonly properties: readonly string[];
-  readonly reducers: ReadonlyMap<string, () => Accumulator>;
-}
-
-/** SORTBY and LIMIT together. */
-export interface Arrangement {
-  readonly kind: "arrange";
-  order: readonly { readonly property: string; readonly isDescending: boolean }[];
-  offset: number;
-  limit: number;
-}
+  type Arrangement,
+  chargeSorting,
+  compareSortValues,
+  type Grouping,
+  runRowStep,
+  type Step,
+  sortValuesOf,
+} from "./steps.ts";
+import { bytesOfRow, chargeOfRow, type Row } from "./values.ts";
 
 export interface Resources {
-  /** Accounts for memory that the aggregation keeps, or releases it. Throws if there is no room. */
+  /** These account for the memory of rows and of groups, or release it. They throw if there is no room. */
   hold(bytes: number): void;
+  holdGroups(bytes: number): void;
   readonly charge: Charge;
   readonly random: Random;
 }
 
 interface Stage {
   add(row: Row, charge: Charge): void;
+  merge?(partial: PartialGroup): void;
   /** Passes on the rows that had to wait for the end of the input. */
   finish?(): Job;
 }
 
+interface SortedRow {
+  readonly row: Row;
+  readonly number: number;
+}
+
 const ROW_US = 0.3;
-const GROUP_BYTES = 160;
-const ACCUMULATOR_BYTES = 384;
-/** The most groups to which one row may belong, if its properties are lists. */
-const GROUPS_PER_ROW_MAX = 4096;
 
 export class Pipeline {
   /** The results. They stay held. */
@@ -82,54 +62,52 @@ export class Pipeline {
     }
   }
 
+  /** Takes groups of rows that have passed the steps up to the first GROUPBY elsewhere. */
+  *merge(partials: readonly PartialGroup[]): Job {
+    const stage = this.#stages.find(({ merge }) => merge !== undefined);
+    for (const partial of partials) {
+      stage!.merge!(partial);
+      yield partial.length * ROW_US;
+    }
+  }
+
   *finish(): Job {
     for (const stage of this.#stages) if (stage.finish !== undefined) yield* stage.finish();
   }
 
   #stageOf(step: Step, next: Stage): Stage {
-    if (step.kind === "apply")
-      return { add: (row, charge) => next.add(row.set(step.name, step.expression(row, charge)), charge) };
-    if (step.kind === "filter")
-      return { add: (row, charge) => isTrue(step.expression(row, charge)) && next.add(row, charge) };
     if (step.kind === "group") return this.#group(step, next);
-    return step.order.length > 0 ? this.#sort(step, next) : this.#limit(step, next);
+    if (step.kind === "arrange")
+      return step.order.length > 0 ? this.#sort(step, next) : this.#limit(step, next);
+    return { add: (row, charge) => runRowStep(step, row, charge) && next.add(row, charge) };
   }
 
-  #group({ properties, reducers }: Grouping, next: Stage): Stage {
-    const { hold, random } = this.#resources;
-    const groups = new Map<
-      string,
-      { readonly values: readonly Value[]; readonly accumulators: Accumulator[]; bytes: number }
-    >();
-    const add = (input: Row, charge: Charge): void => {
-      for (const values of combinationsOf(properties.map((name) => input.get(name) ?? null))) {
-        const identity = identityOf(charged(values, charge));
-        let group = groups.get(identity);
-        let bytes = 0;
-        if (group === undefined) {
-          group = { values, accumulators: [...reducers.values()].map((create) => create()), bytes };
-          groups.set(identity, group);
-          bytes = GROUP_BYTES + identity.length + bytesOfValue(values) + reducers.size * ACCUMULATOR_BYTES;
-        }
-        for (const accumulator of group.accumulators) bytes += accumulator.add(input, charge, random);
-        group.bytes += bytes;
-        if (bytes !== 0) hold(bytes);
-        charge(reducers.size * ROW_US);
-      }
+  #group(step: Grouping, next: Stage): Stage {
+    const { holdGroups, random } = this.#resources;
+    let groups = new Groups(step, random);
+    let heldBytes = 0;
+    const account = (): void => {
+      if (groups.bytes !== heldBytes) holdGroups(groups.bytes - heldBytes);
+      heldBytes = groups.bytes;
     };
     const pipeline = this;
-    function* finish(): Job {
-      pipeline.arranged = undefined;
-      for (const [identity, { values, accumulators, bytes }] of groups) {
-        const row: Row = new Map(properties.map((name, at) => [name, values[at]!]));
-        for (const [at, name] of [...reducers.keys()].entries()) row.set(name, accumulators[at]!.result());
-        groups.delete(identity);
-        hold(-bytes);
-        next.add(row, chargeOfRow(pipeline.#resources.charge));
-        yield ROW_US;
-      }
-    }
-    return { add, finish };
+    return {
+      add(row, charge) {
+        groups.add(row, charge);
+        account();
+      },
+      merge(partial) {
+        groups.merge(partial);
+        account();
+      },
+      *finish() {
+        pipeline.arranged = undefined;
+        for (let group = 0; group < groups.count; group++, yield ROW_US)
+          next.add(groups.rowOf(group), chargeOfRow(pipeline.#resources.charge));
+        groups = new Groups(step, random);
+        account();
+      },
+    };
   }
 
   #limit({ offset, limit }: Arrangement, next: Stage): Stage {
@@ -144,23 +122,21 @@ export class Pipeline {
     };
   }
 
-  /** A missing value comes last in both directions, and equal rows keep their order. */
+  /** Equal rows keep their order. */
   #sort({ order, offset, limit }: Arrangement, next: Stage): Stage {
     const { hold, charge: chargeComparison } = this.#resources;
-    const worstFirst = new Heap<{ readonly row: Row; readonly number: number }>((b, a) => {
-      for (const { property, isDescending } of order) {
-        const [x = null, y = null] = [a.row.get(property), b.row.get(property)];
-        const found = compareValues(charged(x, chargeComparison), charged(y, chargeComparison));
-        if (found !== 0) return isDescending || x === null || y === null ? -found : found;
-      }
-      return a.number - b.number;
-    });
+    const compare = (a: SortedRow, b: SortedRow): number =>
+      compareSortValues(order, sortValuesOf(order, a.row), sortValuesOf(order, b.row), chargeComparison) ||
+      a.number - b.number;
+    const worstFirst = new Heap<SortedRow>((b, a) => compare(a, b));
     let count = 0;
     const add = (row: Row, charge: Charge): void => {
-      // The number of comparisons depends on the other rows, so only one counts toward the row's limit.
-      for (const { property } of order) charged(row.get(property) ?? null, charge);
-      worstFirst.add({ row, number: count++ });
-      hold(bytesOfRow(row) - (worstFirst.size > offset + limit ? bytesOfRow(worstFirst.takeTop()!.row) : 0));
+      chargeSorting(order, row, charge);
+      const added = { row, number: count++ };
+      const isFull = worstFirst.size === offset + limit;
+      if (isFull && (worstFirst.size === 0 || compare(added, worstFirst.top!) > 0)) return;
+      hold(bytesOfRow(row) - (isFull ? bytesOfRow(worstFirst.takeTop()!.row) : 0));
+      worstFirst.add(added);
     };
     const pipeline = this;
     function* finish(): Job {
@@ -175,17 +151,4 @@ export class Pipeline {
     }
     return { add, finish };
   }
-}
-
-/** A row with a list belongs to the group of each item. */
-function combinationsOf(values: readonly Value[]): readonly (readonly Value[])[] {
-  let combinations = [values];
-  for (const [at, value] of values.entries()) {
-    if (!Array.isArray(value)) continue;
-    const items: readonly Value[] = value.length === 0 ? [null] : value;
-    if (combinations.length * items.length > GROUPS_PER_ROW_MAX)
-      throw new SearchError(`ERR a row may belong to at most ${GROUPS_PER_ROW_MAX} groups`);
-    combinations = combinations.flatMap((each) => items.map((item) => each.with(at, item)));
-  }
-  return combinations;
 }

@@ -49,7 +49,7 @@ test("any arguments are a definition and a command, or get a SearchError", () =>
   };
   const expression = () =>
     draw("@n @g @x + - ^ == && ! ( ) ( ) , 'a' ' upper( exists( substr( split( $p . [", 7).join("");
-  const resources = { hold() {}, charge() {}, random };
+  const resources = { hold() {}, holdGroups() {}, charge() {}, random };
   const attempts = [
     () =>
       parseDefinition([

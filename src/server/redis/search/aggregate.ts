@@ -4,18 +4,25 @@ import { bytesOfName } from "../../../lib/bytes.ts";
 import { CommandError } from "../../../redis/errors.ts";
 import { type AggregateCommand, parseAggregate } from "../../../search/aggregate/aggregate-command.ts";
 import { Pipeline } from "../../../search/aggregate/pipeline.ts";
+import { rowOf } from "../../../search/aggregate/step-parser.ts";
 import { type Row, textOf, type Value } from "../../../search/aggregate/values.ts";
 import { definitionOf } from "../../../search/definition.ts";
+import { SearchError } from "../../../search/errors.ts";
+import type { Grammar } from "../../../search/grammar.ts";
 import { fieldsIn, type ResultRow } from "../../../search/results.ts";
-import { numberOf, Words } from "../../../search/words.ts";
+import { Words } from "../../../search/words.ts";
 import { BackgroundWork } from "../../../time/background-work.ts";
 import type { CommandContext } from "../context.ts";
 import type { CursorOwner, CursorPage } from "./cursors.ts";
 import { searchGroups, streamAll } from "./fan-out.ts";
+import type { GroupSearch } from "./group-search.ts";
 import { findSearched } from "./index-lookup.ts";
 import { fetchPage, totalOf, writeResults } from "./search-page.ts";
 
 const VALUE_US = 0.1;
+/** If leaders are likely to send little, this many more work at the same time. */
+const GROUPS_AHEAD = 7;
+const FEW_ROWS = 1000;
 
 export function aggregate(
   context: CommandContext,
@@ -32,18 +39,23 @@ export function aggregate(
       const work = new BackgroundWork(time);
       const pipeline = new Pipeline(command.steps, {
         hold: (bytes) => memory.add(bytes),
+        holdGroups: (bytes) => memory.addGroups(bytes),
         charge: time.charge,
         random,
       });
       const add = (rows: readonly ResultRow[]): Promise<void> =>
-        work.resultOf(pipeline.add(rows.values().map((row) => rowOf(row, command))));
-      if (command.count === undefined) await streamAll(groups, ({ rows }) => add(rows));
+        work.resultOf(pipeline.add(rows.values().map((row) => rowOfHit(row, command))));
+      const receive = async ({ rows, partials, failure }: GroupSearch): Promise<void> => {
+        await (partials.length > 0 ? work.resultOf(pipeline.merge(partials)) : add(rows));
+        if (failure !== undefined) throw new SearchError(failure);
+      };
+      if (command.count === undefined) await streamAll(groups, receive, groupsAheadOf(command));
       else await add(await fetchPage(groups, { ...command, offset: 0, hasContent: true }, work));
       await work.resultOf(pipeline.finish());
       const { rows, arranged = rows.length } = pipeline;
-      // The leaders have applied the limit of a single step already.
-      const isLimited = command.steps.length === 1 && command.steps[0]!.kind === "arrange";
-      const total = isLimited ? totalOf(groups, command) : arranged;
+      const total = isCountedByLeaders(command, definitionOf(index).grammar)
+        ? totalOf(groups, command)
+        : arranged;
       if (command.cursor === undefined) writeRows(context, context.begin(position), total, rows);
       else
         writePage(
@@ -78,11 +90,19 @@ function ownerOf({ identity }: CommandContext, index: string): CursorOwner {
   return `${index} ${identity.user ?? ""}`;
 }
 
-function rowOf(hit: ResultRow, { keyNames, numericNames, needsScores }: AggregateCommand): Row {
-  const row: Row = new Map(keyNames.map((name) => [name, hit.key]));
-  for (const [name, text] of fieldsIn(hit))
-    row.set(name, numericNames.has(name) ? (numberOf(text) ?? text) : text);
-  return needsScores ? row.set("__score", hit.score) : row;
+function rowOfHit(hit: ResultRow, command: AggregateCommand): Row {
+  return rowOf(hit.key, fieldsIn(hit), command, command.needsScores ? hit.score : undefined);
+}
+
+function groupsAheadOf({ plan }: AggregateCommand): number {
+  if (plan === undefined) return 0;
+  return plan.last.kind === "group" || plan.last.offset + plan.last.limit <= FEW_ROWS ? GROUPS_AHEAD : 0;
+}
+
+/** Whether only the leaders know how many rows have reached the last SORTBY or LIMIT. */
+function isCountedByLeaders({ steps, plan }: AggregateCommand, grammar: Grammar): boolean {
+  if (steps.some(({ kind }) => kind === "group") || (grammar === 1 && steps.length > 1)) return false;
+  return plan !== undefined || steps[0]?.kind === "arrange";
 }
 
 function writePage(context: CommandContext, position: number, { total, rows, next }: CursorPage): void {

@@ -79,16 +79,23 @@ export async function fetchAll(groups: readonly GroupSearch[]): Promise<void> {
 }
 
 /**
- * Passes the hits of an unordered task to `visit`, a part at a time. The groups are read one after another.
+ * Passes the hits of an unordered task to `visit`, a part at a time. The groups are visited one after
+ * another. Meanwhile, up to `aheadMax` of the following groups work ahead.
  */
 export async function streamAll(
   groups: readonly GroupSearch[],
   visit: (group: GroupSearch) => Promise<void>,
+  aheadMax = 0,
 ): Promise<void> {
-  for (const group of groups)
-    while (!group.isDone) {
+  const ahead: Promise<void>[] = [];
+  for (const [at, group] of groups.entries()) {
+    for (let next = at + 1; next <= at + aheadMax && next < groups.length; next++)
+      ahead[next] ??= groups[next]!.fetchAhead();
+    if (ahead[at] !== undefined) await ahead[at];
+    do {
       await group.fetch();
       await visit(group);
       group.dropRows();
-    }
+    } while (!group.isDone);
+  }
 }

@@ -3,6 +3,8 @@ import type { Search } from "../../../../protocol/client/search-messages.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { ShardRange } from "../../../../protocol/shard-range.ts";
 import { CommandError, errorText } from "../../../redis/errors.ts";
+import type { PartialGroup } from "../../../search/aggregate/groups.ts";
+import { bytesOfValue } from "../../../search/aggregate/values.ts";
 import { definitionOf } from "../../../search/definition.ts";
 import {
   decodePart,
@@ -24,6 +26,8 @@ const PAUSE_MS = 5;
  * finishes, because the client may have closed only its sending side.
  */
 const UNWANTED_MS = 400;
+/** See `fetchAhead`. */
+const AHEAD_BYTES_MAX = 1024 * 1024;
 const NO_TASK = new Uint8Array(0);
 
 /** A leader cannot continue a search, so the command must start again. */
@@ -45,6 +49,9 @@ export function newToken({ random, runId }: ServerContext): string {
 export class GroupSearch {
   /** The hits that `fetch` has received since the last `want`. */
   rows: ResultRow[] = [];
+  /** See `Results`, for these two. */
+  partials: PartialGroup[] = [];
+  failure: string | undefined;
   total = 0;
   figures: IndexFigures | undefined;
   /** Whether the total is final, and all wanted hits have arrived. */
@@ -100,7 +107,7 @@ export class GroupSearch {
 
   dropRows(): void {
     this.#memory.add(-this.#rowBytes);
-    [this.rows, this.#rowBytes] = [[], 0];
+    [this.rows, this.partials, this.#rowBytes] = [[], [], 0];
   }
 
   /**
@@ -124,12 +131,31 @@ export class GroupSearch {
     // After a lost response, two leaders may have begun the search, and the first may lead again.
     this.#startedMs ??= part.startedMs;
     if (part.startedMs !== this.#startedMs) throw new Restart({ state: "gone" });
-    this.#received(part, response.value!.length + part.rows.length * ROW_BYTES);
+    const partialBytes = part.partials === undefined ? 0 : bytesOfValue(part.partials);
+    this.#received(part, response.value!.length + part.rows.length * ROW_BYTES + partialBytes);
     if (this.isDone) return;
     const { server, hasLeft } = this.#context;
     if (hasLeft && server.clock.nowMs() > this.#abandonedFromMs)
       throw new CommandError("ERR the search was cancelled, because the client has closed its connection");
-    if (part.rows.length === 0) await pause(server, PAUSE_MS);
+    if (part.rows.length === 0 && part.partials === undefined) await pause(server, PAUSE_MS);
+  }
+
+  /**
+   * Fetches all results if they are few. Otherwise, and after an error, the search begins again with the next
+   * `fetch`, because a leader would neither keep it for long, nor free its memory meanwhile.
+   */
+  async fetchAhead(): Promise<void> {
+    const first = this.#request;
+    try {
+      while (!this.isDone && this.#rowBytes < AHEAD_BYTES_MAX) await this.fetch();
+      if (this.isDone) return;
+    } catch {
+      // An error that lasts is reported by `fetch`.
+    }
+    this.close();
+    this.#request = { ...first, token: newToken(this.#context.server) };
+    this.#startedMs = undefined;
+    this.want(first.from, first.count, first.withContent);
   }
 
   /** Lets the leader free the search. Without this, it does so after a few seconds. */
@@ -139,12 +165,14 @@ export class GroupSearch {
     this.#context.execute({ ...this.#request, count: 0, withContent: true }, { reply() {} }, 0);
   }
 
-  #received({ state, total, figures, rows }: Results, bytes: number): void {
+  #received({ state, total, figures, failure, rows, partials = [] }: Results, bytes: number): void {
     const { from, count, withContent } = this.#request;
     this.#request = { ...this.#request, from: from + rows.length, count: count - rows.length };
     [this.total, this.figures, this.isDone] = [total, figures, state === "done"];
+    this.failure = failure;
     if (this.isDone && withContent) this.#isOpen = false;
     for (const row of rows) this.rows.push(row);
+    for (const partial of partials) this.partials.push(partial);
     this.#rowBytes += bytes;
     this.#memory.received(PART_BYTES);
     this.#memory.add(bytes);

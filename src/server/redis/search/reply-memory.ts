@@ -14,6 +14,7 @@ export class ReplyMemory {
   readonly #context: CommandContext;
   #bytes = 0;
   #overheadBytes = 0;
+  #groupBytes = 0;
   #isReleased = false;
 
   constructor(context: CommandContext) {
@@ -23,6 +24,23 @@ export class ReplyMemory {
   /** Accounts for rows, or releases them. Throws `CommandError` if the connection holds too much. */
   add(bytes: number): void {
     this.#reserve(bytes, OVERHEAD * bytes);
+  }
+
+  /**
+   * The same for the groups of an aggregation, which are no part of the reply. They may take as much as any
+   * command may hold, and up to half of the node's account while that has room.
+   */
+  addGroups(bytes: number): void {
+    if (this.#isReleased) return;
+    const { memory, server } = this.#context;
+    const { usedBytes, maxBytes } = memory.account;
+    this.#groupBytes += bytes;
+    memory.add(USE.replies, bytes);
+    const bytesMax = Math.max(server.limits.heldBytesMax, usedBytes < maxBytes ? maxBytes / 2 : 0);
+    if (bytes > 0 && this.#groupBytes > bytesMax)
+      throw new CommandError(
+        `ERR the groups of an aggregation may take at most ${Math.floor(bytesMax)} bytes of this node's memory (--memory-mib); use fewer groups or reducers`,
+      );
   }
 
   /** Waits until the node has room for a response, and reserves that room until `received`. */
@@ -49,7 +67,7 @@ export class ReplyMemory {
   }
 
   release(): void {
-    this.#reserve(-this.#bytes, -this.#overheadBytes);
+    this.#reserve(-this.#bytes, -this.#overheadBytes - this.#groupBytes);
     this.#isReleased = true;
   }
 
@@ -61,7 +79,7 @@ export class ReplyMemory {
     context.memory.add(USE.replies, overheadBytes);
     if (!context.reserve(bytes))
       throw new CommandError(
-        `${context.tooManyBytes}; ask for fewer results or fields. All groups and rows of an aggregation count, also with a cursor`,
+        `${context.tooManyBytes}; ask for fewer results or fields. All rows of an aggregation count, also with a cursor`,
       );
   }
 }

@@ -1,0 +1,215 @@
+/** Parses LOAD, APPLY, FILTER, GROUPBY, SORTBY and LIMIT. `Pipeline` runs the resulting steps on any rows. */
+import type { Definition } from "../definition.ts";
+import { SearchError, shown } from "../errors.ts";
+import type { Selection } from "../selection.ts";
+import { type Output, parseOutputs } from "../task.ts";
+import { numberOf, Words } from "../words.ts";
+import { compileExpression } from "./expression.ts";
+import { parseReducer, type Reducer } from "./reducers.ts";
+import type { Arrangement, Grouping, RowNames, SortKey, Step } from "./steps.ts";
+import type { Row } from "./values.ts";
+
+/** The most steps, reducers and properties of GROUPBY and SORTBY together. */
+export const STEPS_MAX = 256;
+const EXPRESSIONS_BYTES_MAX = 64 * 1024;
+/** As in Redis, SORTBY without MAX or LIMIT keeps this many rows. */
+const SORTED_ROWS = 10;
+export const SCORE_NAME = "__score";
+
+export interface ParsedSteps extends RowNames {
+  readonly steps: readonly Step[];
+  /** What the steps need of each document. See `Task`. */
+  readonly outputs: readonly Output[];
+  readonly outputsAll: boolean;
+}
+
+/** The row with which a document enters the steps. `fields` are its outputs, as byte strings. */
+export function rowOf(
+  key: string,
+  fields: Iterable<readonly [name: string, value: string]>,
+  { keyNames, numericNames }: RowNames,
+  score: number | undefined,
+): Row {
+  const row: Row = new Map(keyNames.map((name) => [name, key]));
+  for (const [name, text] of fields) row.set(name, numericNames.has(name) ? (numberOf(text) ?? text) : text);
+  return score === undefined ? row : row.set(SCORE_NAME, score);
+}
+
+/** Collects the steps while a command is parsed. Methods throw `SearchError`. */
+export class StepParser {
+  readonly #words: Words;
+  readonly #definition: Definition;
+  /** Each builds a step or loads properties. They run last, because the query and PARAMS define names. */
+  readonly #builders: ((selection: Selection, parameters: ReadonlyMap<string, string>) => void)[] = [];
+  readonly #steps: Step[] = [];
+  readonly #outputs = new Map<string, Output>();
+  readonly #keyNames = new Set<string>();
+  readonly #earlyNames = new Set<string>();
+  /** The properties that rows have at the current step. */
+  #names = new Set<string>();
+  #loadsAll = false;
+  #isGrouped = false;
+  /** As in Redis, all SORTBY and LIMIT between two GROUPBY form one step, at the place of the first. */
+  #arrangement: Arrangement | undefined;
+  #parts = 0;
+  #expressionBytes = 0;
+
+  constructor(words: Words, definition: Definition) {
+    this.#words = words;
+    this.#definition = definition;
+  }
+
+  /** Parses the arguments of an option, or returns `false` if it is no step. */
+  parse(option: string): boolean {
+    const words = this.#words;
+    if (option === "LOAD") this.#load();
+    else if (option === "APPLY" || option === "FILTER") this.#expression(option);
+    else if (option === "GROUPBY") this.#groupBy();
+    else if (option === "SORTBY") this.#sortBy();
+    else if (option === "LIMIT") this.#arrange({ offset: words.integer(), limit: words.integer() });
+    else return false;
+    return true;
+  }
+
+  /** `givenNames` are the properties that the caller adds to each row, such as a score. */
+  finish(
+    selection: Selection,
+    parameters: ReadonlyMap<string, string>,
+    givenNames: readonly string[],
+  ): ParsedSteps {
+    for (const [name, source] of selection.distances) this.#addOutput({ name, source });
+    for (const name of givenNames) this.#names.add(name);
+    for (const build of this.#builders) build(selection, parameters);
+    for (const step of this.#steps) if (step.kind === "arrange" && step.limit < 0) step.limit = SORTED_ROWS;
+    const outputs = [...this.#outputs.values()];
+    const numeric = outputs.filter(
+      ({ source }) => "vector" in source || ("type" in source && source.type === "NUMERIC"),
+    );
+    return {
+      steps: this.#steps,
+      outputs,
+      outputsAll: this.#loadsAll,
+      keyNames: [...this.#keyNames],
+      numericNames: new Set(numeric.map(({ name }) => name)),
+      earlyNames: this.#earlyNames,
+    };
+  }
+
+  #later(build: (selection: Selection, parameters: ReadonlyMap<string, string>) => void, parts = 1): void {
+    this.#parts += parts;
+    if (this.#parts > STEPS_MAX)
+      throw new SearchError(`ERR an aggregation may have at most ${STEPS_MAX} steps, reducers and sort keys`);
+    this.#builders.push(build);
+  }
+
+  #load(): void {
+    const list = this.#words.take("*") ? undefined : this.#words.nested();
+    this.#later((selection) => {
+      if (this.#isGrouped) throw new SearchError("LOAD cannot be applied after GROUPBY");
+      this.#loadsAll ||= list === undefined;
+      if (list === undefined) return;
+      for (const { name, source, identifier } of parseOutputs(list, this.#definition, selection, withoutAt)) {
+        this.#names.add(name);
+        if (identifier === "__key") this.#keyNames.add(name);
+        else if (source !== undefined) this.#addOutput({ name, source });
+      }
+    });
+  }
+
+  #addOutput(output: Output): void {
+    if (!this.#outputs.has(output.name)) this.#outputs.set(output.name, output);
+    this.#names.add(output.name);
+  }
+
+  /** A field of the index needs no LOAD. A sort key is early even if it follows a LIMIT. */
+  #use(name: string, isSortKey = false): void {
+    if (!this.#isGrouped && (isSortKey || this.#arrangement === undefined)) this.#earlyNames.add(name);
+    if (this.#names.has(name)) return;
+    const source = this.#definition.fieldsByName.get(name);
+    if (this.#isGrouped || !(source !== undefined || name === "__key" || this.#loadsAll))
+      throw new SearchError(`Property \`${shown(name)}\` not loaded nor in pipeline`);
+    if (source !== undefined) this.#addOutput({ name, source });
+    else if (name === "__key") this.#keyNames.add(name);
+  }
+
+  #expression(option: "APPLY" | "FILTER"): void {
+    const text = this.#words.next();
+    const name = option === "APPLY" && this.#words.take("AS") ? this.#words.next() : text;
+    this.#expressionBytes += text.length;
+    if (this.#expressionBytes > EXPRESSIONS_BYTES_MAX)
+      throw new SearchError(
+        `ERR the expressions of an aggregation may have at most ${EXPRESSIONS_BYTES_MAX} bytes`,
+      );
+    this.#later((_selection, parameters) => {
+      const use = (property: string): void => this.#use(property);
+      const expression = compileExpression(text, { use, grammar: this.#definition.grammar, parameters });
+      this.#steps.push(
+        option === "APPLY" ? { kind: "apply", name, expression } : { kind: "filter", expression },
+      );
+      if (option === "APPLY") this.#names.add(name);
+    });
+  }
+
+  #groupBy(): void {
+    const words = this.#words;
+    const { grammar } = this.#definition;
+    const properties = words.list().map(withoutAt);
+    const used = [...properties];
+    const property = (args: Words): string => used[used.push(withoutAt(args.next())) - 1]!;
+    const reducers = new Map<string, Reducer>();
+    while (words.take("REDUCE") && reducers.size <= STEPS_MAX) {
+      const [kind, list] = [words.option(), words.list()];
+      const args = new Words(list, kind);
+      const reducer = parseReducer(kind, args, () => property(args), grammar);
+      if (!args.isDone) args.fail(`\`${shown(args.next())}\` is unexpected`);
+      const alias = `__generated_alias${kind}${list.map(withoutAt).join(",")}`;
+      // The bytes beyond ASCII are no letters of their own.
+      const letters = grammar === 1 ? /.+/g : /[A-Z]+/g;
+      const name = words.take("AS") ? words.next() : alias.replace(letters, (found) => found.toLowerCase());
+      if (reducers.has(name) || properties.includes(name))
+        throw new SearchError(`Property \`${shown(name)}\` specified more than once`);
+      reducers.set(name, reducer);
+    }
+    const grouping: Grouping = { kind: "group", properties, reducers };
+    const build = (): void => {
+      for (const name of used) this.#use(name);
+      this.#steps.push(grouping);
+      this.#names = new Set([...properties, ...reducers.keys()]);
+      [this.#isGrouped, this.#arrangement] = [true, undefined];
+    };
+    this.#later(build, 1 + properties.length + reducers.size);
+  }
+
+  #sortBy(): void {
+    const isOld = this.#definition.grammar === 1;
+    const list = this.#words.nested();
+    const order: SortKey[] = [];
+    while (!list.isDone) {
+      const property = withoutAt(list.next());
+      order.push({ property, isDescending: !list.take("ASC") && list.take("DESC"), isNullMissing: isOld });
+    }
+    const max = this.#words.take("MAX") ? this.#words.integer() : 0;
+    this.#words.take("WITHCOUNT");
+    this.#later(() => {
+      if (!isOld && this.#arrangement?.order.length)
+        throw new SearchError("Multiple SORTBY steps are not allowed. Sort multiple fields in a single step");
+      for (const { property } of order) this.#use(property, true);
+    }, order.length);
+    if (max > 0) this.#arrange({ order, limit: max });
+    else if (isOld || order.length > 0) this.#arrange({ order });
+  }
+
+  #arrange(settings: Partial<Arrangement>): void {
+    this.#later(() => {
+      if (this.#arrangement === undefined) {
+        this.#arrangement = { kind: "arrange", order: [], offset: 0, limit: -1 };
+        this.#steps.push(this.#arrangement);
+      }
+      Object.assign(this.#arrangement, settings);
+    });
+  }
+}
+
+function withoutAt(name: string): string {
+  return name.startsWith("@") ? name.slice(1) : name;
+}
