@@ -1,53 +1,28 @@
 /** Compiles the expressions of APPLY and FILTER into functions of a row. */
-import jsep from "jsep";
 import type { Charge } from "../../time/time-budget.ts";
 import { SearchError, shown, unsupported } from "../errors.ts";
 import type { Grammar } from "../grammar.ts";
 import { FUNCTIONS } from "./functions.ts";
-import { charged, compareValues, expectNumber, isTrue, type Row, type Value } from "./values.ts";
-
-/** The parser and the compiler are recursive, so this also bounds their depth. */
-export const EXPRESSION_BYTES_MAX = 4096;
+import { FUNCTIONS_1 } from "./functions-1.ts";
+import { isComparison, parseExpression, type Syntax } from "./syntax.ts";
+import {
+  asNumber,
+  charged,
+  compareValues,
+  expectNumber,
+  isList,
+  isTrue,
+  type Row,
+  textOf,
+  type Value,
+} from "./values.ts";
 
 export type Expression = (row: Row, charge: Charge) => Value;
+/** Returns `undefined` for a property that the row lacks. */
+type Optional = (row: Row, charge: Charge) => Value | undefined;
 
 /** Checks that rows can have a property, and notes that it is needed. Throws `SearchError`. */
 export type UseProperty = (name: string) => void;
-
-const arithmetic =
-  (run: (a: number, b: number) => number) =>
-  (a: Value, b: Value): number =>
-    run(expectNumber(a), expectNumber(b));
-
-/** The operators by rising precedence. `&&` and `||` come before them. */
-const OPERATORS: readonly Readonly<Record<string, (a: Value, b: Value) => number | boolean>>[] = [
-  { "==": (a, b) => compareValues(a, b) === 0, "!=": (a, b) => compareValues(a, b) !== 0 },
-  {
-    "<": (a, b) => compareValues(a, b) < 0,
-    "<=": (a, b) => compareValues(a, b) <= 0,
-    ">": (a, b) => compareValues(a, b) > 0,
-    ">=": (a, b) => compareValues(a, b) >= 0,
-  },
-  { "+": arithmetic((a, b) => a + b), "-": arithmetic((a, b) => a - b) },
-  {
-    "*": arithmetic((a, b) => a * b),
-    "/": arithmetic((a, b) => (b === 0 ? Number.NaN : a / b)),
-    "%": arithmetic((a, b) => a % b),
-  },
-  // As in C, and unlike in JavaScript, these powers of 1 and -1 are defined.
-  {
-    "^": arithmetic((a, b) =>
-      a === 1 || (a === -1 && Math.abs(b) === Number.POSITIVE_INFINITY) ? 1 : a ** b,
-    ),
-  },
-];
-
-jsep.removeAllBinaryOps();
-jsep.removeAllLiterals();
-jsep.removeUnaryOp("~");
-for (const character of "@.") jsep.addIdentifierChar(character);
-for (const [level, names] of [["||"], ["&&"], ...OPERATORS.map(Object.keys)].entries())
-  for (const name of names) jsep.addBinaryOp(name, level + 1, name === "^");
 
 export interface ExpressionContext {
   readonly use: UseProperty;
@@ -58,55 +33,131 @@ export interface ExpressionContext {
   readonly isOfIndex?: boolean;
 }
 
+/** The operands of a comparison are its order and 0. */
+const OPERATORS: Readonly<Record<string, (a: number, b: number) => number>> = {
+  "==": (a, b) => Number(a === b),
+  "!=": (a, b) => Number(a !== b),
+  "<": (a, b) => Number(a < b),
+  "<=": (a, b) => Number(a <= b),
+  ">": (a, b) => Number(a > b),
+  ">=": (a, b) => Number(a >= b),
+  "+": (a, b) => a + b,
+  "-": (a, b) => a - b,
+  "*": (a, b) => a * b,
+  "/": (a, b) => a / b,
+  "%": (a, b) => a % b,
+  // As in C, and unlike in JavaScript, these powers of 1 and -1 are defined.
+  "^": (a, b) => (a === 1 || (a === -1 && Math.abs(b) === Number.POSITIVE_INFINITY) ? 1 : a ** b),
+};
+
 /** Throws `SearchError`, and so may the result. */
 export function compileExpression(
   text: string,
-  { use, parameters = new Map() }: ExpressionContext,
+  { use, grammar, parameters = new Map(), isOfIndex = false }: ExpressionContext,
 ): Expression {
-  if (text.length > EXPRESSION_BYTES_MAX)
-    throw new SearchError(`ERR an expression may have at most ${EXPRESSION_BYTES_MAX} bytes`);
-  let tree: jsep.Expression;
-  try {
-    tree = jsep(text);
-  } catch (error) {
-    throw new SearchError(`Syntax error in \`${shown(text)}\`: ${shown((error as Error).message)}`);
-  }
+  // A stored filter must stay valid. It cannot report a wrong type either, so it converts the value.
+  const isStrict = grammar === 2 && !isOfIndex;
+  /** Whether a missing property makes a comparison or an operand of `&&` and `||` false. */
+  const isMissingFalse = grammar === 2 && isOfIndex;
 
-  function compile(expression: jsep.Expression): Expression {
-    const node = expression as jsep.CoreExpression;
-    switch (node.type) {
-      case "Literal":
-        return () => node.value as string | number;
-      case "Identifier":
-        return identifier(node.name, use, parameters);
-      case "UnaryExpression": {
-        const operand = compile(node.argument);
-        if (node.operator === "!") return (row, charge) => Number(!isTrue(operand(row, charge)));
-        return (row, charge) => (node.operator === "-" ? -1 : 1) * expectNumber(operand(row, charge));
-      }
-      case "BinaryExpression":
-        return binary(node.operator, compile(node.left), compile(node.right));
-      case "CallExpression":
-        return call(String(node.callee.name).toLowerCase(), node.arguments, node.arguments.map(compile));
-      default:
-        throw new SearchError(`Syntax error in \`${shown(text)}\`: expected one expression`);
+  const required = (node: Syntax): Expression => compile(node, false) as Expression;
+
+  function compile(node: Syntax, mayBeMissing: boolean): Optional {
+    switch (node.kind) {
+      case "literal":
+        return () => node.value;
+      case "symbol":
+        return symbol(node.name, parameters);
+      case "property":
+        use(node.name);
+        return mayBeMissing ? (row) => row.get(node.name) : property(node.name);
+      case "unary":
+        return unary(node.operator, node.operand, mayBeMissing);
+      case "binary":
+        return binary(node.operator, node.left, node.right);
+      case "call":
+        return call(node.name, node.args, mayBeMissing);
     }
   }
-  return compile(tree);
-}
 
-function identifier(name: string, use: UseProperty, parameters: ReadonlyMap<string, string>): Expression {
-  if (name.startsWith("@")) {
-    const property = name.slice(1);
-    use(property);
-    return (row) => {
-      const value = row.get(property);
-      if (value !== undefined) return value;
-      throw new SearchError(
-        `Could not find the value for a parameter name, consider using EXISTS if applicable for ${shown(property)}`,
-      );
+  function unary(operator: string, node: Syntax, mayBeMissing: boolean): Optional {
+    // Redis removes a double negation, so the result need not be 0 or 1.
+    if (grammar === 2 && operator === "!" && node.kind === "unary" && node.operator === "!")
+      return compile(node.operand, mayBeMissing);
+    const operand = required(node);
+    if (operator === "!") return (row, charge) => Number(!isTrue(operand(row, charge)));
+    return (row, charge) => (operator === "-" ? -1 : 1) * expectNumber(operand(row, charge));
+  }
+
+  function binary(operator: string, leftNode: Syntax, rightNode: Syntax): Expression {
+    let run = OPERATORS[operator];
+    if (run !== undefined && !isComparison(operator)) {
+      if (grammar === 1 && operator === "/") run = (a, b) => (b === 0 ? Number.NaN : a / b);
+      const [left, right] = [required(leftNode), required(rightNode)];
+      return (row, charge) =>
+        run!(
+          expectNumber(charged(left(row, charge), charge)),
+          expectNumber(charged(right(row, charge), charge)),
+        );
+    }
+    const [left, right] = [compile(leftNode, isMissingFalse), compile(rightNode, isMissingFalse)];
+    if (operator === "&&")
+      return (row, charge) => Number(isTrue(left(row, charge) ?? null) && isTrue(right(row, charge) ?? null));
+    if (operator === "||")
+      return (row, charge) => Number(isTrue(left(row, charge) ?? null) || isTrue(right(row, charge) ?? null));
+    const [compare, needsOrder] = [grammar === 2 ? orderOf : orderOf1, /[<>]/.test(operator)];
+    return (row, charge) => {
+      const a = left(row, charge);
+      const b = a === undefined ? a : right(row, charge);
+      return b === undefined ? 0 : run!(compare(charged(a!, charge), charged(b, charge), needsOrder), 0);
     };
   }
+
+  function call(given: string, nodes: readonly Syntax[], mayBeMissing: boolean): Optional {
+    const name = given.toLowerCase();
+    if (name === "matched_terms") throw unsupported("the function matched_terms");
+    if (name === "exists") {
+      expectArity(given, nodes.length, [1, 1]);
+      if (grammar === 1 && nodes[0]!.kind !== "property") throw unsupported("exists without a property");
+      const operand = compile(nodes[0]!, true);
+      // In Redis, a property with the value null exists.
+      if (grammar === 2) return (row, charge) => Number(operand(row, charge) !== undefined);
+      return (row, charge) => Number((operand(row, charge) ?? null) !== null);
+    }
+    if (name === "case") {
+      expectArity(given, nodes.length, [3, 3]);
+      const [condition, then, otherwise] = nodes.map((node) => compile(node, mayBeMissing));
+      return (row, charge) => {
+        const value = condition!(row, charge);
+        return value === undefined ? value : (isTrue(value) ? then : otherwise)!(row, charge);
+      };
+    }
+    const found = (grammar === 2 ? FUNCTIONS : FUNCTIONS_1).get(name);
+    if (found === undefined) throw new SearchError(`Unknown function name '${shown(given)}'`);
+    const { arity, types = [], run } = found;
+    expectArity(given, nodes.length, arity);
+    const args = nodes.map(required);
+    return (row, charge) => {
+      const values = args.map((argument) => charged(argument(row, charge), charge));
+      if (isStrict) expectTypes(name, values, types);
+      return run(...values);
+    };
+  }
+
+  return required(parseExpression(text, grammar, isStrict));
+}
+
+function property(name: string): Expression {
+  return (row) => {
+    const value = row.get(name);
+    if (value !== undefined) return value;
+    throw new SearchError(
+      `Could not find the value for a parameter name, consider using EXISTS if applicable for ${shown(name)}`,
+    );
+  };
+}
+
+function symbol(name: string, parameters: ReadonlyMap<string, string>): Expression {
   if (/^inf$/i.test(name)) return () => Number.POSITIVE_INFINITY;
   if (name === "NULL") return () => null;
   const value = name.startsWith("$") ? parameters.get(name.slice(1)) : undefined;
@@ -114,24 +165,39 @@ function identifier(name: string, use: UseProperty, parameters: ReadonlyMap<stri
   return () => value;
 }
 
-function binary(operator: string, left: Expression, right: Expression): Expression {
-  if (operator === "&&")
-    return (row, charge) => Number(isTrue(left(row, charge)) && isTrue(right(row, charge)));
-  if (operator === "||")
-    return (row, charge) => Number(isTrue(left(row, charge)) || isTrue(right(row, charge)));
-  const run = OPERATORS.find((level) => operator in level)![operator]!;
-  return (row, charge) =>
-    Number(run(charged(left(row, charge), charge), charged(right(row, charge), charge)));
+/**
+ * Unlike a sort, a comparison never takes a number for a text. A list counts as an empty string against a
+ * string, and equals any number.
+ */
+function orderOf(a: Value, b: Value, needsOrder: boolean): number {
+  if (typeof a === typeof b || a === null || b === null) return compareValues(a, b);
+  if (isList(a) || isList(b))
+    return typeof a === "string" ? compareValues(a, "") : typeof b === "string" ? compareValues("", b) : 0;
+  const [x, y] = [asNumber(a), asNumber(b)];
+  if (x !== undefined && y !== undefined) return Number(x > y) - Number(x < y);
+  if (!needsOrder) return 1;
+  throw new SearchError(`Error converting string \`${shown(textOf(x === undefined ? a : b))}\` to a number`);
 }
 
-function call(name: string, nodes: readonly jsep.Expression[], args: readonly Expression[]): Expression {
-  if (name === "exists" && nodes.length === 1 && String(nodes[0]!.name).startsWith("@"))
-    return (row) => Number((row.get(String(nodes[0]!.name).slice(1)) ?? null) !== null);
-  if (name === "case" && args.length === 3)
-    return (row, charge) => args[isTrue(args[0]!(row, charge)) ? 1 : 2]!(row, charge);
-  if (name === "matched_terms") throw unsupported("the function matched_terms");
-  const { arity: [min, max] = [1, 0], run } = FUNCTIONS.get(name) ?? {};
-  if (args.length < min || args.length > max)
-    throw new SearchError(`Unknown function name '${shown(name)}', or wrong arguments for it`);
-  return (row, charge) => run!(...args.map((argument) => charged(argument(row, charge), charge)));
+/** Grammar 1 compares two lists as texts. */
+function orderOf1(a: Value, b: Value): number {
+  return compareValues(isList(a) && isList(b) ? textOf(a) : a, b);
+}
+
+function expectArity(name: string, count: number, [min, max]: readonly [number, number]): void {
+  if (count >= min && count <= max) return;
+  const range = min === max ? min : `between ${min} and ${max}`;
+  throw new SearchError(`Function '${shown(name)}' expects ${range} arguments, but got ${count}`);
+}
+
+function expectTypes(name: string, values: readonly Value[], types: readonly (string | undefined)[]): void {
+  for (let at = 0; at < types.length && at < values.length; at++) {
+    const value = values[at]!;
+    if (types[at] === undefined || typeof value === types[at]) continue;
+    // These are Redis' numbers for the types.
+    const type = typeof value === "number" ? 1 : typeof value === "string" ? 2 : value === null ? 3 : 5;
+    throw new SearchError(
+      `Invalid type (${type}) for argument ${at} in function '${name}'. It must be a ${types[at]}.`,
+    );
+  }
 }

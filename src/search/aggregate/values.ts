@@ -14,9 +14,15 @@ const VALUE_BYTES = 64;
 const ROW_BYTES = 192;
 const BYTE_US = 0.002;
 
-/** As Redis prints it: an integer in full, and another number with 12 digits. */
+/** As Redis prints it: an integer of 64 bits in full, and another number with 12 digits. */
 export function textOfNumber(number: number): string {
-  return Number.isSafeInteger(number) ? String(number) : formatNumber(number, 12);
+  if (Number.isSafeInteger(number)) return String(number);
+  const isInteger = Number.isInteger(number) && number >= -(2 ** 63) && number < 2 ** 63;
+  return isInteger ? String(BigInt(number)) : formatNumber(number, 12);
+}
+
+export function isList(value: Value): value is readonly Value[] {
+  return Array.isArray(value);
 }
 
 export function textOf(value: Value): string {
@@ -40,9 +46,19 @@ export function isTrue(value: Value): boolean {
   return typeof value === "number" ? value !== 0 : value !== null && value.length > 0;
 }
 
-/** Null comes first. A string is compared with a number as a number, if it is one. */
+/**
+ * Null comes first. A string is compared with a number as a number, if it is one. Two lists are compared item
+ * by item.
+ */
 export function compareValues(a: Value, b: Value): number {
   if (a === null || b === null) return Number(b === null) - Number(a === null);
+  if (isList(a) && isList(b)) {
+    for (let at = 0; at < a.length && at < b.length; at++) {
+      const order = compareValues(a[at]!, b[at]!);
+      if (order !== 0) return order;
+    }
+    return Math.sign(a.length - b.length);
+  }
   const hasNumber = typeof a === "number" || typeof b === "number";
   let [x, y]: (number | string | undefined)[] = hasNumber ? [asNumber(a), asNumber(b)] : [];
   if (x === undefined || y === undefined) [x, y] = [textOf(a), textOf(b)];
