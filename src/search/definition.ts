@@ -8,6 +8,7 @@ import { bytesOfName } from "../lib/bytes.ts";
 import { compileExpression, type Expression } from "./aggregate/expression.ts";
 import { SearchError, shown, unsupported } from "./errors.ts";
 import { type Grammar, NEWEST_GRAMMAR } from "./grammar.ts";
+import { ENGLISH, type Language, parseLanguage } from "./language.ts";
 import { Dictionary } from "./segment/dictionary.ts";
 import { DEFAULT_STOP_WORDS, folded } from "./text.ts";
 import { parseSpace, type Space } from "./vector/space.ts";
@@ -28,6 +29,7 @@ export interface Definition {
   /** The factor of each document's score, unless the document has a value in `scoreSource`. */
   readonly defaultScore: number;
   readonly scoreSource: Source | undefined;
+  readonly language: Language;
   /** `undefined` stands for the default list. */
   readonly givenStopWords: readonly string[] | undefined;
   readonly stopWords: Dictionary;
@@ -49,7 +51,12 @@ export interface Source {
   readonly identifier: string;
   readonly bytes: Uint8Array;
   readonly path: Path | undefined;
+  /** If set, a reply has a JSON array of all values at the path, as in dialect 3. */
+  readonly selectsAll?: boolean;
 }
+
+/** The key of a document, which RETURN can ask for like a field. */
+export const KEY_SOURCE: Source = { identifier: "__key", bytes: new Uint8Array(0), path: undefined };
 
 export type FieldType = (typeof FIELD_TYPES)[number];
 export type FieldFlag = (typeof FIELD_FLAGS)[FieldType][number];
@@ -63,6 +70,8 @@ export interface Field extends Source {
   readonly flags: ReadonlySet<FieldFlag>;
   /** For text: how often each word counts. */
   readonly weight: number;
+  /** Only for text: the language of the index. */
+  readonly language: Language | undefined;
   /** For tags: the byte between two tags of one value. */
   readonly separator: number | undefined;
   /** Only for vectors. */
@@ -96,6 +105,7 @@ export function parseDefinition(args: readonly string[], grammar = NEWEST_GRAMMA
   let type: Definition["type"] = "hash";
   let prefixes: readonly string[] = [];
   let defaultScore = 1;
+  let language = ENGLISH;
   let scoreField: string | undefined;
   let filter: string | undefined;
   let givenStopWords: readonly string[] | undefined;
@@ -109,7 +119,9 @@ export function parseDefinition(args: readonly string[], grammar = NEWEST_GRAMMA
     else if (option === "SCORE_FIELD") scoreField = words.next();
     else if (option === "FILTER") filter = words.next();
     else if (option === "STOPWORDS") givenStopWords = words.list().map(folded);
-    else if (option === "LANGUAGE") expectEnglish(words);
+    else if (option === "LANGUAGE") language = parseLanguage(words, grammar);
+    // This only tunes Redis.
+    else if (option === "INDEXALL" && grammar > 1) words.oneOf(["ENABLE", "DISABLE"]);
     else if (TUNING.includes(option)) tuning.push(option);
     else throw REFUSED_OPTIONS.includes(option) ? unsupported(`the option ${option}`) : words.unknownOption();
   }
@@ -120,7 +132,7 @@ export function parseDefinition(args: readonly string[], grammar = NEWEST_GRAMMA
   if (!(defaultScore >= 0 && defaultScore <= 1))
     throw new SearchError("Bad arguments for SCORE: it must be from 0 to 1");
   if (prefixes.length === 0) prefixes = [""];
-  const fieldsByName = parseFields(words, type);
+  const fieldsByName = parseFields(words, type, language);
   return {
     grammar,
     type,
@@ -130,6 +142,7 @@ export function parseDefinition(args: readonly string[], grammar = NEWEST_GRAMMA
     fieldsByName,
     defaultScore,
     scoreSource: scoreField === undefined ? undefined : sourceOf(scoreField, type),
+    language,
     givenStopWords,
     stopWords: Dictionary.of(givenStopWords ?? DEFAULT_STOP_WORDS),
     tuning,
@@ -150,10 +163,6 @@ function parseFilter(
   return { text, expression: compileExpression(text, { use, grammar, isOfIndex: true }), sources };
 }
 
-export function expectEnglish(words: Words): void {
-  if (!words.take("ENGLISH")) throw unsupported(`the language ${shown(words.next())}, only English`);
-}
-
 /** Throws `SearchError` for an invalid JSON path. */
 export function sourceOf(identifier: string, type: Definition["type"]): Source {
   const bytes = bytesOfName(identifier);
@@ -165,20 +174,24 @@ export function sourceOf(identifier: string, type: Definition["type"]): Source {
   }
 }
 
-function parseFields(words: Words, keyType: Definition["type"]): ReadonlyMap<string, Field> {
+function parseFields(
+  words: Words,
+  keyType: Definition["type"],
+  language: Language,
+): ReadonlyMap<string, Field> {
   const fields = new Map<string, Field>();
   if (words.isDone) throw new SearchError("Fields arguments are missing");
   while (!words.isDone) {
     words.take(ADDED_FIELDS);
     if (fields.size === FIELDS_MAX) throw new SearchError(`Schema is limited to ${FIELDS_MAX} fields`);
-    const field = parseField(words, keyType, fields.size);
+    const field = parseField(words, keyType, language, fields.size);
     if (fields.has(field.name)) throw new SearchError(`Duplicate field in schema - ${shown(field.name)}`);
     fields.set(field.name, field);
   }
   return fields;
 }
 
-function parseField(words: Words, keyType: Definition["type"], number: number): Field {
+function parseField(words: Words, keyType: Definition["type"], language: Language, number: number): Field {
   const source = sourceOf(words.next(), keyType);
   const name = words.take("AS") ? words.next() : source.identifier;
   if (words.take("GEOSHAPE")) throw unsupported("the field type GEOSHAPE");
@@ -195,7 +208,18 @@ function parseField(words: Words, keyType: Definition["type"], number: number): 
     else if (type === "TEXT" && option === "WEIGHT") weight = parseWeight(words);
     else if (type === "TEXT" && option === "PHONETIC") throw unsupported("the option PHONETIC");
     else if (type === "TAG" && option === "SEPARATOR") separator = parseSeparator(words);
-    else return { ...source, number, name, type, flags, weight, separator, space };
+    else
+      return {
+        ...source,
+        number,
+        name,
+        type,
+        flags,
+        weight,
+        separator,
+        space,
+        language: type === "TEXT" ? language : undefined,
+      };
   }
 }
 

@@ -17,7 +17,7 @@ import type { Transaction } from "../data/transaction.ts";
 import type { Work } from "../data/work-meter.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
 import type { Charge } from "../time/time-budget.ts";
-import type { Definition, Field, Source } from "./definition.ts";
+import { type Definition, type Field, KEY_SOURCE, type Source } from "./definition.ts";
 import { shown } from "./errors.ts";
 import { blobBytesOf, blobOf } from "./vector/space.ts";
 import { numberOf, placeOf } from "./words.ts";
@@ -41,6 +41,7 @@ const PARSED_BYTE_WORK = 4;
 export const DOCUMENT_US = 2;
 
 const ROOT_NAME = bytesOfName("$");
+const [OPENING, COMMA, CLOSING] = [bytesOfName("["), bytesOfName(","), bytesOfName("]")];
 const [ZERO, ONE] = [bytesOfName("0"), bytesOfName("1")];
 
 /** Why a document is not indexed. */
@@ -84,17 +85,24 @@ export function readDocument(
   const { revision } = entry;
   const deadline = firstDeadlineOf(entry);
   if (type === "json")
-    return new JsonDocument(openDocument(transaction, key)!.root, revision, deadline, charge);
+    return new JsonDocument(key, openDocument(transaction, key)!.root, revision, deadline, charge);
   const hash = openHash(transaction, key)!;
-  return new HashDocument(hash, revision, deadline > transaction.expiredMs ? deadline : hash.nextDeadline);
+  return new HashDocument(
+    key,
+    hash,
+    revision,
+    deadline > transaction.expiredMs ? deadline : hash.nextDeadline,
+  );
 }
 
 class HashDocument implements Document {
   readonly revision: number;
   readonly deadline: number;
+  readonly #key: Uint8Array;
   readonly #hash: Hash;
 
-  constructor(hash: Hash, revision: number, deadline: number) {
+  constructor(key: Uint8Array, hash: Hash, revision: number, deadline: number) {
+    this.#key = key;
     this.#hash = hash;
     this.revision = revision;
     this.deadline = deadline;
@@ -113,8 +121,8 @@ class HashDocument implements Document {
     return value === undefined ? [] : [value];
   }
 
-  replyValue({ bytes }: Source): Uint8Array | undefined {
-    return this.#hash.get(bytes);
+  replyValue(source: Source): Uint8Array | undefined {
+    return source === KEY_SOURCE ? this.#key : this.#hash.get(source.bytes);
   }
 
   entries(): ReturnType<Document["entries"]> {
@@ -126,12 +134,14 @@ class JsonDocument implements Document, Work {
   readonly revision: number;
   readonly deadline: number;
   irregularFields: Set<number> | undefined;
+  readonly #key: Uint8Array;
   readonly #root: Value;
   readonly #chargeTime: Charge;
   #workBytes = 0;
   #heldBytes = 0;
 
-  constructor(root: Value, revision: number, deadline: number, charge: Charge) {
+  constructor(key: Uint8Array, root: Value, revision: number, deadline: number, charge: Charge) {
+    this.#key = key;
     this.#root = root;
     this.revision = revision;
     this.deadline = deadline;
@@ -164,8 +174,11 @@ class JsonDocument implements Document, Work {
     return values;
   }
 
-  replyValue({ path }: Source): Uint8Array | undefined {
-    const [value] = select(path!, this.#root, this);
+  replyValue(source: Source): Uint8Array | undefined {
+    if (source === KEY_SOURCE) return this.#key;
+    const values = select(source.path!, this.#root, this);
+    if (source.selectsAll) return this.#arrayOf(values);
+    const [value] = values;
     const kind = value === undefined ? "null" : kindOf(value);
     if (kind === "null") return undefined;
     if (kind === "boolean") return isTrue(value!) ? ONE : ZERO;
@@ -174,6 +187,14 @@ class JsonDocument implements Document, Work {
 
   entries(): ReturnType<Document["entries"]> {
     return [[ROOT_NAME, bytesOf(this.#root)]];
+  }
+
+  #arrayOf(values: readonly Value[]): Uint8Array | undefined {
+    if (values.length === 0) return undefined;
+    const parts = values.flatMap((value, at) => [at === 0 ? OPENING : COMMA, bytesOf(value)]);
+    // With `..`, each value may contain the following ones.
+    for (const { length } of parts) this.hold(length);
+    return Buffer.concat([...parts, CLOSING]);
   }
 
   /** A match is one vector, or an array of them. */

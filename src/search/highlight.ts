@@ -2,11 +2,10 @@
 import type { Charge } from "../time/time-budget.ts";
 import type { Field } from "./definition.ts";
 import { InvalidDocument } from "./document.ts";
-import { wordsIn } from "./query/matcher.ts";
+import { tokenizerFor } from "./pair-tokenizer.ts";
 import { expand } from "./query/patterns.ts";
-import type { Query } from "./query/query.ts";
+import { type Query, wordsIn } from "./query/query.ts";
 import { TermColumn } from "./segment/term-column.ts";
-import { Tokenizer } from "./text.ts";
 import type { Words } from "./words.ts";
 
 const TAG_BYTES_MAX = 256;
@@ -43,8 +42,8 @@ export function highlighted(
 ): readonly Uint8Array[] {
   if (text.length > TEXT_BYTES_MAX)
     throw new InvalidDocument(`HIGHLIGHT takes texts of up to ${TEXT_BYTES_MAX} bytes`);
-  const column = new TermColumn(seed, !field.flags.has("NOSTEM"));
-  const token = new Tokenizer();
+  const column = new TermColumn(seed, field.flags.has("NOSTEM") ? undefined : field.language);
+  const token = tokenizerFor(field.language!);
   for (token.begin(text); token.next(); charge(WORD_US)) column.add(token.word, token.length, 0, 0);
   const found: number[] = [];
   for (const { fields, patterns } of wordsIn(query))
@@ -57,7 +56,9 @@ export function highlighted(
   let written = 0;
   for (token.begin(text); token.next(); charge(WORD_US)) {
     if (!matching.has(column.terms.find(token.word, token.length))) continue;
-    parts.push(text.subarray(written, token.start), open, text.subarray(token.start, token.end), close);
+    // Pairs of characters overlap, and then share their tags.
+    if (token.start < written) parts.splice(-1, 0, text.subarray(written, token.end));
+    else parts.push(text.subarray(written, token.start), open, text.subarray(token.start, token.end), close);
     written = token.end;
   }
   parts.push(text.subarray(written));

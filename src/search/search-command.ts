@@ -1,12 +1,11 @@
 /** Parses FT.SEARCH. */
-import type { Definition, Field } from "./definition.ts";
-import { SearchError, shown } from "./errors.ts";
+import { type Definition, KEY_SOURCE, sourceOf } from "./definition.ts";
+import { SearchError, shown, unsupported } from "./errors.ts";
 import { type Highlight, parseHighlight } from "./highlight.ts";
 import { RESULTS_MAX } from "./hits.ts";
 import { radiusOf, rangeOf } from "./query/conditions.ts";
-import { hasWords } from "./query/query.ts";
 import { type Selection, SelectionParser } from "./selection.ts";
-import { type Output, parseOutputs, type Task } from "./task.ts";
+import { type Output, parseOutputs, type Task, withAllValues } from "./task.ts";
 import { Words } from "./words.ts";
 
 export interface SearchCommand extends Task {
@@ -25,7 +24,6 @@ export interface SearchCommand extends Task {
 export function parseSearch(args: readonly string[], definition: Definition): SearchCommand {
   const words = new Words(args, "FT.SEARCH");
   const parser = new SelectionParser(definition, words.next());
-  const named = (): Field | undefined => definition.fieldsByName.get(words.next());
   const details = new Set<string>();
   let [offset, limit, isDescending, hasContent] = [0, 10, false, true];
   let sortName: string | undefined;
@@ -42,29 +40,43 @@ export function parseSearch(args: readonly string[], definition: Definition): Se
     } else if (option === "SORTBY") {
       sortName = words.next().replace(/^@/, "");
       isDescending = !words.take("ASC") && words.take("DESC");
-    } else if (option === "FILTER") parser.filters.push(rangeOf(named(), words.next(), words.next()));
-    else if (option === "GEOFILTER")
-      parser.filters.push(radiusOf(named(), [words.next(), words.next(), words.next(), words.next()]));
-    else if (/^WITH(SCORES|PAYLOADS|SORTKEYS)$/.test(option)) details.add(option);
+    } else if (option === "FILTER") {
+      const [name, low, high] = [words.next(), words.next(), words.next()];
+      parser.addFilter(name, "NUMERIC", (field) => rangeOf(field, low, high));
+    } else if (option === "GEOFILTER") {
+      const [name, ...circle] = Array.from({ length: 5 }, () => words.next());
+      parser.addFilter(name!, "GEO", (field) => radiusOf(field, circle));
+    } else if (/^WITH(SCORES|PAYLOADS|SORTKEYS)$/.test(option)) details.add(option);
     else if (!/^WITH(OUT)?COUNT$/.test(option)) parser.parse(option, words);
   }
   if (offset + limit > RESULTS_MAX) throw new SearchError(`LIMIT exceeds maximum of ${RESULTS_MAX}`);
   const selection = parser.finish();
-  const { nearest, distances, query } = selection;
+  const { nearest, distances, scored } = selection;
   const order = sortName === undefined ? undefined : orderOf(sortName, definition, selection);
   const isNearestFirst =
-    order === undefined ? !hasWords(query) : order === nearest?.distance && !isDescending;
+    order === undefined ? scored.length === 0 : order === nearest?.distance && !isDescending;
   const finalOrder = nearest === undefined || isNearestFirst ? undefined : { isDescending };
-  const implied = [...distances, ...(order === undefined ? [] : [[sortName!, order] as const])];
+  const implied: (readonly [string, Output["source"]])[] = [
+    ...distances,
+    ...(order === undefined ? [] : [[sortName!, order] as const]),
+  ];
   // Text fields must be outputs of their own to be highlighted.
   for (const field of highlight === undefined ? [] : definition.fields)
     if (field.type === "TEXT" && definition.type === "hash") implied.push([field.identifier, field]);
+  // Dialect 3 returns a whole JSON document as the array of the values at `$`.
+  const returnsArrays = selection.dialect === 3 && definition.type === "json";
+  if (returnsArrays) implied.push(["$", sourceOf("$", "json")]);
   const listed = returned
     ? parseOutputs(returned, definition, selection)
-    : implied.map(([name, source]) => ({ name, source }));
+    : implied.map(([name, source]) => ({ identifier: name, name, source }));
   const outputs = new Map<string, Output>();
-  for (const { name, source } of listed)
+  for (const { identifier, name, source: found } of listed) {
+    const isKey =
+      identifier === "__key" && definition.grammar > 1 && !definition.fieldsByName.has(identifier);
+    const source = isKey ? KEY_SOURCE : found && returnsArrays ? withAllValues(found) : found;
     if (hasContent && source !== undefined && !outputs.has(name)) outputs.set(name, { name, source });
+  }
+  if (returnsArrays && highlight !== undefined) throw unsupported("HIGHLIGHT of JSON documents in dialect 3");
   const wanted = finalOrder === undefined ? offset + limit : RESULTS_MAX;
   return {
     ...selection,

@@ -75,10 +75,10 @@ export class Search {
   }
 
   *run(): Job {
-    const { count, query, needsScores, isDescending, tagField } = this.#task;
+    const { count, needsScores, isDescending, tagField } = this.#task;
     const view = this.#view;
     if (tagField !== undefined) return yield* view.segments((frozen) => this.#addTags(frozen, tagField));
-    const scorer = needsScores && count !== 0 ? new Scorer(this.#task.scorer, query) : undefined;
+    const scorer = needsScores && count !== 0 ? new Scorer(this.#task) : undefined;
     if (scorer?.hasWords)
       yield* view.segments((frozen, isTemporary) => this.#count(scorer, frozen, isTemporary));
     const best = count === undefined ? undefined : new BestHits(count, isDescending);

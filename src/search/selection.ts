@@ -1,37 +1,46 @@
 /** The options that decide which documents a command finds, and how they are scored. */
 import { bytesOfName } from "../lib/bytes.ts";
-import { type Definition, expectEnglish } from "./definition.ts";
+import type { Definition, Field, FieldType } from "./definition.ts";
 import { SearchError, shown, unsupported } from "./errors.ts";
+import { parseLanguage } from "./language.ts";
+import { fieldFor } from "./query/conditions.ts";
 import { type ParsedQuery, parseQuery, type QueryOptions } from "./query/parser.ts";
-import type { Query } from "./query/query.ts";
-import { SCORERS, type ScorerName } from "./query/scorer.ts";
+import { boostsTags, type Query, termsIn, wordsIn } from "./query/query.ts";
+import { type Ranking, SCORERS, type ScorerName } from "./query/scorer.ts";
 import type { Words } from "./words.ts";
 
-export interface Selection extends ParsedQuery {
-  readonly scorer: ScorerName;
+export interface Selection extends ParsedQuery, Ranking {
+  readonly dialect: QueryOptions["dialect"];
 }
 
 const REFUSED = ["SUMMARIZE", "EXPANDER", "PAYLOAD", "EXPLAINSCORE"];
 
 /** Collects those options while a command is parsed. Methods throw `SearchError`. */
 export class SelectionParser {
-  /** Conditions that options add to the query. */
-  readonly filters: Query[] = [];
+  /** Conditions that options add to the query. They are built last, because they depend on the dialect. */
+  readonly #filters: (() => Query)[] = [];
   readonly #definition: Definition;
   readonly #text: string;
   readonly parameters = new Map<string, string>();
-  #options: QueryOptions = {
-    dialect: 1,
-    parameters: this.parameters,
-    isVerbatim: false,
-    keepsStopWords: false,
-    fields: undefined,
-  };
+  #options: QueryOptions;
   #scorer: ScorerName = "BM25STD";
 
   constructor(definition: Definition, text: string) {
     this.#definition = definition;
     this.#text = text;
+    this.#options = {
+      dialect: 1,
+      language: definition.language,
+      parameters: this.parameters,
+      isVerbatim: false,
+      keepsStopWords: false,
+      fields: undefined,
+    };
+  }
+
+  /** Adds a condition on a field. */
+  addFilter(name: string, type: FieldType, build: (field: Field | undefined) => Query): void {
+    this.#filters.push(() => build(fieldFor(this.#definition, this.#options.dialect, name, type)));
   }
 
   /** Parses the arguments of an option that the command itself does not know. */
@@ -41,8 +50,8 @@ export class SelectionParser {
     else if (option === "INORDER") this.#set({ isOrdered: true });
     else if (option === "SLOP") this.#setSlop(words.integer(-1));
     else if (option === "INFIELDS") this.#set({ fields: words.list() });
-    else if (option === "INKEYS") this.filters.push({ kind: "keys", keys: words.list().map(bytesOfName) });
-    else if (option === "LANGUAGE") expectEnglish(words);
+    else if (option === "INKEYS") this.#addKeys(words.list().map(bytesOfName));
+    else if (option === "LANGUAGE") this.#setLanguage(words);
     else if (option === "DIALECT") this.#setDialect(words.integer(1, 4));
     else if (option === "PARAMS") this.#addParameters(words.nested());
     else if (option === "SCORER") this.#setScorer(words);
@@ -54,9 +63,11 @@ export class SelectionParser {
 
   finish(): Selection {
     const parsed = parseQuery(this.#text, this.#definition, this.#options);
+    const filters = this.#filters.map((build) => build());
     const query: Query =
-      this.filters.length > 0 ? { kind: "and", children: [parsed.query, ...this.filters] } : parsed.query;
-    return { ...parsed, query, scorer: this.#scorer };
+      filters.length > 0 ? { kind: "and", children: [parsed.query, ...filters] } : parsed.query;
+    const scored = this.#definition.grammar > 1 && boostsTags(query) ? termsIn(query) : wordsIn(query);
+    return { ...parsed, query, scorer: this.#scorer, scored, dialect: this.#options.dialect };
   }
 
   #set(options: Partial<QueryOptions>): void {
@@ -68,8 +79,21 @@ export class SelectionParser {
   }
 
   #setDialect(dialect: number): void {
-    if (dialect !== 1 && dialect !== 2) throw unsupported(`dialect ${dialect}, only 1 and 2`);
+    if (dialect !== 1 && dialect !== 2 && dialect !== 3)
+      throw unsupported(`dialect ${dialect}, only 1, 2 and 3`);
+    if (dialect === 3 && this.#definition.grammar === 1) throw unsupported("dialect 3", 9);
     this.#set({ dialect });
+  }
+
+  #setLanguage(words: Words): void {
+    const language = parseLanguage(words, this.#definition.grammar);
+    if (language.hasPairs && !this.#definition.language.hasPairs)
+      throw unsupported("a query in Chinese on an index that was created without LANGUAGE chinese");
+    this.#set({ language });
+  }
+
+  #addKeys(keys: readonly Uint8Array[]): void {
+    this.#filters.push(() => ({ kind: "keys", keys }));
   }
 
   #setScorer(words: Words): void {

@@ -56,3 +56,8 @@ export function* parseOutputs(
     yield { identifier, name, source: known ?? (isReadable ? sourceOf(identifier, type) : undefined) };
   }
 }
+
+/** The source as dialect 3 returns it. */
+export function withAllValues(source: Output["source"]): Output["source"] {
+  return "vector" in source ? source : { ...source, selectsAll: true };
+}

@@ -1,15 +1,11 @@
 /** Divides text into words, and normalizes them. Documents and queries use the same rules. */
 import { isAscii, isUtf8 } from "node:buffer";
-import { stem } from "porter2";
 import { bytesOfName, fromUtf8, nameOfBytes, utf8 } from "../lib/bytes.ts";
 
 export const DEFAULT_STOP_WORDS: readonly string[] = (
   "a is the an and are as at be but by for if in into it no not of on or such that their then there these " +
   "they this to was will with"
 ).split(" ");
-
-/** As in Redis, shorter words of a document are not stemmed. No longer word is English. */
-export const STEMMED_BYTES = { min: 4, max: 64 } as const;
 
 const BACKSLASH = 0x5c;
 const LOWER_CASE = Uint8Array.from({ length: 256 }, (_, byte) =>
@@ -31,10 +27,6 @@ export function lowerCase(bytes: Uint8Array): Uint8Array {
 /** `lowerCase` for a byte string. */
 export function folded(word: string): string {
   return /[\x80-\xff]/.test(word) ? nameOfBytes(lowerCase(bytesOfName(word))) : word.toLowerCase();
-}
-
-export function stemOf(word: string): string {
-  return word.length > STEMMED_BYTES.max ? word : stem(word);
 }
 
 /** Iterates over the words of a text. A backslash makes the next byte a part of the word. */

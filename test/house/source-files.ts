@@ -43,9 +43,9 @@ export function importsOf(path: string, text: string): Import[] {
     [...withoutComments(text).matchAll(pattern)].map((match) => match[1]!),
   );
   return specifiers.map((specifier) =>
-    specifier.startsWith(".")
+    specifier.startsWith(".") && !specifier.includes("/node_modules/")
       ? { target: relative(ROOT, join(ROOT, dirname(path), specifier)), isOurs: true }
-      : { target: specifier, isOurs: false },
+      : { target: specifier.replace(/.*\/node_modules\//, ""), isOurs: false },
   );
 }
 

@@ -1,39 +1,38 @@
-/** Parses the conditions on tag, numeric and geo fields. */
+/** Parses the conditions on numeric and geo fields. */
 import { LATITUDE_MAX, LONGITUDE_MAX } from "../../data/geo/geohash.ts";
-import type { Field, FieldType } from "../definition.ts";
+import type { Definition, Field, FieldType } from "../definition.ts";
 import { SearchError, shown } from "../errors.ts";
-import { folded } from "../text.ts";
 import { numberOf } from "../words.ts";
-import { affix, exact, wildcard } from "./patterns.ts";
-import { NONE, type Pattern, type Query } from "./query.ts";
-import { type Scanner, withoutEscapes } from "./scanner.ts";
+import { NONE, type Query } from "./query.ts";
+import type { Scanner } from "./scanner.ts";
 
-export const WILDCARD = /w'((?:[^'\\]|\\[\s\S])*)'/y;
-const QUOTED_TAG = /(?:"((?:[^"\\]|\\[\s\S])*)"|'((?:[^'\\]|\\[\s\S])*)')(?=\s*[|}])/y;
-/** Redis needs a backslash before all punctuation. Here only `|`, braces and a `*` at either end need one. */
-const PLAIN_TAG = /(\*?)((?:[^|{}\\\t-\r *]|\\[\s\S]|[\t-\r *]+(?=[^|}\t-\r *]))+)(\*?)/y;
-const PARAMETER_TAG = /(\*?)(?=\$\w+\*?\s*[|}])/y;
-const BOUND = /[^\t-\r ,\])]+/y;
 const METERS_PER_UNIT: ReadonlyMap<string, number> = new Map(
   Object.entries({ m: 1, km: 1000, mi: 1609.34, ft: 0.3048 }),
 );
 
-/** As in Redis, a condition on a field that is unknown or has another type matches nothing. */
-export function isSearchable(field: Field | undefined, type: FieldType): field is Field {
-  return field?.type === type && !field.flags.has("NOINDEX");
+/** Returns the field that a condition names. It may throw `SearchError` if that field lacks the type. */
+export type FindField = (type: FieldType) => Field | undefined;
+
+/**
+ * Looks up the field of a condition. As in Redis, dialect 1 ignores a mistake, so that the condition matches
+ * nothing. `place` is for the message.
+ */
+export function fieldFor(
+  { fieldsByName, grammar }: Definition,
+  dialect: number,
+  name: string,
+  type: FieldType,
+  place = "",
+): Field | undefined {
+  const field = fieldsByName.get(name);
+  if (field?.type === type || dialect === 1 || grammar === 1) return field;
+  const problem = field === undefined ? "Unknown field" : `Expected a ${type} field`;
+  throw new SearchError(`${problem}${place} near ${shown(name)}`);
 }
 
-/** Parses what follows the opening brace of `@field:{a | b}`. */
-export function parseTags(scanner: Scanner, field: Field | undefined): Query {
-  const normalize = field?.flags.has("CASESENSITIVE") ? (text: string): string => text : folded;
-  const patterns: Pattern[] = [];
-  do patterns.push(...parseTag(scanner, normalize));
-  while (scanner.token(/\|/y));
-  scanner.expect(/\}/y, "| or }");
-  if (!isSearchable(field, "TAG")) return NONE;
-  if (patterns.some((pattern) => pattern.kind === "exact" && pattern.bytes.length === 0))
-    expectEmpty([field]);
-  return { kind: "terms", fields: [field], patterns };
+/** If not, a condition on the field matches nothing. */
+export function isSearchable(field: Field | undefined, type: FieldType): field is Field {
+  return field?.type === type && !field.flags.has("NOINDEX");
 }
 
 export function expectEmpty(fields: readonly Field[]): void {
@@ -41,24 +40,10 @@ export function expectEmpty(fields: readonly Field[]): void {
     throw new SearchError("Use `INDEXEMPTY` in field creation in order to index and query for empty strings");
 }
 
-function parseTag(scanner: Scanner, normalize: (text: string) => string): readonly Pattern[] {
-  const glob = scanner.token(WILDCARD)?.[1];
-  if (glob !== undefined) return [wildcard(normalize(glob))];
-  const quoted = scanner.token(QUOTED_TAG);
-  if (quoted !== undefined) return [exact(normalize(withoutEscapes(quoted[1] ?? quoted[2]!)))];
-  const starred = scanner.token(PARAMETER_TAG);
-  const [, before, text, after] =
-    starred === undefined
-      ? scanner.expect(PLAIN_TAG, "a tag")
-      : ["", starred[1], scanner.parameter(), scanner.match(/\*/y)?.[0]];
-  const tag = normalize(starred === undefined ? withoutEscapes(text!) : text!);
-  return before || after ? affix(tag, Boolean(before), Boolean(after)) : [exact(tag)];
-}
-
 /**
  * Parses what follows the opening bracket of `[low high]`, `[value]` or `[longitude latitude radius unit]`.
  */
-export function parseBrackets(scanner: Scanner, field: Field | undefined): Query {
+export function parseBrackets(scanner: Scanner, find: FindField): Query {
   const words: string[] = [];
   while (words.length === 0 || !scanner.token(/\]/y)) {
     if (words.length === 4) scanner.fail("]");
@@ -66,7 +51,9 @@ export function parseBrackets(scanner: Scanner, field: Field | undefined): Query
     words.push(parseBound(scanner));
   }
   if (words.length === 3) scanner.fail("two bounds, or a place with a radius and a unit");
-  return words.length === 4 ? radiusOf(field, words) : rangeOf(field, words[0]!, words.at(-1)!);
+  return words.length === 4
+    ? radiusOf(find("GEO"), words)
+    : rangeOf(find("NUMERIC"), words[0]!, words.at(-1)!);
 }
 
 /** Parses what follows the operator of `@field >= value`. */
@@ -81,7 +68,7 @@ export function parseComparison(scanner: Scanner, field: Field | undefined, oper
 
 function parseBound(scanner: Scanner): string {
   const [, parenthesis = "", sign = ""] = scanner.token(/(\(?)\s*([+-](?=\$))?/y)!;
-  const value = scanner.value(BOUND, "a number");
+  const value = scanner.value(scanner.tokens.bound, "a number");
   return parenthesis + (sign === "-" ? (value.startsWith("-") ? value.slice(1) : `-${value}`) : value);
 }
 

@@ -10,7 +10,7 @@ import { rowsWithin } from "../vector/neighbors.ts";
 import type { View } from "../view.ts";
 import { areNear } from "./nearness.ts";
 import { expand } from "./patterns.ts";
-import { type And, hasWords, type Query, type Terms } from "./query.ts";
+import { type And, hasTerms, isWord, type Query, type Terms, wordsIn } from "./query.ts";
 
 const POSTING_BYTES_PER_US = 1000;
 /** What an operation on a set of rows costs for each 32 rows, and a scan of their numbers. */
@@ -137,7 +137,7 @@ export class Matcher {
   }
 
   *#keepNear(query: And, found: Bits): Job<Bits> {
-    const parts = query.children.filter((child) => child.kind !== "optional" && hasWords(child));
+    const parts = query.children.filter((child) => child.kind !== "optional" && hasTerms(child, isWord));
     if (parts.length < 2) return found;
     const byRow = new Map<number, number[][]>();
     let bytes = 0;
@@ -175,13 +175,6 @@ export class Matcher {
 
 function addRows(occurrence: PostingReader, within: Bits, found: Bits): void {
   while (occurrence.next()) if (hasRow(within, occurrence.row)) addRow(found, occurrence.row);
-}
-
-/** The parts of a query for which `hasWords` holds. */
-export function wordsIn(query: Query): readonly Terms[] {
-  if (query.kind === "and" || query.kind === "or") return query.children.flatMap(wordsIn);
-  if (query.kind === "optional" || query.kind === "weighted") return wordsIn(query.child);
-  return query.kind === "terms" && hasWords(query) ? [query] : [];
 }
 
 function isWithin(center: Coordinates, meters: number): (numbers: Float64Array, at: number) => boolean {

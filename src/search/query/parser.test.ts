@@ -19,7 +19,7 @@ const parse = (query: string, dialect = 2) =>
 
 const PIECES = [
   ..."()[]{}|-~*%\"'\\:;,@$= \xe9",
-  ..."@t: @g:{ @g:({ @n:[ @p:[ @n>= w' => =>{ $weight: $slop: $p ismissing( rose the 1 -1 inf km =>[KNN @v AS @v:[VECTOR_RANGE".split(
+  ...'@t: @g:{ @g:({ @n:[ @p:[ @n>= w\' w" *" 1.5 => =>{ $weight: $slop: $p ismissing( rose the 1 -1 inf km =>[KNN @v AS @v:[VECTOR_RANGE'.split(
     " ",
   ),
 ];

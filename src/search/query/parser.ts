@@ -9,24 +9,18 @@
  *
  * A function returns `undefined` for a part that has only stop words. Such a part is left out.
  */
-import { bytesOfName } from "../../lib/bytes.ts";
-import type { Definition, Field } from "../definition.ts";
+import type { Definition, Field, FieldType } from "../definition.ts";
 import { SearchError, shown, unsupported } from "../errors.ts";
-import { folded, stemOf, Tokenizer } from "../text.ts";
 import type { Distance } from "../vector/neighbors.ts";
 import { numberOf } from "../words.ts";
-import {
-  expectEmpty,
-  isSearchable,
-  parseBrackets,
-  parseComparison,
-  parseTags,
-  WILDCARD,
-} from "./conditions.ts";
-import { affix, exact, fuzzy, needsScan, wildcard } from "./patterns.ts";
-import { ALL, type Nearness, NONE, type Pattern, type Query } from "./query.ts";
-import { Scanner, WORD, withoutEscapes } from "./scanner.ts";
+import { type FindField, fieldFor, isSearchable, parseBrackets, parseComparison } from "./conditions.ts";
+import { needsScan } from "./patterns.ts";
+import { ALL, type Nearness, NONE, type Query } from "./query.ts";
+import { Scanner, withoutEscapes } from "./scanner.ts";
+import { parseTags } from "./tags.ts";
+import { QUOTED, SINGLY_QUOTED } from "./tokens.ts";
 import { type Nearest, VectorClauses } from "./vector-clauses.ts";
+import { type Scope, type WordOptions, WordQueries } from "./word-queries.ts";
 
 export const DEPTH_MAX = 256;
 /** The most words and conditions of a query. A list of tags is one condition. */
@@ -34,27 +28,14 @@ export const CLAUSES_MAX = 10_000;
 /** The most prefixes, suffixes, wildcards and fuzzy words. Each is compared with all terms of its fields. */
 export const SCANS_MAX = 1000;
 
-export interface QueryOptions extends Nearness {
-  readonly dialect: 1 | 2;
+export interface QueryOptions extends Nearness, WordOptions {
   readonly parameters: ReadonlyMap<string, string>;
-  /** Whether words match only themselves, and not the other words with their stem. */
-  readonly isVerbatim: boolean;
-  readonly keepsStopWords: boolean;
   /** The text fields in which words are searched; all by default. */
   readonly fields: readonly string[] | undefined;
 }
 
-/** The text fields that words apply to. */
-type Scope = readonly Field[];
-
-/** A dot needs no backslash, because LangChain sends names such as `@metadata.author` without one. */
-const FIELD_NAMES = /@((?:[\w.\x80-\xff]|\\[\s\S])+(?:\|@?(?:[\w.\x80-\xff]|\\[\s\S])+)*)/y;
-/** A negative number is a word, and no negation. */
-const NEGATIVE = /-\d+(?![\w\x80-\xff\\*])/y;
-/** A word that no operator follows. A run of these is one operand in dialect 1. */
-const PLAIN_WORD = /(?!w'|ismissing\s*\()(?:[\w\x80-\xff]|\\[\s\S])+(?![\w\x80-\xff\\*])/iy;
-const PHRASE = /"((?:[^"\\]|\\[\s\S])*)"/y;
-const SINGLY_QUOTED = /'((?:[^'\\]|\\[\s\S])*)'(?![\w\x80-\xff])/y;
+const PHRASE = new RegExp(QUOTED, "y");
+const SINGLY_QUOTED_PHRASE = new RegExp(String.raw`${SINGLY_QUOTED}(?![\w\x80-\xff])`, "y");
 
 export interface ParsedQuery {
   readonly query: Query;
@@ -73,13 +54,17 @@ class Parser {
   readonly #definition: Definition;
   readonly #options: QueryOptions;
   readonly #vectors: VectorClauses;
+  readonly #words: WordQueries;
   #depth = 0;
+  /** The number of `@field:` around the current place. */
+  #fieldDepth = 0;
   #clauses = 0;
   #scans = 0;
   #peekedAt = -1;
 
   constructor(text: string, definition: Definition, options: QueryOptions) {
-    this.#scanner = new Scanner(text, options.parameters);
+    this.#scanner = new Scanner(text, options.parameters, definition.grammar);
+    this.#words = new WordQueries(definition, options, (query) => this.#counted(query));
     this.#definition = definition;
     this.#options = options;
     this.#vectors = new VectorClauses(this.#scanner, definition);
@@ -92,13 +77,15 @@ class Parser {
       (field) => isSearchable(field, "TEXT") && (names?.includes(field.name) ?? true),
     );
     const query = this.#peek() === "" ? undefined : this.#expression(scope);
-    const nearest = this.#scanner.token(/=>\s*\[/y) && this.#vectors.parseNearest();
+    const nearest =
+      this.#scanner.token(/=>\s*\[/y) &&
+      this.#vectors.parseNearest((name, at) => this.#field(name, "VECTOR", at));
     if (this.#peek() !== "") this.#scanner.fail("the end of the query");
     return { query: query ?? NONE, nearest, distances: this.#vectors.distances };
   }
 
   #expression(scope: Scope): Query | undefined {
-    if (this.#options.dialect === 2) return this.#union(() => this.#intersection(() => this.#unary(scope)));
+    if (this.#options.dialect > 1) return this.#union(() => this.#intersection(() => this.#unary(scope)));
     return this.#intersection(() => this.#union(() => this.#unary(scope)));
   }
 
@@ -125,15 +112,21 @@ class Parser {
   #unary(scope: Scope): Query | undefined {
     if (this.#depth++ > DEPTH_MAX)
       throw new SearchError(`ERR a query may be nested at most ${DEPTH_MAX} levels deep`);
+    const scanner = this.#scanner;
+    const { starred, negative } = scanner.tokens;
     this.#peek();
-    const negative = this.#scanner.match(NEGATIVE)?.[0];
-    const operator = negative === undefined ? this.#scanner.match(/[-~]/y)?.[0] : undefined;
+    const affix = starred && scanner.match(starred)?.slice(-5);
+    const number = affix ? undefined : scanner.match(negative)?.[0];
+    const operator = affix || number ? undefined : scanner.match(/[-~]/y)?.[0];
     let query: Query | undefined;
-    if (negative !== undefined) query = this.#word(negative, scope);
+    if (affix !== undefined) {
+      const text = scanner.unescaped(affix[1] ?? affix[2] ?? affix[3]!);
+      query = this.#withAttributes(this.#words.affix(text, affix[0] === "*", affix[4] === "*", scope));
+    } else if (number !== undefined) query = this.#withAttributes(this.#words.word(number, scope));
     else if (operator === undefined) query = this.#withAttributes(this.#primary(scope));
     else {
       const child =
-        this.#options.dialect === 2
+        this.#options.dialect > 1
           ? this.#unary(scope)
           : this.#intersection(() => this.#union(() => this.#unary(scope)), operator === "-" ? '-~"' : "~");
       query = child && { kind: operator === "-" ? "not" : "optional", child };
@@ -150,36 +143,47 @@ class Parser {
       scanner.at++;
       return query;
     }
-    const names = scanner.match(FIELD_NAMES)?.[1];
-    if (names !== undefined) return this.#counted(this.#condition(names, scope));
+    const { fieldNames, plainWord } = scanner.tokens;
+    const names = scanner.match(fieldNames);
+    if (names !== undefined) return this.#counted(this.#condition(names[1]!, names.index, scope));
     if (scanner.match(/ismissing\s*\((?=\s*@)/iy)) return this.#counted(this.#missing());
     if (scanner.match(/\*(?![\w\x80-\xff\\$])/y)) return this.#counted(ALL);
-    const word = scanner.match(PLAIN_WORD)?.[0];
+    const word = scanner.match(plainWord)?.[0];
     if (word === undefined) return this.#pattern(scope);
-    const words = [this.#word(withoutEscapes(word), scope)];
+    const words = [this.#words.word(withoutEscapes(word), scope)];
     while (this.#options.dialect === 1 && this.#peek() !== "") {
-      const next = scanner.match(PLAIN_WORD)?.[0];
+      const next = scanner.match(plainWord)?.[0];
       if (next === undefined) break;
-      words.push(this.#word(withoutEscapes(next), scope));
+      words.push(this.#words.word(withoutEscapes(next), scope));
     }
     return this.#all(words);
   }
 
-  /** Parses what follows `@name` or `@name|other`. */
-  #condition(names: string, scope: Scope): Query | undefined {
+  /** Parses what follows `@name` or `@name|other`, which begins at the offset `at`. */
+  #condition(text: string, at: number, scope: Scope): Query | undefined {
     const scanner = this.#scanner;
-    const named = names.match(/(?:[^|@\\]|\\[\s\S])+/g)!.map((name) => this.#field(withoutEscapes(name)));
-    const only = (): Field | undefined => (named.length === 1 ? named[0] : scanner.fail("words"));
+    const names = text.match(/(?:[^|@\\\t-\r ]|\\[\s\S])+/g)!.map(withoutEscapes);
+    const only: FindField = (type) =>
+      names.length === 1 ? this.#field(names[0]!, type, at) : scanner.fail("words");
     const operator = scanner.token(/[<>]=?|[=!]=/y)?.[0];
-    if (operator !== undefined) return parseComparison(scanner, only(), operator);
+    if (operator !== undefined) return parseComparison(scanner, only("NUMERIC"), operator);
     scanner.expect(/:/y, "a colon after the field's name");
-    if (scanner.token(/\{/y)) return parseTags(scanner, only());
-    if (scanner.token(/\(\s*\{/y)) return this.#tagLists(only());
+    if (scanner.token(/\{/y)) return parseTags(scanner, only("TAG"));
+    if (scanner.token(/\(\s*\{/y)) return this.#tagLists(only("TAG"));
     if (scanner.token(/\[(?=\s*(?:within|contains|intersects|disjoint)\b)/iy)) throw unsupported("shapes");
-    if (scanner.token(/\[\s*vector_range\b/iy)) return this.#vectors.parseRange(only());
-    if (scanner.token(/\[/y)) return parseBrackets(scanner, only());
+    if (scanner.token(/\[\s*vector_range\b/iy)) return this.#vectors.parseRange(only("VECTOR"));
+    if (scanner.token(/\[/y)) return parseBrackets(scanner, only);
+    const named = names.map((name) => this.#field(name, "TEXT", at));
     const fields = scope.filter((field) => named.includes(field));
-    return this.#options.dialect === 2 ? this.#unary(fields) : this.#union(() => this.#unary(fields));
+    if (this.#options.dialect === 1) return this.#union(() => this.#unary(fields));
+    // Redis refuses a field within another. The words would have to be in both.
+    if (this.#fieldDepth++ > 0 && fields.length === 0 && scanner.grammar > 1)
+      throw new SearchError(
+        `Syntax error at offset ${at} near ${shown(text)}: words cannot be in two different fields`,
+      );
+    const query = this.#unary(fields);
+    this.#fieldDepth--;
+    return query;
   }
 
   /**
@@ -193,73 +197,45 @@ class Parser {
   }
 
   #missing(): Query {
-    const name = withoutEscapes(this.#scanner.expect(FIELD_NAMES, "a field")[1]!);
-    this.#scanner.expect(/\)/y, ")");
-    const field = this.#field(name);
+    const scanner = this.#scanner;
+    const { 1: text, index } = scanner.expect(scanner.tokens.fieldNames, "a field");
+    scanner.expect(/\)/y, ")");
+    const name = withoutEscapes(text!);
+    const field = this.#definition.fieldsByName.get(name) ?? this.#field(name, "TEXT", index);
     if (field?.flags.has("INDEXMISSING")) return { kind: "missing", field };
     throw new SearchError(
       `'ismissing' requires field to be defined with 'INDEXMISSING', field: '${shown(name)}'`,
     );
   }
 
-  #field(name: string): Field | undefined {
-    return this.#definition.fieldsByName.get(name);
+  #field(name: string, type: FieldType, at: number): Field | undefined {
+    return fieldFor(this.#definition, this.#options.dialect, name, type, ` at offset ${at}`);
   }
 
   /** Parses a phrase, a wildcard, a fuzzy word, a prefix, a suffix or a parameter. */
   #pattern(scope: Scope): Query | undefined {
     const scanner = this.#scanner;
-    const phrase = (scanner.match(PHRASE) ?? scanner.match(SINGLY_QUOTED))?.[1];
-    if (phrase !== undefined) return this.#phrase(phrase, scope);
-    const glob = scanner.match(WILDCARD)?.[1];
-    if (glob !== undefined) return this.#terms(scope, [wildcard(folded(glob))]);
+    const words = this.#words;
+    const phrase = (scanner.match(PHRASE) ?? scanner.match(SINGLY_QUOTED_PHRASE))?.[1];
+    if (phrase !== undefined) return words.phrase(phrase, scope);
+    const glob = scanner.wildcard();
+    if (glob !== undefined) return words.wildcard(glob, scope);
     const [marks] = scanner.match(/%{1,3}|\*?/y)!;
-    const word = folded(scanner.value(WORD, "a word or a condition"));
+    const parameter = scanner.parameter();
+    const word =
+      parameter === undefined
+        ? withoutEscapes(scanner.expect(scanner.tokens.markedWord, "a word or a condition")[0])
+        : scanner.unescaped(parameter);
     if (marks.startsWith("%")) {
       if (scanner.token(/%{1,3}/y)?.[0] !== marks) scanner.fail(`${marks} after a fuzzy word`);
-      return this.#terms(scope, [fuzzy(word, marks.length)]);
+      return words.fuzzy(word, marks.length, scope);
     }
     const hasStarAfter = scanner.match(/\*/y) !== undefined;
-    if (marks === "" && !hasStarAfter) return word === "" ? this.#phrase("", scope) : this.#word(word, scope);
-    return this.#terms(scope, affix(word, marks === "*", hasStarAfter));
-  }
-
-  #phrase(text: string, scope: Scope): Query | undefined {
-    if (text === "") {
-      expectEmpty(scope);
-      return this.#terms(scope, [exact("")]);
-    }
-    const children: Query[] = [];
-    const token = new Tokenizer();
-    for (token.begin(bytesOfName(text)); token.next(); ) {
-      const bytes = token.word.slice(0, token.length);
-      if (!this.#isStopWord(bytes)) children.push(this.#terms(scope, [{ kind: "exact", bytes }]));
-    }
-    return children.length > 1 ? { kind: "and", children, slop: 0, isOrdered: true } : children[0];
-  }
-
-  /**
-   * A word matches itself, its stem, and the other words with that stem. Each of the three is ranked apart.
-   */
-  #word(text: string, scope: Scope): Query | undefined {
-    const word = folded(text);
-    if (this.#isStopWord(bytesOfName(word))) return undefined;
-    const itself = this.#terms(scope, [exact(word)]);
-    const fields = this.#options.isVerbatim ? [] : scope.filter(({ flags }) => !flags.has("NOSTEM"));
-    if (fields.length === 0) return itself;
-    const stem = stemOf(word);
-    const patterns: Pattern[] = [{ kind: "stem", bytes: bytesOfName(stem) }];
-    if (stem !== word) patterns.push(exact(stem));
-    const others = patterns.map((pattern): Query => ({ kind: "terms", fields, patterns: [pattern] }));
-    return { kind: "or", children: [itself, ...others] };
-  }
-
-  #isStopWord(word: Uint8Array): boolean {
-    return !this.#options.keepsStopWords && this.#definition.stopWords.find(word) !== 0;
-  }
-
-  #terms(fields: Scope, patterns: readonly Pattern[]): Query {
-    return this.#counted({ kind: "terms", fields, patterns });
+    if (marks === "*" || hasStarAfter) return words.affix(word, marks === "*", hasStarAfter, scope);
+    // As in Redis, a parameter is never left out as a stop word.
+    return word === ""
+      ? words.phrase("", scope)
+      : words.word(word, scope, parameter !== undefined && scanner.grammar > 1);
   }
 
   #counted<Part extends Query | undefined>(query: Part): Part {
@@ -302,7 +278,8 @@ class Parser {
       const isSeparator =
         next === "="
           ? scanner.match(/=>/y) === undefined
-          : next === "'" && (this.#options.dialect === 1 || followsWord || !scanner.match(SINGLY_QUOTED));
+          : next === "'" &&
+            (this.#options.dialect === 1 || followsWord || !scanner.match(SINGLY_QUOTED_PHRASE));
       scanner.at = at;
       if (isSeparator) continue;
       this.#peekedAt = at;

@@ -16,15 +16,26 @@ export const PATTERN_BYTES_MAX = 1024;
 const AFFIX_BYTES_MIN = 2;
 const TERMS_PER_STEP = 2048;
 const TERM_US = 0.005;
+/** ς or σ in UTF-8. */
+const SIGMA = /\xcf[\x82\x83]/;
 const NO_BYTES = new Uint8Array(0);
 
 export function exact(text: string): Pattern {
   return { kind: "exact", bytes: bytesOfName(text) };
 }
 
-/** `text*`, `*text` or `*text*`. */
-export function affix(text: string, hasStarBefore: boolean, hasStarAfter: boolean): readonly Pattern[] {
+/** `text*`, `*text` or `*text*`. See `wildcard` for `joinsSigmas`. */
+export function affix(
+  text: string,
+  hasStarBefore: boolean,
+  hasStarAfter: boolean,
+  joinsSigmas: boolean,
+): readonly Pattern[] {
   if (checked(text).length < AFFIX_BYTES_MIN) return [];
+  if (joinsSigmas && SIGMA.test(text)) {
+    const literal = text.replace(/[*?\\]/g, "\\$&");
+    return [wildcard(`${hasStarBefore ? "*" : ""}${literal}${hasStarAfter ? "*" : ""}`, true)];
+  }
   const bytes = bytesOfName(text);
   const isInfix = hasStarBefore && hasStarAfter;
   const glob = isInfix ? Uint8Array.of(0x2a, ...escapeGlob(bytes), 0x2a) : undefined;
@@ -32,11 +43,18 @@ export function affix(text: string, hasStarBefore: boolean, hasStarAfter: boolea
   return [{ kind: "wildcard", prefix, suffix, glob }];
 }
 
-/** The content of `w'...'`, which has `*`, `?` and escapes, but no classes. */
-export function wildcard(text: string): Pattern {
-  const prefix = bytesOfName(withoutEscapes(/^(?:[^*?\\]|\\[\s\S])*/.exec(checked(text))![0]));
-  const glob = bytesOfName(text.replace(/\\[\s\S]|\[/g, (found) => (found === "[" ? "\\[" : found)));
-  if (!text.includes("?")) return { kind: "wildcard", prefix, suffix: NO_BYTES, glob };
+/**
+ * The content of `w'...'`, which has `*`, `?` and escapes, but no classes. With `joinsSigmas`, σ and ς match
+ * each other, because the lower case of Σ depends on whether it ends a word.
+ */
+export function wildcard(text: string, joinsSigmas: boolean): Pattern {
+  const parts = joinsSigmas ? checked(text).split(SIGMA) : [checked(text)];
+  const prefix = bytesOfName(withoutEscapes(/^(?:[^*?\\]|\\[\s\S])*/.exec(parts[0]!)![0]));
+  const escaped = parts.map((part) =>
+    part.replace(/\\[\s\S]|\[/g, (found) => (found === "[" ? "\\[" : found)),
+  );
+  const glob = bytesOfName(escaped.join("[\xcf\x82\xcf\x83]"));
+  if (parts.length === 1 && !text.includes("?")) return { kind: "wildcard", prefix, suffix: NO_BYTES, glob };
   const alphabet = [...new Set(fromUtf8(glob))].filter((character) => character > "\x7f");
   if (alphabet.length > 127)
     throw new SearchError("ERR a wildcard may have at most 127 different characters beyond ASCII");

@@ -66,16 +66,33 @@ export type Pattern =
 export const ALL: Query = { kind: "all" };
 export const NONE: Query = { kind: "none" };
 
-/** Whether the query has words that count for scores and positions. Tags and negated words do not. */
-export function hasWords(query: Query): boolean {
-  switch (query.kind) {
-    case "and":
-    case "or":
-      return query.children.some(hasWords);
-    case "optional":
-    case "weighted":
-      return hasWords(query.child);
-    default:
-      return query.kind === "terms" && query.fields[0]?.type === "TEXT";
-  }
+/** The words and tags of a query that are not negated. */
+export function termsIn(query: Query): readonly Terms[] {
+  return query.kind === "terms" ? [query] : positivePartsOf(query).flatMap(termsIn);
+}
+
+/** Whether `test` holds for any of `termsIn`. */
+export function hasTerms(query: Query, test: (terms: Terms) => boolean): boolean {
+  return query.kind === "terms" ? test(query) : positivePartsOf(query).some((part) => hasTerms(part, test));
+}
+
+/** Only words have positions. */
+export function isWord({ fields }: Terms): boolean {
+  return fields[0]?.type === "TEXT";
+}
+
+export function wordsIn(query: Query): readonly Terms[] {
+  return termsIn(query).filter(isWord);
+}
+
+/** Whether a tag has a weight or is optional. Neither would change anything unless tags count for scores. */
+export function boostsTags(query: Query): boolean {
+  return query.kind === "optional" || query.kind === "weighted"
+    ? hasTerms(query, ({ fields }) => fields[0]?.type === "TAG")
+    : positivePartsOf(query).some(boostsTags);
+}
+
+function positivePartsOf(query: Query): readonly Query[] {
+  if (query.kind === "and" || query.kind === "or") return query.children;
+  return query.kind === "optional" || query.kind === "weighted" ? [query.child] : [];
 }

@@ -1,7 +1,7 @@
 import { SearchError, shown } from "../errors.ts";
+import type { Grammar } from "../grammar.ts";
+import { TOKENS, type Tokens } from "./tokens.ts";
 
-/** The characters that a backslash must precede to be a part of a word. */
-export const WORD = /(?:[\w\x80-\xff]|\\[\s\S])+/y;
 /** White space, and the punctuation without a meaning in queries. Both only separate words. */
 const SEPARATORS = /[^\w\x80-\xff\\"$%()*\-:;@[\]{|}~=']*/y;
 /** `\s` would also match the byte A0, which occurs within UTF-8 characters. */
@@ -12,12 +12,16 @@ const MATCHES_MAX = 500_000;
 
 /** Reads the text of a query. Tokens depend on their context, so the parser says which ones it expects. */
 export class Scanner {
+  readonly grammar: Grammar;
+  readonly tokens: Tokens;
   at = 0;
   #matches = 0;
   readonly #text: string;
   readonly #parameters: ReadonlyMap<string, string>;
 
-  constructor(text: string, parameters: ReadonlyMap<string, string>) {
+  constructor(text: string, parameters: ReadonlyMap<string, string>, grammar: Grammar) {
+    this.grammar = grammar;
+    this.tokens = TOKENS[grammar];
     this.#text = text;
     this.#parameters = parameters;
   }
@@ -30,6 +34,11 @@ export class Scanner {
   /** Whether the previous character belongs to a word. */
   get followsWord(): boolean {
     return /[\w\x80-\xff]/.test(this.#text[this.at - 1] ?? "");
+  }
+
+  /** The text from an earlier place up to the current one. */
+  textFrom(start: number): string {
+    return this.#text.slice(start, this.at);
   }
 
   skipSeparators(): void {
@@ -61,10 +70,29 @@ export class Scanner {
   /** Reads `$name`, and returns the value that PARAMS gives it. */
   parameter(): string | undefined {
     const name = this.token(PARAMETER)?.[1];
-    if (name === undefined) return undefined;
-    const value = this.#parameters.get(name);
-    if (value === undefined) throw new SearchError(`No such parameter \`${shown(name)}\``);
-    return value;
+    return name === undefined ? undefined : this.#valueOf(name);
+  }
+
+  /** Whether a word has the name of a given parameter after a `$` that is not escaped. */
+  hasParameterIn(word: string): boolean {
+    for (const [, name] of word.includes("$") ? word.matchAll(/\\[\s\S]|\$(\w+)/g) : [])
+      if (name !== undefined && this.#parameters.has(name)) return true;
+    return false;
+  }
+
+  /** Reads `w'...'`, and returns its pattern with its escapes. The pattern may be a parameter. */
+  wildcard(): string | undefined {
+    const found = this.token(this.tokens.wildcard);
+    const glob = found?.[1] ?? found?.[2];
+    return this.grammar > 1 && glob?.startsWith("$") ? this.#valueOf(glob.slice(1)) : glob;
+  }
+
+  /**
+   * Decodes a quoted text or the value of a parameter. As in Redis, a backslash escapes only punctuation and
+   * white space there.
+   */
+  unescaped(text: string): string {
+    return this.grammar > 1 && text.includes("\\") ? text.replace(/\\([\t-\r -/:-@[-`{-~])/g, "$1") : text;
   }
 
   /** Reads a parameter, or else text that matches `pattern`. */
@@ -78,6 +106,12 @@ export class Scanner {
     throw new SearchError(
       `Syntax error at offset ${this.at} near ${near || "the end"}: expected ${expected}`,
     );
+  }
+
+  #valueOf(name: string): string {
+    const value = this.#parameters.get(name);
+    if (value === undefined) throw new SearchError(`No such parameter \`${shown(name)}\``);
+    return value;
   }
 }
 

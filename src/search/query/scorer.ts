@@ -5,8 +5,8 @@ import type { Job } from "../../time/background-work.ts";
 import { type Bits, borrowNumbers, countRows, hasRow, isEmpty, returnNumbers } from "../segment/arrays.ts";
 import type { PostingReader } from "../segment/postings.ts";
 import type { FrozenSegment, Segment } from "../segment/segment.ts";
-import { type Matcher, wordsIn } from "./matcher.ts";
-import { hasWords, type Query, type Terms } from "./query.ts";
+import type { Matcher } from "./matcher.ts";
+import { hasTerms, type Query, type Terms } from "./query.ts";
 
 export const SCORERS = ["BM25STD", "BM25", "TFIDF", "TFIDF.DOCNORM", "DOCSCORE"] as const;
 export type ScorerName = (typeof SCORERS)[number];
@@ -15,10 +15,20 @@ export type ScorerName = (typeof SCORERS)[number];
 const [K1, B] = [1.2, 0.75];
 const ROW_US = 0.01;
 
+export interface Ranking {
+  readonly scorer: ScorerName;
+  readonly query: Query;
+  /**
+   * The terms that count: the words, and the tags if the query boosts one. Otherwise a filter by tags would
+   * be ranked by statistics that change between two pages.
+   */
+  readonly scored: readonly Terms[];
+}
+
 export class Scorer {
   readonly #name: ScorerName;
   readonly #query: Query;
-  /** For each word of the query, the number of documents that have it. */
+  /** For each term that counts, the number of documents that have it. */
   readonly #frequencies: Map<Terms, number>;
   #documents = 0;
   #length = 0;
@@ -26,10 +36,10 @@ export class Scorer {
   readonly #counts = borrowNumbers();
   readonly #sums = borrowNumbers();
 
-  constructor(name: ScorerName, query: Query) {
+  constructor({ scorer: name, query, scored }: Ranking) {
     this.#name = name;
     this.#query = query;
-    this.#frequencies = new Map(name === "DOCSCORE" ? [] : wordsIn(query).map((terms) => [terms, 0]));
+    this.#frequencies = new Map(name === "DOCSCORE" ? [] : scored.map((terms) => [terms, 0]));
   }
 
   /** If not, a document's score is its own factor, and `count` is not needed. */
@@ -67,7 +77,7 @@ export class Scorer {
 
   /** Adds the scores of `query` to `sums`, for the `rows` that match it. */
   *#add(sums: Float64Array, matcher: Matcher, query: Query, rows: Bits, weight: number): Job {
-    if (!hasWords(query)) return;
+    if (!hasTerms(query, (terms) => this.#frequencies.has(terms))) return;
     if (query.kind === "terms") yield* this.#addTerms(sums, matcher, query, rows, weight);
     else if (query.kind === "weighted")
       yield* this.#add(sums, matcher, query.child, rows, weight * query.weight);

@@ -7,7 +7,8 @@ import type { Distance } from "../vector/neighbors.ts";
 import { blobBytesOf, vectorOf } from "../vector/space.ts";
 import { numberOf } from "../words.ts";
 import type { Query } from "./query.ts";
-import { type Scanner, WORD, withoutEscapes } from "./scanner.ts";
+import { type Scanner, withoutEscapes } from "./scanner.ts";
+import { WORD } from "./tokens.ts";
 
 /** Each clause scans all vectors of its field. */
 export const VECTOR_CLAUSES_MAX = 16;
@@ -35,7 +36,7 @@ export class VectorClauses {
   }
 
   /** Parses what follows `=>[`. */
-  parseNearest(): Nearest {
+  parseNearest(find: (name: string, at: number) => Field | undefined): Nearest {
     const scanner = this.#scanner;
     scanner.expect(/knn\b/iy, "KNN");
     const count = this.#number("the number of neighbors");
@@ -44,8 +45,9 @@ export class VectorClauses {
         `Invalid KNN: the number of neighbors must be a whole number up to ${RESULTS_MAX}`,
       );
     scanner.expect(/@/y, "a field");
+    const at = scanner.at - 1;
     const name = withoutEscapes(scanner.expect(WORD, "a field")[0]);
-    const distance = this.#distance(this.#definition.fieldsByName.get(name), Number.POSITIVE_INFINITY);
+    const distance = this.#distance(find(name, at), Number.POSITIVE_INFINITY);
     let alias: string | undefined;
     while (!scanner.token(/\]/y)) {
       const attribute = scanner.expect(/\w+/y, "AS or ]")[0].toLowerCase();

@@ -1,7 +1,8 @@
 import type { Job } from "../../time/background-work.ts";
 import type { Charge } from "../../time/time-budget.ts";
 import type { Field } from "../definition.ts";
-import { lowerCase, Tokenizer, trimmedTag } from "../text.ts";
+import { type AnyTokenizer, tokenizerFor } from "../pair-tokenizer.ts";
+import { lowerCase, trimmedTag } from "../text.ts";
 import { VectorColumn } from "../vector/vector-column.ts";
 import { addRow, type Bits, grown } from "./arrays.ts";
 import type { Dictionary } from "./dictionary.ts";
@@ -9,8 +10,10 @@ import { NumberColumn } from "./number-column.ts";
 import { SortColumn } from "./sort-column.ts";
 import { TermColumn } from "./term-column.ts";
 
-/** The distance between the words of two elements of a JSON array, so that no phrase spans them. */
-const ELEMENT_GAP = 100;
+/**
+ * As in Redis, this many words seem to stand between two elements of a JSON array, so no phrase spans them.
+ */
+const ELEMENT_GAP = 99;
 const TERM_US = 0.1;
 const TERMS_PER_STEP = 2048;
 const NO_BYTES = new Uint8Array(0);
@@ -47,7 +50,7 @@ export class FieldColumn {
     this.#field = field;
     const hasTerms = type === "TEXT" || type === "TAG";
     if (hasTerms && !flags.has("NOINDEX"))
-      this.terms = new TermColumn(seed, type === "TEXT" && !flags.has("NOSTEM"));
+      this.terms = new TermColumn(seed, flags.has("NOSTEM") ? undefined : field.language);
     if (type === "NUMERIC" || type === "GEO") this.numbers = new NumberColumn(type === "GEO" ? 2 : 1);
     if (space !== undefined) this.vectors = new VectorColumn(space);
     if (type !== "NUMERIC" && flags.has("SORTABLE")) this.sortValues = new SortColumn(field, seed);
@@ -72,8 +75,8 @@ export class FieldColumn {
 
   /** Follows `add`, for a column with `terms`. */
   *addTerms(row: Row, values: readonly Uint8Array[]): Job {
-    const { type, flags } = this.#field;
-    const token = type === "TEXT" ? new Tokenizer() : undefined;
+    const { language, flags } = this.#field;
+    const token = language && tokenizerFor(language);
     for (const [index, value] of values.entries()) {
       if (index > 0) yield 0;
       if (token === undefined) {
@@ -119,7 +122,7 @@ export class FieldColumn {
   }
 
   /** Adds up to `TERMS_PER_STEP` words. Returns whether more may follow. */
-  #addWords({ number, words, stopWords, charge }: Row, token: Tokenizer): boolean {
+  #addWords({ number, words, stopWords, charge }: Row, token: AnyTokenizer): boolean {
     const terms = this.terms!;
     const { weight } = this.#field;
     let count = 0;

@@ -1,5 +1,5 @@
 import { bytesOfName } from "../../lib/bytes.ts";
-import { STEMMED_BYTES, stemOf } from "../text.ts";
+import { type Language, STEMMED_BYTES } from "../language.ts";
 import { grown } from "./arrays.ts";
 import { Dictionary } from "./dictionary.ts";
 import { Postings } from "./postings.ts";
@@ -11,14 +11,17 @@ import { Postings } from "./postings.ts";
 export class TermColumn {
   readonly terms: Dictionary;
   readonly postings = new Postings();
+  readonly #language: Language | undefined;
   readonly #stems: Dictionary | undefined;
   /** Linked lists: the latest word of each stem, and for each word the previous one with the same stem. */
   #latestWords = new Int32Array(0);
   #previousWords = new Int32Array(0);
 
-  constructor(seed: number, isStemmed: boolean) {
+  /** Without a `language`, the terms are not stemmed. */
+  constructor(seed: number, language: Language | undefined) {
     this.terms = new Dictionary(seed);
-    this.#stems = isStemmed ? new Dictionary(seed) : undefined;
+    this.#language = language;
+    this.#stems = language && new Dictionary(seed);
   }
 
   get bytes(): number {
@@ -53,7 +56,7 @@ export class TermColumn {
   #noteStem(term: number): void {
     if (this.terms.lengthOf(term) > STEMMED_BYTES.max) return;
     const word = this.terms.textOf(term);
-    const text = stemOf(word);
+    const text = this.#language!.stemOf(word);
     if (text === word) return;
     const stem = this.#stems!.add(bytesOfName(text));
     this.#latestWords = grown(this.#latestWords, stem + 1);

@@ -48,13 +48,22 @@ export async function createIndex(
 /** What decides the results of searches. Throws `SearchError` if Flotilla refuses the definition. */
 function meaningOf({ args, added }: Index): unknown {
   const definition = parseDefinition([...args, ...added.flatMap((fields) => [ADDED_FIELDS, ...fields])]);
-  const { type, keyPrefixes, defaultScore, scoreSource, givenStopWords, filter } = definition;
+  const { type, keyPrefixes, defaultScore, scoreSource, givenStopWords, filter, language } = definition;
   // Redis adds UNF to some fields by itself.
-  const fields = definition.fields.map(({ path, flags, space, ...field }) => [
+  const fields = definition.fields.map(({ path, flags, space, language: _, ...field }) => [
     field,
     flags.difference(new Set(["UNF", "WITHSUFFIXTRIE"])),
     [space?.numberType, space?.dimensions, space?.metric],
   ]);
   const stopWords = givenStopWords && new Set(givenStopWords);
-  return [type, keyPrefixes, defaultScore, scoreSource?.identifier, stopWords, filter?.text, fields];
+  return [
+    type,
+    keyPrefixes,
+    defaultScore,
+    scoreSource?.identifier,
+    stopWords,
+    filter?.text,
+    language.name,
+    fields,
+  ];
 }

@@ -5,6 +5,7 @@ import type { SearchIndex } from "../../../../protocol/client/search-indexes.ts"
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { bytesOfName, fromUtf8 } from "../../../lib/bytes.ts";
 import { definitionOf, type Field, type FieldFlag } from "../../../search/definition.ts";
+import { ENGLISH } from "../../../search/language.ts";
 import type { IndexFigures } from "../../../search/results.ts";
 import type { Space } from "../../../search/vector/space.ts";
 import type { CommandContext } from "../context.ts";
@@ -70,11 +71,12 @@ async function figuresOf(group: GroupSearch): Promise<IndexFigures> {
 }
 
 function descriptionOf(index: SearchIndex): Record<string, Item> {
-  const { type, prefixes, defaultScore, scoreSource, tuning, fields, filter } = definitionOf(index);
+  const { type, prefixes, defaultScore, scoreSource, tuning, fields, filter, language } = definitionOf(index);
   const definition = {
     key_type: type.toUpperCase(),
     prefixes,
     ...(filter && { filter: filter.text }),
+    ...(language !== ENGLISH && { default_language: language.name }),
     default_score: { double: defaultScore },
     ...(scoreSource && { score_field: scoreSource.identifier }),
   };

@@ -1,0 +1,209 @@
+/** The forms of queries that grammar 2 reads as Redis does, and what they mean below feature level 9. */
+import { afterAll, describe, expect, test } from "bun:test";
+import { SearchClient } from "../support/search/search-client.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
+
+const nodes = [
+  ...(await startMemoryNodes(1, { shards: 4, groups: 1 })),
+  ...(await startMemoryNodes(1, { shards: 4, groups: 1, program: { version: "0.8.0", featureLevel: 8 } })),
+];
+const [redis, old] = [await SearchClient.connect(nodes[0]!.port), await SearchClient.connect(nodes[1]!.port)];
+afterAll(async () => {
+  for (const client of [redis, old]) client[Symbol.dispose]();
+  await Promise.all(nodes.map(({ node }) => node.stop()));
+});
+
+const DOCUMENTS = {
+  a: ["garden tools", "ann@example.com", "1", "a"],
+  b: ["ΠΡΟΣΦΟΡΑ", "bob@example.org", "2", "b"],
+  c: ["ΟΔΟΣ pi 3\\.14 \\-2\\.5 \\$price", "new york,C:\\temp,ΠΡΟΣΦΟΡΑ", "3", "c"],
+  d: ["3 14 price 10.0.0.1", "5* hotel,$$,-x,50%,(a)", "4", "b"],
+};
+for (const client of [redis, old]) {
+  await client.run("FT.CREATE i PREFIX 1 d: SCHEMA t TEXT g TAG n NUMERIC team TAG u TEXT p GEO");
+  await client.runAll(
+    Object.entries(DOCUMENTS).map(([key, [t, g, n, team]]) => [
+      "HSET",
+      `d:${key}`,
+      "t",
+      t!,
+      "g",
+      g!,
+      "n",
+      n!,
+      "team",
+      team!,
+    ]),
+  );
+}
+
+const PARAMETERS = Object.entries({
+  glob: "gar*",
+  mail: "ann*",
+  escaped: "ann\\@example\\.com",
+  number: "3\\.14",
+  path: "C:\\temp",
+  first: "new",
+  second: "york",
+  stop: "the",
+  price: "tools",
+}).flat();
+
+/** The keys that a query finds, or the beginning of its error. */
+function outcome(client: SearchClient, query: string, dialect = 2): Promise<string> {
+  return client.ranked("i", query, `DIALECT ${dialect} PARAMS ${PARAMETERS.length}`, ...PARAMETERS).then(
+    (keys) => keys.split(" ").sort().join(" "),
+    (error: Error) =>
+      /Syntax error|Unknown field|Expected a \w+ field|No such parameter/.exec(error.message)![0],
+  );
+}
+
+test.each([
+  ['@g:{*"@example.com"}', "a", ""],
+  ['-@g:{*"@example.com"}', "b c d", "a b c d"],
+  ['@g:{"ann@"*}', "a", ""],
+  ["@g:{ *'@example.'* | x}", "a b", ""],
+  ['"gard"*', "a", ""],
+  ['*"ools" | *"ric"*', "a c d", ""],
+  ["@t:w'$glob'", "a", ""],
+  ['w"g?rd*"', "a", ""],
+  ["@g:{w'$mail'}", "a", ""],
+  ['@g:{w"b?b*"}', "b", ""],
+  ["w'$none'", "No such parameter", ""],
+  ["@g:{$escaped}", "a", ""],
+  ["$number", "c", ""],
+  ["@g:{$path}", "c", "c"],
+  ['@g:{"C:\\temp"}', "c", ""],
+  ["@g:{$first $second}", "c", ""],
+  ['@g:{new  "york"}', "c", ""],
+  ["@g:{new $second}", "c", ""],
+  ["garden $stop", "", "a"],
+  ['"$price"', "c", "d"],
+  ["3.14", "c", "d"],
+  ["3.1*", "c", ""],
+  ["-2.5", "c", ""],
+  ["%3.15%", "c", "Syntax error"],
+  ["10.0.0.1", "d", "d"],
+  ["ΠΡΟΣ*", "b", ""],
+  ["*ΡΟΣ*", "b", ""],
+  ["οδοσ*", "c", ""],
+  ["w'ΠΡΟΣ?ΟΡΑ'", "b", ""],
+  ["w'*Σ'", "c", ""],
+  ["@g:{ΠΡΟΣ*}", "c", ""],
+  ["@n==1|@n==2", "a b", "Syntax error"],
+  ["@u | t:garden", "a", "Syntax error"],
+  // These tags need escapes in Redis, but can mean nothing else.
+  ["@g:{5* hotel}", "d", "d"],
+  ["@g:{$$}", "d", "d"],
+  ["@g:{-x | ann@example.com}", "a d", "a d"],
+  ["@g:{50%}", "d", "d"],
+  ["@g:{(a)|x}", "d", "d"],
+  ["@g:{%york%}", "Syntax error", ""],
+  ["@team:{(a|b)}", "Syntax error", ""],
+  ['@g:{"ann"@example.com}', "Syntax error", ""],
+  ["@g:{ann:$first}", "Syntax error", ""],
+  ["@g:{w'ann*}", "Syntax error", ""],
+  ["@t:(@u:garden)", "Syntax error", ""],
+  ["@t:(@t:garden)", "a", "a"],
+  ["-@Team:{a}", "Unknown field", "a b c d"],
+  ["@t|none:garden", "Unknown field", "a"],
+  ["@none!=1", "Unknown field", "a b c d"],
+  ["-@n:{a}", "Expected a TAG field", "a b c d"],
+  ["-@g:({a}|{b})  @n:({a})", "Expected a TAG field", ""],
+  ["-@team:b", "Expected a TEXT field", "a b c d"],
+  ["-@team:[1 2]", "Expected a NUMERIC field", "a b c d"],
+  ["-@n:[1 2 3 km]", "Expected a GEO field", "a b c d"],
+  ["*=>[KNN 1 @n $first]", "Expected a VECTOR field", "Syntax error"],
+])("%s gives %j, and %j at level 8", async (query, expected, before) => {
+  expect([await outcome(redis, query), await outcome(old, query)]).toEqual([expected, before]);
+});
+
+test("dialect 1 ignores a wrong field, as in Redis", async () => {
+  expect(await outcome(redis, "-@Team:{a}", 1)).toBe("a b c d");
+  expect(await outcome(redis, "@t:pi 3.14", 1)).toBe("c");
+  expect(await redis.found("i", "*", "FILTER none 0 9")).toBe("");
+});
+
+test("an error names the field and its place", async () => {
+  await expect(redis.found("i", "x -@Team:{a}", "DIALECT 2")).rejects.toThrow(
+    "Unknown field at offset 3 near Team",
+  );
+  await expect(redis.found("i", "*", "FILTER none 0 9 DIALECT 2")).rejects.toThrow("Unknown field near none");
+  await expect(redis.found("i", "*", "GEOFILTER n 0 0 1 m DIALECT 2")).rejects.toThrow(
+    "Expected a GEO field near n",
+  );
+});
+
+test.each([
+  ["(@team:{a})=>{$weight:1} | (@team:{c})=>{$weight:10}", "c a", "a c"],
+  ["@team:{c} | (@team:{a})=>{$weight:0.01}", "c a", "a c"],
+  ["@n:[1 3] ~@team:{c}", "c a b", "a b c"],
+  ["@team:{a|b|c}", "a b c d", "a b c d"],
+])("%s ranks %j, and %j at level 8", async (query, expected, before) => {
+  expect([await redis.ranked("i", query, "DIALECT 2"), await old.ranked("i", query, "DIALECT 2")]).toEqual([
+    expected,
+    before,
+  ]);
+});
+
+test("RETURN takes the key, and FT.CREATE takes INDEXALL", async () => {
+  await redis.run("FT.CREATE all INDEXALL ENABLE PREFIX 1 d: SCHEMA n NUMERIC");
+  expect(await redis.search("all", "@n==1", "RETURN 4 __key __key AS id")).toEqual([
+    "1",
+    "d:a",
+    ["__key", "d:a", "id", "d:a"],
+  ]);
+});
+
+describe("a JSON document", async () => {
+  const user = {
+    name: "Ann",
+    jobs: [
+      { id: 7, title: "red" },
+      { id: 3, title: "roses" },
+    ],
+    isNew: true,
+    boss: null,
+  };
+  await redis.run(
+    "FT.CREATE users ON JSON PREFIX 1 user: SCHEMA $.jobs[*].id AS id NUMERIC $.jobs[*].title AS title TEXT",
+  );
+  await redis.run("JSON.SET user:a $", JSON.stringify(user));
+
+  test("has 99 words between the elements of an array", async () => {
+    expect([
+      await redis.found("users", "red roses", "SLOP 98"),
+      await redis.found("users", "red roses", "SLOP 99"),
+    ]).toEqual(["", "a"]);
+  });
+
+  test("returns all values of a path in dialect 3", async () => {
+    const returned = async (options: string) => (await redis.search("users", "*", options))[2];
+    expect(await returned("RETURN 7 id title $.name $.isNew $.boss $.none __key DIALECT 3")).toEqual([
+      "id",
+      "[7,3]",
+      "title",
+      '["red","roses"]',
+      "$.name",
+      '["Ann"]',
+      "$.isNew",
+      "[true]",
+      "$.boss",
+      "[null]",
+      "__key",
+      "user:a",
+    ]);
+    expect(await returned("DIALECT 3")).toEqual(["$", JSON.stringify([user])]);
+    expect(await returned("RETURN 1 id DIALECT 2")).toEqual(["id", "7"]);
+    expect(await redis.search("i", "@n==1", "RETURN 1 team DIALECT 3")).toEqual(["1", "d:a", ["team", "a"]]);
+  });
+});
+
+test.each([
+  ["FT.SEARCH i * DIALECT 3", "dialect 3 until the cluster has feature level 9"],
+  ["FT.SEARCH i * LANGUAGE german", "the language german until the cluster has feature level 9"],
+  ["FT.CREATE de LANGUAGE german SCHEMA t TEXT", "the language german until the cluster has feature level 9"],
+  ["FT.CREATE all INDEXALL ENABLE SCHEMA t TEXT", "Unknown argument `INDEXALL`"],
+])("at level 8, %s fails", async (line, message) => {
+  await expect(old.run(line)).rejects.toThrow(message);
+});
