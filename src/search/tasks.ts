@@ -5,15 +5,16 @@ import { parseAggregate } from "./aggregate/aggregate-command.ts";
 import type { Definition, Field } from "./definition.ts";
 import { SearchError } from "./errors.ts";
 import type { Grammar } from "./grammar.ts";
+import { parseHybrid } from "./hybrid-command.ts";
 import { isSearchable } from "./query/conditions.ts";
 import { parseSearch } from "./search-command.ts";
 import type { Task } from "./task.ts";
 
 /**
  * `info` asks for the figures of the index, `keys` for the keys of all its documents, and `tags` for the tags
- * of a field.
+ * of a field. FT.HYBRID has two tasks with the same arguments.
  */
-export type TaskKind = "search" | "aggregate" | "info" | "keys" | "tags";
+export type TaskKind = "search" | "aggregate" | "info" | "keys" | "tags" | "hybridText" | "hybridVector";
 
 /** A task is a list of words: its grammar unless that is 1, its kind, and its arguments. */
 export function encodeTask(grammar: Grammar, kind: TaskKind, args: readonly string[]): Uint8Array {
@@ -27,6 +28,8 @@ export function decodeTask(bytes: Uint8Array, own: Definition): Task & { readonl
   const [kind, ...args] = words.slice(grammar === 1 ? 0 : 1) as [TaskKind, ...string[]];
   if (kind === "aggregate") return { ...parseAggregate(args, definition), kind };
   if (kind === "search") return { ...parseSearch(args, definition), kind };
+  if (kind === "hybridText" || kind === "hybridVector")
+    return { ...parseHybrid(args, definition).parts[kind === "hybridText" ? 0 : 1].task, kind };
   return {
     ...parseSearch(["*", "NOCONTENT"], definition),
     count: kind === "info" ? 0 : undefined,

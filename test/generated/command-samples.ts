@@ -139,6 +139,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "ft.create": ["sample PREFIX 1 <prefix> SCHEMA n NUMERIC n TAG"],
   "ft.alter": ["sample SCHEMA ADD added TEXT"],
   "ft.search ft.aggregate": ["sample *"],
+  "ft.hybrid": ["sample SEARCH * VSIM @v $v"],
   "ft.cursor": ["READ sample 1"],
   "ft.tagvals": ["sample tag"],
   "ft.aliasadd ft.aliasupdate": ["alias sample"],
@@ -172,7 +173,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
  */
 const ERRORS: Readonly<Record<string, RegExp>> = {
   "bf.reserve": /item exists/,
-  "ft.search ft.aggregate ft.cursor ft.tagvals": /no such index/,
+  "ft.search ft.aggregate ft.hybrid ft.cursor ft.tagvals": /no such index/,
   "ft.info ft.drop ft.dropindex ft.alter ft.aliasadd ft.aliasupdate": /Unknown index name/i,
   "ft.create": /Duplicate field/,
   "ft.aliasdel": /Alias does not exist/,

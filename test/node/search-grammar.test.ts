@@ -197,10 +197,30 @@ describe("a JSON document", async () => {
     expect(await returned("RETURN 1 id DIALECT 2")).toEqual(["id", "7"]);
     expect(await redis.search("i", "@n==1", "RETURN 1 team DIALECT 3")).toEqual(["1", "d:a", ["team", "a"]]);
   });
+
+  test("is aggregated by its first values in dialect 3, and shows all", async () => {
+    await redis.run("JSON.SET user:b $", '{"jobs":[{"id":10,"title":"red"}]}');
+    const rows = async (steps: string) =>
+      ((await redis.run(`FT.AGGREGATE users * ${steps} DIALECT 3`)) as unknown[]).slice(1);
+    expect(await rows("LOAD 1 @id APPLY @id*2 AS twice SORTBY 2 @id DESC")).toEqual([
+      ["id", "[10]", "twice", "20"],
+      ["id", "[7,3]", "twice", "14"],
+    ]);
+    expect(await rows("FILTER @id==7 APPLY @id+1 AS id")).toEqual([["id", "8"]]);
+    expect(await rows("GROUPBY 1 @title REDUCE SUM 1 @id AS sum GROUPBY 2 @title @sum")).toEqual([
+      ["title", '["red","roses"]', "sum", "17"],
+    ]);
+    expect(await rows("LOAD * LIMIT 0 1")).toEqual([["$", JSON.stringify([user])]]);
+    await expect(rows("GROUPBY 0 REDUCE TOLIST 1 @id")).rejects.toThrow(
+      "TOLIST of a JSON value in dialect 3",
+    );
+    await expect(rows("APPLY @id AS copy")).rejects.toThrow("use LOAD with AS");
+  });
 });
 
 test.each([
   ["FT.SEARCH i * DIALECT 3", "dialect 3 until the cluster has feature level 9"],
+  ["FT.HYBRID i SEARCH * VSIM @v $v", "FT.HYBRID until the cluster has feature level 9"],
   ["FT.SEARCH i * LANGUAGE german", "the language german until the cluster has feature level 9"],
   ["FT.CREATE de LANGUAGE german SCHEMA t TEXT", "the language german until the cluster has feature level 9"],
   ["FT.CREATE all INDEXALL ENABLE SCHEMA t TEXT", "Unknown argument `INDEXALL`"],

@@ -65,7 +65,7 @@ export function parseAggregate(args: readonly string[], definition: Definition):
 function planOf(parsed: ParsedSteps): LeaderPlan | undefined {
   const rowSteps: RowStep[] = [];
   for (const step of parsed.steps) {
-    if (step.kind === "apply" || step.kind === "filter") rowSteps.push(step);
+    if (step.kind !== "arrange" && step.kind !== "group") rowSteps.push(step);
     else if (step.kind === "arrange" && step.offset + step.limit > CHOSEN_ROWS_MAX) break;
     else return { names: parsed, rowSteps, last: step };
   }

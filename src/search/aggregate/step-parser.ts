@@ -1,12 +1,19 @@
 /** Parses LOAD, APPLY, FILTER, GROUPBY, SORTBY and LIMIT. `Pipeline` runs the resulting steps on any rows. */
-import type { Definition } from "../definition.ts";
-import { SearchError, shown } from "../errors.ts";
+import { type Definition, sourceOf } from "../definition.ts";
+import { SearchError, shown, unsupported } from "../errors.ts";
 import type { Selection } from "../selection.ts";
-import { type Output, parseOutputs } from "../task.ts";
+import { type Output, parseOutputs, withAllValues } from "../task.ts";
 import { numberOf, Words } from "../words.ts";
 import { compileExpression } from "./expression.ts";
 import { parseReducer, type Reducer } from "./reducers.ts";
-import type { Arrangement, Grouping, RowNames, SortKey, Step } from "./steps.ts";
+import {
+  ARRAY_PREFIX,
+  type Arrangement,
+  type Grouping,
+  type RowNames,
+  type SortKey,
+  type Step,
+} from "./steps.ts";
 import type { Row } from "./values.ts";
 
 /** The most steps, reducers and properties of GROUPBY and SORTBY together. */
@@ -47,6 +54,8 @@ export class StepParser {
   readonly #earlyNames = new Set<string>();
   /** The properties that rows have at the current step. */
   #names = new Set<string>();
+  /** Those of them that are values of a JSON path, in dialect 3. See `ARRAY_PREFIX`. */
+  #arrayNames: Set<string> | undefined;
   #loadsAll = false;
   #isGrouped = false;
   /** As in Redis, all SORTBY and LIMIT between two GROUPBY form one step, at the place of the first. */
@@ -77,13 +86,16 @@ export class StepParser {
     parameters: ReadonlyMap<string, string>,
     givenNames: readonly string[],
   ): ParsedSteps {
+    if (selection.dialect === 3 && this.#definition.type === "json") this.#arrayNames = new Set();
     for (const [name, source] of selection.distances) this.#addOutput({ name, source });
     for (const name of givenNames) this.#names.add(name);
     for (const build of this.#builders) build(selection, parameters);
     for (const step of this.#steps) if (step.kind === "arrange" && step.limit < 0) step.limit = SORTED_ROWS;
+    if (this.#arrayNames !== undefined) this.#steps.push({ kind: "showArrays", names: this.#arrayNames });
     const outputs = [...this.#outputs.values()];
     const numeric = outputs.filter(
-      ({ source }) => "vector" in source || ("type" in source && source.type === "NUMERIC"),
+      ({ source }) =>
+        "vector" in source || ("type" in source && source.type === "NUMERIC" && !source.selectsAll),
     );
     return {
       steps: this.#steps,
@@ -107,6 +119,8 @@ export class StepParser {
     this.#later((selection) => {
       if (this.#isGrouped) throw new SearchError("LOAD cannot be applied after GROUPBY");
       this.#loadsAll ||= list === undefined;
+      if (list === undefined && this.#arrayNames !== undefined)
+        this.#addOutput({ name: "$", source: sourceOf("$", "json") });
       if (list === undefined) return;
       for (const { name, source, identifier } of parseOutputs(list, this.#definition, selection, withoutAt)) {
         this.#names.add(name);
@@ -117,8 +131,13 @@ export class StepParser {
   }
 
   #addOutput(output: Output): void {
-    if (!this.#outputs.has(output.name)) this.#outputs.set(output.name, output);
-    this.#names.add(output.name);
+    const { name, source } = output;
+    this.#names.add(name);
+    if (this.#outputs.has(name)) return;
+    this.#outputs.set(name, output);
+    if (this.#arrayNames === undefined || "vector" in source || name.startsWith(ARRAY_PREFIX)) return;
+    this.#arrayNames.add(name);
+    this.#addOutput({ name: ARRAY_PREFIX + name, source: withAllValues(source) });
   }
 
   /** A field of the index needs no LOAD. A sort key is early even if it follows a LIMIT. */
@@ -146,7 +165,11 @@ export class StepParser {
       this.#steps.push(
         option === "APPLY" ? { kind: "apply", name, expression } : { kind: "filter", expression },
       );
-      if (option === "APPLY") this.#names.add(name);
+      if (option !== "APPLY") return;
+      this.#names.add(name);
+      if (this.#arrayNames?.has(withoutAt(text.trim())))
+        throw unsupported("a copy of a JSON value in dialect 3; use LOAD with AS");
+      this.#arrayNames?.delete(name);
     });
   }
 
@@ -157,11 +180,14 @@ export class StepParser {
     const used = [...properties];
     const property = (args: Words): string => used[used.push(withoutAt(args.next())) - 1]!;
     const reducers = new Map<string, Reducer>();
+    /** The reducers that return values as they are, by the property that they read. */
+    const collectors = new Map<string, string>();
     while (words.take("REDUCE") && reducers.size <= STEPS_MAX) {
       const [kind, list] = [words.option(), words.list()];
       const args = new Words(list, kind);
       const reducer = parseReducer(kind, args, () => property(args), grammar);
       if (!args.isDone) args.fail(`\`${shown(args.next())}\` is unexpected`);
+      if (/^(TOLIST|FIRST_VALUE|RANDOM_SAMPLE)$/.test(kind)) collectors.set(withoutAt(list[0]!), kind);
       const alias = `__generated_alias${kind}${list.map(withoutAt).join(",")}`;
       // The bytes beyond ASCII are no letters of their own.
       const letters = grammar === 1 ? /.+/g : /[A-Z]+/g;
@@ -173,11 +199,33 @@ export class StepParser {
     const grouping: Grouping = { kind: "group", properties, reducers };
     const build = (): void => {
       for (const name of used) this.#use(name);
+      if (this.#arrayNames !== undefined) this.#groupArrays(properties, reducers, collectors);
       this.#steps.push(grouping);
       this.#names = new Set([...properties, ...reducers.keys()]);
       [this.#isGrouped, this.#arrangement] = [true, undefined];
     };
     this.#later(build, 1 + properties.length + reducers.size);
+  }
+
+  /**
+   * As in Redis, the first value at a path decides the group, which then shows the array of its first row.
+   */
+  #groupArrays(
+    properties: readonly string[],
+    reducers: Map<string, Reducer>,
+    collectors: ReadonlyMap<string, string>,
+  ): void {
+    for (const [name, kind] of collectors)
+      if (this.#arrayNames!.has(name)) throw unsupported(`${kind} of a JSON value in dialect 3`);
+    this.#arrayNames = this.#arrayNames!.intersection(new Set(properties));
+    for (const name of this.#arrayNames) {
+      const hidden = ARRAY_PREFIX + name;
+      this.#use(hidden);
+      reducers.set(
+        hidden,
+        parseReducer("FIRST_VALUE", new Words([], "GROUPBY"), () => hidden, this.#definition.grammar),
+      );
+    }
   }
 
   #sortBy(): void {

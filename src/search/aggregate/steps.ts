@@ -8,7 +8,15 @@ export type Step = RowStep | Grouping | Arrangement;
 
 export type RowStep =
   | { readonly kind: "apply"; readonly name: string; readonly expression: Expression }
-  | { readonly kind: "filter"; readonly expression: Expression };
+  | { readonly kind: "filter"; readonly expression: Expression }
+  /** The last step in dialect 3. It replaces each of these properties by the array of all its values. */
+  | { readonly kind: "showArrays"; readonly names: ReadonlySet<string> };
+
+/**
+ * In dialect 3, steps use the first value at a JSON path, but the reply has all. Until the last step, a row
+ * has their array under a second name, which has this prefix.
+ */
+export const ARRAY_PREFIX = "\0array:";
 
 export interface Grouping {
   readonly kind: "group";
@@ -51,9 +59,19 @@ export type SortValues = readonly (Value | undefined)[];
 
 /** Returns whether the row goes on to the next step. */
 export function runRowStep(step: RowStep, row: Row, charge: Charge): boolean {
+  if (step.kind === "showArrays") return showArrays(row, step.names);
   const value = step.expression(row, charge);
   if (step.kind === "filter") return isTrue(value);
   row.set(step.name, value);
+  return true;
+}
+
+function showArrays(row: Row, names: ReadonlySet<string>): true {
+  for (const [hidden, array] of row) {
+    if (!hidden.startsWith(ARRAY_PREFIX)) continue;
+    row.delete(hidden);
+    if (names.has(hidden.slice(ARRAY_PREFIX.length))) row.set(hidden.slice(ARRAY_PREFIX.length), array);
+  }
   return true;
 }
 

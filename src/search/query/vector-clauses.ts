@@ -78,12 +78,7 @@ export class VectorClauses {
     if (++this.#count > VECTOR_CLAUSES_MAX)
       throw new SearchError(`ERR a query may have at most ${VECTOR_CLAUSES_MAX} vectors`);
     const blob = this.#scanner.parameter() ?? this.#scanner.fail("a parameter with the vector");
-    const expected = blobBytesOf(field.space);
-    if (blob.length !== expected)
-      throw new SearchError(
-        `Error parsing vector similarity query: query vector blob size (${blob.length}) does not match index's expected size (${expected}).`,
-      );
-    return { field, vector: vectorOf(bytesOfName(blob), field.space).slice(), radius };
+    return distanceOf(field, blob, radius);
   }
 
   /** Parses `=>{$name: value; ...}` if that follows. Returns the name that it gives the distance. */
@@ -112,4 +107,14 @@ export class VectorClauses {
       throw new SearchError(`Property \`${shown(name)}\` already exists in schema`);
     this.distances.set(name, distance);
   }
+}
+
+/** The distance from the vector of a query. `field` must be a vector field. Throws `SearchError`. */
+export function distanceOf(field: Field, blob: string, radius: number): Distance {
+  const expected = blobBytesOf(field.space!);
+  if (blob.length !== expected)
+    throw new SearchError(
+      `Error parsing vector similarity query: query vector blob size (${blob.length}) does not match index's expected size (${expected}).`,
+    );
+  return { field, vector: vectorOf(bytesOfName(blob), field.space!).slice(), radius };
 }

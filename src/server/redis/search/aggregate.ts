@@ -5,6 +5,7 @@ import { CommandError } from "../../../redis/errors.ts";
 import { type AggregateCommand, parseAggregate } from "../../../search/aggregate/aggregate-command.ts";
 import { Pipeline } from "../../../search/aggregate/pipeline.ts";
 import { rowOf } from "../../../search/aggregate/step-parser.ts";
+import type { Step } from "../../../search/aggregate/steps.ts";
 import { type Row, textOf, type Value } from "../../../search/aggregate/values.ts";
 import { definitionOf } from "../../../search/definition.ts";
 import { SearchError } from "../../../search/errors.ts";
@@ -17,6 +18,7 @@ import type { CursorOwner, CursorPage } from "./cursors.ts";
 import { searchGroups, streamAll } from "./fan-out.ts";
 import type { GroupSearch } from "./group-search.ts";
 import { findSearched } from "./index-lookup.ts";
+import type { ReplyMemory } from "./reply-memory.ts";
 import { fetchPage, totalOf, writeResults } from "./search-page.ts";
 
 const VALUE_US = 0.1;
@@ -29,7 +31,7 @@ export function aggregate(
   [name, ...args]: readonly string[],
   position: number,
 ): Promise<void> {
-  const { time, random, searchCursors } = context.server;
+  const { time, searchCursors } = context.server;
   return searchGroups(
     context,
     findSearched.bind(undefined, context, name!),
@@ -37,12 +39,7 @@ export function aggregate(
       const command = parseAggregate(args, definitionOf(index));
       const groups = open("aggregate", args);
       const work = new BackgroundWork(time);
-      const pipeline = new Pipeline(command.steps, {
-        hold: (bytes) => memory.add(bytes),
-        holdGroups: (bytes) => memory.addGroups(bytes),
-        charge: time.charge,
-        random,
-      });
+      const pipeline = pipelineFor(context, memory, command.steps);
       const add = (rows: readonly ResultRow[]): Promise<void> =>
         work.resultOf(pipeline.add(rows.values().map((row) => rowOfHit(row, command))));
       const receive = async ({ rows, partials, failure }: GroupSearch): Promise<void> => {
@@ -66,6 +63,19 @@ export function aggregate(
       context.end(position);
     },
   );
+}
+
+export function pipelineFor(
+  { server: { time, random } }: CommandContext,
+  memory: ReplyMemory,
+  steps: readonly Step[],
+): Pipeline {
+  return new Pipeline(steps, {
+    hold: (bytes) => memory.add(bytes),
+    holdGroups: (bytes) => memory.addGroups(bytes),
+    charge: time.charge,
+    random,
+  });
 }
 
 export async function useCursor(
@@ -112,12 +122,22 @@ function writePage(context: CommandContext, position: number, { total, rows, nex
   writer.integer(next);
 }
 
-function writeRows(
-  { server }: CommandContext,
-  writer: RespWriter,
-  total: number,
-  rows: readonly Row[],
-): void {
+function writeRows(context: CommandContext, writer: RespWriter, total: number, rows: readonly Row[]): void {
+  const writeRow = (row: Row): void => {
+    const isWrapped = writer.protocolVersion === 3;
+    if (isWrapped) {
+      writer.mapHeader(2);
+      writer.simple("extra_attributes");
+    }
+    writeProperties(context, writer, row);
+    if (!isWrapped) return;
+    writer.simple("values");
+    writer.arrayHeader(0);
+  };
+  writeResults(writer, total, rows, writeRow, 1);
+}
+
+export function writeProperties({ server }: CommandContext, writer: RespWriter, row: Row): void {
   const write = (value: Value): void => {
     server.time.charge(VALUE_US);
     if (value === null) writer.nullBulk();
@@ -127,17 +147,6 @@ function writeRows(
       value.forEach(write);
     }
   };
-  const writeRow = (row: Row): void => {
-    const isWrapped = writer.protocolVersion === 3;
-    if (isWrapped) {
-      writer.mapHeader(2);
-      writer.simple("extra_attributes");
-    }
-    writer.mapHeader(row.size);
-    for (const entry of row) entry.forEach(write);
-    if (!isWrapped) return;
-    writer.simple("values");
-    writer.arrayHeader(0);
-  };
-  writeResults(writer, total, rows, writeRow, 1);
+  writer.mapHeader(row.size);
+  for (const entry of row) entry.forEach(write);
 }

@@ -36,10 +36,11 @@ export async function searchGroups<Result>(
   for (;;) {
     const index = await find();
     const memory = new ReplyMemory(context);
-    let groups: readonly GroupSearch[] = [];
+    const opened: GroupSearch[] = [];
     const open = (kind: TaskKind, args: readonly string[] = []): readonly GroupSearch[] => {
       const task = encodeTask(definitionOf(index).grammar, kind, args);
-      groups = ranges.map((range) => new GroupSearch(context, memory, index, range, task));
+      const groups = ranges.map((range) => new GroupSearch(context, memory, index, range, task));
+      opened.push(...groups);
       return groups;
     };
     context.cancellable++;
@@ -64,7 +65,7 @@ export async function searchGroups<Result>(
     } finally {
       context.cancellable--;
       memory.release();
-      for (const group of groups) group.close();
+      for (const group of opened) group.close();
     }
   }
 }

@@ -13,6 +13,7 @@ import { SearchError, shown } from "../../../search/errors.ts";
 import type { CommandRow, RunCommand } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { aggregate, useCursor } from "./aggregate.ts";
+import { hybrid } from "./hybrid.ts";
 import { alterIndex, changeAlias, createIndex, dropIndex, hasFlag } from "./index-changes.ts";
 import { info, writeName } from "./index-info.ts";
 import { currentIndexes, expectSearch, findIndex, mayRead } from "./index-lookup.ts";
@@ -32,7 +33,6 @@ const REFUSED: Readonly<Record<string, readonly string[]>> = {
   "search has no suggestions": ["sugadd", "sugdel", "sugget", "suglen"],
   "search has no spelling correction": ["spellcheck", "dictadd", "dictdel", "dictdump"],
   "search has no synonyms": ["synadd", "syndump", "synupdate"],
-  "combine KNN with a text query in FT.SEARCH or FT.AGGREGATE": ["hybrid"],
   "write a document with HSET or JSON.SET, and delete it with DEL": ["add", "safeadd", "del"],
   "read a document with HGETALL or JSON.GET": ["get", "mget"],
   "only the replication of Redis uses it": [
@@ -47,7 +47,7 @@ const REFUSED: Readonly<Record<string, readonly string[]>> = {
 
 /** The categories that Redis gives the refused commands, besides `search`. */
 const REFUSED_BY_CATEGORY: readonly (readonly [CommandCategory, readonly string[]])[] = [
-  ["read", ["profile", "sugget", "suglen", "hybrid", "get", "mget"]],
+  ["read", ["profile", "sugget", "suglen", "get", "mget"]],
   ["write", ["sugadd", "sugdel", "add", "safeadd", "del", "_dropifx", "_dropindexifx"]],
   ["dangerous", ["_dropifx", "_dropindexifx"]],
   ["admin", ["config"]],
@@ -152,6 +152,15 @@ export const SEARCH_COMMANDS: readonly CommandRow[] = [
     differences: ["See [search](../search.md#aggregations)."],
     syntax: "index query [step ...]",
     run: running(aggregate),
+  },
+  {
+    name: "ft.hybrid",
+    arity: -7,
+    ...READ,
+    summary: "Ranks the documents of an index by words and by a vector at once.",
+    differences: ["See [search](../search.md#hybrid-search)."],
+    syntax: "index SEARCH query VSIM field parameter [option ...]",
+    run: running(hybrid),
   },
   {
     name: "ft.cursor",
