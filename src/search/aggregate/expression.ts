@@ -3,7 +3,7 @@ import type { Charge } from "../../time/time-budget.ts";
 import { SearchError, shown, unsupported } from "../errors.ts";
 import type { Grammar } from "../grammar.ts";
 import { FUNCTIONS } from "./functions.ts";
-import { FUNCTIONS_1 } from "./functions-1.ts";
+import { FUNCTIONS_1, orderOf1 } from "./functions-1.ts";
 import { isComparison, parseExpression, type Syntax } from "./syntax.ts";
 import {
   asNumber,
@@ -177,11 +177,6 @@ function orderOf(a: Value, b: Value, needsOrder: boolean): number {
   if (x !== undefined && y !== undefined) return Number(x > y) - Number(x < y);
   if (!needsOrder) return 1;
   throw new SearchError(`Error converting string \`${shown(textOf(x === undefined ? a : b))}\` to a number`);
-}
-
-/** Grammar 1 compares two lists as texts. */
-function orderOf1(a: Value, b: Value): number {
-  return compareValues(isList(a) && isList(b) ? textOf(a) : a, b);
 }
 
 function expectArity(name: string, count: number, [min, max]: readonly [number, number]): void {

@@ -1,6 +1,10 @@
-/** The functions of grammar 1. They differ from Redis as those of 0.8.0 do, so that all replicas agree. */
+/**
+ * The functions and comparisons of grammar 1. They differ from Redis as those of 0.8.0 do, so that all
+ * replicas agree.
+ */
 import { utcFormat, utcParse } from "d3-time-format";
 import { bytesOfName, fromUtf8, nameOfBytes, utf8 } from "../../lib/bytes.ts";
+import { formatNumber } from "../../lib/format-number.ts";
 import { folded } from "../text.ts";
 import { placeOf } from "../words.ts";
 import {
@@ -12,7 +16,7 @@ import {
   TIME_PARTS,
   timeFormatOf,
 } from "./functions.ts";
-import { asNumber, expectNumber, textOf, type Value } from "./values.ts";
+import { asNumber, compareValues, expectNumber, textOf, type Value } from "./values.ts";
 
 const YEAR_10000_SECONDS = 253_402_300_800;
 /** The directives of `strftime` that the library lacks, or names differently. */
@@ -59,8 +63,23 @@ const DIFFERENT: Record<string, Builtin["run"]> = {
 };
 
 export const FUNCTIONS_1: ReadonlyMap<string, Builtin> = new Map(
-  [...FUNCTIONS].map(([name, { arity, run }]) => [name, { arity, run: DIFFERENT[name] ?? run }]),
+  [...FUNCTIONS].map(([name, { arity, types, run: same }]) => {
+    const run = DIFFERENT[name] ?? same;
+    const takesText = types !== undefined || ["to_str", "lower", "upper"].includes(name);
+    return [name, { arity, run: takesText ? (...args) => run(...args.map(rounded)) : run }];
+  }),
 );
+
+/** Two values are compared as texts unless both are numbers. */
+export function orderOf1(a: Value, b: Value): number {
+  const isText = a !== null && b !== null && (asNumber(a) === undefined || asNumber(b) === undefined);
+  return isText ? compareValues(textOf(rounded(a)), textOf(rounded(b))) : compareValues(a, b);
+}
+
+/** As a text, an integer beyond 2^53 has 12 digits. */
+function rounded(value: Value): Value {
+  return typeof value === "number" && Math.abs(value) >= 2 ** 53 ? formatNumber(value, 12) : value;
+}
 
 function secondsOf(value: Value): number | null {
   const seconds = Math.floor(asNumber(value) ?? -1);

@@ -163,7 +163,7 @@ const PATTERNS: Readonly<Record<string, readonly [string, RegExp]>> = {
   p: ["p", /(AM)|(PM)/iy],
   s: ["s", /\d+/y],
   // Redis ignores the zone.
-  z: ["z", /[\t-\r ]*(?:Z|[+-]\d\d(?::?[0-5]\d|(?!:?\d|:$):?))/y],
+  z: ["z", /[\t-\r ]*(?:Z|[+-]\d\d(?::?[0-5]\d|(?!:?\d)(?::(?=.))?))/sy],
   Z: ["Z", /[\t-\r ]*[^\t-\r ]*/y],
   "%": ["%", /%/y],
 };
