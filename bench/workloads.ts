@@ -26,6 +26,7 @@ export const WORKLOADS: readonly Workload[] = [
   { name: "groups", summary: "a join, failovers and splits of one large Raft group" },
   { name: "idle-groups", file: "idle.ts", summary: "CPU time and memory of idle Raft groups" },
   { name: "import-follow", file: "follow.ts", summary: "lag and memory of import --follow" },
+  { name: "indexes", summary: "the CPU time of writes and searches beside many search indexes" },
   { name: "large", summary: "data larger than memory, beside Kvrocks" },
   {
     name: "large-steps",

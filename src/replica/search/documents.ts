@@ -59,11 +59,6 @@ export class Documents {
     return this.data.disk?.shouldYield === true;
   }
 
-  hasPrefix(key: Uint8Array): boolean {
-    for (const prefix of this.definition.keyPrefixes) if (startsWith(key, prefix)) return true;
-    return false;
-  }
-
   /**
    * Each document has a transaction of its own, because a read of several shards would pin the group. It
    * counts as no use of the key for eviction.

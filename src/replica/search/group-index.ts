@@ -83,11 +83,9 @@ export class GroupIndex {
     this.#changedBytes = this.#sealedBytes = 0;
   }
 
-  /** Returns whether the key is to be read again, and was not before. */
+  /** The key has a prefix of the index. Returns whether it is to be read again, and was not before. */
   noteChange(mutation: KeyMutation): boolean {
-    return (
-      this.documents.hasPrefix(mutation.key) && isBefore(mutation, this.frontier) && this.#mark(mutation)
-    );
+    return isBefore(mutation, this.frontier) && this.#mark(mutation);
   }
 
   /**

@@ -1,5 +1,6 @@
 import type { SearchIndex, SearchStatus } from "../../../protocol/client/search-indexes.ts";
 import type { GroupId } from "../../../protocol/ids.ts";
+import type { KeyMutation } from "../../../protocol/log/mutations.ts";
 import type { Env } from "../../env/env.ts";
 import type { IndexMemory } from "../../memory/memory-shares.ts";
 import { definitionOf } from "../../search/definition.ts";
@@ -12,6 +13,7 @@ import type { GroupData } from "../state/group-data.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import { Documents, LISTED_KEYS_MAX } from "./documents.ts";
 import { GroupIndex, type SegmentSettings } from "./group-index.ts";
+import { IndexPrefixes } from "./index-prefixes.ts";
 
 const MIB = 1024 * 1024;
 export const DEFAULT_INDEX_MEMORY: IndexMemory = { ownBytes: 256 * MIB, bytesMax: 256 * MIB };
@@ -58,6 +60,7 @@ interface HostedReplica {
 export interface Part {
   readonly stored: SearchIndex;
   readonly replica: HostedReplica;
+  readonly group: Group;
   readonly index: GroupIndex;
   /** Rises whenever the replica's data is replaced, which ends the open searches. */
   generation: number;
@@ -75,9 +78,12 @@ export interface Part {
   sizeMax: { readonly documents: number; readonly untilMs: number } | undefined;
 }
 
+/** The parts of one replica. */
 interface Group {
-  readonly definitions: readonly SearchIndex[];
-  readonly parts: ReadonlyMap<string, Part>;
+  readonly replica: HostedReplica;
+  /** By the id of the index. */
+  readonly parts: Map<string, Part>;
+  bytes: number;
 }
 
 /** Builds the indexes of all replicas on this node, keeps them current, and divides the memory among them. */
@@ -86,8 +92,12 @@ export class NodeIndexes {
   bytes = 0;
   readonly #deps: IndexDependencies;
   readonly #background: BackgroundWork;
-  #groups = new Map<GroupData, Group>();
-  #parts: readonly Part[] = [];
+  readonly #groups = new Map<GroupData, Group>();
+  readonly #prefixes = new IndexPrefixes();
+  /** The definitions that the groups and the prefixes follow. */
+  #definitions: readonly SearchIndex[] | undefined;
+  /** The parts that are incomplete or need upkeep. Regular work visits only these, however many there are. */
+  readonly #unsettled = new Set<Part>();
   readonly #indebted = new Set<Part>();
   #isWorking = false;
   #isStopped = false;
@@ -109,53 +119,55 @@ export class NodeIndexes {
   }
 
   get isWarmingUp(): boolean {
-    return !this.#isWarm && this.#parts.some((part) => this.#isBuilding(part));
+    return !this.#isWarm && this.#unsettled.values().some((part) => this.#isBuilding(part));
   }
 
   get status(): SearchStatus | undefined {
     const indexes = this.#deps.definitions()?.length ?? 0;
     if (indexes === 0) return undefined;
-    const incomplete = this.#parts.filter((part) => !part.index.isComplete && this.isUsable(part));
-    const figures = incomplete.map((part) => this.figuresOf(part));
+    let [building, missingBytes] = [0, 0];
+    for (const part of this.#unsettled) {
+      if (this.#isBuilding(part)) building++;
+      else if (!part.index.isComplete && this.isUsable(part))
+        missingBytes += this.figuresOf(part).missingBytes;
+    }
     return {
       indexes,
       bytes: this.bytes,
       bytesMax: this.#deps.memory.bytesMax,
-      building: figures.filter(({ isBuilding }) => isBuilding).length,
-      missingBytes: figures.reduce((sum, { missingBytes }) => sum + missingBytes, 0),
+      building,
+      missingBytes,
     };
   }
 
   find(data: GroupData, id: string): Part | undefined {
-    if (this.#groups.get(data)?.definitions !== this.#deps.definitions()) this.follow();
+    if (!this.#groups.has(data) || this.#definitions !== this.#deps.definitions()) this.follow();
     return this.#groups.get(data)?.parts.get(id);
   }
 
   /** Creates and frees parts as the metadata and the replicas demand, and resumes the builds. */
   follow(): void {
-    const { definitions: current, host, isMetadataCurrent } = this.#deps;
-    const definitions = current() ?? [];
+    const { host, isMetadataCurrent } = this.#deps;
     if (this.#isStopped) return;
-    const former = this.#groups;
-    this.#groups = new Map();
-    for (const replica of definitions.length === 0 ? [] : host.replicas) {
-      const data = replica.hasData ? replica.machine?.data : undefined;
-      if (data === undefined) continue;
-      const known = former.get(data);
-      this.#groups.set(
-        data,
-        known?.definitions === definitions ? known : this.#attach(replica, definitions, known),
-      );
+    const definitions = this.#deps.definitions();
+    const hosted = new Map<GroupData, HostedReplica>();
+    for (const replica of definitions?.[0] === undefined ? [] : host.replicas)
+      if (replica.hasData && replica.machine !== undefined) hosted.set(replica.machine.data, replica);
+    for (const [data, { parts }] of this.#groups) {
+      if (hosted.has(data)) continue;
+      for (const part of parts.values()) this.#drop(part);
+      data.listener = undefined;
+      this.#groups.delete(data);
     }
-    for (const [data, { parts }] of former) {
-      const kept = this.#groups.get(data)?.parts;
-      if (kept === undefined) data.listener = undefined;
-      for (const part of kept === parts ? [] : parts.values()) {
-        part.isDropped = kept?.get(part.stored.id) !== part;
-        if (part.isDropped) this.#clear(part);
+    if (definitions !== this.#definitions) {
+      this.#definitions = definitions;
+      const { added, removed } = this.#prefixes.replace(definitions ?? []);
+      for (const group of this.#groups.values()) {
+        for (const id of removed) this.#drop(group.parts.get(id)!);
+        for (const stored of added) this.#addPart(group, stored);
       }
     }
-    this.#parts = [...this.#groups.values()].flatMap(({ parts }) => [...parts.values()]);
+    for (const [data, replica] of hosted) if (!this.#groups.has(data)) this.#attach(data, replica);
     this.#isWarm ||= isMetadataCurrent() && !this.isWarmingUp;
     this.#startWork();
   }
@@ -206,18 +218,23 @@ export class NodeIndexes {
     };
   }
 
-  #attach(replica: HostedReplica, definitions: readonly SearchIndex[], known: Group | undefined): Group {
-    const { data } = replica.machine!;
-    const parts = definitions.map((stored) => known?.parts.get(stored.id) ?? this.#newPart(replica, stored));
-    const byKeyspace = Map.groupBy(parts, ({ stored }) => stored.keyspace);
+  #attach(data: GroupData, replica: HostedReplica): void {
+    const group: Group = { replica, parts: new Map(), bytes: 0 };
+    this.#groups.set(data, group);
+    for (const stored of this.#definitions!) this.#addPart(group, stored);
+    // The mutation is passed in a variable, so that a write creates no closure.
+    let changed: KeyMutation;
+    const note = (id: string): void => {
+      const part = group.parts.get(id)!;
+      if (part.index.noteChange(changed)) this.#addDebt(part);
+    };
     data.listener = {
       changed: (mutation) => {
-        const concerned = byKeyspace.get(mutation.keyspace);
-        if (concerned === undefined) return;
-        for (const part of concerned) if (part.index.noteChange(mutation)) this.#addDebt(part);
+        changed = mutation;
+        this.#prefixes.match(mutation, note);
       },
       replaced: (first, last) => {
-        for (const part of parts) {
+        for (const part of group.parts.values()) {
           const { keyspace = 0 } = part.stored;
           if (keyspace < first || keyspace > last) continue;
           this.#clear(part);
@@ -227,11 +244,11 @@ export class NodeIndexes {
         }
       },
     };
-    return { definitions, parts: new Map(parts.map((part) => [part.stored.id, part])) };
   }
 
-  #newPart(replica: HostedReplica, stored: SearchIndex): Part {
+  #addPart(group: Group, stored: SearchIndex): void {
     const { settings } = this;
+    const { replica } = group;
     const documents = new Documents(
       replica.machine!.data,
       stored.keyspace,
@@ -247,7 +264,15 @@ export class NodeIndexes {
       isDropped: false,
       sizeMax: undefined,
     };
-    return { stored, replica, index, ...state };
+    const part: Part = { stored, replica, group, index, ...state };
+    group.parts.set(stored.id, part);
+    this.#unsettled.add(part);
+  }
+
+  #drop(part: Part): void {
+    part.isDropped = true;
+    part.group.parts.delete(part.stored.id);
+    this.#clear(part);
   }
 
   #addDebt(part: Part): void {
@@ -280,7 +305,7 @@ export class NodeIndexes {
   };
 
   #startWork(): void {
-    if (this.#isWorking || this.#parts.length === 0) return;
+    if (this.#isWorking || this.#unsettled.size === 0) return;
     this.#isWorking = true;
     // The caller may be in the middle of a search.
     this.#deps.env.clock.endOfTurn(() => this.#background.start(this.#work()));
@@ -288,14 +313,13 @@ export class NodeIndexes {
 
   *#work(): Job {
     for (;;) {
-      const waiting = this.#parts.filter((part) => this.#hasWork(part));
-      const part =
-        waiting.find(({ index }) => index.hasChanges) ??
-        waiting.find(({ replica }) => replica.isLeader) ??
-        waiting[0];
-      if (part === undefined) break;
-      for (let steps = 0; steps < STEPS_PER_CHOICE && this.#hasWork(part); steps++)
-        yield this.#stepQuietly(part);
+      const waiting = [...this.#unsettled].filter((part) => this.#hasWork(part));
+      if (waiting.length === 0) break;
+      const rankOf = ({ index, replica }: Part): number => (index.hasChanges ? 0 : replica.isLeader ? 1 : 2);
+      // A choice visits all unsettled parts, so it must last for as many steps.
+      let steps = Math.max(STEPS_PER_CHOICE, this.#unsettled.size);
+      for (const part of waiting.sort((a, b) => rankOf(a) - rankOf(b)))
+        for (; steps > 0 && this.#hasWork(part); steps--) yield this.#stepQuietly(part);
     }
     this.#isWorking = false;
   }
@@ -322,7 +346,8 @@ export class NodeIndexes {
       this.#deps.env.clock.nowMs() < sizeMax.untilMs
     )
       return false;
-    return this.#hasRoom(part) || (replica.isLeader && this.#largest(isFollowed) !== undefined);
+    if (this.#hasRoom(part)) return true;
+    return replica.isLeader && this.#groups.values().some((group) => group.bytes > 0 && isFollowed(group));
   }
 
   #hasRoom(part: Part): boolean {
@@ -365,9 +390,7 @@ export class NodeIndexes {
   }
 
   #account(part: Part): void {
-    const { bytes } = part.index;
-    this.bytes += bytes - part.bytes;
-    part.bytes = bytes;
+    this.#review(part);
     while (this.bytes > this.#deps.memory.bytesMax) {
       const victim = this.#largest(isFollowed) ?? this.#largest(() => true)!;
       const untilMs = this.#deps.env.clock.nowMs() + SIZE_LIMIT_MS;
@@ -376,20 +399,31 @@ export class NodeIndexes {
     }
   }
 
-  #largest(isEligible: (part: Part) => boolean): Part | undefined {
+  /** Call it after each change of the part's index. */
+  #review(part: Part): void {
+    const { bytes, isComplete, hasChanges, hasSparseSegments } = part.index;
+    this.bytes += bytes - part.bytes;
+    part.group.bytes += bytes - part.bytes;
+    part.bytes = bytes;
+    if (part.isDropped || (isComplete && !hasChanges && !hasSparseSegments)) this.#unsettled.delete(part);
+    else this.#unsettled.add(part);
+  }
+
+  #largest(isEligible: (group: Group) => boolean): Part | undefined {
     let largest: Part | undefined;
-    for (const part of this.#parts)
-      if (part.bytes > (largest?.bytes ?? 0) && isEligible(part)) largest = part;
+    for (const group of this.#groups.values()) {
+      if (group.bytes <= (largest?.bytes ?? 0) || !isEligible(group)) continue;
+      for (const part of group.parts.values()) if (part.bytes > (largest?.bytes ?? 0)) largest = part;
+    }
     return largest;
   }
 
   #clear(part: Part): void {
     part.index.clear();
-    this.bytes -= part.bytes;
-    part.bytes = 0;
+    this.#review(part);
   }
 }
 
-function isFollowed({ replica }: Part): boolean {
+function isFollowed({ replica }: Group): boolean {
   return !replica.isLeader;
 }

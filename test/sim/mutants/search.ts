@@ -11,8 +11,8 @@ export const SEARCH_MUTANTS: readonly Mutant[] = [
   mutant(
     "index-ignores-writes-after-its-build",
     "src/replica/search/group-index.ts",
-    "&& isBefore(mutation, this.frontier) &&",
-    "&& !isBefore(mutation, this.frontier) &&",
+    "return isBefore(mutation, this.frontier) &&",
+    "return !isBefore(mutation, this.frontier) &&",
   ),
   mutant(
     "index-survives-a-snapshot",

@@ -21,8 +21,15 @@ export function expectSearch({ server, database, identity }: CommandContext): vo
   if (database?.mode === "quorum") throw unsupported("leaderless keyspaces");
 }
 
+/** For each version of the definitions: the indexes by their keyspace, a space, and their name or alias. */
+const BY_NAME = new WeakMap<readonly SearchIndex[], ReadonlyMap<string, SearchIndex>>();
+
 /** The indexes of the connection's database, with every change that was acknowledged before the call. */
 export async function currentIndexes(context: CommandContext): Promise<readonly SearchIndex[]> {
+  return (await allIndexes(context)).filter(({ keyspace }) => keyspace === context.database?.id);
+}
+
+async function allIndexes(context: CommandContext): Promise<readonly SearchIndex[]> {
   const { functions } = context.server;
   const reader: Arguments = [];
   for (;;) {
@@ -31,7 +38,7 @@ export async function currentIndexes(context: CommandContext): Promise<readonly 
     await promise;
   }
   if (functions.error !== undefined) throw new CommandError(functions.error);
-  return functions.indexes.filter(({ keyspace }) => keyspace === context.database?.id);
+  return functions.indexes;
 }
 
 /**
@@ -43,12 +50,21 @@ export async function findIndex(
   name: string,
   unknown: string,
 ): Promise<SearchIndex> {
-  const index = (await currentIndexes(context)).find(
-    (known) => known.name === name || known.aliases?.includes(name),
-  );
+  const index = byName(await allIndexes(context)).get(`${context.database?.id} ${name}`);
   if (index === undefined) throw new CommandError(unknown);
   expectAccess(context, definitionOf(index), "read");
   return index;
+}
+
+function byName(indexes: readonly SearchIndex[]): ReadonlyMap<string, SearchIndex> {
+  if (!BY_NAME.has(indexes)) {
+    const named = new Map<string, SearchIndex>();
+    for (const index of indexes)
+      for (const name of [index.name, ...(index.aliases ?? [])])
+        named.set(`${index.keyspace} ${name}`, index);
+    BY_NAME.set(indexes, named);
+  }
+  return BY_NAME.get(indexes)!;
 }
 
 /** `findIndex` with the error of a search. */

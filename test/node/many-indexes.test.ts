@@ -1,0 +1,65 @@
+/** The work of a node must not grow with the number of indexes that have nothing to do. */
+import { afterAll, expect, spyOn, test } from "bun:test";
+import { GroupIndex } from "../../src/replica/search/group-index.ts";
+import { NodeIndexes } from "../../src/replica/search/node-indexes.ts";
+import { eventually } from "../support/eventually.ts";
+import { SearchClient } from "../support/search/search-client.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
+
+const TENANTS = 100;
+const GROUPS = 2;
+
+const { node, port } = (await startMemoryNodes(1, { shards: GROUPS, groups: GROUPS }))[0]!;
+const { searches } = node.components!;
+const redis = await SearchClient.connect(port);
+afterAll(async () => {
+  redis[Symbol.dispose]();
+  await node.stop();
+});
+
+const untilBuilt = () => eventually("no index is being built", () => searches.indexes.status?.building === 0);
+for (let tenant = 0; tenant < TENANTS; tenant++)
+  await redis.run(`FT.CREATE t${tenant} PREFIX 1 t${tenant}: SCHEMA n NUMERIC`);
+await redis.run("FT.CREATE sevens PREFIX 3 t7 t77: other: SCHEMA n NUMERIC");
+await untilBuilt();
+
+test.each([
+  ["t5x", []],
+  ["t5", []],
+  ["t5:a", ["t5"]],
+  ["t77:b", ["t77", "sevens"]],
+  ["other:c", ["sevens"]],
+])("a write of %s concerns only the indexes %j", async (key, names) => {
+  using noted = spyOn(GroupIndex.prototype, "noteChange");
+  await redis.run(`HSET ${key} n 1`);
+  expect(noted).toHaveBeenCalledTimes(names.length);
+  for (const name of names) expect(await redis.search(name, "*", "NOCONTENT")).toContain(key);
+});
+
+test("a write concerns no index of another database, and none that was dropped", async () => {
+  using other = await SearchClient.connect(port);
+  await other.run("SELECT 1");
+  await redis.run("FT.DROPINDEX t9");
+  using noted = spyOn(GroupIndex.prototype, "noteChange");
+  await other.run("HSET t5:a n 1");
+  await redis.run("HSET t9:a n 1");
+  expect(noted).not.toHaveBeenCalled();
+});
+
+test("maintenance visits no part that is complete", async () => {
+  await untilBuilt();
+  using visited = spyOn(NodeIndexes.prototype, "isUsable");
+  await redis.run("FT.CREATE last PREFIX 1 last: SCHEMA n NUMERIC");
+  searches.maintain();
+  await untilBuilt();
+  expect(new Set(visited.mock.calls.map(([{ stored }]) => stored.name))).toEqual(new Set(["last"]));
+});
+
+test("building all indexes again visits each part a few times", async () => {
+  using visited = spyOn(NodeIndexes.prototype, "isUsable");
+  using listed = spyOn(GroupIndex.prototype, "extend");
+  // A script empties the indexes, and does not drop them.
+  await redis.run("EVAL", "return redis.call('flushdb')", "0");
+  await eventually("all parts are built", () => listed.mock.calls.length >= TENANTS * GROUPS);
+  expect(visited.mock.calls.length).toBeLessThan(10 * TENANTS * GROUPS);
+});
