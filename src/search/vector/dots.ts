@@ -8,9 +8,11 @@ export const CODES_PER_STEP = 16;
 /** The query of the most dimensions ends here, and a block of such rows fits behind the products. */
 const PRODUCTS_AT = 65_536;
 const ROWS_AT = PRODUCTS_AT + 4 * BLOCK_ROWS;
+/** The pages of 64 KiB that `dots.wat` declares. */
+const MEMORY_BYTES = 18 * 65_536;
 
 interface Exports {
-  readonly memory: WebAssembly.Memory;
+  readonly memory: { readonly buffer: ArrayBuffer };
   dots(row: number, count: number, width: number, out: number): void;
 }
 
@@ -27,8 +29,10 @@ export class Dots {
   readonly #bytes: Int8Array;
 
   private constructor() {
-    const module = new WebAssembly.Module(readFileSync(new URL(wasmFile, import.meta.url)));
-    const { memory, dots } = new WebAssembly.Instance(module).exports as unknown as Exports;
+    const wasm = readFileSync(new URL(wasmFile, import.meta.url));
+    const { memory, dots } = WebAssembly.validate(wasm)
+      ? (new WebAssembly.Instance(new WebAssembly.Module(wasm)).exports as unknown as Exports)
+      : withoutSimd();
     this.products = new Int32Array(memory.buffer, PRODUCTS_AT, BLOCK_ROWS);
     this.#dots = dots;
     this.#query = new Int16Array(memory.buffer);
@@ -52,4 +56,18 @@ export class Dots {
       this.#dots(ROWS_AT, end - first, width, PRODUCTS_AT + 4 * first);
     }
   }
+}
+
+/** The equivalent of `dots.wat` for x64 processors without AVX, where the runtime rejects SIMD. */
+function withoutSimd(): Exports {
+  const buffer = new ArrayBuffer(MEMORY_BYTES);
+  const [query, bytes, products] = [new Int16Array(buffer), new Int8Array(buffer), new Int32Array(buffer)];
+  const dots: Exports["dots"] = (first, count, width, out) => {
+    for (let row = 0, start = first; row < count; row++, start += width) {
+      let sum = 0;
+      for (let at = 0; at < width; at++) sum = (sum + Math.imul(bytes[start + at]!, query[at]!)) | 0;
+      products[out / 4 + row] = sum;
+    }
+  };
+  return { memory: { buffer }, dots };
 }
