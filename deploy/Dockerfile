@@ -27,7 +27,8 @@ USER 10001:10001
 VOLUME /var/lib/flotilla
 EXPOSE 7001 8001
 # A node that requires TLS serves only HTTPS.
-HEALTHCHECK --interval=5s --timeout=5s --start-period=5m \
+# Some supervisors kill an unhealthy container, so the start may last as long as copying data or building indexes.
+HEALTHCHECK --interval=5s --timeout=5s --start-period=24h \
   CMD url=127.0.0.1:$FLOTILLA_NODE_HTTP_PORT/readyz; curl -fsS --noproxy '*' http://$url || curl -fsk --noproxy '*' https://$url
 ENTRYPOINT ["flotilla"]
 CMD ["node"]

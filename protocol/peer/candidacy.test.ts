@@ -9,6 +9,8 @@ test.each([undefined, ...DECLINE_REASONS])(
   (reason) => {
     for (const reaches of [[], [nodeId("n1"), nodeId("n2")]])
       expect(decodeCandidacy(encodeCandidacy({ reason, reaches }))).toEqual({ reason, reaches });
+    const starting = { reason, reaches: [], lacksIndexes: true };
+    expect(decodeCandidacy(encodeCandidacy(starting))).toEqual(starting);
   },
 );
 

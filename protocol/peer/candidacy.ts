@@ -4,7 +4,7 @@
  */
 import { decodeObject, encodeObject } from "../cbor-object.ts";
 import type { NodeId } from "../ids.ts";
-import { list, node, optional, record, text } from "../schema.ts";
+import { boolean, list, node, optional, record, text } from "../schema.ts";
 
 export interface Candidacy {
   /** Why the node declines to lead, or `undefined` if it is willing. */
@@ -14,6 +14,8 @@ export interface Candidacy {
    * below feature level 9.
    */
   readonly reaches: readonly NodeId[] | undefined;
+  /** The cluster has search indexes, and the node has not yet caught up and built them since its start. */
+  readonly lacksIndexes?: boolean;
 }
 
 /** From the best successor to the worst. */
@@ -40,15 +42,24 @@ export type DeclineReason = (typeof DECLINE_REASONS)[number];
 export const WILLING: Candidacy = { reason: undefined, reaches: undefined };
 export const DECLINING: Candidacy = { reason: "unknown", reaches: undefined };
 
-const schema = record({ reason: optional(text), reaches: optional(list(node)) });
+const schema = record({
+  reason: optional(text),
+  reaches: optional(list(node)),
+  lacksIndexes: optional(boolean),
+});
 
-export function encodeCandidacy({ reason, reaches }: Candidacy): Uint8Array {
-  return encodeObject({ ...(reason && { reason }), ...(reaches && { reaches }) });
+export function encodeCandidacy({ reason, reaches, lacksIndexes }: Candidacy): Uint8Array {
+  return encodeObject({
+    ...(reason && { reason }),
+    ...(reaches && { reaches }),
+    ...(lacksIndexes && { lacksIndexes }),
+  });
 }
 
 /** Throws `ProtocolError` (BAD_REQUEST). */
 export function decodeCandidacy(body: Uint8Array): Candidacy {
-  const { reason, reaches } = schema(decodeObject(body), "candidacy");
-  if (reason === undefined) return { reason, reaches };
-  return { reason: DECLINE_REASONS.find((known) => known === reason) ?? "unknown", reaches };
+  const { reason, reaches, lacksIndexes } = schema(decodeObject(body), "candidacy");
+  const known =
+    reason === undefined ? reason : (DECLINE_REASONS.find((each) => each === reason) ?? "unknown");
+  return { reason: known, reaches, ...(lacksIndexes && { lacksIndexes }) };
 }

@@ -3,7 +3,15 @@ import { bytes } from "./figures.ts";
 import { type Finding, finding } from "./finding.ts";
 
 export function* checkIndexes({ id, search }: NodeStatus): Iterable<Finding> {
-  if (search === undefined || search.missingBytes === 0) return;
+  if (search === undefined) return;
+  if (search.building > 0)
+    yield finding(
+      "note",
+      id,
+      "the node is building search indexes",
+      "Searches wait for the builds of their groups' leaders. FT.INFO shows their progress. Restart no node until the builds have finished.",
+    );
+  if (search.missingBytes === 0) return;
   yield finding(
     "warning",
     id,

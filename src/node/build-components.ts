@@ -155,7 +155,7 @@ function buildRestores(
 
 function buildReadiness(
   services: Services,
-  { host, leaderless, membership }: Pick<Parts, "host" | "leaderless" | "membership">,
+  { host, leaderless, membership, searches }: Pick<Parts, "host" | "leaderless" | "membership" | "searches">,
 ): ReadinessCheck {
   return new ReadinessCheck({
     self: services.config.id,
@@ -164,6 +164,7 @@ function buildReadiness(
     membership,
     electionTimeoutMs: services.timings.electionTicks * services.timings.tickMs,
     isUp: services.peerEvents.isUp,
+    indexes: searches.indexes,
     isOpeningLeaderless: () => leaderless.isOpening,
     waitsFor: () => services.waitsFor(),
   });

@@ -26,7 +26,8 @@ export function buildHost(
     leaderPriority: (node) => leaderPriorityOf(membership.metadata, node),
     mayTakePart: () => membership.mayTakePart,
     isDamaged: () => damage.isDamaged("engine"),
-    isWarmingUp: () => later.searches().indexes.isWarmingUp,
+    isWarmingUp: (replica) => later.searches().indexes.isWarmingUp(replica),
+    lacksIndexes: () => later.searches().indexes.areMissing,
     isTimeSettled: () => services.clock.isSettled,
     // The only group of a cluster has large entries anyway.
     entrySpacingMs: (shards) =>

@@ -118,7 +118,7 @@ export function buildSearches(
     memory: services.options.indexMemory ?? DEFAULT_INDEX_MEMORY,
     heldBytesMax: services.workLimits.heldBytesMax,
     definitions: () => membership.metadata.indexes?.live,
-    isMetadataCurrent: () => services.isMetadataCurrent,
+    hasCaughtUp: () => services.components?.readiness.hasCaughtUp === true,
   });
 }
 

@@ -14,6 +14,7 @@ interface Dependencies {
   readonly succession: Succession;
   readonly isDamaged: () => boolean;
   readonly isWarmingUp: () => boolean;
+  readonly lacksIndexes: () => boolean;
   readonly replicas: () => readonly Replica[];
 }
 
@@ -44,8 +45,11 @@ export class Handover {
   get candidacy(): Candidacy {
     const reason = this.#reason;
     const { reaches } = this.#deps.succession;
-    if (this.#candidacy?.reaches !== reaches || this.#candidacy.reason !== reason)
-      this.#candidacy = { reason, reaches };
+    const lacksIndexes = this.#deps.lacksIndexes();
+    const last = this.#candidacy;
+    if (last?.reaches === reaches && last.reason === reason && last.lacksIndexes === lacksIndexes)
+      return last;
+    this.#candidacy = { reason, reaches, lacksIndexes };
     return this.#candidacy;
   }
 

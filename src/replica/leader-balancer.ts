@@ -95,17 +95,23 @@ export class LeaderBalancer {
     return campaigners;
   }
 
-  /** Transfers some of the groups that this node leads to the voters that they prefer. */
-  balance(replicas: readonly Replica[], nowMs: number): void {
+  /**
+   * Transfers some of the groups that this node leads to the voters that they prefer. A replica that has won
+   * an election while it `isWarmingUp` takes any willing voter, because searches would wait for its build.
+   */
+  balance(replicas: readonly Replica[], nowMs: number, isWarmingUp?: (replica: Replica) => boolean): void {
     let transfers = 0;
     for (const replica of replicas) {
       if (!replica.isLeader || transfers === TRANSFERS_MAX) continue;
       const preferred = this.#preferred(replica);
-      if (preferred === undefined || preferred === this.#self) continue;
+      const isBuilding = isWarmingUp?.(replica) === true;
+      if (preferred === undefined || (preferred === this.#self && !isBuilding)) continue;
       if (nowMs < (this.#held.get(replica) ?? 0) || replica.hasLaggingReceiver) continue;
       const own = this.#priorityOf(this.#self);
-      const higher = this.#preference(replica.group).filter((node) => this.#priorityOf(node) > own);
-      if (this.#transfer(replica, [preferred], nowMs) || this.#transfer(replica, higher, nowMs)) transfers++;
+      const better = isBuilding
+        ? replica.members.voters
+        : this.#preference(replica.group).filter((node) => this.#priorityOf(node) > own);
+      if (this.#transfer(replica, [preferred], nowMs) || this.#transfer(replica, better, nowMs)) transfers++;
     }
   }
 

@@ -72,8 +72,10 @@ export interface HostDependencies extends TurnDependencies {
   readonly mayTakePart: () => boolean;
   /** Whether this node's tables are damaged or incomplete. */
   readonly isDamaged?: () => boolean;
-  /** Whether this node has just started, and still builds its search indexes. */
-  readonly isWarmingUp?: () => boolean;
+  /** Whether this node has just started, and still builds its search indexes, or those of one replica. */
+  readonly isWarmingUp?: (replica?: Replica) => boolean;
+  /** See `Candidacy`. */
+  readonly lacksIndexes?: () => boolean;
   readonly timings: HostTimings;
   readonly workLimits: WorkLimits;
   /** Called each time that the host sends heartbeats from within work that blocks the event loop. */
@@ -220,6 +222,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       succession: this.succession,
       isDamaged: deps.isDamaged ?? (() => false),
       isWarmingUp: deps.isWarmingUp ?? (() => false),
+      lacksIndexes: deps.lacksIndexes ?? (() => false),
       replicas: () => this.#replicas,
     });
   }
@@ -526,7 +529,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       replica.compactor.compact(seals.flushedIndex(replica.group), this.history.oldestSegment, mayForget);
     }
     this.followMembers();
-    if (this.handover.motive === undefined) this.#balancer.balance(this.#replicas, nowMs);
+    if (this.handover.motive === undefined)
+      this.#balancer.balance(this.#replicas, nowMs, this.#deps.isWarmingUp);
     this.#deps.onMaintenance();
     // Compacting may have added marks to the log store. Flush them now, because on an idle
     // node nothing else starts a flush.

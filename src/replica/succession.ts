@@ -94,6 +94,19 @@ export class Succession {
     return this.#connectedSinceMs.has(node) && isAble(this.#reasonOf(node));
   }
 
+  /**
+   * Whether another voter serves, and has built its search indexes. An older node does not say why it
+   * declines to lead. It counts, because it is ready for clients even during its build.
+   */
+  hasVoterWithIndexes({ members, leader }: Replica): boolean {
+    return members.voters.some((node) => {
+      // The leader's messages may arrive before this node has connected to it.
+      if (node === this.#deps.self || !(node === leader || this.#connectedSinceMs.has(node))) return false;
+      const { reason, lacksIndexes } = this.#candidacies.get(node) ?? {};
+      return !lacksIndexes && reason !== "stopping" && reason !== "fullDisk" && reason !== "damaged";
+    });
+  }
+
   /** Whether other voters of the group are connected, and all of those may have a slow disk. */
   othersHaveSlowDisks(replica: Replica): boolean {
     const reasons = this.#connectedVoters(replica).map((node) => this.#reasonOf(node));

@@ -206,6 +206,12 @@ describe("doctor", () => {
     ["found 2 damaged files", 0, scrub({ damagedFiles: 2 }), {}],
     ["shards 1, 3 differ, and no majority agrees", 2, scrub({ disputedShards: [3, 1] }), {}],
     ["could not read 1 file", 1, scrub({ uncheckedFiles: 1 }), {}],
+    [
+      "building search indexes",
+      0,
+      { search: { indexes: 1, bytes: 0, bytesMax: 1, building: 1, missingBytes: 0 } },
+      {},
+    ],
     ["not ready: \\u001b", 1, { readiness: { isReady: false, reason: "\u001b" } }, {}],
   ])("reports %p with exit code %d", async (cause, exitCode, change, storage) => {
     await monitor.untilReadiness("200");

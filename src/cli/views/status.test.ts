@@ -224,6 +224,17 @@ describe("status", () => {
     },
   );
 
+  test("names the nodes that build search indexes", () => {
+    const search = { indexes: 1, bytes: 0, bytesMax: 1, building: 1, missingBytes: 0 };
+    const nodes = clusterStatus.nodes.map((node) => ({
+      ...node,
+      status: node.status && { ...node.status, search },
+    }));
+    expect(statusReply({ ...clusterStatus, nodes }).text(PLAIN)).toContain(
+      "available, n1 building search indexes,",
+    );
+  });
+
   test("is not ok while a shard has no leader", () => {
     expect(statusReply(clusterStatus).ok).toBe(false);
     const outlook = { underWay: 0, toCome: 0, bytes: 0, seconds: 0 };

@@ -87,6 +87,7 @@ function summary(status: ClusterStatus, look: Look): string {
   const full = status.nodes.filter((node) => node.status?.readOnly === true).length;
   const damaged = status.nodes.filter((node) => node.status !== null && isDamaged(node.status)).length;
   const pausing = nodes.filter(({ isPausing }) => isPausing).map(({ id }) => id);
+  const building = nodes.filter((node) => (node.status?.search?.building ?? 0) > 0).map(({ id }) => id);
   const whole =
     alive === nodes.length && led === status.shards.length && status.available === 1 && full + damaged === 0;
   const paint = whole ? colors.green : status.available === 1 ? colors.yellow : colors.red;
@@ -98,6 +99,7 @@ function summary(status: ClusterStatus, look: Look): string {
     `${alive} of ${nodes.length} nodes alive, ` +
     `${led} of ${status.shards.length} shards led, ${service}` +
     (pausing.length === 0 ? "" : `, ${colors.yellow(`${pausing.join(", ")} busy with a long step`)}`) +
+    (building.length === 0 ? "" : `, ${colors.yellow(`${building.join(", ")} building search indexes`)}`) +
     (moving === 0 ? "" : `, ${moving} moving`) +
     (full === 0 ? "" : `, ${colors.yellow(`${full} read-only (disk full)`)}`) +
     (damaged === 0 ? "" : `, ${colors.yellow(`${damaged} damaged`)}`);

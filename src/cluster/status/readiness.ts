@@ -4,6 +4,7 @@ import type { Clock } from "../../env/env.ts";
 import { counted } from "../../lib/counted.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ReplicaHost } from "../../replica/replica-host.ts";
+import type { NodeIndexes } from "../../replica/search/node-indexes.ts";
 import { upgradeOf } from "../membership/feature-levels.ts";
 import type { Membership } from "../membership/membership.ts";
 import { currentSettings, groupsOf } from "../system/cluster-metadata.ts";
@@ -18,6 +19,7 @@ export interface ReadinessDependencies {
   readonly electionTimeoutMs: number;
   /** Whether a node is this one, or is connected and not known to be dead. */
   readonly isUp: (node: NodeId) => boolean;
+  readonly indexes: Pick<NodeIndexes, "follow" | "isWarmingUp">;
   readonly isOpeningLeaderless: () => boolean;
   /** Names the nodes that this one lacks for a majority of the cluster. */
   readonly waitsFor: () => string | undefined;
@@ -68,8 +70,14 @@ export class ReadinessCheck {
     return !this.#isStopping && (this.#wasReady || this.check().isReady);
   }
 
+  /** Whether the node is ready, apart from its search indexes. */
+  get hasCaughtUp(): boolean {
+    return this.#obstacle() === undefined;
+  }
+
   check(): Readiness {
-    const reason = this.#obstacle();
+    const reason =
+      this.#obstacle() ?? (this.#awaitsIndexes() ? "the node is building its search indexes" : undefined);
     this.#wasReady ||= reason === undefined;
     return { isReady: reason === undefined, reason: reason ?? "ready" };
   }
@@ -91,6 +99,20 @@ export class ReadinessCheck {
       return "the node is opening its leaderless keyspaces";
     const isLevelDue = !this.#wasReady && upgradeOf(metadata, membership.programs)?.waitsFor.length === 0;
     return isLevelDue ? "the cluster is raising its feature level" : undefined;
+  }
+
+  /**
+   * A rolling restart must not stop the last node that has the indexes of a group. If no other node has them,
+   * waiting would protect nothing, and keep clients from their keys. No build ends the readiness again.
+   */
+  #awaitsIndexes(): boolean {
+    if (this.#wasReady) return false;
+    const { host, indexes } = this.#deps;
+    // A replica may have received its data since the last maintenance.
+    indexes.follow();
+    return host.replicas.some(
+      (replica) => indexes.isWarmingUp(replica) && host.succession.hasVoterWithIndexes(replica),
+    );
   }
 
   #awaitsReplicas(): boolean {

@@ -44,7 +44,8 @@ export interface IndexDependencies {
   };
   readonly memory: IndexMemory;
   readonly definitions: () => readonly SearchIndex[] | undefined;
-  readonly isMetadataCurrent: () => boolean;
+  /** Whether the node has the current definitions, and its replicas have their data. */
+  readonly hasCaughtUp: () => boolean;
 }
 
 /** What indexes need of a `Replica`. */
@@ -101,7 +102,9 @@ export class NodeIndexes {
   readonly #indebted = new Set<Part>();
   #isWorking = false;
   #isStopped = false;
-  /** Set once the node has built the indexes that existed at its start. */
+  /**
+   * Set once the node has caught up and built its indexes. A Raft snapshot before that starts a build again.
+   */
   #isWarm = false;
 
   constructor(deps: IndexDependencies) {
@@ -118,8 +121,19 @@ export class NodeIndexes {
     };
   }
 
-  get isWarmingUp(): boolean {
-    return !this.#isWarm && this.#unsettled.values().some((part) => this.#isBuilding(part));
+  /** Unlike `isWarmingUp`, this also holds while the node waits for the data to index. */
+  get areMissing(): boolean {
+    return !this.#isWarm && this.#deps.definitions()?.[0] !== undefined;
+  }
+
+  /** Whether the node, or one of its replicas, still builds the indexes that existed at the node's start. */
+  isWarmingUp(replica?: HostedReplica): boolean {
+    if (this.#isWarm) return false;
+    const parts =
+      replica === undefined
+        ? this.#unsettled
+        : replica.machine && this.#groups.get(replica.machine.data)?.parts;
+    return parts?.values().some((part) => this.#isBuilding(part)) === true;
   }
 
   get status(): SearchStatus | undefined {
@@ -147,7 +161,7 @@ export class NodeIndexes {
 
   /** Creates and frees parts as the metadata and the replicas demand, and resumes the builds. */
   follow(): void {
-    const { host, isMetadataCurrent } = this.#deps;
+    const { host, hasCaughtUp } = this.#deps;
     if (this.#isStopped) return;
     const definitions = this.#deps.definitions();
     const hosted = new Map<GroupData, HostedReplica>();
@@ -168,7 +182,7 @@ export class NodeIndexes {
       }
     }
     for (const [data, replica] of hosted) if (!this.#groups.has(data)) this.#attach(data, replica);
-    this.#isWarm ||= isMetadataCurrent() && !this.isWarmingUp;
+    this.#isWarm ||= hasCaughtUp() && !this.isWarmingUp();
     this.#startWork();
   }
 
