@@ -53,6 +53,8 @@ export interface Source {
   readonly path: Path | undefined;
   /** If set, a reply has a JSON array of all values at the path, as in dialect 3. */
   readonly selectsAll?: boolean;
+  /** If set, `NUMBER_MARK` precedes a number or a boolean of JSON, so that expressions know its type. */
+  readonly marksNumbers?: boolean;
 }
 
 /** The key of a document, which RETURN can ask for like a field. */
@@ -132,7 +134,7 @@ export function parseDefinition(args: readonly string[], grammar = NEWEST_GRAMMA
   if (!(defaultScore >= 0 && defaultScore <= 1))
     throw new SearchError("Bad arguments for SCORE: it must be from 0 to 1");
   if (prefixes.length === 0) prefixes = [""];
-  const fieldsByName = parseFields(words, type, language);
+  const fieldsByName = parseFields(words, { type, language, grammar });
   return {
     grammar,
     type,
@@ -141,7 +143,7 @@ export function parseDefinition(args: readonly string[], grammar = NEWEST_GRAMMA
     fields: [...fieldsByName.values()],
     fieldsByName,
     defaultScore,
-    scoreSource: scoreField === undefined ? undefined : sourceOf(scoreField, type),
+    scoreSource: scoreField === undefined ? undefined : sourceOf(scoreField, type, grammar),
     language,
     givenStopWords,
     stopWords: Dictionary.of(givenStopWords ?? DEFAULT_STOP_WORDS),
@@ -158,41 +160,44 @@ function parseFilter(
 ): Filter {
   const sources = new Map<string, Source | Field>();
   const use = (name: string): void => {
-    if (name !== "__key") sources.set(name, fields.get(name) ?? sourceOf(name, type));
+    if (name === "__key") return;
+    const source = fields.get(name) ?? sourceOf(name, type, grammar);
+    sources.set(name, type === "json" && grammar > 1 ? { ...source, marksNumbers: true } : source);
   };
   return { text, expression: compileExpression(text, { use, grammar, isOfIndex: true }), sources };
 }
 
 /** Throws `SearchError` for an invalid JSON path. */
-export function sourceOf(identifier: string, type: Definition["type"]): Source {
+export function sourceOf(identifier: string, type: Definition["type"], grammar: Grammar): Source {
   const bytes = bytesOfName(identifier);
+  // As in Redis, `$name` is short for `$.name` here. In JSON.GET, it is a name that begins with a dollar
+  // sign.
+  const path = grammar > 1 && /^\$[^.[]/.test(identifier) ? bytesOfName(`$.${identifier.slice(1)}`) : bytes;
   try {
-    return { identifier, bytes, path: type === "json" ? parsePath(bytes, UNMETERED) : undefined };
+    return { identifier, bytes, path: type === "json" ? parsePath(path, UNMETERED) : undefined };
   } catch (error) {
     if (!(error instanceof JsonError)) throw error;
     throw new SearchError(`Invalid JSONPath \`${shown(identifier)}\`: ${error.message}`);
   }
 }
 
-function parseFields(
-  words: Words,
-  keyType: Definition["type"],
-  language: Language,
-): ReadonlyMap<string, Field> {
+type FieldContext = Pick<Definition, "type" | "language" | "grammar">;
+
+function parseFields(words: Words, context: FieldContext): ReadonlyMap<string, Field> {
   const fields = new Map<string, Field>();
   if (words.isDone) throw new SearchError("Fields arguments are missing");
   while (!words.isDone) {
     words.take(ADDED_FIELDS);
     if (fields.size === FIELDS_MAX) throw new SearchError(`Schema is limited to ${FIELDS_MAX} fields`);
-    const field = parseField(words, keyType, language, fields.size);
+    const field = parseField(words, context, fields.size);
     if (fields.has(field.name)) throw new SearchError(`Duplicate field in schema - ${shown(field.name)}`);
     fields.set(field.name, field);
   }
   return fields;
 }
 
-function parseField(words: Words, keyType: Definition["type"], language: Language, number: number): Field {
-  const source = sourceOf(words.next(), keyType);
+function parseField(words: Words, { type: keyType, language, grammar }: FieldContext, number: number): Field {
+  const source = sourceOf(words.next(), keyType, grammar);
   const name = words.take("AS") ? words.next() : source.identifier;
   if (words.take("GEOSHAPE")) throw unsupported("the field type GEOSHAPE");
   const type = FIELD_TYPES.find((known) => words.take(known));

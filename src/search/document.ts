@@ -17,6 +17,7 @@ import type { Transaction } from "../data/transaction.ts";
 import type { Work } from "../data/work-meter.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
 import type { Charge } from "../time/time-budget.ts";
+import { NUMBER_MARK } from "./aggregate/values.ts";
 import { type Definition, type Field, KEY_SOURCE, type Source } from "./definition.ts";
 import { shown } from "./errors.ts";
 import { blobBytesOf, blobOf } from "./vector/space.ts";
@@ -42,6 +43,7 @@ export const DOCUMENT_US = 2;
 
 const ROOT_NAME = bytesOfName("$");
 const [OPENING, COMMA, CLOSING] = [bytesOfName("["), bytesOfName(","), bytesOfName("]")];
+const MARK = bytesOfName(NUMBER_MARK);
 const [ZERO, ONE] = [bytesOfName("0"), bytesOfName("1")];
 
 /** Why a document is not indexed. */
@@ -181,8 +183,11 @@ class JsonDocument implements Document, Work {
     const [value] = values;
     const kind = value === undefined ? "null" : kindOf(value);
     if (kind === "null") return undefined;
-    if (kind === "boolean") return isTrue(value!) ? ONE : ZERO;
-    return kind === "string" ? contentOf(value!, this) : bytesOf(value!);
+    if (kind === "string") return contentOf(value!, this);
+    const text = kind !== "boolean" ? bytesOf(value!) : isTrue(value!) ? ONE : ZERO;
+    return source.marksNumbers && (kind === "boolean" || kind === "number")
+      ? Buffer.concat([MARK, text])
+      : text;
   }
 
   entries(): ReturnType<Document["entries"]> {

@@ -12,10 +12,19 @@ import { type Query, wordsIn } from "./query/query.ts";
 import { distanceOf } from "./query/vector-clauses.ts";
 import { type Selection, SelectionParser } from "./selection.ts";
 import type { Task } from "./task.ts";
-import { Words } from "./words.ts";
+import { numberOf, Words } from "./words.ts";
 
 /** The defaults of Redis. */
 const DEFAULTS = { K: 10, WINDOW: 20, CONSTANT: 60, ALPHA: 0.3, BETA: 0.7, rows: 10 } as const;
+
+const MINIMUMS: Readonly<Record<string, number>> = {
+  K: 1,
+  EF_RUNTIME: 1,
+  BATCH_SIZE: 1,
+  RADIUS: 0,
+  EPSILON: Number.MIN_VALUE,
+  CONSTANT: 0,
+};
 
 export interface HybridCommand extends ParsedSteps {
   /** The search by words, and the search by the vector. */
@@ -48,7 +57,7 @@ export function parseHybrid(args: readonly string[], definition: Definition): Hy
     const option = words.isDone ? words.fail("VSIM is missing") : words.option();
     if (option === "SCORER") text.parse(option, words);
     else if (option === "YIELD_SCORE_AS") textName = words.next();
-    else throw words.unknownOption();
+    else throw words.unknownOption("SEARCH");
   }
   const similarity = parseSimilarity(words);
   const filter = new SelectionParser(definition, similarity.filter);
@@ -57,8 +66,7 @@ export function parseHybrid(args: readonly string[], definition: Definition): Hy
     parser.parse("DIALECT", new Words(["2"], "DIALECT"));
     for (const [name, value] of tail.parameters) parser.parameters.set(name, value);
     const selection = parser.finish();
-    if (selection.distances.size > 0)
-      throw new SearchError("Vector expressions are not allowed in FT.HYBRID");
+    if (selection.hasVectors) throw new SearchError("Vector expressions are not allowed in FT.HYBRID");
     return selection;
   }) as [Selection, Selection];
 
@@ -147,17 +155,17 @@ function parseSimilarity(words: Words): Similarity {
   let count: number = DEFAULTS.K;
   let radius: number | undefined;
   if (words.take("KNN"))
-    count = required(settingsOf(words.nested(), "K", "EF_RUNTIME", "SHARD_K_RATIO"), "K").integer(1);
-  else if (words.take("RANGE")) {
-    const given = required(settingsOf(words.nested(), "RADIUS", "EPSILON"), "RADIUS");
-    [count, radius] = [RESULTS_MAX, given.number()];
-    if (radius < 0) given.fail("it must not be negative");
-  }
+    count = required(settingsOf(words.nested(), "KNN", "K", "EF_RUNTIME", "SHARD_K_RATIO"), "K").integer(1);
+  else if (words.take("RANGE"))
+    [count, radius] = [
+      RESULTS_MAX,
+      required(settingsOf(words.nested(), "RANGE", "RADIUS", "EPSILON"), "RADIUS").number(),
+    ];
   let filter = "*";
   if (words.take("FILTER")) {
     const list = /^\d+$/.test(words.peek()) ? words.nested() : undefined;
     filter = (list ?? words).next();
-    if (list !== undefined) settingsOf(list, "POLICY", "BATCH_SIZE");
+    if (list !== undefined) settingsOf(list, "FILTER", "POLICY", "BATCH_SIZE");
   }
   const name = words.take("YIELD_SCORE_AS") ? words.next() : undefined;
   return { field: field.slice(1), parameter: vector.slice(1), count, radius, filter, name };
@@ -181,16 +189,17 @@ interface Tail {
 
 /** Parses the options that follow both searches. */
 function parseTail(words: Words, definition: Definition): Tail {
-  const steps = new StepParser(words, definition);
+  const steps = new StepParser(words, definition, true);
   const options = new SelectionParser(definition, "*");
   let combination = combinationOf("RRF", new Words([], "RRF"));
-  let [loads, isArranged, keepsAll] = [false, false, false];
+  let isArranged = false;
+  const given = new Set<string>();
   while (!words.isDone) {
     const option = words.option();
-    loads ||= option === "LOAD";
+    given.add(option);
     isArranged = option === "LIMIT" || option === "SORTBY" || (isArranged && option !== "GROUPBY");
-    if (option === "NOSORT") keepsAll = true;
-    else if (option === "COMBINE") {
+    if (option === "NOSORT") continue;
+    if (option === "COMBINE") {
       combination = combinationOf(words.oneOf(["RRF", "LINEAR"]), words.nested());
       if (combination.name === undefined && words.take("YIELD_SCORE_AS"))
         combination = { ...combination, name: words.next() };
@@ -199,7 +208,14 @@ function parseTail(words: Words, definition: Definition): Tail {
       throw unsupported(`the option ${option} in FT.HYBRID`);
     else if (!steps.parse(option)) throw words.unknownOption();
   }
-  return { steps, parameters: options.parameters, combination, loads, isLimited: isArranged || keepsAll };
+  if (given.has("NOSORT") && given.has("SORTBY")) throw new SearchError("NOSORT is not allowed with SORTBY");
+  return {
+    steps,
+    parameters: options.parameters,
+    combination,
+    loads: given.has("LOAD"),
+    isLimited: isArranged || given.has("NOSORT"),
+  };
 }
 
 /**
@@ -208,14 +224,16 @@ function parseTail(words: Words, definition: Definition): Tail {
 function combinationOf(method: "RRF" | "LINEAR", list: Words): Combination {
   const settings = settingsOf(
     list,
+    method,
     "WINDOW",
     "YIELD_SCORE_AS",
     ...(method === "RRF" ? ["CONSTANT"] : ["ALPHA", "BETA"]),
   );
-  if (settings.has("ALPHA") !== settings.has("BETA")) list.fail("ALPHA and BETA must be given together");
+  if (settings.has("ALPHA") !== settings.has("BETA"))
+    throw new SearchError(`Missing value for ${settings.has("BETA") ? "ALPHA" : "BETA"}`);
   const numberFor = (name: "CONSTANT" | "ALPHA" | "BETA"): number => {
     const number = settings.get(name)?.number() ?? DEFAULTS[name];
-    if (Number.isFinite(number) && (number >= 0 || name !== "CONSTANT")) return number;
+    if (Number.isFinite(number)) return number;
     return settings.get(name)!.fail("it is out of range");
   };
   const [constant, alpha, beta] = [numberFor("CONSTANT"), numberFor("ALPHA"), numberFor("BETA")];
@@ -227,13 +245,17 @@ function combinationOf(method: "RRF" | "LINEAR", list: Words): Combination {
   };
 }
 
-function settingsOf(list: Words, ...known: readonly string[]): Settings {
+function settingsOf(list: Words, clause: string, ...known: readonly string[]): Settings {
   const settings = new Map<string, Words>();
   while (!list.isDone) {
     const option = list.option();
-    if (!known.includes(option)) throw list.unknownOption();
+    if (!known.includes(option)) throw list.unknownOption(clause);
     if (settings.has(option)) throw new SearchError(`Duplicate ${option} argument`);
-    settings.set(option, new Words([list.next()], option));
+    const value = list.next();
+    const min = MINIMUMS[option];
+    if (min !== undefined && !((numberOf(value) ?? -1) >= min))
+      throw new SearchError(`Invalid ${option} value`);
+    settings.set(option, new Words([value], option));
   }
   return settings;
 }

@@ -165,6 +165,7 @@ export function* fieldsOf(
   }
   if (!outputsAll) return;
   const written = new Set(outputs.map(({ name }) => name));
+  if (task.hiddenName !== undefined) written.add(task.hiddenName);
   for (const entry of document.entries())
     if (written.size === 0 || !written.has(nameOfBytes(entry[0]))) yield entry;
 }

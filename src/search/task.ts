@@ -22,6 +22,8 @@ export interface Task extends Selection {
   /** The values to return for each hit, and whether the document's other content follows them. */
   readonly outputs: readonly Output[];
   readonly outputsAll: boolean;
+  /** A field of a hash that `outputsAll` leaves out. */
+  readonly hiddenName?: string | undefined;
   readonly highlight?: Highlight | undefined;
   /** If set, the key of each hit is a tag of this field, and no document. */
   readonly tagField?: Field;
@@ -40,7 +42,7 @@ export interface Output {
  */
 export function* parseOutputs(
   words: Words,
-  { fieldsByName, type }: Definition,
+  { fieldsByName, type, grammar }: Definition,
   { distances }: Selection,
   normalize = (identifier: string): string => identifier,
 ): Iterable<{
@@ -53,7 +55,11 @@ export function* parseOutputs(
     const name = words.take("AS") ? words.next() : identifier;
     const known = distances.get(identifier) ?? fieldsByName.get(identifier);
     const isReadable = type === "hash" || identifier.startsWith("$");
-    yield { identifier, name, source: known ?? (isReadable ? sourceOf(identifier, type) : undefined) };
+    yield {
+      identifier,
+      name,
+      source: known ?? (isReadable ? sourceOf(identifier, type, grammar) : undefined),
+    };
   }
 }
 

@@ -94,8 +94,9 @@ export class Words {
   }
 
   /** The error for the word that `option` has just read. */
-  unknownOption(): SearchError {
-    return new SearchError(`Unknown argument \`${shown(this.#words[this.#at - 1]!)}\``);
+  unknownOption(clause?: string): SearchError {
+    const place = clause === undefined ? "" : ` in ${clause}`;
+    return new SearchError(`Unknown argument \`${shown(this.#words[this.#at - 1]!)}\`${place}`);
   }
 
   fail(problem: string): never {

@@ -47,6 +47,7 @@ const PARAMETERS = Object.entries({
   second: "york",
   stop: "the",
   price: "tools",
+  all: "+inf",
 }).flat();
 
 /** The keys that a query finds, or the beginning of its error. */
@@ -91,6 +92,10 @@ test.each([
   ["w'*Σ'", "c", ""],
   ["@g:{ΠΡΟΣ*}", "c", ""],
   ["@n==1|@n==2", "a b", "Syntax error"],
+  ["@n:[-$all 1]", "a", "Syntax error"],
+  ["@n:[(1]", "Syntax error", ""],
+  ["-@n==(1", "Syntax error", "a b c d"],
+  ["garden\\tools", "a", ""],
   ["@u | t:garden", "a", "Syntax error"],
   // These tags need escapes in Redis, but can mean nothing else.
   ["@g:{5* hotel}", "d", "d"],
@@ -155,6 +160,14 @@ test("RETURN takes the key, and FT.CREATE takes INDEXALL", async () => {
   ]);
 });
 
+test("a reply lacks the field with the score, unless RETURN names it", async () => {
+  await redis.run("FT.CREATE scored PREFIX 1 s: SCORE_FIELD rank SCHEMA t TEXT");
+  await redis.run("HSET s:a t x rank 0.5");
+  expect(await redis.search("scored", "*")).toEqual(["1", "s:a", ["t", "x"]]);
+  expect(await redis.search("scored", "*", "RETURN 1 rank")).toEqual(["1", "s:a", ["rank", "0.5"]]);
+  await expect(redis.search("i", "*", "SORTBY t SORTBY n")).rejects.toThrow("Multiple SORTBY steps");
+});
+
 describe("a JSON document", async () => {
   const user = {
     name: "Ann",
@@ -196,6 +209,24 @@ describe("a JSON document", async () => {
     expect(await returned("DIALECT 3")).toEqual(["$", JSON.stringify([user])]);
     expect(await returned("RETURN 1 id DIALECT 2")).toEqual(["id", "7"]);
     expect(await redis.search("i", "@n==1", "RETURN 1 team DIALECT 3")).toEqual(["1", "d:a", ["team", "a"]]);
+  });
+
+  test("keeps the types of numbers and booleans outside of the schema", async () => {
+    await redis.run("FT.CREATE flags ON JSON PREFIX 1 flag: SCHEMA $on AS on TAG SORTABLE");
+    await redis.run("JSON.SET flag:a $", '{"n":9,"s":"9","on":true}');
+    await redis.run("JSON.SET flag:b $", '{"n":10,"s":"10","on":false}');
+    const rows = async (steps: string) =>
+      ((await redis.run(`FT.AGGREGATE flags * ${steps}`)) as unknown[]).slice(1);
+    expect(await rows("LOAD 3 $.n AS n SORTBY 1 @n")).toEqual([
+      ["n", "9"],
+      ["n", "10"],
+    ]);
+    expect(await rows("LOAD 3 $.s AS s SORTBY 1 @s")).toEqual([
+      ["s", "10"],
+      ["s", "9"],
+    ]);
+    expect(await rows("FILTER @on GROUPBY 0 REDUCE COUNT 0 AS count")).toEqual([["count", "1"]]);
+    expect(await redis.found("flags", "@on:{false}")).toBe("b");
   });
 
   test("is aggregated by its first values in dialect 3, and shows all", async () => {

@@ -119,8 +119,8 @@ export function withRestoredIndexes(
 }
 
 /**
- * Gives all indexes the grammar of a new feature level. An index with a FILTER may then cover other keys, so
- * it gets a new id, which makes each replica build it again.
+ * Gives all indexes the grammar of a new feature level. An index with a FILTER, or with a path such as
+ * `$name`, may then have other content, so it gets a new id, which makes each replica build it again.
  */
 export function withGrammarOfLevel<Full extends Metadata>(metadata: Full): Full {
   const { indexes = NO_INDEXES, featureLevel } = metadata;
@@ -128,7 +128,9 @@ export function withGrammarOfLevel<Full extends Metadata>(metadata: Full): Full 
   const live = indexes.live.map((index, at) => {
     const next = atLevel(index, featureLevel);
     if (next.grammar === index.grammar) return index;
-    return index.args.some((word) => /^filter$/i.test(word)) ? { ...next, id: `${token}-${at}` } : next;
+    return index.args.some((word) => /^filter$|^\$[^.[]/i.test(word))
+      ? { ...next, id: `${token}-${at}` }
+      : next;
   });
   if (live.every((index, at) => index === indexes.live[at])) return metadata;
   return { ...metadata, indexes: withToken(indexes, live, token) };

@@ -13,6 +13,7 @@
  * and then of their last writes. That decides ties, the order of groups, and which error comes first.
  */
 import type { Definition } from "../definition.ts";
+import { SearchError } from "../errors.ts";
 import { RESULTS_MAX } from "../hits.ts";
 import { SelectionParser } from "../selection.ts";
 import type { Task } from "../task.ts";
@@ -40,6 +41,8 @@ export function parseAggregate(args: readonly string[], definition: Definition):
     // The first number of the reply is always exact.
     if (definition.grammar > 1 && /^WITH(OUT)?COUNT$/.test(option)) continue;
     if (option === "ADDSCORES") needsScores = true;
+    else if (/^(RETURN|HIGHLIGHT|SUMMARIZE)$/.test(option))
+      throw new SearchError(`${option} is not supported on FT.AGGREGATE`);
     else if (option === "WITHCURSOR") cursor = parseCursor(words);
     else if (!parser.parse(option)) selector.parse(option, words);
   }

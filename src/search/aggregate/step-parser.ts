@@ -3,7 +3,7 @@ import { type Definition, sourceOf } from "../definition.ts";
 import { SearchError, shown, unsupported } from "../errors.ts";
 import type { Selection } from "../selection.ts";
 import { type Output, parseOutputs, withAllValues } from "../task.ts";
-import { numberOf, Words } from "../words.ts";
+import { Words } from "../words.ts";
 import { compileExpression } from "./expression.ts";
 import { parseReducer, type Reducer } from "./reducers.ts";
 import {
@@ -14,7 +14,7 @@ import {
   type SortKey,
   type Step,
 } from "./steps.ts";
-import type { Row } from "./values.ts";
+import { type Row, valueOfText } from "./values.ts";
 
 /** The most steps, reducers and properties of GROUPBY and SORTBY together. */
 export const STEPS_MAX = 256;
@@ -34,11 +34,11 @@ export interface ParsedSteps extends RowNames {
 export function rowOf(
   key: string,
   fields: Iterable<readonly [name: string, value: string]>,
-  { keyNames, numericNames }: RowNames,
+  { keyNames, numericNames, marksNumbers }: RowNames,
   score: number | undefined,
 ): Row {
   const row: Row = new Map(keyNames.map((name) => [name, key]));
-  for (const [name, text] of fields) row.set(name, numericNames.has(name) ? (numberOf(text) ?? text) : text);
+  for (const [name, text] of fields) row.set(name, valueOfText(text, numericNames.has(name), marksNumbers));
   return score === undefined ? row : row.set(SCORE_NAME, score);
 }
 
@@ -46,6 +46,7 @@ export function rowOf(
 export class StepParser {
   readonly #words: Words;
   readonly #definition: Definition;
+  readonly #needsAt: boolean;
   /** Each builds a step or loads properties. They run last, because the query and PARAMS define names. */
   readonly #builders: ((selection: Selection, parameters: ReadonlyMap<string, string>) => void)[] = [];
   readonly #steps: Step[] = [];
@@ -63,7 +64,9 @@ export class StepParser {
   #parts = 0;
   #expressionBytes = 0;
 
-  constructor(words: Words, definition: Definition) {
+  /** With `needsAt`, the names of properties must begin with `@`. */
+  constructor(words: Words, definition: Definition, needsAt = false) {
+    this.#needsAt = needsAt;
     this.#words = words;
     this.#definition = definition;
   }
@@ -92,7 +95,11 @@ export class StepParser {
     for (const build of this.#builders) build(selection, parameters);
     for (const step of this.#steps) if (step.kind === "arrange" && step.limit < 0) step.limit = SORTED_ROWS;
     if (this.#arrayNames !== undefined) this.#steps.push({ kind: "showArrays", names: this.#arrayNames });
-    const outputs = [...this.#outputs.values()];
+    const marksNumbers = this.#definition.type === "json" && this.#definition.grammar > 1;
+    const outputs = [...this.#outputs.values()].map(({ name, source }) => ({
+      name,
+      source: marksNumbers && !("vector" in source) ? { ...source, marksNumbers } : source,
+    }));
     const numeric = outputs.filter(
       ({ source }) =>
         "vector" in source || ("type" in source && source.type === "NUMERIC" && !source.selectsAll),
@@ -103,6 +110,7 @@ export class StepParser {
       outputsAll: this.#loadsAll,
       keyNames: [...this.#keyNames],
       numericNames: new Set(numeric.map(({ name }) => name)),
+      marksNumbers,
       earlyNames: this.#earlyNames,
     };
   }
@@ -114,15 +122,27 @@ export class StepParser {
     this.#builders.push(build);
   }
 
+  readonly #property = (word: string): string => {
+    if (!this.#needsAt || /^[@$]/.test(word)) return withoutAt(word);
+    throw new SearchError(
+      `Missing prefix: name requires '@' prefix, JSON path require '$' prefix, got: ${shown(word)}`,
+    );
+  };
+
   #load(): void {
     const list = this.#words.take("*") ? undefined : this.#words.nested();
     this.#later((selection) => {
       if (this.#isGrouped) throw new SearchError("LOAD cannot be applied after GROUPBY");
       this.#loadsAll ||= list === undefined;
       if (list === undefined && this.#arrayNames !== undefined)
-        this.#addOutput({ name: "$", source: sourceOf("$", "json") });
+        this.#addOutput({ name: "$", source: sourceOf("$", "json", this.#definition.grammar) });
       if (list === undefined) return;
-      for (const { name, source, identifier } of parseOutputs(list, this.#definition, selection, withoutAt)) {
+      for (const { name, source, identifier } of parseOutputs(
+        list,
+        this.#definition,
+        selection,
+        this.#property,
+      )) {
         this.#names.add(name);
         if (identifier === "__key") this.#keyNames.add(name);
         else if (source !== undefined) this.#addOutput({ name, source });
@@ -176,9 +196,9 @@ export class StepParser {
   #groupBy(): void {
     const words = this.#words;
     const { grammar } = this.#definition;
-    const properties = words.list().map(withoutAt);
+    const properties = words.list().map(this.#property);
     const used = [...properties];
-    const property = (args: Words): string => used[used.push(withoutAt(args.next())) - 1]!;
+    const property = (args: Words): string => used[used.push(this.#property(args.next())) - 1]!;
     const reducers = new Map<string, Reducer>();
     /** The reducers that return values as they are, by the property that they read. */
     const collectors = new Map<string, string>();
@@ -233,7 +253,7 @@ export class StepParser {
     const list = this.#words.nested();
     const order: SortKey[] = [];
     while (!list.isDone) {
-      const property = withoutAt(list.next());
+      const property = this.#property(list.next());
       order.push({ property, isDescending: !list.take("ASC") && list.take("DESC"), isNullMissing: isOld });
     }
     const max = this.#words.take("MAX") ? this.#words.integer() : 0;

@@ -43,6 +43,8 @@ export interface RowNames {
   /** The names under which rows get their key, and the properties whose values are numbers. */
   readonly keyNames: readonly string[];
   readonly numericNames: ReadonlySet<string>;
+  /** See `Source.marksNumbers`. */
+  readonly marksNumbers: boolean;
   /** The properties that the steps read, up to and including the first GROUPBY, SORTBY or LIMIT. */
   readonly earlyNames: ReadonlySet<string>;
 }

@@ -35,6 +35,15 @@ export function asNumber(value: Value | undefined): number | undefined {
   return typeof value === "string" ? numberOf(value) : typeof value === "number" ? value : undefined;
 }
 
+/** No UTF-8 text has this byte. See `Source.marksNumbers`. */
+export const NUMBER_MARK = "\xff";
+
+/** The value of a property, from the text that its document gives. */
+export function valueOfText(text: string, isNumeric: boolean, marksNumbers: boolean | undefined): Value {
+  if (marksNumbers && text.startsWith(NUMBER_MARK)) return numberOf(text.slice(1)) ?? text.slice(1);
+  return isNumeric ? (numberOf(text) ?? text) : text;
+}
+
 export function expectNumber(value: Value): number {
   const number = asNumber(value);
   if (number === undefined)

@@ -51,6 +51,7 @@ export function parseBrackets(scanner: Scanner, find: FindField): Query {
     words.push(parseBound(scanner));
   }
   if (words.length === 3) scanner.fail("two bounds, or a place with a radius and a unit");
+  if (words.length === 1) expectIncluded(scanner, words[0]!);
   return words.length === 4
     ? radiusOf(find("GEO"), words)
     : rangeOf(find("NUMERIC"), words[0]!, words.at(-1)!);
@@ -59,6 +60,7 @@ export function parseBrackets(scanner: Scanner, find: FindField): Query {
 /** Parses what follows the operator of `@field >= value`. */
 export function parseComparison(scanner: Scanner, field: Field | undefined, operator: string): Query {
   const value = parseBound(scanner);
+  expectIncluded(scanner, value);
   const bound = operator.endsWith("=") ? value : `(${value}`;
   if (operator.startsWith("<")) return rangeOf(field, "-inf", bound);
   if (operator.startsWith(">")) return rangeOf(field, bound, "inf");
@@ -66,10 +68,23 @@ export function parseComparison(scanner: Scanner, field: Field | undefined, oper
   return operator === "==" ? equal : { kind: "not", child: equal };
 }
 
+/** Only a range of two bounds can exclude one. */
+function expectIncluded(scanner: Scanner, bound: string): void {
+  if (bound.startsWith("(") && scanner.grammar > 1)
+    scanner.fail("a number without a parenthesis before this");
+}
+
 function parseBound(scanner: Scanner): string {
   const [, parenthesis = "", sign = ""] = scanner.token(/(\(?)\s*([+-](?=\$))?/y)!;
   const value = scanner.value(scanner.tokens.bound, "a number");
-  return parenthesis + (sign === "-" ? (value.startsWith("-") ? value.slice(1) : `-${value}`) : value);
+  return (
+    parenthesis +
+    (sign === "-"
+      ? value.startsWith("-")
+        ? value.slice(1)
+        : `-${value.replace(scanner.grammar > 1 ? /^\+/ : /^/, "")}`
+      : value)
+  );
 }
 
 /** A bound that begins with `(` is excluded. */

@@ -42,6 +42,7 @@ export interface ParsedQuery {
   /** Set if only the nearest of the query's matches are wanted. */
   readonly nearest: Nearest | undefined;
   readonly distances: ReadonlyMap<string, Distance>;
+  readonly hasVectors: boolean;
 }
 
 /** Throws `SearchError`. */
@@ -81,7 +82,8 @@ class Parser {
       this.#scanner.token(/=>\s*\[/y) &&
       this.#vectors.parseNearest((name, at) => this.#field(name, "VECTOR", at));
     if (this.#peek() !== "") this.#scanner.fail("the end of the query");
-    return { query: query ?? NONE, nearest, distances: this.#vectors.distances };
+    const { distances, count } = this.#vectors;
+    return { query: query ?? NONE, nearest, distances, hasVectors: count > 0 };
   }
 
   #expression(scope: Scope): Query | undefined {
@@ -148,15 +150,16 @@ class Parser {
     if (names !== undefined) return this.#counted(this.#condition(names[1]!, names.index, scope));
     if (scanner.match(/ismissing\s*\((?=\s*@)/iy)) return this.#counted(this.#missing());
     if (scanner.match(/\*(?![\w\x80-\xff\\$])/y)) return this.#counted(ALL);
-    const word = scanner.match(plainWord)?.[0];
-    if (word === undefined) return this.#pattern(scope);
-    const words = [this.#words.word(withoutEscapes(word), scope)];
-    while (this.#options.dialect === 1 && this.#peek() !== "") {
-      const next = scanner.match(plainWord)?.[0];
-      if (next === undefined) break;
-      words.push(this.#words.word(withoutEscapes(next), scope));
-    }
-    return this.#all(words);
+    const words: (Query | undefined)[] = [];
+    do {
+      const word = scanner.match(plainWord)?.[0];
+      if (word === undefined) break;
+      // As in Redis, a backslash before a letter or a digit divides words.
+      const parts =
+        scanner.grammar > 1 && word.includes("\\") ? word.match(/(?:[^\\]|\\[^a-z\d])+/gi)! : [word];
+      for (const part of parts) words.push(this.#words.word(withoutEscapes(part), scope));
+    } while (this.#options.dialect === 1 && this.#peek() !== "");
+    return words.length === 0 ? this.#pattern(scope) : this.#all(words);
   }
 
   /** Parses what follows `@name` or `@name|other`, which begins at the offset `at`. */

@@ -26,9 +26,9 @@ export interface Nearest {
 export class VectorClauses {
   /** The distances that the query has given names, for replies and for SORTBY. */
   readonly distances = new Map<string, Distance>();
+  count = 0;
   readonly #scanner: Scanner;
   readonly #definition: Definition;
-  #count = 0;
 
   constructor(scanner: Scanner, definition: Definition) {
     this.#scanner = scanner;
@@ -75,7 +75,7 @@ export class VectorClauses {
 
   #distance(field: Field | undefined, radius: number): Distance {
     if (field?.space === undefined) return this.#scanner.fail("a VECTOR field before this");
-    if (++this.#count > VECTOR_CLAUSES_MAX)
+    if (++this.count > VECTOR_CLAUSES_MAX)
       throw new SearchError(`ERR a query may have at most ${VECTOR_CLAUSES_MAX} vectors`);
     const blob = this.#scanner.parameter() ?? this.#scanner.fail("a parameter with the vector");
     return distanceOf(field, blob, radius);
