@@ -1,5 +1,6 @@
 /** The work of a node must not grow with the number of indexes that have nothing to do. */
-import { afterAll, expect, spyOn, test } from "bun:test";
+import { afterAll, expect, mock, spyOn, test } from "bun:test";
+import { shardId } from "../../protocol/ids.ts";
 import { GroupIndex } from "../../src/replica/search/group-index.ts";
 import { NodeIndexes } from "../../src/replica/search/node-indexes.ts";
 import { eventually } from "../support/eventually.ts";
@@ -46,13 +47,20 @@ test("a write concerns no index of another database, and none that was dropped",
   expect(noted).not.toHaveBeenCalled();
 });
 
-test("maintenance visits no part that is complete", async () => {
+test("maintenance and the build of another index do not visit a complete part", async () => {
   await untilBuilt();
-  using visited = spyOn(NodeIndexes.prototype, "isUsable");
+  const { host, membership } = node.components!;
+  const { index } = searches.indexes.find(
+    host.replicaOf(shardId(0))!.machine!.data,
+    membership.metadata.indexes!.live[0]!.id,
+  )!;
+  const visit = mock(() => true);
+  Object.defineProperty(index, "isComplete", { get: visit, configurable: true });
   await redis.run("FT.CREATE last PREFIX 1 last: SCHEMA n NUMERIC");
   searches.maintain();
   await untilBuilt();
-  expect(new Set(visited.mock.calls.map(([{ stored }]) => stored.name))).toEqual(new Set(["last"]));
+  Reflect.deleteProperty(index, "isComplete");
+  expect(visit).not.toHaveBeenCalled();
 });
 
 test("building all indexes again visits each part a few times", async () => {
