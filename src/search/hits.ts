@@ -4,12 +4,20 @@
 import type { ShardId } from "../../protocol/ids.ts";
 import { Heap } from "../lib/heap.ts";
 import type { Job } from "../time/background-work.ts";
+import type { SortValues } from "./aggregate/steps.ts";
+import { bytesOfValue } from "./aggregate/values.ts";
 
 /** A string is a byte string. A missing value comes last in both directions. */
 export type SortValue = number | string | undefined;
 
 /** The most results that a search may skip and return together. */
 export const RESULTS_MAX = 1_000_000;
+
+/**
+ * Up to this offset, each group sends all its candidates with their content. Beyond it, the groups first send
+ * only their order, so that they read just the documents of the page.
+ */
+export const SINGLE_ROUND_OFFSET_MAX = 32;
 
 export interface Hit {
   readonly key: string;
@@ -20,14 +28,17 @@ export interface Hit {
   readonly sortValue: SortValue;
   /** Nearest neighbors are chosen by their distance, and may then be sorted by this. */
   readonly finalValue?: SortValue;
+  /** Only for an aggregation that `isPaged`. */
+  readonly sortValues?: SortValues | undefined;
 }
 
 /** The memory of a `Hit` and its place in a list, without the content of its strings. */
 const HIT_BYTES = 160;
 const COMPARISON_US = 0.02;
 
-export function bytesOfHit({ key, sortValue, finalValue = sortValue }: Hit): number {
-  return HIT_BYTES + key.length + (typeof finalValue === "string" ? finalValue.length : 0);
+export function bytesOfHit({ key, sortValue, finalValue = sortValue, sortValues }: Hit): number {
+  const valueBytes = sortValues?.reduce<number>((sum, value) => sum + bytesOfValue(value ?? null), 0) ?? 0;
+  return HIT_BYTES + key.length + valueBytes + (typeof finalValue === "string" ? finalValue.length : 0);
 }
 
 /**

@@ -69,6 +69,7 @@ type EncodedRow = readonly [
   finalValue: number | string | null,
   fieldCount: number,
   contentEnd: number,
+  sortValues?: unknown,
 ];
 type EncodedResults = Omit<Results, "rows" | "partials"> & {
   readonly rows: EncodedRow[];
@@ -113,7 +114,9 @@ export class ResultsWriter {
       fieldCount++;
       wrote(this.bytes);
     }
-    this.#rows.push([key, shard, revision, score, sortValue, finalValue, fieldCount, this.#content.length]);
+    const end = this.#content.length;
+    const row = [key, shard, revision, score, sortValue, finalValue, fieldCount, end] as const;
+    this.#rows.push(hit.sortValues ? [...row, replaced(hit.sortValues, undefined, false)] : row);
     this.#rowBytes += bytesOfHit(hit);
   }
 
@@ -136,8 +139,8 @@ export class ResultsWriter {
   }
 }
 
-/** The encoder would lose the sign of -0, so `false` stands for that. */
-function replaced(value: unknown, from: number | boolean, to: number | boolean): unknown {
+/** A part cannot have -0 or `undefined`, so `false` stands for them. */
+function replaced(value: unknown, from: unknown, to: unknown): unknown {
   if (Array.isArray(value)) return value.map((item) => replaced(item, from, to));
   return Object.is(value, from) ? to : value;
 }
@@ -196,7 +199,7 @@ export function decodePart(bytes: Uint8Array): Part {
   const part = decodeObject(bytes) as Exclude<Part, Results> | EncodedResults;
   if (!("rows" in part)) return part;
   const rows = part.rows.map(
-    ([key, shard, revision, score, sortValue, finalValue, fieldCount, end], index) => {
+    ([key, shard, revision, score, sortValue, finalValue, fieldCount, end, sortValues], index) => {
       const content = part.content.subarray(part.rows[index - 1]?.[7] ?? 0, end);
       return {
         key,
@@ -205,6 +208,7 @@ export function decodePart(bytes: Uint8Array): Part {
         score,
         sortValue: sortValue ?? undefined,
         finalValue: finalValue ?? undefined,
+        sortValues: replaced(sortValues, false, undefined) as Hit["sortValues"],
         fieldCount,
         content,
       };

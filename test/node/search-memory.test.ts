@@ -73,3 +73,30 @@ test("a search is cancelled if its client leaves while the node is short of memo
   borrower.repay();
   await expect(reply).rejects.toThrow("cancelled");
 });
+
+test("the groups of an aggregation have a limit of their own, above that of a reply", async () => {
+  const MIB = 1024 * 1024;
+  const server = { accountBytes: 16 * MIB, heldBytesMax: 4 * MIB, gatherBytesMax: MIB, replyBytesPause: MIB };
+  const [first] = await startMemoryNodes(1, { server });
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => first!.node.stop());
+  using redis = await SearchClient.connect(first!.port);
+  await redis.run("FT.CREATE all SCHEMA n NUMERIC");
+  const buyersOf = (n: number) => Array.from({ length: 100 }, (_, at) => (at === 0 ? "best" : `${n}-${at}`));
+  await redis.runAll(
+    Array.from({ length: 500 }, (_, n) => ["HSET", `k${n}`, "n", `${n}`, "b", `${buyersOf(n)}`]),
+  );
+  const count = (query: string, rest: string) =>
+    redis.run(
+      "FT.AGGREGATE all",
+      query,
+      ...`LOAD 1 b APPLY split(@b) AS b GROUPBY 1 @b REDUCE COUNT 0 AS c${rest}`.split(" "),
+    );
+  const top = " SORTBY 2 @c DESC MAX 1";
+  await expect(count("*", top)).rejects.toThrow(`groups of an aggregation may take at most ${8 * MIB} bytes`);
+  await expect(count("@n:[1 300]", "")).rejects.toThrow(`would be larger than ${MIB} bytes`);
+  expect(await count("@n:[1 300]", top)).toEqual(["29701", ["b", "best", "c", "300"]]);
+  const info = String(await redis.run("INFO memory"));
+  for (const use of ["replies", "paused_reads"])
+    expect(Number(new RegExp(`_${use}:(\\d+)`).exec(info)![1])).toBeLessThan(64 * 1024);
+});

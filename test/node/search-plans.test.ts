@@ -5,6 +5,7 @@ import { IndexView } from "../../src/replica/search/index-view.ts";
 import * as command from "../../src/search/aggregate/aggregate-command.ts";
 import { Groups } from "../../src/search/aggregate/groups.ts";
 import { MatchGroups } from "../../src/search/aggregate/match-groups.ts";
+import { ResultsWriter } from "../../src/search/results.ts";
 import { eventually } from "../support/eventually.ts";
 import { SearchClient } from "../support/search/search-client.ts";
 import { testSeed } from "../support/seed.ts";
@@ -56,7 +57,8 @@ function drawSteps(isJson: boolean): readonly string[] {
   const addArrangement = (): void => {
     const keys = some(2, () => [pick(names), pick(["ASC", "DESC"])]).flat();
     if (keys.length > 0) steps.push(`SORTBY ${keys.length} ${keys.join(" ")}`);
-    if (keys.length === 0 || random.below(2)) steps.push(`LIMIT ${pick([0, 0, 7])} ${pick([0, 1, 5, 500])}`);
+    if (keys.length === 0 || random.below(2))
+      steps.push(`LIMIT ${pick([0, 0, 7, 40, 100])} ${pick([0, 1, 5, 500])}`);
   };
   addRowSteps();
   if (random.below(2) === 0) addArrangement();
@@ -70,7 +72,14 @@ function drawSteps(isJson: boolean): readonly string[] {
     if (names.length > 0 && random.below(2) === 0) addArrangement();
   }
   const query = pick(["*", "*", "@n:[0 5]", "-@g:{ann}", "@t:[0 150]"]);
-  return [query, ...steps.join(" ").split(" ").filter(Boolean), "SCORER", "DOCSCORE"];
+  return [
+    query,
+    ...steps.join(" ").split(" ").filter(Boolean),
+    "SCORER",
+    "DOCSCORE",
+    "DIALECT",
+    pick(["2", "2", "3"]),
+  ];
 }
 
 function drawReducer(name: () => string): string {
@@ -143,6 +152,25 @@ describe.each([
   });
 });
 
+describe("several segments in memory", async () => {
+  const { redis, compare } = await start(1, 512 * 1024);
+  await redis.run("FT.CREATE days SCHEMA day NUMERIC g TAG SORTABLE");
+  const write = (n: number) => ["HSET", `k${n}`, "day", `${Math.floor(n / 700)}`, "g", TEXTS[n % 5]!];
+  await redis.runAll(Array.from({ length: 3000 }, (_, n) => write(n)));
+
+  test("ties keep their order although the newest segment is searched first", async () => {
+    using segments = spyOn(IndexView.prototype, "segments");
+    await compare("days", "* LOAD 1 @__key SORTBY 2 @day DESC MAX 1000".split(" "));
+    expect(segments.mock.calls[0]![1]).toBe(true);
+  });
+
+  test("counted groups are in the order of their earliest writes", async () => {
+    // These writes change no indexed value, so the rows stay where they are.
+    await redis.runAll([0, 1, 5].map((n) => ["HSET", `k${n}`, "note", "x"]));
+    expect(await compare("days", "* GROUPBY 1 @g".split(" "))).toMatch(/ANN.*Zoe.*Ann.*ann/s);
+  });
+});
+
 describe("ten groups", async () => {
   const { redis, compare } = await start(10, 64 * 1024 * 1024);
   await redis.run("FT.CREATE all PREFIX 1 k SCHEMA n NUMERIC g TAG SORTABLE");
@@ -154,6 +182,7 @@ describe("ten groups", async () => {
     ["LOAD 1 note SORTBY 2 @n DESC MAX 2", 20],
     ["LOAD * SORTBY 4 @g ASC @n DESC MAX 2", 20],
     ["APPLY @n%7 AS d FILTER @d>1 SORTBY 1 @d MAX 2", 20],
+    ["LOAD 1 note SORTBY 2 @g DESC LIMIT 500 3", 3],
     ["LOAD 1 note GROUPBY 1 @g REDUCE SUM 1 @n", 0],
   ])("%s reads %d documents", async (steps, count) => {
     await compare("all", ["*", ...steps.split(" ")]);
@@ -215,4 +244,24 @@ describe("ten groups", async () => {
     );
     expect(flush.mock.calls.length).toBeGreaterThan(12);
   });
+});
+
+test("below feature level 9, leaders send all matches, and the steps keep their former meaning", async () => {
+  const [first] = await startMemoryNodes(1, { program: { version: "0.8.0", featureLevel: 8 } });
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => first!.node.stop());
+  using redis = await SearchClient.connect(first!.port);
+  await redis.run("FT.CREATE old SCHEMA n NUMERIC g TAG SORTABLE");
+  await redis.runAll(
+    Array.from({ length: 12 }, (_, n) => ["HSET", `k${n}`, ...(n ? ["g", "a"] : ["n", "1"])]),
+  );
+  const run = (steps: string) => redis.run(`FT.AGGREGATE old * ${steps}`);
+  using add = spyOn(ResultsWriter.prototype, "add");
+  expect(await run("GROUPBY 1 @g REDUCE SUM 1 @n AS sum SORTBY 1 @sum SORTBY 1 @g MAX 1")).toEqual([
+    "2",
+    ["g", "a", "sum", "0"],
+  ]);
+  expect(add).toHaveBeenCalledTimes(12);
+  expect(await run("SORTBY 0")).toHaveLength(11);
+  await expect(run("WITHCOUNT")).rejects.toThrow("Unknown argument");
 });

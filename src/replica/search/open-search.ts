@@ -168,8 +168,8 @@ export class OpenSearch {
   #respond(request: SearchRequest, isDone: boolean): Progress {
     const { count } = this.#results;
     [this.#isAsked, this.sequence] = [false, this.sequence + 1];
-    // Hits of an unordered task are read only once.
-    if (this.#task.count === undefined) this.#search?.skipTo(request.from + count);
+    // Without a count, the content of a hit is read only once.
+    if (this.#task.count === undefined && request.withContent) this.#search?.skipTo(request.from + count);
     const figures = this.#task.kind === "info" ? this.#indexes.figuresOf(this.part) : undefined;
     const part = this.#results.finish({
       state: isDone ? "done" : "more",

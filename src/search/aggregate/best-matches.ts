@@ -1,6 +1,6 @@
 import { Heap } from "../../lib/heap.ts";
 import type { Job } from "../../time/background-work.ts";
-import { bytesOfHit, type Hit } from "../hits.ts";
+import { bytesOfHit, type Hit, SINGLE_ROUND_OFFSET_MAX } from "../hits.ts";
 import type { FrozenSegment } from "../segment/segment.ts";
 import type { Task } from "../task.ts";
 import type { View } from "../view.ts";
@@ -13,15 +13,13 @@ import {
   type SortValues,
   sortValuesOf,
 } from "./steps.ts";
-import { bytesOfValue, type Value } from "./values.ts";
+import type { Value } from "./values.ts";
 
 interface Candidate {
-  readonly hit: Hit;
-  readonly values: SortValues;
+  readonly hit: Hit & { readonly sortValues: SortValues };
   /** With the revision, these give the place among the rows that enter the steps. */
   readonly segment: number;
   readonly row: number;
-  readonly bytes: number;
 }
 
 const CANDIDATE_BYTES = 128;
@@ -45,6 +43,7 @@ export class BestMatches {
   readonly isNewestFirst: boolean;
   readonly #order: Arrangement["order"];
   readonly #count: number;
+  readonly #isPaged: boolean;
   readonly #hasRowSteps: boolean;
   readonly #view: View;
   readonly #worstFirst = new Heap<Candidate>((b, a) => this.#compare(a, b));
@@ -52,7 +51,9 @@ export class BestMatches {
   /** The place of the current segment among the others. */
   #segment = 0;
 
-  constructor(task: Task, { order, offset, limit }: Arrangement, view: View) {
+  constructor(task: Task, step: Arrangement, view: View) {
+    const { order, offset, limit } = step;
+    this.#isPaged = isPaged(step);
     this.#order = order;
     this.#count = offset + limit;
     this.#hasRowSteps = task.plan!.rowSteps.length > 0;
@@ -82,29 +83,27 @@ export class BestMatches {
   *takeSorted(): Job<Hit[]> {
     const hits: Hit[] = [];
     for (; this.#worstFirst.size > 0; yield CANDIDATE_US) {
-      const { hit, bytes } = this.#worstFirst.takeTop()!;
-      this.#view.hold(bytesOfHit(hit) - bytes);
-      hits.push(hit);
+      const { hit } = this.#worstFirst.takeTop()!;
+      hits.push(this.#isPaged ? hit : { ...hit, sortValues: undefined });
+      this.#view.hold(bytesOfHit(hits.at(-1)!) - bytesOfHit(hit) - CANDIDATE_BYTES);
     }
     return hits.reverse();
   }
 
   #compare(a: Candidate, b: Candidate): number {
-    const order = compareSortValues(this.#order, a.values, b.values, this.#view.charge);
+    const order = compareSortValues(this.#order, a.hit.sortValues, b.hit.sortValues, this.#view.charge);
     return order || a.segment - b.segment || a.hit.revision - b.hit.revision || a.row - b.row;
   }
 
-  #offer(matches: SegmentMatches, row: number, values: SortValues): void {
+  #offer(matches: SegmentMatches, row: number, sortValues: SortValues): void {
     const { segment } = matches;
     const [key, shard, score] = [segment.keyOf(row), segment.shardOf(row), matches.scoreOf(row)];
-    const hit = { key, shard, revision: segment.revisionOf(row), score, sortValue: undefined };
-    let bytes = CANDIDATE_BYTES + bytesOfHit(hit);
-    for (const value of values) bytes += bytesOfValue(value ?? null);
-    const candidate = { hit, values, segment: this.#segment, row, bytes };
+    const hit = { key, shard, revision: segment.revisionOf(row), score, sortValue: undefined, sortValues };
+    const candidate = { hit, segment: this.#segment, row };
     const worstFirst = this.#worstFirst;
     const isFull = worstFirst.size === this.#count;
     if (isFull && (this.#count === 0 || this.#compare(candidate, worstFirst.top!) > 0)) return;
-    this.#view.hold(bytes - (isFull ? worstFirst.takeTop()!.bytes : 0));
+    this.#view.hold(bytesOfHit(hit) + (isFull ? -bytesOfHit(worstFirst.takeTop()!.hit) : CANDIDATE_BYTES));
     worstFirst.add(candidate);
   }
 
@@ -123,7 +122,7 @@ export class BestMatches {
         if (value === IN_DOCUMENT) return true;
         values[at] = value;
       }
-      const found = compareSortValues(order, values, worst.values, this.#view.charge);
+      const found = compareSortValues(order, values, worst.hit.sortValues, this.#view.charge);
       if (found !== 0) return found < 0;
       return (
         firstUnknown >= 0 ||
@@ -134,7 +133,7 @@ export class BestMatches {
     return (from) => {
       if (this.#worstFirst.size < this.#count) return from;
       const worst = this.#worstFirst.top!;
-      const [bound] = worst.values;
+      const [bound] = worst.hit.sortValues;
       const end = Math.min(rows.length, from + SKIPPED_ROWS_MAX);
       for (let at = from; at < end; at++) {
         if (numbers !== undefined && typeof bound === "number")
@@ -144,6 +143,11 @@ export class BestMatches {
       return end;
     };
   }
+}
+
+/** Whether most hits are before the page. Then they have their `sortValues`, so that lists can be merged. */
+export function isPaged({ order, offset, limit }: Arrangement): boolean {
+  return order.length > 0 && limit > 0 && offset >= limit && offset > SINGLE_ROUND_OFFSET_MAX;
 }
 
 /** The first position in [from, end) whose number is no worse than `bound`, or `end`. */

@@ -14,6 +14,8 @@ const ITEM_BYTES = 12;
 const REDUCER_US = 0.1;
 /** The most groups to which one row may belong, if its properties are lists. */
 const GROUPS_PER_ROW_MAX = 4096;
+/** A single map of a million groups would block the node for 100 ms when it grows. */
+const MAPS = 32;
 /** No byte string begins with this character. */
 const IDENTITY_MARK = "\u0100";
 
@@ -21,12 +23,13 @@ const IDENTITY_MARK = "\u0100";
 export class Groups {
   /** An estimate of their memory. */
   bytes = 0;
+  count = 0;
   readonly #properties: readonly string[];
   readonly #names: readonly string[];
   readonly #reducers: readonly Reducer[];
   readonly #random: Random;
   /** By the value of the only property, unless that is a list. Otherwise by the identity of the values. */
-  readonly #numbers = new Map<Value, number>();
+  readonly #numbers: Map<Value, number>[] = [];
   /** These have one item for each property, or for each reducer, of each group. */
   readonly #values: Value[] = [];
   readonly #states: unknown[] = [];
@@ -36,10 +39,6 @@ export class Groups {
     this.#names = [...properties, ...reducers.keys()];
     this.#reducers = [...reducers.values()];
     this.#random = random;
-  }
-
-  get count(): number {
-    return this.#numbers.size;
   }
 
   add(row: Row, charge: Charge): void {
@@ -84,9 +83,11 @@ export class Groups {
   #numberOf(values: readonly Value[]): number {
     const isSimple = values.length === 1 && !Array.isArray(values[0]);
     const key = isSimple ? values[0]! : IDENTITY_MARK + identityOf(values);
-    const known = this.#numbers.get(key);
+    const map = Bun.hash.crc32(String(key)) % MAPS;
+    const known = this.#numbers[map]?.get(key);
     if (known !== undefined) return known;
-    this.#numbers.set(key, this.count);
+    this.#numbers[map] ??= new Map();
+    this.#numbers[map].set(key, this.count);
     this.bytes += GROUP_BYTES + (isSimple ? 0 : bytesOfValue(key));
     for (const value of values) {
       this.#values.push(value);
@@ -96,7 +97,7 @@ export class Groups {
       this.#states.push(reducer.create());
       this.bytes += ITEM_BYTES + reducer.bytes;
     }
-    return this.count - 1;
+    return this.count++;
   }
 }
 

@@ -8,8 +8,10 @@ import type { SegmentMatches } from "./segment-matches.ts";
 import type { Grouping } from "./steps.ts";
 
 /** When the groups have this size, the leader sends them, and begins new ones. */
-export const GROUPS_BYTES_MAX = 2 * 1024 * 1024;
+const GROUPS_BYTES_MAX = 2 * 1024 * 1024;
 const GROUP_US = 0.2;
+/** A tally has a counter for each term of the segment, which does not pay for a few matches. */
+const TERMS_PER_ROW_MAX = 32;
 
 export interface GroupOutput {
   /** The job that calls it is not resumed while the response is full. */
@@ -69,13 +71,13 @@ export class MatchGroups {
     if (bytes >= GROUPS_BYTES_MAX) yield* this.flush();
   }
 
-  /** Counts without building rows, if there is no property, or a sortable one whose values repeat. */
+  /** Counts without building rows, if there is no property, or a single sortable one. */
   #count(matches: SegmentMatches): Iterable<PartialGroup> | undefined {
     const { properties, reducers } = this.#step;
     const counts = (count: number): number[] => Array(reducers.size).fill(count);
     if (properties.length === 0) return [counts(matches.rows.length)];
     const texts = properties.length === 1 ? matches.columns.get(properties[0]!)?.texts : undefined;
-    if (texts === undefined || texts.termMax >= matches.rows.length) return undefined;
+    if (texts === undefined || texts.termMax > TERMS_PER_ROW_MAX * matches.rows.length) return undefined;
     return tally(matches, texts)
       ?.values()
       .map(({ row, count }) => [texts.storedAt(row) ?? null, ...counts(count)]);

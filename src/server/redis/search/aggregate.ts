@@ -3,9 +3,10 @@ import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { bytesOfName } from "../../../lib/bytes.ts";
 import { CommandError } from "../../../redis/errors.ts";
 import { type AggregateCommand, parseAggregate } from "../../../search/aggregate/aggregate-command.ts";
+import { isPaged } from "../../../search/aggregate/best-matches.ts";
 import { Pipeline } from "../../../search/aggregate/pipeline.ts";
 import { rowOf } from "../../../search/aggregate/step-parser.ts";
-import type { Step } from "../../../search/aggregate/steps.ts";
+import { type Arrangement, compareSortValues, type Step } from "../../../search/aggregate/steps.ts";
 import { type Row, textOf, type Value } from "../../../search/aggregate/values.ts";
 import { definitionOf } from "../../../search/definition.ts";
 import { SearchError } from "../../../search/errors.ts";
@@ -25,31 +26,22 @@ const VALUE_US = 0.1;
 /** If leaders are likely to send little, this many more work at the same time. */
 const GROUPS_AHEAD = 7;
 const FEW_ROWS = 1000;
+/** The node holds the hits of all groups to find a page among them. More would not fit into a reply. */
+const PAGED_HITS_MAX = 40_000;
 
 export function aggregate(
   context: CommandContext,
   [name, ...args]: readonly string[],
   position: number,
 ): Promise<void> {
-  const { time, searchCursors } = context.server;
+  const { searchCursors } = context.server;
   return searchGroups(
     context,
     findSearched.bind(undefined, context, name!),
     async ({ index, open, memory }) => {
       const command = parseAggregate(args, definitionOf(index));
       const groups = open("aggregate", args);
-      const work = new BackgroundWork(time);
-      const pipeline = pipelineFor(context, memory, command.steps);
-      const add = (rows: readonly ResultRow[]): Promise<void> =>
-        work.resultOf(pipeline.add(rows.values().map((row) => rowOfHit(row, command))));
-      const receive = async ({ rows, partials, failure }: GroupSearch): Promise<void> => {
-        await (partials.length > 0 ? work.resultOf(pipeline.merge(partials)) : add(rows));
-        if (failure !== undefined) throw new SearchError(failure);
-      };
-      if (command.count === undefined) await streamAll(groups, receive, groupsAheadOf(command));
-      else await add(await fetchPage(groups, { ...command, offset: 0, hasContent: true }, work));
-      await work.resultOf(pipeline.finish());
-      const { rows, arranged = rows.length } = pipeline;
+      const { rows, arranged = rows.length } = await runSteps(context, memory, command, groups);
       const total = isCountedByLeaders(command, definitionOf(index).grammar)
         ? totalOf(groups, command)
         : arranged;
@@ -63,6 +55,38 @@ export function aggregate(
       context.end(position);
     },
   );
+}
+
+/** Returns the finished pipeline. */
+async function runSteps(
+  context: CommandContext,
+  memory: ReplyMemory,
+  command: AggregateCommand,
+  groups: readonly GroupSearch[],
+): Promise<Pipeline> {
+  const { time } = context.server;
+  const work = new BackgroundWork(time);
+  const paged = pagedStepOf(command, groups.length);
+  const steps = command.steps.map((step) => (step === paged ? { ...paged, offset: 0 } : step));
+  const pipeline = pipelineFor(context, memory, steps);
+  const add = (rows: readonly ResultRow[]): Promise<void> =>
+    work.resultOf(pipeline.add(rows.values().map((row) => rowOfHit(row, command))));
+  const receive = async (group: GroupSearch): Promise<void> => {
+    await (group.partials.length > 0 ? work.resultOf(pipeline.merge(group.partials)) : add(group.rows));
+    expectNoFailure(group);
+  };
+  if (paged !== undefined) {
+    const { order, offset, limit } = paged;
+    const page = { offset, count: offset + limit, hasContent: true, isDescending: false };
+    const rows = await fetchPage(groups, page, work, (a, b) =>
+      compareSortValues(order, a.sortValues!, b.sortValues!, time.charge),
+    );
+    groups.forEach(expectNoFailure);
+    await add(rows);
+  } else if (command.count === undefined) await streamAll(groups, receive, groupsAheadOf(command));
+  else await add(await fetchPage(groups, { ...command, offset: 0, hasContent: true }, work));
+  await work.resultOf(pipeline.finish());
+  return pipeline;
 }
 
 export function pipelineFor(
@@ -102,6 +126,17 @@ function ownerOf({ identity }: CommandContext, index: string): CursorOwner {
 
 function rowOfHit(hit: ResultRow, command: AggregateCommand): Row {
   return rowOf(hit.key, fieldsIn(hit), command, command.needsScores ? hit.score : undefined);
+}
+
+function expectNoFailure({ failure }: GroupSearch): void {
+  if (failure !== undefined) throw new SearchError(failure);
+}
+
+/** The SORTBY whose page is fetched as for a search, so that no document before it is read. */
+function pagedStepOf({ plan }: AggregateCommand, groupCount: number): Arrangement | undefined {
+  if (plan?.last.kind !== "arrange" || !isPaged(plan.last)) return undefined;
+  const { offset, limit } = plan.last;
+  return groupCount === 1 || groupCount * (offset + limit) <= PAGED_HITS_MAX ? plan.last : undefined;
 }
 
 function groupsAheadOf({ plan }: AggregateCommand): number {

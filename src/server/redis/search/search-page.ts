@@ -4,7 +4,7 @@ import { bytesOfName } from "../../../lib/bytes.ts";
 import { formatDouble } from "../../../lib/format-number.ts";
 import { Heap } from "../../../lib/heap.ts";
 import { definitionOf } from "../../../search/definition.ts";
-import { BestHits, compareHits } from "../../../search/hits.ts";
+import { BestHits, compareHits, type Hit, SINGLE_ROUND_OFFSET_MAX } from "../../../search/hits.ts";
 import type { ResultRow } from "../../../search/results.ts";
 import { parseSearch, type SearchCommand } from "../../../search/search-command.ts";
 import type { Task } from "../../../search/task.ts";
@@ -14,11 +14,6 @@ import { fetchAll, searchGroups } from "./fan-out.ts";
 import type { GroupSearch } from "./group-search.ts";
 import { findSearched } from "./index-lookup.ts";
 
-/**
- * Up to this offset, each group sends all its candidates with their content. Beyond it, the groups first send
- * only their order, so that they read just the documents of the page.
- */
-const SINGLE_ROUND_OFFSET_MAX = 32;
 const ROW_US = 0.2;
 /** An estimate of what a row of the reply has besides its key and its content. */
 const FRAME_BYTES = 96;
@@ -80,10 +75,11 @@ export async function fetchPage(
   groups: readonly GroupSearch[],
   command: Pick<SearchCommand, "offset" | "count" | "hasContent" | "isDescending">,
   work: BackgroundWork,
+  compare = (a: Hit, b: Hit): number => compareHits(a, b, command.isDescending),
 ): Promise<readonly ResultRow[]> {
-  const { offset, count = 0, hasContent, isDescending } = command;
+  const { offset, count = 0, hasContent } = command;
   const limit = Math.max(0, count - offset);
-  const merge = (from: number, to: number) => work.resultOf(merged(groups, from, to, isDescending));
+  const merge = (from: number, to: number) => work.resultOf(merged(groups, from, to, compare));
   if (groups.length === 1) {
     groups[0]!.want(offset, limit + 1, true);
     await fetchAll(groups);
@@ -105,11 +101,11 @@ function* merged(
   groups: readonly GroupSearch[],
   from: number,
   to: number,
-  isDescending: boolean,
+  compare: (a: Hit, b: Hit) => number,
 ): Job<{ readonly rows: ResultRow[]; readonly skipped: number[]; readonly taken: number[] }> {
   const [skipped, taken] = [groups.map(() => 0), groups.map(() => 0)];
   const nextOf = (group: number): ResultRow => groups[group]!.rows[skipped[group]! + taken[group]!]!;
-  const heap = new Heap<number>((a, b) => compareHits(nextOf(a), nextOf(b), isDescending));
+  const heap = new Heap<number>((a, b) => compare(nextOf(a), nextOf(b)) || a - b);
   for (const group of groups.keys()) if (nextOf(group) !== undefined) heap.add(group);
   const rows: ResultRow[] = [];
   for (let rank = 0; rank < to && heap.top !== undefined; rank++) {
