@@ -2,13 +2,16 @@
  * Writers change the hashes of a search index, and readers compare their searches with a plain model. Each
  * write gives a key a new version, from which all its fields follow. A search must find each key in a version
  * that the key may have had at some moment of the search, and may omit only a key for which such a version
- * does not match. The index is created, dropped and created again meanwhile.
+ * does not match. The index is created, dropped and created again meanwhile. Aggregations are checked
+ * in the same way.
  */
 import type { IndexMemory } from "../../../src/memory/memory-shares.ts";
+import { recordOf } from "../../support/search/search-client.ts";
 import type { CollectionClientOptions } from "./collection-options.ts";
 import type { RedisConnection } from "./redis-connection.ts";
 import { exchange, RedisLoops } from "./redis-loops.ts";
 import type { Reply } from "./redis-replies.ts";
+import { AGGREGATIONS, type Aggregation, labelOf } from "./search-aggregations.ts";
 
 type Options = Pick<CollectionClientOptions, "random" | "networkOf" | "spansShards" | "observe">;
 type Words = readonly string[];
@@ -19,12 +22,13 @@ const TIMEOUT_MS_MAX = 2500;
 /** The version of a missing key. */
 const MISSING = -1;
 const WORDS = ["roses", "running", "rose", "lily", "runs"];
-const SCHEMA = "SCHEMA version NUMERIC color TAG title TEXT".split(" ");
+const SCHEMA = "SCHEMA version NUMERIC color TAG title TEXT label TAG SORTABLE".split(" ");
 
 const fieldsOf = (version: number) => ({
   version: String(version),
   color: `c${version % 3}`,
   title: `${WORDS[version % 5]} number${version} ${WORDS[(version >> 1) % 5]}`,
+  label: labelOf(version),
 });
 
 const QUERIES: Readonly<Record<string, (version: number) => boolean>> = {
@@ -42,7 +46,7 @@ export function indexMemoryOf(seed: number): IndexMemory {
 }
 
 export class SearchClients {
-  readonly counts = { searches: 0, searchHits: 0 };
+  readonly counts = { searches: 0, searchHits: 0, aggregations: 0, aggregationsOfGrammar1: 0 };
   readonly #options: Options;
   readonly #loops: RedisLoops;
   readonly #prefix: string;
@@ -72,8 +76,10 @@ export class SearchClients {
       void this.#loops.repeat(networkOf(`author${writer}`), isOver, (each) => this.#write(each, writer));
     for (const host of ["searcher0", "searcher1"])
       void this.#loops.repeat(networkOf(host), isOver, async (connection) => {
-        if (this.#options.random.below(60) === 0) await changeIndex(connection, ["FT.DROPINDEX", "index"]);
-        else await this.#search(connection);
+        const { random } = this.#options;
+        if (random.below(60) === 0) await changeIndex(connection, ["FT.DROPINDEX", "index"]);
+        else if (random.below(2) === 0) await this.#search(connection);
+        else await this.#aggregate(connection, AGGREGATIONS[random.below(AGGREGATIONS.length)]!);
       });
   }
 
@@ -81,14 +87,16 @@ export class SearchClients {
     this.#isStopped = true;
   }
 
-  /** Starts a client that searches through one of `nodes` until it succeeds. */
+  /** Starts a client that searches and aggregates through one of `nodes` until all of that succeeds. */
   readAll(nodes: readonly string[]): void {
     let isRead = false;
     void this.#loops.repeat(
       { ...this.#options.networkOf("searcher-final"), nodes },
       () => isRead,
       async (connection) => {
-        isRead = await this.#search(connection);
+        if (!(await this.#search(connection))) return;
+        for (const each of AGGREGATIONS) if (!(await this.#aggregate(connection, each))) return;
+        isRead = true;
       },
     );
   }
@@ -130,29 +138,62 @@ export class SearchClients {
   }
 
   async #search(connection: RedisConnection): Promise<boolean> {
-    const { random, observe } = this.#options;
-    const [query, matches] = Object.entries(QUERIES)[random.below(Object.keys(QUERIES).length)]!;
+    const [query, matches] = this.#drawQuery();
+    const options = "SORTBY version DESC LIMIT 0 100".split(" ");
+    const { reply, window } = await this.#read(connection, "FT.SEARCH", query, options);
+    if (reply === undefined) return false;
+    const problem = problemOf(reply, window, matches);
+    if (problem !== undefined)
+      throw new Error(`the search for ${query} ${problem}: ${JSON.stringify(reply)}`);
+    this.counts.searches++;
+    this.counts.searchHits += Number(reply[0]);
+    return true;
+  }
+
+  async #aggregate(connection: RedisConnection, { steps, passes, problemOf }: Aggregation): Promise<boolean> {
+    const [query, matches] = this.#drawQuery();
+    const read = (words: string) => this.#read(connection, "FT.AGGREGATE", query, words.split(" "));
+    let counter: "aggregations" | "aggregationsOfGrammar1" = "aggregations";
+    // Only grammar 1 refuses WITHCOUNT.
+    const { reply, window } = await read(`WITHCOUNT ${steps}`).catch((error: Error) => {
+      if (!error.message.includes("Unknown argument `WITHCOUNT`")) throw error;
+      counter = "aggregationsOfGrammar1";
+      return read(steps);
+    });
+    if (reply === undefined) return false;
+    const isMatch = (version: number) =>
+      version !== MISSING && matches(version) && (passes?.(version) ?? true);
+    const keys = [...window.values()].map((versions) =>
+      [...versions].map((version) => (isMatch(version) ? version : undefined)),
+    );
+    const problem = problemOf(Number(reply[0]), reply.slice(1).map(recordOf), keys);
+    if (problem !== undefined)
+      throw new Error(`the aggregation ${query} ${steps} ${problem}: ${JSON.stringify(reply)}`);
+    this.counts[counter]++;
+    return true;
+  }
+
+  #drawQuery(): readonly [query: string, matches: (version: number) => boolean] {
+    return Object.entries(QUERIES)[this.#options.random.below(Object.keys(QUERIES).length)]!;
+  }
+
+  /** Returns the reply unless the command has failed, and the possible versions of each key meanwhile. */
+  async #read(connection: RedisConnection, name: string, query: string, options: Words) {
     const window = new Map(
       [...this.#keys].map(([key, { current, unknown }]) => [key, new Set([...current, ...unknown])]),
     );
     this.#windows.add(window);
-    const options = "SORTBY version DESC LIMIT 0 100 DIALECT 2".split(" ");
-    const { outcome, reply } = await exchange(connection, [["FT.SEARCH", "index", query, ...options]]).catch(
-      async (error: Error) => {
+    const { outcome, reply } = await exchange(connection, [
+      [name, "index", query, ...options, "DIALECT", "2"],
+    ])
+      .catch(async (error: Error) => {
         if (!error.message.includes("no such index")) throw error;
         await changeIndex(connection, ["FT.CREATE", "index", "PREFIX", "1", "a-search:", ...SCHEMA]);
         return { outcome: "aborted", reply: "" };
-      },
-    );
-    this.#windows.delete(window);
-    observe(`${connection.name}: search for ${query}: ${outcome}`);
-    if (outcome !== "committed") return false;
-    const problem = problemOf(reply as readonly Reply[], window, matches);
-    if (problem !== undefined)
-      throw new Error(`the search for ${query} ${problem}: ${JSON.stringify(reply)}`);
-    this.counts.searches++;
-    this.counts.searchHits += Number((reply as readonly Reply[])[0]);
-    return true;
+      })
+      .finally(() => this.#windows.delete(window));
+    this.#options.observe(`${connection.name}: ${name} ${query}: ${outcome}`);
+    return { window, reply: outcome === "committed" ? (reply as readonly Reply[]) : undefined };
   }
 }
 

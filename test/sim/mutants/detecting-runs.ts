@@ -126,6 +126,9 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "search-skips-the-keys-beyond-the-frontier",
     "index-ignores-writes-after-its-build",
     "index-survives-a-snapshot",
+    "aggregation-sorts-by-the-lower-case",
+    "aggregation-counts-by-the-lower-case",
+    "limit-applies-to-the-groups-of-each-leader",
   ],
   "--scenario any --documents --operations 0 --faults none --no-leaderless --nodes 3": [
     "splices-of-a-document-are-logged-in-the-wrong-order",

@@ -20,4 +20,22 @@ export const SEARCH_MUTANTS: readonly Mutant[] = [
     "if (keyspace < first || keyspace > last) continue;",
     "if (keyspace < first || keyspace <= last) continue;",
   ),
+  mutant(
+    "aggregation-sorts-by-the-lower-case",
+    "src/search/aggregate/segment-matches.ts",
+    "texts.storedAt(row)",
+    "texts.at(row)",
+  ),
+  mutant(
+    "aggregation-counts-by-the-lower-case",
+    "src/search/aggregate/match-groups.ts",
+    "texts.storedAt(row)",
+    "texts.at(row)",
+  ),
+  mutant(
+    "limit-applies-to-the-groups-of-each-leader",
+    "src/server/redis/search/aggregate.ts",
+    "pipeline.merge(partials)",
+    "pipeline.merge(partials.toSorted((a, b) => Number(b[1]) - Number(a[1])).slice(0, command.steps.findLast((step) => 'limit' in step)?.limit))",
+  ),
 ];
