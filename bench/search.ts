@@ -2,7 +2,7 @@
  * `bun run bench search` fills one node and PostgreSQL with the same documents, and compares the rates of one
  * client's writes and queries. The stores take turns, and must find the same. Then it restarts the node, and
  * times the build of each index. Without `postgres` on the PATH, it measures Flotilla alone, and without
- * pgvector it does so for vectors.
+ * pgvector it does so for vectors. Last, it compares Flotilla's aggregations with its searches.
  */
 import { eventually } from "../test/support/eventually.ts";
 import { workloadCommand } from "./harness/command-line.ts";
@@ -15,6 +15,7 @@ import { callRedis, redisClient } from "./harness/servers.ts";
 import { median, percentile, sum } from "./harness/statistics.ts";
 import { latenciesUntil, timeMs } from "./harness/timing.ts";
 import { MIB, peakMibOf } from "./harness/usage.ts";
+import { AGGREGATIONS, measureAggregations } from "./search/aggregations.ts";
 import { type Query, TABLES, type Table } from "./search/cases.ts";
 import { documentOf } from "./search/data.ts";
 import { type Found, flotillaStore, postgresStore, type Store } from "./search/stores.ts";
@@ -23,7 +24,7 @@ const BATCH = 100;
 const ROUNDS = 200;
 const TURNS = 4;
 
-const names = TABLES.map(({ name }) => name);
+const names = [...TABLES.map(({ name }) => name), AGGREGATIONS];
 const { documents, seconds, tables, memoryMib, approximate } = workloadCommand("search")
   .option("--documents <n>", "documents of each table", whole(BATCH), 100_000)
   .option("--seconds <s>", "time for each query and store, after as much to warm up", positive, 4)
@@ -63,21 +64,23 @@ for (const table of TABLES.filter(({ name }) => tables.includes(name))) {
   }
   builds.push(await restart(table));
 }
-report(
-  `${formatNumber(documents)} documents`,
-  tableOf(["", "ours, ms", "PostgreSQL, ms", "our rate ÷ PostgreSQL's"], rows),
-  tableOf(
-    [
-      "index of",
-      "bytes per document",
-      "missing MiB",
-      "peak of the node, MiB",
-      "build after a restart, s",
-      "GET meanwhile: p99, ms",
-    ],
-    builds,
-  ),
-);
+report(`${formatNumber(documents)} documents`);
+if (builds.length > 0)
+  report(
+    tableOf(["", "ours, ms", "PostgreSQL, ms", "our rate ÷ PostgreSQL's"], rows),
+    tableOf(
+      [
+        "index of",
+        "bytes per document",
+        "missing MiB",
+        "peak of the node, MiB",
+        "build after a restart, s",
+        "GET meanwhile: p99, ms",
+      ],
+      builds,
+    ),
+  );
+if (tables.includes(AGGREGATIONS)) report(await measureAggregations(servers, documents, seconds));
 
 function addRow(what: string, [ours, peer]: readonly number[]): void {
   rows.push([what, ours, peer, peer && peer / ours!]);
