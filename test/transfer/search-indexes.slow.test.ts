@@ -121,18 +121,19 @@ test("an import keeps an index with another definition, and an alias of another 
 test("an import from RediSearch creates the same index, and names the features that it refuses", async () => {
   using redis = await MockRediSearch.start({
     german: infoOf("default_language german", "title type TEXT WEIGHT 1"),
+    tagalog: infoOf("default_language tagalog", "title type TEXT WEIGHT 1"),
     shapes: infoOf("default_score 1", "area type GEOSHAPE coord_system FLAT"),
     books: BOOKS,
   });
   const { code, errors } = await run("import", redis.url);
   expect(code).toBe(1);
   expect(errors).toContain(
-    'skipped in keyspace default: the search index "german": search does not support the language german',
+    'skipped in keyspace default: the search index "tagalog": search does not support the language tagalog',
   );
   expect(errors).toContain('"shapes": search does not support the field type GEOSHAPE');
   expect(errors).toContain("does not report the aliases");
   await using expected = await startNode();
-  await runLines(expected.client, CREATE_BOOKS);
+  await runLines(expected.client, CREATE_BOOKS, "FT.CREATE german LANGUAGE german SCHEMA title TEXT");
   expect(await definitionsOf(await cluster().connect())).toEqual(await definitionsOf(expected.client));
 });
 
