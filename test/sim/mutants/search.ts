@@ -35,7 +35,7 @@ export const SEARCH_MUTANTS: readonly Mutant[] = [
   mutant(
     "limit-applies-to-the-groups-of-each-leader",
     "src/server/redis/search/aggregate.ts",
-    "pipeline.merge(partials)",
-    "pipeline.merge(partials.toSorted((a, b) => Number(b[1]) - Number(a[1])).slice(0, command.steps.findLast((step) => 'limit' in step)?.limit))",
+    "pipeline.merge(group.partials)",
+    "pipeline.merge(group.partials.toSorted((a, b) => Number(b[1]) - Number(a[1])).slice(0, command.steps.findLast((step) => 'limit' in step)?.limit))",
   ),
 ];
