@@ -133,7 +133,11 @@ test("an import from RediSearch creates the same index, and names the features t
   expect(errors).toContain('"shapes": search does not support the field type GEOSHAPE');
   expect(errors).toContain("does not report the aliases");
   await using expected = await startNode();
-  await runLines(expected.client, CREATE_BOOKS, "FT.CREATE german LANGUAGE german SCHEMA title TEXT");
+  await runLines(
+    expected.client,
+    CREATE_BOOKS,
+    "FT.CREATE german LANGUAGE german PREFIX 1 book: SCHEMA title TEXT",
+  );
   expect(await definitionsOf(await cluster().connect())).toEqual(await definitionsOf(expected.client));
 });
 
