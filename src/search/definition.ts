@@ -170,15 +170,27 @@ function parseFilter(
 /** Throws `SearchError` for an invalid JSON path. */
 export function sourceOf(identifier: string, type: Definition["type"], grammar: Grammar): Source {
   const bytes = bytesOfName(identifier);
-  // As in Redis, `$name` is short for `$.name` here. In JSON.GET, it is a name that begins with a dollar
-  // sign.
-  const path = grammar > 1 && /^\$[^.[]/.test(identifier) ? bytesOfName(`$.${identifier.slice(1)}`) : bytes;
   try {
-    return { identifier, bytes, path: type === "json" ? parsePath(path, UNMETERED) : undefined };
+    return { identifier, bytes, path: type === "json" ? pathOf(identifier, grammar) : undefined };
   } catch (error) {
     if (!(error instanceof JsonError)) throw error;
     throw new SearchError(`Invalid JSONPath \`${shown(identifier)}\`: ${error.message}`);
   }
+}
+
+/**
+ * As in Redis, `$name` is short for `$.name` here. In JSON.GET and in grammar 1, it is a name that begins
+ * with a dollar sign.
+ */
+function pathOf(identifier: string, grammar: Grammar): Path {
+  if (grammar > 1 && /^\$[^.[]/.test(identifier))
+    try {
+      return parsePath(bytesOfName(`$.${identifier.slice(1)}`), UNMETERED);
+    } catch (error) {
+      // A stored definition must still open.
+      if (!(error instanceof JsonError)) throw error;
+    }
+  return parsePath(bytesOfName(identifier), UNMETERED);
 }
 
 type FieldContext = Pick<Definition, "type" | "language" | "grammar">;

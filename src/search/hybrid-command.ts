@@ -29,8 +29,8 @@ const MINIMUMS: Readonly<Record<string, number>> = {
 export interface HybridCommand extends ParsedSteps {
   /** The search by words, and the search by the vector. */
   readonly parts: readonly [HybridPart, HybridPart];
-  /** The name under which rows get their combined score. */
-  readonly scoreName: string | undefined;
+  /** The names under which rows get their combined score. */
+  readonly scoreNames: readonly string[];
 }
 
 export interface HybridPart {
@@ -78,6 +78,10 @@ export function parseHybrid(args: readonly string[], definition: Definition): Hy
   );
   if (twice !== undefined) throw new SearchError(`Property \`${shown(twice)}\` specified more than once`);
 
+  const needsScore =
+    loaded.includes(SCORE_NAME) ||
+    tail.steps.usedNames.has(SCORE_NAME) ||
+    (!tail.loads && tail.combination.name === undefined);
   const { window, shares } = tail.combination;
   const { outputs, outputsAll } = parsed;
   const common = { outputs, outputsAll, isDescending: false };
@@ -100,11 +104,10 @@ export function parseHybrid(args: readonly string[], definition: Definition): Hy
     steps: tail.isLimited
       ? parsed.steps
       : [...parsed.steps, { kind: "arrange", order: [], offset: 0, limit: DEFAULTS.rows }],
-    scoreName:
-      tail.combination.name ??
-      (tail.loads && !loaded.includes(SCORE_NAME) && !parsed.earlyNames.has(SCORE_NAME)
-        ? undefined
-        : SCORE_NAME),
+    scoreNames: [
+      tail.combination.name,
+      needsScore && !names.includes(SCORE_NAME) ? SCORE_NAME : undefined,
+    ].filter((name) => name !== undefined),
     parts: [
       {
         task: { ...byWords, ...common, scored, count: window, order: undefined, needsScores: true },

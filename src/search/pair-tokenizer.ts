@@ -3,6 +3,7 @@
  * does: `中文搜索` has the words `中文`, `文搜` and `搜索`. A character that stands alone is a word of its own.
  * The ranges are listed here, because Unicode's properties and `Intl.Segmenter` change with the runtime.
  */
+import { fromUtf8 } from "../lib/bytes.ts";
 import { lowerCase, Tokenizer } from "./text.ts";
 
 const [OTHER, PAIRED, SEPARATOR] = [0, 1, 2];
@@ -98,7 +99,7 @@ export class PairTokenizer implements Pick<Tokenizer, keyof Tokenizer> {
     }
     if (bytes === 1 || point < 0x800) return first;
     this.#bytes = bytes;
-    return point >= FULLWIDTH.first && point <= FULLWIDTH.last ? point - FULLWIDTH.offset : point;
+    return isFullwidth(point) ? point - FULLWIDTH.offset : point;
   }
 }
 
@@ -114,10 +115,20 @@ export function tokenizerFor({ hasPairs }: { readonly hasPairs: boolean }): AnyT
   return hasPairs ? new PairTokenizer() : new Tokenizer();
 }
 
-/** How many characters of a byte string are divided into pairs. */
+/** How many characters of a word are divided into pairs. */
 export function pairedIn(word: Uint8Array): number {
-  let count = 0;
-  for (const character of new TextDecoder().decode(word))
-    count += Number(classOf(character.codePointAt(0)!) === PAIRED);
-  return count;
+  return pointsOf(word).reduce((count, point) => count + Number(classOf(point) === PAIRED), 0);
+}
+
+/** Whether `PairTokenizer` reads a word in another way than `Tokenizer`. */
+export function hasSpecialCharacters(word: Uint8Array): boolean {
+  return pointsOf(word).some((point) => isFullwidth(point) || (point > 0x7f && classOf(point) !== OTHER));
+}
+
+function* pointsOf(word: Uint8Array): Generator<number> {
+  for (const character of fromUtf8(word)) yield character.codePointAt(0)!;
+}
+
+function isFullwidth(point: number): boolean {
+  return point >= FULLWIDTH.first && point <= FULLWIDTH.last;
 }

@@ -17,7 +17,7 @@ const DOCUMENTS = {
   a: ["garden tools", "ann@example.com", "1", "a"],
   b: ["ΠΡΟΣΦΟΡΑ", "bob@example.org", "2", "b"],
   c: ["ΟΔΟΣ pi 3\\.14 \\-2\\.5 \\$price", "new york,C:\\temp,ΠΡΟΣΦΟΡΑ", "3", "c"],
-  d: ["3 14 price 10.0.0.1", "5* hotel,$$,-x,50%,(a)", "4", "b"],
+  d: ["3 14 price 10.0.0.1", "5* hotel,$$,-x,50%,(a),rock 'n' roll", "4", "b"],
 };
 for (const client of [redis, old]) {
   await client.run("FT.CREATE i PREFIX 1 d: SCHEMA t TEXT g TAG n NUMERIC team TAG u TEXT p GEO");
@@ -101,6 +101,7 @@ test.each([
   ["@g:{5* hotel}", "d", "d"],
   ["@g:{$$}", "d", "d"],
   ["@g:{-x | ann@example.com}", "a d", "a d"],
+  ["@g:{rock 'n' roll}", "d", "d"],
   ["@g:{50%}", "d", "d"],
   ["@g:{(a)|x}", "d", "d"],
   ["@g:{%york%}", "Syntax error", ""],
@@ -245,7 +246,7 @@ describe("a JSON document", async () => {
     await expect(rows("GROUPBY 0 REDUCE TOLIST 1 @id")).rejects.toThrow(
       "TOLIST of a JSON value in dialect 3",
     );
-    await expect(rows("APPLY @id AS copy")).rejects.toThrow("use LOAD with AS");
+    await expect(rows("APPLY (@id) AS copy")).rejects.toThrow("use LOAD with AS");
   });
 });
 

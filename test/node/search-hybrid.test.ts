@@ -87,6 +87,8 @@ test.each([
   ["VSIM @v $v RANGE 2 RADIUS 9999 COMBINE RRF 2 WINDOW 3", "0 1 2"],
   ["VSIM @v $v KNN 2 K 2 FILTER 3 @g:{even} POLICY ADHOC", "0 2"],
   ["VSIM @v $v KNN 2 K 12 NOSORT", "0 1 2 3 4 5 6 7 8 9 10 11"],
+  ["VSIM @v $v KNN 2 K 3 COMBINE RRF 2 YIELD_SCORE_AS s SORTBY 2 @__score ASC", "2 1 0"],
+  ["VSIM @v $v LOAD 1 @__key LIMIT 0 5 FILTER @__score>1/63", "0 1"],
   ["VSIM @v $v KNN 2 K 12 LIMIT 9 5", "9 10 11"],
   ["VSIM @v $v KNN 2 K 4 SORTBY 2 @g DESC", "1 3 0 2"],
 ])("%s finds %s", async (rest, keys) => {

@@ -84,6 +84,8 @@ describe("in Chinese", async () => {
   await redis.runAll([
     ["HSET", "zh:a", "t", "Redis支持主从同步。数据可以同步，ＧＰＵ２很快"],
     ["HSET", "zh:b", "t", "主人，从来 书 𠀀𠀁𠀂 Été e\\-mail"],
+    ["HSET", "zh:d", "t", "保修3个月 新款手机iphone"],
+    ["HSET", "zh:e", "t", "3月份"],
     ["HSET", "zh:c", "t", "同步数据"],
   ]);
 
@@ -100,6 +102,11 @@ describe("in Chinese", async () => {
     ["快", "a"],
     ["书", "b"],
     ["人从", ""],
+    ["3月", "e"],
+    ["修3个", "d"],
+    ["保3", ""],
+    ["手机iph*", "d"],
+    ["ｉｐｈ*", "d"],
     ["主从同*", "a"],
     ["red*", "a"],
     ["𠀁𠀂", "b"],
@@ -114,7 +121,7 @@ describe("in Chinese", async () => {
     expect(fields).toEqual(["t", bytesOf("Redis[支持主从]同步。数据可以同步，ＧＰＵ２很快")]);
   });
 
-  test.each(["%同步数%", "w'同?数*'"])("%s is refused", async (query) => {
+  test.each(["%同步数%", "%ｉｐｈｏｎ%", "w'同?数*'"])("%s is refused", async (query) => {
     await expect(redis.found("zh", query, "DIALECT 2")).rejects.toThrow(
       "wildcards and fuzzy words in Chinese text",
     );

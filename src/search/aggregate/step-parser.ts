@@ -44,6 +44,8 @@ export function rowOf(
 
 /** Collects the steps while a command is parsed. Methods throw `SearchError`. */
 export class StepParser {
+  /** The properties that any step reads. `finish` fills this. */
+  readonly usedNames = new Set<string>();
   readonly #words: Words;
   readonly #definition: Definition;
   readonly #needsAt: boolean;
@@ -163,6 +165,7 @@ export class StepParser {
   /** A field of the index needs no LOAD. A sort key is early even if it follows a LIMIT. */
   #use(name: string, isSortKey = false): void {
     if (!this.#isGrouped && (isSortKey || this.#arrangement === undefined)) this.#earlyNames.add(name);
+    this.usedNames.add(name);
     if (this.#names.has(name)) return;
     const source = this.#definition.fieldsByName.get(name);
     if (this.#isGrouped || !(source !== undefined || name === "__key" || this.#loadsAll))
@@ -187,7 +190,7 @@ export class StepParser {
       );
       if (option !== "APPLY") return;
       this.#names.add(name);
-      if (this.#arrayNames?.has(withoutAt(text.trim())))
+      if (this.#arrayNames?.has(withoutAt(text.replace(/[\s()]/g, ""))))
         throw unsupported("a copy of a JSON value in dialect 3; use LOAD with AS");
       this.#arrayNames?.delete(name);
     });

@@ -125,6 +125,31 @@ test.each(
   for (const dialect of [1, 2]) expect(parse(query, dialect).kind).not.toBe("none");
 });
 
+test("a large parameter cannot be repeated without end", () => {
+  const repeated = (uses: number) =>
+    parseSearch([`@g:{${"$a ".repeat(uses)}}`, "PARAMS", "2", "a", "b".repeat(LONG)], DEFINITION);
+  expect(repeated(5).query.kind).toBe("terms");
+  expect(() => repeated(5000)).toThrow("counting each use");
+});
+
+test("each path of a stored definition is valid in the next grammar", () => {
+  const random = seededRandom(testSeed("paths of definitions"));
+  const pieces = [..."$ .*[]'a0", "..", "['a']"];
+  let valid = 0;
+  for (let round = 0; round < 5000; round++) {
+    const path = `$${Array.from({ length: random.below(5) }, () => pieces[random.below(pieces.length)]).join("")}`;
+    const args = ["ON", "JSON", "SCORE_FIELD", path, "SCHEMA", path, "TAG"];
+    try {
+      parseDefinition(args, 1);
+    } catch {
+      continue;
+    }
+    valid++;
+    expect(() => parseDefinition(args, 2), path).not.toThrow();
+  }
+  expect(valid).toBeGreaterThan(100);
+});
+
 test("a query may have exactly the most levels", () => {
   const nested = (levels: number) => `${"(".repeat(levels)}b${")".repeat(levels)}`;
   expect(parse(nested(DEPTH_MAX))).toEqual(parse("b"));

@@ -9,6 +9,7 @@ const SPACE = /[\t-\r ]*/y;
 const PARAMETER = /\$(\w+)/y;
 /** Parsing cannot pause, so its work is limited. This suffices for a list of about 40,000 tags. */
 const MATCHES_MAX = 500_000;
+const SUBSTITUTED_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Reads the text of a query. Tokens depend on their context, so the parser says which ones it expects. */
 export class Scanner {
@@ -16,6 +17,7 @@ export class Scanner {
   readonly tokens: Tokens;
   at = 0;
   #matches = 0;
+  #substitutedBytes = 0;
   readonly #text: string;
   readonly #parameters: ReadonlyMap<string, string>;
 
@@ -67,10 +69,10 @@ export class Scanner {
     return this.token(pattern) ?? this.fail(expected);
   }
 
-  /** Reads `$name`, and returns the value that PARAMS gives it. */
-  parameter(): string | undefined {
+  /** Reads `$name`, and returns the value that PARAMS gives it. Vectors have a limit of their own. */
+  parameter(isVector = false): string | undefined {
     const name = this.token(PARAMETER)?.[1];
-    return name === undefined ? undefined : this.#valueOf(name);
+    return name === undefined ? undefined : this.#valueOf(name, isVector);
   }
 
   /** Whether a word has the name of a given parameter after a `$` that is not escaped. */
@@ -108,9 +110,14 @@ export class Scanner {
     );
   }
 
-  #valueOf(name: string): string {
+  #valueOf(name: string, isVector = false): string {
     const value = this.#parameters.get(name);
     if (value === undefined) throw new SearchError(`No such parameter \`${shown(name)}\``);
+    this.#substitutedBytes += isVector ? 0 : value.length;
+    if (this.#substitutedBytes > SUBSTITUTED_BYTES_MAX)
+      throw new SearchError(
+        `ERR the parameters in a query may have at most ${SUBSTITUTED_BYTES_MAX} bytes, counting each use`,
+      );
     return value;
   }
 }

@@ -10,11 +10,10 @@ import { QUOTED, SINGLY_QUOTED } from "./tokens.ts";
 
 const QUOTED_WORD = new RegExp(String.raw`(?:${QUOTED}|${SINGLY_QUOTED})(?=[\t-\r *|}])`, "y");
 /**
- * Words up to the next quote or parameter. Redis needs a backslash before all punctuation. Here only `|`,
- * braces and a `*` at either end need one.
+ * Words up to the next double quote or parameter. Redis needs a backslash before all punctuation. Here only
+ * `|`, braces and a `*` at either end need one.
  */
-const PLAIN_WORDS =
-  /(?:[^|{}\\\t-\r *]|\\[\s\S]|\*[\t-\r *]*(?=[^|}\t-\r *])|[\t-\r ]+(?=[^|}\t-\r *"'$]))+/y;
+const PLAIN_WORDS = /(?:[^|{}\\\t-\r *]|\\[\s\S]|\*[\t-\r *]*(?=[^|}\t-\r *])|[\t-\r ]+(?=[^|}\t-\r *"$]))+/y;
 /** Most tags are one word without any syntax. */
 const SIMPLE_TAG = /[\w\x80-\xff]+(?=[|}])/y;
 const END = /(\*?)[\t-\r ]*(?=[|}])/y;

@@ -11,8 +11,8 @@ const SPACES = String.raw`[\t-\r ]*`;
 /** As in Redis, `3.14` is one word. `1.2.3` has three, because Redis would find nothing at all. */
 const DECIMAL = String.raw`(?<!\d\.)\d+\.\d+(?!\d|\.\d)`;
 /** Each has the content as its only group. */
-export const QUOTED = String.raw`"((?:[^"\\]|\\[\s\S])*)"`;
-export const SINGLY_QUOTED = String.raw`'((?:[^'\\]|\\[\s\S])*)'`;
+export const QUOTED = String.raw`"([^"\\]*(?:\\[\s\S][^"\\]*)*)"`;
+export const SINGLY_QUOTED = String.raw`'([^'\\]*(?:\\[\s\S][^'\\]*)*)'`;
 
 export const WORD = new RegExp(`(?:${LETTER})+`, "y");
 

@@ -77,7 +77,7 @@ export class VectorClauses {
     if (field?.space === undefined) return this.#scanner.fail("a VECTOR field before this");
     if (++this.count > VECTOR_CLAUSES_MAX)
       throw new SearchError(`ERR a query may have at most ${VECTOR_CLAUSES_MAX} vectors`);
-    const blob = this.#scanner.parameter() ?? this.#scanner.fail("a parameter with the vector");
+    const blob = this.#scanner.parameter(true) ?? this.#scanner.fail("a parameter with the vector");
     return distanceOf(field, blob, radius);
   }
 

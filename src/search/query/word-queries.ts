@@ -3,7 +3,7 @@ import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import type { Definition, Field } from "../definition.ts";
 import { shown, unsupported } from "../errors.ts";
 import type { Language } from "../language.ts";
-import { pairedIn, tokenizerFor } from "../pair-tokenizer.ts";
+import { hasSpecialCharacters, pairedIn, tokenizerFor } from "../pair-tokenizer.ts";
 import { folded } from "../text.ts";
 import { expectEmpty } from "./conditions.ts";
 import { affix, exact, fuzzy, wildcard } from "./patterns.ts";
@@ -38,7 +38,7 @@ export class WordQueries {
    * A word matches itself, its stem, and the other words with that stem. Each of the three is ranked apart.
    */
   word(text: string, scope: Scope, keepsStopWord = false): Query | undefined {
-    if (this.#definition.language.hasPairs && /[\xe0-\xff]/.test(text)) return this.#divided(text, scope);
+    if (this.#needsDividing(text)) return this.#divided(text, scope);
     const word = folded(text);
     if (!keepsStopWord && this.#isStopWord(bytesOfName(word))) return undefined;
     const itself = this.#terms(scope, [exact(word)]);
@@ -65,8 +65,7 @@ export class WordQueries {
   }
 
   affix(text: string, hasStarBefore: boolean, hasStarAfter: boolean, scope: Scope): Query | undefined {
-    // Pairs match anywhere in a run of characters, so the stars add nothing.
-    if (this.#hasPairs(text)) return this.#divided(text, scope);
+    if (this.#needsDividing(text)) return this.#divided(text, scope, hasStarBefore, hasStarAfter);
     return this.#terms(scope, affix(folded(text), hasStarBefore, hasStarAfter, this.#definition.grammar > 1));
   }
 
@@ -79,36 +78,37 @@ export class WordQueries {
   }
 
   /** Divides a word as the documents are divided. Its ASCII punctuation was escaped, and divides nothing. */
-  #divided(word: string, scope: Scope): Query | undefined {
-    return this.#sequence(word.replace(/[^\w\x80-\xff]/g, "\\$&"), scope);
+  #divided(word: string, scope: Scope, hasStarBefore = false, hasStarAfter = false): Query | undefined {
+    return this.#sequence(word.replace(/[^\w\x80-\xff]/g, "\\$&"), scope, hasStarBefore, hasStarAfter);
   }
 
   #undivided(text: string): string {
-    if (this.#hasPairs(text))
+    if (this.#needsDividing(text))
       throw unsupported(`wildcards and fuzzy words in Chinese text, as in ${shown(text)}`);
     return folded(text);
   }
 
-  #hasPairs(text: string): boolean {
-    return this.#definition.language.hasPairs && pairedIn(bytesOfName(text)) > 0;
+  #needsDividing(text: string): boolean {
+    return this.#definition.language.hasPairs && hasSpecialCharacters(bytesOfName(text));
   }
 
-  /** The words of a text, next to each other and in their order. */
-  #sequence(text: string, scope: Scope): Query | undefined {
+  /**
+   * The words of a text, next to each other and in their order. The stars apply to the first and the last.
+   */
+  #sequence(text: string, scope: Scope, hasStarBefore = false, hasStarAfter = false): Query | undefined {
     const { language } = this.#definition;
     const children: Query[] = [];
     const token = tokenizerFor(language);
-    for (token.begin(bytesOfName(text)); token.next(); ) {
+    token.begin(bytesOfName(text));
+    for (let [isFirst, isLast] = [true, !token.next()]; !isLast; isFirst = false) {
       const bytes = token.word.slice(0, token.length);
-      if (this.#isStopWord(bytes)) continue;
-      // A single character may be either half of a pair.
-      const isHalf = language.hasPairs && pairedIn(bytes) === 1;
-      children.push(
-        this.#terms(
-          scope,
-          isHalf ? affix(nameOfBytes(bytes), true, true, false) : [{ kind: "exact", bytes }],
-        ),
-      );
+      isLast = !token.next();
+      // A pair matches anywhere in a run of characters. A single character may be a half of a pair.
+      const paired = language.hasPairs ? pairedIn(bytes) : 0;
+      const before = isFirst && (paired === 0 ? hasStarBefore : paired === 1);
+      const after = isLast && (paired === 0 ? hasStarAfter : paired === 1);
+      if (before || after) children.push(this.#terms(scope, affix(nameOfBytes(bytes), before, after, true)));
+      else if (!this.#isStopWord(bytes)) children.push(this.#terms(scope, [{ kind: "exact", bytes }]));
     }
     return children.length > 1 ? { kind: "and", children, slop: 0, isOrdered: true } : children[0];
   }

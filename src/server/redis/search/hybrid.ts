@@ -92,5 +92,6 @@ function* combined(
 function rowOfCandidate(candidate: Candidate, command: HybridCommand): Row {
   const row = rowOf(candidate.key, fieldsIn(candidate), command, undefined);
   for (const [name, score] of candidate.named) row.set(name, score);
-  return command.scoreName === undefined ? row : row.set(command.scoreName, candidate.score);
+  for (const name of command.scoreNames) row.set(name, candidate.score);
+  return row;
 }
