@@ -19,6 +19,8 @@ export interface View {
   open(key: Uint8Array, shard: ShardId): Document;
   /** Accounts for memory that the search keeps, or releases it. Throws if the node has no room. */
   hold(bytes: number): void;
+  /** Like `hold`, but returns `false` if the node has no room now. */
+  tryHold(bytes: number): boolean;
   /** Reports work that cannot yield. */
   readonly charge: Charge;
 }

@@ -2,6 +2,8 @@ import { expect, spyOn, test } from "bun:test";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { MemoryAccount } from "../../src/memory/memory-account.ts";
 import { USE } from "../../src/memory/uses.ts";
+import { OpenSearch } from "../../src/replica/search/open-search.ts";
+import { keyIn } from "../sim/world/several-groups.ts";
 import { eventually } from "../support/eventually.ts";
 import { IDLE_HOLDER } from "../support/memory-account.ts";
 import { SearchClient } from "../support/search/search-client.ts";
@@ -99,4 +101,67 @@ test("the groups of an aggregation have a limit of their own, above that of a re
   const info = String(await redis.run("INFO memory"));
   for (const use of ["replies", "paused_reads"])
     expect(Number(new RegExp(`_${use}:(\\d+)`).exec(info)![1])).toBeLessThan(64 * 1024);
+});
+
+/**
+ * A node with four Raft groups, whose documents all differ in `n`. The first group has `firstCount` of them.
+ */
+async function startGroups(server: object, firstCount: number, count: number) {
+  const { node, port } = (await startMemoryNodes(1, { shards: 4, groups: 4, server }))[0]!;
+  const redis = await SearchClient.connect(port);
+  await redis.run("FT.CREATE all SCHEMA n NUMERIC");
+  const keyOf = (n: number) => keyIn(n < firstCount ? 0 : 1 + (n % 3), `k${n}`);
+  await redis.runAll(Array.from({ length: count }, (_, n) => ["HSET", keyOf(n), "n", `${n}`, "v", "1"]));
+  const stop = (): Promise<void> => {
+    redis[Symbol.dispose]();
+    return node.stop();
+  };
+  return { redis, port, searches: node.components!.searches, [Symbol.asyncDispose]: stop };
+}
+
+test("Raft groups work ahead only after one has sent little", async () => {
+  await using large = await startGroups({}, 5000, 20_000);
+  await large.redis.run("FT.AGGREGATE all * GROUPBY 1 @n REDUCE SUM 1 @n LIMIT 0 1");
+  expect(large.searches.begun).toBe(4);
+});
+
+test("a failed aggregation closes the searches that work ahead", async () => {
+  await using started = await startGroups({}, 1, 12_000);
+  await started.redis.run(`HSET ${keyIn(1, "k3")} v word`);
+  using opened = spyOn(OpenSearch.prototype, "serve");
+  using closed = spyOn(OpenSearch.prototype, "close");
+  using _ = spyOn(started.searches, "maintain").mockImplementation(() => {});
+  const command = "FT.AGGREGATE all * LOAD 1 v APPLY @v+1 AS x GROUPBY 1 @n REDUCE SUM 1 @x LIMIT 0 1";
+  await expect(started.redis.run(command)).rejects.toThrow("word");
+  // This search ends after the first requests of the others.
+  await started.redis.run("FT.AGGREGATE all * LOAD 1 v GROUPBY 1 @v");
+  await eventually(
+    "no search is open",
+    () => new Set(opened.mock.contexts).size === closed.mock.calls.length,
+  );
+});
+
+test("groups that grow without a response from a leader cannot overfill the account", async () => {
+  const MIB = 1024 * 1024;
+  await using started = await startGroups({ accountBytes: 4 * MIB, heldBytesMax: 8 * MIB }, 1, 4);
+  const list = `split('${Array.from({ length: 64 }, (_, at) => at)}')`;
+  const command = `FT.AGGREGATE all * GROUPBY 1 @n APPLY ${list} AS a APPLY ${list} AS b GROUPBY 3 @n @a @b LIMIT 0 1`;
+  await started.redis.run(command);
+  using opened = spyOn(MemoryAccount.prototype, "open");
+  using other = await SearchClient.connect(started.port);
+  await other.run("PING");
+  (opened.mock.contexts.at(-1) as MemoryAccount).open(IDLE_HOLDER).add(USE.requests, 13 * MIB);
+  await expect(started.redis.run(command)).rejects.toThrow("other commands hold too much");
+});
+
+test("a sort by large values holds only the rows up to its page", async () => {
+  await using started = await startGroups({ gatherBytesMax: 4 * 1024 * 1024 }, 1, 1);
+  const largeValue = (n: number) => String(n).padStart(3, "0").padEnd(40_000, "x");
+  await started.redis.runAll(
+    Array.from({ length: 200 }, (_, n) => ["HSET", keyIn(n % 4, `k${n}`), "v", largeValue(n)]),
+  );
+  const [, row] = (await started.redis.run(
+    "FT.AGGREGATE all * LOAD 1 v SORTBY 1 @v LIMIT 40 1",
+  )) as string[][];
+  expect(row![1]).toBe(largeValue(40));
 });

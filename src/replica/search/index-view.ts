@@ -61,6 +61,10 @@ export class IndexView implements View {
     this.#memory.hold(bytes);
   }
 
+  tryHold(bytes: number): boolean {
+    return this.#memory.tryHold(bytes);
+  }
+
   open(key: Uint8Array, shard: ShardId): Document {
     const document = this.#documents.open({ key, shard }, this.#logMs, this.#snapshot);
     return document ?? broken(`shard ${shard}: a search index has a document that its replica lacks`);

@@ -9,8 +9,9 @@
  * | any APPLY and FILTER, then GROUPBY | partial groups: `MatchGroups` |
  * | something else, and always with grammar 1 | all matches |
  *
- * The last three give the same result. Rows are in the order of their Raft groups, then of their segments,
- * and then of their last writes. That decides ties, the order of groups, and which error comes first.
+ * The last three give the same result, apart from the rounding of sums. Rows are in the order of their Raft
+ * groups, then of their segments, and then of their last writes. That decides ties, the order of groups, and
+ * which error comes first.
  */
 import type { Definition } from "../definition.ts";
 import { SearchError } from "../errors.ts";

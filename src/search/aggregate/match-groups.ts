@@ -7,7 +7,7 @@ import { COUNT } from "./reducers.ts";
 import type { SegmentMatches } from "./segment-matches.ts";
 import type { Grouping } from "./steps.ts";
 
-/** When the groups have this size, the leader sends them, and begins new ones. */
+/** When the groups have this size, or memory is short, the leader sends them, and begins new ones. */
 const GROUPS_BYTES_MAX = 2 * 1024 * 1024;
 const GROUP_US = 0.2;
 /** A tally has a counter for each term of the segment, which does not pay for a few matches. */
@@ -66,9 +66,9 @@ export class MatchGroups {
 
   *#settle(): Job {
     const { bytes } = this.#groups;
-    this.#view.hold(bytes - this.#heldBytes);
-    this.#heldBytes = bytes;
-    if (bytes >= GROUPS_BYTES_MAX) yield* this.flush();
+    const isHeld = this.#view.tryHold(bytes - this.#heldBytes);
+    if (isHeld) this.#heldBytes = bytes;
+    if (!isHeld || bytes >= GROUPS_BYTES_MAX) yield* this.flush();
   }
 
   /** Counts without building rows, if there is no property, or a single sortable one. */

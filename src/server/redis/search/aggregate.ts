@@ -6,7 +6,12 @@ import { type AggregateCommand, parseAggregate } from "../../../search/aggregate
 import { isPaged } from "../../../search/aggregate/best-matches.ts";
 import { Pipeline } from "../../../search/aggregate/pipeline.ts";
 import { rowOf } from "../../../search/aggregate/step-parser.ts";
-import { type Arrangement, compareSortValues, type Step } from "../../../search/aggregate/steps.ts";
+import {
+  type Arrangement,
+  compareSortValues,
+  type SortKey,
+  type Step,
+} from "../../../search/aggregate/steps.ts";
 import { type Row, textOf, type Value } from "../../../search/aggregate/values.ts";
 import { definitionOf } from "../../../search/definition.ts";
 import { SearchError } from "../../../search/errors.ts";
@@ -133,10 +138,18 @@ function expectNoFailure({ failure }: GroupSearch): void {
 }
 
 /** The SORTBY whose page is fetched as for a search, so that no document before it is read. */
-function pagedStepOf({ plan }: AggregateCommand, groupCount: number): Arrangement | undefined {
+function pagedStepOf({ plan, outputs }: AggregateCommand, groupCount: number): Arrangement | undefined {
   if (plan?.last.kind !== "arrange" || !isPaged(plan.last)) return undefined;
-  const { offset, limit } = plan.last;
-  return groupCount === 1 || groupCount * (offset + limit) <= PAGED_HITS_MAX ? plan.last : undefined;
+  const { order, offset, limit } = plan.last;
+  // Each hit has its sort values. Those that only a document has may be large.
+  const isInIndex = ({ property }: SortKey): boolean => {
+    const source = outputs.find(({ name }) => name === property)?.source;
+    return (
+      source !== undefined && "flags" in source && (source.type === "NUMERIC" || source.flags.has("SORTABLE"))
+    );
+  };
+  const fits = groupCount * (offset + limit) <= PAGED_HITS_MAX && order.every(isInIndex);
+  return groupCount === 1 || fits ? plan.last : undefined;
 }
 
 function groupsAheadOf({ plan }: AggregateCommand): number {

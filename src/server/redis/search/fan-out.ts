@@ -81,7 +81,7 @@ export async function fetchAll(groups: readonly GroupSearch[]): Promise<void> {
 
 /**
  * Passes the hits of an unordered task to `visit`, a part at a time. The groups are visited one after
- * another. Meanwhile, up to `aheadMax` of the following groups work ahead.
+ * another. Once a group has sent little, up to `aheadMax` of the following ones work ahead.
  */
 export async function streamAll(
   groups: readonly GroupSearch[],
@@ -90,7 +90,8 @@ export async function streamAll(
 ): Promise<void> {
   const ahead: Promise<void>[] = [];
   for (const [at, group] of groups.entries()) {
-    for (let next = at + 1; next <= at + aheadMax && next < groups.length; next++)
+    const last = groups[at - 1]?.isSmall ? at + aheadMax : at;
+    for (let next = at + 1; next <= last && next < groups.length; next++)
       ahead[next] ??= groups[next]!.fetchAhead();
     if (ahead[at] !== undefined) await ahead[at];
     do {

@@ -62,6 +62,7 @@ export class GroupSearch {
   /** Whether the leader may hold the search. */
   #isOpen = false;
   #rowBytes = 0;
+  #receivedBytes = 0;
   #startedMs: number | undefined;
   #abandonedFromMs: number;
 
@@ -90,6 +91,11 @@ export class GroupSearch {
       withContent: true,
       consistency: "linearizable",
     };
+  }
+
+  /** Whether the results so far are few enough for `fetchAhead`. */
+  get isSmall(): boolean {
+    return this.#receivedBytes < AHEAD_BYTES_MAX;
   }
 
   /** Chooses the hits that `fetch` asks for. By default, these are all, with their content. */
@@ -132,7 +138,10 @@ export class GroupSearch {
     this.#startedMs ??= part.startedMs;
     if (part.startedMs !== this.#startedMs) throw new Restart({ state: "gone" });
     const partialBytes = part.partials === undefined ? 0 : bytesOfValue(part.partials);
+    const wasClosed = !this.#isOpen;
     this.#received(part, response.value!.length + part.rows.length * ROW_BYTES + partialBytes);
+    // If `close` has overtaken the first request, the leader has begun the search again.
+    if (wasClosed) this.close();
     if (this.isDone) return;
     const { server, hasLeft } = this.#context;
     if (hasLeft && server.clock.nowMs() > this.#abandonedFromMs)
@@ -147,8 +156,8 @@ export class GroupSearch {
   async fetchAhead(): Promise<void> {
     const first = this.#request;
     try {
-      while (!this.isDone && this.#rowBytes < AHEAD_BYTES_MAX) await this.fetch();
-      if (this.isDone) return;
+      while (!this.isDone && this.isSmall) await this.fetch();
+      if (this.isSmall) return;
     } catch {
       // An error that lasts is reported by `fetch`.
     }
@@ -170,10 +179,11 @@ export class GroupSearch {
     this.#request = { ...this.#request, from: from + rows.length, count: count - rows.length };
     [this.total, this.figures, this.isDone] = [total, figures, state === "done"];
     this.failure = failure;
-    if (this.isDone && withContent) this.#isOpen = false;
+    this.#isOpen = !(this.isDone && withContent);
     for (const row of rows) this.rows.push(row);
     for (const partial of partials) this.partials.push(partial);
     this.#rowBytes += bytes;
+    this.#receivedBytes += bytes;
     this.#memory.received(PART_BYTES);
     this.#memory.add(bytes);
   }

@@ -41,6 +41,13 @@ export class ReplyMemory {
       throw new CommandError(
         `ERR the groups of an aggregation may take at most ${Math.floor(bytesMax)} bytes of this node's memory (--memory-mib); use fewer groups or reducers`,
       );
+    // Groups can grow without a `request`, which would make them wait for each other.
+    if (
+      bytes > 0 &&
+      this.#groupBytes > memory.account.smallBytes &&
+      memory.account.usedBytes - this.#groupBytes > maxBytes + server.limits.heldBytesMax
+    )
+      throw new CommandError("TRYAGAIN other commands hold too much of this node's memory (--memory-mib)");
   }
 
   /** Waits until the node has room for a response, and reserves that room until `received`. */
