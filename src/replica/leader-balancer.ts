@@ -23,7 +23,8 @@ export type LeaderPreference = (group: GroupId) => readonly NodeId[];
  * it.
  *
  * Leader priorities come before the order of that list. While the preferred voter is unavailable, a leader
- * transfers only to a voter with a higher priority than its own, so leadership cannot move in a circle.
+ * transfers only to a voter with a higher priority than its own, so leadership cannot move in a circle. The
+ * exception is a leader that still builds its indexes, and no node transfers to such a one.
  */
 export class LeaderBalancer {
   readonly #self: NodeId;

@@ -103,7 +103,7 @@ export class Succession {
       // The leader's messages may arrive before this node has connected to it.
       if (node === this.#deps.self || !(node === leader || this.#connectedSinceMs.has(node))) return false;
       const { reason, lacksIndexes } = this.#candidacies.get(node) ?? {};
-      return !lacksIndexes && reason !== "stopping" && reason !== "fullDisk" && reason !== "damaged";
+      return !lacksIndexes && canWrite(reason) && reason !== "stopping" && reason !== "damaged";
     });
   }
 

@@ -105,6 +105,16 @@ test("a node is ready during its build once the last node with the indexes has f
   expect(others.map(isBuilding)).toEqual([true, true]);
 });
 
+test("nodes are ready during their builds while the disk of the node with the indexes is stalled", async () => {
+  const { machines, until, restart } = await start();
+  const [n1, ...others] = machines;
+  for (const machine of others) restart(machine);
+  await until(() => others.every((machine) => readinessOf(machine) === BUILDING));
+  n1.holdLog(600_000);
+  await until(() => others.every(isReady));
+  expect(others.map(isBuilding)).toEqual([true, true]);
+});
+
 test("a node that leads during its build hands its groups to one with the indexes", async () => {
   const { machines, until, restart } = await start({ groups: 4 });
   const [n1, n2, n3] = machines;
