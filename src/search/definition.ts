@@ -152,6 +152,13 @@ export function parseDefinition(args: readonly string[], grammar = NEWEST_GRAMMA
   };
 }
 
+/** A stored filter may have the syntax of grammar 1, but a new one may not. Throws `SearchError`. */
+export function parseNewDefinition(args: readonly string[], grammar: Grammar): Definition {
+  const definition = parseDefinition(args, grammar);
+  if (definition.filter !== undefined) compileExpression(definition.filter.text, { use() {}, grammar });
+  return definition;
+}
+
 function parseFilter(
   text: string,
   fields: ReadonlyMap<string, Field>,

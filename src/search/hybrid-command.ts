@@ -57,7 +57,7 @@ export function parseHybrid(args: readonly string[], definition: Definition): Hy
     const option = words.isDone ? words.fail("VSIM is missing") : words.option();
     if (option === "SCORER") text.parse(option, words);
     else if (option === "YIELD_SCORE_AS") textName = words.next();
-    else throw words.unknownOption("SEARCH");
+    else throw words.unknownOption("SEARCH, which VSIM must follow");
   }
   const similarity = parseSimilarity(words);
   const filter = new SelectionParser(definition, similarity.filter);

@@ -13,9 +13,9 @@ function wordsOf(token: AnyTokenizer, text: Uint8Array) {
 }
 
 test.each([
-  ["中文搜索", "中文 文搜 搜索"],
-  ["一，二三。A四", "一 二三 a 四"],
-  ["ひらカナ 한국어", "ひら らカ カナ 한국 국어"],
+  ["中文搜索", "中文 文搜 搜索 索"],
+  ["一，二三。A四", "一 二三 三 a 四"],
+  ["ひらカナ 한국어", "ひら らカ カナ ナ 한국 국어 어"],
   ["Ａ－Ｂ“Ü”", "a b ü"],
 ])("%s has the words %s", (text, words) => {
   expect(

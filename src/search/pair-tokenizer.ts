@@ -1,7 +1,8 @@
 /**
  * Divides Chinese, Japanese and Korean text into overlapping pairs of characters, as Lucene's CJK analyzer
- * does: `中文搜索` has the words `中文`, `文搜` and `搜索`. A character that stands alone is a word of its own.
- * The ranges are listed here, because Unicode's properties and `Intl.Segmenter` change with the runtime.
+ * does: `中文搜索` has the words `中文`, `文搜`, `搜索` and `索`. Unlike in Lucene, the last character of a run is a
+ * word too. So each character begins one word, and the pairs of two runs are never adjacent. The ranges are
+ * listed here, because Unicode's properties and `Intl.Segmenter` change with the runtime.
  */
 import { fromUtf8 } from "../lib/bytes.ts";
 import { lowerCase, Tokenizer } from "./text.ts";
@@ -40,7 +41,7 @@ export class PairTokenizer implements Pick<Tokenizer, keyof Tokenizer> {
 
   begin(text: Uint8Array): void {
     this.#text = text;
-    this.#at = this.end = 0;
+    this.#at = 0;
   }
 
   next(): boolean {
@@ -52,8 +53,6 @@ export class PairTokenizer implements Pick<Tokenizer, keyof Tokenizer> {
       if (kind === OTHER) return this.#takeWord(at);
       if (kind === SEPARATOR) continue;
       const isPair = second < text.length && classOf(this.#read(second)) === PAIRED;
-      // The last character of a run belongs to the previous pair.
-      if (!isPair && at < this.end) continue;
       [this.start, this.end] = [at, isPair ? second + this.#bytes : second];
       return this.#take(text.subarray(at, this.end));
     }

@@ -76,6 +76,8 @@ export class Words {
 
   /** Reads a count, and then that many words. */
   list(): readonly string[] {
+    if (/^[A-Z@]/.test(this.peek()))
+      this.fail(`the number of arguments must come before \`${shown(this.next())}\``);
     const count = this.integer();
     const words = this.#words.slice(this.#at, this.#at + count);
     if (words.length < count) this.fail(`${count} arguments were announced, but ${words.length} follow`);

@@ -188,6 +188,8 @@ test.each([
   ["FT.CREATE new ON JSON SCHEMA $[ TEXT", "Invalid JSONPath"],
   ["FT.CREATE new TEMPORARY 5 SCHEMA a TEXT", "ERR search does not support the option TEMPORARY"],
   ["FT.CREATE new LANGUAGE tagalog SCHEMA a TEXT", "ERR search does not support the language tagalog"],
+  ["FT.CREATE new FILTER 1<@a<5 SCHEMA a NUMERIC", "Syntax error"],
+  ["FT.SEARCH books * RETURN title", "the number of arguments must come before `title`"],
   ["FT.SEARCH books @year:[1", "Syntax error at offset 8"],
   ["FT.SEARCH books * DIALECT 4", "ERR search does not support dialect 4"],
   ["FT.SEARCH books * SUMMARIZE", "ERR search does not support the option SUMMARIZE"],

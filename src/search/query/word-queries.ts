@@ -3,7 +3,7 @@ import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import type { Definition, Field } from "../definition.ts";
 import { shown, unsupported } from "../errors.ts";
 import type { Language } from "../language.ts";
-import { hasSpecialCharacters, pairedIn, tokenizerFor } from "../pair-tokenizer.ts";
+import { hasSpecialCharacters, PairTokenizer, pairedIn, tokenizerFor } from "../pair-tokenizer.ts";
 import { folded } from "../text.ts";
 import { expectEmpty } from "./conditions.ts";
 import { affix, exact, fuzzy, wildcard } from "./patterns.ts";
@@ -77,9 +77,23 @@ export class WordQueries {
     return this.#terms(scope, [fuzzy(this.#undivided(text), edits)]);
   }
 
-  /** Divides a word as the documents are divided. Its ASCII punctuation was escaped, and divides nothing. */
+  /**
+   * Divides a word as the documents are divided. Its ASCII punctuation was escaped, and divides nothing.
+   * Other punctuation acts like a space.
+   */
   #divided(word: string, scope: Scope, hasStarBefore = false, hasStarAfter = false): Query | undefined {
-    return this.#sequence(word.replace(/[^\w\x80-\xff]/g, "\\$&"), scope, hasStarBefore, hasStarAfter);
+    const text = word.replace(/[^\w\x80-\xff]/g, "\\$&");
+    const parts: (Query | undefined)[] = [];
+    const token = new PairTokenizer();
+    let [start, end] = [0, 0];
+    for (token.begin(bytesOfName(text)); token.next(); end = token.end) {
+      if (end === 0 || token.start <= end) continue;
+      parts.push(this.#sequence(text.slice(start, end), scope, hasStarBefore && start === 0));
+      start = token.start;
+    }
+    parts.push(this.#sequence(text.slice(start), scope, hasStarBefore && start === 0, hasStarAfter));
+    const children = parts.filter((part) => part !== undefined);
+    return children.length > 1 ? { kind: "and", children } : children[0];
   }
 
   #undivided(text: string): string {
@@ -100,12 +114,15 @@ export class WordQueries {
     const children: Query[] = [];
     const token = tokenizerFor(language);
     token.begin(bytesOfName(text));
-    for (let [isFirst, isLast] = [true, !token.next()]; !isLast; isFirst = false) {
+    for (let [isFirst, isLast, lastEnd] = [true, !token.next(), 0]; !isLast; isFirst = false) {
       const bytes = token.word.slice(0, token.length);
+      const endsPair = token.end === lastEnd;
+      lastEnd = token.end;
       isLast = !token.next();
-      // A pair matches anywhere in a run of characters. A single character may be a half of a pair.
+      // In a document, the last run of characters may go on.
+      if (isLast && endsPair) break;
       const paired = language.hasPairs ? pairedIn(bytes) : 0;
-      const before = isFirst && (paired === 0 ? hasStarBefore : paired === 1);
+      const before = isFirst && paired === 0 && hasStarBefore;
       const after = isLast && (paired === 0 ? hasStarAfter : paired === 1);
       if (before || after) children.push(this.#terms(scope, affix(nameOfBytes(bytes), before, after, true)));
       else if (!this.#isStopWord(bytes)) children.push(this.#terms(scope, [{ kind: "exact", bytes }]));

@@ -10,7 +10,7 @@ import type { KeyspaceId } from "../../../../protocol/ids.ts";
 import { type ClientRequest, type ClientResponse, NO_SESSION } from "../../../../protocol/messages.ts";
 import { bytesOfName } from "../../../lib/bytes.ts";
 import { CommandError, errorText, partialWriteText } from "../../../redis/errors.ts";
-import { definitionOf, parseDefinition } from "../../../search/definition.ts";
+import { definitionOf, parseDefinition, parseNewDefinition } from "../../../search/definition.ts";
 import { unsupported } from "../../../search/errors.ts";
 import type { Hit } from "../../../search/hits.ts";
 import { Words } from "../../../search/words.ts";
@@ -33,7 +33,7 @@ export async function createIndex(
   [name, ...args]: readonly string[],
 ): Promise<void> {
   const grammar = context.server.features.isActive("searchGrammar") ? 2 : 1;
-  expectAccess(context, parseDefinition(args, grammar), "read");
+  expectAccess(context, parseNewDefinition(args, grammar), "read");
   await change(context, context.database?.id, { action: "create", index: name!, args });
   await untilApplied(context);
 }
