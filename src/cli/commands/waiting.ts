@@ -72,7 +72,8 @@ export async function untilDone(
       throw error;
     }
     failures = 0;
-    const left = remaining(status);
+    // A node that has just joined answers before it has replayed the cluster metadata.
+    const left = status.shards.length === 0 ? "a node to receive the cluster metadata" : remaining(status);
     if (left === undefined) return status;
     if (performance.now() < reportAtMs) continue;
     reportAtMs = performance.now() + PROGRESS_EVERY_MS;
@@ -90,6 +91,13 @@ function remainingWork({ nodes, shards }: ClusterStatus, node: string): string |
   if (held > 0) return `${counted(held, "shard")} to move off ${node}`;
   // Only a leader is certain to know the members of its group.
   if (shards.some(({ leader }) => leader === null)) return "all shards to have a leader";
-  const mayVote = systemVotersOf({ nodes })?.includes(node) ?? true;
-  return mayVote ? `${node} to give up its vote in the system group` : undefined;
+  if (systemVotersOf({ nodes })?.includes(node) ?? true)
+    return `${node} to give up its vote in the system group`;
+  // The node that has answered may not know all groups or members yet.
+  const isVoter = nodes.some(({ status }) =>
+    status?.shards.some(
+      ({ role, voters, outgoing }) => role === "leader" && [...voters, ...outgoing].some((id) => id === node),
+    ),
+  );
+  return isVoter ? `shards to move off ${node}` : undefined;
 }
