@@ -139,7 +139,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "ft.create": ["sample PREFIX 1 <prefix> SCHEMA n NUMERIC n TAG"],
   "ft.alter": ["sample SCHEMA ADD added TEXT"],
   "ft.search ft.aggregate": ["sample *"],
-  "ft.hybrid": ["sample SEARCH * VSIM @v $v"],
+  "ft.hybrid": ["sample SEARCH * VSIM @v $v PARAMS 2 v x"],
   "ft.cursor": ["READ sample 1"],
   "ft.tagvals": ["sample tag"],
   "ft.aliasadd ft.aliasupdate": ["alias sample"],

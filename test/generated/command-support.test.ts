@@ -24,7 +24,9 @@ async function prepareSearch(connection: RespClient, name: string, words: Word[]
     words.length -= 2;
     return;
   }
-  await connection.call("FT.CREATE", "sample", "SCHEMA", "tag", "TAG");
+  await connection.call(
+    ..."FT.CREATE sample SCHEMA tag TAG v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2".split(" "),
+  );
   if (name === "ft.aliasdel") await connection.call("FT.ALIASADD", "alias", "sample");
   if (name === "ft.cursor")
     words[3] = /\d+$/.exec(
