@@ -230,3 +230,36 @@ test.each([
   });
   expect(responses).toEqual([kind]);
 });
+
+test.each([
+  ["left", true, 26, { state: "alive", error: null }],
+  ["dead", true, 26, { state: "alive", error: null }],
+  ["left", false, 26, { state: "left", error: "the node was stopped" }],
+  ["dead", true, 5000, { state: "dead", error: "the node is down" }],
+] as const)(
+  "a node that gossip lists as %s (connected: %p, heard %d ms ago) is asked only if it is back",
+  (state, connected, lastHeardMs, expected) => {
+    const responses: unknown[] = [];
+    const peers = [{ id: nodeId("n2"), address: "n2:7001", state, connected, lastHeardMs }];
+    new StatusCollector({
+      clock: new VirtualClock(),
+      network: {
+        forward: (id, _request, sink, index) =>
+          sink.reply(index, { kind: "nodeStatus", status: node(id, shardView("follower", 3)) }),
+      },
+      members: members.map((member) => (member.id === "n2" ? { ...member, state } : member)),
+      sets: sets(1),
+      replicas: 3,
+      outlook: () => NOTHING,
+      own: { ...node("n1", shardView("follower", 3)), peers },
+      isRemoved: false,
+      levels: { featureLevel: 1, upgrade: null },
+      requirements: NO_REQUIREMENTS,
+      splitting: undefined,
+      deadlineMs: 1000,
+      sink: { reply: (_id, response) => responses.push(response) },
+      requestId: 0,
+    });
+    expect(responses).toMatchObject([{ status: { nodes: [{}, expected, {}] } }]);
+  },
+);

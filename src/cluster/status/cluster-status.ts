@@ -109,15 +109,21 @@ export class StatusCollector implements ReplySink {
     this.#isRemoved = deps.isRemoved;
     this.#missing = members.length;
     this.#timer = runningTimeout(deps.clock, deps.deadlineMs, () => this.#answer());
+    // Gossip may learn of a restart only after the node has connected again.
+    const isHeard = (node: NodeId): boolean =>
+      own.peers.some(
+        ({ id, connected, lastHeardMs }) =>
+          id === node && connected && lastHeardMs !== null && lastHeardMs < deps.deadlineMs,
+      );
     for (const [index, member] of members.entries()) {
-      if (member.id === own.id || isGone(member.state)) this.#arrived();
+      if (member.id === own.id || (isGone(member.state) && !isHeard(member.id))) this.#arrived();
       else network.forward(member.id, { kind: "status", scope: "node" }, this, index);
     }
   }
 
   reply(index: number, response: ClientResponse): void {
     if (response.kind === "nodeStatus") this.#statuses[index] = response.status;
-    else if (response.kind === "error") this.#errors[index] = response.message;
+    else if (response.kind === "error") this.#errors[index] ??= response.message;
     this.#arrived();
   }
 
@@ -199,7 +205,7 @@ export function clusterStatus(
     nodes: members.map((member, index) => ({
       id: member.id,
       address: member.address,
-      state: member.state,
+      state: statuses[index] !== undefined && isGone(member.state) ? "alive" : member.state,
       standing: member.standing,
       ...(member.replaces && { replaces: member.replaces }),
       lastSeenMs: statuses[index] !== undefined ? 0 : lastSeenMs(member.id, answered),
