@@ -40,6 +40,7 @@ import {
   endBundle,
   PEER_TYPES,
 } from "./peer/peer-codec.ts";
+import { decodeProbe, decodeTerms, encodeProbe } from "./peer/probe-codec.ts";
 import { encodePreamble, encodePreambleReply, parsePreamble, parsePreambleReply } from "./preamble.ts";
 import { type RespCommand, RespReader } from "./resp/resp.ts";
 
@@ -219,6 +220,12 @@ describe("random and damaged input", () => {
   test("as bundles", () => {
     const decode = (frame: Frame) => decodeBundle(frame, N1, N2, () => {});
     bodies(bundleFrames, { raft: PEER_TYPES.raft }, decode);
+  });
+
+  test("as probes and their answers", () => {
+    const probe = written((writer) => encodeProbe(writer, 7, [1, 300].map(groupId)));
+    bodies([probe], { probe: PEER_TYPES.probe }, decodeProbe);
+    bodies([probe], { terms: PEER_TYPES.terms }, decodeTerms);
   });
 
   test("as gossip", () => {

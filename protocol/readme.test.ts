@@ -37,6 +37,7 @@ import {
   PEER_TYPES,
 } from "./peer/peer-codec.ts";
 import type { GroupMessage } from "./peer/peer-messages.ts";
+import { encodeProbe, encodeTerms } from "./peer/probe-codec.ts";
 import { encodePreamble, encodePreambleReply, parsePreamble, parsePreambleReply } from "./preamble.ts";
 import { shardRange } from "./shard-range.ts";
 import { slotOf } from "./slots.ts";
@@ -592,6 +593,10 @@ const others: Record<string, Uint8Array> = {
   "peer ping": written((writer) => encodePeerPing(writer, 0)),
   "challenge, with the proof for another one": written((writer) =>
     encodeChallenge(writer, { challenge: "5eed", proof: "c0de" }),
+  ),
+  "probe 7 for the groups 1 and 33": written((writer) => encodeProbe(writer, 7, [1, 33].map(groupId))),
+  "terms: 5 in the first group, and no replica of the second": written((writer) =>
+    encodeTerms(writer, 7, [5, 0].map(term)),
   ),
   "peer pong": written((writer) => encodePeerPong(writer, 0, 1_700_000_000_000)),
 };

@@ -33,6 +33,8 @@ export interface RequestContext {
 
   /** Shared by the requests of one read. It is never encoded. */
   series?: ReadSeries | undefined;
+  /** Only for `RequestHandler.answerAtOnce`: the sender, if it can wait for a probe and then ask again. */
+  waiter?: ProbeWaiter | undefined;
   /** The mark to send with this attempt of a read (`read-mark.ts`). There is none without `ownTerm`. */
   ownGroup?: number;
   ownTerm?: number | undefined;
@@ -58,4 +60,16 @@ export interface ReadSeries {
   /** The group whose leader on this node has confirmed the series, if any, and that leader's term. */
   group: GroupId | undefined;
   term: Term;
+}
+
+export interface ProbeListener {
+  /** A probe has confirmed the leader of `group` in `term`, or has failed if `group` is `undefined`. */
+  probed(group: GroupId | undefined, term: Term): void;
+}
+
+export interface ProbeWaiter extends ProbeListener {
+  /** Called by a leader that lacks only a confirmation. If the result is `true`, `probed` follows. */
+  beginWait(): boolean;
+  /** The duration of the latest wait, for the statistics. */
+  readonly waitedMs: number;
 }

@@ -1,5 +1,6 @@
 import type { ErrorName } from "../errors.ts";
 import type { ClientRequest, ClientResponse, Get } from "../messages.ts";
+import type { DirectQuery } from "./direct-query.ts";
 
 /**
  * Receives the answers to requests. There is one for each connection, so that a request needs no closure. The
@@ -37,10 +38,10 @@ export interface ReplySink {
 export interface RequestHandler {
   execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void;
   /**
-   * The answer to a linearizable read, if it is at hand. Borrowed until the next
-   * call. `undefined`, or no such method: use `execute`.
+   * The answer to a read of one key, if it is at hand. Borrowed until the next call. `undefined`, or no such
+   * method: use `execute`, unless the request's `waiter` has begun to wait.
    */
-  answerAtOnce?(request: Get): ClientResponse | undefined;
+  answerAtOnce?(request: Get | DirectQuery): ClientResponse | undefined;
   /**
    * Counts an error that a client receives. Connections report errors, so that successful requests cost
    * nothing.

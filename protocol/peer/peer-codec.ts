@@ -45,6 +45,8 @@ export const PEER_TYPES = {
   replicas: 70,
   part: 71,
   challenge: 72,
+  probe: 73,
+  terms: 74,
 } as const;
 
 const MESSAGE_TYPES = {

@@ -1,5 +1,5 @@
 import type { ReplySink } from "../client/request-handler.ts";
-import type { GroupId, NodeId } from "../ids.ts";
+import type { GroupId, NodeId, Term } from "../ids.ts";
 import type { ClientRequest } from "../messages.ts";
 import type { GossipMessage } from "./gossip-messages.ts";
 import type { ConfigurationReport, GroupMessage } from "./peer-messages.ts";
@@ -53,6 +53,11 @@ export interface PeerNetwork {
   queuedBytes(node: NodeId, stream?: MessageStream): number;
   /** The shortest recent round trip to `node`, or `undefined` if it is not known. */
   roundTripMs(node: NodeId): number | undefined;
+  /**
+   * Asks `node` at once for its terms in `groups`. The answer, if any, goes to `PeerListener.heardTerms`.
+   * Returns `false` if there is no connection, or too much is queued.
+   */
+  probe(node: NodeId, id: number, groups: readonly GroupId[]): boolean;
   /** Reports the members of shards to `node`. The report is lost if there is no connection. */
   report(node: NodeId, reports: readonly ConfigurationReport[]): void;
   /**
@@ -89,6 +94,9 @@ export interface PeerListener {
   received(group: GroupId, message: GroupMessage, sentMs: number): void;
   /** A peer reports the members of the shards that it leads. */
   reported(reports: readonly ConfigurationReport[]): void;
+  /** The answer to a peer's probe: the term of this node's replica, or 0 if none may confirm a leader. */
+  termOf(group: GroupId): Term;
+  heardTerms(from: NodeId, id: number, terms: readonly Term[]): void;
   connected(node: NodeId): void;
   /** May be repeated without a `connected` in between. */
   disconnected(node: NodeId): void;

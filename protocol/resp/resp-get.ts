@@ -13,6 +13,8 @@ export interface FoundGet {
   key: Uint8Array;
   /** Where the next command begins. */
   end: number;
+  /** The length of the whole command. */
+  bytes: number;
 }
 
 /** The bytes of a GET that precede the length of its key, as client libraries send them. */
@@ -33,7 +35,7 @@ const keyBytes = new Uint8Array(KEY_BYTES_MAX);
  * view for each key.
  */
 const keys = Array.from({ length: KEY_BYTES_MAX + 1 }, (_, length) => keyBytes.subarray(0, length));
-const found: FoundGet = { name: CAPITALS, key: keyBytes, end: 0 };
+const found: FoundGet = { name: CAPITALS, key: keyBytes, end: 0, bytes: 0 };
 
 /**
  * Parses a GET at the beginning of `bytes[start, end)`. Returns `undefined` for another command, an
@@ -60,5 +62,6 @@ export function findGet(bytes: Uint8Array, start: number, end: number): FoundGet
   if (length === 0 || found.end > end) return undefined;
   for (let i = 0; i < length; i++) keyBytes[i] = bytes[at + i]!;
   found.key = keys[length]!;
+  found.bytes = found.end - start;
   return found;
 }

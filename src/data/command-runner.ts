@@ -1,4 +1,5 @@
 import type { Ticket } from "../../protocol/client/call-codec.ts";
+import type { DirectQuery } from "../../protocol/client/direct-query.ts";
 import type { KeyWait } from "../../protocol/client/participant-requests.ts";
 import type { KeyspaceId } from "../../protocol/ids.ts";
 import type { Mutation } from "../../protocol/log/mutations.ts";
@@ -22,6 +23,11 @@ export interface CommandRunner {
     work: WorkMeter,
     trial?: Trial,
   ): Uint8Array | ErrorResponse;
+  /**
+   * Returns the reply to a short read, borrowed until the next call, or `undefined` if it is long or an
+   * error.
+   */
+  runDirect?(request: DirectQuery, transaction: Transaction, work: WorkMeter): Uint8Array | undefined;
   /** Frees what the runner holds for the last result of `run`, which the caller will not deliver. */
   discardResult?(): void;
   /** The keys that the commands name, and the watched keys with their tokens. */

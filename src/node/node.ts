@@ -3,6 +3,7 @@
  * node together over an injected `Env`, and `cluster/placement/reconciler.ts` does its periodic work.
  */
 
+import type { DirectQuery } from "../../protocol/client/direct-query.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
 import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import { shardId } from "../../protocol/ids.ts";
@@ -190,7 +191,7 @@ class Node implements FlotillaNode {
     else this.#services.components.router.execute(request, sink, requestId, routing);
   }
 
-  answerAtOnce(request: Get): ClientResponse | undefined {
+  answerAtOnce(request: Get | DirectQuery): ClientResponse | undefined {
     return this.#isDisconnected ? undefined : this.#services.components?.router.answerAtOnce(request);
   }
 

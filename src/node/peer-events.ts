@@ -1,5 +1,5 @@
 import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
-import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../protocol/ids.ts";
+import { type GroupId, type NodeId, SYSTEM_GROUP, TERM_ZERO, type Term } from "../../protocol/ids.ts";
 import type { ConfigurationReport, GroupMessage, PeerHello } from "../../protocol/peer/peer-messages.ts";
 import type { PeerListener } from "../../protocol/peer/peer-network.ts";
 import type { ClusterGossip } from "../cluster/cluster-gossip.ts";
@@ -55,6 +55,14 @@ export class PeerEvents implements PeerListener {
     host.received(group, message, sentMs);
     if (replica?.leader !== undefined && replica.leader !== leader)
       router.leaderChanged(replica.shards.first);
+  }
+
+  termOf(group: GroupId): Term {
+    return this.#node.components?.host.termOf(group) ?? TERM_ZERO;
+  }
+
+  heardTerms(from: NodeId, id: number, terms: readonly Term[]): void {
+    this.#node.components?.host.probes.answered(from, id, terms);
   }
 
   reported(reports: readonly ConfigurationReport[]): void {

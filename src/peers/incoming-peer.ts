@@ -28,6 +28,7 @@ import {
 } from "../../protocol/peer/peer-codec.ts";
 import type { GroupMessage, PeerHello } from "../../protocol/peer/peer-messages.ts";
 import type { MessageStream } from "../../protocol/peer/peer-network.ts";
+import { decodeProbe, encodeTerms } from "../../protocol/peer/probe-codec.ts";
 import type { Connection } from "../env/env.ts";
 import { RunningTime } from "../lib/running-time.ts";
 import type { Flushable, FlushQueue } from "../net/flush-queue.ts";
@@ -353,6 +354,13 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
         this.#dateMs = this.#events.dateOf(node, frame.requestId);
         decodeBundle(frame, node, this.#deps.self, this.#deliver);
         return;
+      case PEER_TYPES.probe: {
+        const terms = decodeProbe(frame).map((group) => this.#deps.listener.termOf(group));
+        encodeTerms(this.#writer, frame.requestId, terms);
+        // Reads wait for this answer, so it must not wait for the end of the turn.
+        this.#send();
+        return;
+      }
       case PEER_TYPES.gossip:
         this.#deps.heardGossip(decodeGossip(frame, node, this.#deps.self));
         return;

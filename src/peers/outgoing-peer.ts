@@ -40,6 +40,7 @@ import type {
   SnapshotPart,
 } from "../../protocol/peer/peer-messages.ts";
 import type { MessageStream, ReplicaStream } from "../../protocol/peer/peer-network.ts";
+import { decodeTerms, encodeProbe } from "../../protocol/peer/probe-codec.ts";
 import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
 import type { Connection, ConnectionHandler, Timer } from "../env/env.ts";
 import { formatAddress } from "../lib/address.ts";
@@ -385,6 +386,14 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#assign(stream, start);
   }
 
+  probe(id: number, groups: readonly GroupId[]): boolean {
+    if (this.#phase !== "ready" || this.#full(true)) return false;
+    this.#endBundle();
+    encodeProbe(this.#writer, id, groups);
+    this.flush();
+    return true;
+  }
+
   ping(): void {
     if (this.#phase === "ready") this.#ping(this.#deps.env.clock.nowMs());
   }
@@ -630,6 +639,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       const whole = this.#parts.add(frame);
       if (bytes > this.#deps.time.pauses.largeBytes) this.#receiveLarge(bytes, whole !== undefined);
       if (whole !== undefined) this.#read(whole);
+      return;
+    }
+    if (frame.type === PEER_TYPES.terms) {
+      this.#deps.listener.heardTerms(this.#node, frame.requestId, decodeTerms(frame));
       return;
     }
     if (frame.type === PEER_TYPES.pong) {

@@ -186,6 +186,10 @@ class PeerSet implements Peers {
     } else peer.forward(request, sink, requestId, isRelayed);
   }
 
+  probe(node: NodeId, id: number, groups: readonly GroupId[]): boolean {
+    return this.#outgoing.get(node)?.probe(id, groups) === true;
+  }
+
   gossip(message: GossipMessage): void {
     const isSent = this.#outgoing.get(message.to)?.gossip(message) ?? false;
     if (!isSent) this.#incoming.get(message.to)?.gossip(message);

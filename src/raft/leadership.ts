@@ -312,6 +312,10 @@ export class Leadership {
     return round;
   }
 
+  hasFreshLease(now: number): boolean {
+    return this.#lease.holdsAt(now) && !this.#lease.isHalfOver(now);
+  }
+
   /** Whether reads are waiting for the next heartbeats to be sent. */
   get hasOpenRead(): boolean {
     return this.#reads.isOpen;

@@ -309,6 +309,10 @@ class Raft implements RaftCore {
     return round;
   }
 
+  hasFreshLease(now: number): boolean {
+    return this.#leadership?.hasFreshLease(now) === true;
+  }
+
   endLease(): void {
     this.#leadership?.endLease();
   }

@@ -273,6 +273,8 @@ export interface RaftCore {
    * granted at once, even before older ones.
    */
   readIndex(now?: number, byLease?: boolean): number | undefined;
+  /** Whether a lease holds at `now`, and need not be renewed yet. `readIndex` renews it. */
+  hasFreshLease(now: number): boolean;
   /** Time may have passed that the clock did not show: ends the current lease. */
   endLease(): void;
   /** Everything up to `index`, whose entry has term `entryTerm`, is durable on this node. */

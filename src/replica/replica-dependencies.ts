@@ -15,6 +15,7 @@ import type { EntryBuffers } from "./log/entry-buffers.ts";
 import type { LogStore } from "./log/log-store.ts";
 import type { GroupReader } from "./read/group-reader.ts";
 import type { PauseDetector } from "./read/pause-detector.ts";
+import type { TermProbes } from "./read/term-probes.ts";
 import type { RequestStats } from "./request-stats.ts";
 import type { GroupSpace } from "./snapshot/group-space.ts";
 import type { SnapshotSizes } from "./snapshot/snapshot-format.ts";
@@ -69,6 +70,8 @@ export interface ReplicaDependencies {
   /** Queues a message to another member. */
   readonly send: (group: GroupId, message: GroupMessage) => void;
   readonly links: PeerLinks;
+  /** Shared by all replicas. Without it, reads take rounds of heartbeats. */
+  readonly probes?: Pick<TermProbes, "ask" | "isSupported"> | undefined;
   /** Without it, a replica never gives up its data. */
   readonly damage?: DamagePolicy | undefined;
 }

@@ -144,7 +144,7 @@ describe("a get that is answered at once", () => {
     });
   });
 
-  test("needs a group without other members", async () => {
+  test("needs a confirmation in a group with other voters", async () => {
     const hosts = new Hosts(3);
     const leader = await hosts.leaderOf(1);
     expect(leader.host.group(groupId(1))!.reads.answerAtOnce(shardId(0), get)).toBeUndefined();

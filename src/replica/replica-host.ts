@@ -14,7 +14,15 @@
  * does. It does not route requests to replicas: `src/routing` does.
  */
 
-import { type GroupId, type NodeId, type ShardId, SYSTEM_GROUP, shardOfGroup } from "../../protocol/ids.ts";
+import {
+  type GroupId,
+  type NodeId,
+  type ShardId,
+  SYSTEM_GROUP,
+  shardOfGroup,
+  TERM_ZERO,
+  type Term,
+} from "../../protocol/ids.ts";
 import { SHARDS_MAX } from "../../protocol/limits.ts";
 import type { QueueStatus } from "../../protocol/messages.ts";
 import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
@@ -35,6 +43,7 @@ import { LeaderBalancer, type LeaderPreference } from "./leader-balancer.ts";
 import { LogFlusher, type LogFlusherOptions } from "./log/log-flusher.ts";
 import { LogHistory } from "./log/log-history.ts";
 import type { LogStore } from "./log/log-store.ts";
+import { TermProbes } from "./read/term-probes.ts";
 import type { Replica } from "./replica.ts";
 import { ReplicaRemovals } from "./replica-removals.ts";
 import type { RequestStats } from "./request-stats.ts";
@@ -70,6 +79,8 @@ export interface HostDependencies extends TurnDependencies {
   readonly leaderPriority: (node: NodeId) => number;
   /** Whether this node may vote, acknowledge entries and campaign. Once true, it stays true. */
   readonly mayTakePart: () => boolean;
+  /** Whether all nodes of the cluster answer probes. */
+  readonly supportsProbes?: () => boolean;
   /** Whether this node's tables are damaged or incomplete. */
   readonly isDamaged?: () => boolean;
   /** Whether this node has just started, and still builds its search indexes, or those of one replica. */
@@ -110,7 +121,7 @@ const STALL_TICKS = 4;
  */
 const WAKE_AT_SILENCE = 0.25;
 
-export class ReplicaHost implements Omit<PeerListener, "reported"> {
+export class ReplicaHost implements Omit<PeerListener, "reported" | "heardTerms"> {
   readonly time: TimeBudget;
   /** Limits the work of each command that a replica or the coordinator executes. */
   readonly work: WorkMeter;
@@ -121,6 +132,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   readonly elections: ElectionLog;
   readonly pacer: WritePacer;
   readonly turns: TurnLoop;
+  readonly probes: TermProbes;
   readonly #deps: HostDependencies;
   readonly #groups = new Map<GroupId, Replica>();
   /** The replicas of `#groups`, sorted by group id. The system group comes first. */
@@ -205,7 +217,15 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       },
       timings,
     );
+    this.probes = new TermProbes({
+      self,
+      clock: env.clock,
+      network: deps.network,
+      isSupported: () => deps.supportsProbes?.() === true,
+      hasTurn: () => this.turns.isScheduled,
+    });
     this.turns = new TurnLoop(deps, {
+      probes: this.probes,
       pacer: this.pacer,
       flusher: this.#flusher,
       active: this.#active,
@@ -373,6 +393,11 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     // An empty append gets no reply either. The leader would send the same entries again after each reply.
     if (message.kind === "append" && !this.disk.takesEntries) replica.refuse(message, sentMs);
     else replica.receive(message, sentMs);
+  }
+
+  termOf(group: GroupId): Term {
+    const replica = this.#stopped || !this.#deps.mayTakePart() ? undefined : this.#groups.get(group);
+    return replica?.term ?? TERM_ZERO;
   }
 
   /** See `SealTracker.rewind`. */

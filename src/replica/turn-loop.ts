@@ -23,6 +23,7 @@ import { WORK } from "../time/kinds.ts";
 import type { TimeBudget } from "../time/time-budget.ts";
 import type { ActiveReplicas } from "./active-replicas.ts";
 import type { LogFlusher } from "./log/log-flusher.ts";
+import type { TermProbes } from "./read/term-probes.ts";
 import type { Replica } from "./replica.ts";
 import type { ApplyBuffer } from "./state/apply-buffer.ts";
 import type { WritePacer } from "./write-pacer.ts";
@@ -43,6 +44,7 @@ export interface TurnDependencies {
 }
 
 interface HostParts {
+  readonly probes: Pick<TermProbes, "send">;
   readonly pacer: Pick<WritePacer, "update">;
   readonly flusher: Pick<LogFlusher, "isFlushing" | "advanced" | "flush" | "wasBusy">;
   readonly active: Pick<ActiveReplicas, "activate">;
@@ -79,6 +81,10 @@ export class TurnLoop {
   /** Whether the loop is in the middle of applying entries, so that the engine may lack their writes. */
   get isApplying(): boolean {
     return this.#isApplying;
+  }
+
+  get isScheduled(): boolean {
+    return this.#turnScheduled;
   }
 
   wake(replica: Replica): void {
@@ -123,6 +129,7 @@ export class TurnLoop {
     time.enter(WORK.peers);
     this.#discountCommands();
     // Start to send and to sync first, so that the network and the disk work while this node applies entries.
+    this.#host.probes.send();
     network.flush();
     flusher.flush();
     time.enter(WORK.applying);

@@ -4,6 +4,7 @@
  */
 
 import type { AtomicRequest } from "../../protocol/client/coordinated.ts";
+import { isDirect } from "../../protocol/client/direct-query.ts";
 import type { FinishBatch, LockKeys } from "../../protocol/client/participant-requests.ts";
 import { setMark } from "../../protocol/client/read-mark.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
@@ -148,11 +149,12 @@ export class RaftMode implements Mode {
   answered(): void {}
 
   /**
-   * The fast path for reads of one key in a group with a single member. These reads do not wait for the end
-   * of the turn, and the forwarder need not track them.
+   * The fast path for reads of one key. These reads do not wait for the end of the turn, and the forwarder
+   * need not track them.
    */
   answerAtOnce(shard: ShardId, request: ShardRequest): ClientResponse | undefined {
-    if (request.kind !== "get" && request.kind !== "getWithRevision" && request.kind !== "exists")
+    const { kind } = request;
+    if (kind !== "get" && kind !== "getWithRevision" && kind !== "exists" && !isDirect(request))
       return undefined;
     const { host } = this.#deps;
     // While a replica applies entries, it replies to a write before the engine has stored it. The reply may

@@ -21,6 +21,7 @@
 
 import type { AtomicRequest } from "../../protocol/client/coordinated.ts";
 import type { CompareShard, MaintainDisk } from "../../protocol/client/damage-requests.ts";
+import type { DirectQuery } from "../../protocol/client/direct-query.ts";
 import { type LocalCall, withoutPop } from "../../protocol/client/local-pipeline.ts";
 import type { Caller } from "../../protocol/client/request-context.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
@@ -195,7 +196,7 @@ export class Router implements RequestHandler {
     else sink.reply(requestId, notYet(request.kind, feature));
   }
 
-  answerAtOnce(request: Get): ClientResponse | undefined {
+  answerAtOnce(request: Get | DirectQuery): ClientResponse | undefined {
     const { key, keyspace } = request;
     if (this.#isBootstrapping(request)) return undefined;
     if (keyspace !== undefined && this.#deps.keyspaces.refusal(keyspace) !== undefined) return undefined;

@@ -204,6 +204,7 @@ export class ReplicaFactory {
         },
         send: this.#deps.send,
         links: this.#deps.links,
+        probes: machine && host.probes,
         damage,
         wake: (replica) => host.turns.wake(replica),
         elections: host.elections,

@@ -1,38 +1,145 @@
 /**
- * Decides whether a read needs a round of heartbeats. `docs/internals/decisions/read-confirmations.md` has
- * the safety argument.
+ * Decides whether a leader may answer a read without a round of heartbeats.
+ * `docs/internals/decisions/read-confirmations.md` has the safety argument.
  */
 import { markedBy } from "../../../protocol/client/read-mark.ts";
-import type { GroupId, LogIndex, NodeId, Term } from "../../../protocol/ids.ts";
-import type { ReadRequest } from "../../../protocol/messages.ts";
+import type { ProbeListener } from "../../../protocol/client/request-context.ts";
+import { type GroupId, type LogIndex, type NodeId, TERM_ZERO, type Term } from "../../../protocol/ids.ts";
+import type { Consistency, ReadRequest } from "../../../protocol/messages.ts";
 import { isJoint } from "../../raft/configuration.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { RaftCore } from "../../raft/types.ts";
+import type { AppliedState } from "../applied-state.ts";
+import type { ReplicaDependencies } from "../replica-dependencies.ts";
+import type { Splitter } from "../split/splitter.ts";
+import type { DataAge } from "./data-age.ts";
 
-interface Leader {
-  readonly core: Pick<RaftCore, "role" | "term" | "commitIndex" | "membership">;
+type Dependencies = Pick<ReplicaDependencies, "self" | "group" | "clock" | "probes">;
+
+export interface LeaderParts {
+  readonly core: Pick<
+    RaftCore,
+    "role" | "term" | "commitIndex" | "membership" | "isSuspended" | "quiescent" | "hasFreshLease"
+  >;
+  readonly state: Pick<AppliedState, "index" | "hasData">;
+  readonly splits: Pick<Splitter, "mustRepeat">;
+  readonly age: Pick<DataAge, "noticePause">;
   readonly termOf: (index: LogIndex) => Term | undefined;
 }
 
-/** Whether `self` knows already that its commit index covers all writes from before the read began. */
-export function isConfirmed(
-  request: ReadRequest,
-  self: NodeId,
-  group: GroupId,
-  { core, termOf }: Leader,
-): boolean {
-  const { role, term, commitIndex } = core;
-  if (role !== "leader") return false;
-  const series = request.series;
-  if (series !== undefined && series.group === group && series.term === term) return true;
-  const sender = markedBy(request, group, term);
-  // A new leader does not know what is committed until it has committed an entry of its own term (Raft §8).
-  if (sender === undefined || termOf(commitIndex) !== term) return false;
-  const { index, configuration } = core.membership;
-  if (index > commitIndex || isJoint(configuration)) return false;
-  let confirming = 0;
-  for (const voter of configuration.voters) if (voter === self || voter === sender) confirming++;
-  return confirming >= majority(configuration.voters.length);
+const NO_NODES: readonly NodeId[] = [];
+/**
+ * After a probe has failed, reads take rounds of heartbeats for this long, so that they do not wait twice.
+ */
+const ROUNDS_MS = 1000;
+
+export class Confirmation {
+  readonly #deps: Dependencies;
+  readonly #parts: LeaderParts;
+  readonly #core: LeaderParts["core"];
+  /** The latest term in which this replica is known to have committed an entry. */
+  #committedTerm = TERM_ZERO;
+  /** Those that wait for the next probe, which has not left yet. */
+  #listeners: ProbeListener[] | undefined;
+  #roundsUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: Dependencies, parts: LeaderParts) {
+    this.#deps = deps;
+    this.#parts = parts;
+    this.#core = parts.core;
+  }
+
+  /** Whether this replica leads, and its applied state has every write that it knows to be committed. */
+  get isCurrent(): boolean {
+    const { state, splits } = this.#parts;
+    const core = this.#core;
+    if (core.role !== "leader" || core.isSuspended || !state.hasData || splits.mustRepeat) return false;
+    return state.index === core.commitIndex;
+  }
+
+  /**
+   * Whether the read's series or mark proves that the commit index covers all writes from before the read.
+   */
+  covers(request: ReadRequest): boolean {
+    const { group } = this.#deps;
+    const { role, term } = this.#core;
+    if (role !== "leader") return false;
+    const series = request.series;
+    if (series !== undefined && series.group === group && series.term === term) return true;
+    const sender = markedBy(request, group, term);
+    return sender !== undefined && this.#isMajorityWith([sender]);
+  }
+
+  /** Like `covers`, but also accepts the proofs that hold only for this moment: a sole voter, and a lease. */
+  coversNow(request: ReadRequest & { readonly consistency: Consistency }): boolean {
+    if (this.#core.role !== "leader") return false;
+    if (this.#isMajorityWith(NO_NODES) || this.covers(request)) return true;
+    if (request.consistency !== "lease") return false;
+    // Read the clock only after `noticePause`. With an earlier time, an expired lease could seem valid.
+    this.#parts.age.noticePause();
+    return this.#core.hasFreshLease(this.#deps.clock.nowMs());
+  }
+
+  /** A quiescent group takes a round of heartbeats instead, which wakes it. */
+  get mayProbe(): boolean {
+    const { probes, clock } = this.#deps;
+    const core = this.#core;
+    if (core.role !== "leader" || core.isSuspended || core.quiescent || !this.#isSettled) return false;
+    if (core.membership.configuration.voters.length === 1 || !probes?.isSupported) return false;
+    return this.#listeners !== undefined || clock.nowMs() >= this.#roundsUntilMs;
+  }
+
+  /** Tells `listener` the result of a probe that leaves after this call. Check `mayProbe` first. */
+  probe(listener: ProbeListener): void {
+    this.#listeners ??= this.#ask();
+    this.#listeners.push(listener);
+  }
+
+  #ask(): ProbeListener[] {
+    const { group, probes, clock } = this.#deps;
+    const core = this.#core;
+    const { term } = core;
+    const listeners: ProbeListener[] = [];
+    const inTerm: NodeId[] = [];
+    let isConfirmed = false;
+    probes!.ask({
+      group,
+      voters: core.membership.configuration.voters,
+      leaving: () => {
+        this.#listeners = undefined;
+      },
+      answered: (from, theirTerm) => {
+        if (core.role !== "leader" || core.term !== term) return true;
+        if (theirTerm === term) inTerm.push(from);
+        isConfirmed = this.#isMajorityWith(inTerm);
+        return isConfirmed;
+      },
+      ended: () => {
+        if (!isConfirmed) this.#roundsUntilMs = clock.nowMs() + ROUNDS_MS;
+        for (const listener of listeners) listener.probed(isConfirmed ? group : undefined, term);
+      },
+    });
+    return listeners;
+  }
+
+  /** Whether this leader and `others`, which were in its term after a read had begun, confirm that read. */
+  #isMajorityWith(others: readonly NodeId[]): boolean {
+    const { self } = this.#deps;
+    const { voters } = this.#core.membership.configuration;
+    let confirming = 0;
+    for (const voter of voters) if (voter === self || others.includes(voter)) confirming++;
+    return confirming >= majority(voters.length) && this.#isSettled;
+  }
+
+  /** Whether the leader knows what is committed, and which voters would have to elect its successor. */
+  get #isSettled(): boolean {
+    const { term, commitIndex, membership } = this.#core;
+    // A new leader does not know what is committed until it has committed an entry of its own term (Raft §8).
+    if (this.#committedTerm !== term && this.#parts.termOf(commitIndex) !== term) return false;
+    this.#committedTerm = term;
+    const { index, configuration } = membership;
+    return !(index > commitIndex || isJoint(configuration));
+  }
 }
 
 /** Records in the series of a read, if it has one, that the read is confirmed and its index is applied. */

@@ -1,3 +1,4 @@
+import { type DirectQuery, isDirect } from "../../../protocol/client/direct-query.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
@@ -50,6 +51,9 @@ const NEEDS_LEADER = errorResponse(
   "CROSS_SHARD",
   "the first atomic read of several shards pins the group, which a stale read cannot do; send it to the leader",
 );
+
+/** The result of a `DirectQuery` whose reply is long or an error. The caller must send an ordinary query. */
+export const NOT_DIRECT = errorResponse("TOO_LARGE", "the command cannot be answered on the fast path");
 
 export class GroupReader {
   readonly #deps: GroupReaderDependencies;
@@ -116,6 +120,7 @@ export class GroupReader {
           ? undefined
           : snapshots.open(home, request.keyspace, request.leaseMs, time.logMs);
       case "query":
+        if (isDirect(request)) return this.#runDirect(home, request, time, locks, mayMiss);
         response = this.#runCommands(home, request, ageMs, time, locks, mayMiss);
         if (response === LOCKED || response === ON_DISK) return response;
         if (transaction.metOverdueKey) this.#deps.runner.discardResult?.();
@@ -194,6 +199,29 @@ export class GroupReader {
     if (scope.hasMissed)
       prefetchKeys(machine.data, scope, request.keyspace, runner.declaredKeys(request, UNMETERED));
     return reply instanceof Uint8Array ? { kind: "value", value: reply, ageMs } : reply;
+  }
+
+  #runDirect(
+    home: ShardId,
+    request: DirectQuery,
+    time: Readonly<ReadTime>,
+    locks: LockTable | undefined,
+    mayMiss: boolean,
+  ): ClientResponse | undefined {
+    const transaction = this.#transaction;
+    const { scope } = transaction;
+    transaction.begin(home, request.keyspace, time, undefined, Number.POSITIVE_INFINITY);
+    scope.respect(locks);
+    scope.mayMiss = mayMiss;
+    scope.allowMisses(true);
+    try {
+      const value = this.#deps.runner.runDirect?.(request, transaction, this.#deps.work);
+      const obstacle = scope.takeObstacle();
+      if (obstacle !== undefined || transaction.metOverdueKey) return obstacle;
+      return value === undefined ? NOT_DIRECT : { kind: "value", value, ageMs: 0 };
+    } finally {
+      scope.allowMisses(false);
+    }
   }
 
   #explain(shard: ShardId, { key, keyspace }: Explain, time: Readonly<ReadTime>): ClientResponse {

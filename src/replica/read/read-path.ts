@@ -1,22 +1,22 @@
 /**
  * The reads of one replica. A linearizable read must see every write that was acknowledged before it arrived.
  * So it waits until a majority confirms that this node still leads (ReadIndex, Raft thesis §6.4), and until
- * everything committed by then is applied. A lease replaces the round to the majority where the read allows
- * it, and some reads are confirmed already when they arrive (`confirmation.ts`). A stale read is answered at
- * once, by any replica.
+ * everything committed by then is applied. The confirmation usually comes from a probe, and otherwise from a
+ * round of heartbeats. A lease replaces both where the read allows it, and some reads are confirmed already
+ * when they arrive (`confirmation.ts`). A stale read is answered at once, by any replica.
  *
  * A transaction across groups may be acknowledged before this group has applied its part. So a read of a
  * locked key waits for that part too.
  */
 
+import type { DirectQuery } from "../../../protocol/client/direct-query.ts";
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { LEADER_BUSY } from "../../../protocol/errors.ts";
-import { INDEX_ZERO, type LogIndex, type ShardId, TERM_ZERO, type Term } from "../../../protocol/ids.ts";
+import type { LogIndex, ShardId, Term } from "../../../protocol/ids.ts";
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import type { ClientResponse, ReadRequest } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import { failureResponse } from "../../net/request-failure.ts";
-import { isOnlyMember, type Membership } from "../../raft/configuration.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
 import { damageOf } from "../../storage/storage-error.ts";
 import type { DiskWait } from "../../storage/table/disk-wait.ts";
@@ -31,9 +31,10 @@ import type { ReplicaDependencies, ReplicaLimits } from "../replica-dependencies
 import { UNFINISHED } from "../search/unfinished.ts";
 import type { Splitter } from "../split/splitter.ts";
 import { notLeader, overloaded, type WriteQueue } from "../write/write-queue.ts";
-import { confirmSeries, isConfirmed } from "./confirmation.ts";
+import { Confirmation, confirmSeries } from "./confirmation.ts";
 import { COUNTED_ENTRIES_PER_SLICE } from "./count-keys.ts";
 import type { DataAge } from "./data-age.ts";
+import { NOT_DIRECT } from "./group-reader.ts";
 import { ReadQueue, type WaitingRead } from "./read-queue.ts";
 import type { ReadTime } from "./read-transaction.ts";
 import { continuationOf, SKIPPED_KEYS_PER_STEP } from "./scan-page.ts";
@@ -52,6 +53,7 @@ type Dependencies = Pick<
   | "machine"
   | "disk"
   | "damage"
+  | "probes"
 > & { readonly limits: Pick<ReplicaLimits, "waitingRequestsMax" | "backlog"> };
 
 interface Parts {
@@ -68,7 +70,9 @@ interface Parts {
 }
 
 /** A read of a single key. It is fast unless the value is large. */
-export type KeyRead = Extract<ReadRequest, { readonly kind: "get" | "getWithRevision" | "exists" }>;
+export type KeyRead =
+  | Extract<ReadRequest, { readonly kind: "get" | "getWithRevision" | "exists" }>
+  | DirectQuery;
 
 /** A read whose execution is put off, usually because it is long and would delay short reads. */
 interface PostponedRead {
@@ -112,8 +116,8 @@ const PREPARATIONS_MAX = 256;
 const RESTARTS_PER_DOUBLING = 32;
 
 /**
- * When a read needs the disk, the next reads probably do too. So the fast path, `answerAtOnce`, is then
- * skipped for this many calls, to avoid lookups that would fail and have to be repeated.
+ * When a read is long or needs the disk, the next reads are probably similar. So the fast path,
+ * `answerAtOnce`, is then skipped for this many calls, to avoid lookups that would have to be repeated.
  */
 const SKIPPED_AT_ONCE = 15;
 
@@ -142,6 +146,7 @@ export class ReadPath {
   readonly #core: RaftCore;
   readonly #state: AppliedState;
   readonly #queue = new ReadQueue();
+  readonly #confirmation: Confirmation;
   /** Scans and reads of long values, in the order in which `servePostponed` answers them. */
   readonly #postponed: PostponedRead[] = [];
   /** Redis commands that wait for the time budget. They take turns with `#postponed`. */
@@ -158,21 +163,16 @@ export class ReadPath {
   #startCpuMs = 0;
   #skippedAtOnce = 0;
   #lostRounds = 0;
+  /** The number by which `#queue` knows the latest probe. */
+  #probeRound = 0;
   /** The times that a read needs to decide whether a key has expired. All reads reuse this object. */
   readonly #time: ReadTime = { index: 0, logMs: 0, clockMs: 0, wallMs: 0, checksClockExpiry: false };
-  /**
-   * A cache for `answerAtOnce`: the applied index, term and membership at which this replica was last allowed
-   * to answer a read at once. While all three are unchanged, the log need not be checked again.
-   */
-  #decidedAlone: { readonly index: LogIndex; readonly term: Term; readonly membership?: Membership } = {
-    index: INDEX_ZERO,
-    term: TERM_ZERO,
-  };
 
   constructor(deps: Dependencies, parts: Parts) {
     this.waitingMax =
       deps.limits.waitingRequestsMax * (deps.space === undefined ? 1 : widthOf(deps.space.shards));
     this.#parked = new Parked(parts.wake);
+    this.#confirmation = new Confirmation(deps, parts);
     this.#deps = deps;
     this.#parts = parts;
     this.#core = parts.core;
@@ -209,7 +209,7 @@ export class ReadPath {
       return;
     }
     const read = { home, request, sink, requestId, startedMs: nowMs };
-    if (isConfirmed(request, this.#deps.self, this.#deps.group, this.#parts)) {
+    if (this.#confirmation.covers(request)) {
       this.#parts.noteWork();
       this.#queue.addConfirmed(read, this.#core.commitIndex);
     } else this.#queue.add(read);
@@ -217,46 +217,36 @@ export class ReadPath {
   }
 
   /**
-   * A fast path for a linearizable read of one key. If this replica is the group's only member, no other node
-   * can be the leader. So once it has applied all committed entries, it answers at once, unless the response
-   * is long or the read must wait for a lock, a log entry or the disk. In all other cases the result is
-   * `undefined`, and the caller must use `add`.
+   * The fast path for a read of one key. A leader that is confirmed, and has applied all committed entries,
+   * answers at once, unless the response is long or the read must wait for a lock, a log entry or the disk.
+   * In all other cases the result is `undefined`. The caller must then use `add`, or ask again after a probe
+   * if the request's `waiter` has begun to wait.
    *
    * The caller must first commit buffered writes to the engine. The response is valid only until the next
    * call into the engine.
    */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
-    if (!this.#decidesAlone) return undefined;
-    this.#parts.noteWork();
     if (this.#skippedAtOnce > 0) {
       this.#skippedAtOnce--;
       return undefined;
     }
+    const confirmation = this.#confirmation;
+    const { series, waiter } = request;
+    if (!confirmation.coversNow(request)) {
+      if (request.consistency === "linearizable" && waiter && confirmation.mayProbe && waiter.beginWait())
+        confirmation.probe(waiter);
+      return undefined;
+    }
+    if (!confirmation.isCurrent) return undefined;
+    this.#parts.noteWork();
     const response = this.#read(home, request, 0, this.#timeOfRead(true));
-    if (response === ON_DISK) this.#skippedAtOnce = SKIPPED_AT_ONCE;
-    if (response === undefined || response === LOCKED || response === ON_DISK) return undefined;
-    if (costOf(response) > LONG_BYTES) return undefined;
-    this.#deps.stats.read(0);
+    if (response === undefined || response === LOCKED) return undefined;
+    if (response === ON_DISK || response === NOT_DIRECT || costOf(response) > LONG_BYTES) {
+      this.#skippedAtOnce = SKIPPED_AT_ONCE;
+      return undefined;
+    }
+    this.#deps.stats.read(series?.group === undefined ? 0 : (waiter?.waitedMs ?? 0));
     return response;
-  }
-
-  get #decidesAlone(): boolean {
-    const core = this.#core;
-    const { index } = this.#state;
-    if (core.role !== "leader" || core.quiescent || index !== core.commitIndex) return false;
-    const { membership, term } = core;
-    const known = this.#decidedAlone;
-    if (known.index === index && known.term === term && known.membership === membership) return true;
-    // The last applied entry must be of the current term. Until then, a new leader does not know which
-    // entries are committed (Raft §8).
-    if (
-      !isOnlyMember(membership.configuration, this.#deps.self) ||
-      membership.index > index ||
-      this.#parts.termOf(index) !== term
-    )
-      return false;
-    this.#decidedAlone = { index, term, membership };
-    return true;
   }
 
   /**
@@ -320,7 +310,7 @@ export class ReadPath {
     }
   }
 
-  /** Starts a ReadIndex round for the newly queued reads, or refuses them if this node does not lead. */
+  /** Starts a probe or a round for the newly queued reads, or refuses them if this node does not lead. */
   submit(): void {
     if (!this.#queue.hasUnconfirmed) return;
     this.#parts.noteWork();
@@ -329,9 +319,22 @@ export class ReadPath {
     // expired lease could seem valid.
     const nowMs = this.#deps.clock.nowMs();
     this.#deps.stats.errors += this.#queue.submit(
-      (byLease) => this.#core.readIndex(nowMs, byLease),
+      (byLease) =>
+        !byLease && this.#confirmation.mayProbe ? this.#probe() : this.#core.readIndex(nowMs, byLease),
       notLeader,
     );
+  }
+
+  #probe(): number {
+    const round = --this.#probeRound;
+    this.#confirmation.probe({
+      probed: (group) => {
+        if (group === undefined) this.#queue.gatherAgain(round);
+        else this.#queue.granted(round, this.#core.commitIndex);
+        this.#parts.wake();
+      },
+    });
+    return round;
   }
 
   /** Updates the queue with the ReadIndex rounds that the Raft core has confirmed or lost. */

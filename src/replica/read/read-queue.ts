@@ -4,7 +4,10 @@ import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import type { ErrorResponse, ReadRequest } from "../../../protocol/messages.ts";
 
 const NOT_IN_TIME = errorResponse("UNAVAILABLE", "no majority confirmed this read in time");
-/** Stands for the round of reads that need none. The Raft core numbers its rounds from 1. */
+/**
+ * Stands for the round of reads that need none. The Raft core numbers its rounds from 1, and probes have
+ * negative numbers.
+ */
 const NO_ROUND = 0;
 
 export interface WaitingRead {
@@ -112,6 +115,12 @@ export class ReadQueue {
   /** Records that a round was confirmed. Its reads can be served once `index` is applied. */
   granted(round: number, index: LogIndex): void {
     for (const waiting of this.#rounds) if (waiting.round === round) waiting.index = index;
+  }
+
+  /** Returns the reads of a probe that has failed to those that wait for `submit`. */
+  gatherAgain(round: number): void {
+    const at = this.#rounds.findIndex((waiting) => waiting.round === round);
+    if (at >= 0) this.#gathered = this.#rounds.splice(at, 1)[0]!.reads.concat(this.#gathered);
   }
 
   /**

@@ -39,7 +39,8 @@ class Cluster {
     cluster.leader = cluster.machines.find(leads)!;
     const value = utf8("v");
     await cluster.answer({ kind: "put", stamp: NO_SESSION, key: KEY, value, condition: "always" });
-    expect(await cluster.read("linearizable")).toBe("v");
+    // Only a round of heartbeats begins a lease, and a linearizable read would take a probe.
+    expect(await cluster.read("lease")).toBe("v");
     return cluster;
   }
 

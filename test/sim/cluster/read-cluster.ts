@@ -8,7 +8,7 @@ import { VirtualClock } from "../../support/virtual-clock.ts";
 import { RedisConnection } from "../clients/redis-connection.ts";
 import { bootFounders } from "../world/boot-founders.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
-import { visitMessages } from "../world/message-frames.ts";
+import { visitMessages, visitProbes } from "../world/message-frames.ts";
 import { MemoryNetwork } from "../world/network.ts";
 
 type Choices = Partial<Parameters<typeof bootFounders>[1]>;
@@ -107,15 +107,20 @@ export class ReadCluster {
     return this.run((await this.connect(machine))(...commands));
   }
 
-  /** Sends a pipeline, and counts the rounds of heartbeats and the round trips besides the client's own. */
+  /**
+   * Sends a pipeline, and counts the rounds, of heartbeats or of probes, and the round trips besides the
+   * client's own.
+   */
   async measure(machine: SimulatedMachine, ...commands: string[]) {
     const send = await this.connect(machine);
     const rounds = new Set<string>();
-    this.network.onSend = (from, to, bytes) =>
+    this.network.onSend = (from, to, bytes) => {
+      visitProbes(bytes, (group, id) => rounds.add(`${group} probe ${id}`));
       visitMessages(from, to, bytes, (group, message) => {
         if (message.kind === "heartbeat" && message.readRound > 0)
           rounds.add(`${group} ${message.readRound}`);
       });
+    };
     using _latency = spyOn(this.network, "latencyMs").mockReturnValue(ROUND_TRIP_MS / 2);
     const startMs = this.clock.nowMs();
     // `run` may advance the clock beyond the last reply.

@@ -530,6 +530,23 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "new-leader-accepts-a-mark": "a new leader ignores marks until it has committed an entry",
     "mark-is-sent-before-its-level": "at feature level 7, a read through a follower",
   },
+  "test/sim/cluster/read-probes.test.ts": {
+    "deposed-leader-accepts-a-probe": "a deposed leader does not answer",
+    "fast-path-misses-an-unapplied-entry": "a confirmed read waits for an entry that is committed",
+    "fast-path-uses-an-expired-lease": "a read with a lease takes the fast path",
+    "later-read-uses-the-connections-probe": "confirmation does not cover a read that arrives later",
+    "later-read-is-handed-over-as-confirmed": "a read that arrives later does not join",
+    "confirmation-outlasts-an-ordinary-command": "a command on the ordinary path ends",
+  },
+  "src/replica/read/confirmation.test.ts": {
+    "probe-outlives-the-leadership": "an answer does not count after a change to",
+    "probe-confirms-a-later-read": "a probe does not confirm a read that arrives after it has left",
+    "one-answer-of-five-voters-suffices": "five voters need the answers of two distinct others",
+    "former-voter-answers-a-probe": "an answer counts in the configuration at its arrival",
+    "fast-path-without-data": "a leader that lacks its data answers nothing at once",
+    "fast-path-while-suspended": "a leader that is suspended answers nothing at once",
+    "fast-path-before-a-repeated-split": "a leader that must repeat a split answers nothing at once",
+  },
   "test/sim/cluster/read-series.test.ts": {
     "later-read-joins-a-series": "a read that arrives after its batch has left needs another round",
     "series-is-confirmed-for-all-groups": "a scan needs a round in each group",

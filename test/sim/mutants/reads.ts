@@ -3,13 +3,19 @@ import { type Mutant, mutant } from "./mutant.ts";
 
 const MARK = "protocol/client/read-mark.ts";
 const CONFIRMATION = "src/replica/read/confirmation.ts";
+const FAST_PATH = "src/server/redis/connection/fast-path.ts";
 const MODE = "src/routing/raft-mode.ts";
 
 export const READ_MUTANTS: readonly Mutant[] = [
   mutant("deposed-leader-accepts-a-mark", MARK, " && senderTerm === term", ""),
   mutant("relay-passes-a-mark-on", MARK, "request.ownTerm!", "request.senderTerm ?? request.ownTerm!"),
-  mutant("learner-confirms-a-read", CONFIRMATION, "return confirming >=", "return 2 >="),
-  mutant("two-of-five-voters-confirm-a-read", CONFIRMATION, "majority(configuration.voters.length)", "2"),
+  mutant("learner-confirms-a-read", CONFIRMATION, "return confirming >=", "return 1 + others.length >="),
+  mutant(
+    "two-of-five-voters-confirm-a-read",
+    CONFIRMATION,
+    "majority(voters.length)",
+    "Math.min(2, voters.length)",
+  ),
   mutant(
     "mark-counts-during-a-change-of-members",
     CONFIRMATION,
@@ -18,7 +24,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
   ),
   mutant("mark-has-the-term-of-the-parent", MODE, "own.term", "host.replicaOf(shardId(0))!.term"),
   mutant("child-accepts-a-mark-of-its-parent", MARK, "senderGroup === group && ", ""),
-  mutant("new-leader-accepts-a-mark", CONFIRMATION, " || termOf(commitIndex) !== term", ""),
+  mutant("new-leader-accepts-a-mark", CONFIRMATION, "this.#parts.termOf(commitIndex) !== term", "false"),
   mutant("mark-is-sent-before-its-level", MODE, 'features.isActive("readMarks")', "true"),
   mutant(
     "later-read-joins-a-series",
@@ -27,4 +33,52 @@ export const READ_MUTANTS: readonly Mutant[] = [
     "",
   ),
   mutant("series-is-confirmed-for-all-groups", CONFIRMATION, "series.group === group && ", ""),
+  mutant("deposed-leader-accepts-a-probe", CONFIRMATION, "if (theirTerm === term) ", ""),
+  mutant(
+    "probe-outlives-the-leadership",
+    CONFIRMATION,
+    'core.role !== "leader" || core.term !== term',
+    "false",
+  ),
+  mutant("probe-confirms-a-later-read", CONFIRMATION, "this.#listeners = undefined;", ""),
+  mutant(
+    "one-answer-of-five-voters-suffices",
+    CONFIRMATION,
+    "this.#isMajorityWith(inTerm)",
+    "inTerm.length > 0",
+  ),
+  mutant(
+    "former-voter-answers-a-probe",
+    CONFIRMATION,
+    "return confirming >=",
+    "return 1 + new Set(others).size >=",
+  ),
+  mutant("fast-path-without-data", CONFIRMATION, " || !state.hasData", ""),
+  mutant("fast-path-while-suspended", CONFIRMATION, "core.isSuspended || !state", "!state"),
+  mutant("fast-path-before-a-repeated-split", CONFIRMATION, " || splits.mustRepeat", ""),
+  mutant(
+    "fast-path-misses-an-unapplied-entry",
+    "src/replica/read/read-path.ts",
+    "!confirmation.isCurrent",
+    "false",
+  ),
+  mutant(
+    "fast-path-uses-an-expired-lease",
+    CONFIRMATION,
+    "hasFreshLease(this.#deps.clock.nowMs())",
+    "hasFreshLease(0)",
+  ),
+  mutant("later-read-uses-the-connections-probe", FAST_PATH, "if (!isProbed) this.group = undefined;", ""),
+  mutant(
+    "later-read-is-handed-over-as-confirmed",
+    FAST_PATH,
+    " || this.#parsedBytes > this.#probedBytes",
+    "",
+  ),
+  mutant(
+    "confirmation-outlasts-an-ordinary-command",
+    FAST_PATH,
+    "return;\n    this.group = undefined;",
+    "return;",
+  ),
 ];

@@ -11,6 +11,7 @@ import {
   PEER_TYPES,
 } from "../../../protocol/peer/peer-codec.ts";
 import type { ConfigurationReport, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
+import { decodeProbe } from "../../../protocol/peer/probe-codec.ts";
 import { decodeReplicaMessages, type ReplicaMessage } from "../../../src/leaderless/replica-messages.ts";
 
 /** A frame in a part of a byte stream, with its length field. */
@@ -28,6 +29,7 @@ interface Piece {
   /** It is a part of a long frame. */
   readonly isPart: boolean;
   readonly isHello: boolean;
+  readonly isProbe: boolean;
 }
 
 const OTHER = {
@@ -37,6 +39,7 @@ const OTHER = {
   isReport: false,
   isPart: false,
   isHello: false,
+  isProbe: false,
 };
 const LENGTH_BYTES = 4;
 const REQUEST_ID_OFFSET = 6;
@@ -65,6 +68,7 @@ export function messageFrames(bytes: Uint8Array): Piece[] {
       isReport: type === PEER_TYPES.report,
       isPart: type === PEER_TYPES.part,
       isHello: type === PEER_TYPES.hello,
+      isProbe: type === PEER_TYPES.probe,
     });
     start = end;
   }
@@ -124,6 +128,17 @@ export function visitReplicaMessages(bytes: Uint8Array, visit: (message: Replica
   for (const { start, end, isLeaderless } of messageFrames(bytes)) {
     if (isLeaderless)
       decodeReplicaMessages(bytes.subarray(start + HEADER_BYTES, end - CHECKSUM_BYTES), visit);
+  }
+}
+
+/** Visits each group that the probes in `bytes` name. */
+export function visitProbes(bytes: Uint8Array, visit: (group: GroupId, id: number) => void): void {
+  for (const { start, end, isProbe } of messageFrames(bytes)) {
+    if (!isProbe) continue;
+    const requestId = uint32At(bytes, start + REQUEST_ID_OFFSET);
+    const body = bytes.subarray(start + HEADER_BYTES, end - CHECKSUM_BYTES);
+    for (const group of decodeProbe({ type: PEER_TYPES.probe, flags: 0, requestId, body }))
+      visit(group, requestId);
   }
 }
 

@@ -204,6 +204,7 @@ export class Member {
         sendToReplica: silent,
         ...FAST_LINKS,
         report: silent,
+        probe: () => false,
         lagMs: () => 0,
         silentMs: (node) => {
           hosts.watched.add(node);

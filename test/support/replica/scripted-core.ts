@@ -92,6 +92,9 @@ export class ScriptedCore implements RaftCore {
   changeMembers(): "notLeader" {
     return "notLeader";
   }
+  hasFreshLease(): boolean {
+    return false;
+  }
   endLease(): void {}
   readonly quiescent = false;
   quiesce(): boolean {

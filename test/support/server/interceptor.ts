@@ -1,3 +1,4 @@
+import type { DirectQuery } from "../../../protocol/client/direct-query.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../../protocol/client/request-handler.ts";
 import {
   type ClientRequest,
@@ -45,7 +46,7 @@ export class Interceptor implements RequestHandler {
     else this.release({ request, sink, requestId, routing });
   }
 
-  answerAtOnce(request: Get): ClientResponse | undefined {
+  answerAtOnce(request: Get | DirectQuery): ClientResponse | undefined {
     if (this.held !== undefined || this.answer !== undefined) return undefined;
     const response = this.#node.answerAtOnce?.(request);
     if (response !== undefined) this.executed++;

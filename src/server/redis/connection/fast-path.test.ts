@@ -1,11 +1,13 @@
 import { expect, spyOn, test } from "bun:test";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { utf8 } from "../../../lib/bytes.ts";
+import { FastPath, SHORT_READS } from "./fast-path.ts";
 
 const start = serverPerTest();
 
@@ -185,3 +187,177 @@ test("a GET in a dropped keyspace fails", async () => {
   await handler.send({ kind: "dropKeyspace", id, forwarded: false }, "integer");
   expect(await client.call("GET", "a")).toMatch(/^-.*dropped/);
 });
+
+/** By type: a command that creates the key `k`, and the arguments after the key of each read. */
+const READS = {
+  string: [
+    "SET k value PXAT 4102444800000",
+    { strlen: "", exists: "", type: "", expiretime: "", pexpiretime: "" },
+  ],
+  persistent: ["SET k value", { ttl: "", pttl: "" }],
+  hash: [
+    "HSET k f 1 g 22",
+    { hget: "f", hmget: "f x g", hexists: "f", hlen: "", hstrlen: "g", hgetall: "", hkeys: "", hvals: "" },
+  ],
+  list: ["RPUSH k a b c", { llen: "", lindex: "-1", lrange: "1 -1" }],
+  set: ["SADD k a b", { scard: "", sismember: "a", smismember: "a x", smembers: "" }],
+  zset: [
+    "ZADD k 1.5 a 2 b",
+    {
+      zcard: "",
+      zscore: "a",
+      zmscore: "a x",
+      zrank: "b WITHSCORE",
+      zrevrank: "b",
+      zcount: "2 +inf",
+      zrange: "0 -1 WITHSCORES",
+      zrevrange: "0 0",
+      zrangebyscore: "-inf 1.5",
+      zrevrangebyscore: "+inf 0 LIMIT 1 1",
+    },
+  ],
+  stream: ["XADD k 1-1 f v", { xlen: "", xrange: "- +", xrevrange: "+ - COUNT 1" }],
+} as const;
+const ALL_READS = Object.values(READS).flatMap(([, reads]) =>
+  Object.entries(reads).map(([name, args]) => `${name} k ${args}`.trim().split(" ")),
+);
+
+test("each short read has a case", () => {
+  expect(ALL_READS.map(([name]) => name).sort()).toEqual([...SHORT_READS].map(({ name }) => name).sort());
+});
+
+test.each(["2", "3"])(
+  "in RESP%s, a short read has the reply of the ordinary path, for every kind of key",
+  async (version) => {
+    const { port, handler } = await start();
+    using fast = await RespClient.connect(port);
+    using ordinary = await RespClient.connect(port);
+    for (const client of [fast, ordinary]) await client.call("HELLO", version);
+    await ordinary.call("CLIENT", "NO-TOUCH", "ON");
+    const execute = spyOn(handler, "execute");
+    for (const [create, own] of [
+      ...Object.values(READS),
+      ["DEL k", {}],
+      ["SET k expired PXAT 1", {}],
+    ] as const) {
+      await ordinary.pipeline([["DEL", "k"], create.split(" ")]);
+      for (const read of ALL_READS) {
+        for (const args of [read, read.slice(0, -1), [...read, "surplus"]])
+          expect(await fast.call(...args), args.join(" ")).toBe(await ordinary.call(...args));
+        if (!(read[0]! in own)) continue;
+        // After an error, the leader skips the fast path for a few reads.
+        await eventually(
+          `${read[0]} takes the fast path`,
+          async () => {
+            execute.mockClear();
+            const reply = await fast.call(...read);
+            const isFast = execute.mock.calls.every(([{ kind }]) => kind === "topology");
+            expect(reply).toBe(await ordinary.call(...read));
+            expect(reply).not.toStartWith("-");
+            return isFast;
+          },
+          { intervalMs: 0 },
+        );
+      }
+    }
+  },
+);
+
+test("each short read needs its own permission, and its denial is logged once", async () => {
+  const { port } = await start();
+  using admin = await RespClient.connect(port);
+  using client = await RespClient.connect(port);
+  await admin.call("ACL", "SETUSER", "app", "on", "nopass");
+  await client.call("AUTH", "app", "any");
+  for (const read of ALL_READS) {
+    const name = read[0]!;
+    for (const [rules, isAllowed] of [
+      [`~k -@all +${name}`, true],
+      [`~k +@all -${name}`, false],
+      ["~other +@all", false],
+      ["~k +@all resetkeyspaces keyspace=2", false],
+    ] as const) {
+      await admin.pipeline([
+        ["ACL", "LOG", "RESET"],
+        `ACL SETUSER app resetkeys allkeyspaces ${rules}`.split(" "),
+      ]);
+      // Enough reads that some are tried on the fast path, even after an error.
+      for (let i = 0; i < 10; i++)
+        expect((await client.call(...read)).startsWith("-NOPERM"), `${name}: ${rules}`).toBe(!isAllowed);
+      expect(await admin.call("ACL", "LOG")).toMatch(
+        isAllowed ? /^\*0/ : /^\*1\r\n\*\d+\r\n\$5\r\ncount\r\n:10\r\n/,
+      );
+    }
+  }
+  await admin.pipeline(
+    ["root on nopass ~* &* +@all", "default off"].map((it) => `ACL SETUSER ${it}`.split(" ")),
+  );
+  using stranger = await RespClient.connect(port);
+  for (const read of ALL_READS) expect(await stranger.call(...read)).toStartWith("-NOAUTH");
+});
+
+test("a short read does not return a field or key that has expired by the clock", async () => {
+  const clock = pushableClock();
+  const wallOffsetMs = clock.wallMs() - clock.nowMs();
+  clock.wallMs = () => Math.floor(wallOffsetMs + clock.nowMs());
+  const { port } = await start({}, { clock });
+  using client = await RespClient.connect(port);
+  await client.pipeline(
+    ["HSET h f 1 g 2", "HPEXPIRE h 5000 FIELDS 1 f", "SADD s a", "PEXPIRE s 9000"].map((it) => it.split(" ")),
+  );
+  clock.push(6000);
+  expect(await client.call("HLEN", "h")).toBe(":1");
+  clock.push(4000);
+  expect(await client.call("SCARD", "s")).toBe(":0");
+});
+
+/** A client of the leader of three nodes, whose reads wait for the answer to a probe until `resume`. */
+async function waitingReader(stack: AsyncDisposableStack, ...commands: string[]) {
+  const nodes = await startMemoryNodes(3, { secrets: () => ["s".repeat(32)] });
+  stack.defer(async () => void (await Promise.all(nodes.map(({ node }) => node.stop()))));
+  const probed = stack.use(spyOn(FastPath.prototype, "probed"));
+  const port = await eventually("a read waits for a probe", async () => {
+    for (const { port } of nodes) {
+      using client = await RespClient.connect(port);
+      await client.pipeline([["SET", "a", "1"]]);
+      await client.call("GET", "a");
+      if (probed.mock.calls.length > 0) return port;
+    }
+  });
+  const client = await RawClient.connect(port);
+  stack.defer(() => client.close());
+  probed.mockClear().mockImplementation(() => {});
+  client.write(commands.map(written).join(""));
+  await waitFor(() => probed.mock.calls.length > 0);
+  const [connection, args] = [probed.mock.contexts[0] as FastPath, probed.mock.calls[0]!];
+  probed.mockRestore();
+  return {
+    client,
+    admin: stack.use(await RespClient.connect(port)),
+    resume: () => connection.probed(...args),
+  };
+}
+
+test.each(["GET a", "STRLEN a"])(
+  "a client that half-closes while %s waits for a probe gets its replies",
+  async (read) => {
+    await using stack = new AsyncDisposableStack();
+    const { client, admin, resume } = await waitingReader(stack, read, "EXISTS a");
+    client.shutdown();
+    await admin.call("SET", "b", "1");
+    resume();
+    expect(await client.end()).toMatch(/^(\$1\r\n|:)1\r\n:1\r\n$/);
+  },
+);
+
+test.each(["GET a", "STRLEN a"])(
+  "a permission that is revoked while %s waits for a probe applies to it",
+  async (read) => {
+    await using stack = new AsyncDisposableStack();
+    const { client, admin, resume } = await waitingReader(stack, read);
+    await admin.call("ACL", "SETUSER", "root", "on", "nopass", "~*", "&*", "+@all");
+    expect(await admin.call("ACL", "SETUSER", "default", "-@read")).toBe("+OK");
+    resume();
+    expect(await client.expect("-NOPERM")).toBe("-NOPERM");
+  },
+);

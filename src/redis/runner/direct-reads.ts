@@ -1,0 +1,63 @@
+/**
+ * Executes one short read for the fast path. It shares the checks and the command's function with the runner,
+ * but has no pipeline, and cannot pause or fail: in all such cases the caller sends an ordinary query.
+ */
+import { ByteWriter } from "../../../protocol/cbor.ts";
+import type { Pipeline } from "../../../protocol/client/call-codec.ts";
+import type { DirectQuery } from "../../../protocol/client/direct-query.ts";
+import { RespWriter } from "../../../protocol/resp/resp.ts";
+import { TransactionAborted } from "../../data/errors.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import type { WorkMeter } from "../../data/work-meter.ts";
+import type { LuaHost } from "../lua/lua-host.ts";
+import { commandOf, type RunnerDependencies } from "./dependencies.ts";
+import { Execution } from "./execution.ts";
+
+/** A range is given up after this many bytes of reply. A single value may be twice as long. */
+const RANGE_BYTES_MAX = 16 * 1024;
+const TOO_LONG = new TransactionAborted("TOO_LARGE", "the reply is too long for the fast path");
+const NO_PIPELINE: Pipeline = { database: undefined, scripts: [], steps: [] };
+const NOTHING: readonly never[] = [];
+
+export class DirectReads {
+  readonly #node: RunnerDependencies;
+  readonly #lua: LuaHost;
+  readonly #reply = new ByteWriter(2 * RANGE_BYTES_MAX, () => {
+    throw TOO_LONG;
+  });
+  readonly #writer = new RespWriter(this.#reply);
+
+  constructor(node: RunnerDependencies, lua: LuaHost) {
+    const { access } = node;
+    this.#lua = lua;
+    this.#node = {
+      ...node,
+      access: {
+        get isOpen() {
+          return access.isOpen;
+        },
+        permissionsOf: (user) => access.permissionsOf(user),
+        // The ordinary path logs the denial, with the client's address.
+        note: () => {},
+      },
+    };
+  }
+
+  /** Returns the reply, borrowed until the next call, or `undefined` if it is long or an error. */
+  run(request: DirectQuery, transaction: Transaction, work: WorkMeter): Uint8Array | undefined {
+    const { args } = request;
+    const writer = this.#writer;
+    const { errors } = writer;
+    this.#reply.reset();
+    writer.protocolVersion = request.protocolVersion;
+    const input = { request, transaction, work, pipeline: NO_PIPELINE, scripts: NOTHING, replies: NOTHING };
+    const execution = new Execution(this.#node, this.#lua, writer, input);
+    try {
+      work.measure(() => execution.run(commandOf(this.#node, args), args, undefined, RANGE_BYTES_MAX));
+    } catch (error) {
+      if (error instanceof TransactionAborted) return undefined;
+      throw error;
+    }
+    return writer.errors > errors || execution.paused !== undefined ? undefined : this.#reply.view();
+  }
+}
