@@ -24,6 +24,12 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
     "`kill -9` of the leader . # ms[ |]+# ms .#",
     "Latency of three nodes[\\s|:\\w-]+`GET` latency, p50 . # ms . # ms",
   ],
+  cost: [
+    `${SHORT} --rounds-max 1 --keys 100 --baselines 0.8.0 --rows one.*HGET,.lone|70%|SET,.pipelines,.through`,
+    "one node: HGET, lone #( # \\(#\\)){3} 1 (ok|worse|cannot judge)",
+    "three nodes: 70% GET of 1 KB, 1,000 a second #( # \\(#\\)){3}",
+    "three nodes: SET, pipelines, through a follower #( # \\(#\\)){2} -",
+  ],
   cpu: [
     `${SHORT} --baseline 0.7.0 --cases both`,
     "GET.*\n0.7.0, both # 1 .*\nours, both # #",

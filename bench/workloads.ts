@@ -10,6 +10,7 @@ export interface Workload {
 /** No name may match that of a microbenchmark, because the same argument selects those. */
 export const WORKLOADS: readonly Workload[] = [
   { name: "headline", summary: "the published tables: three secured nodes, one node, etcd and latency" },
+  { name: "cost", summary: "CPU time of lone, concurrent and pipelined requests, beside releases and Redis" },
   { name: "cpu", summary: "CPU time of pipelined GET and SET, with a user and in another database" },
   { name: "compare", summary: "rates and CPU times beside Redis, Kvrocks, etcd and embedded engines" },
   { name: "latency", summary: "latency at a fixed rate, beside Kvrocks and Redis" },

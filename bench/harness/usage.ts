@@ -24,6 +24,22 @@ export function mainThreadMicrosOf({ pid }: Process): number {
   return Number.parseInt(readProc(`${pid}/schedstat`), 10) / 1000;
 }
 
+/**
+ * Returns a function that tells the exact CPU time of the processes since, without the threads of Bun's
+ * compiler, whose work ends once a load has run for a while. A thread that ends meanwhile is not counted.
+ */
+export function startServingMeter(processes: readonly Process[]): () => number {
+  const read = (): [path: string, micros: number][] =>
+    processes
+      .flatMap(
+        ({ pid }) => attempt(() => readdirSync(`/proc/${pid}/task`))?.map((id) => `${pid}/task/${id}`) ?? [],
+      )
+      .filter((path) => !readProc(`${path}/comm`).includes("JIT"))
+      .map((path) => [path, (Number.parseInt(readProc(`${path}/schedstat`), 10) || 0) / 1000]);
+  const before = new Map(read());
+  return () => sum(read().map(([path, micros]) => Math.max(0, micros - (before.get(path) ?? 0))));
+}
+
 /** The CPU time that the processes use until `work` is done, in percent of one core. */
 export async function corePercentDuring(
   processes: readonly Process[],

@@ -49,6 +49,7 @@ function on(name: string, ...args: readonly string[]): (key: string) => Words {
 
 const set = on("SET", VALUE);
 const setDocument = on("JSON.SET", "$", DOCUMENT);
+const setFields = on("HSET", ...FIELDS.slice(0, 6));
 const pushElements = on("RPUSH", ...ELEMENTS);
 
 const COMMANDS = {
@@ -77,6 +78,8 @@ const COMMANDS = {
     firstReply: "number 6",
   },
   "BF.ADD": { command: on("BF.ADD", `item:${ANY_NUMBER}`) },
+  HGET: { command: on("HGET", "field:2"), fill: setFields, isRead: true },
+  "HSET of a field": { command: on("HSET", "field:2", VALUE), fill: setFields, firstReply: "0" },
 } satisfies Record<string, Definition>;
 
 export interface RedisCase {
@@ -84,6 +87,8 @@ export interface RedisCase {
   readonly keys?: number;
   readonly clients?: number;
   readonly pipeline?: number;
+  /** The most requests that each client sends in a second. */
+  readonly perSecond?: number;
   /** Whether the clients connect to a follower or replica, instead of the leader. */
   readonly isOnFollower?: boolean;
   readonly except?: readonly string[];
@@ -114,7 +119,16 @@ export function redisRow(given: RedisCase): Row {
         await fillRedis(servers, Math.ceil(operationsMax / ELEMENTS.length) + 1, () => pushElements(lastKey));
       const leader = await servers.leader();
       const { port } = given.isOnFollower ? servers.processes.find((each) => each !== leader)! : leader;
-      const load = { keys, clients, pipeline, isRead, port, seconds, operationsMax };
+      const load = {
+        keys,
+        clients,
+        pipeline,
+        isRead,
+        port,
+        seconds,
+        operationsMax,
+        perSecond: given.perSecond,
+      };
       return loadRedis(servers, { ...load, command: command(prefix + ANY_KEY) });
     },
   };

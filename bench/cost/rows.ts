@@ -1,0 +1,70 @@
+/** The loads of the workload `cost`. */
+import type { Row } from "../harness/harness.ts";
+import { startMeter } from "../harness/meter.ts";
+import type { Servers } from "../harness/servers.ts";
+import { prepareClients } from "../latency/steady-load.ts";
+import { type RedisCase, redisRow } from "../load/redis-rows.ts";
+import { REDIS } from "./judgment.ts";
+
+export interface CostRow extends Row {
+  /** A heavier form of the load. At the rate of a lone client, Bun would take minutes to compile its code. */
+  readonly warmUp?: (servers: Servers, seconds: number) => Promise<unknown>;
+}
+
+/** Each command, and the rate at which a lone client sends it. */
+const COMMANDS = [
+  ["GET", 1000],
+  ["HGET", 1000],
+  ["SET", 300],
+  ["HSET of a field", 300],
+] as const;
+const MIXED_RATE = 1000;
+const WARM_UP_RATE = 8000;
+/** With few clients, batches stay small, and the code for each turn gets hot too. */
+const WARM_UP_CLIENTS = 4;
+
+export function rowsOf(nodes: number, keys: number): CostRow[] {
+  const atLeader = COMMANDS.flatMap(([name, rate]) => loadsOf({ name, keys }, rate));
+  if (nodes === 1) return atLeader;
+  // A replica of Redis takes no writes, and its reads may be stale.
+  const atFollower = COMMANDS.filter(([name]) => !name.startsWith("H")).flatMap(([name, rate]) =>
+    loadsOf({ name, keys, isOnFollower: true, except: [REDIS] }, rate),
+  );
+  return [...atLeader, mixedRow(keys), ...atFollower];
+}
+
+function loadsOf(given: RedisCase, perSecond: number): CostRow[] {
+  const named = (load: string, row: Row): Row => ({
+    ...row,
+    what: `${given.name.split(" ")[0]}, ${load}${given.isOnFollower ? ", through a follower" : ""}`,
+  });
+  return [
+    {
+      ...named("lone", redisRow({ ...given, clients: 1, perSecond })),
+      warmUp: redisRow({ ...given, clients: WARM_UP_CLIENTS }).measure,
+    },
+    named("50 clients", redisRow(given)),
+    named("pipelines", redisRow({ ...given, pipeline: 16 })),
+  ];
+}
+
+function mixedRow(keys: number): CostRow {
+  const load = { keys, valueBytes: 1000, rate: MIXED_RATE, seconds: 0, warmup: 0 };
+  // The connections close with their servers.
+  const clients = new Map<Servers, Awaited<ReturnType<typeof prepareClients>>>();
+  let seed = 0;
+  const send = (servers: Servers, seconds: number, rate: number): Promise<unknown> => {
+    seed += 2;
+    return clients.get(servers)!.send(seconds, seed, rate);
+  };
+  return {
+    what: "70% GET of 1 KB, 1,000 a second",
+    prepare: async (servers) => clients.set(servers, await prepareClients(servers, load)),
+    warmUp: (servers, seconds) => send(servers, seconds, WARM_UP_RATE),
+    async measure(servers, seconds) {
+      const sampleOf = startMeter(servers);
+      await send(servers, seconds, MIXED_RATE);
+      return sampleOf(MIXED_RATE * seconds);
+    },
+  };
+}
