@@ -30,12 +30,21 @@ export class ClusterMap implements ReplySink {
   readonly self: NodeId;
   readonly #handler: RequestHandler;
   readonly #clock: Pick<Clock, "nowMs">;
+  readonly #shardRecords: () => unknown;
+  /** The result of `#shardRecords` when `groupsOf` last fetched the topology. */
+  #seenRecords: unknown;
   #topology: Topology | undefined;
   #groups: GroupMap | undefined;
   #askedMs = Number.NEGATIVE_INFINITY;
   readonly #hexIds = new Map<NodeId, string>();
 
-  constructor(self: NodeId, handler: RequestHandler, clock: Pick<Clock, "nowMs">) {
+  constructor(
+    self: NodeId,
+    handler: RequestHandler,
+    clock: Pick<Clock, "nowMs">,
+    shardRecords: () => unknown,
+  ) {
+    this.#shardRecords = shardRecords;
     this.self = self;
     this.#handler = handler;
     this.#clock = clock;
@@ -61,7 +70,12 @@ export class ClusterMap implements ReplySink {
    */
   groupsOf(database: Keyspace | undefined): GroupMap {
     if (database?.colocated) return ONE_GROUP;
-    if (this.#groups?.canSplit !== false) this.topology();
+    const records = this.#shardRecords();
+    if (records !== this.#seenRecords || this.#groups === undefined) {
+      if (records !== this.#seenRecords) this.#askedMs = Number.NEGATIVE_INFINITY;
+      this.#seenRecords = records;
+      this.topology();
+    }
     return this.#groups ?? ONE_GROUP;
   }
 

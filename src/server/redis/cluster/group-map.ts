@@ -24,10 +24,6 @@ export class GroupMap {
       this.#groupOfShard.fill(group, first, firstShards[group + 1]);
   }
 
-  get canSplit(): boolean {
-    return this.count < this.#groupOfShard.length;
-  }
-
   /** Joins consecutive shards of the same group into ranges. `shards` must be in ascending order. */
   rangesOf(shards: readonly ShardId[]): readonly ShardRange[] {
     const ranges: ShardRange[] = [];
