@@ -47,7 +47,8 @@ export class Interceptor implements RequestHandler {
   }
 
   answerAtOnce(request: Get | DirectQuery): ClientResponse | undefined {
-    if (this.held !== undefined || this.answer !== undefined) return undefined;
+    // Under a replaced topology, the node may not be the leader that it really is.
+    if (this.held !== undefined || this.answer !== undefined || this.topology !== undefined) return undefined;
     const response = this.#node.answerAtOnce?.(request);
     if (response !== undefined) this.executed++;
     return response;

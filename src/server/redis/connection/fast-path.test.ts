@@ -323,6 +323,7 @@ async function waitingReader(stack: AsyncDisposableStack, ...commands: string[])
       await client.call("GET", "a");
       if (probed.mock.calls.length > 0) return port;
     }
+    return undefined;
   });
   const client = await RawClient.connect(port);
   stack.defer(() => client.close());

@@ -273,6 +273,7 @@ test.each([
   const { port, handler } = await start({}, { shards });
   using client = await RespClient.connect(port);
   using subscriber = await subscribe(port);
+  handler.answerAtOnce = () => undefined;
   const execute = handler.execute.bind(handler);
   handler.execute = (request, sink, id, routing) => {
     if (request.kind === "topology") return execute(request, sink, id, routing);
@@ -335,6 +336,7 @@ describe.each([
 test("below level 7, a query of several steps has no cursor and only reads with short replies", async () => {
   const node = await start({}, { program: LEVEL_6, clock: turnClock() });
   using client = await RespClient.connect(node.port);
+  node.handler.answerAtOnce = () => undefined;
   const requests = requestsOf(node);
   await client.pipeline(parse("HGET a f; LLEN b; HMGET a f; LRANGE b 0 -1"));
   const queries = requests().flatMap((request) => (request.kind === "query" ? [pipelineOf(request)] : []));
