@@ -12,7 +12,7 @@ import { ProtocolError } from "../../protocol/errors.ts";
 import type { Connection, Env } from "../env/env.ts";
 import { LARGE_BUFFER_BYTES } from "../lib/large-buffers.ts";
 import type { Holder, Holding, MemoryAccount } from "../memory/memory-account.ts";
-import { WORK } from "../time/kinds.ts";
+import { WORK, type WorkKind } from "../time/kinds.ts";
 import { LATE_MS } from "../time/time-budget.ts";
 import { Backpressure } from "./backpressure.ts";
 import { ConnectionMemory } from "./connection-memory.ts";
@@ -295,6 +295,19 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
   /** Continues with the requests that have waited for the `WriteGate` or for memory. */
   readonly resume = (): void => this.#handleRequests(true);
 
+  /** Like `resume`, for a request that has not had its turn yet. Many connections may be resumed together. */
+  resumeInTurn(): void {
+    const { time } = this.#flushQueue;
+    if (this.#hasMore) return;
+    this.#hasMore = !time.hasTime(this.#workKind);
+    if (this.#hasMore) time.defer(this.#workKind, this.#takeTurn);
+    else this.#handleRequests(true);
+  }
+
+  get #workKind(): WorkKind {
+    return this.#protocol.input.bufferedBytes > SHORT_INPUT_BYTES ? WORK.pipelines : WORK.requests;
+  }
+
   /** Lets the protocol give up what others may be waiting for. */
   onWait(): void {
     this.queueFlush();
@@ -500,7 +513,7 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
     this.#needsBytes = false;
     const protocol = this.#protocol;
     const { time, writes } = this.#flushQueue;
-    const kind = protocol.input.bufferedBytes > SHORT_INPUT_BYTES ? WORK.pipelines : WORK.requests;
+    const kind = this.#workKind;
     const outer = time.enter(kind);
     try {
       time.charge(newBytes / BYTES_PER_US);

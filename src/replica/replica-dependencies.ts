@@ -71,7 +71,7 @@ export interface ReplicaDependencies {
   readonly send: (group: GroupId, message: GroupMessage) => void;
   readonly links: PeerLinks;
   /** Shared by all replicas. Without it, reads take rounds of heartbeats. */
-  readonly probes?: Pick<TermProbes, "ask" | "isSupported"> | undefined;
+  readonly probes?: Pick<TermProbes, "ask" | "abandon" | "isSupported"> | undefined;
   /** Without it, a replica never gives up its data. */
   readonly damage?: DamagePolicy | undefined;
 }

@@ -449,6 +449,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported" | "heardTerms"
   disconnected(node: NodeId): void {
     this.#balancer.disconnected(node);
     this.succession.disconnected(node);
+    this.probes.disconnected(node);
     for (const replica of this.#replicas) replica.unreachable(node);
   }
 

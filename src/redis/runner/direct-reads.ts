@@ -6,15 +6,18 @@ import { ByteWriter } from "../../../protocol/cbor.ts";
 import type { Pipeline } from "../../../protocol/client/call-codec.ts";
 import type { DirectQuery } from "../../../protocol/client/direct-query.ts";
 import { RespWriter } from "../../../protocol/resp/resp.ts";
+import type { DirectTransaction } from "../../data/command-runner.ts";
 import { TransactionAborted } from "../../data/errors.ts";
-import type { Transaction } from "../../data/transaction.ts";
 import type { WorkMeter } from "../../data/work-meter.ts";
 import type { LuaHost } from "../lua/lua-host.ts";
 import { commandOf, type RunnerDependencies } from "./dependencies.ts";
 import { Execution } from "./execution.ts";
 
-/** A range is given up after this many bytes of reply. A single value may be twice as long. */
-const RANGE_BYTES_MAX = 16 * 1024;
+/**
+ * A range is given up after this many bytes of reply, so that it takes about as long as a few other reads.
+ */
+const RANGE_BYTES_MAX = 4 * 1024;
+const REPLY_BYTES_MAX = 64 * 1024;
 const TOO_LONG = new TransactionAborted("TOO_LARGE", "the reply is too long for the fast path");
 const NO_PIPELINE: Pipeline = { database: undefined, scripts: [], steps: [] };
 const NOTHING: readonly never[] = [];
@@ -22,16 +25,27 @@ const NOTHING: readonly never[] = [];
 export class DirectReads {
   readonly #node: RunnerDependencies;
   readonly #lua: LuaHost;
-  readonly #reply = new ByteWriter(2 * RANGE_BYTES_MAX, () => {
+  readonly #statistics: RunnerDependencies["statistics"];
+  /** Whether the command has found its key, if it reports that. It counts only if the reply is used. */
+  #exists: boolean | undefined;
+  readonly #reply = new ByteWriter(REPLY_BYTES_MAX, () => {
     throw TOO_LONG;
   });
   readonly #writer = new RespWriter(this.#reply);
 
   constructor(node: RunnerDependencies, lua: LuaHost) {
-    const { access } = node;
+    const { access, statistics } = node;
     this.#lua = lua;
+    this.#statistics = statistics;
     this.#node = {
       ...node,
+      statistics: {
+        count: statistics.count.bind(statistics),
+        countError: statistics.countError.bind(statistics),
+        lookedUp: (exists) => {
+          this.#exists = exists;
+        },
+      },
       access: {
         get isOpen() {
           return access.isOpen;
@@ -44,11 +58,12 @@ export class DirectReads {
   }
 
   /** Returns the reply, borrowed until the next call, or `undefined` if it is long or an error. */
-  run(request: DirectQuery, transaction: Transaction, work: WorkMeter): Uint8Array | undefined {
+  run(request: DirectQuery, transaction: DirectTransaction, work: WorkMeter): Uint8Array | undefined {
     const { args } = request;
     const writer = this.#writer;
     const { errors } = writer;
     this.#reply.reset();
+    this.#exists = undefined;
     writer.protocolVersion = request.protocolVersion;
     const input = { request, transaction, work, pipeline: NO_PIPELINE, scripts: NOTHING, replies: NOTHING };
     const execution = new Execution(this.#node, this.#lua, writer, input);
@@ -58,6 +73,9 @@ export class DirectReads {
       if (error instanceof TransactionAborted) return undefined;
       throw error;
     }
-    return writer.errors > errors || execution.paused !== undefined ? undefined : this.#reply.view();
+    if (writer.errors > errors || execution.paused !== undefined || transaction.metOverdueKey)
+      return undefined;
+    if (this.#exists !== undefined) this.#statistics.lookedUp(this.#exists);
+    return this.#reply.view();
   }
 }

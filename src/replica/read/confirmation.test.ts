@@ -124,11 +124,11 @@ test.each([
   await leader.pass();
   group.core.membership = membership;
   await leader.answer("n2", 1, 3);
-  await leader.pass(200);
+  await leader.pass(600);
   expect(read.state).toBe("failed");
 });
 
-test.each([0, 2, 4])(
+test.each([0, 2])(
   "an answer with the term %d does not count, and the other voter is asked at once",
   async (other) => {
     const leader = new Leader();
@@ -170,12 +170,42 @@ test.each([0, 80])(
     expect(leader.sent).toEqual(["n2 #1 1"]);
     await leader.pass(3);
     expect(leader.sent).toEqual(["n2 #1 1", "n3 #1 1"]);
-    await leader.pass(2 * roundTripMs + 95);
+    await leader.pass(2 * roundTripMs + 495);
     expect(read.state).toBe("waiting");
     await leader.pass(10);
     expect(read.state).toBe("failed");
   },
 );
+
+test("a later term ends a probe at once", async () => {
+  const leader = new Leader();
+  const read = leader.group("n1 n2 n3").read();
+  await leader.pass();
+  await leader.answer("n2", 1, 4);
+  expect(read.state).toBe("failed");
+});
+
+test("a leader that steps down ends its own questions at once", async () => {
+  const leader = new Leader();
+  const groups = [leader.group("n1 n2 n3"), leader.group("n1 n2 n3", 2)];
+  const reads = groups.map(({ read }) => read());
+  await leader.pass();
+  groups[0]!.core.role = "follower";
+  for (const { confirmation } of groups) confirmation.checkLeadership();
+  await leader.pass();
+  expect(reads.map(({ state }) => state)).toEqual(["failed", "waiting"]);
+});
+
+test("a lost connection makes the leader ask the other voter at once, and then give up", async () => {
+  const leader = new Leader();
+  const read = leader.group("n1 n2 n3").read();
+  await leader.pass();
+  leader.probes.disconnected(nodeId("n2"));
+  expect(leader.sent).toEqual(["n2 #1 1", "n3 #1 1"]);
+  leader.probes.disconnected(nodeId("n3"));
+  await leader.pass();
+  expect(read.state).toBe("failed");
+});
 
 test("for a second after a late probe, all voters are asked at once", async () => {
   const leader = new Leader();

@@ -41,6 +41,8 @@ export class Confirmation {
   #committedTerm = TERM_ZERO;
   /** Those that wait for the next probe, which has not left yet. */
   #listeners: ProbeListener[] | undefined;
+  /** The term of the latest probe, while this replica is believed to lead in that term. */
+  #probedTerm: Term | undefined;
   #roundsUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: Dependencies, parts: LeaderParts) {
@@ -95,6 +97,18 @@ export class Confirmation {
     this.#listeners.push(listener);
   }
 
+  /** Call it in each turn. A deposed leader ends its probes, so that their reads go to the next leader. */
+  checkLeadership(): void {
+    const term = this.#probedTerm;
+    if (term === undefined || this.#leadsIn(term)) return;
+    this.#probedTerm = undefined;
+    this.#deps.probes!.abandon(this.#deps.group);
+  }
+
+  #leadsIn(term: Term): boolean {
+    return this.#core.role === "leader" && this.#core.term === term;
+  }
+
   #ask(): ProbeListener[] {
     const { group, probes, clock } = this.#deps;
     const core = this.#core;
@@ -102,6 +116,7 @@ export class Confirmation {
     const listeners: ProbeListener[] = [];
     const inTerm: NodeId[] = [];
     let isConfirmed = false;
+    this.#probedTerm = term;
     probes!.ask({
       group,
       voters: core.membership.configuration.voters,
@@ -109,7 +124,8 @@ export class Confirmation {
         this.#listeners = undefined;
       },
       answered: (from, theirTerm) => {
-        if (core.role !== "leader" || core.term !== term) return true;
+        // After a later term, only a round of heartbeats helps: it makes this leader step down.
+        if (!this.#leadsIn(term) || theirTerm > term) return true;
         if (theirTerm === term) inTerm.push(from);
         isConfirmed = this.#isMajorityWith(inTerm);
         return isConfirmed;

@@ -245,6 +245,8 @@ export class ReadPath {
       this.#skippedAtOnce = SKIPPED_AT_ONCE;
       return undefined;
     }
+    // The sender of such a request repeats it on the ordinary path after an error.
+    if (response.kind === "error" && waiter !== undefined) return undefined;
     this.#deps.stats.read(series?.group === undefined ? 0 : (waiter?.waitedMs ?? 0));
     return response;
   }
@@ -312,6 +314,7 @@ export class ReadPath {
 
   /** Starts a probe or a round for the newly queued reads, or refuses them if this node does not lead. */
   submit(): void {
+    this.#confirmation.checkLeadership();
     if (!this.#queue.hasUnconfirmed) return;
     this.#parts.noteWork();
     this.#parts.age.noticePause();

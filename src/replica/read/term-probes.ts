@@ -54,8 +54,11 @@ interface Probe {
 
 /** A probe is late after two round trips and this time. */
 const LATE_MS = 10;
-/** A probe that all voters have got is given up after two round trips and this time. */
-const GIVE_UP_MS = 100;
+/**
+ * A probe that all voters have got is given up after two round trips and this time. It is long, because a
+ * round of heartbeats would be no faster on a congested link.
+ */
+const GIVE_UP_MS = 500;
 /** After a late probe, all voters are asked at once for this long. */
 const ASK_ALL_MS = 1000;
 
@@ -121,6 +124,26 @@ export class TermProbes {
     }
     if (!isOpen) this.#inFlight.delete(id);
     else if (probe.awaited.length === 0) this.#escalate(probe, this.#deps.clock.nowMs());
+  }
+
+  /** The answers of `node` are lost with its connection. */
+  disconnected(node: NodeId): void {
+    for (const probe of this.#inFlight.values()) {
+      if (!probe.awaited.includes(node)) continue;
+      probe.awaited.splice(probe.awaited.indexOf(node), 1);
+      if (!probe.hasAskedAll || probe.awaited.length === 0) this.#escalate(probe, this.#deps.clock.nowMs());
+    }
+  }
+
+  /** Ends the questions of a group that wait for answers. */
+  abandon(group: GroupId): void {
+    for (const { groups, questions } of this.#inFlight.values()) {
+      const at = groups.indexOf(group);
+      const question = questions[at];
+      if (question === undefined) continue;
+      questions[at] = undefined;
+      this.#endLater(question);
+    }
   }
 
   /** Asks the nearest voters that complete a majority with this node, or all voters. */

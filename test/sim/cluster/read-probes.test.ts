@@ -2,8 +2,11 @@
 import { expect, spyOn, test } from "bun:test";
 import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
+import { RequestStats } from "../../../src/replica/request-stats.ts";
 import { RaftMode } from "../../../src/routing/raft-mode.ts";
 import { FastPath } from "../../../src/server/redis/connection/fast-path.ts";
+import { CommandTimes } from "../../../src/server/redis/diagnostics/command-times.ts";
+import { WORK } from "../../../src/time/kinds.ts";
 import { visitProbes } from "../world/message-frames.ts";
 import { ReadCluster, replicaOn } from "./read-cluster.ts";
 
@@ -90,7 +93,7 @@ test.each(["GET a", "STRLEN a", "GETRANGE a 0 9"])(
     const cluster = await ReadCluster.start(3);
     await cluster.depose();
     const { replies, probes } = await count(cluster, read);
-    expect(probes).toBe(2);
+    expect(probes).toBe(1);
     expect(replies[0]).not.toBeString();
   },
 );
@@ -175,4 +178,47 @@ test("a read with a lease takes the fast path without a probe, and only while th
   });
   await cluster.depose();
   expect((await count(cluster, "GET a")).replies[0]).not.toBeString();
+});
+
+test("a confirmed read waits for the time budget", async () => {
+  const cluster = await ReadCluster.start(3);
+  const { replies, resume } = await delayConfirmation(cluster, "STRLEN a");
+  using reads = spyOn(replicaOn(cluster.leader)!.reads, "answerAtOnce");
+  cluster.leader.components!.host.time.exhaust(WORK.requests);
+  resume();
+  expect(reads).not.toHaveBeenCalled();
+  expect(await cluster.run(replies)).toEqual(["3"]);
+  expect(reads).toHaveBeenCalledTimes(1);
+});
+
+test.each(["GET a", "GETRANGE a 0 9"])(
+  "%s stops waiting for a probe when its leader steps down",
+  async (read) => {
+    const cluster = await ReadCluster.start(3);
+    const { leader, network, clock } = cluster;
+    const send = await cluster.connect(leader);
+    const next = await cluster.depose();
+    using _lost = spyOn(leader.components!.host.probes, "answered").mockImplementation(() => {});
+    const startMs = clock.nowMs();
+    const reply = send(read).then(([value]) => ({ value, ms: clock.nowMs() - startMs }));
+    await cluster.pass(15);
+    network.filters.clear();
+    await cluster.send(next, "SET b 1");
+    const { value, ms } = await cluster.run(reply);
+    expect(value).toBe("new");
+    expect(ms).toBeLessThan(300);
+  },
+);
+
+test("a read that leaves the fast path is counted once", async () => {
+  const cluster = await ReadCluster.start(3);
+  const { leader } = cluster;
+  using _cleanup = spyOn(replicaOn(leader)!.cleanup, "tick").mockImplementation(() => {});
+  await cluster.send(leader, "HSET h f 1", "PEXPIRE a 20");
+  await cluster.pass(40);
+  using reads = spyOn(RequestStats.prototype, "read");
+  using lookups = spyOn(CommandTimes.prototype, "lookedUp");
+  expect(await cluster.send(leader, "STRLEN a")).toEqual(["0"]);
+  await cluster.send(leader, "GET h");
+  expect([reads.mock.calls.length, lookups.mock.calls.length]).toEqual([2, 1]);
 });

@@ -33,13 +33,13 @@ export const READ_MUTANTS: readonly Mutant[] = [
     "",
   ),
   mutant("series-is-confirmed-for-all-groups", CONFIRMATION, "series.group === group && ", ""),
-  mutant("deposed-leader-accepts-a-probe", CONFIRMATION, "if (theirTerm === term) ", ""),
   mutant(
-    "probe-outlives-the-leadership",
+    "deposed-leader-accepts-a-probe",
     CONFIRMATION,
-    'core.role !== "leader" || core.term !== term',
-    "false",
+    "(from, theirTerm) =>",
+    "(from, _term, theirTerm = term) =>",
   ),
+  mutant("probe-outlives-the-leadership", CONFIRMATION, "!this.#leadsIn(term)", "false"),
   mutant("probe-confirms-a-later-read", CONFIRMATION, "this.#listeners = undefined;", ""),
   mutant(
     "one-answer-of-five-voters-suffices",

@@ -163,7 +163,7 @@ export class FastPath implements ReadSeries, ProbeWaiter {
     this.group = group;
     this.term = term;
     this.waitedMs = server.times.startMs() - this.#waitedSinceMs;
-    connection.resume();
+    connection.resumeInTurn();
   }
 
   get #parsedBytes(): number {
