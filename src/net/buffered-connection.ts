@@ -35,6 +35,8 @@ export interface ConnectionProtocol {
   readonly input: InputBuffer;
   /** Whether every request that was read has been answered. */
   readonly isIdle: boolean;
+  /** Whether the connection is idle, has no input, and has nothing for `retryReads` or `sendQueued`. */
+  readonly isAtRest?: boolean;
   /** Whether a request has been read but cannot start yet, for example until earlier requests finish. */
   readonly isBlocked: boolean;
   /** Whether the node may keep reading and buffering this client's requests while it cannot handle them. */
@@ -455,7 +457,9 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
     this.#isQueued = false;
     if (this.#phase === "closed") return;
     this.#send();
-    this.#handleRequests();
+    // After most replies, nothing is left to do until the client's next request.
+    if (this.#phase === "open" && this.#protocol.isAtRest === true) this.#pauseOrResume();
+    else this.#handleRequests();
   }
 
   /** Handles no further request, and closes the connection once those in flight are answered. */
@@ -517,7 +521,9 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
     const outer = time.enter(kind);
     try {
       time.charge(newBytes / BYTES_PER_US);
-      this.#charge();
+      this.#buffers.chargeInput(protocol.input.bufferedBytes);
+      // Only a shortage makes the other charges matter before `#pauseOrResume` updates them.
+      if (this.memory.account.isShort) this.#charge();
       protocol.retryReads();
       let handled = 0;
       for (; (this.#phase === "open" || this.#phase === "ending") && !this.#isBusy(); handled++) {

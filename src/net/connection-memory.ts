@@ -63,6 +63,7 @@ export class ConnectionMemory {
 
   /** Ends the reservation, because the request is complete. The protocol charges for it from now on. */
   parsed(): void {
+    if (this.#reservedBytes === 0) return;
     this.holding.add(USE.requests, -this.#reservedBytes);
     this.#reservedBytes = 0;
   }
