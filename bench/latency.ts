@@ -36,6 +36,7 @@ const { rounds, subjects, baseline, results, chart, ...load } = workloadCommand(
   .option("--value-bytes <n>", "length of each value", whole(1, 1_000_000), 1000)
   .option("--seconds <n>", "duration of each run", whole(1, 3600), 100)
   .option("--warmup <seconds>", "how long the load runs before it is measured", whole(0, 3600), 10)
+  .option("--restart", "kill and start all servers once they are filled; use it with --warmup 0")
   .option("--rounds <n>", "number of runs of each subject", whole(0, 100), 5)
   .option(
     "--subjects <list>",

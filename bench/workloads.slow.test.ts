@@ -43,7 +43,11 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
     `get, 64 connections etcd ${RATES}`,
     "coordinator SET # #",
   ],
-  latency: ["--rounds 1 --seconds 1 --warmup 0 --keys 10 --rate 100 --subjects diskless", "disk 1( #){8}"],
+  latency: [
+    "--rounds 1 --seconds 1 --warmup 0 --keys 10 --rate 100 --restart --subjects ours,redis",
+    "Flotilla 1( #){8}",
+    "Redis 1( #){8}",
+  ],
   search: ["--documents 200 --seconds 0.02", "exact neighbors #", "100 words # 0 # #"],
   indexes: ["--indexes 3 --turns 1", "outside the indexes( #){4}", "FT.SEARCH -( #){3}"],
   rebuild: ["--mib 40", "rebuilding #", "0 errors"],

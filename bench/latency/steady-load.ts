@@ -10,8 +10,10 @@ import { type Percentiles, Recorder } from "../../src/load/recorder.ts";
 import { errorLines } from "../../src/load/report.ts";
 import { Runner } from "../../src/load/runner.ts";
 import { KeySpace, Workload } from "../../src/load/workload.ts";
+import { eventually } from "../../test/support/eventually.ts";
 import { KEY_PREFIX } from "../harness/credentials.ts";
-import type { Servers } from "../harness/servers.ts";
+import { Nodes } from "../harness/nodes.ts";
+import { callRedis, type Servers } from "../harness/servers.ts";
 import {
   connectClients,
   fillRedis,
@@ -31,6 +33,8 @@ export interface SteadyLoad {
   readonly warmup: number;
   /** A higher rate for the warm-up, at which Bun compiles the code paths sooner. */
   readonly warmupRate?: number;
+  /** Whether all servers are killed and started again after they are filled. */
+  readonly restart?: boolean;
 }
 
 interface SteadyClients extends Disposable {
@@ -52,6 +56,7 @@ export async function prepareClients(servers: Servers, load: SteadyLoad): Promis
     values[writes++ % values.length]!,
   ];
   await fillRedis(servers, load.keys, set);
+  if (load.restart) await restart(servers);
   const sockets = await connectClients(servers, 2 * CONNECTIONS);
   const request = (kind: string, client: number, key: number): Promise<void> =>
     kind === "get"
@@ -71,6 +76,19 @@ export async function prepareClients(servers: Servers, load: SteadyLoad): Promis
       Promise.all([send("get", seconds, seed, rate), send("put", seconds, seed + 1, rate)]),
     [Symbol.dispose]: sockets[Symbol.dispose],
   };
+}
+
+async function restart(servers: Servers): Promise<void> {
+  await Promise.all(servers.processes.map((server) => server.kill()));
+  await Promise.all(
+    servers instanceof Nodes
+      ? servers.processes.map((node) => servers.start(node))
+      : servers.processes.map((server) => server.start()),
+  );
+  const { port } = await servers.leader();
+  await eventually("the data is loaded", () =>
+    callRedis(port, ["GET", numbered(KEY_PREFIX, 0)], servers.access),
+  );
 }
 
 async function sendSteadily(
