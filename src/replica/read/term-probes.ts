@@ -81,8 +81,14 @@ export class TermProbes {
 
   /** Adds a question to the next probe, which leaves at the end of this turn at the latest. */
   ask(question: Question): void {
-    if (this.#gathered.push(question) === 1) this.#deps.clock.endOfTurn(this.send);
+    if (this.#gathered.push(question) === 1) this.#deps.clock.endOfTurn(this.#sendAtEnd);
   }
+
+  /** If the replicas' turn is still to come, it sends the probe in one write with their messages. */
+  readonly #sendAtEnd = (): void => {
+    if (this.#deps.hasTurn() && this.#gathered.length > 0) this.#deps.clock.endOfTurn(this.send);
+    else this.send();
+  };
 
   readonly send = (): void => {
     const questions = this.#gathered;
