@@ -44,6 +44,7 @@ export function highlighted(
     throw new InvalidDocument(`HIGHLIGHT takes texts of up to ${TEXT_BYTES_MAX} bytes`);
   const column = new TermColumn(seed, field.flags.has("NOSTEM") ? undefined : field.language);
   const token = tokenizerFor(field.language!);
+  if (text.length === 0 && field.flags.has("INDEXEMPTY")) column.add(text, 0, 0, 0);
   for (token.begin(text); token.next(); charge(WORD_US)) column.add(token.word, token.length, 0, 0);
   const found: number[] = [];
   for (const { fields, patterns } of wordsIn(query))
@@ -51,6 +52,7 @@ export function highlighted(
       charge(WORD_US);
       for (const cost of expand(pattern, column, found, charge)) charge(cost);
     }
+  if (text.length === 0) return found.length > 0 ? [open, close] : [];
   const matching = new Set(found);
   const parts: Uint8Array[] = [];
   let written = 0;

@@ -156,9 +156,11 @@ export function* fieldsOf(
     seed: output.seed,
     charge: limited(output.charge, () => new InvalidDocument("HIGHLIGHT needs too much work for a document")),
   };
+  const written = new Set<string>();
   for (const { name, source } of outputs) {
     const value =
       "vector" in source ? textOfDistance(distanceTo(document, source)) : document.replyValue(source);
+    if (outputsAll && (value !== undefined || !task.showsShadowed)) written.add(name);
     if (value === undefined) continue;
     const isText = "type" in source && source.type === "TEXT";
     if (isText && highlight !== undefined && (highlight.names?.includes(source.name) ?? true)) {
@@ -167,7 +169,6 @@ export function* fieldsOf(
     } else yield [bytesOfName(name), value];
   }
   if (!outputsAll) return;
-  const written = new Set(outputs.map(({ name }) => name));
   if (task.hiddenName !== undefined) written.add(task.hiddenName);
   for (const entry of document.entries())
     if (written.size === 0 || !written.has(nameOfBytes(entry[0]))) yield entry;

@@ -92,6 +92,7 @@ export function parseSearch(args: readonly string[], definition: Definition): Se
     outputsAll: hasContent && returned === undefined,
     // As in Redis, the field with a document's score is not a part of its content.
     hiddenName: grammar > 1 && type === "hash" ? scoreSource?.identifier : undefined,
+    showsShadowed: grammar > 1,
     highlight,
     offset,
     limit,

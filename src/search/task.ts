@@ -24,6 +24,8 @@ export interface Task extends Selection {
   readonly outputsAll: boolean;
   /** A field of a hash that `outputsAll` leaves out. */
   readonly hiddenName?: string | undefined;
+  /** Whether `outputsAll` has a hash's own field of the same name as an output that has no value. */
+  readonly showsShadowed?: boolean;
   readonly highlight?: Highlight | undefined;
   /** If set, the key of each hit is a tag of this field, and no document. */
   readonly tagField?: Field;

@@ -251,6 +251,38 @@ describe("a JSON document", async () => {
 });
 
 test.each([
+  ["LIMIT 0 1 SORTBY 1 @n MAX 0", 4, 1],
+  ["LIMIT 0 1 SORTBY 1 @n MAX 2", 2, 2],
+  ["LIMIT 0 0 SORTBY 1 @n MAX 2", 0, 2],
+  ["SORTBY 1 @n MAX 0 LIMIT 0 1", 1, 1],
+])("%s gives %d rows, and %d at level 8", async (steps, ...counts) => {
+  const rows = async (client: SearchClient) =>
+    ((await client.run(`FT.AGGREGATE i * ${steps}`)) as unknown[]).length - 1;
+  expect([await rows(redis), await rows(old)]).toEqual(counts);
+});
+
+test("an empty text matches a short fuzzy word, and is highlighted", async () => {
+  await redis.run("FT.CREATE empty PREFIX 1 e: SCHEMA t TEXT INDEXEMPTY u TEXT INDEXEMPTY");
+  await redis.runAll([["HSET", "e:1", "t", "", "u", ""]]);
+  const search = (query: string) => redis.run(`FT.SEARCH empty ${query} DIALECT 2 HIGHLIGHT`);
+  for (const query of ['@t:""', "@t:%x%", "@t:%%xy%%"])
+    expect(await search(query)).toEqual(["1", "e:1", ["t", "<b></b>", "u", ""]]);
+  expect(await search("@t:%xy%")).toEqual(["0"]);
+});
+
+test("SORTBY an alias returns a hash's own field of that name if the aliased field is missing", async () => {
+  await redis.run("FT.CREATE aliased PREFIX 1 own: SCHEMA price AS cost NUMERIC");
+  await redis.runAll(["HSET own:1 price 5 cost high".split(" "), "HSET own:2 cost low".split(" ")]);
+  expect(await redis.run("FT.SEARCH aliased * SORTBY cost")).toEqual([
+    "2",
+    "own:1",
+    ["cost", "5", "price", "5"],
+    "own:2",
+    ["cost", "low"],
+  ]);
+});
+
+test.each([
   ["FT.SEARCH i * DIALECT 3", "dialect 3 until the cluster has feature level 9"],
   ["FT.HYBRID i SEARCH * VSIM @v $v", "FT.HYBRID until the cluster has feature level 9"],
   ["FT.SEARCH i * LANGUAGE german", "the language german until the cluster has feature level 9"],

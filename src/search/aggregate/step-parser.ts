@@ -259,15 +259,21 @@ export class StepParser {
       const property = this.#property(list.next());
       order.push({ property, isDescending: !list.take("ASC") && list.take("DESC"), isNullMissing: isOld });
     }
-    const max = this.#words.take("MAX") ? this.#words.integer() : 0;
+    const max = this.#words.take("MAX") ? this.#words.integer() : undefined;
     this.#words.take("WITHCOUNT");
     this.#later(() => {
       if (!isOld && this.#arrangement?.order.length)
         throw new SearchError("Multiple SORTBY steps are not allowed. Sort multiple fields in a single step");
       for (const { property } of order) this.#use(property, true);
     }, order.length);
-    if (max > 0) this.#arrange({ order, limit: max });
-    else if (isOld || order.length > 0) this.#arrange({ order });
+    if (isOld) this.#arrange(max ? { order, limit: max } : { order });
+    else if (max || order.length > 0) this.#arrange({ order });
+    if (isOld || max === undefined) return;
+    // As in Redis, MAX replaces an earlier LIMIT, unless that asks for no rows. MAX 0 restores the default.
+    this.#later(() => {
+      if (this.#arrangement !== undefined && this.#arrangement.limit !== 0)
+        this.#arrangement.limit = max || -1;
+    }, 0);
   }
 
   #arrange(settings: Partial<Arrangement>): void {

@@ -74,7 +74,11 @@ export class WordQueries {
   }
 
   fuzzy(text: string, edits: number, scope: Scope): Query {
-    return this.#terms(scope, [fuzzy(this.#undivided(text), edits)]);
+    const patterns = [fuzzy(this.#undivided(text), edits)];
+    // Only a field with INDEXEMPTY has the empty word.
+    if (this.#definition.grammar > 1 && this.#options.dialect > 1 && text.length <= edits)
+      patterns.push(exact(""));
+    return this.#terms(scope, patterns);
   }
 
   /**
