@@ -86,9 +86,11 @@ export class ClientIdentity {
 
   /** Why the client must be disconnected, or `undefined`. */
   verdict(nowMs: number): string | undefined {
-    if (this.#access.isOpen) return undefined;
     if (this.caller === undefined)
-      return nowMs > this.#deadlineMs ? "it has not authenticated in time" : undefined;
+      return !this.#access.isOpen && nowMs > this.#deadlineMs
+        ? "it has not authenticated in time"
+        : undefined;
+    // This also applies if deleting the last user has turned access control off.
     return this.#access.isKnown(this.caller.user) ? undefined : "its user was deleted";
   }
 

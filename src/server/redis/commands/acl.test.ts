@@ -1,5 +1,7 @@
 import { afterAll, beforeAll, expect, mock, spyOn, test } from "bun:test";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { AccessControl } from "../../../cluster/access/access-control.ts";
 import { ARGON2 } from "../../../cluster/access/password-checks.ts";
@@ -236,4 +238,15 @@ test("CLIENT LIST names the user of each connection, and CLIENT KILL closes all 
     ["CLIENT KILL USER app", ":1\r\n"],
   );
   await app.end();
+});
+
+test("deleting the only user closes its connections", async () => {
+  const { port } = await start();
+  using admin = await RespClient.connect(port);
+  using client = await RespClient.connect(port);
+  await admin.call("ACL", "SETUSER", "only", "on", "nopass", "+ping");
+  expect(await client.call("AUTH", "only", "any")).toBe("+OK");
+  expect(await admin.call("ACL", "DELUSER", "only")).toBe(":1");
+  await eventually("the connection is closed", () => client.raw.over);
+  expect(await admin.call("PING")).toBe("+PONG");
 });
