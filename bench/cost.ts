@@ -18,7 +18,7 @@ import { type Measured, takeTurns } from "./harness/turns.ts";
 import { startStealMeter } from "./harness/usage.ts";
 
 interface Options {
-  readonly baselines: readonly string[];
+  readonly baselines?: readonly string[];
   readonly rows?: RegExp;
   readonly rounds: number;
   readonly roundsMax: number;
@@ -29,11 +29,15 @@ interface Options {
 }
 
 const options = workloadCommand("cost")
-  .option("--baselines <list>", "also measure these releases, commits or checkouts", listOf(String), [])
-  .option("--rows <regex>", "measure only the rows that match", pattern)
+  .option(
+    "--baselines <list>",
+    "also measure these releases, commits or checkouts, separated by commas",
+    listOf(String),
+  )
+  .option("--rows <regex>", "measure only the rows that match, such as 'three nodes: GET, lone'", pattern)
   .option("--rounds <n>", "least number of turns of each side", whole(1), 5)
-  .option("--rounds-max <n>", "number of turns after which a row is not judged", whole(1), 15)
-  .option("--scale <n>", "seconds of each turn", positive, 0.5)
+  .option("--rounds-max <n>", "most turns of a row whose control still differs", whole(1), 15)
+  .option("--scale <seconds>", "length of each turn", positive, 0.5)
   .option("--warmup <seconds>", "how long each load runs before it is measured", positive, 4)
   .option("--keys <n>", "number of keys", whole(1), 100_000)
   .option("--no-redis", "do not measure Redis")
@@ -41,7 +45,7 @@ const options = workloadCommand("cost")
   .opts<Options>();
 
 const checkouts: Record<string, string | undefined> = { ours: undefined, [CONTROL]: undefined };
-for (const baseline of options.baselines) checkouts[baseline] = await checkoutOf(baseline);
+for (const baseline of options.baselines ?? []) checkouts[baseline] = await checkoutOf(baseline);
 const stolenPercent = startStealMeter();
 const results = [
   ...(await measure("one node", 1, {}, {})),
@@ -52,7 +56,12 @@ const results = [
     { replicas: 2, isSecured: true, afterWrites: WAIT_AND_WAITAOF },
   )),
 ];
-if (results.length === 0) throw new Error("no row was measured; check --rows");
+if (results.length === 0) {
+  const names = rowsOf(3, 1).map(({ what }) => what);
+  throw new Error(
+    `no row matches --rows; after "one node: " or "three nodes: ", the rows are:\n${names.join("\n")}`,
+  );
+}
 report(...costTables(results), `Steal time: ${formatNumber(stolenPercent())}% of a core.`);
 
 async function measure(

@@ -48,9 +48,10 @@ export function costTables(results: readonly Measured[]): string[] {
   return [...tables, LEGEND];
 }
 
-const LEGEND = `Times are microseconds per request, and medians of the rounds. In parentheses: ours divided by that side.
+const LEGEND = `Times are microseconds per request, and medians of the rounds. In parentheses: ours divided by that side, so lower is better.
 CPU time: all threads of all servers, without the compiler's. Main thread: that of the busiest server.
-worse: ours takes over 10% more CPU time than a baseline. cannot judge: the control differs by over 10%.`;
+Elapsed time: the inverse of the rate. At a fixed rate, it is only the interval between requests.
+worse: ours takes over 10% more CPU time than a baseline; ok: it does not. cannot judge: the control differs by over 10%.`;
 
 /** A disturbance affects all sides of a round, so each round has its own ratio. */
 function ratioOf({ samples }: Measured, side: string, figure: Figure): number {

@@ -34,8 +34,8 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
         "`subexpiry` is an estimate.",
       "`INFO keyspace` returns the previous counts if counting takes more than half a second, and inside a " +
         "transaction or script.",
-      "The leader counts pipelined reads in `keyspace_hits` and `keyspace_misses`. A single `GET` counts " +
-        "on the client's node.",
+      "`keyspace_hits` and `keyspace_misses` count only reads of strings, such as `GET`, `MGET` and `STRLEN`. " +
+        "The leader counts pipelined reads, and the client's node counts a single `GET`.",
       "If the connection's database has a size limit, `maxmemory` is that limit, and `used_memory` is" +
         " the size of the database.",
       "The node reports `cluster_enabled:1`, unless it " +
