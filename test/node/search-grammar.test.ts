@@ -255,10 +255,10 @@ test.each([
   ["LIMIT 0 1 SORTBY 1 @n MAX 2", 2, 2],
   ["LIMIT 0 0 SORTBY 1 @n MAX 2", 0, 2],
   ["SORTBY 1 @n MAX 0 LIMIT 0 1", 1, 1],
-])("%s gives %d rows, and %d at level 8", async (steps, ...counts) => {
+])("%s gives %d rows, and %d at level 8", async (steps, count, oldCount) => {
   const rows = async (client: SearchClient) =>
     ((await client.run(`FT.AGGREGATE i * ${steps}`)) as unknown[]).length - 1;
-  expect([await rows(redis), await rows(old)]).toEqual(counts);
+  expect([await rows(redis), await rows(old)]).toEqual([count, oldCount]);
 });
 
 test("an empty text matches a short fuzzy word, and is highlighted", async () => {
