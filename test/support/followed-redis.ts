@@ -83,7 +83,9 @@ const TIMED_SHAPES: readonly Shape[] = [
 const SERIAL_SHAPES: readonly Shape[] = [
   ["MOVE", brief, database],
   ["COPY", anyKey, word("copy", "DB"), database, word("REPLACE")],
-  ["SORT", word("list:0", "BY", "brief:*", "ALPHA", "GET", "#", "GET", "brief:*", "STORE", "sorted")],
+  // Not BY: the key may hold a sorted set, whose members of equal weight each Redis process orders
+  // differently.
+  ["SORT", word("list:0", "ALPHA", "GET", "#", "GET", "brief:*", "STORE", "sorted")],
 ];
 
 /** Returns a source of pipelines for all types. No pipeline leaves a transaction open. */

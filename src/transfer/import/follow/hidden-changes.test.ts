@@ -18,6 +18,9 @@ test.each([
   ["XDELEX DELREF ACKED IDS 1 1-0", false],
   ["BITFIELD b OVERFLOW fail INCRBY u2 0 1", true],
   ["BITFIELD b OVERFLOW SAT INCRBY u2 0 1", false],
+  ["SORT s by w:* alpha STORE d", true],
+  ["SORT s BY w:* STORE d", false],
+  ["SORT s ALPHA GET w:* STORE d", false],
 ])("after %s, the copy may differ from the source: %p", (line, expected) => {
   const words = line.split(" ");
   const name = words[0]!;

@@ -22,6 +22,8 @@ export function possibleDifference({ name, args }: Pick<Write, "name" | "args">)
     return "uses DELREF. If such a command names only entries that are already deleted, Redis does not propagate it, and the copy keeps their pending ids; XAUTOCLAIM removes them";
   if (name === "BITFIELD" && hasOption("FAIL"))
     return "uses OVERFLOW FAIL. If all writes of such a command fail, Redis still pads the value with zero bytes, but does not propagate that; the copy may lack the padding, or a key that has nothing else";
+  if (name === "SORT" && hasOption("BY") && hasOption("ALPHA"))
+    return "uses BY with ALPHA. If it sorts a set or a sorted set, each Redis process orders members with equal or missing weights differently, so the stored list may have another order in the copy";
   if (name.startsWith("JSON.") && pathsOf(name, args).some((path) => mayEditDifferently(name, path)))
     return "has a path with which Redis may change other values than Flotilla; compare the document in both servers with JSON.GET";
   return undefined;
