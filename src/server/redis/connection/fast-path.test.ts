@@ -242,8 +242,15 @@ test.each(["2", "3"])(
     ] as const) {
       await ordinary.pipeline([["DEL", "k"], create.split(" ")]);
       for (const read of ALL_READS) {
-        for (const args of [read, read.slice(0, -1), [...read, "surplus"]])
-          expect(await fast.call(...args), args.join(" ")).toBe(await ordinary.call(...args));
+        for (const args of [read, read.slice(0, -1), [...read, "surplus"]]) {
+          const [before, reply] = [await ordinary.call(...args), await fast.call(...args)];
+          if (!/^p?ttl$/.test(args[0]!) || !/^:\d/.test(before)) expect(reply, args.join(" ")).toBe(before);
+          else {
+            // A lifetime shrinks between two calls.
+            const after = await ordinary.call(...args);
+            expect(Number(reply.slice(1))).toBeWithin(Number(after.slice(1)), Number(before.slice(1)) + 1);
+          }
+        }
         if (!(read[0]! in own)) continue;
         // After an error, the leader skips the fast path for a few reads.
         await eventually(
