@@ -460,6 +460,13 @@ export class RespWriter {
     this.#out.u16(CRLF);
   }
 
+  /** Writes a bulk string with one byte for each character. */
+  latin1(text: string): void {
+    this.#number("$", text.length);
+    this.#out.ascii(text);
+    this.#out.u16(CRLF);
+  }
+
   text(text: string): void {
     this.bulk(utf8(text));
   }

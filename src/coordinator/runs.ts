@@ -183,7 +183,7 @@ export class Runs {
   truncate(index: number): void {
     const length = this.list[index]?.repeatsFrom;
     if (length === undefined) return;
-    this.#transaction.forgetCollections();
+    this.#transaction.forgetDecoded();
     this.#overlay.truncate(this.list[length]!.start);
     this.list.length = length;
   }

@@ -177,6 +177,10 @@ export interface Transaction extends PageStore {
   savepoint(): void;
   /** Undoes the writes since the last savepoint, or all writes if there is none. */
   rollBack(): void;
+  /** Begins a part of the step that `undoAttempt` can undo alone. It replaces any earlier attempt. */
+  beginAttempt(): void;
+  /** Undoes the writes since `beginAttempt`, and their share of the step's limits. */
+  undoAttempt(): void;
   /**
    * Counts a step's reply toward the step's size limit, because the log stores replies too. Must be called
    * after each step. Throws if the step is too large.

@@ -78,7 +78,7 @@ const BYTES_PER_US = 1024;
  */
 const ITEM_CPU_MS = 0.005;
 const ITEMS_SHARE_MAX = 2 / 3;
-/** Garbage collections may take this share of a command's limit in addition. */
+/** Garbage collections and discarded runs may take this share of a command's limit in addition. */
 const EXCUSED_SHARE_MAX = 1 / 2;
 
 /**
@@ -248,7 +248,7 @@ export class WorkMeter implements Work {
   check(): void {
     const nowMs = this.#clock.nowMs();
     // Work leaves garbage in proportion.
-    if (countGarbage(this.#bytes)) this.#excuse(this.#clock.nowMs() - nowMs);
+    if (countGarbage(this.#bytes)) this.excuse(this.#clock.nowMs() - nowMs);
     this.chargeTime(this.#bytes / BYTES_PER_US);
     this.#bytes = 0;
     if (nowMs >= this.#keptAliveMs + 1) {
@@ -293,12 +293,13 @@ export class WorkMeter implements Work {
   }
 
   /**
-   * Keeps the time of a garbage collection from counting, up to a total that bounds the stall of the node.
+   * Keeps the time of a garbage collection or of a discarded run from counting, up to a total that bounds the
+   * stall of the node.
    */
-  #excuse(collectionMs: number): void {
+  excuse(spentMs: number): void {
     const current = this.#current;
     if (current === undefined) return;
-    const ms = Math.min(collectionMs, EXCUSED_SHARE_MAX * this.#limits.commandCpuMs - current.excusedMs);
+    const ms = Math.min(spentMs, EXCUSED_SHARE_MAX * this.#limits.commandCpuMs - current.excusedMs);
     current.excusedMs += ms;
     current.startCpuMs += ms;
   }

@@ -1,6 +1,15 @@
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
+/** The methods of `Buffer` behind its conversions. They also work on a plain `Uint8Array`. */
+interface Latin1Methods {
+  latin1Slice(this: Uint8Array, start: number, end: number): string;
+  latin1Write(this: Uint8Array, text: string, at: number): number;
+}
+
+/** Up to this length, a loop copies faster than a native function. */
+const LOOPED_BYTES_MAX = 24;
+
 /** `text` as UTF-8. The caller owns the result. */
 export function utf8(text: string): Uint8Array {
   return encoder.encode(text);
@@ -19,12 +28,26 @@ export function fromUtf8(bytes: Uint8Array): string {
  * in a `Buffer` first would take several times as long. This works only in Bun.
  */
 export function nameOfBytes(bytes: Uint8Array): string {
-  return Buffer.prototype.toString.call(bytes, "latin1");
+  return nameOfSlice(bytes, 0, bytes.length);
+}
+
+/** `nameOfBytes` for `bytes[start, end)`, without a view of that range. */
+export function nameOfSlice(bytes: Uint8Array, start: number, end: number): string {
+  return (Buffer.prototype as Latin1Methods).latin1Slice.call(bytes, start, end);
 }
 
 /** The inverse of `nameOfBytes`. */
 export function bytesOfName(name: string): Uint8Array {
-  return Buffer.from(name, "latin1");
+  const bytes = new Uint8Array(name.length);
+  writeName(bytes, 0, name);
+  return bytes;
+}
+
+/** Writes one byte for each character to `target`, which must have room. Returns the offset after them. */
+export function writeName(target: Uint8Array, at: number, name: string): number {
+  if (name.length > LOOPED_BYTES_MAX) (Buffer.prototype as Latin1Methods).latin1Write.call(target, name, at);
+  else for (let i = 0; i < name.length; i++) target[at + i] = name.charCodeAt(i);
+  return at + name.length;
 }
 
 /** Unsigned lexicographic order: negative, zero or positive. All keys in Flotilla are in this order. */

@@ -13,7 +13,7 @@ export type Arguments = readonly Uint8Array[];
  * Whether the length of `args`, which includes the command's name, matches `arity`. An arity of 3 means
  * exactly 3, and -3 means at least 3.
  */
-export function hasArity(args: Arguments, arity: number): boolean {
+export function hasArity(args: readonly unknown[], arity: number): boolean {
   return arity >= 0 ? args.length === arity : args.length >= -arity;
 }
 

@@ -55,8 +55,9 @@ export class Stream {
   private constructor(collection: Collection, state: Uint8Array) {
     this.collection = collection;
     this.entries = new Section(collection.tree, ENTRIES);
-    this.lastId = state.subarray(0, ID_BYTES);
-    this.maxDeletedId = state.subarray(ID_BYTES, ADDED_AT);
+    // The first view of an array costs more than several small copies.
+    this.lastId = state.slice(0, ID_BYTES);
+    this.maxDeletedId = state.slice(ID_BYTES, ADDED_AT);
     this.entriesAdded = readUint(state, ADDED_AT, 7);
     this.#length = readUint(state, LENGTH_AT, 6);
     this.#nextNumber = readUint(state, NUMBER_AT, 6);

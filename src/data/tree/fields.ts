@@ -11,8 +11,8 @@ import { compareBytes, equalBytes } from "../../lib/bytes.ts";
 import { FIELD_HEADER_BYTES, OVERFLOW_FLAG, type Page } from "./page.ts";
 import type { PageCache } from "./page-cache.ts";
 
-const INLINE_KEY_BYTES_MAX = 256;
-const INLINE_VALUE_BYTES_MAX = 512;
+export const INLINE_KEY_BYTES_MAX = 256;
+export const INLINE_VALUE_BYTES_MAX = 512;
 const KEY_PREFIX_BYTES = 128;
 const NUMBER_BYTES = 6;
 const LENGTH_BYTES = 4;

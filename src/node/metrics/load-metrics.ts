@@ -55,6 +55,22 @@ export const LOAD_METRICS: readonly Metric[] = [
     ),
   ),
   counter(
+    "flotilla_compiled_script_runs_total",
+    "Runs of Lua scripts that finished as compiled JavaScript on this node.",
+    ({ services }) => services.server.commandRunner.compilations.runs,
+  ),
+  counter(
+    "flotilla_compiled_script_bailouts_total",
+    "Runs of compiled scripts that this node undid and interpreted instead. The reason is error for a Lua " +
+      "error, unsupported for a construct without a translation, or budget for too much work.",
+    by(["reason"], ({ services }) =>
+      Object.entries(services.server.commandRunner.compilations.bailOuts).map(([reason, count]) => [
+        { reason },
+        count,
+      ]),
+    ),
+  ),
+  counter(
     "flotilla_missed_messages_total",
     "Messages, published by this node's clients, that another node may have missed because it was " +
       "unreachable.",

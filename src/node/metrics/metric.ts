@@ -23,7 +23,7 @@ export const LABELS = {
   node_id: "The id of this node.",
   peer: "The id of another node.",
   queue: "The name of a queue, such as `waitingWrites`. Of several queues with one name, the fullest counts.",
-  reason: "Why an element was not delivered or not put back. The metric's description has the values.",
+  reason: "Why the event happened. The metric's description has the values.",
   share: "A share of the node's memory, such as `blockCache`.",
   step: "`script` with its SHA-1 hash, `function` or `command` with its name, or `transaction`.",
   store: "A folder of the data directory: `engine`, `quorum` for leaderless keyspaces, or `raft-log`.",

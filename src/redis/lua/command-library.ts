@@ -2,6 +2,7 @@
 import { utf8 } from "../../lib/bytes.ts";
 import { formatDouble } from "../../lib/format-number.ts";
 import type { Reply } from "../reply.ts";
+import type { Value } from "./compiled/values.ts";
 import type { Library } from "./library.ts";
 import { LuaError } from "./lua-error.ts";
 import { LUA_TYPE } from "./lua-module.ts";
@@ -23,6 +24,17 @@ export interface ScriptCaller {
   mayRun(args: readonly Uint8Array[]): boolean | undefined;
   /** Called before a tentative call of a function whose variables are too large for a copy. */
   cannotUndo?(): void;
+  /** Whether the step has met a lock, a key of another group or data on the disk, and so will run again. */
+  readonly hasObstacle: boolean;
+  /** Called before a compiled script starts. Returns `false` if the script must be interpreted instead. */
+  beginAttempt(): boolean;
+  /**
+   * Runs a command of a compiled script on hot keys, and returns its reply. Returns `undefined`, without any
+   * effect, if the command needs `call`.
+   */
+  callHot?(args: readonly string[], isReadOnly: boolean, allowsOom: boolean): Value;
+  /** If `undoes` is set, removes every trace of the commands since `beginAttempt`. */
+  endAttempt(undoes: boolean): void;
 }
 
 /** The state of the script that is running. */

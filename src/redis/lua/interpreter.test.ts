@@ -7,7 +7,8 @@ const bulk = (text: string): string => `$${text.length}\r\n${text}`;
 const TREE = "local t = {} for i = 1, 10 do t = {t, t, t, t, t, t, t, t, t, t, t, t, t, t, t, t} end";
 
 describe("the time limit stops", () => {
-  const run = scriptHost({ scriptCpuMs: 30 });
+  // This clock counts how often the interpreter reads it. Compiled scripts read it at other intervals.
+  const run = scriptHost({ scriptCpuMs: 30, compilation: "off" });
   test.each([
     "while true do end",
     "load(function() while true do end end)",
@@ -38,6 +39,24 @@ describe("the time limit stops", () => {
     expect(heartbeats).toBeGreaterThanOrEqual(30);
     expect(run("return 1")).toBe(":1");
   });
+});
+
+test.each([
+  "while true do end",
+  "while true do pcall(function() while true do end end) end",
+  "while true do redis.pcall('echo', 'x') end",
+  "local s = ('x'):rep(1e5) while true do local _ = s .. s end",
+  "local s = ('x'):rep(1e5) local t = s .. '' while true do local _ = s == t end",
+  "cjson.decode('[' .. ('1,'):rep(1e5) .. '1]')",
+  "string.find(('a'):rep(1e5), '.*b')",
+  `${TREE} cmsgpack.pack(t)`,
+])("a compiled script sends heartbeats, and the time limit stops it: %s", (script) => {
+  const run = scriptHost({ scriptCpuMs: 10, compilation: "always" });
+  run("return 1");
+  let heartbeats = 0;
+  expect(() => run(script, () => heartbeats++)).toThrow("ran for more than 10 ms");
+  expect(heartbeats).toBeGreaterThan(5);
+  expect(run("return 1")).toBe(":1");
 });
 
 test("starting the interpreter sends heartbeats, and does not count towards the time limit", () => {

@@ -82,6 +82,7 @@ export class LuaInterpreter {
   readonly #compile: number;
   readonly #loadLibrary: number;
   #running: RunningScript | undefined;
+  #wasLent = false;
   /**
    * The interpreter must not be used again: a script was stopped in the middle, or it holds too much memory.
    */
@@ -113,6 +114,24 @@ export class LuaInterpreter {
     });
   }
 
+  /** Lends the empty stack to a compiled script. */
+  withStack<Result>(action: (stack: LuaStack) => Result): Result {
+    this.#wasLent = true;
+    return this.#guarded(() => action(this.#stack));
+  }
+
+  /** Checks the memory that a compiled script has left here. */
+  endCompiledRun(): void {
+    if (!this.#wasLent) return;
+    this.#wasLent = false;
+    // The arguments of the last interpreted script may be large.
+    this.#withLimits(() => this.#setArguments(undefined));
+  }
+
+  resetRandom(): void {
+    this.#random.reset();
+  }
+
   get hasTentativeCalls(): boolean {
     return !this.#saved.isEmpty;
   }
@@ -141,15 +160,24 @@ export class LuaInterpreter {
   }
 
   #withLimits<Result>(action: () => Result): Result {
-    const { module, state, instance } = this.#stack;
+    const result = this.#guarded(action);
+    // A collection may meet the time limit.
+    this.needsReset = true;
+    this.needsReset =
+      this.#scripts.size + this.#libraries.size > this.#limits.scriptsMax ||
+      this.#stack.instance.heap.length > INSTANCE_BYTES_MAX ||
+      this.#heap.endScript();
+    return result;
+  }
+
+  /** Leaves `needsReset` set if the action throws. */
+  #guarded<Result>(action: () => Result): Result {
+    const { module, state } = this.#stack;
     this.needsReset = true;
     try {
       const result = action();
       module.lua_settop(state, 0);
-      this.needsReset =
-        this.#scripts.size + this.#libraries.size > this.#limits.scriptsMax ||
-        instance.heap.length > INSTANCE_BYTES_MAX ||
-        this.#heap.endScript();
+      this.needsReset = false;
       return result;
     } catch (error) {
       // Lua 5.1 does not limit the recursion of its pattern matcher.

@@ -4,10 +4,10 @@ import { CodecOutput } from "./codec-output.ts";
 import type { JsonSettings } from "./json-settings.ts";
 import { LuaError } from "./lua-error.ts";
 import { LUA_TYPE } from "./lua-module.ts";
-import type { LuaStack } from "./lua-values.ts";
+import { measureTable, type ScriptStack } from "./script-stack.ts";
 
 /** Pushes the JSON text of the first argument. */
-export function pushEncodedJson(stack: LuaStack, settings: JsonSettings): void {
+export function pushEncodedJson(stack: ScriptStack, settings: JsonSettings): void {
   const output = new CodecOutput(stack);
   new JsonEncoder(stack, settings, output).value(1, 0);
   output.push();
@@ -23,11 +23,11 @@ const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
 
 /** Stack indexes count from the bottom. */
 class JsonEncoder {
-  readonly #stack: LuaStack;
+  readonly #stack: ScriptStack;
   readonly #settings: JsonSettings;
   readonly #output: CodecOutput;
 
-  constructor(stack: LuaStack, settings: JsonSettings, output: CodecOutput) {
+  constructor(stack: ScriptStack, settings: JsonSettings, output: CodecOutput) {
     this.#stack = stack;
     this.#settings = settings;
     this.#output = output;
@@ -102,7 +102,7 @@ class JsonEncoder {
 
   /** 0: the table becomes an object. */
   #arrayLength(index: number): number {
-    const { count, length } = this.#stack.measureTable(index);
+    const { count, length } = measureTable(this.#stack, index);
     if (length === undefined) return 0;
     const { convertsSparse, sparseRatio, sparseSafe } = this.#settings;
     if (sparseRatio === 0 || length <= count * sparseRatio || length <= sparseSafe) return length;

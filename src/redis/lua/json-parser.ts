@@ -2,7 +2,7 @@
 import { CodecOutput } from "./codec-output.ts";
 import type { JsonSettings } from "./json-settings.ts";
 import { LuaError } from "./lua-error.ts";
-import type { LuaStack } from "./lua-values.ts";
+import type { ScriptStack } from "./script-stack.ts";
 
 /** The names are those that errors show. */
 type Token =
@@ -39,7 +39,7 @@ const INVALID_NUMBER = /^(?:\+|-?(?:0[\dx]|inf|nan))/i;
  * Pushes the value of the first argument. It is built directly in Lua's heap, where it counts toward the
  * memory limit.
  */
-export function pushDecodedJson(stack: LuaStack, settings: JsonSettings): void {
+export function pushDecodedJson(stack: ScriptStack, settings: JsonSettings): void {
   const bytes = stack.checkBytes(1, "decode");
   if (bytes.length >= 2 && (bytes[0] === 0 || bytes[1] === 0)) {
     throw new LuaError("JSON parser does not support UTF-16 or UTF-32");
@@ -50,14 +50,14 @@ export function pushDecodedJson(stack: LuaStack, settings: JsonSettings): void {
 }
 
 class JsonParser {
-  readonly #stack: LuaStack;
+  readonly #stack: ScriptStack;
   readonly #settings: JsonSettings;
   readonly #bytes: Uint8Array;
   /** Each character is a byte. */
   readonly #text: string;
   #at = 0;
 
-  constructor(stack: LuaStack, settings: JsonSettings, bytes: Uint8Array) {
+  constructor(stack: ScriptStack, settings: JsonSettings, bytes: Uint8Array) {
     this.#stack = stack;
     this.#settings = settings;
     this.#bytes = bytes;

@@ -3,6 +3,7 @@ import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import { TransactionAborted } from "../../data/errors.ts";
 import { CpuLimitExceeded, type WorkMeter } from "../../data/work-meter.ts";
 import type { Random } from "../../lib/prng.ts";
+import { type CompilationCounts, CompiledScripts, noCompilations } from "./compiled/compiled-scripts.ts";
 import { LuaInterpreter, type ScriptRun } from "./interpreter.ts";
 import { type Script, scriptOf } from "./script.ts";
 import { SCRIPT_LIMITS, type ScriptLimits } from "./script-limits.ts";
@@ -10,22 +11,39 @@ import { parseLibraryShebang } from "./shebang.ts";
 
 /**
  * Owns the Lua interpreter. It creates one on first use, and discards it if a script was stopped midway or
- * the interpreter holds too much memory. Run and check scripts only within `WorkMeter.measure`.
+ * the interpreter holds too much memory. The compiled scripts outlive it. Run and check scripts only within
+ * `WorkMeter.measure`.
  */
 export class LuaHost {
   readonly #work: WorkMeter;
   readonly #create: () => LuaInterpreter;
+  readonly #compiled: CompiledScripts | undefined;
   #interpreter: LuaInterpreter | undefined;
 
   /** `random` seeds `math.random` for each script. */
-  constructor(work: WorkMeter, random: Random, limits: ScriptLimits = SCRIPT_LIMITS) {
+  constructor(
+    work: WorkMeter,
+    random: Random,
+    limits: ScriptLimits = SCRIPT_LIMITS,
+    counts: CompilationCounts = noCompilations(),
+  ) {
     this.#work = work;
     // Starting the first interpreter of a process takes about 100 ms of CPU time. Do not charge that time to
     // the first script.
     this.#create = () => work.exempt(() => new LuaInterpreter(work, random, limits));
+    if (limits.compilation === "off") return;
+    this.#compiled = new CompiledScripts(work, limits, counts, {
+      withStack: (action) => this.#use((interpreter) => interpreter.withStack(action)),
+      accepts: (script) => this.#use((interpreter) => interpreter.check(script)) === undefined,
+      resetRandom: () => this.#interpreter?.resetRandom(),
+      endRun: () => {
+        if (this.#interpreter !== undefined) this.#use((interpreter) => interpreter.endCompiledRun());
+      },
+    });
   }
 
   run(run: ScriptRun, writer: RespWriter): void {
+    if (run.functionName === undefined && this.#compiled?.run(run, writer)) return;
     this.#use((interpreter) => interpreter.run(run, writer));
   }
 

@@ -1,6 +1,6 @@
 import { formatDouble } from "../../lib/format-number.ts";
 import type { Reply } from "../reply.ts";
-import type { LuaStack } from "./lua-values.ts";
+import type { ScriptStack } from "./script-stack.ts";
 
 /** A table on the stack that still lacks items. */
 interface OpenTable {
@@ -18,10 +18,10 @@ export class LuaReply implements Reply {
   protocolVersion: 2 | 3 = 2;
   /** Whether the reply as a whole is an error. */
   isError = false;
-  readonly #stack: LuaStack;
+  readonly #stack: ScriptStack;
   readonly #open: OpenTable[] = [];
 
-  constructor(stack: LuaStack) {
+  constructor(stack: ScriptStack) {
     this.#stack = stack;
   }
 

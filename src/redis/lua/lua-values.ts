@@ -7,8 +7,10 @@
  * API, but only `pushCopy` takes a pseudo-index.
  */
 
+import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import { TransactionAborted } from "../../data/errors.ts";
 import type { WorkMeter } from "../../data/work-meter.ts";
+import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import { badArgument } from "./lua-error.ts";
 import type { LuaInstance } from "./lua-instance.ts";
 import {
@@ -150,10 +152,10 @@ export class LuaStack {
     this.module.lua_pushlstring(this.state, this.place(bytes, start, end), end - start);
   }
 
-  /** Pushes a part of a string that is on the stack. See `textAddress`. */
-  pushPart(address: number, length: number): void {
-    this.work.charge(length);
-    this.module.lua_pushlstring(this.state, address, length);
+  /** Pushes a part of the string at `index`. */
+  pushSlice(index: number, start: number, end: number): void {
+    this.work.charge(end - start);
+    this.module.lua_pushlstring(this.state, this.textAddress(index) + start, end - start);
   }
 
   /** The number of values, which is the number of arguments when a function is called. */
@@ -217,21 +219,6 @@ export class LuaStack {
     return false;
   }
 
-  /**
-   * The number of fields of the table at `index`, and its largest key if all keys are positive 32-bit
-   * integers.
-   */
-  measureTable(index: number): { readonly count: number; readonly length: number | undefined } {
-    let count = 0;
-    let length = 0;
-    this.eachField(index, (key) => {
-      count++;
-      const position = this.type(key) === LUA_TYPE.number ? this.number(key) : 0;
-      length = position > 0 && position === (position | 0) ? Math.max(length, position) : Number.NaN;
-    });
-    return { count, length: Number.isNaN(length) ? undefined : length };
-  }
-
   /** Calls `visit` for the items 1 to `length` of the table at `index`, with the index of the item. */
   eachItem(index: number, length: number, visit: (item: number, position: number) => void): void {
     this.reserve(4);
@@ -271,7 +258,7 @@ export class LuaStack {
 
   /** Pushes one byte for each character. */
   pushLatin1(text: string): void {
-    this.pushBytes(Buffer.from(text, "latin1"));
+    this.pushBytes(bytesOfName(text));
   }
 
   /** Moves the value on top to `index`. */
@@ -351,6 +338,19 @@ export class LuaStack {
     return this.#int(this.#int(this.#slot(index)) + STRING_LENGTH);
   }
 
+  /** One byte of the string at `index`. */
+  byteAt(index: number, offset: number): number {
+    return this.instance.heap[this.textAddress(index) + offset]!;
+  }
+
+  /** Writes the string at `index` as a bulk string. */
+  writeText(index: number, writer: RespWriter): void {
+    const at = this.textAddress(index);
+    const length = this.textLength(index);
+    this.work.charge(length);
+    writer.bulk(this.instance.heap, at, at + length);
+  }
+
   /** The argument at `index`, which must be a number or the text of one. */
   checkNumber(index: number, functionName: string): number {
     if (this.isNumber(index)) return this.number(index);
@@ -372,7 +372,7 @@ export class LuaStack {
 
   /** A string with one character for each byte. */
   latin1(index: number): string {
-    return Buffer.from(this.bytes(index)).toString("latin1");
+    return nameOfBytes(this.bytes(index));
   }
 
   number(index: number): number {

@@ -1,12 +1,11 @@
 /** The library `cmsgpack` of scripts: MessagePack, as https://msgpack.org/ defines it. */
 import { toInt, toLong } from "./c-integers.ts";
 import { CodecOutput } from "./codec-output.ts";
-import type { Library } from "./library.ts";
 import { badArgument, LuaError } from "./lua-error.ts";
 import { LUA_TYPE } from "./lua-module.ts";
-import type { LuaStack } from "./lua-values.ts";
+import { measureTable, type ScriptStack } from "./script-stack.ts";
 
-export const MSGPACK_LIBRARY: Library = {
+export const MSGPACK_LIBRARY: Readonly<Record<string, (stack: ScriptStack) => number>> = {
   pack: (stack) => {
     const count = stack.top;
     if (count === 0) throw badArgument(0, "pack", "MessagePack pack needs input.");
@@ -29,6 +28,7 @@ export const MSGPACK_LIBRARY: Library = {
 /** Deeper tables become nil. */
 const DEPTH_MAX = 16;
 const UNPACKED_DEPTH_MAX = 1000;
+const NUMBER = new DataView(new ArrayBuffer(8));
 
 type LengthCodes = readonly [
   short: number,
@@ -42,7 +42,7 @@ const ARRAY: LengthCodes = [0x90, 16, undefined, 0xdc, 0xdd];
 const MAP: LengthCodes = [0x80, 16, undefined, 0xde, 0xdf];
 
 /** Adds the value at `index`, which is counted from the bottom, to `output`. */
-function pack(stack: LuaStack, index: number, depth: number, output: CodecOutput): void {
+function pack(stack: ScriptStack, index: number, depth: number, output: CodecOutput): void {
   switch (stack.type(index)) {
     case LUA_TYPE.boolean:
       output.writeInteger(stack.boolean(index) ? 0xc3 : 0xc2, 1);
@@ -65,8 +65,8 @@ function pack(stack: LuaStack, index: number, depth: number, output: CodecOutput
   output.writeInteger(0xc0, 1);
 }
 
-function packTable(stack: LuaStack, index: number, depth: number, output: CodecOutput): void {
-  const { count, length } = stack.measureTable(index);
+function packTable(stack: ScriptStack, index: number, depth: number, output: CodecOutput): void {
+  const { count, length } = measureTable(stack, index);
   if (length === count) {
     packLength(output, count, ARRAY);
     stack.eachItem(index, count, (item) => pack(stack, item, depth + 1, output));
@@ -116,7 +116,7 @@ function packCoded(output: CodecOutput, code: number, value: number, bytes: numb
   output.writeInteger(value, bytes);
 }
 
-function offsetOf(stack: LuaStack, index: number, name: string): number {
+function offsetOf(stack: ScriptStack, index: number, name: string): number {
   return stack.isAbsent(index) ? 0 : toLong(stack.checkNumber(index, name));
 }
 
@@ -124,7 +124,7 @@ function offsetOf(stack: LuaStack, index: number, name: string): number {
  * Pushes the next offset (-1 at the end) and up to `limit` values. If `offset` and `limit` are 0, it pushes
  * all values and no offset.
  */
-function unpackFrom(stack: LuaStack, name: string, offset: number, limit: number): number {
+function unpackFrom(stack: ScriptStack, name: string, offset: number, limit: number): number {
   stack.checkText(1, name);
   const length = stack.textLength(1);
   if (offset < 0 || limit < 0) {
@@ -150,14 +150,12 @@ function unpackFrom(stack: LuaStack, name: string, offset: number, limit: number
  * memory limit.
  */
 class MsgpackReader {
-  readonly #stack: LuaStack;
-  readonly #address: number;
+  readonly #stack: ScriptStack;
   readonly #length: number;
   offset: number;
 
-  constructor(stack: LuaStack, offset: number) {
+  constructor(stack: ScriptStack, offset: number) {
     this.#stack = stack;
-    this.#address = stack.textAddress(1);
     this.#length = stack.textLength(1);
     this.offset = offset;
   }
@@ -188,44 +186,42 @@ class MsgpackReader {
   }
 
   #number(code: number): number {
-    const { view } = this.#stack.instance;
+    const length = code <= 0xcb ? 4 << (code - 0xca) : 1 << (code & 3);
+    if (code >= 0xcc && code <= 0xce) return this.#uint(length);
+    const start = this.#skip(length);
+    for (let i = 0; i < length; i++) NUMBER.setUint8(i, this.#stack.byteAt(1, start + i));
     switch (code) {
       case 0xca:
-        return view.getFloat32(this.#skip(4));
+        return NUMBER.getFloat32(0);
       case 0xcb:
-        return view.getFloat64(this.#skip(8));
-      case 0xcc:
-      case 0xcd:
-      case 0xce:
-        return this.#uint(1 << (code - 0xcc));
+        return NUMBER.getFloat64(0);
       case 0xd0:
-        return view.getInt8(this.#skip(1));
+        return NUMBER.getInt8(0);
       case 0xd1:
-        return view.getInt16(this.#skip(2));
+        return NUMBER.getInt16(0);
       case 0xd2:
-        return view.getInt32(this.#skip(4));
+        return NUMBER.getInt32(0);
       // Redis reads an unsigned 64-bit integer as a signed one.
       default:
-        return Number(view.getBigInt64(this.#skip(8)));
+        return NUMBER.getInt32(0) * 2 ** 32 + NUMBER.getUint32(4);
     }
   }
 
-  /** Returns the address of the skipped bytes. */
+  /** Returns the offset of the skipped bytes. */
   #skip(length: number): number {
     if (this.offset + length > this.#length) throw new LuaError("Missing bytes in input.");
     this.offset += length;
-    return this.#address + this.offset - length;
+    return this.offset - length;
   }
 
-  /** `length` is 1, 2 or 4. */
   #uint(length: number): number {
-    const { view } = this.#stack.instance;
-    const at = this.#skip(length);
-    return length === 1 ? view.getUint8(at) : length === 2 ? view.getUint16(at) : view.getUint32(at);
+    let value = 0;
+    for (let at = this.#skip(length); at < this.offset; at++) value = 256 * value + this.#stack.byteAt(1, at);
+    return value;
   }
 
   #pushString(length: number): void {
-    this.#stack.pushPart(this.#skip(length), length);
+    this.#stack.pushSlice(1, this.#skip(length), this.offset);
   }
 
   #pushList(length: number, depth: number): void {

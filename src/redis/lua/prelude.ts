@@ -1,5 +1,5 @@
-import { REDIS_VERSION } from "../version.ts";
 import { FUNCTION_PRELUDE } from "./function-prelude.ts";
+import { REDIS_CONSTANTS } from "./redis-library.ts";
 import { VARIABLES_PRELUDE } from "./variables-prelude.ts";
 
 /**
@@ -8,7 +8,9 @@ import { VARIABLES_PRELUDE } from "./variables-prelude.ts";
  * a library, and save and restore its variables.
  */
 
-const VERSION_NUMBER = REDIS_VERSION.split(".").reduce((number, part) => 256 * number + Number(part), 0);
+const CONSTANTS = Object.entries(REDIS_CONSTANTS).map(
+  ([name, value]) => `${name} = ${JSON.stringify(value)}`,
+);
 
 export const PRELUDE = `
 local host = ...
@@ -36,9 +38,7 @@ for name, value in pairs({
   replicate_commands = function() return true end,
   breakpoint = function() return false end,
   debug = function() end,
-  LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
-  REPL_NONE = 0, REPL_AOF = 1, REPL_SLAVE = 2, REPL_REPLICA = 2, REPL_ALL = 3,
-  REDIS_VERSION = '${REDIS_VERSION}', REDIS_VERSION_NUM = ${VERSION_NUMBER},
+  ${CONSTANTS.join(", ")},
 }) do redis[name] = value end
 server = redis
 cmsgpack._NAME, cmsgpack._VERSION = 'cmsgpack', 'lua-cmsgpack 0.4.0'

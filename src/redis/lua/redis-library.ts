@@ -1,6 +1,7 @@
 /** Those functions of the library `redis` that run no command. */
 import { createHash } from "node:crypto";
 import { utf8 } from "../../lib/bytes.ts";
+import { REDIS_VERSION } from "../version.ts";
 import type { Library } from "./library.ts";
 import { LuaError } from "./lua-error.ts";
 import { LUA_TYPE } from "./lua-module.ts";
@@ -8,6 +9,20 @@ import type { LuaStack } from "./lua-values.ts";
 
 const LOG_LEVEL_MAX = 3;
 const REPLICATION_FLAGS = 3;
+
+export const REDIS_CONSTANTS = {
+  LOG_DEBUG: 0,
+  LOG_VERBOSE: 1,
+  LOG_NOTICE: 2,
+  LOG_WARNING: 3,
+  REPL_NONE: 0,
+  REPL_AOF: 1,
+  REPL_SLAVE: 2,
+  REPL_REPLICA: 2,
+  REPL_ALL: 3,
+  REDIS_VERSION,
+  REDIS_VERSION_NUM: REDIS_VERSION.split(".").reduce((number, part) => 256 * number + Number(part), 0),
+} as const;
 
 export const REDIS_LIBRARY: Library = {
   sha1hex: (stack) => {

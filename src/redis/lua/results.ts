@@ -4,7 +4,7 @@ import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { toLong } from "./c-integers.ts";
 import { LUA_TYPE } from "./lua-module.ts";
-import type { LuaStack } from "./lua-values.ts";
+import { measureTable, type ScriptStack } from "./script-stack.ts";
 
 /** A table that contains itself must end. Redis goes on for some thousand levels. */
 const DEPTH_MAX = 1000;
@@ -13,15 +13,11 @@ const DEPTH_MAX = 1000;
  * Writes the value on top of the stack, and takes it. `scriptVersion`: the version of the protocol that the
  * script has chosen.
  */
-export function writeResult(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, depth = 0): void {
+export function writeResult(stack: ScriptStack, writer: RespWriter, scriptVersion: 2 | 3, depth = 0): void {
   switch (stack.type(-1)) {
-    case LUA_TYPE.string: {
-      const at = stack.textAddress(-1);
-      const length = stack.textLength(-1);
-      stack.work.charge(length);
-      writer.bulk(stack.instance.heap, at, at + length);
+    case LUA_TYPE.string:
+      stack.writeText(-1, writer);
       break;
-    }
     case LUA_TYPE.number: {
       const value = toLong(stack.number(-1));
       writer.integer(Number.isSafeInteger(value) ? value : BigInt(value));
@@ -69,7 +65,7 @@ function replaceLineBreaks(text: Uint8Array): Uint8Array {
   return text;
 }
 
-function writeTable(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, depth: number): void {
+function writeTable(stack: ScriptStack, writer: RespWriter, scriptVersion: 2 | 3, depth: number): void {
   stack.reserve(4);
   // A table with one of these fields stands for a type that Lua does not have.
   const error = stack.stringField(-1, "err");
@@ -89,7 +85,7 @@ function writeTable(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, d
   }
   const writeNext = (): void => writeResult(stack, writer, scriptVersion, depth + 1);
   if (stack.pushField("map", LUA_TYPE.table)) {
-    writer.mapHeader(stack.measureTable(stack.top).count);
+    writer.mapHeader(measureTable(stack, stack.top).count);
     stack.eachField(stack.top, (key) => {
       stack.pushCopy(key);
       writeNext();
@@ -100,7 +96,7 @@ function writeTable(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, d
     return;
   }
   if (stack.pushField("set", LUA_TYPE.table)) {
-    writer.setHeader(stack.measureTable(stack.top).count);
+    writer.setHeader(measureTable(stack, stack.top).count);
     stack.eachField(stack.top, (key) => {
       stack.pushCopy(key);
       writeNext();
@@ -127,7 +123,7 @@ function writeTable(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, d
 }
 
 /** Writes the table on top of the stack as a list, which ends before its first nil. */
-export function writeList(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, depth = 0): void {
+export function writeList(stack: ScriptStack, writer: RespWriter, scriptVersion: 2 | 3, depth = 0): void {
   stack.reserve(4);
   let count = 0;
   while (stack.pushItem(count + 1)) {

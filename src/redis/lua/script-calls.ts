@@ -8,6 +8,7 @@
  * whatever it cannot follow.
  */
 import { type Expression, type Identifier, type Node, parse } from "luaparse";
+import { isRefusal, LONG_BRACKET, PARSER_OPTIONS } from "./compiled/syntax-tree.ts";
 import { parseShebang } from "./shebang.ts";
 
 /** A string literal, one or more elements of KEYS, or anything else. */
@@ -15,8 +16,6 @@ export type CallArgument = { readonly text: string } | "key" | "other";
 
 /** Parsing a longer script would delay other clients. */
 const TEXT_BYTES_MAX = 32 * 1024;
-/** The parser needs quadratic time for a long bracket with many equals signs. */
-const LONG_BRACKET = `[${"=".repeat(100)}`;
 /** The names of the library that calls commands. */
 const LIBRARY = ["redis", "server"];
 /** With these, a script may change KEYS, get a value without an assignment, or call commands unnoticed. */
@@ -40,10 +39,10 @@ export function callsOf(text: Uint8Array): readonly (readonly CallArgument[])[] 
   if (code.includes(LONG_BRACKET)) return undefined;
   const analysis = new Analysis();
   try {
-    analysis.visit(parse(code, { luaVersion: "5.1", comments: false, encodingMode: "pseudo-latin1" }));
+    analysis.visit(parse(code, PARSER_OPTIONS));
   } catch (error) {
     // The parser rejects a few things that Lua accepts, and a long chain of operators can overflow the stack.
-    if (error instanceof SyntaxError || error instanceof RangeError) return undefined;
+    if (isRefusal(error) || error instanceof RangeError) return undefined;
     throw error;
   }
   return analysis.result();

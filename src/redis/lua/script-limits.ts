@@ -1,6 +1,9 @@
 import { FIXED_LIMITS, type StepLimits } from "../../../protocol/step-limits.ts";
 import { LimitExceeded, type TransactionAborted } from "../../data/errors.ts";
 
+/** Which scripts run as JavaScript: the frequent ones, all from their first call, or none. */
+export type ScriptCompilation = "hot" | "always" | "off";
+
 export type LuaMemory = Pick<StepLimits, "luaBytesMax" | "remedy">;
 
 /**
@@ -14,9 +17,17 @@ export interface ScriptLimits {
   readonly scriptsMax: number;
   /** Whether a discarded call resets a library whose variables are beyond the limits of `SavedVariables`. */
   readonly resetsVariables?: boolean;
+  readonly compilation: ScriptCompilation;
+  /** The memory of the scripts that are compiled to JavaScript. */
+  readonly compiledBytesMax: number;
 }
 
-export const SCRIPT_LIMITS: ScriptLimits = { memory: () => FIXED_LIMITS, scriptsMax: 1000 };
+export const SCRIPT_LIMITS: ScriptLimits = {
+  memory: () => FIXED_LIMITS,
+  scriptsMax: 1000,
+  compilation: "hot",
+  compiledBytesMax: 32 * 1024 * 1024,
+};
 
 export function outOfMemory({ remedy }: LuaMemory): TransactionAborted {
   return new LimitExceeded("BAD_REQUEST", `the script needs too much memory; nothing was changed${remedy}`);

@@ -7,58 +7,104 @@ const REPORT_BYTES = 1024;
 const SHORTENED_BYTES = 128;
 
 /**
- * The node, for steps that may be rolled back and run again. It adds their reports to `reports` instead of
- * making them, so that statistics, MONITOR, `keymiss` events and the ACL log see each step once. If a step
- * has very many or very large reports, it calls `makeFinal`, and makes them at once if that returns `true`.
- * Otherwise MONITOR shows only the beginning of further long arguments.
+ * The reports of a step that may be rolled back and run again. Holding them back lets statistics, MONITOR,
+ * `keymiss` events and the ACL log see each step once.
  */
-export function withDeferredReports(
-  node: RunnerDependencies,
-  reports: (() => void)[],
-  makeFinal?: () => boolean,
-): RunnerDependencies {
-  const { access, statistics, keyEvents } = node;
-  let heldBytes = 0;
-  const defer = (report: () => void, bytes = 0): void => {
-    heldBytes = (reports.push(report) === 1 ? 0 : heldBytes) + REPORT_BYTES + bytes;
-    if (heldBytes < HELD_BYTES_MAX || !makeFinal?.()) return;
-    for (const deferred of reports.splice(0)) deferred();
-  };
-  // The lookups of an MGET share one report.
-  let lookups: { readonly report: () => void; readonly results: boolean[] } | undefined;
-  const lookedUp = (exists: boolean): void => {
-    if (lookups !== undefined && reports.at(-1) === lookups.report) {
-      lookups.results.push(exists);
+export class DeferredReports {
+  /** The node for such a step. It adds the step's reports to this list instead of making them. */
+  readonly node: RunnerDependencies;
+  /**
+   * Called if a step has very many or very large reports. If it returns `true`, they are made at once.
+   * Otherwise MONITOR shows only the beginning of further long arguments.
+   */
+  makeFinal: (() => boolean) | undefined;
+  readonly #statistics: RunnerDependencies["statistics"];
+  #reports: (() => void)[] = [];
+  #heldBytes = 0;
+  /** The results of the lookups in the last report. Those of an MGET share one report. */
+  #lookups: boolean[] | undefined;
+  /** While a part of the step may be undone alone: the number and the size of the reports before it. */
+  #attemptStart = -1;
+  #bytesBeforeAttempt = 0;
+
+  constructor(node: RunnerDependencies) {
+    const { access, statistics, keyEvents } = node;
+    this.#statistics = statistics;
+    this.node = {
+      ...node,
+      access: {
+        get isOpen() {
+          return access.isOpen;
+        },
+        permissionsOf: (user) => access.permissionsOf(user),
+        note: (denial) => this.#defer(() => access.note(denial)),
+      },
+      statistics: {
+        count: (name, microseconds, hasFailed) =>
+          this.#defer(() => statistics.count(name, microseconds, hasFailed)),
+        countError: (text) => this.#defer(() => statistics.countError(text)),
+        lookedUp: (exists) => this.#lookedUp(exists),
+      },
+      keyEvents: {
+        get wantsMisses() {
+          return keyEvents.wantsMisses;
+        },
+        happened: (keyspace, key, name) =>
+          this.#defer(() => keyEvents.happened(keyspace, key, name), key.length),
+      },
+      monitor: (command, args, database) => {
+        const shown = this.#heldBytes >= HELD_BYTES_MAX ? args.map(shortened) : args;
+        this.#defer(() => node.monitor(command, shown, database), sizeOfStep(shown));
+      },
+    };
+  }
+
+  /** Removes the reports, and returns them. */
+  take(): readonly (() => void)[] {
+    const reports = this.#reports;
+    if (reports.length > 0) this.#reports = [];
+    this.#heldBytes = 0;
+    this.#lookups = undefined;
+    this.#attemptStart = -1;
+    return reports;
+  }
+
+  beginAttempt(): void {
+    this.#attemptStart = this.#reports.length;
+    this.#bytesBeforeAttempt = this.#heldBytes;
+    this.#lookups = undefined;
+  }
+
+  /** Drops the reports since `beginAttempt` if `undoes` is set. */
+  endAttempt(undoes: boolean): void {
+    if (undoes) {
+      this.#reports.length = this.#attemptStart;
+      this.#heldBytes = this.#bytesBeforeAttempt;
+      this.#lookups = undefined;
+    }
+    this.#attemptStart = -1;
+  }
+
+  #lookedUp(exists: boolean): void {
+    if (this.#lookups !== undefined) {
+      this.#lookups.push(exists);
       return;
     }
     const results = [exists];
-    const report = (): void => {
-      for (const result of results) statistics.lookedUp(result);
-    };
-    lookups = { report, results };
-    defer(report);
-  };
-  return {
-    ...node,
-    access: {
-      isOpen: access.isOpen,
-      permissionsOf: (user) => access.permissionsOf(user),
-      note: (denial) => defer(() => access.note(denial)),
-    },
-    statistics: {
-      count: (name, microseconds, hasFailed) => defer(() => statistics.count(name, microseconds, hasFailed)),
-      countError: (text) => defer(() => statistics.countError(text)),
-      lookedUp,
-    },
-    keyEvents: {
-      wantsMisses: keyEvents.wantsMisses,
-      happened: (keyspace, key, name) => defer(() => keyEvents.happened(keyspace, key, name), key.length),
-    },
-    monitor: (command, args, database) => {
-      const shown = reports.length > 0 && heldBytes >= HELD_BYTES_MAX ? args.map(shortened) : args;
-      defer(() => node.monitor(command, shown, database), sizeOfStep(shown));
-    },
-  };
+    this.#defer(() => {
+      for (const result of results) this.#statistics.lookedUp(result);
+    });
+    if (this.#reports.length > 0) this.#lookups = results;
+  }
+
+  #defer(report: () => void, bytes = 0): void {
+    this.#reports.push(report);
+    this.#lookups = undefined;
+    this.#heldBytes += REPORT_BYTES + bytes;
+    // The budget of a compiled script bounds the reports of an attempt.
+    if (this.#heldBytes < HELD_BYTES_MAX || this.#attemptStart >= 0 || !this.makeFinal?.()) return;
+    for (const deferred of this.take()) deferred();
+  }
 }
 
 function shortened(argument: Uint8Array): Uint8Array {

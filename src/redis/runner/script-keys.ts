@@ -12,8 +12,8 @@ const HEADER_BYTES = 5;
 export class ScriptKeyLog {
   /** The encoded size. */
   bytes = 0;
-  readonly #read = new Set<string>();
-  readonly #written = new Set<string>();
+  #read = new Set<string>();
+  #written = new Set<string>();
 
   add(command: Command, args: Arguments): void {
     if (!command.isRead && !command.isWrite) return;
@@ -27,6 +27,16 @@ export class ScriptKeyLog {
       "TOO_LARGE",
       `with CLIENT TRACKING, a script may use keys of at most ${CALL_BYTES_MAX} bytes; nothing was changed`,
     );
+  }
+
+  /** Returns a function that removes the keys that are added from now on. */
+  mark(): () => void {
+    const [bytes, read, written] = [this.bytes, this.#read.size, this.#written.size];
+    return () => {
+      this.bytes = bytes;
+      this.#read = new Set(this.#read.values().take(read));
+      this.#written = new Set(this.#written.values().take(written));
+    };
   }
 
   get keys(): ScriptKeys {

@@ -200,6 +200,8 @@ export class ReadTransaction implements Transaction {
   savepoint(): void {}
   expectRoom(): void {}
   rollBack(): void {}
+  beginAttempt(): void {}
+  undoAttempt(): void {}
   reserve(): void {}
 }
 

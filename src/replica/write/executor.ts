@@ -151,7 +151,12 @@ export class Executor implements EntryBuilder {
   constructor(deps: ExecutorDependencies) {
     this.#deps = deps;
     this.#overlay = new Overlay(deps.machine.data, deps.work.chargeTime);
-    this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.work);
+    this.#transaction = new WriteTransaction(
+      deps.machine.data,
+      this.#overlay,
+      deps.work,
+      deps.machine.data.hotKeyMemory,
+    );
     this.#transaction.pendingBytesOfNode = deps.pendingBytesOfNode;
     this.#transaction.waitsAt = (bytes) =>
       bytes > (deps.largeSteps?.bytesMin ?? bytes) && this.#gate?.isOccupied === true;
@@ -446,7 +451,7 @@ export class Executor implements EntryBuilder {
   reset(nowMs: number): void {
     this.#returns.beginTerm(nowMs);
     this.forgetLocks();
-    this.#transaction.forgetCollections();
+    this.#transaction.forgetDecoded();
     this.#overlay.truncate(0);
     this.applied(Number.POSITIVE_INFINITY);
     const { expiry, withDependents, latestDeadlineMs } = this.#deps.machine.data;
@@ -472,8 +477,8 @@ export class Executor implements EntryBuilder {
     if (known !== undefined) return known;
     // A restore needs an empty cluster, and a transaction that holds locks may be about to write keys.
     if (request.step === "begin" && !this.locks.isEmpty) return LOCKED;
-    // A restore bypasses the cache of decoded collections, which would become outdated.
-    this.#transaction.forgetCollections();
+    // A restore bypasses the kept collections and the hot keys, which would become outdated.
+    this.#transaction.forgetDecoded();
     const outcome = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, encoder);
     this.#log(stamp, outcome.response, encoder, outcome.revision);
     // When a restore begins, wake all clients that are blocked in commands such as BLPOP, by announcing a

@@ -64,6 +64,8 @@ export class Overlay {
   #dependentsRevision = 0;
   #lastKey: Uint8Array | undefined;
   #lastName = "";
+  #indexedKey: Uint8Array | undefined;
+  #indexedName = "";
 
   /** `charge` gets the cost of a read that repeats many edits. */
   constructor(data: StoredKeys, charge?: Charge) {
@@ -99,6 +101,7 @@ export class Overlay {
     this.#mutations.length = length;
     this.#revisions.length = length;
     this.#lastKey = undefined;
+    this.#indexedKey = undefined;
     if (this.#indexed <= length && this.#pagesIndexed <= length) return;
     this.#index.clear();
     this.#pages = undefined;
@@ -229,6 +232,12 @@ export class Overlay {
     return this.#lastName;
   }
 
+  /** Spares `nameOf` the conversion of a key whose name the caller has. */
+  knowName(key: Uint8Array, name: string): void {
+    this.#lastKey = key;
+    this.#lastName = name;
+  }
+
   #read(
     entry: PendingEntry,
     shard: ShardId,
@@ -243,7 +252,7 @@ export class Overlay {
   }
 
   #pendingIn(shard: ShardId, keyspace: KeyspaceId | undefined): PendingKeyspace | undefined {
-    this.#updateIndex();
+    this.updateIndex();
     return this.#index.get(keyspaceShardOf(shard, keyspace));
   }
 
@@ -257,7 +266,8 @@ export class Overlay {
     return this.#pages;
   }
 
-  #updateIndex(): void {
+  /** Reads do this themselves. Doing it earlier is cheaper while the name of the last key is cached. */
+  updateIndex(): void {
     for (; this.#indexed < this.#mutations.length; this.#indexed++) {
       const mutation = this.#mutations[this.#indexed]!;
       const revision = this.#revisions[this.#indexed]!;
@@ -279,7 +289,11 @@ export class Overlay {
       this.#index.set(keyspaceShardOf(shard, keyspace), pending);
     }
     const { entries } = pending;
-    const name = this.nameOf(key);
+    // The index catches up when a command reads another key, whose name must stay cached.
+    if (key !== this.#indexedKey)
+      this.#indexedName = key === this.#lastKey ? this.#lastName : nameOfBytes(key);
+    this.#indexedKey = key;
+    const name = this.#indexedName;
     if (mutation.kind === "put") {
       const { value, deadline, isCollection } = mutation;
       entries.set(name, new PendingValue({ value, expiresAt: deadline, revision, isCollection }));

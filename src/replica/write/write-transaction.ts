@@ -1,7 +1,7 @@
 import type { WrittenRecord } from "../../../protocol/client/call-codec.ts";
 import type { KeyPlace } from "../../../protocol/client/count-messages.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
-import type { Mutation, Splice } from "../../../protocol/log/mutations.ts";
+import type { KeyMutation, Mutation, Splice } from "../../../protocol/log/mutations.ts";
 import type { WriteRequest } from "../../../protocol/messages.ts";
 import { HIGHEST_LIMITS, LOWEST_LIMITS, remedyFor, type StepLimits } from "../../../protocol/step-limits.ts";
 import { pageBytesOf, usageOf } from "../../data/collection-header.ts";
@@ -18,6 +18,9 @@ import {
 import type { EventName } from "../../data/events.ts";
 import { endOf, endOfKey, fieldExpiryIn, firstDeadlineOf } from "../../data/field-expiry.ts";
 import { FIELDS_EXPIRED, openHash, type RemovalBudget } from "../../data/hash.ts";
+import { type HotKey, OTHER } from "../../data/hot/hot-key.ts";
+import type { HotKeyMemory } from "../../data/hot/hot-key-memory.ts";
+import { type HotKeyStore, HotKeys } from "../../data/hot/hot-keys.ts";
 import { EXPIRED } from "../../data/key-events.ts";
 import {
   type KeyEntry,
@@ -25,7 +28,6 @@ import {
   NO_EVENT,
   type ScanPage,
   type Settlement,
-  type Transaction,
 } from "../../data/transaction.ts";
 import { TREE_PAGE_BYTES } from "../../data/tree/balance.ts";
 import type { KeptPages } from "../../data/tree/kept-pages.ts";
@@ -64,6 +66,20 @@ const ANY_ID = -1;
 const FIRST_DEADLINE = 1;
 const NO_BYTES = new Uint8Array(0);
 
+/** The state of a transaction at `beginAttempt`. */
+interface Attempt {
+  /** The position in the overlay. */
+  readonly start: number;
+  /** The step's mutations before `start`. They are copied only if `#compact` is about to replace some. */
+  earlier: readonly Mutation[] | undefined;
+  readonly newIds: number;
+  readonly writtenPages: number;
+  readonly loggedBytes: number;
+  readonly editedBytes: number;
+  readonly pageBytes: number;
+  readonly replyBytes: number;
+}
+
 /**
  * A read-write transaction. It reads through the overlay, which adds the leader's unapplied writes to the
  * stored data, and appends its own mutations to that overlay. One object serves all transactions of a group,
@@ -74,11 +90,12 @@ const NO_BYTES = new Uint8Array(0);
  * the whole value. A key that is written several times counts only once. Edited and copied pages have a limit
  * of their own.
  */
-export class WriteTransaction implements Transaction {
+export class WriteTransaction implements HotKeyStore {
   readonly scope: GroupScope;
   readonly buffers: KeptPages;
   readonly keptPages: KeptPages;
   readonly work: Work;
+  readonly hotKeys: HotKeys | undefined;
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
@@ -127,8 +144,11 @@ export class WriteTransaction implements Transaction {
   #editedBytes = 0;
   #pageBytes = 0;
   #replyBytes = 0;
+  #attempt: Attempt | undefined;
 
-  constructor(data: StoredKeys, overlay: Overlay, work: Work = UNMETERED) {
+  /** Pass `hotMemory` only if this object makes or hears of all changes of the keys in `data`. */
+  constructor(data: StoredKeys, overlay: Overlay, work: Work = UNMETERED, hotMemory?: HotKeyMemory) {
+    this.hotKeys = hotMemory && new HotKeys(this, hotMemory, (key) => overlay.nameOf(key));
     this.scope = new GroupScope(data);
     this.keptPages = data.keptPages;
     this.buffers = data.keptPages;
@@ -303,8 +323,38 @@ export class WriteTransaction implements Transaction {
     this.#kept.keep(this.scope.shardOf(key), this.keyspace, key, decoded);
   }
 
-  forgetCollections(): void {
+  /** Drops the kept collections and the hot keys. */
+  forgetDecoded(): void {
     this.#kept.clear();
+    this.hotKeys?.clear();
+  }
+
+  peek({ shard, key, name }: HotKey): KeyEntry | undefined | typeof OTHER {
+    // A group without revisions may still take writes in the format of earlier versions, which bypass this
+    // object.
+    if (this.#data.revision === 0) return OTHER;
+    this.#overlay.knowName(key, name);
+    const entry = this.#overlay.get(shard, this.keyspace, key);
+    this.work.charge(bytesOf(entry));
+    // A value from before feature level 3 is missing from the expiry index.
+    return entry !== undefined && entry.revision <= FIRST_REVISION ? OTHER : entry;
+  }
+
+  readsOldValues(shard: ShardId): boolean {
+    // If the shard keeps a count of its keys, applying a write will read the old value to update the count. A
+    // disk read during apply would delay the whole group. So load the value now, when only this write waits.
+    const isCounted = this.#data.counters?.find(shard, this.keyspace) !== undefined;
+    return isCounted || this.#overlay.mayHaveDependents(shard, this.keyspace);
+  }
+
+  noteReadOf({ shard, key }: HotKey): void {
+    if (!this.scope.isNoTouch) this.#data.touch?.(shard, this.keyspace, key);
+  }
+
+  logHot({ key, name }: HotKey, mutation: KeyMutation, editedBytes: number): void {
+    this.#countEdited(editedBytes);
+    this.#overlay.knowName(key, name);
+    this.add(mutation);
   }
 
   replaceMetadata(
@@ -501,11 +551,38 @@ export class WriteTransaction implements Transaction {
   }
 
   rollBack(): void {
-    // Cached collections are edited in place and cannot be rolled back, so drop them.
-    if (this.#overlay.mutations.length > this.#savepoint) this.#kept.clear();
+    // Cached collections and hot keys are edited in place and cannot be rolled back, so drop them.
+    if (this.#overlay.mutations.length > this.#savepoint) this.forgetDecoded();
     this.#overlay.truncate(this.#savepoint);
     this.#writtenPages = undefined;
     this.#resetSums();
+  }
+
+  beginAttempt(): void {
+    this.#attempt = {
+      start: this.#overlay.mutations.length,
+      earlier: undefined,
+      newIds: this.#newIds,
+      writtenPages: this.#writtenPages?.size ?? 0,
+      loggedBytes: this.#loggedBytes,
+      editedBytes: this.#editedBytes,
+      pageBytes: this.#pageBytes,
+      replyBytes: this.#replyBytes,
+    };
+  }
+
+  undoAttempt(): void {
+    const overlay = this.#overlay;
+    const attempt = this.#attempt!;
+    if (overlay.mutations.length > attempt.start) this.forgetDecoded();
+    overlay.truncate(attempt.earlier === undefined ? attempt.start : this.#savepoint);
+    for (const mutation of attempt.earlier ?? []) overlay.add(mutation, this.#revision);
+    this.#writtenPages &&= new Set(this.#writtenPages.values().take(attempt.writtenPages));
+    this.#newIds = attempt.newIds;
+    this.#loggedBytes = attempt.loggedBytes;
+    this.#editedBytes = attempt.editedBytes;
+    this.#pageBytes = attempt.pageBytes;
+    this.#replyBytes = attempt.replyBytes;
   }
 
   reserve(replyBytes: number): void {
@@ -536,6 +613,7 @@ export class WriteTransaction implements Transaction {
 
   #resetSums(): void {
     this.#needsRoom = false;
+    this.#attempt = undefined;
     this.#loggedBytes = 0;
     this.#editedBytes = 0;
     this.#pageBytes = 0;
@@ -564,11 +642,7 @@ export class WriteTransaction implements Transaction {
    */
   #release(shard: ShardId, key: Uint8Array, keptId: number, event: EventName): number {
     const { keyspace } = this;
-    // If the shard keeps a count of its keys, applying this write will read the old value to update the
-    // count. A disk read during apply would delay the whole group. So load the value now, when only this
-    // write waits.
-    const isCounted = this.#data.counters?.find(shard, keyspace) !== undefined;
-    if (!isCounted && !this.#overlay.mayHaveDependents(shard, keyspace)) return 0;
+    if (!this.readsOldValues(shard)) return 0;
     const entry = this.#overlay.get(shard, keyspace, key);
     this.work.charge(bytesOf(entry));
     if (entry === undefined) return 0;
@@ -607,6 +681,9 @@ export class WriteTransaction implements Transaction {
    */
   #log(mutation: Mutation): void {
     this.#overlay.add(mutation, this.#revision);
+    this.hotKeys?.logged(mutation);
+    // A script will soon look up another key.
+    if (this.#attempt !== undefined) this.#overlay.updateIndex();
     if (holdsReceipts(mutation.keyspace)) return;
     // This check must come after `add`. The caller may already have edited a cached collection, and
     // `rollBack` discards cached collections only if there is a mutation to undo.
@@ -642,6 +719,8 @@ export class WriteTransaction implements Transaction {
    */
   #compact(): void {
     const overlay = this.#overlay;
+    const attempt = this.#attempt;
+    if (attempt !== undefined) attempt.earlier ??= overlay.mutations.slice(this.#savepoint, attempt.start);
     const kept = compactMutations(overlay.mutations.slice(this.#savepoint));
     overlay.truncate(this.#savepoint);
     for (const mutation of kept) overlay.add(mutation, this.#revision);

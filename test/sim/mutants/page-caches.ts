@@ -14,7 +14,7 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant(
     "kept-collection-survives-a-restore",
     EXECUTOR,
-    "this.#transaction.forgetCollections();\n    const outcome",
+    "this.#transaction.forgetDecoded();\n    const outcome",
     "const outcome",
   ),
   mutant("resident-page-survives-a-put", DATA, "residentPages.delete(keyspaceShard, id, mutation.page);", ""),
@@ -89,7 +89,7 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant(
     "kept-collection-survives-a-term",
     EXECUTOR,
-    "this.#transaction.forgetCollections();\n    this.#overlay",
+    "this.#transaction.forgetDecoded();\n    this.#overlay",
     "this.#overlay",
   ),
   mutant(

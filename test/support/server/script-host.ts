@@ -7,6 +7,7 @@ import type { ScriptCaller } from "../../../src/redis/lua/command-library.ts";
 import { LuaHost } from "../../../src/redis/lua/lua-host.ts";
 import { scriptOf } from "../../../src/redis/lua/script.ts";
 import { SCRIPT_LIMITS, type ScriptLimits } from "../../../src/redis/lua/script-limits.ts";
+import { FORCED_COMPILATION } from "../lua/forced-compilation.ts";
 
 /**
  * Returns a function that runs a script whose commands are all `call` (by default ECHO), and returns the
@@ -24,10 +25,20 @@ export function scriptHost(
     { commandCpuMs: 0, scriptCpuMs, transactionCpuMs: 0, heldBytesMax: 0 },
     () => heartbeat(),
   );
-  const host = new LuaHost(work, seededRandom(1), { ...SCRIPT_LIMITS, ...limits });
+  const host = new LuaHost(work, seededRandom(1), {
+    ...SCRIPT_LIMITS,
+    compilation: FORCED_COMPILATION ?? "off",
+    ...limits,
+  });
   return (text, keepAlive = () => {}) => {
     heartbeat = keepAlive;
-    const caller: ScriptCaller = { call, mayRun: () => true };
+    const caller: ScriptCaller = {
+      call,
+      mayRun: () => true,
+      hasObstacle: false,
+      beginAttempt: () => true,
+      endAttempt() {},
+    };
     const output = new ByteWriter();
     const run = { script: scriptOf(utf8(text)), keys: [], argv: [], isRead: false, caller };
     work.measure(() => host.run(run, new RespWriter(output)));

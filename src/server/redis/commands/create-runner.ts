@@ -8,7 +8,7 @@ import { findCopyCommand } from "../../../redis/commands/copy-steps.ts";
 import { findFieldExpiryCommand } from "../../../redis/commands/field-expiry-step.ts";
 import { findSettleCommand } from "../../../redis/commands/settle-step.ts";
 import { findVersionedRead } from "../../../redis/commands/versioned-reads.ts";
-import { SCRIPT_LIMITS } from "../../../redis/lua/script-limits.ts";
+import { SCRIPT_LIMITS, type ScriptCompilation } from "../../../redis/lua/script-limits.ts";
 import { RedisRunner } from "../../../redis/runner/runner.ts";
 import type { ServerContext } from "../context.ts";
 import { currentInfo } from "../diagnostics/server-commands.ts";
@@ -21,12 +21,19 @@ const NO_BYTES = new Uint8Array(0);
  * slow, so the charge is high enough to make the work meter check the script's time limit every time.
  */
 const ANSWER_BYTES = 256 * 1024;
+/** The share of the node's account that compiled scripts may take. */
+const COMPILED_SHARE = 1 / 8;
+
+export interface ScriptSettings {
+  readonly resetFunctionVariables: boolean;
+  readonly compileScripts: ScriptCompilation;
+}
 
 /**
  * Creates the runner that executes Redis commands on this node's replicas. It shares cursors, monitors and
  * statistics with the node's connections.
  */
-export function createRunner(server: ServerContext, log: Log, resetsVariables: boolean): RedisRunner {
+export function createRunner(server: ServerContext, log: Log, settings: ScriptSettings): RedisRunner {
   const { access, clock, cursors, monitors, subscriptions } = server;
   const commands = new Map(COMMANDS.map((command) => [command, withAnswers(command, server)]));
   return new RedisRunner({
@@ -37,7 +44,13 @@ export function createRunner(server: ServerContext, log: Log, resetsVariables: b
     pauses: server.time.pauses,
     cursors,
     features: server.features,
-    scriptLimits: { ...SCRIPT_LIMITS, resetsVariables, memory: () => server.features.limits },
+    scriptLimits: {
+      ...SCRIPT_LIMITS,
+      resetsVariables: settings.resetFunctionVariables,
+      compilation: settings.compileScripts,
+      compiledBytesMax: Math.min(SCRIPT_LIMITS.compiledBytesMax, COMPILED_SHARE * server.memory.maxBytes),
+      memory: () => server.features.limits,
+    },
     random: server.random,
     // The reply may go to the cluster's smallest node.
     replyBytesMax: () =>
