@@ -53,6 +53,7 @@ import { hasImportMark } from "../state/import-mark.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import type { ClusterRestore } from "../state/restore-state.ts";
+import { combineEdits } from "./combine-edits.ts";
 import {
   type CoordinatorWrite,
   type CrossGroupWrite,
@@ -581,7 +582,12 @@ export class Executor implements EntryBuilder {
       const bytes = Math.max(transaction.loggedBytes, replyBytesOf(response));
       this.#deps.work.expect(bytes);
       encoder.expect(bytes);
-      this.#add(encoder, revision, completion, mutations);
+      this.#add(
+        encoder,
+        revision,
+        completion,
+        restoredRevision === undefined ? combineEdits(mutations) : mutations,
+      );
     } else this.#revision = revision;
     if (mutations.length > 0)
       this.#deps.limits?.of(transaction.keyspace)?.executed(mutations, revision, transaction.addedBytes);
