@@ -24,6 +24,7 @@ jobs:
             timing,
             seeded,
             balanced,
+            compiled,
             simulator,
             planted-bugs,
             newest-bun,

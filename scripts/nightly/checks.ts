@@ -21,6 +21,7 @@ export function nightlyStages(seed: number): Record<string, Checks> {
     // With the same seed, this stage would repeat the inputs of the stages above.
     seeded: tests("seeded", seed + 1),
     balanced: tests("balanced", seed),
+    compiled: tests("compiled", seed),
     // The tests include the first runs from their seed on.
     simulator: simulator(spreadSeeds(seed + 1000, RUNS_OF_STAGE)),
     "planted-bugs": plantedBugs(),

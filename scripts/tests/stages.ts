@@ -87,6 +87,10 @@ export const COVERING_STAGES = {
 /** Matches the text of tests whose inputs depend on the seed or on a number of rounds. */
 const SEEDED = /testSeed|fast-check|like-redis|rounds\.ts/;
 
+/** Match the text of tests that run scripts, and of those that run real libraries or all script cases. */
+const SCRIPTS = /"EVAL(SHA)?"|scriptHost|redis-cases\.ts/;
+const LIBRARIES = /\/entry-ports\.ts|from "bullmq"|\/libraries\.ts|redis-cases\.ts/;
+
 export const STAGES: Readonly<Record<string, Stage>> = {
   ...COVERING_STAGES,
   // Many quick tests get the seed only through their nodes in memory.
@@ -97,6 +101,12 @@ export const STAGES: Readonly<Record<string, Stage>> = {
   balanced: {
     has: (file) => readFileSync(join(ROOT, file), "utf8").includes("/entry-ports.ts"),
     variables: { FLOTILLA_TEST_BALANCED: "1" },
+  },
+  compiled: {
+    has: (file) =>
+      !isIn(file, [...TIMING_LANE, "test/compatibility/"]) &&
+      (isSlow(file) ? LIBRARIES : SCRIPTS).test(readFileSync(join(ROOT, file), "utf8")),
+    variables: { FLOTILLA_NODE_COMPILE_SCRIPTS: "always" },
   },
   all: { has: () => true },
 };

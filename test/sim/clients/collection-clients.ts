@@ -21,6 +21,8 @@ while at <= #ARGV do
   replies[#replies + 1] = redis.call(unpack(ARGV, at + 1, at + ARGV[at]))
   at = at + ARGV[at] + 1
 end
+-- A compiled run bails out here, after its writes.
+if #ARGV % 5 == 0 then setmetatable(replies, nil) end
 return replies`;
 
 /** Other clients use the databases 0 and 1. */

@@ -6,6 +6,7 @@ import { BOOTSTRAP_MUTANTS } from "./bootstrap.ts";
 import { CLIENT_MUTANTS } from "./client.ts";
 import { COLD_DISK_MUTANTS } from "./cold-disk.ts";
 import { COLLECTION_MUTANTS } from "./collections.ts";
+import { COMPILED_SCRIPT_MUTANTS } from "./compiled-scripts.ts";
 import { CORE_MUTANTS } from "./core.ts";
 import { DISK_DAMAGE_MUTANTS } from "./disk-damage.ts";
 import { DOCUMENT_MUTANTS } from "./documents.ts";
@@ -51,6 +52,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...EXPIRY_MUTANTS,
   ...COLLECTION_MUTANTS,
   ...PAGE_CACHE_MUTANTS,
+  ...COMPILED_SCRIPT_MUTANTS,
   ...COLD_DISK_MUTANTS,
   ...SLOW_LINK_MUTANTS,
   ...SIZE_LIMIT_MUTANTS,

@@ -1,0 +1,63 @@
+/** Compiled scripts and hot keys meet the disk, the coordinator and the writes of earlier versions. */
+import { expect, test } from "bun:test";
+import { hotKeysOf } from "../../src/data/hot/hot-keys.ts";
+import { utf8 } from "../../src/lib/bytes.ts";
+import type { GroupScope } from "../../src/replica/group-scope.ts";
+import { LOCKED, type LockTable } from "../../src/replica/locks/lock-table.ts";
+import { laggingLeader } from "../support/replica/lagging-leader.ts";
+import { startColdNodes } from "../support/server/cold-node.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+
+test.each([
+  ["a plain SET reads nothing from the disk", "redis.call('SET', 'k' .. i, 'x')", false],
+  ["redis.pcall lets the node fetch missing keys together", "redis.pcall('INCR', 'k' .. i)", true],
+])("in a compiled script, %s", async (_, command, fetches) => {
+  const [node] = await startColdNodes(1, { compileScripts: "always" });
+  await using _stop = { [Symbol.asyncDispose]: () => node!.memory.node.stop() };
+  using client = await RespClient.connect(node!.memory.port);
+  await client.pipeline(Array.from({ length: 100 }, (_, i) => ["SET", `k${i}`, "1"]));
+  await node!.chill();
+  const before = node!.fetches;
+  node!.blockingLookups = 0;
+  expect(await client.call("EVAL", `for i = 0, 99 do ${command} end return 1`, "0")).toBe(":1");
+  expect([node!.fetches > before, node!.blockingLookups]).toEqual([fetches, 0]);
+  expect(await client.call("GET", "k99")).toBe(fetches ? "$1\r\n2" : "$1\r\nx");
+  expect(node!.memory.server.commandRunner.compilations.runs).toBeGreaterThan(0);
+});
+
+test("the coordinator's guesses cause no bail-outs", async () => {
+  const [node] = await startMemoryNodes(1, { shards: 4, groups: 4, compileScripts: "always" });
+  await using _stop = { [Symbol.asyncDispose]: () => node!.node.stop() };
+  using client = await RespClient.connect(node!.port);
+  await client.pipeline(Array.from({ length: 8 }, (_, i) => ["SET", `n${i}`, "1"]));
+  const script = "local sum = 0 for i = 0, 7 do sum = sum + redis.call('GET', 'n' .. i) end return sum";
+  expect(await client.call("EVAL", script, "1", "n0")).toBe(":8");
+  expect(node!.server.commandRunner.compilations.bailOuts).toEqual({ error: 0, unsupported: 0, budget: 0 });
+});
+
+test("a key is not known as missing while writes in the format of earlier versions may create it", () => {
+  const leader = laggingLeader(2);
+  const key = utf8("k");
+  const seen: unknown[] = [];
+  const open = () =>
+    leader.run((transaction) => seen.push(hotKeysOf(transaction)!.open("k")), { isPipeline: true });
+  open();
+  leader.apply();
+  leader.run((transaction) => transaction.put(key, key, 0, "set"), { key });
+  leader.apply();
+  open();
+  expect(seen).toEqual([undefined, undefined]);
+});
+
+test("a hot key cannot be opened while a transaction across groups has locked it", () => {
+  const leader = laggingLeader();
+  leader.run((transaction) => transaction.put(utf8("k"), utf8("v"), 0, "set"));
+  leader.apply();
+  leader.run((transaction) => hotKeysOf(transaction)!.open("k"));
+  const response = leader.run((transaction) => {
+    (transaction.scope as GroupScope).respect({ isEmpty: false, hasKey: () => true } as unknown as LockTable);
+    hotKeysOf(transaction)!.open("k");
+  });
+  expect(response).toBe(LOCKED);
+});
