@@ -14,6 +14,7 @@ import {
   besideEtcd,
   besideEtcdGateway,
   besideReplicatedRedis,
+  besideSecuredRedis,
   type ClusterEffort,
 } from "./compare/three-nodes.ts";
 import { baselineOption, checkoutOf } from "./harness/baseline.ts";
@@ -43,6 +44,7 @@ const PEERS: Readonly<Record<string, Peer>> = {
   redis: { programs: ["redis-server"], measure: besideRedis },
   "redis-pipelines": { programs: ["redis-server"], measure: compareMixedPipelines },
   "redis-replicas": { programs: ["redis-server"], measure: () => onEachCluster(besideReplicatedRedis) },
+  "redis-secured": { programs: ["redis-server"], measure: () => onEachCluster(besideSecuredRedis) },
   kvrocks: { programs: ["redis-server", "kvrocks"], measure: besideKvrocks },
   etcd: { programs: ["etcd"], measure: () => onEachCluster(besideEtcd) },
   "etcd-http": { programs: ["etcd"], measure: () => onEachCluster(besideEtcdGateway) },

@@ -6,6 +6,7 @@ import type { NodeOptions } from "../harness/nodes.ts";
 import { startEtcd, startRedis, WAIT_AND_WAITAOF, WAITAOF } from "../harness/peers.ts";
 import { isInstalled } from "../harness/programs.ts";
 import type { Measured } from "../harness/turns.ts";
+import { BULLMQ_ROW } from "../load/bullmq.ts";
 import { clusterRow } from "../load/cluster-load.ts";
 import { HTTP_ROWS } from "../load/http-rows.ts";
 import { type RedisCase, redisRow } from "../load/redis-rows.ts";
@@ -37,7 +38,9 @@ export function besideSecuredRedis(effort: ClusterEffort): Promise<Measured[]> {
     { name: "SET", isOnFollower: true, except: [PLAIN_WAIT, DOUBLE_WAIT] },
     { name: "GET", isOnFollower: true, except: [DOUBLE_WAIT] },
   ];
-  return onThreeNodes(cases.map(redisRow), redisSides(true), effort, { tls: true, users: true });
+  // BullMQ never waits for the replicas of Redis, so both sides of Redis would be the same.
+  const jobs = { ...BULLMQ_ROW, except: [DOUBLE_WAIT] };
+  return onThreeNodes([...cases.map(redisRow), jobs], redisSides(true), effort, { tls: true, users: true });
 }
 
 /** Flotilla's binary protocol beside etcd's gRPC. Without etcd, only the baseline is compared. */

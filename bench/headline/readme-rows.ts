@@ -8,6 +8,7 @@ export const README_ROWS: Readonly<Record<string, readonly string[]>> = {
     "three nodes: GET, 50 clients",
     "three nodes: GET, 50 clients, pipeline 16",
     "three nodes: HSET on 1 key, 50 clients",
+    "three nodes: BullMQ jobs, 50 at a time",
     "three nodes: GET latency, p99",
     "three nodes: SET latency, p99",
     "three nodes: CPU time of all servers",

@@ -1,5 +1,6 @@
 /** Jobs that do nothing, through BullMQ. The producers and the worker run in this process. */
 import { Queue, Worker } from "bullmq";
+import { KEY_PREFIX } from "../harness/credentials.ts";
 import type { Row } from "../harness/harness.ts";
 import { type Sample, startMeter } from "../harness/meter.ts";
 import type { Servers } from "../harness/servers.ts";
@@ -17,11 +18,17 @@ export const BULLMQ_ROW: Row = {
 
 /** Measures from the first job that is added to the last one that is completed. */
 async function runJobs(servers: Servers, jobs: number): Promise<Sample> {
-  const connection = { host: "127.0.0.1", port: (await servers.leader()).port };
+  const { tls, login, database = 0 } = servers.access;
+  const { port } = await servers.leader();
+  const credentials = login && { username: login.user, password: login.password };
+  const options = {
+    connection: { host: "127.0.0.1", port, db: database, ...(tls && { tls }), ...credentials },
+    prefix: `${KEY_PREFIX}bull`,
+  };
   const { promise: completion, resolve, reject } = Promise.withResolvers<void>();
-  const queue = new Queue("bench", { connection }).on("error", reject);
+  const queue = new Queue("bench", options).on("error", reject);
   let [added, completed] = [0, 0];
-  const worker = new Worker("bench", async () => {}, { connection, concurrency: CONCURRENCY })
+  const worker = new Worker("bench", async () => {}, { ...options, concurrency: CONCURRENCY })
     .on("error", reject)
     .on("completed", () => {
       if (++completed === jobs) resolve();
