@@ -133,7 +133,7 @@ test("the work of 100 BullMQ jobs, each added, fetched and completed", async () 
     await job!.moveToCompleted("done", "token", false);
   };
   try {
-    expect(await countsOf(runJob)).toEqual(counts(3299, 0, 206_217, 360_225, 300, 300));
+    expect(await countsOf(runJob)).toEqual(counts(2014, 0, 204_128, 360_225, 300, 300));
   } finally {
     await Promise.all([worker.close(), queue.close()]);
   }

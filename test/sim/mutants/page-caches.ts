@@ -83,8 +83,8 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant(
     "kept-collection-survives-a-rollback",
     TRANSACTION,
-    "if (this.#overlay.mutations.length > this.#savepoint) this.#kept.clear();",
-    "",
+    "#savepoint) this.forgetDecoded();",
+    "#savepoint) this.hotKeys?.clear();",
   ),
   mutant(
     "kept-collection-survives-a-term",
