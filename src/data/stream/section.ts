@@ -36,8 +36,8 @@ export class Section {
     return this.#tree.get(this.#fullKey(key));
   }
 
-  set(key: Uint8Array, value: Uint8Array): void {
-    this.#tree.set(this.#fullKey(key), value);
+  set(key: Uint8Array, value: Uint8Array, isLikelyLast = false): void {
+    this.#tree.set(this.#fullKey(key), value, isLikelyLast);
   }
 
   /** Returns whether the key existed. */

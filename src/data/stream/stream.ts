@@ -97,7 +97,7 @@ export class Stream {
 
   /** `id` must be greater than `lastId`. `fields`: the result of `encodeFields`. */
   append(id: StreamId, fields: Uint8Array): void {
-    this.entries.set(id, fields);
+    this.entries.set(id, fields, true);
     this.lastId = id;
     this.entriesAdded = Math.min(this.entriesAdded + 1, Number.MAX_SAFE_INTEGER);
     this.#length++;

@@ -23,14 +23,17 @@ export class Path {
     }
   }
 
-  /** The position at which `key` is, or would be inserted. */
-  static toKey(cache: PageCache, root: Page, key: Uint8Array): Path {
+  /**
+   * The position at which `key` is, or would be inserted. With `isLikelyLast`, the search of each page begins
+   * at its end.
+   */
+  static toKey(cache: PageCache, root: Page, key: Uint8Array, isLikelyLast = false): Path {
     const path = new Path(cache, root, key.length);
     for (let page = root; ; page = path.#descend(page)) {
       const isLeaf = page.height === 0;
       let low = isLeaf ? 0 : 1;
       for (let high = page.length; low < high; ) {
-        const middle = (low + high) >>> 1;
+        const middle = isLikelyLast && high === page.length ? high - 1 : (low + high) >>> 1;
         const order = compareKey(cache, page, middle, key);
         if (order < 0 || (order === 0 && !isLeaf)) low = middle + 1;
         else high = middle;

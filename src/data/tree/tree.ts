@@ -53,9 +53,9 @@ export class Tree {
     return this.#toKey(key).rank;
   }
 
-  /** Returns whether the key is new. */
-  set(key: Uint8Array, value: Uint8Array): boolean {
-    const path = this.#toKey(key);
+  /** Returns whether the key is new. `isLikelyLast` saves the search for a key that follows all others. */
+  set(key: Uint8Array, value: Uint8Array, isLikelyLast = false): boolean {
+    const path = Path.toKey(this.#cache, this.#root, key, isLikelyLast);
     const isNew = !path.hasKey(key);
     if (isNew) {
       this.#cache.work.addedItem();
