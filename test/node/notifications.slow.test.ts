@@ -40,6 +40,7 @@ test.each([
     "SET a 1,GET a,GET b,MGET a c,TTL d,HGET e f,INCR n",
     "set a,keymiss b,keymiss c,keymiss d,keymiss e,incrby n",
   ],
+  ["EAn", "SET a 1,SET a 2", "new a,set a,set a"],
   ["EA", "SET a 1 PXAT 1,GET a", "set a,expire a,expired a"],
   ["El$", "HSET h f 1,RPUSH l 1,SADD s 1,ZADD z 1 a,LPOP l", "rpush l,lpop l"],
   ["Ehsz$", "HSET h f 1,RPUSH l 1,SADD s 1,ZADD z 1 a,DEL s", "hset h,sadd s,zadd z"],

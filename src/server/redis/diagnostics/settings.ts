@@ -93,7 +93,7 @@ export class Settings {
     return undefined;
   }
 
-  /** `letters` must be in the form that CONFIG GET returns. */
+  /** `letters` must be a result of `eventsIn`. */
   setKeyEvents(letters: string): void {
     this.keyEvents = letters;
     this.areKeyEventsSet = true;
@@ -139,7 +139,8 @@ export class Settings {
       ["databases", fixed(DATABASES)],
       ["latency-monitor-threshold", integer(this.latencyThresholdMs)],
       ["maxclients", fixed(limits.connectionsMax)],
-      ["notify-keyspace-events", { form: "events", value: this.keyEvents }],
+      // Redis does not show `n` beside `A`, although it applies.
+      ["notify-keyspace-events", { form: "events", value: this.keyEvents.replace("An", "A") }],
       ["port", fixed(port)],
       ["proto-max-bulk-len", fixed(features.limits.bulkBytesMax)],
       ["requirepass", fixed("")],
@@ -170,15 +171,15 @@ function storedForm({ form, value, isFixed }: Setting, wanted: string): string |
   return { fault: `argument(s) must be one of the following: ${form.join(", ")}` };
 }
 
-/** The letters as Redis writes them: `A` stands for all kinds but `m` and `n`. */
+/** The letters in the order of Redis. `A` stands for all kinds but `m` and `n`. */
 function eventsIn(letters: string): string | { readonly fault: string } {
   if (!/^[Ag$lshzxeKEtmdn]*$/.test(letters)) {
     return { fault: "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." };
   }
   const has = (letter: string): boolean => letters.includes(letter);
   const kinds = [..."g$lshzxetd"];
-  const found = has("A") || kinds.every(has) ? ["A"] : [...kinds, "n"].filter(has);
-  return [...found, ...[..."KEm"].filter(has)].join("");
+  const found = has("A") || kinds.every(has) ? ["A"] : kinds.filter(has);
+  return [...found, ...[..."nKEm"].filter(has)].join("");
 }
 
 /** The bytes that a size like `100mb` stands for. */
