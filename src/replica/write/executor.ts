@@ -459,6 +459,10 @@ export class Executor implements EntryBuilder {
     expiry.rewind(latestDeadlineMs > 0 ? withDependents : []);
   }
 
+  forgetDecoded(): void {
+    this.#transaction.forgetDecoded();
+  }
+
   #executeOnce(request: DataWrite | Call, stamp: SessionStamp, encoder: EntryEncoder): WriteResponse {
     const { machine } = this.#deps;
     const { scope } = this.#transaction;

@@ -8,6 +8,7 @@ import { Table, type TableHistory, type TableLayouts, type Value } from "./value
 export type StackLender = <Result>(action: (stack: LuaStack) => Result) => Result;
 
 const ARGUMENTS_MAX = 100;
+const RESULTS_MAX = 4000;
 const SHAPE_VALUES_MAX = 64;
 const SHAPE_KEY_BYTES_MAX = 64;
 const ALL_RESULTS = -1;
@@ -42,11 +43,13 @@ export class Bridge implements TableLayouts {
       const first = stack.top;
       stack.reserve(args.length);
       for (const value of args) push(stack, value);
-      if (stack.module.lua_pcall(stack.state, args.length, ALL_RESULTS, 0) !== 0) return undefined;
+      if (stack.module.lua_pcall(stack.state, args.length, ALL_RESULTS, 0) !== 0) return "error";
+      // The interpreter's stack may have no room for reading so many results.
+      if (stack.top - first >= RESULTS_MAX) return "budget";
       stack.reserve(2);
       return Array.from({ length: stack.top - first + 1 }, (_, i) => read(stack, first + i));
     });
-    if (results === undefined) bail("error");
+    if (typeof results === "string") bail(results);
     this.#spendOn(results);
     return results;
   }

@@ -50,9 +50,10 @@ const RUNS_BEFORE = 20;
 const TRANSLATION_SHARE = 1 / 10;
 /** Translating a longer script would delay other clients. */
 const TEXT_BYTES_MAX = 128 * 1024;
-/** The estimated memory of a compiled script: its source, its bytecode and its machine code. */
-const ENTRY_BYTES = 8 * 1024;
-const BYTES_PER_CODE_BYTE = 20;
+/** What an entry counts without its compiled script. */
+const ENTRY_BYTES = 1024;
+/** One script may take this share of the memory, so that it does not displace all others. */
+const SCRIPT_SHARE_MAX = 1 / 4;
 /** A script that always bails out is tried once in this many runs. */
 const BAIL_OUT_COST = 32;
 const CREDIT_MAX = 8 * BAIL_OUT_COST;
@@ -141,9 +142,10 @@ export class CompiledScripts {
     this.#runtime ??= new Runtime(this.#work, this.#interpreter.withStack);
     const isShort = text.length <= TEXT_BYTES_MAX;
     // The size bounds the time of the translation, which must not push the script over its own limit.
-    const compiled = isShort ? this.#work.exempt(() => this.#runtime!.compile(source.code)) : undefined;
+    let compiled = isShort ? this.#work.exempt(() => this.#runtime!.compile(source.code)) : undefined;
     this.#nextTranslationCpuMs = startCpuMs + (this.#work.cpuMs() - startCpuMs) / TRANSLATION_SHARE;
-    const bytes = ENTRY_BYTES + BYTES_PER_CODE_BYTE * (compiled?.codeBytes ?? 0);
+    if ((compiled?.bytes ?? 0) > SCRIPT_SHARE_MAX * this.#limits.compiledBytesMax) compiled = undefined;
+    const bytes = ENTRY_BYTES + (compiled?.bytes ?? 0);
     const entry = { compiled, bytes, credit: 0, mayWrite: source.mayWrite, allowsOom: source.allowsOom };
     this.#counts.bytes += bytes;
     for (const [oldest, { bytes: freed }] of this.#entries) {

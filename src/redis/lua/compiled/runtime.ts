@@ -17,8 +17,8 @@ import { type LuaFunction, Table, type Value } from "./values.ts";
 
 export interface CompiledScript {
   readonly main: LuaFunction;
-  /** The length of the generated code. */
-  readonly codeBytes: number;
+  /** Its estimated memory: the source, the bytecode and the machine code. */
+  readonly bytes: number;
   /** The bytes of the script's short literals, which are often the names and options of commands. */
   readonly words: ReadonlyMap<string, Uint8Array>;
   /** The first keys of the last run. Most runs have the same keys, and reusing a string saves hashing it. */
@@ -34,6 +34,9 @@ export interface CompiledRun extends Omit<RunningScript, "reply"> {
 
 /** What a command costs besides its arguments and its reply. */
 const COMMAND_UNITS = 64;
+const SCRIPT_BYTES = 36 * 1024;
+const FUNCTION_BYTES = 6 * 1024;
+const BYTES_PER_CODE_BYTE = 20;
 const WORD_BYTES_MAX = 12;
 const LAST_KEYS_MAX = 32;
 const LAST_KEY_BYTES_MAX = 64;
@@ -81,7 +84,7 @@ export class Runtime {
       const words = translation.strings.filter(({ length }) => length <= WORD_BYTES_MAX);
       return {
         main,
-        codeBytes: source.length,
+        bytes: SCRIPT_BYTES + FUNCTION_BYTES * translation.functions + BYTES_PER_CODE_BYTE * source.length,
         lastKeys: [],
         words: new Map(words.map((word) => [word, bytesOfName(word)])),
       };
@@ -163,6 +166,7 @@ export class Runtime {
       reply.begin();
       reply.error(error);
     }
+    this.#work.check();
     // After an obstacle, the step is undone whatever the script does. A script that continues with
     // `redis.pcall` lets the node fetch all its missing keys together.
     if (reply.isError && !returnsError) bail("error");

@@ -12,13 +12,17 @@ export interface Variable {
 /** The function that is being translated. */
 export interface Frame {
   readonly temporaries: string[];
+  /** The temporary for the left operands of `and` and `or`. Each is read at once, so they can share it. */
+  operand?: string;
   /** The number of its variables and temporaries. */
   size: number;
+  /** The number of its syntax nodes, without those of its inner functions. */
+  nodes: number;
 }
 
 /** The variables that are visible at the current place of a translation. */
 export class Scopes {
-  frame: Frame = { temporaries: [], size: 0 };
+  frame: Frame = { temporaries: [], size: 0, nodes: 0 };
   readonly #all: Variable[] = [];
   /** By name in the script. `null` hides a name that has no translation. */
   readonly #blocks: Map<string, Variable | null>[] = [];
@@ -43,7 +47,7 @@ export class Scopes {
 
   inFunction<Result>(translate: (frame: Frame) => Result): Result {
     const outer = this.frame;
-    this.frame = { temporaries: [], size: 0 };
+    this.frame = { temporaries: [], size: 0, nodes: 0 };
     const result = this.inBlock(() => translate(this.frame));
     this.frame = outer;
     return result;

@@ -33,12 +33,18 @@ export interface Translation {
   readonly globals: readonly string[];
   /** The values of the script's string literals. */
   readonly strings: readonly string[];
+  readonly functions: number;
 }
 
 /** Deeper code could overflow the stack of this translator, or that of the JavaScript parser. */
 const NESTING_MAX = 100;
 /** The JavaScript engine compiles the whole code without a pause. */
 const NODES_MAX = 32 * 1024;
+/**
+ * Limits the product of a function's variables and nodes. The engine's optimizer needs about 64 bytes for
+ * each such pair, outside of any budget.
+ */
+const PAIRS_MAX = 512 * 1024;
 /** A call of a function with this many variables counts as two calls toward the limit on their depth. */
 const VARIABLES_PER_DEPTH = 64;
 const FUNCTION_UNITS = 4;
@@ -83,6 +89,7 @@ class Translator {
   #calls = 0;
   #nesting = 0;
   #nodes = 0;
+  #functions = 0;
 
   constructor(tree: SyntaxTree, isGlobal: (name: string) => boolean, onProgress: () => void) {
     this.#tree = tree;
@@ -93,15 +100,17 @@ class Translator {
   translate(): Translation {
     const code = this.#function(() => ["KEYS", "ARGV", "...rest"], this.#tree.body);
     if (this.#scopes.dependsOnOrderOfReads) bail("unsupported");
-    return { code, globals: this.#globals, strings: [...this.#strings] };
+    return { code, globals: this.#globals, strings: [...this.#strings], functions: this.#functions };
   }
 
   #function(declareParameters: () => readonly string[], body: readonly Statement[]): string {
     const [units, calls] = [this.#units, this.#calls];
     this.#units = FUNCTION_UNITS;
+    this.#functions++;
     const code = this.#scopes.inFunction((frame) => {
       const parameters = declareParameters();
       const block = this.#block(body);
+      if (frame.size * frame.nodes > PAIRS_MAX) bail("unsupported");
       const extraDepth = Math.floor(frame.size / VARIABLES_PER_DEPTH);
       const entry = `enter(depth${extraDepth === 0 ? "" : `+=${extraDepth}`},${this.#units + frame.size});`;
       const temporaries = frame.temporaries.length === 0 ? "" : `let ${frame.temporaries};`;
@@ -138,6 +147,7 @@ class Translator {
   #nested(translate: () => string, levels = 1): string {
     this.#onProgress();
     this.#units++;
+    this.#scopes.frame.nodes++;
     this.#nesting += levels;
     if (this.#nesting > NESTING_MAX || ++this.#nodes > NODES_MAX) bail("unsupported");
     const code = translate();
@@ -392,7 +402,8 @@ class Translator {
       case "TableConstructorExpression":
         return this.#table(node);
       case "LogicalExpression": {
-        const held = this.#scopes.temporary();
+        this.#scopes.frame.operand ??= this.#scopes.temporary();
+        const held = this.#scopes.frame.operand;
         const [left, right] = [`truthy(${held}=${this.#value(node.left)})`, this.#value(node.right)];
         this.#fold(node, [node.right], (value) => value);
         return node.operator === "and" ? `(${left}?${right}:${held})` : `(${left}?${held}:${right})`;
