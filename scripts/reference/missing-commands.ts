@@ -17,10 +17,6 @@ export const MISSING_COMMANDS: Readonly<Record<string, MissingCommands>> = {
     names: ["MIGRATE", "RESTORE-ASKING"],
     advice: "Use `DUMP` and `RESTORE` for single keys, or [import and export](../moving-data.md) many keys.",
   },
-  "Replication of Redis": {
-    names: ["PSYNC", "REPLCONF", "SYNC"],
-    advice: "The cluster manages its own replicas. A Redis server cannot be a replica of Flotilla.",
-  },
   "Moving slots": {
     names: [
       ...named(

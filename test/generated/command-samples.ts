@@ -123,6 +123,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   wait: ["0 0"],
   waitaof: ["0 0 0"],
   "replicaof slaveof": ["NO ONE"],
+  psync: ["? -1"],
   swapdb: ["1 2"],
   "client|setinfo": ["LIB-NAME sample"],
   "client|unblock": ["999999999"],
@@ -164,7 +165,8 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "acl|setuser": ["sample off"],
   "acl|getuser acl|deluser": ["sample"],
   "acl|dryrun": ["default get sample"],
-  "info monitor lolwut shutdown bgsave failover client|list command|list acl|cat acl|log acl|genpass": [""],
+  "info monitor lolwut client|list command|list acl|cat acl|log acl|genpass": [""],
+  "shutdown bgsave failover replconf": [""],
 };
 
 /**

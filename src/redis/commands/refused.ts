@@ -11,8 +11,11 @@ import { refused, refusedWith } from "../refusal.ts";
 
 const NO_MOVE =
   "ERR MOVE is not supported: databases lie on different nodes; use COPY with DB, then delete the key";
-const TAKE_BACKUP = "To get a copy of the data, take a [backup](../backup.md).";
-const ON_DISK = "every write is on disk when it is acknowledged";
+const COPY_DATA = "to copy the data, run flotilla backup, or flotilla export for an RDB file";
+const ON_DISK = `every write is on disk when it is acknowledged; ${COPY_DATA}`;
+const NO_REPLICAS = `a node serves no Redis replicas; ${COPY_DATA} or a Redis server`;
+const TAKE_BACKUP = "See [Backups](../backup.md).";
+const GO_BACK = "See [Backups](../backup.md) and [Moving data](../moving-data.md).";
 const REPLICATES = "the nodes of a cluster replicate to each other; add one with --join";
 
 export const REFUSED_COMMANDS: readonly CommandRow[] = [
@@ -60,7 +63,31 @@ export const REFUSED_COMMANDS: readonly CommandRow[] = [
     name: "bgrewriteaof",
     arity: 1,
     flags: ["admin", "noscript", "no_async_loading"],
-    ...refused("BGREWRITEAOF", "the node compacts its log by itself"),
+    ...refused("BGREWRITEAOF", `the node compacts its log by itself; ${COPY_DATA}`),
+    differences: [TAKE_BACKUP],
+  },
+  {
+    name: "sync",
+    arity: 1,
+    flags: ["admin", "noscript", "no_async_loading", "no_multi"],
+    ...refused("SYNC", NO_REPLICAS),
+    differences: [GO_BACK],
+  },
+  {
+    name: "psync",
+    arity: -3,
+    flags: ["admin", "noscript", "no_async_loading", "no_multi"],
+    syntax: "replicationid offset:integer",
+    ...refused("PSYNC", NO_REPLICAS),
+    differences: [GO_BACK],
+  },
+  // Tools send this command before SYNC or PSYNC, and some of them stop at its error.
+  {
+    name: "replconf",
+    arity: -1,
+    flags: ["admin", "noscript", "loading", "stale", "allow_busy"],
+    ...refused("REPLCONF", NO_REPLICAS),
+    differences: [GO_BACK],
   },
   ...["replicaof", "slaveof"].map(
     (name): CommandRow => ({

@@ -15,6 +15,8 @@ const NO_INTEGER = `${ERR}value is not an integer or out of range\r\n`;
 const SYNTAX = `${ERR}syntax error\r\n`;
 const BAD_NAME = `${ERR}Client names cannot contain spaces, newlines or special characters.\r\n`;
 const WRONG_PASS = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
+const COPY_DATA = "to copy the data, run flotilla backup, or flotilla export for an RDB file";
+const ON_DISK = `every write is on disk when it is acknowledged; ${COPY_DATA}`;
 const arity = (name: string): string => `${ERR}wrong number of arguments for '${name}' command\r\n`;
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 const onlySubscribed = (name: string): string =>
@@ -470,7 +472,13 @@ export const OWN_CASES: readonly TextCase[] = [
   ["waitaof 2 0 0", `${ERR}value is out of range, value must between 0 and 1\r\n`],
   ["waitaof 0 -1 0", `${ERR}value is out of range, must be positive\r\n`],
   ["waitaof 0 0 -1", `${ERR}timeout is negative\r\n`],
-  ["bgsave", `${ERR}BGSAVE is not supported: every write is on disk when it is acknowledged\r\n`],
+  ["bgsave", `${ERR}BGSAVE is not supported: ${ON_DISK}\r\n`],
+  ["sync x", arity("sync")],
+  ["psync ?", arity("psync")],
+  [
+    "replconf capa eof",
+    `${ERR}REPLCONF is not supported: a node serves no Redis replicas; ${COPY_DATA} or a Redis server\r\n`,
+  ],
   ["bgrewriteaof x", arity("bgrewriteaof")],
   ["replicaof x", arity("replicaof")],
   ["slaveof x", arity("slaveof")],
@@ -507,7 +515,7 @@ export const OWN_CASES: readonly TextCase[] = [
   ["scanrange p:9 ''", "*0\r\n"],
   ["keys p:*", list("p:1", "p:2")],
   ["select 16", `${ERR}DB index is out of range\r\n`],
-  ["save", `${ERR}SAVE is not supported: every write is on disk when it is acknowledged\r\n`],
+  ["save", `${ERR}SAVE is not supported: ${ON_DISK}\r\n`],
   ["shutdown nosave", `${ERR}SHUTDOWN is not supported: stop the process of the node\r\n`],
   ["multi", OK],
   ["shutdown", `${ERR}Command not allowed inside a transaction\r\n`],

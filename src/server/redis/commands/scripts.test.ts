@@ -113,9 +113,9 @@ test("scripts may call the commands that only describe the node", async () => {
     "SLOWLOG LEN",
     "SLOWLOG GET",
     "LOLWUT",
+    "LASTSAVE",
   ])
     expect(await call(words), words).toBe(await client.call(...words.split(" ")));
-  expect(await call("LASTSAVE")).toMatch(/^:\d{10}$/);
   expect(await call("MEMORY STATS")).toContain("keys.count");
 });
 

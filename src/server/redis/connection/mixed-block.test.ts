@@ -9,11 +9,11 @@ const parse = (text: string): string[][] => text.split("; ").map((command) => co
 /** The commands that neither the leader nor the client's node can run as a part of a block. */
 const REFUSED =
   `acl|deluser acl|setuser auth client|caching client|reply client|tracking cluster|countkeysinslot cluster|getkeysinslot
-  flushall function|delete function|flush function|load function|restore hello monitor psubscribe punsubscribe readonly readwrite save
-  script|flush shutdown ssubscribe subscribe sunsubscribe swapdb unsubscribe`.split(/\s+/);
+  flushall function|delete function|flush function|load function|restore hello monitor psubscribe psync punsubscribe readonly readwrite save
+  script|flush shutdown ssubscribe subscribe sunsubscribe swapdb sync unsubscribe`.split(/\s+/);
 /** Their replies depend on earlier calls, the time or the process. */
 const VARIES =
-  /^(acl\|genpass|client\|(info|list)|cluster\|nodes|lastsave|memory\|.*|latency\|histogram|slowlog\|.*|status|sentinel\|.*)$/;
+  /^(acl\|genpass|client\|(info|list)|cluster\|nodes|memory\|.*|latency\|histogram|slowlog\|.*|status|sentinel\|.*)$/;
 
 test("each command of the client's node is refused in MULTI, or replies as it does outside", async () => {
   using client = await RespClient.connect((await start()).port);

@@ -54,12 +54,6 @@ test("INFO counts rejected connections", async () => {
   expect((await fields("stats")).rejected_connections).toBe("1");
 });
 
-test("LASTSAVE is the current time", async () => {
-  const before = Math.floor(Date.now() / 1000) - 1;
-  const seconds = Number((await client.call("LASTSAVE")).slice(1));
-  expect(seconds).toBeWithin(before, Date.now() / 1000 + 1);
-});
-
 test("subexpiry counts the hashes in which a field expires, also among many other keys", async () => {
   const strings = Array.from({ length: 200 }, (_, i) => `SET string${i} v`);
   const hashes = [

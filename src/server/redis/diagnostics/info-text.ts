@@ -170,14 +170,15 @@ function allSections(
       [
         ["loading", 0],
         ["async_loading", 0],
-        // A write is on disk before it is acknowledged.
-        ["rdb_changes_since_last_save", 0],
-        ["rdb_last_save_time", Math.floor(server.clock.wallMs() / 1000)],
+        // Backup scripts poll these fields for the end of a save, which a node never makes. Behind a load
+        // balancer, they may poll another node than the one that refused them, so the status is always `err`.
+        ["rdb_changes_since_last_save", onePerGroup(shards).reduce((sum, row) => sum + row.appliedIndex, 0)],
+        ["rdb_last_save_time", 0],
         ["rdb_bgsave_in_progress", 0],
-        ["rdb_last_bgsave_status", "ok"],
+        ["rdb_last_bgsave_status", "err"],
         ["aof_enabled", 1],
         ["aof_rewrite_in_progress", 0],
-        ["aof_last_bgrewrite_status", "ok"],
+        ["aof_last_bgrewrite_status", "err"],
         ["aof_last_write_status", status.readOnly ? "err" : "ok"],
         ["flotilla_read_only", status.readOnly ? 1 : 0],
         ["flotilla_log_bytes", storage.logBytes],

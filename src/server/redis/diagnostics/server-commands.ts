@@ -38,6 +38,10 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
         "The leader counts pipelined reads, and the client's node counts a single `GET`.",
       "If the connection's database has a size limit, `maxmemory` is that limit, and `used_memory` is" +
         " the size of the database.",
+      "A node writes neither an RDB file nor an append-only file. So `rdb_last_save_time` is always 0, and " +
+        "`rdb_last_bgsave_status` and `aof_last_bgrewrite_status` are always `err`. " +
+        "`rdb_changes_since_last_save` counts the Raft log entries that the node's replicas have applied. " +
+        "`aof_enabled` is 1, because every acknowledged write is on disk.",
       "The node reports `cluster_enabled:1`, unless it " +
         "[hides the cluster](../redis.md#programs-that-detect-a-cluster).",
     ],
@@ -70,8 +74,9 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
     flags: ["loading", "stale", "fast"],
     categories: ["admin", "dangerous"],
     tips: ["nondeterministic_output"],
-    summary: "Returns the current Unix time, because every acknowledged write is on disk.",
-    answer: ({ clock }, _args, reply) => reply.integer(Math.floor(clock.wallMs() / 1000)),
+    summary: "Returns 0, because a node never writes an RDB file.",
+    differences: ["`flotilla doctor` shows the age of the last [backup](../backup.md)."],
+    answer: (_server, _args, reply) => reply.integer(0),
   },
   {
     name: "module",
