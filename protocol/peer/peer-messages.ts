@@ -195,6 +195,8 @@ const peerHello = {
    */
   members: list(node),
   settings: clusterSettingsSchema,
+  /** The node wants a new cluster to start with one group, and without automatic splits. */
+  splitsOnRequest: optional(boolean),
   /** `host:port` at which other nodes reach it. */
   address: text,
   labels: dictionary(text, text),

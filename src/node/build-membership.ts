@@ -11,6 +11,7 @@ import { groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { SystemMachine } from "../cluster/system/system-machine.ts";
 import { WEAKER_ORDER } from "../health/growth.ts";
 import { addressOf } from "../settings/config.ts";
+import { splitsOnRequest } from "../settings/plain-settings.ts";
 import type { Later, Parts } from "./components.ts";
 import type { Services } from "./services.ts";
 
@@ -41,6 +42,7 @@ export function buildMembership(
     bootstrap,
     listed: members,
     settings: identity.settings,
+    splitsOnRequest: splitsOnRequest(services.config),
     metadata: identity.metadata,
     lost: identity.lost,
     place: initialReplicaSets,

@@ -53,7 +53,7 @@ export const MEMBERSHIP_SETTINGS = {
     details:
       "If a host name has several IP addresses, the node tries all of them. You cannot combine `--join` with `--peers`. " +
       "At a later start, `--join` only tells the node where to find members that have moved to new addresses.",
-    cost: "When a cluster gets more nodes than replicas, its Raft groups split permanently by default. Several groups weaken the [order of pipelined commands](../redis.md#pipelines) in database 0, unless you set `--pipeline-order connection`. Read [Add a node](../operations.md#add-a-node) first.",
+    cost: "When a cluster gets more nodes than replicas, its Raft groups split permanently, unless `auto-split` is off. Several groups weaken the [order of pipelined commands](../redis.md#pipelines) in database 0, unless you set `--pipeline-order connection`. Read [Add a node](../operations.md#add-a-node) first.",
     rollingRestart: "Yes. The new addresses must belong to the same cluster.",
     isRemembered: true,
   }),

@@ -11,13 +11,14 @@ import { DECLINED, isConfirmed, refused, YES } from "./consent.ts";
 
 export const AUTO_SPLIT_COMMAND: Command = {
   name: "auto-split",
-  arguments: [{ syntax: "[state]", summary: "on (the default) or off", choices: ["on", "off"] }],
+  arguments: [{ syntax: "[state]", summary: "on or off", choices: ["on", "off"] }],
   options: [YES],
   summary: "show or change whether groups split by themselves",
   details: [
     "While auto-split is on, the Raft groups split permanently when the cluster has",
     "more nodes than replicas. If turning it on would split groups at once, the",
     "command asks first. The command split works whether auto-split is on or off.",
+    "A new cluster has auto-split on, unless it is created with --preset redis.",
     "",
     ...WEAKER_ORDER_LINES,
   ],

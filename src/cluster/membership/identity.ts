@@ -24,6 +24,7 @@ import {
   faultOfSettings,
 } from "../../settings/cluster-settings.ts";
 import { addressOf, type NodeConfig } from "../../settings/config.ts";
+import { splitsOnRequest } from "../../settings/plain-settings.ts";
 import { StartError } from "../../settings/start-error.ts";
 
 import { type BootstrapState, NOTHING_RECORDED } from "./bootstrap.ts";
@@ -258,7 +259,8 @@ export function readIdentity(
 function newIdentity(env: Pick<Env, "random">, config: NodeConfig): Identity {
   const { id, members, seeds = [], shards, replicas, virtualNodes } = config;
   // Tools for Redis Cluster expect several masters, and one group has only one leader.
-  const groups = config.groups ?? (shards === undefined && config.redirect !== "moved" ? "auto" : undefined);
+  const isAuto = (shards === undefined && config.redirect !== "moved") || splitsOnRequest(config);
+  const groups = config.groups ?? (isAuto ? "auto" : undefined);
   const listed = members.map((member) => ({ id: member.id, address: member.address }));
   const alone = seeds.length === 0 ? [{ id, address: addressOf(config) }] : [];
   const settings: ClusterSettings = {

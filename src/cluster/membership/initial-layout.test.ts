@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
-import { conflictOfGroups, initialLayout, type Offer } from "./initial-layout.ts";
+import { conflictOfGroups, initialLayout, type Offer, offerIn } from "./initial-layout.ts";
 
 const SETTINGS = { shards: 64, replicas: 3, virtualNodes: 150 };
 const AUTO: Offer = { program: THIS_PROGRAM, groups: "auto" };
@@ -26,6 +26,19 @@ test.each<[string, Offer | undefined, "auto" | undefined, number | undefined]>([
   ]);
   const { settings, start } = initialLayout({ ...SETTINGS, groups: "auto" }, offers);
   expect([settings.groups, start?.featureLevel.level]).toEqual([groups, level]);
+});
+
+test.each<[string, Offer, false | undefined]>([
+  ["asks for it too", { ...AUTO, splitsOnRequest: true }, false],
+  ["does not ask for it", AUTO, false],
+  ["cannot apply it", { ...AUTO, program: { version: "0.8.0", featureLevel: 8 } }, undefined],
+  ["expects a group for each shard", { program: THIS_PROGRAM }, undefined],
+])("a start without automatic splits if another initial member %s", (_, other, autoSplit) => {
+  const offers = new Map([
+    [nodeId("n1"), other],
+    [nodeId("n2"), offerIn({ ...hello("n2", AUTO), splitsOnRequest: true })],
+  ]);
+  expect(initialLayout({ ...SETTINGS, groups: "auto" }, offers).start?.autoSplit).toBe(autoSplit);
 });
 
 test("only initial members must agree on a fixed number of groups", () => {

@@ -6,7 +6,7 @@ import type { ClusterSettings } from "../../settings/cluster-settings.ts";
 import type { SystemCommand } from "../system/cluster-metadata.ts";
 
 /** What an initial member runs, and which groups it asks for. */
-export interface Offer extends Pick<ClusterSettings, "groups"> {
+export interface Offer extends Pick<ClusterSettings, "groups">, Pick<PeerHello, "splitsOnRequest"> {
   readonly program: Program;
 }
 
@@ -15,6 +15,7 @@ type Layout = Pick<Extract<SystemCommand, { kind: "bootstrap" }>, "settings" | "
 /**
  * `offers` has every initial member; `undefined` if an older version recorded it. A member that is too old
  * for groups, or that was started with `--shards` alone, gets what it expects: one group for each shard.
+ * Groups never merge, so one member that asks for no automatic splits decides for all.
  */
 export function initialLayout(
   settings: ClusterSettings,
@@ -24,14 +25,22 @@ export function initialLayout(
   const programs = [...offers].map(([node, offer]) => [node, offer?.program ?? FIRST_RELEASE] as const);
   const level = Math.min(...programs.map(([, program]) => program.featureLevel));
   if (level < levelOf("groups").level) return { settings: groupPerShard };
-  return {
-    settings: [...offers.values()].every((offer) => offer?.groups === groups) ? settings : groupPerShard,
-    start: { featureLevel: featureLevel(level), programs: Object.fromEntries(programs) },
-  };
+  const start = { featureLevel: featureLevel(level), programs: Object.fromEntries(programs) };
+  const all = [...offers.values()];
+  if (all.some((offer) => offer?.groups !== groups)) return { settings: groupPerShard, start };
+  const staysWhole =
+    groups === "auto" &&
+    level >= levelOf("initialAutoSplit").level &&
+    all.some((offer) => offer?.splitsOnRequest);
+  return { settings, start: staysWhole ? { ...start, autoSplit: false } : start };
 }
 
-export function offerIn({ program = FIRST_RELEASE, settings: { groups } }: PeerHello): Offer {
-  return { program, ...(groups !== undefined && { groups }) };
+export function offerIn({
+  program = FIRST_RELEASE,
+  settings: { groups },
+  splitsOnRequest,
+}: PeerHello): Offer {
+  return { program, ...(groups !== undefined && { groups }), ...(splitsOnRequest && { splitsOnRequest }) };
 }
 
 /**

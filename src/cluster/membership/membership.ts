@@ -85,6 +85,8 @@ export interface MembershipDependencies {
   readonly listed: readonly { readonly id: NodeId; readonly address: string }[];
   /** The settings for a new cluster. */
   readonly settings: ClusterSettings;
+  /** Whether a new cluster should start with one group, and without automatic splits. */
+  readonly splitsOnRequest?: boolean;
   readonly metadata: SavedMetadata;
   /** The nodes that were excluded for good when the cluster was recovered from the loss of its majority. */
   readonly lost: readonly NodeId[];
@@ -438,6 +440,7 @@ export class Membership {
       incarnation,
       members: initialMembers.map(({ id }) => id),
       settings: this.#settings,
+      ...(this.#deps.splitsOnRequest && { splitsOnRequest: true }),
       address,
       labels,
       ...lease,
@@ -649,7 +652,7 @@ export class Membership {
       ...layout,
       nodes: Object.fromEntries(nodes),
       incarnations,
-      sets: place(placed, layout.settings),
+      sets: place(placed, { ...layout.settings, ...(layout.start?.autoSplit === false && { groups: 1 }) }),
       systemVoters: firstVoters(initialMembers.map(({ id }) => id)),
     };
   }

@@ -168,7 +168,11 @@ export type SystemCommand =
       readonly nodes: Readonly<Record<string, NodeFact>>;
       readonly incarnations: Readonly<Record<string, string>>;
       /** Without it, the cluster starts at the first feature level, with one group for each shard. */
-      readonly start?: { readonly featureLevel: FeatureLevel; readonly programs: Programs };
+      readonly start?: {
+        readonly featureLevel: FeatureLevel;
+        readonly programs: Programs;
+        readonly autoSplit?: false;
+      };
       /** By group. The groups divide the shards evenly. */
       readonly sets: readonly (readonly NodeId[])[];
       readonly systemVoters: readonly NodeId[];

@@ -2,7 +2,9 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseClusterOptions } from "../../demo/cluster-options.ts";
 import { NODE_SETTINGS } from "../../settings/node-settings.ts";
+import { withDefaults } from "../../settings/plain-settings.ts";
 import { flagOf } from "../../settings/setting.ts";
 import { parseNodeConfig } from "./node-arguments.ts";
 import { allSettings, Settings } from "./setting-flags.ts";
@@ -36,6 +38,37 @@ test("a flag overrides a variable, and a variable overrides the file unless it i
   expect(parse(variables, "--port", "3")).toMatchObject({
     config: { port: 3, shards: 2, replicas: 1, requireAuth: false },
   });
+});
+
+test.each<[string, string, Variables, string[], object]>([
+  ["nothing", "", {}, [], {}],
+  ["a flag", "", {}, ["--no-report-standalone"], { reportStandalone: false }],
+  ["a variable", "", { FLOTILLA_NODE_REPORT_STANDALONE: "false" }, [], { reportStandalone: false }],
+  ["a switch in the file", "report-standalone = false", {}, [], { reportStandalone: false }],
+  ["a key in the file", 'redis-outage = "errors"', {}, ["--preset", "redis"], { redisOutage: "errors" }],
+  ["--redirect moved", "", {}, ["--redirect", "moved"], { reportStandalone: false }],
+  [
+    "no preset",
+    "",
+    { FLOTILLA_NODE_PRESET: "none" },
+    [],
+    { reportStandalone: false, redisOutage: "errors", pipelineOrder: "group" },
+  ],
+])("the settings of the preset redis, overridden by %s", (_, line, variables, flags, overridden) => {
+  const path = join(directory, "node.toml");
+  writeFileSync(path, `preset = "redis"\n${line}`);
+  const parsed = parse(variables, "--config", path, ...flags);
+  expect(parsed.kind === "run" && withDefaults(parsed.config)).toMatchObject({
+    reportStandalone: true,
+    redisOutage: "reconnect",
+    pipelineOrder: "connection",
+    ...overridden,
+  });
+});
+
+test("a local cluster passes the preset and its exceptions on to its nodes", () => {
+  const flags = ["--preset", "redis", "--no-report-standalone"];
+  expect(parseClusterOptions(flags).nodeFlags.slice(-flags.length)).toEqual(flags);
 });
 
 test.each(["true", "TRUE", "1", "yes", "on"])("%s turns a switch on", (value) => {
