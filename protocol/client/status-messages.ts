@@ -387,6 +387,8 @@ const nodeStatus = {
   clock: optional(record<ClockStatus>(clockStatus)),
   /** Missing before 0.5.0. */
   keyspaces: optional(nodeKeyspacesSchema),
+  /** The settings that all nodes should agree on, by their flags without the dashes. Missing before 0.9.0. */
+  settings: optional(dictionary(text, text)),
   /** Whether a client has set `maxmemory` on the node. */
   ignoresMaxmemory: optional(boolean),
   /** Only in the status of the cluster, and missing before 0.6.0. */

@@ -31,6 +31,7 @@ import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
 import { checkSaturation } from "./saturation.ts";
 import { checkScaling } from "./scaling.ts";
 import { checkIndexes } from "./search-indexes.ts";
+import { checkSettings } from "./settings.ts";
 import { snapshotSpaceWarning } from "./snapshot-space.ts";
 import {
   hasSystemLeader,
@@ -63,6 +64,7 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   ],
   clocks: onEachNode(checkClock),
   versions: checkVersions,
+  settings: checkSettings,
   certificates: onEachNode(checkCertificate),
   access: (status, nowMs) => [
     ...onEachNode(checkAccess)(status, nowMs),

@@ -52,16 +52,9 @@ test.each<[string, Parameters<typeof adviceFor>, string]>([
   expect(adviceFor(...cluster)).toEqual([expect.stringContaining(`note ${expected}`)]);
 });
 
-test("nodes with different values of --sentinel-master are reported", () => {
-  expect(adviceFor([LEADER, LEADER, {}, null])).toEqual([
-    expect.stringContaining("note n3: Restart the nodes with the same"),
-  ]);
-});
-
 test.each<[string, Parameters<typeof adviceFor>]>([
   ["an idle cluster", [[{}, {}, {}, {}]]],
-  ["older nodes beside nodes that name the leader", [[LEADER, LEADER, 0, 0], { featureLevel: 5 }]],
-  ["spread clients", [[BUSY, BUSY, {}, {}]]],
+  ["spread clients", [[BUSY, BUSY, {}, null]]],
   ["three nodes", [[BUSY, {}, {}]]],
   ["one group with spares", [[BUSY, {}, {}, {}, {}], { groups: 1 }]],
   ["a light load", [[{ ...BUSY, perSecond: 500, redisPerSecond: 500 }, {}, {}, {}]]],

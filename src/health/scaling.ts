@@ -35,7 +35,6 @@ function* checkClientSpread(cluster: ClusterStatus): Iterable<Finding> {
   const { redundancy, shards } = cluster;
   if (isSmallCluster(members.length, redundancy?.replicas ?? 0, onePerGroup(shards).length)) return;
   const running = cluster.nodes.flatMap(({ status }) => status ?? []);
-  yield* checkSentinelSettings(running);
   const total = running.reduce((sum, { clients }) => sum + (clients?.perSecond ?? 0), 0);
   const older = running.filter(({ clients }) => clients === undefined);
   // Older nodes do not report their load, so assume that each of their connections is a busy client.
@@ -53,19 +52,6 @@ function* checkClientSpread(cluster: ClusterStatus): Iterable<Finding> {
       `${remedyFor(cluster, running, clients)} ${SEE_SCALING}`,
     );
   }
-}
-
-/** A node does not remember the flag, so one restart without it is enough. */
-function* checkSentinelSettings(running: readonly NodeStatus[]): Iterable<Finding> {
-  const naming = running.filter(({ clients }) => clients?.sentinelNamesLeader === true).map(({ id }) => id);
-  const spreading = running.find(({ clients }) => clients?.sentinelNamesLeader === false);
-  if (naming.length === 0 || spreading === undefined) return;
-  yield finding(
-    "note",
-    spreading.id,
-    `this node lacks --sentinel-master leader, unlike ${naming.join(", ")}, so sentinels name different masters to one client`,
-    "Restart the nodes with the same value of --sentinel-master.",
-  );
 }
 
 /** The connections of a node include one from each connected peer. */

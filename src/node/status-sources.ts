@@ -101,6 +101,7 @@ export function readNodeStatus(
     damage: findings.length + Object.keys(details).length > 0 ? { findings, ...details } : undefined,
     scrub: scrubber.status,
     keyspaces: keyspaceMeter.status(),
+    settings: services.sharedSettings,
     ignoresMaxmemory: services.server.ignoresMaxmemory,
     memoryUse: () => {
       const { maxBytes, uses, waiting } = services.memory;

@@ -25,7 +25,7 @@ const LONG_CPU_MS = 30_000;
 const USUAL_CPU_LIMITS = { commandCpuMs: 900, scriptCpuMs: 2_000 };
 
 /** The length of a lease follows from the tick and the election timeout, and nodes compare it. */
-const ONLY_WITHOUT_LEASES =
+export const ONLY_WITHOUT_LEASES =
   "Only without leases. Give all nodes the same value. If the cluster uses `--lease-drift-percent`, stop all nodes first, and then start all of them with the new value.";
 
 /** `faultOfTimings` checks the range, because a program can also pass timings without parsing them. */

@@ -1,6 +1,8 @@
 import pc from "picocolors";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
+import type { Client } from "../../client/cluster-client.ts";
 import { type CheckResult, diagnose, type Health } from "../../health/health.ts";
+import { needsKeyCounts } from "../../health/settings.ts";
 import { counted } from "../../lib/counted.ts";
 import { escapeControls } from "../../lib/printable-text.ts";
 import type { Command } from "../command.ts";
@@ -19,9 +21,9 @@ export const DOCTOR_COMMAND: Command = {
   summary: "check the cluster, and say what to fix",
   details: [
     "The command checks nodes, redundancy, groups, scaling, disks, clocks, versions,",
-    "certificates, access and the age of the last backup. The exit code is 0 for a",
-    "healthy cluster and 1 for warnings. It is 2 for a critical problem, or if the",
-    "check could not run.",
+    "settings, certificates, access and the age of the last backup. The exit code is",
+    "0 for a healthy cluster and 1 for warnings. It is 2 for a critical problem, or",
+    "if the check could not run.",
   ],
   examples: ["doctor"],
   takesKeys: false,
@@ -29,8 +31,17 @@ export const DOCTOR_COMMAND: Command = {
   plan:
     () =>
     async ({ client }) =>
-      doctorReply(await settledStatus(client), Date.now()),
+      doctorReply(await measuredStatus(client), Date.now()),
 };
+
+/** Waits for current key counts if a check needs them, unless a silent node would delay every poll. */
+async function measuredStatus(client: Client): Promise<ClusterStatus> {
+  const status = await settledStatus(client);
+  const hasSilentNode = status.nodes.some((node) => node.status === null && node.standing !== "removed");
+  if (hasSilentNode || !needsKeyCounts(status)) return status;
+  await client.keyspaceUsage();
+  return await settledStatus(client);
+}
 
 export function doctorReply(status: ClusterStatus, nowMs: number): Reply {
   const { health, checks } = diagnose(status, nowMs);

@@ -52,6 +52,7 @@ export interface StatusSources {
   readonly damage?: NodeStatus["damage"];
   readonly scrub?: NodeStatus["scrub"];
   readonly keyspaces?: NodeStatus["keyspaces"];
+  readonly settings?: NodeStatus["settings"];
   readonly ignoresMaxmemory?: boolean;
   /** One row per replica, if the caller has read it already. */
   readonly shards?: NodeStatus["shards"] | undefined;
@@ -129,6 +130,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     ...(leaderless === undefined ? {} : { leaderless }),
     ...(transactions && { transactions }),
     ...(sources.keyspaces && { keyspaces: sources.keyspaces }),
+    ...(sources.settings && { settings: sources.settings }),
     ...(sources.ignoresMaxmemory && { ignoresMaxmemory: true }),
     memory: sources.memoryUse(),
     clock: sources.clock.status,
