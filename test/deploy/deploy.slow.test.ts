@@ -104,6 +104,7 @@ describe.skipIf(!canRunContainers())("deployments", () => {
       await nodes[0]!.run(CREATE_ADMIN);
       await succeeds(host, `flotilla mput ${PAIRS}`);
       expect(await host.run("redis-cli -p 7001 --user admin mget a b c d e f")).toBe("1\n2\n3\n4\n5\n6");
+      expect(await host.run("redis-cli -p 7001 --user admin info cluster")).toContain("cluster_enabled:0");
       expect(await host.run("curl -fsS -u admin:secret http://127.0.0.1:8001/v1/keys/c")).toBe("3");
       const measured = await host.run(
         "flotilla bench --workload a --keys 100 --seconds 0.2 --warmup 0 --json",
@@ -218,6 +219,8 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     await http.kill();
 
     await recreate(3);
+    expect(await inside.run("flotilla status")).toContain("splits: only on request (auto-split is off)");
+    await inside.run("flotilla auto-split on --yes");
     await eventually(
       "the fourth pod leads a shard",
       async () => (await inside.run("flotilla --json topology")).includes('"leader":"flotilla-3"'),

@@ -17,6 +17,14 @@ test("the build context has exactly the files that the Dockerfile copies", () =>
   expect([...deployFile("Dockerfile.dockerignore").match(/(?<=^!).*/gm)!]).toEqual(copied);
 });
 
+test.each([
+  ["systemd/node.toml", /^preset = "redis"$/m],
+  ["compose.yaml", /^x-environment:.*(\n .*)*\n {2}FLOTILLA_NODE_PRESET: redis$/m],
+  ["kubernetes/statefulset.yaml", /name: FLOTILLA_NODE_PRESET\n +value: redis$/m],
+])("%s uses the preset for Redis programs", (path, setting) => {
+  expect(deployFile(path)).toMatch(setting);
+});
+
 test("systemd does not restart a removed or refused node, or one with a failing disk", () => {
   expect(deployFile("systemd/flotilla.service")).toContain(
     `RestartPreventExitStatus=2 ${EXIT_CODES.removed} ${EXIT_CODES.refused} ${EXIT_CODES.disk}\n`,

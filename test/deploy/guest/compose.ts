@@ -31,6 +31,10 @@ await runPart(
       equal(await inside("docker inspect -f {{.State.ExitCode}} n1"), "0");
     },
     async "start three nodes"() {
+      // One of the writers is a Cluster client.
+      await inDeploy(
+        `sed -i '/FLOTILLA_NODE_PRESET:/a\\  FLOTILLA_NODE_REPORT_STANDALONE: "false"' compose.yaml`,
+      );
       await inside(`cd source\n${documented("docker compose up --build").replace("--askpass", "--version")}`);
       for (const writer of writers) await writer.start();
     },
