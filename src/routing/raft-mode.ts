@@ -16,7 +16,7 @@ import type { ClientResponse, ErrorResponse, SessionStamp, WriteRequest } from "
 import { type ShardRange, shardRange, widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";
-import { TRY_SUCCESSOR } from "../replica/group-scope.ts";
+import { SHARD_MOVED, TRY_SUCCESSOR } from "../replica/group-scope.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
 import { SESSION_WINDOW_MAX } from "../replica/state/sessions.ts";
@@ -183,7 +183,7 @@ export class RaftMode implements Mode {
     const reads = isRead(request);
     if (reads && this.#readsStale(replica, request)) {
       const reply = (_id: number, response: ClientResponse): void =>
-        response === TRY_SUCCESSOR && forward !== undefined
+        needsOtherReplica(response) && forward !== undefined
           ? forward(shard, request, sink, requestId)
           : sink.reply(requestId, response);
       replica.reads.readStale(shard, request, { reply }, requestId, clock.nowMs());
@@ -255,6 +255,12 @@ function canReadStale(replica: Replica | undefined, request: ShardRequest): repl
   return (
     "consistency" in request && request.consistency === "stale" && replica?.membership.hasJoined === true
   );
+}
+
+/** Whether a stale read has met damage, or its replica has lost the shard while the read waited. */
+function needsOtherReplica(response: ClientResponse): boolean {
+  if (response.kind !== "error") return false;
+  return response === TRY_SUCCESSOR || response === SHARD_MOVED || response.error === "NOT_LEADER";
 }
 
 /**

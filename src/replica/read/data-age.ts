@@ -74,8 +74,8 @@ export class DataAge {
   }
 
   /** To be called before each stale read. Keeps the data fresh for the reads that follow. */
-  staleReadArrived(nowMs: number): void {
-    if (this.#core.quiescent) {
+  staleReadArrived(nowMs: number, needsAge: boolean): void {
+    if (needsAge && this.#core.quiescent) {
       // A replica learns the age of its data from heartbeats, and a quiescent group sends none. Wake the
       // group, so that later readers get a more exact age.
       this.#core.wake();
@@ -90,9 +90,11 @@ export class DataAge {
     this.#staleness.forget();
   }
 
-  /** To be called when new entries have become durable. */
-  logFlushed(nowMs: number): void {
-    if (this.#hasStaleReaders(nowMs)) this.#core.askForCommit();
+  /** Asks the leader to report the next commit at once, if this replica has stale readers. */
+  keepFresh(nowMs: number): void {
+    if (!this.#hasStaleReaders(nowMs)) return;
+    this.#core.askForCommit();
+    if (this.#core.hasOutput) this.#wake();
   }
 
   /**

@@ -7,6 +7,7 @@ import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { dataPathOf } from "../../../test/support/replica/data-path.ts";
+import { FAST_LINKS } from "../../../test/support/replica/plentiful.ts";
 import { ScriptedCore } from "../../../test/support/replica/scripted-core.ts";
 import { MemoryLog } from "../../../test/support/server/memory-log.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
@@ -65,6 +66,7 @@ async function leaderWithScan(clockMs: number, fill: (batch: WriteBatch, keys: E
     work,
     time: timeBudget(),
     stats: new RequestStats(),
+    links: FAST_LINKS,
     log: new MemoryLog(),
   };
   const replica = { proposeRaw: (): LogIndex | undefined => undefined };

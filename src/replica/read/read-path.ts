@@ -3,7 +3,8 @@
  * So it waits until a majority confirms that this node still leads (ReadIndex, Raft thesis §6.4), and until
  * everything committed by then is applied. The confirmation usually comes from a probe, and otherwise from a
  * round of heartbeats. A lease replaces both where the read allows it, and some reads are confirmed already
- * when they arrive (`confirmation.ts`). A stale read is answered at once, by any replica.
+ * when they arrive (`confirmation.ts`). Any replica answers a stale read: at once, or after a brief wait if
+ * the read comes from a READONLY connection (`catch-up.ts`).
  *
  * A transaction across groups may be acknowledged before this group has applied its part. So a read of a
  * locked key waits for that part too.
@@ -31,6 +32,7 @@ import type { ReplicaDependencies, ReplicaLimits } from "../replica-dependencies
 import { UNFINISHED } from "../search/unfinished.ts";
 import type { Splitter } from "../split/splitter.ts";
 import { notLeader, overloaded, type WriteQueue } from "../write/write-queue.ts";
+import { CatchUp } from "./catch-up.ts";
 import { Confirmation, confirmSeries } from "./confirmation.ts";
 import { COUNTED_ENTRIES_PER_SLICE } from "./count-keys.ts";
 import type { DataAge } from "./data-age.ts";
@@ -54,6 +56,7 @@ type Dependencies = Pick<
   | "disk"
   | "damage"
   | "probes"
+  | "links"
 > & { readonly limits: Pick<ReplicaLimits, "waitingRequestsMax" | "backlog"> };
 
 interface Parts {
@@ -147,6 +150,8 @@ export class ReadPath {
   readonly #state: AppliedState;
   readonly #queue = new ReadQueue();
   readonly #confirmation: Confirmation;
+  /** Created on demand, because most replicas have no READONLY clients. */
+  #catchUp: CatchUp | undefined;
   /** Scans and reads of long values, in the order in which `servePostponed` answers them. */
   readonly #postponed: PostponedRead[] = [];
   /** Redis commands that wait for the time budget. They take turns with `#postponed`. */
@@ -185,6 +190,7 @@ export class ReadPath {
       this.#postponed.length +
       this.#queries.length +
       this.waitingForLocks +
+      (this.#catchUp?.count ?? 0) +
       this.#parked.count
     );
   }
@@ -238,6 +244,7 @@ export class ReadPath {
       return undefined;
     }
     if (!confirmation.isCurrent) return undefined;
+    if (request.catchesUp && this.#deps.machine.locks?.isEmpty === false) return undefined;
     this.#parts.noteWork();
     const response = this.#read(home, request, 0, this.#timeOfRead(true));
     if (response === undefined || response === LOCKED) return undefined;
@@ -253,29 +260,41 @@ export class ReadPath {
 
   /**
    * Answers a stale read from the entries that this replica has applied. The response says how old that data
-   * may be. A long read, or one that needs the disk, is queued.
+   * may be. A read is queued if it is long, needs the disk, or must catch up.
    */
   readStale(home: ShardId, request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     const { age, wake } = this.#parts;
-    age.staleReadArrived(nowMs);
+    const read = { home, request, sink, requestId, startedMs: nowMs };
+    // A Redis client does not see the age of the data.
+    age.staleReadArrived(nowMs, !request.catchesUp);
+    if (request.catchesUp && this.waiting < this.waitingMax) {
+      const { links, machine } = this.#deps;
+      this.#catchUp ??= new CatchUp({ core: this.#core, state: this.#state, locks: machine.locks, links });
+      this.#catchUp.add(read);
+      wake();
+      return;
+    }
+    this.#serveStale(read, nowMs);
+    if (this.hasPostponed || this.#core.hasOutput) wake();
+  }
+
+  #serveStale(read: WaitingRead, nowMs: number): void {
+    const { home, request, sink, requestId } = read;
     const response =
       request.kind === "scan" ||
       request.kind === "count" ||
       request.kind === "search" ||
       request.kind === "query"
         ? undefined
-        : this.#read(home, request, age.statedMs(nowMs), this.#timeOfRead(false));
+        : this.#read(home, request, this.#parts.age.statedMs(nowMs), this.#timeOfRead(false));
     if (response !== undefined && response !== ON_DISK && costOf(response) <= LONG_BYTES) {
-      this.#deps.stats.read(0);
-      sink.reply(requestId, response);
+      this.#answer(read, response, nowMs);
     } else if (this.waiting >= this.waitingMax) this.#refuseOverload(sink, requestId);
     else {
-      const read = { home, request, sink, requestId, startedMs: nowMs };
       const ready = { read, checksClockExpiry: false, isStale: true };
       if (response === ON_DISK) this.#park(ready);
       else this.#postpone(ready);
     }
-    if (this.hasPostponed || this.#core.hasOutput) wake();
   }
 
   #refuseOverload(sink: ReplySink, requestId: number): void {
@@ -355,6 +374,8 @@ export class ReadPath {
    * go first. The caller must first commit buffered writes to the engine.
    */
   serve(nowMs: number): void {
+    if (this.#catchUp?.count)
+      for (const read of this.#catchUp.takeReady(nowMs)) this.#serveStale(read, nowMs);
     if (this.#parts.splits.mustRepeat) return;
     this.#serveUnlocked(nowMs);
     if (this.#parked.hasReady) {
@@ -443,6 +464,8 @@ export class ReadPath {
     this.#deps.stats.errors += this.#queue.expire(startedBeforeMs);
     this.#locked?.waits.expire(lockTimeouts);
     this.#refuseParked(startedBeforeMs, ON_DISK);
+    // `serve` answers the stale reads that have waited too long.
+    if (this.#catchUp?.count) this.#parts.wake();
   }
 
   /**
@@ -459,6 +482,7 @@ export class ReadPath {
     this.#refuseParked(Number.POSITIVE_INFINITY, notLeader());
     for (const { read } of [...this.#postponed.splice(0), ...this.#queries.splice(0)])
       read.sink.reply(read.requestId, notLeader());
+    for (const { sink, requestId } of this.#catchUp?.takeAll() ?? []) sink.reply(requestId, notLeader());
     for (const { sink, requestId } of this.#locked?.waits.resume() ?? []) sink.reply(requestId, notLeader());
   }
 

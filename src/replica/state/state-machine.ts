@@ -20,7 +20,7 @@ export interface StateMachine {
   /** Counts the bytes that applied entries have written in addition to those that they contain. */
   readonly rewrittenBytes?: number;
   /** The system group has none. */
-  readonly locks?: Pick<LockTable, "releases">;
+  readonly locks?: Pick<LockTable, "isEmpty" | "releases">;
   /** Applies the commands of one entry. Only the node that proposed the entry passes a `receiver`. */
   apply(commands: EntryReader, receiver: ResponseReceiver | undefined): void;
   /** Gives the engine the applied data that it lacks, because it is about to seal its memtable. */

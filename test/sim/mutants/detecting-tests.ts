@@ -538,6 +538,13 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "late-attempt-is-stamped-as-a-new-write": "a paused node does late",
     "given-up-attempt-may-win": "a paused node does late",
   },
+  "test/sim/cluster/follower-reads.test.ts": {
+    "follower-read-misses-a-received-entry": "a pipeline finds each acknowledged write",
+    "follower-read-misses-a-locked-write": "GET after a write across groups",
+    "each-read-waits-for-a-silent-leader": "only the first read waits",
+    "follower-read-fails-after-a-split": "GET a succeeds if the group splits",
+    "follower-asks-for-one-commit-only": "a follower asks again",
+  },
   "test/sim/cluster/read-marks.test.ts": {
     "deposed-leader-accepts-a-mark": "a deposed leader ignores the mark of a later term",
     "relay-passes-a-mark-on": "a relay does not pass on the mark of a learner",

@@ -1,7 +1,8 @@
-/** Bugs in the reads that a leader answers without a round of heartbeats. */
+/** Bugs in the reads that a leader answers without a round of heartbeats, and in reads after READONLY. */
 import { type Mutant, mutant } from "./mutant.ts";
 
 const MARK = "protocol/client/read-mark.ts";
+const CATCH_UP = "src/replica/read/catch-up.ts";
 const CONFIRMATION = "src/replica/read/confirmation.ts";
 const FAST_PATH = "src/server/redis/connection/fast-path.ts";
 const MODE = "src/routing/raft-mode.ts";
@@ -80,5 +81,20 @@ export const READ_MUTANTS: readonly Mutant[] = [
     FAST_PATH,
     "return;\n    this.group = undefined;",
     "return;",
+  ),
+  mutant(
+    "follower-read-misses-a-received-entry",
+    CATCH_UP,
+    "? commitIndex : lastIndex",
+    "? lastIndex : commitIndex",
+  ),
+  mutant("follower-read-misses-a-locked-write", CATCH_UP, "locks.releases !== target.releases", "true"),
+  mutant("each-read-waits-for-a-silent-leader", CATCH_UP, " || this.#overdue !== undefined", ""),
+  mutant("follower-read-fails-after-a-split", MODE, " || response === SHARD_MOVED", ""),
+  mutant(
+    "follower-asks-for-one-commit-only",
+    "src/replica/replica.ts",
+    "!this.hasUnflushed && !this.#logWrites.isFlushing",
+    "false",
   ),
 ];

@@ -69,8 +69,8 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
   mutant(
     "stale-read-fails-beside-intact-replicas",
     "src/routing/raft-mode.ts",
-    "response === TRY_SUCCESSOR &&",
-    "false &&",
+    "response === TRY_SUCCESSOR ||",
+    "",
   ),
   mutant("old-files-are-not-kept", STEPS, "if (!this.#isKept) return this.#keepFiles();", ""),
   mutant(
