@@ -186,6 +186,23 @@ async function start(): Promise<Cluster> {
   return cluster;
 }
 
+test("CLUSTER names Sentinel's master to each host, and soon leaves a node that hangs", async () => {
+  const cluster = await start();
+  const expectMasters = async (nodes: readonly string[]): Promise<void> => {
+    for (const node of nodes) {
+      const replies = await cluster.run(
+        Promise.all(HOSTS.map((host) => cluster.send(host, node, ["CLUSTER", "SLOTS"]))),
+      );
+      const masters = (replies as string[][][][][]).map((reply) => reply[0]![0]![2]![0]);
+      expect(masters).toEqual(HOSTS.map((host) => nodeOf(host, nodes)));
+    }
+  };
+  await expectMasters(ALL);
+  cluster.machine("n3").pause();
+  await cluster.wait(HANGING_MS);
+  await expectMasters(except("n3"));
+});
+
 test.each([
   ["is killed", 50, (machine: SimulatedMachine) => machine.end("killed")],
   ["hangs", HANGING_MS, (machine: SimulatedMachine) => machine.pause()],

@@ -55,10 +55,10 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
     summary: "Describes the nodes, and which of them serve which slots and keys.",
     differences: [
       "By default, one node appears as the master of all slots, and the other nodes appear as its " +
-        "replicas. With one Raft group, the master is the leader. With several groups, it is the node " +
-        "that you are connected to. With `--redirect moved`, each leader appears as the master of its " +
-        "slots.",
-      "By default and with one Raft group, `CLUSTER` names the same master as Sentinel. During an " +
+        "replicas. With `--redirect moved`, each leader appears as the master of its slots.",
+      "By default, `CLUSTER` names the same master as Sentinel: a leader, or in a " +
+        "[larger cluster](../failover.md#sentinel-in-larger-clusters) a node that depends on the client's " +
+        "IP address. During an " +
         "election, the nodes name the first node that responds. A node that reaches no majority names itself.",
       "A node that `CLUSTER` lists as a replica still reports the role `master` in `ROLE`, `INFO` and " +
         "`HELLO`, because other clients may write to it.",
@@ -162,6 +162,10 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
     isBarrier: true,
     categories: ["connection"],
     summary: "This node's replica serves the reads of this connection from now on. It may lag behind.",
+    differences: [
+      "A read [waits briefly](../consistency.md#reads-from-followers) for writes that the replica has " +
+        "received but not yet applied.",
+    ],
     run: (context, _args, position) => setReadsStale(context, position, true),
   },
   {
@@ -363,7 +367,9 @@ function writeReplicas(
 function viewFor(context: CommandContext, topology: Topology): Topology {
   const { server } = context;
   server.loopbackNotice.told(context.identity.client, context.externalAddresses);
-  return clientView(topology, server.redirect, server.cluster.self, server.sentinel.health);
+  const { redirect, cluster, sentinel } = server;
+  const spreadMaster = redirect === "forward" ? sentinel.spreadMasterOf(context.identity.client) : undefined;
+  return clientView(topology, redirect, cluster.self, sentinel.health, spreadMaster);
 }
 
 function viewOf(context: CommandContext, topology: Topology, status: NodeStatus): ClusterView {

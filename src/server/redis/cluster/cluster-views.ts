@@ -13,7 +13,7 @@ import type { ClusterMap, RedirectMode } from "./cluster-map.ts";
  * and read from all replicas.
  *
  * - In mode `forward` every node serves everything. One node is the master of all slots, and the others are
- *   its replicas.
+ *   its replicas. That node is `spreadMaster` if Sentinel spreads its clients.
  * - In mode `moved` the nodes that lead a shard are masters. Only nodes that lead none are replicas.
  */
 export function clientView(
@@ -21,9 +21,10 @@ export function clientView(
   redirect: RedirectMode,
   self: NodeId,
   health: NodeHealth,
+  spreadMaster?: NodeId,
 ): Topology {
   if (redirect === "forward") {
-    const leader = commonMaster(topology, health) ?? self;
+    const leader = spreadMaster ?? commonMaster(topology, health) ?? self;
     const replicas = topology.nodes.filter(({ id, isUp }) => isUp || id === self).map(({ id }) => id);
     return { ...topology, shards: [{ leader, term: epochOf(topology, leader), replicas, copies: [] }] };
   }
@@ -39,11 +40,9 @@ export function clientView(
 /**
  * The master that all nodes name, because clients such as Nchan compare their answers. It is Sentinel's
  * master, or the first responsive node until a leader is elected: a client gets no MOVED, so it would stay on
- * a master that hangs. `undefined` if this node reaches no majority, or if there are several groups, whose
- * clients should spread over the nodes.
+ * a master that hangs. `undefined` if this node reaches no majority.
  */
 function commonMaster(topology: Topology, { isUp, isSilent }: NodeHealth): NodeId | undefined {
-  if ((topology.groups ?? topology.shards).length > 1) return undefined;
   const responds = (node: NodeId): boolean => isUp(node) && !isSilent(node);
   const { master, available } = sentinelView(topology, { isUp: responds, isSilent });
   return (master ?? available[0])?.id;

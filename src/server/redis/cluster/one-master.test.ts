@@ -1,4 +1,4 @@
-/** With one Raft group, clients that compare the answers of several nodes must find the same master. */
+/** Clients that compare the answers of several nodes must find the same master. */
 import { expect, test } from "bun:test";
 import { type NodeId, nodeId } from "../../../../protocol/ids.ts";
 import type { Topology } from "../../../../protocol/messages.ts";
@@ -45,17 +45,37 @@ function agreedMaster(running: readonly MemoryNode[]): Promise<MemoryNode> {
   });
 }
 
-test("all nodes name Sentinel's master and the same replicas, also after that master has stopped", async () => {
-  let running = await startMemoryNodes(3, { shards: 4, groups: 1 });
-  try {
-    const master = await agreedMaster(running);
-    running = running.filter((node) => node !== master);
-    await master.node.stop();
-    await agreedMaster(running);
-  } finally {
-    await Promise.all(running.map(({ node }) => node.stop()));
-  }
-});
+test.each([1, 4])(
+  "all nodes of %d groups name Sentinel's master, also after one has stopped",
+  async (groups) => {
+    let running = await startMemoryNodes(3, { shards: 4, groups });
+    try {
+      const master = await agreedMaster(running);
+      running = running.filter((node) => node !== master);
+      await master.node.stop();
+      await agreedMaster(running);
+    } finally {
+      await Promise.all(running.map(({ node }) => node.stop()));
+    }
+  },
+);
+
+test.skipIf(Bun.which("redis-cli") === null)(
+  "redis-cli --cluster check passes with several groups",
+  async () => {
+    const running = await startMemoryNodes(3, { shards: 4, groups: 4 });
+    try {
+      await agreedMaster(running);
+      await eventually("the check passes", async () => {
+        const check = Bun.spawn(["redis-cli", "--cluster", "check", `127.0.0.1:${running[0]!.port}`]);
+        expect(await check.stdout.text()).toContain("All nodes agree about slots configuration.");
+        return (await check.exited) === 0;
+      });
+    } finally {
+      await Promise.all(running.map(({ node }) => node.stop()));
+    }
+  },
+);
 
 const NODES = ["n1", "n2", "n3"].map(nodeId);
 
@@ -75,7 +95,7 @@ test.each<[string, Situation, string]>([
   ["no hanging node during an election", { leader: null, silent: "n1" }, "n2 n2"],
   ["another node if the leader is draining", { leader: "n1", draining: "n1" }, "n2 n2 n2"],
   ["themselves without a majority", { leader: "n1", down: ["n1", "n2"] }, "n3"],
-  ["themselves with several groups", { leader: "n2", groups: [0, 1] }, "n1 n2 n3"],
+  ["the leader with several groups", { leader: "n2", groups: [0, 1] }, "n2 n2 n2"],
 ])("the working nodes name %s", (_case, { leader, down = [], silent, draining, groups = [0] }, masters) => {
   const place = { leader: leader === null ? null : nodeId(leader), term: 1, replicas: NODES, copies: [] };
   const topology: Topology = {

@@ -3,9 +3,11 @@
  * subscribers. A small cluster names one leader to all clients (`sentinel-view.ts`). A large one spreads
  * them over its nodes (`spread.ts`) by their addresses (`master-for.ts`).
  */
+import type { NodeId } from "../../../../protocol/ids.ts";
 import type { Clock } from "../../../env/env.ts";
 import type { ClusterMap } from "../cluster/cluster-map.ts";
 import type { Subscriptions } from "../pubsub/subscriptions.ts";
+import { masterFor } from "./master-for.ts";
 import { SentinelEvents } from "./sentinel-events.ts";
 import { type NodeHealth, type SentinelView, sentinelView, viewFor } from "./sentinel-view.ts";
 import { Spread, type SpreadOptions } from "./spread.ts";
@@ -72,6 +74,15 @@ export class Sentinel {
     const view = viewFor(this.#observe(), remote);
     if (!this.#expectsMaster(view)) answer(view);
     else this.#questions.push({ remote, deadlineMs: this.#server.clock.nowMs() + ELECTION_WAIT_MS, answer });
+  }
+
+  /**
+   * The master of the client at `remote` if clients are spread. Unlike `ask`, this method does not wait for a
+   * node that may hang, but skips it.
+   */
+  spreadMasterOf(remote: string): NodeId | undefined {
+    const view = this.#spreadView(this.health);
+    return masterFor(view?.masters?.filter(({ id }) => !view.doubted?.has(id)) ?? [], remote)?.id;
   }
 
   /**
