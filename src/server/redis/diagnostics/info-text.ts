@@ -6,6 +6,7 @@ import { announcedVersion } from "../../../redis/version.ts";
 import { activeModules, MODULE_VERSION } from "../commands/modules.ts";
 import type { ServerContext } from "../context.ts";
 import { type Asker, hidesCluster, serverMode } from "../sentinel/handshake.ts";
+import { replicaFields } from "../sentinel/replica-fields.ts";
 import { percentile } from "./command-times.ts";
 import type { DatabaseCount } from "./database-counts.ts";
 import type { DatabaseLimit } from "./database-limit.ts";
@@ -223,7 +224,7 @@ function allSections(
       "Replication",
       [
         ["role", "master"],
-        ["connected_slaves", 0],
+        ...replicaFields(asker),
         ["flotilla_shards_led", led.length],
         ["flotilla_shards_held", held.length],
         ["flotilla_groups_led", onePerGroup(led).length],

@@ -48,6 +48,31 @@ test.each([
   expect((await ask(single.port))[1]).toContain(`127.0.0.1:${single.port}`);
 });
 
+test("Lettuce finds the other nodes as replicas in INFO, and each node as a master", async () => {
+  for (const node of [...nodes, single]) {
+    const others = node === single ? [] : nodes.filter((other) => other !== node);
+    const lines = others.map(
+      ({ port }, at) => `slave${at}:ip=127.0.0.1,port=${port},state=online,offset=0,lag=0\r\n`,
+    );
+    const commands = ["HELLO 3", setLibrary("Lettuce(spring-data-redis_v3)"), "INFO replication", "ROLE"];
+    await eventually("the other nodes are listed", async () => {
+      const [, , info, role] = await replay(node.port, ...commands);
+      expect(info).toContain(
+        `role:master\r\nconnected_slaves:${others.length}\r\n${lines.join("")}flotilla_`,
+      );
+      expect(role).toContain("master");
+      return true;
+    });
+  }
+});
+
+test("Redisson, which sends no library name and may know only one node, finds a master in each", async () => {
+  for (const { port } of nodes)
+    expect((await replay(port, "PING", "INFO REPLICATION"))[1]).toContain(
+      "role:master\r\nconnected_slaves:0",
+    );
+});
+
 test("a connection is told that the node is a sentinel until it does what a sentinel cannot", async () => {
   const replies = await replay(single.port, "INFO server", "SENTINEL MASTERS", "INFO server", "HELLO");
   expect(replies[0]).toContain("redis_mode:standalone");

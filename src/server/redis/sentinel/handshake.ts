@@ -8,6 +8,7 @@
  * library refuses commands on several slots, and databases other than 0.
  */
 import type { Keyspace } from "../../../../protocol/messages.ts";
+import type { ExternalAddresses } from "../../../lib/address.ts";
 import type { NodeInfo } from "../../node-info.ts";
 import type { ClusterMap, RedirectMode } from "../cluster/cluster-map.ts";
 
@@ -55,6 +56,7 @@ export interface Asker {
   readonly database: Keyspace | string | undefined;
   readonly handshake?: SentinelHandshake;
   readonly libraryName?: string;
+  readonly externalAddresses?: ExternalAddresses | undefined;
 }
 
 /** The mode that INFO and HELLO report. */

@@ -52,6 +52,7 @@ export const SENTINEL_COMMAND: CommandRow = {
       "be set to need a replica. For other clients, the list is empty.",
     "The node recognizes those libraries by `CLIENT SETINFO`. It recognizes older versions of ioredis " +
       "because they send `sentinel slaves` in lower case.",
+    "`INFO replication` lists the other nodes as replicas only for Lettuce.",
     "`INFO` and `HELLO` report the mode `sentinel` on a connection that has sent `SENTINEL` commands and " +
       "no data commands.",
     "While Sentinel [spreads its clients](../failover.md#sentinel-in-larger-clusters), each subscriber " +
