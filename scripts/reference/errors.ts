@@ -52,7 +52,7 @@ const OF_CLIENTS = {
     "The write could add data to a keyspace that is at its [size " +
     "limit](../caches.md). Delete keys, or raise the limit.",
   READ_ONLY_COPY:
-    "`flotilla import --follow --read-only` is copying data into the cluster. Other clients may write " +
+    "`flotilla import --follow` is copying data into the cluster, with `--read-only` or as a mirror. Other clients may write " +
     "after the cut-over.",
 } as const satisfies Partial<Record<ErrorName, string>>;
 

@@ -85,11 +85,11 @@ function commandSection(): string {
         "Correct the command line. `flotilla help <command>` shows the syntax.",
       ],
       interrupted: [
-        "Ctrl-C or SIGTERM interrupted a backup, restore, import or export.",
+        "Ctrl-C or SIGTERM interrupted a backup, restore, import, export or comparison.",
         "Run the command again.",
       ],
     }),
-    `Ctrl-C is the normal way to end \`backup --follow\`, and to end an \`import --follow\` that has caught up. These commands then exit with code ${COMMAND_EXIT_CODES.ok}.`,
+    `Ctrl-C is the normal way to end \`backup --follow\`, and to end an \`import --follow\` or \`export --follow\` that has caught up. These commands then exit with code ${COMMAND_EXIT_CODES.ok}.`,
   );
 }
 

@@ -139,7 +139,8 @@ function isAhead(positions: readonly FeedPosition[], current: readonly FeedPosit
   );
 }
 
-async function currentPositions(
+/** Where the log of each group continues now, or that of the group of the shard `only`. */
+export async function currentPositions(
   source: FeedSource,
   filter: KeyFilter,
   only: ShardId | undefined,

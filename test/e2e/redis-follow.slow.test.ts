@@ -27,10 +27,7 @@ async function following(url: string, ...flags: string[]): Promise<FollowProcess
   return follow;
 }
 
-async function expectFailure(follow: FollowProcess, message: RegExp): Promise<void> {
-  expect(await follow.exitCode().finally(() => follow.kill()), follow.err).toBe(1);
-  expect(follow.err).toMatch(message);
-}
+const expectFailure = (follow: FollowProcess, message: RegExp): Promise<void> => follow.fails(message);
 
 const copied = (key: string, value: string): Promise<boolean> =>
   eventually(`${key} in the copy`, async () => (await ask("GET", key)).endsWith(`\n${value}`));

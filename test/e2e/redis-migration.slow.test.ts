@@ -1,4 +1,4 @@
-/** Runs the steps of "Migrate from Redis" in docs/moving-data.md with a real Redis server. */
+/** Runs the steps of "Migrate from Redis" and "Go back" in docs/moving-data.md with a real Redis server. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -71,12 +71,17 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     ]);
 
     const page = readFileSync(join(ROOT, "docs/moving-data.md"), "utf8");
-    const section = page.split("\n## ").find((text) => text.startsWith("Migrate from Redis\n"))!;
+    const section = page.slice(
+      page.indexOf("\n## Migrate from Redis\n"),
+      page.indexOf("\n## Import a file\n"),
+    );
     const lines = [...section.matchAll(/^```sh\n(.*?)\n```$/gms)].flatMap((match) => match[1]!.split("\n"));
     const [program, , , ...options] = lines.pop()!.split(" ");
     expect(program).toBe("redis-server");
+    await using mirrored = await startPeer(usualPeer!);
+    const ports = { 6379: redis.port, 6380: mirrored.port, 7001: cluster().nodes[0]!.port };
     const steps = lines.map((line) =>
-      line.replaceAll(/6379|7001/g, (port) => `${(port === "6379" ? redis : cluster().nodes[0]!).port}`),
+      line.replaceAll(/6379|6380|7001/g, (port) => `${ports[port as "6379"]}`),
     );
     const start = (line: string): CommandProcess => {
       const command = line.replace(/^flotilla/, `"${process.execPath}" "${CLI}"`);
@@ -107,7 +112,19 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     } finally {
       await follow.kill();
     }
-    await runSteps(steps.slice(followAt + 2));
+    const exportAt = steps.findLastIndex((line) => line.includes("--follow"));
+    await runSteps(steps.slice(followAt + 2, exportAt));
+    expect(output).toMatch(/^compared 41 keys .* no differences$/m);
+    const exporting = start(steps[exportAt]!);
+    try {
+      await exporting.says(/caught up/);
+      exporting.process.kill("SIGINT");
+      expect(await exporting.exitCode(), exporting.err).toBe(0);
+    } finally {
+      await exporting.kill();
+    }
+    expect(await fingerprintOf(mirrored)).toEqual(await fingerprintOf(redis));
+    await runSteps(steps.slice(exportAt + 1));
     expect(await redis.client.call("SET", "forgotten", "1")).toStartWith("-NOREPLICAS");
 
     await using back = await startPeer(usualPeer!, "--dir", directory, ...options);

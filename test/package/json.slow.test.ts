@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { COMMANDS } from "../../src/cli/commands.ts";
 import { ROOT } from "../house/source-files.ts";
 import { CLI, cli } from "../support/cli.ts";
+import { withCluster } from "../support/cluster.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
@@ -80,9 +81,13 @@ beforeAll(() => {
 afterAll(() => rmSync(directory, { recursive: true }));
 
 test("every command is on the page", () => {
-  const documented = [...Object.keys(COMMANDS_OF), ...LONG_COMMANDS, "watch", ...WITH_MORE_NODES].map(
-    (name) => name.split(" ")[0]!,
-  );
+  const documented = [
+    ...Object.keys(COMMANDS_OF),
+    ...LONG_COMMANDS,
+    "compare",
+    "watch",
+    ...WITH_MORE_NODES,
+  ].map((name) => name.split(" ")[0]!);
   expect(COMMANDS.map(({ name }) => name).filter((name) => !documented.includes(name))).toEqual([]);
   const missing = WITH_MORE_NODES.filter((name) => !types.includes(`\n  ${name}:`));
   expect(missing).toEqual([]);
@@ -111,6 +116,17 @@ test("the answers have the documented shapes", async () => {
   checks.push(`check<Answers["get --siblings"]>(${siblings.output});`);
   const detached = await cli(cluster().addresses(), "--json", "import", "redis://127.0.0.1:1", "--detach");
   checks.push(`check<Answers["import --follow"]>(${detached.output});`);
+  // A node stands in for Redis, and differs from a new cluster in all its keys.
+  await withCluster({ nodes: 1 }, async (other) => {
+    const { output } = await cli(
+      other.addresses(),
+      "--json",
+      "compare",
+      `redis://${cluster().addresses()[0]}`,
+    );
+    expect(output).toContain("onlyInRedis");
+    for (const line of output.trim().split("\n")) checks.push(`check<Answers["compare"]>(${line});`);
+  });
   const watch = new CommandProcess(
     [process.execPath, CLI, "--addr", cluster().addresses().join(), "--json", "watch", "--initial"],
     directory,

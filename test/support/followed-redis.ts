@@ -1,5 +1,6 @@
 /**
- * For tests of `import --follow`: the command, random writes for its source, and the comparison of the copy.
+ * For tests of `import --follow` and `export --follow`: the commands, random writes for its source, and the
+ * comparison of the copy.
  */
 import { expect } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -24,32 +25,58 @@ import type { Word } from "./server/resp-client.ts";
 /** Options for a source that sends its snapshot at once, and keeps the stream of a whole test. */
 export const SOURCE_OPTIONS = ["--repl-diskless-sync-delay", "0", "--repl-backlog-size", "256mb"];
 
-export class FollowProcess extends CommandProcess {
-  constructor(cluster: TestCluster, url: string, ...flags: string[]) {
+/**
+ * Options for a source like a managed service: it has keyspace notifications, but no replication or CONFIG.
+ */
+export const MANAGED_OPTIONS = [
+  ...["SYNC", "PSYNC", "REPLCONF", "CONFIG"].flatMap((command) => ["--rename-command", command, ""]),
+  ...["--notify-keyspace-events", "EA"],
+];
+
+class Following extends CommandProcess {
+  constructor(cluster: TestCluster, command: string, url: string, flags: readonly string[]) {
     super(
-      [...commandOf("cli"), "--addr", cluster.addresses().join(), "import", url, "--follow", ...flags],
+      [...commandOf("cli"), "--addr", cluster.addresses().join(), command, url, "--follow", ...flags],
       tmpdir(),
     );
   }
 
-  /** Waits until the import has caught up. Rejects with its output if it ends before that. */
+  /** Waits until the command has caught up. Rejects with its output if it ends before that. */
   async caughtUp(): Promise<void> {
     await eventually(
-      "the import catches up",
+      "the command catches up",
       () => this.out.includes("caught up") || this.process.exitCode !== null,
     );
     await this.says(/caught up/);
   }
 
-  /** Waits until the import has caught up, and presses Ctrl-C. */
+  /** Waits until the command has caught up, and presses Ctrl-C. */
   async complete(): Promise<void> {
     await this.caughtUp();
     this.process.kill("SIGINT");
     expect(await this.exitCode(), this.err).toBe(0);
   }
 
+  /** Waits until the command has failed. */
+  async fails(message: RegExp): Promise<void> {
+    expect(await this.exitCode().finally(() => this.kill()), this.err).toBe(1);
+    expect(this.err).toMatch(message);
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.kill();
+  }
+}
+
+export class FollowProcess extends Following {
+  constructor(cluster: TestCluster, url: string, ...flags: string[]) {
+    super(cluster, "import", url, flags);
+  }
+}
+
+export class ExportProcess extends Following {
+  constructor(cluster: TestCluster, url: string, ...flags: string[]) {
+    super(cluster, "export", url, flags);
   }
 }
 
@@ -139,13 +166,15 @@ export async function endExpiry({ client }: Peer): Promise<void> {
 
 /**
  * Loads an export of the cluster into Redis, and compares it with the primaries of the source. `lateMs`: by
- * how much a deadline may be later, because Redis 6.2 propagates lifetimes.
+ * how much a deadline may be later, because Redis 6.2 propagates lifetimes. `prepare` runs on each server
+ * before the comparison.
  */
 export async function expectCopyOf(
   program: PeerProgram,
   primaries: readonly Peer[],
   cluster: TestCluster,
   lateMs = 0,
+  prepare: (server: Peer) => Promise<void> = async () => undefined,
 ): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-follow-"));
   try {
@@ -155,6 +184,7 @@ export async function expectCopyOf(
     const isValkey = program.name.startsWith("Valkey");
     const loader = isValkey ? furtherPeers().find(({ name }) => name.startsWith("Redis 8"))! : program;
     await using copy = await startPeer(loader, "--dir", directory);
+    for (const server of [copy, ...primaries]) await prepare(server);
     const [found, ...parts] = await Promise.all([copy, ...primaries].map(keysOf));
     const wanted = new Map(parts.flatMap((part) => [...part]));
     expect([...found!.keys()].sort()).toEqual([...wanted.keys()].sort());

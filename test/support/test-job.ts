@@ -1,4 +1,8 @@
+import { tmpdir } from "node:os";
 import { jobHost } from "../../src/bin/job-host.ts";
+import { Source } from "../../src/transfer/import/follow/source.ts";
+import { parseRedisUrl } from "../../src/transfer/import/redis/redis-url.ts";
+import { connectorOf } from "../../src/transfer/import/redis/server-source.ts";
 import type { Job } from "../../src/transfer/job.ts";
 
 export interface TestJob extends Job {
@@ -19,4 +23,12 @@ export function testJob(): TestJob {
     warnings,
     stop,
   };
+}
+
+/** The options with which a command that follows finds the Redis server at `location`. */
+export function serverAt(location: string) {
+  const url = parseRedisUrl(location);
+  const options = { password: undefined, tls: undefined, temporaryDirectory: tmpdir(), hasKeyspace: false };
+  const openServer = (job: Job) => Source.open(job.env.clock, url.address, connectorOf(url, job, options));
+  return { temporaryDirectory: tmpdir(), openServer };
 }

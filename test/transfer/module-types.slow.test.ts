@@ -8,17 +8,24 @@ import { type Client, type CommandArgument, connect } from "../../src/client/cli
 import { DEFAULT_SETTINGS, encodeLayout, newLayout } from "../../src/data/bloom/layout.ts";
 import { DOCUMENT_BYTES_MAX } from "../../src/data/json/text.ts";
 import type { FileHandle } from "../../src/env/env.ts";
+import { CutOver } from "../../src/transfer/cut-over.ts";
 import { exportFile } from "../../src/transfer/export/export.ts";
 import { EXPORT_FORMATS } from "../../src/transfer/export/formats.ts";
 import { RdbOutput } from "../../src/transfer/export/rdb-output.ts";
 import { detach, followRedis } from "../../src/transfer/import/follow/follow.ts";
+import { Target } from "../../src/transfer/import/follow/target.ts";
 import { IMPORT_FORMATS } from "../../src/transfer/import/formats.ts";
 import { type ImportOptions, importItems } from "../../src/transfer/import/import.ts";
 import { ImportTally } from "../../src/transfer/import/import-tally.ts";
 import { readRedisServer } from "../../src/transfer/import/redis/server-source.ts";
+import { ClusterFeed } from "../../src/transfer/mirror/cluster-feed.ts";
+import { ClusterStore } from "../../src/transfer/mirror/cluster-store.ts";
+import { ClusterWriter } from "../../src/transfer/mirror/cluster-writer.ts";
+import { mirror } from "../../src/transfer/mirror/mirror.ts";
+import type { OpenSides } from "../../src/transfer/mirror/sides.ts";
 import { DOCUMENT, LEVEL_5, startNode, stateOf, writeModuleKeys } from "../support/module-keys.ts";
 import { scriptedPrimary } from "../support/server/scripted-primary.ts";
-import { testJob } from "../support/test-job.ts";
+import { serverAt, testJob } from "../support/test-job.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "flotilla-module-types-"));
 const SERVER = { password: undefined, tls: undefined, temporaryDirectory: directory, hasKeyspace: false };
@@ -68,8 +75,8 @@ async function followed(
 ): Promise<readonly string[]> {
   using primary = scriptedPrimary(readFileSync(snapshot), stream, settings);
   const job = testJob();
-  await followRedis(job, client, primary.url, {
-    ...SERVER,
+  await followRedis(job, client, {
+    ...serverAt(primary.url),
     isReadOnly: false,
     mayEmpty: async () => false,
     caughtUp: async () => job.stop.abort(new Error("interrupted")),
@@ -90,6 +97,41 @@ test.each(["all.jsonl", "all.rdb"])("an export to %s is imported unchanged", asy
     true,
     false,
   ]);
+});
+
+test("a mirror copies and checks both types, also in pages", async () => {
+  await using from = await startNode();
+  await using copy = await startNode({ shards: 2, groups: 2 });
+  await writeModuleKeys(from.client);
+  await from.client.command(["BF.RESERVE", "filter:paged", 0.001, 20_000_000]);
+  const outer = testJob();
+  using cutOver = new CutOver(outer);
+  const marks = new Target(cutOver.job, copy.client);
+  await marks.begin({ copy: 1, phase: "mirroring", layout: "", savedMs: 0, positions: [] });
+  const open: OpenSides = async (job, backlog) => {
+    const [source, target] = [new ClusterStore(job, from.client), new ClusterStore(job, copy.client)];
+    const feed = await ClusterFeed.open(job, from.client, source, backlog);
+    return {
+      source,
+      feed,
+      target,
+      writer: new ClusterWriter(job, copy.client, marks),
+      copyIndexes: async () => undefined,
+    };
+  };
+  const caughtUp = async (): Promise<void> => {
+    await from.client.command(["BF.ADD", "filter:paged", "late"]);
+    outer.stop.abort(new Error("interrupted"));
+  };
+  await mirror(cutOver, open, { caughtUp });
+  await marks.release();
+  expect(await copy.client.command<boolean[]>(["BF.MEXISTS", "filter:paged", "late", "other"])).toEqual([
+    true,
+    false,
+  ]);
+  await copy.client.delete("filter:paged");
+  expect(await stateOf(copy.client)).toEqual(STATE);
+  expect(outer.warnings.filter((text) => !text.includes("stopped changing"))).toEqual([]);
 });
 
 test("an import from a running server copies both types", async () => {
@@ -407,8 +449,8 @@ test.each([
     const snapshot = readFileSync(await exported(copy.client, "empty.rdb"));
     using primary = scriptedPrimary(snapshot, [["BF.ADD", "seen", "a"]], settings);
     const follow = (job: ReturnType<typeof testJob>, signal: string, rateAtSignal: string) =>
-      followRedis(job, copy.client, primary.url, {
-        ...SERVER,
+      followRedis(job, copy.client, {
+        ...serverAt(primary.url),
         isReadOnly: false,
         mayEmpty: async () => false,
         caughtUp: async () => {
@@ -433,8 +475,8 @@ test.each(["continues", "detaches"])("a run that %s the import recalls earlier w
     ["JSON.DEL", "a", "$[1,1]"],
   ]);
   const follow = (job: ReturnType<typeof testJob>, signal: string) =>
-    followRedis(job, copy.client, primary.url, {
-      ...SERVER,
+    followRedis(job, copy.client, {
+      ...serverAt(primary.url),
       isReadOnly: false,
       mayEmpty: async () => false,
       caughtUp: async () => job.stop.abort(new Error("interrupted", { cause: signal })),

@@ -9,17 +9,19 @@ import { JobError } from "../../transfer/job.ts";
 import type { Command, JobAction } from "../command.ts";
 import { textReply } from "../reply.ts";
 import { bytesOf } from "./arguments.ts";
+import { EXPORT_FOLLOW_OPTIONS, planExportFollow } from "./export-follow.ts";
 import { chosenFormat, chosenKeyspace, formatOption } from "./file-formats.ts";
 
 export const EXPORT_COMMAND: Command<JobAction> = {
   name: "export",
-  arguments: [{ syntax: "<file>", summary: "the file to write" }],
+  arguments: [{ syntax: "<file>", summary: "the file to write, or the URL of a Redis server" }],
   options: [
     formatOption(EXPORT_FORMATS),
     { flags: "--prefix <prefix>", summary: "export only the keys that begin with this prefix" },
     { flags: "--replace", summary: "overwrite the file if it exists" },
+    ...EXPORT_FOLLOW_OPTIONS,
   ],
-  summary: "write all keys into a file",
+  summary: "write all keys into a file or to Redis",
   details: [
     "The file has all keyspaces and functions, and the type and expiry time of each",
     "key. JSON Lines also holds the definitions of search indexes. With --keyspace,",
@@ -28,11 +30,21 @@ export const EXPORT_COMMAND: Command<JobAction> = {
     "The command reads one key after another, so the file is not a snapshot of one",
     "moment. The file appears only when it is complete. The exit code is 1 if",
     "something could not be read.",
+    "",
+    "With --follow, the command copies the databases 0 to 15 and the functions to a",
+    "running Redis or Valkey, and then each key that changes. You can pass the",
+    "password of that server in the variable REDISCLI_AUTH.",
   ],
-  examples: ["export all.jsonl", "export users.jsonl --prefix user:"],
+  examples: [
+    "export all.jsonl",
+    "export users.jsonl --prefix user:",
+    "export redis://127.0.0.1:6379 --follow",
+  ],
   takesKeys: false,
   plan: ([file], options) => {
     const location = fromUtf8(file!);
+    const follow = planExportFollow(location, options);
+    if (follow !== undefined) return follow;
     const format = chosenFormat(EXPORT_FORMATS, location, options).output;
     return {
       job: async (job) => {

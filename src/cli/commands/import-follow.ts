@@ -1,13 +1,13 @@
-/** The part of `import` that follows a Redis server as a replica. */
+/** The part of `import` that follows a Redis server. */
 
+import { tmpdir } from "node:os";
 import { counted } from "../../lib/counted.ts";
 import { detach, followRedis } from "../../transfer/import/follow/follow.ts";
 import { isRedisUrl } from "../../transfer/import/redis/redis-url.ts";
-import { JobError } from "../../transfer/job.ts";
 import { type CommandOption, type JobAction, type JobContext, type Options, UsageError } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
-import { isConfirmed } from "./consent.ts";
-import { serverOptions } from "./import-server.ts";
+import { completionOf, dialogueOf, expectAllDatabases } from "./following.ts";
+import { serverOpener } from "./import-server.ts";
 import { withLimitWarnings } from "./size-limits.ts";
 
 export const FOLLOW_OPTIONS: readonly CommandOption[] = [
@@ -20,6 +20,7 @@ export const FOLLOW_OPTIONS: readonly CommandOption[] = [
   { flags: "--detach", summary: "end an unfinished import with --follow, and keep the imported keys" },
 ];
 
+const QUESTION = "Delete all keys of the databases 0 to 15 and all functions, and start again?";
 const OTHER_OPTIONS = [
   "replace",
   "dryRun",
@@ -49,30 +50,21 @@ export function planFollow(location: string, options: Options): JobAction | unde
       `--${other.replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`)} cannot be combined with --follow or --detach.`,
     );
   if (options.detach !== undefined) return { job: detachJob };
-  const serverOptionsOf = serverOptions(options);
+  const openServer = serverOpener(options, "source");
   return {
     job: async (job) => {
-      if (job.keyspace !== undefined)
-        throw new JobError(
-          "BAD_INPUT",
-          "--follow copies all databases, so it cannot be combined with --keyspace",
-        );
+      expectAllDatabases(job, location);
       const client = await job.connect();
-      const { keys, writes, mayDiffer } = await withLimitWarnings(job, client, () =>
-        followRedis(job, client, location, {
-          ...serverOptionsOf(job),
+      const result = await withLimitWarnings(job, client, () =>
+        followRedis(job, client, {
+          ...dialogueOf(job, options, "the cluster", QUESTION),
           isReadOnly: options.readOnly !== undefined,
-          mayEmpty: (reason) => mayEmpty(job, reason, options.yes !== undefined),
-          caughtUp: () =>
-            job.show(
-              textReply(
-                true,
-                "caught up; stop the programs that write, and then press Ctrl-C to complete the copy",
-                { event: "caughtUp" },
-              ),
-            ),
+          temporaryDirectory: tmpdir(),
+          openServer: ({ signal }) => openServer(location, { ...job, signal }),
         }),
       );
+      if (result.isMirrored) return completionOf(result);
+      const { keys, writes, mayDiffer } = result;
       const caveat = mayDiffer ? ", but may differ from the source as the warnings above describe" : "";
       const text = `the copy is complete${caveat}; this run has loaded ${counted(keys, "key")} and applied ${counted(writes, "write")}`;
       return textReply(true, text, { event: "complete", keys, writes, mayDiffer });
@@ -86,11 +78,4 @@ async function detachJob(job: JobContext): Promise<Reply> {
     ? "ended the import; the copy may lack the last writes of the source"
     : "the cluster has no unfinished import";
   return textReply(true, text, { detached });
-}
-
-async function mayEmpty({ ask, warn }: JobContext, reason: string, isAllowed: boolean): Promise<boolean> {
-  if (isAllowed) warn(`${reason}; emptying the cluster and starting again`);
-  if (isAllowed || ask === undefined) return isAllowed;
-  warn(reason);
-  return isConfirmed(ask, "Delete all keys of the databases 0 to 15 and all functions, and start again?");
 }

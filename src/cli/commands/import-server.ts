@@ -1,16 +1,30 @@
-/** The part of `import` that reads from a running Redis server. */
+/** The options with which a command connects to a running Redis server. */
 import { tmpdir } from "node:os";
-import { readRedisServer, type ServerOptions } from "../../transfer/import/redis/server-source.ts";
+import { Source } from "../../transfer/import/follow/source.ts";
+import { parseRedisUrl } from "../../transfer/import/redis/redis-url.ts";
+import {
+  connectorOf,
+  readRedisServer,
+  type ServerOptions,
+} from "../../transfer/import/redis/server-source.ts";
 import type { ItemPage } from "../../transfer/import/source.ts";
 import type { CommandOption, JobContext, Options } from "../command.ts";
 import { readTlsFiles } from "../connection-options.ts";
 import { bytesOf, textOf } from "./arguments.ts";
 
-export const SERVER_OPTIONS: readonly CommandOption[] = [
-  { flags: "--source-tls-ca <file>", summary: "CA certificate of a rediss:// server" },
-  { flags: "--source-tls-cert <file>", summary: "client certificate for a rediss:// server (PEM)" },
-  { flags: "--source-tls-key <file>", summary: "private key of --source-tls-cert (PEM)" },
-];
+/** The first word of the options. Only for `import` is the server always the source. */
+type Role = "source" | "redis";
+
+export const SERVER_OPTIONS = optionsFor("source");
+export const REDIS_OPTIONS = optionsFor("redis");
+
+function optionsFor(role: Role): readonly CommandOption[] {
+  return [
+    { flags: `--${role}-tls-ca <file>`, summary: "CA certificate of a rediss:// server" },
+    { flags: `--${role}-tls-cert <file>`, summary: "client certificate for a rediss:// server (PEM)" },
+    { flags: `--${role}-tls-key <file>`, summary: `private key of --${role}-tls-cert (PEM)` },
+  ];
+}
 
 /** Throws `UsageError`. */
 export function serverSource(options: Options): (url: string, job: JobContext) => AsyncIterable<ItemPage> {
@@ -18,10 +32,22 @@ export function serverSource(options: Options): (url: string, job: JobContext) =
   return (url, job) => readRedisServer(url, job, optionsOf(job));
 }
 
+/** Throws `UsageError`. The links of the server end with the signal of `job`. */
+export function serverOpener(
+  options: Options,
+  role: Role,
+): (location: string, job: JobContext) => Promise<Source> {
+  const optionsOf = serverOptions(options, role);
+  return (location, job) => {
+    const url = parseRedisUrl(location);
+    return Source.open(job.env.clock, url.address, connectorOf(url, job, optionsOf(job)));
+  };
+}
+
 /** Throws `UsageError`. */
-export function serverOptions(options: Options): (job: JobContext) => ServerOptions {
-  const path = (name: string): string | undefined => textOf(bytesOf(options[name]));
-  const tls = readTlsFiles("--source-tls", path("sourceTlsCa"), path("sourceTlsCert"), path("sourceTlsKey"));
+export function serverOptions(options: Options, role: Role = "source"): (job: JobContext) => ServerOptions {
+  const path = (name: string): string | undefined => textOf(bytesOf(options[`${role}Tls${name}`]));
+  const tls = readTlsFiles(`--${role}-tls`, path("Ca"), path("Cert"), path("Key"));
   return (job) => ({
     password: job.variables.REDISCLI_AUTH || undefined,
     tls,

@@ -2,6 +2,7 @@
 
 import type { Command, JobAction } from "../command.ts";
 import { BACKUP_COMMAND } from "./backup.ts";
+import { COMPARE_COMMAND } from "./compare.ts";
 import { EXPORT_COMMAND } from "./export.ts";
 import { IMPORT_COMMAND } from "./import.ts";
 import { RESTORE_COMMAND } from "./restore.ts";
@@ -12,5 +13,6 @@ export const JOB_COMMANDS: readonly Command<JobAction>[] = [
   RESTORE_COMMAND,
   IMPORT_COMMAND,
   EXPORT_COMMAND,
+  COMPARE_COMMAND,
   WATCH_COMMAND,
 ];

@@ -15,31 +15,31 @@ import type { Features } from "../../../../protocol/features.ts";
 import { Client } from "../../../client/cluster-client.ts";
 import type { FileHandle } from "../../../env/env.ts";
 import { formatAddress } from "../../../lib/address.ts";
+import { CutOver, expectPermission } from "../../cut-over.ts";
 import { askerOf } from "../../index-info.ts";
 import { type Job, JobError } from "../../job.ts";
+import { expectNoExport } from "../../mirror/export-mark.ts";
+import type { MirrorOptions } from "../../mirror/mirror.ts";
+import { mirrorImport, type Start } from "../../mirror/mirror-import.ts";
 import { createIndex } from "../create-index.ts";
 import { isUnreachable } from "../redis/redis-link.ts";
-import { parseRedisUrl } from "../redis/redis-url.ts";
-import { connectorOf, type ServerOptions } from "../redis/server-source.ts";
 import { openTemporaryFile } from "../redis/temporary-file.ts";
 import { Applier } from "./applier.ts";
 import { type CommandInfo, keyFinderOf } from "./command-keys.ts";
 import { CHANGED_DEFAULTS, encodeFilterDefaults } from "./filter-defaults.ts";
 import { Follower } from "./follower.ts";
 import { dropIndexes } from "./index-commands.ts";
-import type { FoundCopy, Mark, Position } from "./marks.ts";
-import { BacklogLost, RedisReplica } from "./replica.ts";
+import type { CopyState, FoundCopy, Mark, Position } from "./marks.ts";
+import { BacklogLost, RedisReplica, ReplicationRefused } from "./replica.ts";
 import { checkSnapshot, loadSnapshot, streamDatabaseOf } from "./snapshot.ts";
-import { SLOTS_MOVED, Source } from "./source.ts";
-import { DATABASE_DROPPED, databaseDropped, Target } from "./target.ts";
+import { SLOTS_MOVED, type Source } from "./source.ts";
+import { DATABASE_DROPPED, databaseDropped, notEmpty, Target } from "./target.ts";
 import { wordsOf } from "./units.ts";
 
-export interface FollowOptions extends ServerOptions {
-  /** The cluster refuses the writes of other clients until the import ends. */
+export interface FollowOptions extends MirrorOptions {
+  /** The cluster refuses the writes of other clients until the import ends. A mirror always asks for that. */
   readonly isReadOnly: boolean;
-  /** Whether the import may delete what the cluster holds. `reason` says why it cannot continue. */
-  mayEmpty(reason: string): Promise<boolean>;
-  caughtUp(): Promise<void>;
+  readonly temporaryDirectory: string;
 }
 
 export interface FollowResult {
@@ -48,6 +48,8 @@ export interface FollowResult {
   writes: number;
   /** Whether this run or an earlier one has warned that the copy may differ from the source. */
   mayDiffer: boolean;
+  /** The source has refused replication, so the counts are those of `MirrorResult`. */
+  readonly isMirrored?: true;
 }
 
 const EARLIER_WARNINGS =
@@ -58,21 +60,22 @@ const ABANDONED_MS = 10 * 60_000;
 
 /**
  * Resolves when the copy is complete. Once it has caught up, Ctrl-C completes it. Otherwise the job's signal
- * ends the run.
+ * ends the run. A source that refuses replication is mirrored instead.
  */
-export async function followRedis(
-  outer: Job,
-  client: Client,
-  location: string,
-  options: FollowOptions,
-): Promise<FollowResult> {
+export async function followRedis(outer: Job, client: Client, options: FollowOptions): Promise<FollowResult> {
+  const outcome = await replicate(outer, client, options);
+  if (typeof outcome === "object") return outcome;
+  return { ...(await mirrorImport(outer, client, outcome, options)), mayDiffer: false, isMirrored: true };
+}
+
+/** Returns how a mirror must start if the source refuses replication. */
+async function replicate(outer: Job, client: Client, options: FollowOptions): Promise<FollowResult | Start> {
   if (options.isReadOnly) await Client.runnerOf(client).expectFeature("readOnlyImports", "--read-only");
   const result = { keys: 0, writes: 0, mayDiffer: false };
   for (let loss: BacklogLost | undefined; ; ) {
     using run = new Run(outer, client, options, result);
     try {
-      await run.follow(location, loss);
-      return result;
+      return (await run.follow(loss)) ?? result;
     } catch (error) {
       if (!(error instanceof BacklogLost) || outer.signal.aborted) throw error;
       loss = error;
@@ -86,6 +89,8 @@ export async function detach(job: Job, client: Client): Promise<boolean> {
   const found = await target.takeOver();
   if (typeof found === "object" && found.state.phase === "loading")
     job.warn("the copy holds only a part of the snapshot");
+  if (typeof found === "object" && found.state.phase === "mirroring")
+    job.warn("the copy was not completed, so its keys may come from different moments");
   if (found === "broken") job.warn("the import marks are incomplete, so the copy may lack keys");
   if (!(await target.hasAllDatabases())) job.warn(`${DATABASE_DROPPED}, so its keys are missing`);
   if (target.mayDiffer) job.warn(EARLIER_WARNINGS);
@@ -95,44 +100,35 @@ export async function detach(job: Job, client: Client): Promise<boolean> {
 
 /** One attachment to the source. */
 class Run {
-  readonly #outer: Job;
-  /** Its signal ends the run, and all that it has started. */
+  readonly #cutOver: CutOver;
   readonly #job: Job;
-  readonly #stop = new AbortController();
   readonly #options: FollowOptions;
   readonly #result: FollowResult;
   readonly #target: Target;
   readonly #features: Features;
   readonly #replicas: RedisReplica[] = [];
-  #hasCaughtUp = false;
   #haveDefaultsChanged = false;
   /** Whether the user has allowed the import to empty the cluster. Otherwise existing indexes stay. */
   #mayEmpty = false;
 
   constructor(outer: Job, client: Client, options: FollowOptions, result: FollowResult) {
-    this.#outer = outer;
-    this.#job = { ...outer, signal: this.#stop.signal };
+    this.#cutOver = new CutOver(outer);
+    this.#job = this.#cutOver.job;
     this.#options = options;
     this.#result = result;
     this.#target = new Target(this.#job, client);
     this.#features = Client.runnerOf(client).features;
-    outer.signal.throwIfAborted();
-    outer.signal.addEventListener("abort", this.#interrupted);
   }
 
-  /** `loss`: why the previous run has ended. */
-  async follow(location: string, loss: BacklogLost | undefined): Promise<void> {
+  /** `loss`: why the previous run has ended. Returns how a mirror must start if the source needs one. */
+  async follow(loss: BacklogLost | undefined): Promise<Start | undefined> {
     const target = this.#target;
-    const url = parseRedisUrl(location);
-    if (url.database !== undefined)
-      throw new JobError("BAD_INPUT", "--follow copies all databases, so the URL must not name one");
-    const source = await Source.open(
-      this.#job.env.clock,
-      url.address,
-      connectorOf(url, this.#job, this.#options),
-    );
+    const source = await this.#options.openServer(this.#job);
+    await expectNoExport(source);
+    const earlier = await target.peek();
+    if (earlier?.phase === "mirroring" && earlier.source === source.name) return "continue";
     // A mistyped address must not stop the import of the right source.
-    const isOtherCopy = loss === undefined && (await this.#holdsOtherCopy(source));
+    const isOtherCopy = loss === undefined && (await isOtherCopyOf(earlier, source));
     if (isOtherCopy)
       await this.#expectPermission(
         `the cluster holds an unfinished import of another server, or ${source.name} has restarted since`,
@@ -143,7 +139,7 @@ class Run {
       const time = new Date(found.state.savedMs).toISOString();
       this.#job.warn(`an earlier run completed the copy at ${time}; it lacks any later writes of the source`);
       if (target.mayDiffer) this.#job.warn(EARLIER_WARNINGS);
-      return this.#finish();
+      return void (await this.#finish());
     }
     if (source.isCluster)
       this.#job.warn(
@@ -161,6 +157,7 @@ class Run {
       const wasEmpty = await target.isEmpty();
       if (!wasEmpty && !isOtherCopy) await this.#expectConsent(source, found, loss);
       const files = await this.#receive(source);
+      if (files === undefined) return wasEmpty && !isOtherCopy ? "empty" : "replace";
       // A snapshot may take minutes to arrive, and clients may have written meanwhile.
       if (wasEmpty && !isOtherCopy && !(await target.isEmpty()))
         await this.#expectConsent(source, found, loss);
@@ -170,25 +167,14 @@ class Run {
     if (await source.haveSlotsMoved())
       throw new JobError("UNAVAILABLE", `${SLOTS_MOVED}; run the command again`);
     if (!(await target.hasAllDatabases())) throw databaseDropped();
-    // A client may have flushed a shard that the last rounds did not write to.
-    await target.saveEverywhere();
-    target.state = { ...target.state!, phase: "complete" };
-    await target.save();
-    await this.#finish();
+    await target.complete();
+    return void (await this.#finish());
   }
 
   [Symbol.dispose](): void {
-    this.#outer.signal.removeEventListener("abort", this.#interrupted);
-    this.#stop.abort(new JobError("INTERRUPTED", "the import has ended"));
+    this.#cutOver[Symbol.dispose]();
     for (const replica of this.#replicas) replica.close();
-    this.#outer.progress.end();
   }
-
-  /** SIGTERM never completes the copy, because a supervisor sends it also when it restarts the command. */
-  readonly #interrupted = (): void => {
-    const { reason } = this.#outer.signal;
-    if (!this.#hasCaughtUp || reason.cause === "SIGTERM") this.#stop.abort(reason);
-  };
 
   #finish(): Promise<void> {
     this.#result.mayDiffer = this.#target.mayDiffer;
@@ -224,20 +210,9 @@ class Run {
     if (this.#target.mayDiffer) this.#job.warn(EARLIER_WARNINGS);
   }
 
-  async #holdsOtherCopy(source: Source): Promise<boolean> {
-    const state = await this.#target.peek();
-    if (state === undefined || state.phase === "complete") return false;
-    const { id, formerId } = (await source.facts(0)).replication;
-    return !state.positions.some(({ replicationId }) => replicationId === id || replicationId === formerId);
-  }
-
   /** Returns if the import may empty the target. */
   async #expectConsent(source: Source, found: FoundCopy, loss: BacklogLost | undefined): Promise<void> {
-    if (found === "none") {
-      const message =
-        "the cluster has keys or functions, but --follow needs an empty one; FLUSHALL and FUNCTION FLUSH delete them. If an import was killed during its cut-over, its copy is complete";
-      throw new JobError("NOT_EMPTY", message, { outcome: "notDone" });
-    }
+    if (found === "none") throw notEmpty();
     let reason = loss?.message ?? "a part of the copy was deleted";
     if (found !== "broken" && found.state.phase === "loading") {
       reason = "the previous import ended before it had loaded its snapshot";
@@ -249,17 +224,23 @@ class Run {
   }
 
   async #expectPermission(reason: string): Promise<void> {
-    this.#mayEmpty = await this.#options.mayEmpty(reason);
-    if (this.#mayEmpty) return;
-    const message = `${reason}. Nothing was deleted; with --yes, the command empties the cluster and starts again`;
-    throw new JobError("NOT_EMPTY", message, { outcome: "notDone" });
+    await expectPermission(this.#options, reason);
+    this.#mayEmpty = true;
   }
 
-  /** Returns the checked snapshot of each primary. */
-  async #receive(source: Source): Promise<FileHandle[]> {
+  /** Returns the checked snapshot of each primary, or `undefined` if a mirror must take over. */
+  async #receive(source: Source): Promise<FileHandle[] | undefined> {
     const [job, replicas] = [this.#job, this.#replicas];
     job.progress.begin("receiving", "bytes");
-    await this.#attach(source, undefined);
+    try {
+      await this.#attach(source, undefined);
+    } catch (error) {
+      if (!(error instanceof ReplicationRefused) || (await source.facts(0)).isFlotilla) throw error;
+      job.warn(
+        `${source.name} refuses replication (${error.reply}), so the import follows its keyspace notifications`,
+      );
+      return undefined;
+    }
     const files = await Promise.all(replicas.map(({ snapshot }) => snapshot!));
     for (const [primary, file] of files.entries())
       await checkSnapshot(job, file, formatAddress(source.primaries[primary]!), this.#features);
@@ -322,9 +303,9 @@ class Run {
     )
       startMs = job.env.clock.nowMs();
     job.signal.throwIfAborted();
-    this.#hasCaughtUp = true;
-    await this.#options.caughtUp();
-    while (!this.#outer.signal.aborted) await follower.round();
+    this.#cutOver.hasCaughtUp = true;
+    await this.#options.caughtUp(0);
+    while (!this.#cutOver.isRequested) await follower.round();
     try {
       if ((await source.facts(0)).isStale)
         throw new JobError("UNAVAILABLE", `${source.name} is a replica without a primary`);
@@ -353,4 +334,10 @@ class Run {
     this.#job.warn(CHANGED_DEFAULTS);
     this.#target.mayDiffer = true;
   }
+}
+
+async function isOtherCopyOf(state: CopyState | undefined, source: Source): Promise<boolean> {
+  if (state === undefined || state.phase === "complete") return false;
+  const { id, formerId } = (await source.facts(0)).replication;
+  return !state.positions.some(({ replicationId }) => replicationId === id || replicationId === formerId);
 }

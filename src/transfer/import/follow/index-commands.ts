@@ -40,6 +40,6 @@ export async function dropIndexes(ask: Ask): Promise<void> {
   for (const name of await indexNames(ask)) await dropIndex(ask, name);
 }
 
-async function dropIndex(ask: Ask, name: string): Promise<void> {
+export async function dropIndex(ask: Ask, name: string): Promise<void> {
   await ask("FT.DROPINDEX", name).catch(ignoring(/^Unknown index name/i));
 }

@@ -47,7 +47,7 @@ export async function* piecesOfCopy(
 }
 
 /** A stream is held in memory, because `commandsOfValue` reads it several times. */
-async function* piecesOfPages(
+export async function* piecesOfPages(
   to: Uint8Array,
   pages: AsyncIterable<Collection>,
 ): AsyncGenerator<Iterable<Words>, void> {

@@ -10,7 +10,10 @@ export interface Position extends StreamPosition {
 export interface CopyState {
   /** Identifies the copy. Each snapshot begins a new one. */
   readonly copy: number;
-  readonly phase: "loading" | "following" | "complete";
+  /** `mirroring`: the copy follows keyspace notifications. It has no positions. From version 0.9.0 on. */
+  readonly phase: "loading" | "following" | "mirroring" | "complete";
+  /** The address of a mirror's source. */
+  readonly source?: string;
   /** Changes when hash slots of the source move. */
   readonly layout: string;
   readonly savedMs: number;

@@ -30,6 +30,19 @@ export class BacklogLost extends JobError {
   }
 }
 
+export class ReplicationRefused extends JobError {
+  readonly reply: string;
+
+  constructor(primary: string, error: string) {
+    const permissions = error.startsWith("NOPERM") ? "Allow the user +psync and +replconf, or stop" : "Stop";
+    super(
+      "REPLICATION_REFUSED",
+      `${primary} refuses replication, as managed services do: ${shorten(error)}. ${permissions} the programs that write, and import without --follow`,
+    );
+    this.reply = shorten(error.replace(/, with args beginning with.*/s, ""));
+  }
+}
+
 type Origin = Omit<Position, "database">;
 
 const ACKNOWLEDGE_EVERY_MS = 1000;
@@ -272,9 +285,5 @@ function refusalOf({ name }: RedisLink, error: string): JobError {
       "UNAVAILABLE",
       `${name} cannot serve a replica now: ${shorten(error)}; try again later`,
     );
-  const permissions = error.startsWith("NOPERM") ? "Allow the user +psync and +replconf, or stop" : "Stop";
-  return new JobError(
-    "REPLICATION_REFUSED",
-    `${name} refuses replication, as managed services do: ${shorten(error)}. ${permissions} the programs that write, and import without --follow`,
-  );
+  return new ReplicationRefused(name, error);
 }

@@ -1,4 +1,5 @@
-/** The server that the import follows, or the primaries of a Redis Cluster. */
+/** The Redis server of an import, an export or a comparison, or the primaries of a Redis Cluster. */
+import { slotOf } from "../../../../protocol/slots.ts";
 import type { Clock } from "../../../env/env.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";
 import type { IndexItem, RefusedItem } from "../../items.ts";
@@ -37,6 +38,7 @@ export class Source {
   readonly #connect: Connect;
   /** In the order of their hash slots. */
   readonly #primaries: Primary[];
+  readonly #owners: ClusterLayout["owners"] | undefined;
 
   private constructor(
     clock: Clock,
@@ -52,6 +54,7 @@ export class Source {
     this.#address = address;
     this.#connect = connect;
     this.#primaries = (layout?.primaries ?? [address]).map(primaryAt);
+    this.#owners = layout?.owners;
   }
 
   static async open(clock: Clock, address: Address, connect: Connect): Promise<Source> {
@@ -68,9 +71,18 @@ export class Source {
     return this.#primaries.map(({ address }) => address);
   }
 
-  connect(primary: number): Promise<RedisLink> {
+  /** The index of the primary that has the key. */
+  primaryOf(key: Uint8Array): number {
+    return this.#owners?.[slotOf(key)] ?? 0;
+  }
+
+  /** Once `signal` is aborted, the link throws its reason. */
+  connect(primary: number, signal?: AbortSignal): Promise<RedisLink> {
     const { address, tenure } = this.#primaries[primary]!;
-    return this.#connect(address, tenure.signal);
+    return this.#connect(
+      address,
+      signal === undefined ? tenure.signal : AbortSignal.any([tenure.signal, signal]),
+    );
   }
 
   async facts(primary: number): Promise<ServerFacts> {

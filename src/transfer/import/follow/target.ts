@@ -85,7 +85,7 @@ const [MULTI, EXEC, IMPORTMARK, SET] = wordsOf("MULTI", "EXEC", "IMPORTMARK", "S
   Uint8Array,
 ];
 const FAILED_COMMAND = /^ERR command (\d+) of the import failed: (.*)$/s;
-const KEYSPACE_DROPPED = /^ERR (the keyspace|keyspace \d+) was dropped/;
+export const KEYSPACE_DROPPED = /^ERR (the keyspace|keyspace \d+) was dropped/;
 
 export class Target {
   /** What the next marks will say. */
@@ -212,6 +212,14 @@ export class Target {
   /** Stores `state` in every shard. Throws if one has lost its mark. */
   async saveEverywhere(): Promise<void> {
     await this.#onEachShard((key) => this.require(this.#markOnly(key)));
+  }
+
+  /** Records that the copy is complete. */
+  async complete(): Promise<void> {
+    // A client may have flushed a shard that the last rounds did not write to.
+    await this.saveEverywhere();
+    this.state = { ...this.state!, phase: "complete" };
+    await this.save();
   }
 
   /**
@@ -364,13 +372,18 @@ export function expectDatabase(number: number, subject: string): void {
 }
 
 /** Throws `FlotillaError` if another attempt might get other replies. */
-async function sendOnce(client: Client, key: Uint8Array, commands: readonly Words[]): Promise<BytesReply[]> {
+export async function sendOnce(
+  client: Client,
+  key: Uint8Array,
+  commands: readonly Words[],
+  action = "write to",
+): Promise<BytesReply[]> {
   const replies = await Client.pipeline(client, key, commands);
   const problem = replies.includes(undefined)
     ? "a node did not answer; if it is only slow, raise --timeout"
     : replies.find(isTransient)?.message;
   if (problem === undefined) return replies as BytesReply[];
-  throw new FlotillaError("UNAVAILABLE", `cannot write to the cluster: ${problem}`, "unknown");
+  throw new FlotillaError("UNAVAILABLE", `cannot ${action} the cluster: ${problem}`, "unknown");
 }
 
 /** `replies`: those of MULTI, the mark, the commands and EXEC. */
@@ -379,7 +392,8 @@ function outcomeOf(replies: readonly BytesReply[]): Outcome {
   if (failed < 0) return { kind: "applied", replies: (replies.at(-1) as BytesReply[]).slice(1) };
   const { message } = replies[failed] as Error;
   const [, index, error = message] = FAILED_COMMAND.exec(message) ?? [];
-  if (error === MARK_CHANGED) return { kind: "overtaken" };
+  // In a read-only copy, the first write after a failed compare-and-set aborts the block with its own error.
+  if (error === MARK_CHANGED || errorCodeOf(error) === "READ_ONLY_COPY") return { kind: "overtaken" };
   if (KEYSPACE_DROPPED.test(error)) throw databaseDropped();
   if (failed < 2 || index === "0") throw refusal(error);
   if (index !== undefined) return { kind: "refused", error, at: Number(index) - 1 };
@@ -412,6 +426,12 @@ function refusal(error: string): JobError {
 
 export function databaseDropped(): JobError {
   return new JobError("REPLACED", `${DATABASE_DROPPED}; run the command again`);
+}
+
+export function notEmpty(): JobError {
+  const message =
+    "the cluster has keys or functions, but --follow needs an empty one; FLUSHALL and FUNCTION FLUSH delete them. If an import was killed during its cut-over, its copy is complete";
+  return new JobError("NOT_EMPTY", message, { outcome: "notDone" });
 }
 
 function overtaken(): JobError {

@@ -3,7 +3,7 @@ import { shorten } from "../../../lib/printable-text.ts";
 import { ArraySource, type ByteSource } from "../../../redis/rdb/byte-source.ts";
 import { FOOTER_BYTES, isOfValkey } from "../../../redis/rdb/dump-payload.ts";
 import { FileSource } from "../../../redis/rdb/file-source.ts";
-import { findValue, MODULE_METADATA } from "../../../redis/rdb/found-value.ts";
+import { type FoundValue, findValue, MODULE_METADATA } from "../../../redis/rdb/found-value.ts";
 import { RdbInput } from "../../../redis/rdb/primitives.ts";
 import { isNewerType, RDB_TYPE, RdbError } from "../../../redis/rdb/value.ts";
 import type { Item, Value } from "../../items.ts";
@@ -70,8 +70,9 @@ export async function* scanDatabase(
       const source = sourceOf(link, payload);
       itemBytes += source.remaining;
       pageBytes += source.remaining;
-      const value = valueOfPayload(source);
+      const found = findInPayload(source);
       const expiresAtMs = time < 0 ? undefined : baseMs + time;
+      const value = typeof found === "object" ? valueOrReason(found) : found;
       if (typeof value === "number") newer.push({ keyspace, key, expiresAtMs, type: value });
       else if (typeof value === "string") itemPage.push({ kind: "refused", keyspace, key, reason: value });
       else itemPage.push({ kind: "key", keyspace, key, value, expiresAtMs });
@@ -96,7 +97,7 @@ function sourceOf(link: RedisLink, payload: RedisReply): ByteSource {
 }
 
 /** The value, the reason why it is left out, or its RDB type if that is newer than this program. */
-function valueOfPayload(payload: ByteSource): Value | string | number {
+export function findInPayload(payload: ByteSource): FoundValue | string | number {
   const end = payload.remaining - FOOTER_BYTES;
   const isValkey = isOfValkey(payload.range(end, end + FOOTER_BYTES).bytes(FOOTER_BYTES));
   const source = payload.range(0, end);
@@ -104,10 +105,21 @@ function valueOfPayload(payload: ByteSource): Value | string | number {
     const type = source.byte();
     if (type === RDB_TYPE.moduleMetadata) return MODULE_METADATA;
     if (isNewerType(type, isValkey)) return type;
-    const found = findValue(new RdbInput(source, Number.POSITIVE_INFINITY), type, isValkey);
-    return typeof found === "string" ? found : valueOfFound(found);
+    return findValue(new RdbInput(source, Number.POSITIVE_INFINITY), type, isValkey);
   } catch (error) {
-    if (!(error instanceof RdbError)) throw error;
-    return error.message;
+    return reasonOf(error);
   }
+}
+
+function valueOrReason(found: FoundValue): Value | string {
+  try {
+    return valueOfFound(found);
+  } catch (error) {
+    return reasonOf(error);
+  }
+}
+
+function reasonOf(error: unknown): string {
+  if (!(error instanceof RdbError)) throw error;
+  return error.message;
 }

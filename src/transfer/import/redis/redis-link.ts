@@ -81,7 +81,7 @@ export class RedisLink {
       closed: (_, error) => {
         const advice = this.#hasReplied
           ? "run the command again to finish"
-          : "if it requires TLS, use rediss://, and --source-tls-cert for a client certificate";
+          : "if it requires TLS, use rediss://, and pass a client certificate if it needs one";
         const lost = `${this.name} closed the connection; ${advice}`;
         this.#failure ??= new JobError(
           "UNAVAILABLE",

@@ -1,4 +1,5 @@
 /** Logs in to a Redis server, and asks what it holds. */
+import { SLOTS } from "../../../../protocol/limits.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";
 import { bytesOfName, fromUtf8 } from "../../../lib/bytes.ts";
 import { shorten } from "../../../lib/printable-text.ts";
@@ -90,6 +91,8 @@ export type NodeAddress = Address & { readonly hostname?: string | undefined };
 export interface ClusterLayout {
   /** In the order of their hash slots. */
   readonly primaries: readonly NodeAddress[];
+  /** By hash slot: the index of its primary. */
+  readonly owners: Uint16Array;
   /** Changes when a hash slot moves to another primary. */
   readonly fingerprint: string;
   /** Like `fingerprint`, but a failover does not change it. */
@@ -101,7 +104,8 @@ export async function layoutOf(link: RedisLink, host: string): Promise<ClusterLa
   const ranges = listOf(link, accepted(link, "CLUSTER SLOTS", await link.call("CLUSTER", "SLOTS")));
   const primaries = new Map<string, NodeAddress>();
   const sorted = ranges.map((range) => listOf(link, range)).sort(([a], [b]) => Number(a) - Number(b));
-  const owners = sorted.map(([first, last, primary]) => {
+  const owners = new Uint16Array(SLOTS);
+  const owned = sorted.map(([first, last, primary]) => {
     const [announced, port, , metadata = []] = listOf(link, primary);
     const hostname = fieldOf(link, metadata, "hostname");
     const address = {
@@ -110,13 +114,16 @@ export async function layoutOf(link: RedisLink, host: string): Promise<ClusterLa
       hostname: hostname === undefined ? undefined : textOf(link, hostname),
     };
     primaries.set(formatAddress(address), address);
-    return `${first}-${last} ${[...primaries.keys()].indexOf(formatAddress(address))}`;
+    const index = [...primaries.keys()].indexOf(formatAddress(address));
+    owners.fill(index, Number(first), Number(last) + 1);
+    return `${first}-${last} ${index}`;
   });
   if (primaries.size === 0)
     throw new JobError("UNAVAILABLE", `${link.name} is a node of a Redis Cluster without hash slots`);
-  const division = owners.join();
+  const division = owned.join();
   return {
     primaries: [...primaries.values()],
+    owners,
     fingerprint: [division, ...primaries.keys()].join(),
     division,
   };

@@ -124,7 +124,10 @@ async function openDatabase(
 
 export function connectorOf(url: RedisUrl, job: Job, options: ServerOptions): Connect {
   if (options.tls !== undefined && !url.isEncrypted) {
-    throw new JobError("BAD_INPUT", "certificates for the source need a URL that begins with rediss://");
+    throw new JobError(
+      "BAD_INPUT",
+      "certificates for the Redis server need a URL that begins with rediss://",
+    );
   }
   const transport = url.isEncrypted ? job.env.transportWithTls(options.tls ?? {}) : job.env.transport;
   const connect: Connect = async (address, own) => {

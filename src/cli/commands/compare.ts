@@ -1,0 +1,75 @@
+import { quoteKey } from "../../../protocol/quote-key.ts";
+import { bytesOfName, fromUtf8 } from "../../lib/bytes.ts";
+import { counted } from "../../lib/counted.ts";
+import { bytesAsJson } from "../../lib/json-bytes.ts";
+import { escapeControls } from "../../lib/printable-text.ts";
+import { isRedisUrl, parseRedisUrl } from "../../transfer/import/redis/redis-url.ts";
+import { JobError } from "../../transfer/job.ts";
+import { ClusterStore } from "../../transfer/mirror/cluster-store.ts";
+import { compareStores, type Difference } from "../../transfer/mirror/compare.ts";
+import { describeKey } from "../../transfer/mirror/copier.ts";
+import { RedisStore } from "../../transfer/mirror/redis-store.ts";
+import { type Command, type JobAction, UsageError } from "../command.ts";
+import { type Reply, textReply } from "../reply.ts";
+import { REDIS_OPTIONS, serverOpener } from "./import-server.ts";
+
+export const COMPARE_COMMAND: Command<JobAction> = {
+  name: "compare",
+  arguments: [{ syntax: "<url>", summary: "the URL of a Redis server" }],
+  options: REDIS_OPTIONS,
+  summary: "list the keys that differ from those of Redis",
+  details: [
+    "The command compares the values, expiry times and consumer groups of all keys in",
+    "the numbered databases, and the functions. If the URL names a database, it",
+    "compares only that one. It ignores the order of sets and hashes.",
+    "",
+    "The exit code is 1 if anything differs. Stop the programs that write first,",
+    "because the command reads one key after another. You can pass the password of",
+    "the Redis server in the variable REDISCLI_AUTH.",
+  ],
+  examples: ["compare redis://127.0.0.1:6379"],
+  takesKeys: false,
+  plan: ([argument], options) => {
+    const location = fromUtf8(argument!);
+    if (!isRedisUrl(location))
+      throw new UsageError("compare needs the URL of a Redis server, such as redis://127.0.0.1:6379.");
+    const openServer = serverOpener(options, "redis");
+    return {
+      job: async (job) => {
+        if (job.keyspace !== undefined)
+          throw new JobError(
+            "BAD_INPUT",
+            "compare cannot be combined with --keyspace; name a database in the URL instead",
+          );
+        const cluster = new ClusterStore(job, await job.connect());
+        using redis = await RedisStore.open(job, await openServer(location, job));
+        let differences = 0;
+        const keys = await compareStores(
+          job,
+          { redis, cluster },
+          parseRedisUrl(location).database,
+          (difference) => {
+            differences++;
+            return job.show(replyOf(difference));
+          },
+        );
+        const text = `compared ${counted(keys, "key")} of ${redis.name}: ${differences === 0 ? "no differences" : counted(differences, "difference")}`;
+        return textReply(differences === 0, text, { event: "compared", keys, differences });
+      },
+    };
+  },
+};
+
+function replyOf(difference: Difference): Reply {
+  const isKey = "key" in difference;
+  const name = isKey ? difference.key : bytesOfName(difference.library);
+  const subject = isKey ? describeKey(difference.database, name) : `the function library ${quoteKey(name)}`;
+  const json = { event: "difference", ...difference, [isKey ? "key" : "library"]: bytesAsJson(name) };
+  return textReply(true, `${subject} ${predicateOf(difference)}`, json);
+}
+
+function predicateOf(difference: Difference): string {
+  if (difference.kind === "differs") return `differs in its ${difference.aspect}`;
+  if (difference.kind === "unreadable") return `cannot be compared: ${escapeControls(difference.reason)}`;
+  return `exists only in ${difference.kind === "onlyInRedis" ? "Redis" : "the cluster"}`;
+}

@@ -1,0 +1,184 @@
+/** Reads the databases of the cluster. It creates none. */
+import { isDatabase } from "../../../protocol/databases.ts";
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { keyTypeNamed } from "../../../protocol/key-types.ts";
+import type { Keyspace } from "../../../protocol/messages.ts";
+import { errorCodeOf, fitsRespLimits } from "../../../protocol/resp/single-command.ts";
+import { shardOfSlot } from "../../../protocol/slots.ts";
+import { Client } from "../../client/cluster-client.ts";
+import { FlotillaError } from "../../client/errors.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
+import { pagesOf } from "../export/read-collection.ts";
+import { field } from "../export/read-stream.ts";
+import { scanPages } from "../export/scan-pages.ts";
+import { KEYSPACE_DROPPED, sendOnce } from "../import/follow/target.ts";
+import { upper, type Words } from "../import/follow/units.ts";
+import { Refusal } from "../items.ts";
+import { type Job, JobError } from "../job.ts";
+import { keyRunnerOf } from "../key-runner.ts";
+import { isRejection, retrying, settled } from "../retries.ts";
+import { deadlineOf, type Found, isOwnKey, readSmall, type Store, sizesOf, TOO_LARGE } from "./store.ts";
+
+interface Database {
+  readonly client: Client;
+  /** `undefined`: database 0. */
+  readonly settings: Keyspace | undefined;
+}
+
+const PAGE_KEYS = 1000;
+/** A key that takes more memory is read in pages. */
+const DUMPED_BYTES_MAX = 4 * 1024 * 1024;
+const OF_ONE_KEY = /^(ERR |NOPERM .* to access )/;
+
+export class ClusterStore implements Store {
+  readonly name = "the cluster";
+  readonly hasExactDeadlines = true;
+  readonly #job: Job;
+  readonly #client: Client;
+  readonly #databases = new Map<number, Database>();
+
+  constructor(job: Job, client: Client) {
+    this.#job = job;
+    this.#client = client;
+    this.#databases.set(0, { client, settings: undefined });
+  }
+
+  /** All keyspaces except the default one. Throws `databaseReplaced` if a database that was read is gone. */
+  async keyspaces(): Promise<readonly Keyspace[]> {
+    const known = [...this.#databases.values()];
+    const keyspaces = await retrying(this.#job, () => this.#client.listKeyspaces());
+    if (
+      known.some(({ settings }) => settings !== undefined && !keyspaces.some(({ id }) => id === settings.id))
+    )
+      throw databaseReplaced();
+    for (const settings of keyspaces) {
+      const { name, mode } = settings;
+      if (!isDatabase(name) || this.#databases.has(Number(name))) continue;
+      if (mode !== "raft")
+        throw new JobError(
+          "BAD_INPUT",
+          `database ${name} is a leaderless keyspace, which this command cannot read`,
+        );
+      this.#databases.set(Number(name), {
+        client: await retrying(this.#job, () => this.#client.keyspace(name)),
+        settings,
+      });
+    }
+    return keyspaces;
+  }
+
+  async databases(): Promise<readonly number[]> {
+    await this.keyspaces();
+    return [...this.#databases.keys()];
+  }
+
+  async estimateKeys(): Promise<number> {
+    const usage = await this.#client.keyspaceUsage();
+    return usage.reduce(
+      (sum, { name, keys }) => sum + (name === DEFAULT_KEYSPACE || isDatabase(name) ? keys : 0),
+      0,
+    );
+  }
+
+  async *scan(number: number): AsyncGenerator<Words, void> {
+    const database = await this.#database(number);
+    if (database === undefined) return;
+    for await (const page of scanPages(
+      { job: this.#job, ...database, prefix: new Uint8Array() },
+      PAGE_KEYS,
+      true,
+    ))
+      yield page.map(({ key }) => key).filter((key) => !isOwnKey(key));
+  }
+
+  async ask(number: number, keys: Words, commands: readonly Words[]): Promise<(readonly unknown[])[]> {
+    const database = await this.#database(number);
+    const replies: (readonly unknown[])[] = Array(keys.length).fill(commands.map(() => null));
+    if (database === undefined) return replies;
+    const runner = Client.runnerOf(this.#client);
+    const placement = keyRunnerOf(database.client, database.settings);
+    const groupOf = (at: number): number => {
+      const shard = shardOfSlot(placement.slotOf(keys[at]!), runner.shards);
+      return runner.scanRanges.findIndex(({ end }) => shard < end);
+    };
+    const askGroup = async (indexes: readonly number[]): Promise<void> => {
+      const sent = indexes.flatMap((at) => commands.map((command) => [...command, keys[at]!]));
+      const received = await sendOnce(database.client, keys[indexes[0]!]!, sent, "read from");
+      for (const [position, at] of indexes.entries())
+        replies[at] = commands.map((command, i) =>
+          ofOneKey(command, received[position * commands.length + i]),
+        );
+    };
+    const sendable = [...keys.keys()].filter((at) => fitsRespLimits([keys[at]!], runner.features.limits));
+    await retrying(this.#job, async (isRepeated) => {
+      if (isRepeated) await runner.refresh();
+      await settled([...Map.groupBy(sendable, groupOf).values()].map(askGroup));
+    });
+    return replies;
+  }
+
+  async readLarge(number: number, key: Uint8Array): Promise<Found> {
+    const [bytes = DUMPED_BYTES_MAX] = await sizesOf([this], number, [key]);
+    const [small] =
+      bytes > DUMPED_BYTES_MAX
+        ? ([TOO_LARGE] as const)
+        : await readSmall(this, number, [key], this.#job.env.clock);
+    if (small !== TOO_LARGE) return small;
+    const { client } = (await this.#database(number))!;
+    const run = <Reply>(name: string): Promise<Reply> =>
+      retrying(this.#job, () => client.commandBytes<Reply>([name, key]));
+    try {
+      const type = keyTypeNamed(await run<string>("TYPE"));
+      const deadlineMs = deadlineOf(await run("PEXPIRETIME"));
+      if (type === undefined) return undefined;
+      // A key that changes between two pages is copied again, so the warning of that would mislead.
+      const job = { ...this.#job, warn: () => undefined };
+      if (type !== "string")
+        return {
+          deadlineMs,
+          bytes,
+          pages: () => pagesOf(job, client, key, type, bytes, Client.runnerOf(client).hasFieldExpiry),
+        };
+      const value = await run<Uint8Array | null>("GET");
+      return value === null ? undefined : { deadlineMs, bytes, open: () => ({ type, bytes: value }) };
+    } catch (error) {
+      if (isRejection(error)) return new Refusal(error.message);
+      throw error;
+    }
+  }
+
+  async libraries(): Promise<ReadonlyMap<string, Uint8Array>> {
+    const command = ["FUNCTION", "LIST", "WITHCODE"];
+    const libraries = await retrying(this.#job, () =>
+      this.#client.commandBytes<Map<Uint8Array, unknown>[]>(command),
+    );
+    return new Map(
+      libraries.map((library) => [
+        nameOfBytes(field(library, "library_name")),
+        field(library, "library_code"),
+      ]),
+    );
+  }
+
+  async #database(number: number): Promise<Database | undefined> {
+    if (!this.#databases.has(number) && isDatabase(`${number}`)) await this.keyspaces();
+    return this.#databases.get(number);
+  }
+}
+
+/** A mirror starts again after this error. */
+function databaseReplaced(): FlotillaError {
+  return new FlotillaError("NO_KEYSPACE", "a database of the cluster was dropped", "notDone");
+}
+
+/** Throws an error reply that does not concern only its key. */
+function ofOneKey(command: Words, reply: unknown): unknown {
+  if (!(reply instanceof Error)) return reply;
+  const { message } = reply;
+  if (KEYSPACE_DROPPED.test(message)) throw databaseReplaced();
+  if (OF_ONE_KEY.test(message) || upper(command[0]) === "MEMORY") return reply;
+  throw new JobError(
+    errorCodeOf(message) ?? "BAD_REQUEST",
+    `the cluster refused ${upper(command[0])}: ${message}`,
+  );
+}

@@ -1,0 +1,149 @@
+/**
+ * `flotilla compare`: finds the keys and function libraries in which a Redis server and the cluster differ.
+ */
+import { concatBytes } from "../../lib/bytes.ts";
+import { RdbError } from "../../redis/rdb/value.ts";
+import { Vanished } from "../export/read-collection.ts";
+import { SeenMembers } from "../export/seen-members.ts";
+import type { Words } from "../import/follow/units.ts";
+import { Refusal } from "../items.ts";
+import { checkpoints, type Job } from "../job.ts";
+import { isRejection } from "../retries.ts";
+import { type Aspect, type Comparison, differenceOf, differingLibraries } from "./difference.ts";
+import {
+  ASSUMED_BYTES,
+  extraKeys,
+  type Found,
+  inBatches,
+  readSmall,
+  SMALL_BYTES_MAX,
+  type Store,
+  sizesOf,
+  TOO_LARGE,
+} from "./store.ts";
+
+/** `unreadable`: the reason says why the key cannot be compared. */
+export type Verdict =
+  | { readonly kind: "onlyInRedis" | "onlyInCluster" }
+  | { readonly kind: "differs"; readonly aspect: Exclude<Aspect, "existence"> }
+  | { readonly kind: "unreadable"; readonly reason: string };
+
+export type Difference = Verdict &
+  ({ readonly database: number; readonly key: Uint8Array } | { readonly library: string });
+
+export interface Stores {
+  readonly redis: Store;
+  readonly cluster: Store;
+}
+
+/** Compares all databases and the functions, or `only` one database. Returns the number of Redis' keys. */
+export async function compareStores(
+  job: Job,
+  stores: Stores,
+  only: number | undefined,
+  report: (difference: Difference) => Promise<void>,
+): Promise<number> {
+  const { redis, cluster } = stores;
+  const reported = new SeenMembers();
+  const compare = async (database: number, keys: Words): Promise<void> => {
+    for await (const [key, verdict] of verdictsOf(job, stores, database, keys))
+      if (reported.add(concatBytes([Uint8Array.of(database >> 8, database), key])))
+        await report({ database, key, ...verdict });
+  };
+  let count = 0;
+  job.progress.begin("comparing", "keys", only === undefined ? await redis.estimateKeys() : undefined);
+  for (const database of only === undefined ? await redis.databases() : [only]) {
+    for await (const keys of redis.scan(database)) {
+      await compare(database, keys);
+      count += keys.length;
+      job.progress.advance(keys.length);
+    }
+  }
+  job.progress.end();
+  for (const database of only === undefined ? await cluster.databases() : [only])
+    for await (const keys of extraKeys(cluster, redis, database)) await compare(database, keys);
+  if (only !== undefined) return count;
+  const [ofRedis, ofCluster] = await Promise.all([redis.libraries(), cluster.libraries()]);
+  for (const library of differingLibraries(ofRedis, ofCluster)) {
+    if (ofRedis.has(library) && ofCluster.has(library))
+      await report({ library, kind: "differs", aspect: "value" });
+    else await report({ library, kind: ofRedis.has(library) ? "onlyInRedis" : "onlyInCluster" });
+  }
+  return count;
+}
+
+async function* verdictsOf(
+  job: Job,
+  { redis, cluster }: Stores,
+  database: number,
+  keys: Words,
+): AsyncGenerator<[Uint8Array, Verdict], void> {
+  const sizes = await sizesOf([redis, cluster], database, keys);
+  const items = keys.map((key, at) => ({ key, bytes: sizes[at] ?? ASSUMED_BYTES }));
+  const large = items.filter(({ bytes }) => bytes > SMALL_BYTES_MAX).map(({ key }) => key);
+  for (const batch of inBatches(items.filter(({ bytes }) => bytes <= SMALL_BYTES_MAX))) {
+    const read = (store: Store) =>
+      readSmall(
+        store,
+        database,
+        batch.map(({ key }) => key),
+        job.env.clock,
+      );
+    const [ofRedis, ofCluster] = await Promise.all([read(redis), read(cluster)]);
+    const comparison = comparisonOf(job, redis, cluster);
+    for (const [at, { key }] of batch.entries()) {
+      const a = ofRedis[at];
+      const b = ofCluster[at];
+      if (a === TOO_LARGE || b === TOO_LARGE) large.push(key);
+      else {
+        const verdict = await verdictOf(a, b, comparison);
+        if (verdict !== undefined) yield [key, verdict];
+      }
+    }
+  }
+  for (const key of large) {
+    const [a, b] = await Promise.all([redis.readLarge(database, key), cluster.readLarge(database, key)]);
+    const verdict = await verdictOf(a, b, comparisonOf(job, redis, cluster));
+    if (verdict !== undefined) yield [key, verdict];
+  }
+}
+
+async function verdictOf(
+  ofRedis: Found,
+  ofCluster: Found,
+  comparison: Comparison,
+): Promise<Verdict | undefined> {
+  const aspect = await compareFound(ofRedis, ofCluster, comparison);
+  if (aspect instanceof Refusal) return { kind: "unreadable", reason: aspect.message };
+  if (aspect === "existence") return { kind: ofRedis === undefined ? "onlyInCluster" : "onlyInRedis" };
+  return aspect && { kind: "differs", aspect };
+}
+
+/** Call it after both stores were read. */
+export function comparisonOf(job: Job, a: Store, b: Store): Comparison {
+  const hasExactDeadlines = a.hasExactDeadlines && b.hasExactDeadlines;
+  return { wallMs: job.env.clock.wallMs(), hasExactDeadlines, checkpoint: checkpoints(job) };
+}
+
+/** Like `differenceOf`, but returns the reason if a key cannot be read. */
+export async function compareFound(
+  a: Found,
+  b: Found,
+  comparison: Comparison,
+): Promise<Aspect | Refusal | undefined> {
+  if (a instanceof Refusal) return a;
+  if (b instanceof Refusal) return b;
+  try {
+    return await differenceOf(a, b, comparison);
+  } catch (error) {
+    return refusalOf(error);
+  }
+}
+
+/** Throws `error` again unless it says that one value cannot be read. */
+export function refusalOf(error: unknown): Refusal {
+  if (error instanceof Vanished) return new Refusal("the key was deleted while it was read");
+  if (error instanceof Refusal || error instanceof RdbError || isRejection(error))
+    return new Refusal(error.message);
+  throw error;
+}

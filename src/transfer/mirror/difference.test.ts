@@ -1,0 +1,89 @@
+import { expect, test } from "bun:test";
+import { utf8 } from "../../lib/bytes.ts";
+import type { RdbValue } from "../../redis/rdb/value.ts";
+import { differenceOf } from "./difference.ts";
+
+const NOW_MS = 1_000_000;
+const stored = (value: RdbValue | undefined, deadlineMs?: number) =>
+  value && { deadlineMs, bytes: 0, open: () => value };
+const compare = (a: ReturnType<typeof stored>, b: ReturnType<typeof stored>, hasExactDeadlines = true) =>
+  differenceOf(a, b, { wallMs: NOW_MS, hasExactDeadlines, checkpoint: () => undefined });
+
+const string = (text: string): RdbValue => ({ type: "string", bytes: utf8(text) });
+const of = (type: "list" | "set" | "json", ...texts: string[]): RdbValue => ({
+  type,
+  elements: texts.map((text) => utf8(text)),
+});
+const hash = (...fields: [string, string, number?][]): RdbValue => ({
+  type: "hash",
+  elements: fields.map(([name, value, deadlineMs]) =>
+    deadlineMs === undefined ? [utf8(name), utf8(value)] : [utf8(name), utf8(value), deadlineMs],
+  ),
+});
+const zset = (score: number): RdbValue => ({ type: "zset", elements: [{ member: utf8("m"), score }] });
+const filter = (...chunks: [end: number, bytes: number[]][]): RdbValue => ({
+  type: "bloom",
+  elements: [[1, [9]] as const, ...chunks].map(([iterator, data]) => ({
+    iterator,
+    data: Uint8Array.from(data),
+  })),
+});
+
+test.each<[string, RdbValue | undefined, RdbValue, string | undefined]>([
+  ["the order of a list", of("list", "a", "b"), of("list", "b", "a"), "value"],
+  ["the division of a list", of("list", "a", "bc"), of("list", "ab", "c"), "value"],
+  ["the order of a set", of("set", "a", "b"), of("set", "b", "a"), undefined],
+  ["a list and a set", of("list", "a"), of("set", "a"), "type"],
+  ["the order of a hash", hash(["a", "1"], ["b", "2"]), hash(["b", "2"], ["a", "1"]), undefined],
+  ["exchanged values", hash(["a", "1"], ["b", "2"]), hash(["a", "2"], ["b", "1"]), "value"],
+  ["a field and its value", hash(["a", "b"]), hash(["b", "a"]), "value"],
+  ["the deadline of a field", hash(["a", "1", 2 * NOW_MS]), hash(["a", "1"]), "expiry times of fields"],
+  [
+    "a field that has expired in one store",
+    hash(["a", "1"], ["b", "2", NOW_MS]),
+    hash(["a", "1"]),
+    undefined,
+  ],
+  ["a hash that has expired in one store", undefined, hash(["b", "2", NOW_MS]), undefined],
+  ["a missing hash", undefined, hash(["b", "2", NOW_MS], ["a", "1"]), "existence"],
+  ["the sign of zero", zset(0), zset(-0), undefined],
+  ["the last bit of a score", zset(1), zset(1 + Number.EPSILON), "value"],
+  ["the cached count of a HyperLogLog", string("HYLL0000aaaaaaaa1"), string("HYLL0000bbbbbbbb1"), undefined],
+  ["a register of a HyperLogLog", string("HYLL0000aaaaaaaa1"), string("HYLL0000aaaaaaaa2"), "value"],
+  ["the same bytes of another string", string("text0000aaaaaaaa1"), string("text0000bbbbbbbb1"), "value"],
+  [
+    "the last digit of a float",
+    of("json", "[18.172969622537494]"),
+    of("json", "[18.172969622537497]"),
+    undefined,
+  ],
+  [
+    "those digits in a JSON string",
+    of("json", '["18.172969622537494"]'),
+    of("json", '["18.172969622537497"]'),
+    "value",
+  ],
+  [
+    "the last digit of an integer",
+    of("json", "[18172969622537494]"),
+    of("json", "[18172969622537497]"),
+    "value",
+  ],
+  ["another float", of("json", "[18.1729696]"), of("json", "[18.1729697]"), "value"],
+  ["the chunks of a filter", filter([5, [0, 0, 1, 2]]), filter([4, [1]], [5, [2]]), undefined],
+  ["the place of a filter's bits", filter([5, [0, 0, 1, 2]]), filter([5, [0, 0, 2, 1]]), "value"],
+])("%s", async (_, a, b, aspect) => {
+  expect<unknown>([await compare(stored(a), stored(b)), await compare(stored(b), stored(a))]).toEqual([
+    aspect,
+    aspect,
+  ]);
+});
+
+test("deadlines must be equal, unless a store has only approximate ones", async () => {
+  const at = (deadlineMs?: number) => stored(string("v"), deadlineMs);
+  expect(await compare(at(2 * NOW_MS), at(2 * NOW_MS + 1))).toBe("expiry time");
+  expect(await compare(at(2 * NOW_MS), at(2 * NOW_MS + 1), false)).toBeUndefined();
+  expect(await compare(at(2 * NOW_MS), at(), false)).toBe("expiry time");
+  expect(await compare(at(NOW_MS + 500), undefined)).toBeUndefined();
+  expect(await compare(at(NOW_MS + 5000), undefined)).toBe("existence");
+});

@@ -1,0 +1,117 @@
+/** `flotilla export --follow`: keeps a copy of the cluster's databases in Redis or Valkey. */
+import { isDatabase } from "../../../protocol/databases.ts";
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { Client } from "../../client/cluster-client.ts";
+import { CutOver, expectPermission } from "../cut-over.ts";
+import type { Source } from "../import/follow/source.ts";
+import { Target } from "../import/follow/target.ts";
+import { askerOf, describeIndex, indexNames } from "../index-info.ts";
+import { type Job, JobError } from "../job.ts";
+import { retrying } from "../retries.ts";
+import { Channel } from "./channel.ts";
+import { ClusterFeed } from "./cluster-feed.ts";
+import { ClusterStore } from "./cluster-store.ts";
+import { EXPORT_MARK } from "./export-mark.ts";
+import { type MirrorOptions, type MirrorResult, mirror } from "./mirror.ts";
+import { RedisStore } from "./redis-store.ts";
+import { isUntouched, RedisWriter } from "./redis-writer.ts";
+import type { OpenSides } from "./sides.ts";
+import { hasKeys } from "./store.ts";
+
+/** Resolves when the copy is complete. */
+export async function mirrorExport(
+  outer: Job,
+  client: Client,
+  options: MirrorOptions,
+): Promise<MirrorResult> {
+  const runner = Client.runnerOf(client);
+  await runner.expectFeature("largeValues", "export --follow");
+  using cutOver = new CutOver(outer);
+  const { job } = cutOver;
+  const server = await options.openServer(job);
+  await expectUsable(server);
+  if ((await new Target(job, client).peek()) !== undefined) {
+    const message =
+      "the cluster holds an unfinished import; complete it, or end it with flotilla import --detach";
+    throw new JobError("UNFINISHED_COPY", message, { outcome: "notDone" });
+  }
+  const { clusterId } = await retrying(job, () => client.status());
+  const own = { clusterId, run: runner.drawToken().toString(36) };
+  const warnOfOmissions = omissionWarnerOf(job, client);
+  let isMarked = false;
+  const open: OpenSides = async (attempt, backlog, resources) => {
+    const source = new ClusterStore(attempt, client);
+    const target = resources.use(await RedisStore.open(attempt, server));
+    const writer = new RedisWriter(resources.use(new Channel(await server.connect(0, attempt.signal))), own);
+    const feed = await ClusterFeed.open(attempt, client, source, backlog);
+    // An error of the feed, such as a missing permission, must come before the first write.
+    await feed.catchUp(false);
+    if (isMarked) await writer.verify();
+    else await mark(attempt, target, writer, clusterId, options);
+    isMarked = true;
+    await warnOfOmissions();
+    return { source, feed, target, writer, copyIndexes: warnOfOmissions };
+  };
+  const result = await mirror(cutOver, open, options);
+  using channel = new Channel(await server.connect(0));
+  await new RedisWriter(channel, own).release();
+  return result;
+}
+
+/** Ends an unfinished export, and keeps the copy as it is. `false`: there is none. */
+export async function detachExport(server: Source): Promise<boolean> {
+  await expectUsable(server);
+  using channel = new Channel(await server.connect(0));
+  return (await channel.call("DEL", EXPORT_MARK)) === 1;
+}
+
+async function expectUsable(server: Source): Promise<void> {
+  const { isCluster, isFlotilla, isRedis7 } = await server.facts(0);
+  let problem: string | undefined;
+  if (isFlotilla) problem = "is a node of Flotilla; copy a cluster with flotilla backup and flotilla restore";
+  else if (isCluster) problem = "belongs to a Redis Cluster, but the export needs a single server";
+  else if (!isRedis7) problem = "is older than Redis 7.0, so it cannot read the cluster's values";
+  if (problem !== undefined)
+    throw new JobError("BAD_INPUT", `${server.name} ${problem}`, { outcome: "notDone" });
+}
+
+/** The mirror's scan deletes whatever the cluster lacks, so the server needs no flush. */
+async function mark(
+  job: Job,
+  target: RedisStore,
+  writer: RedisWriter,
+  clusterId: string,
+  options: MirrorOptions,
+): Promise<void> {
+  let state = await writer.read();
+  const isOwn = state.mark?.clusterId === clusterId;
+  if (isOwn && isUntouched(state)) job.warn("continuing the export; checking all keys");
+  else if ((await hasKeys(target)) || (await target.libraries()).size > 0) {
+    const reason = isOwn
+      ? `another client has written to ${target.name} since the last export, or it has failed over`
+      : `${target.name} has keys or functions`;
+    await expectPermission(options, reason, "the server");
+    state = await writer.read();
+  }
+  await writer.takeOver(state);
+}
+
+/** Each call of the result names the keyspaces and search indexes that no earlier call has named. */
+function omissionWarnerOf(job: Job, client: Client): () => Promise<void> {
+  const warnings = new Set<string>();
+  const warn = (text: string): void => {
+    if (!warnings.has(text)) job.warn(text);
+    warnings.add(text);
+  };
+  return async () => {
+    const names = (await retrying(job, () => client.listKeyspaces())).map(({ name }) => name);
+    for (const name of [DEFAULT_KEYSPACE, ...names]) {
+      if (name !== DEFAULT_KEYSPACE && !isDatabase(name)) {
+        warn(`left out keyspace ${name}: Redis has only numbered databases`);
+        continue;
+      }
+      for (const index of await indexNames(askerOf(job, await retrying(job, () => client.keyspace(name)))))
+        warn(`left out ${describeIndex(index)} of keyspace ${name}: run FT.CREATE again in Redis`);
+    }
+  };
+}

@@ -1,0 +1,117 @@
+/** `flotilla import --follow` from a server that refuses replication. */
+import { Client } from "../../client/cluster-client.ts";
+import { CutOver, expectPermission } from "../cut-over.ts";
+import { createIndex } from "../import/create-index.ts";
+import { dropIndex, dropIndexes } from "../import/follow/index-commands.ts";
+import type { Source } from "../import/follow/source.ts";
+import { databaseDropped, notEmpty, Target } from "../import/follow/target.ts";
+import { askerOf } from "../index-info.ts";
+import type { IndexItem, RefusedItem } from "../items.ts";
+import { type Job, JobError } from "../job.ts";
+import { slotsMoved } from "./channel.ts";
+import { ClusterStore } from "./cluster-store.ts";
+import { ClusterWriter } from "./cluster-writer.ts";
+import { type MirrorOptions, type MirrorResult, mirror } from "./mirror.ts";
+import { RedisFeed } from "./redis-feed.ts";
+import { RedisStore } from "./redis-store.ts";
+import type { OpenSides } from "./sides.ts";
+
+/**
+ * `continue`: the marks belong to a mirror of this source. `empty`: the cluster must be empty. `replace`: the
+ * import may empty it.
+ */
+export type Start = "continue" | "empty" | "replace";
+
+/** Resolves when the copy is complete. */
+export async function mirrorImport(
+  outer: Job,
+  client: Client,
+  start: Start,
+  options: MirrorOptions,
+): Promise<MirrorResult> {
+  await Client.runnerOf(client).expectFeature(
+    "readOnlyImports",
+    "--follow from a server that refuses replication",
+  );
+  using cutOver = new CutOver(outer);
+  const { job } = cutOver;
+  const source = await options.openServer(job);
+  const target = new Target(job, client);
+  const writer = new ClusterWriter(job, client, target);
+  const evictedKeys = await writer.evictedKeys();
+  const copyIndexes = indexCopierOf(job, client, source);
+  const open: OpenSides = async (attempt, backlog, resources) => {
+    if (await source.haveSlotsMoved()) throw slotsMoved();
+    const redis = resources.use(await RedisStore.open(attempt, source));
+    const feed = await RedisFeed.open(attempt, redis, backlog, resources);
+    if (target.state === undefined) await mark(job, target, source, start, options);
+    return { source: redis, feed, target: new ClusterStore(attempt, client), writer, copyIndexes };
+  };
+  const result = await mirror(cutOver, open, options);
+  if (!(await target.hasAllDatabases())) throw databaseDropped();
+  if ((await writer.evictedKeys()) > evictedKeys)
+    throw new JobError(
+      "KEYSPACE_FULL",
+      "the copy is not complete, because the cluster has evicted keys; raise its size limits, and run the command again",
+    );
+  await target.complete();
+  await target.release();
+  return result;
+}
+
+/** Marks all shards as read-only, so that the cluster has no write that the mirror could overwrite. */
+async function mark(
+  job: Job,
+  target: Target,
+  source: Source,
+  start: Start,
+  options: MirrorOptions,
+): Promise<void> {
+  const found = await target.takeOver();
+  target.isReadOnly = true;
+  if (
+    start === "continue" &&
+    typeof found === "object" &&
+    found.state.phase === "mirroring" &&
+    (await target.hasAllDatabases())
+  ) {
+    target.state = found.state;
+    return job.warn("continuing the import; checking all keys");
+  }
+  if (start !== "replace" && !(await target.isEmpty())) {
+    if (found === "none") throw notEmpty();
+    await expectPermission(options, "a part of the copy was deleted");
+  } else if (start === "replace") {
+    for (const { client } of await target.existingDatabases()) await dropIndexes(askerOf(job, client));
+  }
+  const copy = job.env.random.below(2 ** 32);
+  await target.begin({
+    copy,
+    phase: "mirroring",
+    source: source.name,
+    layout: source.layout,
+    savedMs: 0,
+    positions: [],
+  });
+}
+
+/**
+ * Each call of the result creates the source's new indexes, and drops those that it has dropped or changed.
+ */
+function indexCopierOf(job: Job, client: Client, source: Source): () => Promise<void> {
+  const ask = askerOf(job, client);
+  const refuse = (reason: string): void => job.warn(`skipped: ${reason}`);
+  let known: readonly (IndexItem | RefusedItem)[] | undefined;
+  return async () => {
+    const indexes = await source.indexes(known === undefined ? job : { ...job, warn: () => undefined });
+    const lacks = (list: typeof known, index: IndexItem | RefusedItem): boolean =>
+      !list?.some((other) => Bun.deepEquals(other, index));
+    for (const index of known ?? [])
+      if (index.kind === "index" && lacks(indexes, index)) await dropIndex(ask, index.name);
+    for (const index of indexes.filter((index) => lacks(known, index))) {
+      if (index.kind === "refused") refuse(index.reason);
+      else await createIndex(ask, index, false, refuse);
+    }
+    known = indexes;
+  };
+}

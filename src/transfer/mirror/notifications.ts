@@ -1,0 +1,145 @@
+/** Learns from keyspace notifications which keys a primary of Redis changes. */
+import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
+import {
+  ErrorReply,
+  type RedisCommand,
+  type RedisLink,
+  type RedisReply,
+} from "../import/redis/redis-link.ts";
+import { type Job, JobError, waited } from "../job.ts";
+import { Channel } from "./channel.ts";
+import { isOwnKey } from "./store.ts";
+
+export type EventListener = (database: number, key: Uint8Array, event: string) => void;
+
+/** The setting's letter `E` selects the first pattern, and `K` the second. Either is enough. */
+const [BY_EVENT, BY_KEY] = ["__keyevent@*__:*", "__keyspace@*__:*"];
+const CHANNEL = /^__key(event|space)@(\d+)__:(.*)$/s;
+/** Each class of notification: its letter, a command on the probe key, and the event of that command. */
+const PROBES = [
+  ["l", ["LPUSH", "1"], "lpush"],
+  ["s", ["SADD", "1"], "sadd"],
+  ["h", ["HSET", "1", "1"], "hset"],
+  ["z", ["ZADD", "1", "1"], "zadd"],
+  ["t", ["XADD", "*", "1", "1"], "xadd"],
+  ["d", ["JSON.SET", "$", "1"], "json.set"],
+  ["$", ["SET", "1", "PX", "1"], "set"],
+] as const;
+/** After this time, the probe key has expired. */
+const EXPIRY_MS = 3;
+
+export class Notifications {
+  readonly #job: Job;
+  readonly #subscriber: Channel;
+  readonly #listener: EventListener;
+  readonly #probeKey: string;
+  /** They wait for the replies to the subscriber's commands, in order. */
+  readonly #waiters: PromiseWithResolvers<RedisReply>[] = [];
+  /** The events of the probe key, and the kinds of channels on which they have come. */
+  readonly #probed = new Set<string>();
+  #probes: readonly (typeof PROBES)[number][] = PROBES;
+  #failure: unknown;
+
+  /** `probeKey` must belong to the primary, and pass `isOwnKey`. */
+  constructor(job: Job, link: RedisLink, probeKey: string, listener: EventListener) {
+    this.#job = job;
+    this.#subscriber = new Channel(link);
+    this.#probeKey = probeKey;
+    this.#listener = listener;
+    this.#receive().catch((error) => {
+      this.#failure = error;
+      for (const waiter of this.#waiters.splice(0)) waiter.reject(error);
+    });
+  }
+
+  /**
+   * Subscribes, and throws unless all classes of notifications arrive. `writer` leads to the same primary.
+   */
+  async subscribe(writer: Channel): Promise<void> {
+    for (const pattern of [BY_EVENT, BY_KEY]) await this.#call("PSUBSCRIBE", pattern);
+    const refusal = await this.probe(writer);
+    if (refusal !== undefined) throw refusal;
+    if (this.#probed.has("event")) await this.#call("PUNSUBSCRIBE", BY_KEY);
+  }
+
+  /** Resolves when the notifications of all earlier writes have arrived. They precede the reply to a PING. */
+  async catchUp(): Promise<void> {
+    await this.#call("PING");
+  }
+
+  /**
+   * Writes the probe key in all ways, and throws if a notification is missing. Returns the error if the
+   * primary refuses the writes.
+   */
+  async probe(writer: Channel): Promise<JobError | undefined> {
+    const key = this.#probeKey;
+    const probes = this.#probes;
+    this.#probed.clear();
+    const commands = probes.flatMap(([, [name, ...args]]): RedisCommand[] => [
+      ["DEL", key],
+      [name, key, ...args],
+    ]);
+    const replies = await writer.ask([["SELECT", "0"], ...commands]);
+    const errorOf = (at: number): string | undefined => {
+      const error = replies.slice(1 + 2 * at, 3 + 2 * at).find((reply) => reply instanceof ErrorReply);
+      return error?.text;
+    };
+    this.#probes = probes.filter(([letter], at) => letter !== "d" || !errorOf(at)?.startsWith("ERR unknown"));
+    const error = probes
+      .map((probe, at) => (this.#probes.includes(probe) ? errorOf(at) : undefined))
+      .find(Boolean);
+    if (error !== undefined) return writer.refusal(`the writes of the probe key ${key}`, error);
+    await waited(this.#job, EXPIRY_MS, this.#job.signal);
+    // A read makes the server notice the expiry.
+    await writer.ask([
+      ["SELECT", "0"],
+      ["EXISTS", key],
+    ]);
+    await this.catchUp();
+    const expected = [
+      ["g", "del"],
+      ...this.#probes.map(([letter, , event]) => [letter, event]),
+      ["x", "expired"],
+    ];
+    const missing = expected.filter(([, event]) => !this.#probed.has(event!)).map(([letter]) => letter);
+    if (missing.length === 0) return undefined;
+    const which =
+      missing.length === expected.length
+        ? "no keyspace notifications"
+        : `no keyspace notifications of the classes ${missing.join("")}`;
+    throw lacksNotifications(writer.link.name, which);
+  }
+
+  async #call(...command: readonly [string, ...string[]]): Promise<void> {
+    if (this.#failure !== undefined) throw this.#failure;
+    const waiter = Promise.withResolvers<RedisReply>();
+    this.#waiters.push(waiter);
+    this.#subscriber.link.send([command]);
+    this.#subscriber.accepted(command[0], await waiter.promise);
+  }
+
+  async #receive(): Promise<never> {
+    const { link } = this.#subscriber;
+    for (;;) {
+      const reply = await link.receive();
+      if (!Array.isArray(reply) || reply.length !== 4) {
+        this.#waiters.shift()?.resolve(reply);
+        continue;
+      }
+      const [, , channel, message] = reply;
+      if (!(channel instanceof Uint8Array && message instanceof Uint8Array)) throw link.unexpected();
+      const [, kind, database, rest] = CHANNEL.exec(nameOfBytes(channel)) ?? [];
+      if (kind === undefined) continue;
+      const [key, event] = kind === "event" ? [message, rest!] : [bytesOfName(rest!), nameOfBytes(message)];
+      if (!isOwnKey(key)) this.#listener(Number(database), key, event);
+      else if (nameOfBytes(key) === this.#probeKey) this.#probed.add(event).add(kind);
+    }
+  }
+}
+
+export function lacksNotifications(server: string, which: string): JobError {
+  return new JobError(
+    "NO_NOTIFICATIONS",
+    `${server} refuses replication, and sends ${which}. Add the letters E and A to its setting notify-keyspace-events, or stop the programs that write, and import without --follow`,
+  );
+}

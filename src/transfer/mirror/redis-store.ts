@@ -1,0 +1,177 @@
+/** Reads a Redis server, or the primaries of a Redis Cluster. */
+import { nameOfBytes } from "../../lib/bytes.ts";
+import { ArraySource } from "../../redis/rdb/byte-source.ts";
+import { FileSource } from "../../redis/rdb/file-source.ts";
+import type { Source } from "../import/follow/source.ts";
+import { upper, type Words } from "../import/follow/units.ts";
+import { ErrorReply, type RedisCommand, type RedisReply, SpooledReply } from "../import/redis/redis-link.ts";
+import { factsOf, fieldOf, listOf, type ServerFacts, textOf } from "../import/redis/redis-server.ts";
+import { Refusal } from "../items.ts";
+import type { Job } from "../job.ts";
+import { Channel } from "./channel.ts";
+import { baseMsOf, type Found, isOwnKey, readingCommands, type Store, storedKeyOf } from "./store.ts";
+
+/** Redis serves no other client while it collects the keys of a page. */
+const PAGE_KEYS = "500";
+const NO_DATABASE = /^ERR (DB index is out of range|SELECT is not allowed)/;
+const OF_ONE_KEY = /^(ERR |NOPERM .* to access )/;
+
+export class RedisStore implements Store {
+  readonly name: string;
+  readonly source: Source;
+  /** Those of the first primary. */
+  readonly facts: ServerFacts;
+  /** By primary. */
+  readonly channels: readonly Channel[];
+  readonly #job: Job;
+  /** Large payloads have their own connections, so that small ones do not wait behind them. */
+  readonly #largeChannels: readonly Channel[];
+  readonly #resources: DisposableStack;
+  /** Until a connection has left database 0, it needs no permission for SELECT. */
+  readonly #haveSelected = new Set<Channel>();
+  #refusesMemory = false;
+
+  private constructor(
+    job: Job,
+    source: Source,
+    facts: ServerFacts,
+    channels: readonly Channel[],
+    resources: DisposableStack,
+  ) {
+    this.name = source.name;
+    this.source = source;
+    this.facts = facts;
+    this.channels = channels.filter((_, at) => at % 2 === 0);
+    this.#job = job;
+    this.#largeChannels = channels.filter((_, at) => at % 2 === 1);
+    this.#resources = resources;
+  }
+
+  static async open(job: Job, source: Source): Promise<RedisStore> {
+    using resources = new DisposableStack();
+    const channels: Channel[] = [];
+    for (const primary of [...source.primaries.keys()].flatMap((number) => [number, number])) {
+      const link = resources.use(await source.connect(primary, job.signal));
+      // From Redis 7.2 on, this keeps the reads from affecting eviction. Earlier versions refuse it.
+      await link.call("CLIENT", "NO-TOUCH", "ON");
+      channels.push(new Channel(link));
+    }
+    return new RedisStore(job, source, await factsOf(channels[0]!.link), channels, resources.move());
+  }
+
+  get hasExactDeadlines(): boolean {
+    return this.facts.isRedis7;
+  }
+
+  async databases(): Promise<readonly number[]> {
+    return [...new Set((await this.#keyCounts()).map(([database]) => database))];
+  }
+
+  async estimateKeys(): Promise<number> {
+    return (await this.#keyCounts()).reduce((sum, [, keys]) => sum + keys, 0);
+  }
+
+  /** `type`: yields only the keys of this type. */
+  async *scan(database: number, type?: string): AsyncGenerator<Words, void> {
+    for (const channel of this.channels) {
+      const { link } = channel;
+      let cursor = "0";
+      do {
+        const command = ["SCAN", cursor, "COUNT", PAGE_KEYS, ...(type === undefined ? [] : ["TYPE", type])];
+        const [reply] = (await this.#askIn(channel, database, [command])) ?? [];
+        if (reply === undefined) break;
+        const [next, keys] = listOf(link, channel.accepted("SCAN", reply));
+        cursor = textOf(link, next);
+        if (!listOf(link, keys).every((key) => key instanceof Uint8Array))
+          throw channel.refusal("SCAN", "a key is too long");
+        yield (keys as Words).filter((key) => !isOwnKey(key));
+      } while (cursor !== "0");
+    }
+  }
+
+  async ask(database: number, keys: Words, commands: readonly Words[]): Promise<(readonly unknown[])[]> {
+    const isMemory = upper(commands[0]![0]) === "MEMORY";
+    // Each refused command would be an error in the server's statistics.
+    if (isMemory && this.#refusesMemory) return Array(keys.length).fill([new Error("MEMORY is refused")]);
+    const replies: (readonly unknown[])[] = Array(keys.length);
+    const byPrimary = Map.groupBy(keys.keys(), (at) => this.source.primaryOf(keys[at]!));
+    const askOne = async ([primary, indexes]: [number, number[]]): Promise<void> => {
+      const channel = this.channels[primary]!;
+      const sent = indexes.flatMap((at) => commands.map((command) => [...command, keys[at]!]));
+      const received = (await this.#askIn(channel, database, sent)) ?? sent.map(() => null);
+      for (const [position, at] of indexes.entries())
+        replies[at] = commands.map((command, i) => {
+          const reply = received[position * commands.length + i]!;
+          if (!(reply instanceof ErrorReply)) return reply;
+          if (isMemory && /^(ERR unknown|NOPERM .* to run )/.test(reply.text)) this.#refusesMemory = true;
+          else if (!OF_ONE_KEY.test(reply.text) || reply.text.startsWith("ERR unknown"))
+            throw channel.refusal(upper(command[0]), reply.text);
+          return new Error(reply.text);
+        });
+    };
+    await Promise.all([...byPrimary].map(askOne));
+    return replies;
+  }
+
+  async readLarge(database: number, key: Uint8Array): Promise<Found> {
+    const channel = this.#largeChannels[this.source.primaryOf(key)]!;
+    const commands = readingCommands(this).map((command) => [...command, key]);
+    const [payload = null, time] = (await this.#askIn(channel, database, commands)) ?? [];
+    const baseMs = baseMsOf(this, this.#job.env.clock);
+    if (payload instanceof ErrorReply && OF_ONE_KEY.test(payload.text)) return new Refusal(payload.text);
+    if (channel.accepted("DUMP", payload) === null) return undefined;
+    channel.accepted("PEXPIRETIME", time!);
+    if (payload instanceof SpooledReply)
+      return storedKeyOf(new FileSource(payload.file, 0, payload.length), undefined, time, baseMs);
+    if (!(payload instanceof Uint8Array)) throw channel.link.unexpected();
+    return storedKeyOf(new ArraySource(payload), payload, time, baseMs);
+  }
+
+  /** All primaries of a Redis Cluster are expected to have the libraries of the first. */
+  async libraries(): Promise<ReadonlyMap<string, Uint8Array>> {
+    const [channel] = this.channels as [Channel];
+    const { link } = channel;
+    const [reply] = this.facts.isRedis7 ? await channel.ask([["FUNCTION", "LIST", "WITHCODE"]]) : [[]];
+    // A service without the command has no functions either.
+    if (reply instanceof ErrorReply && reply.text.startsWith("ERR unknown")) return new Map();
+    return new Map(
+      listOf(link, channel.accepted("FUNCTION LIST", reply!)).map((library) => {
+        const [name, code] = [fieldOf(link, library, "library_name"), fieldOf(link, library, "library_code")];
+        if (!(name instanceof Uint8Array && code instanceof Uint8Array)) throw link.unexpected();
+        return [nameOfBytes(name), code];
+      }),
+    );
+  }
+
+  /** Services close idle connections. */
+  async keepAlive(): Promise<void> {
+    await Promise.all([...this.channels, ...this.#largeChannels].map((channel) => channel.ask([["PING"]])));
+  }
+
+  [Symbol.dispose](): void {
+    this.#resources.dispose();
+  }
+
+  /** Returns `undefined` if the server lacks the database. The commands have then run in another one. */
+  async #askIn(
+    channel: Channel,
+    database: number,
+    commands: readonly RedisCommand[],
+  ): Promise<RedisReply[] | undefined> {
+    if (database === 0 && !this.#haveSelected.has(channel)) return channel.ask(commands);
+    this.#haveSelected.add(channel);
+    const replies = await channel.ask([["SELECT", `${database}`], ...commands]);
+    const selection = replies.shift()!;
+    if (selection instanceof ErrorReply && NO_DATABASE.test(selection.text)) return undefined;
+    channel.accepted("SELECT", selection);
+    return replies;
+  }
+
+  async #keyCounts(): Promise<(readonly [database: number, keys: number])[]> {
+    const texts = await Promise.all(this.channels.map((channel) => channel.info("keyspace")));
+    return Array.from(
+      texts.join("").matchAll(/^db(\d+):keys=(\d+)/gm),
+      ([, database, keys]) => [Number(database), Number(keys)] as const,
+    );
+  }
+}

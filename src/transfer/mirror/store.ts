@@ -1,0 +1,159 @@
+/** What a mirror and `flotilla compare` read from a Redis server and from the cluster. */
+import type { Clock } from "../../env/env.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
+import { ArraySource, type ByteSource } from "../../redis/rdb/byte-source.ts";
+import { openValue } from "../../redis/rdb/found-value.ts";
+import type { RdbValue } from "../../redis/rdb/value.ts";
+import { unknownType } from "../../redis/rdb/value-skipper.ts";
+import { type Words, wordsOf } from "../import/follow/units.ts";
+import { findInPayload } from "../import/redis/database-scan.ts";
+import { type Collection, Refusal } from "../items.ts";
+
+export interface Store {
+  /** For messages, such as `the cluster` or `10.0.0.1:6379`. */
+  readonly name: string;
+  /** `false`: the store predates PEXPIRETIME, so its deadlines are only approximate. */
+  readonly hasExactDeadlines: boolean;
+  /** The databases that may have keys. */
+  databases(): Promise<readonly number[]>;
+  estimateKeys(): Promise<number>;
+  /** Yields each key that exists during the whole scan at least once, except those of `isOwnKey`. */
+  scan(database: number): AsyncIterable<Words>;
+  /**
+   * Sends each of `commands` for each key, with the key as the last argument. Returns the replies by key. An
+   * `Error` concerns only its key. The replies are `null` in a database that the store lacks.
+   */
+  ask(database: number, keys: Words, commands: readonly Words[]): Promise<(readonly unknown[])[]>;
+  /** Reads a key of any size. The result is valid until the next call. */
+  readLarge(database: number, key: Uint8Array): Promise<Found>;
+  /** The code of the function libraries, by `nameOfBytes` of their names. */
+  libraries(): Promise<ReadonlyMap<string, Uint8Array>>;
+}
+
+/** `undefined`: the key is missing. */
+export type Found = StoredKey | Refusal | undefined;
+
+/**
+ * A value can be read any number of times. `open` reads a copy of it. `pages` reads the store again, and
+ * throws `Vanished` if the key is gone. Both throw `Refusal` and `RdbError`.
+ */
+export type StoredKey = {
+  /** In milliseconds since the Unix epoch; `undefined`: the key does not expire. */
+  readonly deadlineMs: number | undefined;
+  /** The length of the payload, or an estimate. */
+  readonly bytes: number;
+  /** The result of DUMP, if it is in memory. */
+  readonly payload?: Uint8Array | undefined;
+} & ({ open(): RdbValue } | { pages(): AsyncIterable<Collection> });
+
+/** The result of `readSmall` for a key that needs `Store.readLarge`. */
+export const TOO_LARGE = Symbol("too large");
+/** A key that takes more memory than this is read alone. */
+export const SMALL_BYTES_MAX = 256 * 1024;
+/** The size of a key if the store refuses MEMORY USAGE. */
+export const ASSUMED_BYTES = 16 * 1024;
+/** The beginning of the keys that a mirror keeps in Redis for itself. */
+export const OWN_PREFIX = "flotilla:mirror:";
+
+const BATCH_BYTES = 4 * 1024 * 1024;
+/** Flotilla lowers later deadlines. */
+const DEADLINE_MS_MAX = 2 ** 52;
+const NO_KEY = -2;
+const MEMORY_USAGE = wordsOf("MEMORY", "USAGE");
+const DUMP = wordsOf("DUMP");
+const PEXPIRETIME = wordsOf("PEXPIRETIME");
+const PTTL = wordsOf("PTTL");
+const EXISTS = wordsOf("EXISTS");
+
+export function isOwnKey(key: Uint8Array): boolean {
+  return key[0] === OWN_PREFIX.charCodeAt(0) && nameOfBytes(key).startsWith(OWN_PREFIX);
+}
+
+/**
+ * The largest memory that each key takes in one of `stores`, or `undefined` if a store does not tell. This
+ * costs little even for a large key.
+ */
+export async function sizesOf(
+  stores: readonly Store[],
+  database: number,
+  keys: Words,
+): Promise<(number | undefined)[]> {
+  const replies = await Promise.all(stores.map((store) => store.ask(database, keys, [MEMORY_USAGE])));
+  return keys.map((_, at) => {
+    const sizes = replies.map((ofStore) => ofStore[at]![0]);
+    return sizes.some((size) => size instanceof Error) ? undefined : Math.max(...sizes.map(Number));
+  });
+}
+
+/** Divides small keys into batches for `readSmall`, so that their values fit into memory. */
+export function* inBatches<Item extends { readonly bytes: number }>(
+  items: readonly Item[],
+): Generator<Item[], void> {
+  for (let from = 0, to = 0; from < items.length; from = to) {
+    for (let bytes = 0; to < items.length && bytes < BATCH_BYTES; to++) bytes += items[to]!.bytes;
+    yield items.slice(from, to);
+  }
+}
+
+export async function readSmall(
+  store: Store,
+  database: number,
+  keys: Words,
+  clock: Clock,
+): Promise<(Found | typeof TOO_LARGE)[]> {
+  const replies = await store.ask(database, keys, readingCommands(store));
+  const baseMs = baseMsOf(store, clock);
+  return replies.map(([payload, time]) => {
+    if (payload === null) return undefined;
+    if (!(payload instanceof Uint8Array)) return TOO_LARGE;
+    return storedKeyOf(new ArraySource(payload), payload, time, baseMs);
+  });
+}
+
+/** The commands that return a key's payload and its expiry time. */
+export function readingCommands({ hasExactDeadlines }: Store): readonly Words[] {
+  return [DUMP, hasExactDeadlines ? PEXPIRETIME : PTTL];
+}
+
+/** What to add to the expiry times that have just arrived. No key expires early in a copy. */
+export function baseMsOf({ hasExactDeadlines }: Store, clock: Clock): number {
+  return hasExactDeadlines ? 0 : Math.ceil(clock.wallMs()) + 1;
+}
+
+/** `time` is the reply to the second of `readingCommands`. */
+export function storedKeyOf(
+  source: ByteSource,
+  payload: Uint8Array | undefined,
+  time: unknown,
+  baseMs: number,
+): Found {
+  if (time instanceof Error) return new Refusal(time.message);
+  if (time === NO_KEY) return undefined;
+  const found = findInPayload(source);
+  if (typeof found !== "object")
+    return new Refusal(typeof found === "string" ? found : unknownType(found).message);
+  return {
+    deadlineMs: deadlineOf(time, baseMs),
+    bytes: source.remaining,
+    payload,
+    open: () => openValue(found),
+  };
+}
+
+export function deadlineOf(time: unknown, baseMs = 0): number | undefined {
+  return Number(time) < 0 ? undefined : Math.min(baseMs + Number(time), DEADLINE_MS_MAX);
+}
+
+/** Yields the keys of `store` that `other` lacks. */
+export async function* extraKeys(store: Store, other: Store, database: number): AsyncGenerator<Words, void> {
+  for await (const keys of store.scan(database)) {
+    const replies = await other.ask(database, keys, [EXISTS]);
+    yield keys.filter((_, at) => replies[at]![0] !== 1);
+  }
+}
+
+export async function hasKeys(store: Store): Promise<boolean> {
+  for (const database of await store.databases())
+    for await (const keys of store.scan(database)) if (keys.length > 0) return true;
+  return false;
+}
