@@ -68,7 +68,11 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
   gossip: ["--seconds 2 --deaths 1 --sizes 3", "3( #){8}"],
   groups: ["--mib 1 --rounds 1 --clients 1", '"joinerPeakMib":#', '"split","medianPauseMs":#'],
   "idle-groups": ["--shards 2 --seconds 0.1 --settle-seconds 0.1", '"residentMib":#'],
-  "import-follow": ["--mib 0.1 --seconds 1 --rate 100", "longest lag, ms #", "peak memory, MiB #"],
+  "import-follow": [
+    "--mib 0.1 --seconds 1 --rate 100 --mirror --list 10",
+    "longest lag, ms # #",
+    "peak memory, MiB # #",
+  ],
   large: ["--dir . --keys 1000 --seconds 0.1 --parts reads,join", "HSETs a second # #", "voters, s #"],
   "large-steps": [
     "--memory-mib 512 --rows MSET --places redis single",

@@ -26,7 +26,7 @@ export const WORKLOADS: readonly Workload[] = [
   { name: "gossip", isSynchronous: true, summary: "traffic and speed of gossip, simulated" },
   { name: "groups", summary: "a join, failovers and splits of one large Raft group" },
   { name: "idle-groups", file: "idle.ts", summary: "CPU time and memory of idle Raft groups" },
-  { name: "import-follow", file: "follow.ts", summary: "lag and memory of import --follow" },
+  { name: "import-follow", file: "follow.ts", summary: "lag and cut-over of import and export --follow" },
   { name: "indexes", summary: "the CPU time of writes and searches beside many search indexes" },
   { name: "large", summary: "data larger than memory, beside Kvrocks" },
   {

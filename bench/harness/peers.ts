@@ -25,6 +25,8 @@ export interface RedisOptions {
   /** Whether clients and replicas must use TLS and log in. */
   readonly isSecured?: boolean;
   readonly isDiskless?: boolean;
+  /** Like a managed service, it refuses replication, and sends keyspace notifications. */
+  readonly isManaged?: boolean;
   readonly afterWrites?: readonly Words[];
 }
 
@@ -48,6 +50,7 @@ export async function startRedis(options: RedisOptions = {}): Promise<Servers> {
     `appendonly ${isDiskless ? "no" : "yes"}`,
     "appendfsync always",
     "repl-diskless-sync-delay 0",
+    ...(options.isManaged ? ['rename-command PSYNC ""', "notify-keyspace-events EA"] : []),
   ];
   const sentinel = [
     `sentinel monitor mymaster ${primary} 2`,
