@@ -50,6 +50,11 @@ export const FLAG_CLOCK = 8;
  * is the highest timestamp that a replica may give to the write.
  */
 export const FLAG_LIMIT = 16;
+/**
+ * The same bit without `FLAG_CLOCK`: a forwarded stale read comes from a READONLY connection. Nodes before
+ * 0.9.0 ignore it.
+ */
+export const FLAG_CATCH_UP = FLAG_LIMIT;
 /** Set on a forwarded request whose reads do not count as uses for eviction. */
 export const FLAG_NO_TOUCH = 32;
 /** Set on a forwarded read that ends with the sender's group and term (`client/read-mark.ts`). */

@@ -13,6 +13,7 @@ import {
   beginFrame,
   endFrame,
   FLAG_CALLER,
+  FLAG_CATCH_UP,
   FLAG_CLOCK,
   FLAG_FORWARDED,
   FLAG_LIMIT,
@@ -48,6 +49,7 @@ export function encodeRequest(
     (caller === undefined ? 0 : FLAG_CALLER) |
     (clock === undefined ? 0 : FLAG_CLOCK) |
     (limit === undefined ? 0 : FLAG_LIMIT) |
+    (request.catchesUp && clock === undefined ? FLAG_CATCH_UP : 0) |
     (request.isNoTouch ? FLAG_NO_TOUCH : 0) |
     (request.mayReturn ? FLAG_MAY_RETURN : 0) |
     (isMarked ? FLAG_READ_MARK : 0);
@@ -92,6 +94,7 @@ export function decodeRequest(frame: Frame): ClientRequest {
 export function decodeForwarded(frame: Frame, peer: NodeId): ClientRequest {
   const request = decode(frame, peer);
   if ((frame.flags & FLAG_MAY_RETURN) !== 0) request.mayReturn = true;
+  if ((frame.flags & (FLAG_CLOCK | FLAG_CATCH_UP)) === FLAG_CATCH_UP) request.catchesUp = true;
   return (frame.flags & FLAG_NO_TOUCH) === 0 ? request : { ...request, isNoTouch: true };
 }
 

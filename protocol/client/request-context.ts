@@ -31,8 +31,8 @@ export interface RequestContext {
   /** The highest timestamp that this attempt of a write may get. It is sent only together with `clock`. */
   timestampLimit?: number | undefined;
 
-  /** A stale read first waits briefly for the entries that its replica has received. It is never encoded. */
-  readonly catchesUp?: boolean;
+  /** A stale read first waits briefly for the entries that its replica has received. */
+  catchesUp?: boolean;
   /** Shared by the requests of one read. It is never encoded. */
   series?: ReadSeries | undefined;
   /** Only for `RequestHandler.answerAtOnce`: the sender, if it can wait for a probe and then ask again. */

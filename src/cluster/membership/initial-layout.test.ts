@@ -41,6 +41,17 @@ test.each<[string, Offer, false | undefined]>([
   expect(initialLayout({ ...SETTINGS, groups: "auto" }, offers).start?.autoSplit).toBe(autoSplit);
 });
 
+test("the single group of the preset is not overruled", () => {
+  const members = [nodeId("n1"), nodeId("n2")];
+  const whole = { ...hello("n1", AUTO), members, splitsOnRequest: true };
+  const conflictWith = (offer: Offer) => conflictOfGroups({ ...hello("n2", offer), members }, whole);
+  expect(conflictWith(AUTO)).toBeUndefined();
+  expect(conflictWith({ program: THIS_PROGRAM })).toContain("n2 expects a Raft group for each shard");
+  expect(conflictWith({ ...AUTO, program: { version: "0.8.0", featureLevel: 8 } })).toContain(
+    "0.9.0 or later",
+  );
+});
+
 test("only initial members must agree on a fixed number of groups", () => {
   const fixed = hello("n1", FIXED);
   expect(conflictOfGroups(fixed, hello("n2", FIXED))).toBeUndefined();

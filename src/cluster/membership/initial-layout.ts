@@ -44,14 +44,14 @@ export function offerIn({
 }
 
 /**
- * Why two nodes cannot bootstrap a cluster together, or `undefined`. Groups never merge, so `--groups N` is
- * never overruled.
+ * Why two nodes cannot bootstrap a cluster together, or `undefined`. Groups never merge, so neither `--groups
+ * N` nor the single group of `--preset redis` is ever overruled.
  */
 export function conflictOfGroups(own: PeerHello, other: PeerHello): string | undefined {
   if (own.clusterId !== "" || other.clusterId !== "") return undefined;
   const [fixed, second] = typeof own.settings.groups === "number" ? [own, other] : [other, own];
   const { groups } = fixed.settings;
-  if (typeof groups !== "number") return undefined;
+  if (typeof groups !== "number") return conflictOfPreset(own, other) ?? conflictOfPreset(other, own);
   const offer = offerIn(second);
   const { level, since } = levelOf("groups");
   const start = `${fixed.node} was started with --groups ${groups}`;
@@ -60,4 +60,17 @@ export function conflictOfGroups(own: PeerHello, other: PeerHello): string | und
   }
   if (offer.groups === groups) return undefined;
   return `${start}, ${second.node} ${typeof offer.groups === "number" ? `with --groups ${offer.groups}` : "without it"}`;
+}
+
+function conflictOfPreset(whole: PeerHello, other: PeerHello): string | undefined {
+  if (!whole.splitsOnRequest || whole.settings.groups !== "auto" || other.members.length === 0)
+    return undefined;
+  const { program, groups } = offerIn(other);
+  const { level, since } = levelOf("initialAutoSplit");
+  const start = `${whole.node} was started with --preset redis`;
+  if (program.featureLevel < level)
+    return `${start}, but ${other.node} runs ${nameOf(program)}: a new cluster with the preset needs Flotilla ${since} or later on all initial members`;
+  return groups === "auto"
+    ? undefined
+    : `${start}, but ${other.node} expects a Raft group for each shard; give it the preset too`;
 }

@@ -52,16 +52,17 @@ function countMessages({ network, leader }: ReadCluster): Record<string, number>
   return counts;
 }
 
-test.each([
-  ["GET", "SET a", ["GET a"], 1],
-  ["a pipeline", "SET a", ["GET b", "GET a"], 1],
-  ["HGET", "HSET h f", ["HGET h f"], 1],
-  ["a transaction", "SET a", ["MULTI", "GET a", "EXEC"], 1],
-  ["a script", "SET a", ["EVAL_RO return(redis.call('get',KEYS[1])) 1 a"], 1],
-  ["MGET with two groups", "SET a", ["MGET b a"], 2],
-  ["GET after a write across groups", "MSET b 0 a", ["GET a"], 2],
-])("%s finds each acknowledged write on every node", async (_name, write, reads, groups) => {
-  const cluster = await start({ groups });
+test.each<[string, string, string[], number, number]>([
+  ["GET", "SET a", ["GET a"], 1, 3],
+  ["a pipeline", "SET a", ["GET b", "GET a"], 1, 3],
+  ["HGET", "HSET h f", ["HGET h f"], 1, 3],
+  ["a transaction", "SET a", ["MULTI", "GET a", "EXEC"], 1, 3],
+  ["a script", "SET a", ["EVAL_RO return(redis.call('get',KEYS[1])) 1 a"], 1, 3],
+  ["MGET with two groups", "SET a", ["MGET b a"], 2, 3],
+  ["GET after a write across groups", "MSET b 0 a", ["GET a"], 2, 3],
+  ["GET through a node without the replica", "MSET b 0 a", ["GET a"], 2, 5],
+])("%s finds each acknowledged write on every node", async (_name, write, reads, groups, nodes) => {
+  const cluster = await start({ groups }, nodes);
   const send = await cluster.connect(cluster.leader);
   for (const machine of cluster.machines) {
     const read = await reader(cluster, machine);

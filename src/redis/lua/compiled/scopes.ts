@@ -18,11 +18,14 @@ export interface Frame {
   size: number;
   /** The number of its syntax nodes, without those of its inner functions. */
   nodes: number;
+  /** The values that unfinished lists hold at the current place, and the most that they have held. */
+  held: number;
+  heldMax: number;
 }
 
 /** The variables that are visible at the current place of a translation. */
 export class Scopes {
-  frame: Frame = { temporaries: [], size: 0, nodes: 0 };
+  frame = newFrame();
   readonly #all: Variable[] = [];
   /** By name in the script. `null` hides a name that has no translation. */
   readonly #blocks: Map<string, Variable | null>[] = [];
@@ -47,7 +50,7 @@ export class Scopes {
 
   inFunction<Result>(translate: (frame: Frame) => Result): Result {
     const outer = this.frame;
-    this.frame = { temporaries: [], size: 0, nodes: 0 };
+    this.frame = newFrame();
     const result = this.inBlock(() => translate(this.frame));
     this.frame = outer;
     return result;
@@ -83,4 +86,8 @@ export class Scopes {
   find(name: string): Variable | null | undefined {
     return this.#blocks.findLast((block) => block.has(name))?.get(name);
   }
+}
+
+function newFrame(): Frame {
+  return { temporaries: [], size: 0, nodes: 0, held: 0, heldMax: 0 };
 }

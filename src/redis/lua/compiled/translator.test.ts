@@ -89,9 +89,10 @@ test.each([
   ["return 1\0", "unsupported"],
   [`local function f() end ${"f(f()) ".repeat(10_000)}`, "unsupported"],
   ["local a = ('x'):rep(7997):byte(1, -1) return a", "budget"],
-  [`local a, b = ARGV[1], 2 ${"a = a or b ".repeat(2000)} return a`, "compiled"],
+  [`local a, b = ARGV[1], 2 ${"a = a or b ".repeat(700)} return a`, "compiled"],
+  [`local a, b = ARGV[1], 2 return #{${"a or b, ".repeat(300)}}`, "unsupported"],
   [`local a = 'x' ${"a = a:lower() ".repeat(1000)} return a`, "unsupported"],
-  [`local a = {} ${"a = function() end ".repeat(2000)}`, "unsupported"],
+  [`local a ${`a = function() ${"a = function() end ".repeat(100)} end `.repeat(20)}`, "unsupported"],
   ["return return", "invalid"],
 ])("%#: a script ends as expected, with the interpreter's result", (script, end) => {
   expect(compare(script), script.slice(0, 200)).toBe(end);

@@ -41,10 +41,13 @@ const NESTING_MAX = 100;
 /** The JavaScript engine compiles the whole code without a pause. */
 const NODES_MAX = 32 * 1024;
 /**
- * Limits the product of a function's variables and nodes. The engine's optimizer needs about 64 bytes for
- * each such pair, outside of any budget.
+ * Limits the product of a function's registers and nodes, with which the memory of the engine's optimizer
+ * grows. No budget covers that memory. Variables and the items of unfinished lists take registers. BullMQ's
+ * largest function has about half of this product.
  */
-const PAIRS_MAX = 512 * 1024;
+const PAIRS_MAX = 128 * 1024;
+/** The registers of the operators that the optimizer inlines. */
+const REGISTERS_MIN = 32;
 /** A call of a function with this many variables counts as two calls toward the limit on their depth. */
 const VARIABLES_PER_DEPTH = 64;
 const FUNCTION_UNITS = 4;
@@ -110,7 +113,7 @@ class Translator {
     const code = this.#scopes.inFunction((frame) => {
       const parameters = declareParameters();
       const block = this.#block(body);
-      if (frame.size * frame.nodes > PAIRS_MAX) bail("unsupported");
+      if ((REGISTERS_MIN + frame.size + frame.heldMax) * frame.nodes > PAIRS_MAX) bail("unsupported");
       const extraDepth = Math.floor(frame.size / VARIABLES_PER_DEPTH);
       const entry = `enter(depth${extraDepth === 0 ? "" : `+=${extraDepth}`},${this.#units + frame.size});`;
       const temporaries = frame.temporaries.length === 0 ? "" : `let ${frame.temporaries};`;
@@ -303,9 +306,14 @@ class Translator {
 
   /** The values of a list of expressions, of which the last may have any number. */
   #list(nodes: readonly Expression[]): string[] {
-    return nodes.map((node, i) =>
+    const { frame } = this.#scopes;
+    frame.held += nodes.length;
+    frame.heldMax = Math.max(frame.heldMax, frame.held);
+    const values = nodes.map((node, i) =>
       i === nodes.length - 1 && this.#isMultiple(node) ? `...all(${this.#results(node)})` : this.#value(node),
     );
+    frame.held -= nodes.length;
+    return values;
   }
 
   #isMultiple(node: Expression): boolean {
