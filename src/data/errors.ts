@@ -56,7 +56,7 @@ export function keyspaceFull(): TransactionAborted {
 export function readOnlyCopy(): TransactionAborted {
   return new TransactionAborted(
     "READ_ONLY_COPY",
-    "flotilla import --follow --read-only copies Redis into this cluster; complete its cut-over, or end it with --detach",
+    "flotilla import --follow copies Redis into this cluster; complete its cut-over, or end it with --detach",
   );
 }
 

@@ -1,5 +1,6 @@
 /** `export --follow` to real Redis servers, and `compare`. */
 import { afterEach, describe, expect, test } from "bun:test";
+import { join } from "node:path";
 import { cli } from "../support/cli.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
@@ -104,6 +105,9 @@ describe.skipIf(usualPeer === undefined)("export --follow", () => {
     await run(redis.client, [["EVAL", "redis.call('SET', 'k', 'newer')", "0"]]);
     await write([["SET", "k", "older"]]);
     await follow.fails(/another client has written to .* overwrites nothing/);
+    await new ExportProcess(cluster(), redis.url).fails(/another client has written .* Nothing was deleted/);
+    // A restart resets the counts too.
+    await run(redis.client, [["CONFIG", "RESETSTAT"]]);
     await new ExportProcess(cluster(), redis.url).fails(/another client has written .* Nothing was deleted/);
     expect(await redis.client.call("GET", "k")).toEndWith("newer");
   });
@@ -272,6 +276,35 @@ describe.skipIf(usualPeer === undefined)("export --follow", () => {
 });
 
 describe.skipIf(usualPeer === undefined)("compare", () => {
+  test("needs the documented permissions, and names a missing one at once", async () => {
+    await using redis = await start();
+    await withCluster({ nodes: 1 }, async (own) => {
+      const data = [
+        ["SELECT", "3"],
+        ["RPUSH", "list", "a"],
+      ];
+      await run(redis.client, data);
+      const userOf = (name: string, ...rules: string[]) => [
+        "ACL",
+        "SETUSER",
+        name,
+        "on",
+        ">pw",
+        "~*",
+        "+@read",
+        "+function|list",
+        ...rules,
+      ];
+      await write([...data, userOf("ann"), userOf("bob", "+select")], own);
+      const file = join(own.nodes[0]!.dataDirectory, "../password");
+      await Bun.write(file, "pw");
+      const compareAs = (user: string) =>
+        cli(own.addresses(), "--user", user, "--password-file", file, "compare", redis.url);
+      expect((await compareAs("ann")).errors).toMatch(/NOPERM .*select/);
+      expect((await compareAs("bob")).output).toContain("no differences");
+    });
+  });
+
   test("finds no difference after an import, and then each planted one", async () => {
     await using redis = await start();
     await run(redis.client, [

@@ -5,7 +5,7 @@ import { eventually } from "../support/eventually.ts";
 import { ExportProcess, expectCopyOf, FollowProcess, MANAGED_OPTIONS } from "../support/followed-redis.ts";
 import { freePorts } from "../support/free-port.ts";
 import { empty } from "../support/redis-round-trip.ts";
-import { LIBRARY, type Peer, run, startPeer, usualPeer } from "../support/server/redis-peers.ts";
+import { LIBRARY, type Peer, peerNamed, run, startPeer, usualPeer } from "../support/server/redis-peers.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
@@ -45,7 +45,7 @@ describe.skipIf(usualPeer === undefined)("import --follow without replication", 
   test.each([
     ["", "no keyspace notifications\\."],
     ["A", "no keyspace notifications\\."],
-    ["Eg$lsz", "of the classes htx\\."],
+    ["Eg$lsz", "of the classes h t x\\."],
   ])("refuses a server whose notifications are %p, and changes nothing", async (letters, missing) => {
     await using redis = await start("--notify-keyspace-events", letters);
     await new FollowProcess(cluster(), redis.url).fails(
@@ -157,7 +157,7 @@ describe.skipIf(usualPeer === undefined)("import --follow without replication", 
     [
       "turns notifications off",
       [["CONFIG", "SET", "notify-keyspace-events", "Eg$"]],
-      /of the classes lshztx/,
+      /of the classes l s h z t x/,
     ],
     [
       "evicts without notifications",
@@ -246,6 +246,102 @@ describe.skipIf(usualPeer === undefined)("import --follow without replication", 
       await expectCopyOf(usualPeer!, [redis], cluster());
     },
   );
+
+  test("copies a large hash whole although its fields expire during the cut-over", async () => {
+    const program = peerNamed("Redis 8.8");
+    if (program === undefined) return;
+    await using redis = await startPeer(program, ...MANAGED_OPTIONS);
+    await run(redis.client, [
+      ["EVAL", "for i = 1, 30000 do redis.call('HSET', 'h', i, redis.sha1hex(i):rep(3)) end", "0"],
+    ]);
+    await using follow = await following(redis.url);
+    await run(redis.client, [
+      ["EVAL", "for i = 1, 3000 do redis.call('HPEXPIRE', 'h', 20 * i, 'FIELDS', 1, i) end", "0"],
+    ]);
+    await follow.complete();
+    expect(await ask("HMGET", "h", ...numbers(27_000).map((i) => `${3001 + Number(i)}`))).not.toContain(
+      "$-1",
+    );
+  });
+
+  test("names a vector set and an overlong key, and forgets them after a flush", async () => {
+    const program = peerNamed("Redis 8.8");
+    if (program === undefined) return;
+    await using redis = await startPeer(program, ...MANAGED_OPTIONS);
+    await using follow = await following(redis.url);
+    await run(redis.client, [
+      ["VADD", "vectors", "VALUES", "2", "1", "0", "e"],
+      ["SET", "k".repeat(70_000), "1"],
+    ]);
+    await follow.says(/cannot copy the key "vectors"/);
+    await follow.says(/a key may have at most 65535 bytes/);
+    await run(redis.client, [["FLUSHDB"]]);
+    await follow.complete();
+  });
+
+  test("a consumer that polls causes no copy of a stream without pending entries", async () => {
+    await using redis = await start();
+    const read = (key: string) => ["XREADGROUP", "GROUP", "g", "c", "NOACK", "STREAMS", key, ">"];
+    await run(
+      redis.client,
+      numbers(20).flatMap((i) => [
+        ["XADD", `s${i}`, "1", "f", "v"],
+        ["XGROUP", "CREATE", `s${i}`, "g", "0"],
+        ["XGROUP", "CREATECONSUMER", `s${i}`, "g", "c"],
+      ]),
+    );
+    await using follow = await following(redis.url);
+    const dumps = await callsOf(redis, "dump");
+    await run(redis.client, [read("s7")]);
+    await follow.complete();
+    expect((await callsOf(redis, "dump")) - dumps).toBe(1);
+    await expectCopyOf(usualPeer!, [redis], cluster());
+  });
+
+  test("completes the copy of a server that has paused its writes", async () => {
+    await using redis = await start();
+    await using follow = await following(redis.url);
+    await run(redis.client, [
+      ["SET", "k", "v"],
+      ["CLIENT", "PAUSE", "600000", "WRITE"],
+    ]);
+    await follow.complete();
+    expect(await ask("GET", "k")).toEndWith("v");
+    await run(redis.client, [["CLIENT", "UNPAUSE"]]);
+  });
+
+  test("keeps the copy of a server that has restarted without its data", async () => {
+    const first = await start();
+    await run(
+      first.client,
+      numbers(100).map((i) => ["SET", i, i]),
+    );
+    await using follow = await following(first.url).finally(() => first[Symbol.asyncDispose]());
+    const second = Bun.spawn(
+      [usualPeer!.path, "--port", `${first.port}`, "--bind", "127.0.0.1", "--save", "", ...MANAGED_OPTIONS],
+      { stdout: "ignore" },
+    );
+    try {
+      const message =
+        /has restarted or failed over, and has 0 keys; the copy has about \d+\. Nothing was deleted/;
+      await follow.fails(message);
+      await new FollowProcess(cluster(), first.url).fails(message);
+      expect(await ask("DBSIZE")).toBe(":100");
+      await using allowed = await following(first.url, "--yes");
+      await allowed.complete();
+      expect(await ask("DBSIZE")).toBe(":0");
+    } finally {
+      second.kill();
+    }
+  });
+
+  test("stops if a client changes the functions of the cluster", async () => {
+    await using redis = await start();
+    await using follow = await following(redis.url);
+    await ask("FUNCTION", "LOAD", LIBRARY);
+    follow.process.kill("SIGINT");
+    await follow.fails(/another client has changed the functions of the cluster/);
+  });
 
   test("a paused import writes nothing after another one has completed the copy", async () => {
     await using redis = await start();

@@ -135,7 +135,12 @@ export class CommandRunner {
         connection.close("the node did not answer in time"),
       );
       const done = (delivery: Delivery): void => {
-        if (replies.push(delivery.kind === "reply" ? delivery.reply : undefined) < commands.length) return;
+        // Another attempt would not get the permission to select the keyspace either.
+        const denial =
+          delivery.kind === "refused" && errorCodeOf(delivery.error) === "DENIED"
+            ? new Error(delivery.error)
+            : undefined;
+        if (replies.push(delivery.kind === "reply" ? delivery.reply : denial) < commands.length) return;
         timer.cancel();
         resolve(replies);
       };

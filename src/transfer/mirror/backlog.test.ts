@@ -42,7 +42,7 @@ test("the lag is the age of the oldest change, also during its copy, and ignores
   const taken = backlog.takeSmall(10);
   expect([backlog.lagMs, backlog.scanned]).toEqual([200, 1]);
   for (const pending of taken) backlog.finish(pending);
-  expect([backlog.lagMs, backlog.scanned, backlog.hasListedBy(300)]).toEqual([0, 0, false]);
+  expect([backlog.lagMs, backlog.scanned, backlog.isEmpty]).toEqual([0, 0, true]);
 });
 
 test("a busy key of half a MiB is copied twice a second", () => {

@@ -84,9 +84,8 @@ export class Backlog {
     return this.#nowMs() - oldestMs;
   }
 
-  /** Whether a key that was listed up to `ms` is unfinished. */
-  hasListedBy(ms: number): boolean {
-    return this.#all().some(({ sinceMs }) => sinceMs <= ms);
+  get isEmpty(): boolean {
+    return this.#small.size + this.#large.size + this.#active.size === 0;
   }
 
   hasTakenBy(ms: number): boolean {
@@ -99,7 +98,16 @@ export class Backlog {
   }
 
   addChanged(database: number, key: Uint8Array): void {
-    const name = nameOf(database, key);
+    this.addNamed(nameOf(database, key));
+  }
+
+  /** At the cut-over, the copy is left to expire by itself, or the backlog might never become empty. */
+  addExpired(database: number, key: Uint8Array): void {
+    if (!this.isUrgent) this.addChanged(database, key);
+  }
+
+  /** Like `addChanged`, with the name of an earlier `Pending`. */
+  addNamed(name: string): void {
     const pending = this.#find(name) ?? this.#add(name, false);
     pending.changedMs = this.#nowMs();
     pending.checksFirst = false;

@@ -9,16 +9,21 @@ import { describeKey } from "./copier.ts";
 export function changeListenerOf(
   backlog: Backlog,
 ): (database: number, key: Uint8Array, event: string) => void {
-  /** The hash whose fields have just expired. Its further edits and its deletion belong to that expiry. */
+  /**
+   * The hash whose fields have just expired. Its further edits and its deletion may belong to that expiry.
+   */
   let expiring: string | undefined;
   return (database, key, event) => {
     // The mirror's own reads of missing keys cause this event.
     if (event === "keymiss") return;
+    const isOfExpiry = (event === "del" || event === "") && expiring === `${database} ${nameOfBytes(key)}`;
+    if (event === "hexpired") expiring = `${database} ${nameOfBytes(key)}`;
+    else if (event !== "" || !isOfExpiry) expiring = undefined;
+    if (event === "expired" || event === "hexpired" || (isOfExpiry && event === ""))
+      return backlog.addExpired(database, key);
+    // A client's DEL right after an expiry looks the same, so the deletion is always copied.
     backlog.addChanged(database, key);
-    if (event === "hexpired") expiring = nameOfBytes(key);
-    else if (event !== "expired" && !((event === "del" || event === "") && expiring === nameOfBytes(key))) {
-      expiring = undefined;
+    if (!isOfExpiry)
       backlog.wrote(() => `${event === "" ? "a change" : `"${event}"`} of ${describeKey(database, key)}`);
-    }
   };
 }

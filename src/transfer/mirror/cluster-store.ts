@@ -2,8 +2,9 @@
 import { isDatabase } from "../../../protocol/databases.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { keyTypeNamed } from "../../../protocol/key-types.ts";
+import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
-import { errorCodeOf, fitsRespLimits } from "../../../protocol/resp/single-command.ts";
+import { errorCodeOf } from "../../../protocol/resp/single-command.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
@@ -17,7 +18,8 @@ import { Refusal } from "../items.ts";
 import { type Job, JobError } from "../job.ts";
 import { keyRunnerOf } from "../key-runner.ts";
 import { isRejection, retrying, settled } from "../retries.ts";
-import { deadlineOf, type Found, isOwnKey, readSmall, type Store, sizesOf, TOO_LARGE } from "./store.ts";
+import { sizesOf } from "./sizes.ts";
+import { deadlineOf, type Found, isOwnKey, readSmall, type Store, TOO_LARGE } from "./store.ts";
 
 interface Database {
   readonly client: Client;
@@ -28,7 +30,7 @@ interface Database {
 const PAGE_KEYS = 1000;
 /** A key that takes more memory is read in pages. */
 const DUMPED_BYTES_MAX = 4 * 1024 * 1024;
-const OF_ONE_KEY = /^(ERR |NOPERM .* to access )/;
+const OF_ONE_KEY = /^(ERR |WRONGTYPE |NOPERM .* to access )/;
 
 export class ClusterStore implements Store {
   readonly name = "the cluster";
@@ -109,7 +111,7 @@ export class ClusterStore implements Store {
           ofOneKey(command, received[position * commands.length + i]),
         );
     };
-    const sendable = [...keys.keys()].filter((at) => fitsRespLimits([keys[at]!], runner.features.limits));
+    const sendable = [...keys.keys()].filter((at) => keys[at]!.length <= KEY_BYTES_MAX);
     await retrying(this.#job, async (isRepeated) => {
       if (isRepeated) await runner.refresh();
       await settled([...Map.groupBy(sendable, groupOf).values()].map(askGroup));
@@ -118,7 +120,7 @@ export class ClusterStore implements Store {
   }
 
   async readLarge(number: number, key: Uint8Array): Promise<Found> {
-    const [bytes = DUMPED_BYTES_MAX] = await sizesOf([this], number, [key]);
+    const bytes = (await sizesOf([this], number, [key])).bytes[0]!;
     const [small] =
       bytes > DUMPED_BYTES_MAX
         ? ([TOO_LARGE] as const)

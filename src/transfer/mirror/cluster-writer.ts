@@ -1,6 +1,7 @@
 /** Writes a mirror's keys into the cluster, in blocks that the import marks fence. */
 import { DATABASES, isDatabase } from "../../../protocol/databases.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import { errorCodeOf } from "../../../protocol/resp/single-command.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import { inBlocks } from "../import/follow/blocks.ts";
@@ -28,7 +29,13 @@ export class ClusterWriter implements Writer {
     const errors = new Map<KeyWrite, string>();
     const weigh = ({ commands }: KeyWrite): number =>
       commands.reduce((sum, args) => sum + weightOf({ name: upper(args[0]), args }), 0);
-    const byShard = Map.groupBy(writes, ({ key }) => database.shardOf(key));
+    for (const write of writes)
+      if (write.key.length > KEY_BYTES_MAX)
+        errors.set(write, `a key may have at most ${KEY_BYTES_MAX} bytes`);
+    const byShard = Map.groupBy(
+      writes.filter((write) => !errors.has(write)),
+      ({ key }) => database.shardOf(key),
+    );
     await settled(
       [...byShard.values()].map(async (own) => {
         for (const block of inBlocks(own, weigh)) await this.#apply(database, block, errors);

@@ -10,17 +10,8 @@ import { Refusal } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
 import { isRejection } from "../retries.ts";
 import { type Aspect, type Comparison, differenceOf, differingLibraries } from "./difference.ts";
-import {
-  ASSUMED_BYTES,
-  extraKeys,
-  type Found,
-  inBatches,
-  readSmall,
-  SMALL_BYTES_MAX,
-  type Store,
-  sizesOf,
-  TOO_LARGE,
-} from "./store.ts";
+import { inBatches, sizesOf } from "./sizes.ts";
+import { extraKeys, type Found, readSmall, SMALL_BYTES_MAX, type Store, TOO_LARGE } from "./store.ts";
 
 /** `unreadable`: the reason says why the key cannot be compared. */
 export type Verdict =
@@ -79,7 +70,7 @@ async function* verdictsOf(
   keys: Words,
 ): AsyncGenerator<[Uint8Array, Verdict], void> {
   const sizes = await sizesOf([redis, cluster], database, keys);
-  const items = keys.map((key, at) => ({ key, bytes: sizes[at] ?? ASSUMED_BYTES }));
+  const items = keys.map((key, at) => ({ key, bytes: sizes.bytes[at]! }));
   const large = items.filter(({ bytes }) => bytes > SMALL_BYTES_MAX).map(({ key }) => key);
   for (const batch of inBatches(items.filter(({ bytes }) => bytes <= SMALL_BYTES_MAX))) {
     const read = (store: Store) =>
@@ -119,10 +110,9 @@ async function verdictOf(
   return aspect && { kind: "differs", aspect };
 }
 
-/** Call it after both stores were read. */
 export function comparisonOf(job: Job, a: Store, b: Store): Comparison {
   const hasExactDeadlines = a.hasExactDeadlines && b.hasExactDeadlines;
-  return { wallMs: job.env.clock.wallMs(), hasExactDeadlines, checkpoint: checkpoints(job) };
+  return { clock: job.env.clock, hasExactDeadlines, checkpoint: checkpoints(job) };
 }
 
 /** Like `differenceOf`, but returns the reason if a key cannot be read. */

@@ -13,16 +13,8 @@ import { type Backlog, BUSY_BYTES_MAX, databaseOf, keyOf, type Pending } from ".
 import { compareFound, comparisonOf, refusalOf } from "./compare.ts";
 import type { Omissions } from "./omissions.ts";
 import type { Sides } from "./sides.ts";
-import {
-  ASSUMED_BYTES,
-  type Found,
-  inBatches,
-  readSmall,
-  SMALL_BYTES_MAX,
-  type StoredKey,
-  sizesOf,
-  TOO_LARGE,
-} from "./store.ts";
+import { inBatches, sizesOf } from "./sizes.ts";
+import { type Found, readSmall, SMALL_BYTES_MAX, type StoredKey, TOO_LARGE } from "./store.ts";
 
 interface Copy {
   readonly pending: Pending;
@@ -94,7 +86,7 @@ export class Copier {
       group.map(keyOf),
     );
     for (const [at, pending] of group.entries())
-      pending.bytes = sizes[at] ?? Math.max(pending.bytes, ASSUMED_BYTES);
+      pending.bytes = Math.max(sizes.bytes[at]!, sizes.isRough ? pending.bytes : 0);
   }
 
   async #copy(batch: readonly Pending[], read: Read, bytesMax: number): Promise<void> {

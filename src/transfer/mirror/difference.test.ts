@@ -7,7 +7,7 @@ const NOW_MS = 1_000_000;
 const stored = (value: RdbValue | undefined, deadlineMs?: number) =>
   value && { deadlineMs, bytes: 0, open: () => value };
 const compare = (a: ReturnType<typeof stored>, b: ReturnType<typeof stored>, hasExactDeadlines = true) =>
-  differenceOf(a, b, { wallMs: NOW_MS, hasExactDeadlines, checkpoint: () => undefined });
+  differenceOf(a, b, { clock: { wallMs: () => NOW_MS }, hasExactDeadlines, checkpoint: () => undefined });
 
 const string = (text: string): RdbValue => ({ type: "string", bytes: utf8(text) });
 const of = (type: "list" | "set" | "json", ...texts: string[]): RdbValue => ({
@@ -20,6 +20,8 @@ const hash = (...fields: [string, string, number?][]): RdbValue => ({
     deadlineMs === undefined ? [utf8(name), utf8(value)] : [utf8(name), utf8(value), deadlineMs],
   ),
 });
+const pattern = (...texts: string[]): string[] =>
+  Array.from({ length: 2048 }, (_, i) => texts[i.toString(2).replaceAll("0", "").length % 2]!);
 const zset = (score: number): RdbValue => ({ type: "zset", elements: [{ member: utf8("m"), score }] });
 const filter = (...chunks: [end: number, bytes: number[]][]): RdbValue => ({
   type: "bloom",
@@ -32,12 +34,24 @@ const filter = (...chunks: [end: number, bytes: number[]][]): RdbValue => ({
 test.each<[string, RdbValue | undefined, RdbValue, string | undefined]>([
   ["the order of a list", of("list", "a", "b"), of("list", "b", "a"), "value"],
   ["the division of a list", of("list", "a", "bc"), of("list", "ab", "c"), "value"],
+  [
+    "lists with opposite Thue-Morse patterns",
+    of("list", ...pattern("a", "b")),
+    of("list", ...pattern("b", "a")),
+    "value",
+  ],
+  ["a field that expires in one store only", hash(["a", "1", 2 * NOW_MS]), hash(["a", "1"]), "value"],
   ["the order of a set", of("set", "a", "b"), of("set", "b", "a"), undefined],
   ["a list and a set", of("list", "a"), of("set", "a"), "type"],
   ["the order of a hash", hash(["a", "1"], ["b", "2"]), hash(["b", "2"], ["a", "1"]), undefined],
   ["exchanged values", hash(["a", "1"], ["b", "2"]), hash(["a", "2"], ["b", "1"]), "value"],
   ["a field and its value", hash(["a", "b"]), hash(["b", "a"]), "value"],
-  ["the deadline of a field", hash(["a", "1", 2 * NOW_MS]), hash(["a", "1"]), "expiry times of fields"],
+  [
+    "the deadline of a field",
+    hash(["a", "1", 2 * NOW_MS]),
+    hash(["a", "1", 2 * NOW_MS + 1]),
+    "expiring fields",
+  ],
   [
     "a field that has expired in one store",
     hash(["a", "1"], ["b", "2", NOW_MS]),
@@ -86,4 +100,15 @@ test("deadlines must be equal, unless a store has only approximate ones", async 
   expect(await compare(at(2 * NOW_MS), at(), false)).toBe("expiry time");
   expect(await compare(at(NOW_MS + 500), undefined)).toBeUndefined();
   expect(await compare(at(NOW_MS + 5000), undefined)).toBe("existence");
+});
+
+test("fields that expire while a large hash is read make no difference", async () => {
+  let nowMs = NOW_MS;
+  const first = stored(hash(["a", "1"], ["b", "2", NOW_MS + 20_000], ["c", "3", NOW_MS + 60_000]));
+  const open = (): RdbValue => {
+    nowMs += 30_000;
+    return hash(["a", "1"], ["c", "3", NOW_MS + 60_000]);
+  };
+  const comparison = { clock: { wallMs: () => nowMs }, hasExactDeadlines: true, checkpoint: () => undefined };
+  expect(await differenceOf(first, { ...first!, open }, comparison)).toBeUndefined();
 });

@@ -1,5 +1,6 @@
 /** Compares a key in two stores, whatever the encodings, and the order of sets and hashes. */
 import { formatId } from "../../data/stream/id.ts";
+import type { Clock } from "../../env/env.ts";
 import { equalBytes, fromUtf8, nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { xxh3, xxh64 } from "../../lib/hash.ts";
 import type { RdbStreamState, RdbValue } from "../../redis/rdb/value.ts";
@@ -7,29 +8,27 @@ import type { Collection } from "../items.ts";
 import type { StoredKey } from "./store.ts";
 
 /** `existence`: only one store has the key. */
-export type Aspect = (typeof ASPECTS)[number] | "existence" | "expiry time";
+export type Aspect = (typeof ASPECTS)[number] | "existence" | "expiring fields" | "expiry time";
 
 export interface Comparison {
-  readonly wallMs: number;
+  readonly clock: Pick<Clock, "wallMs">;
   readonly hasExactDeadlines: boolean;
   /** See `checkpoints`. */
   checkpoint(): Promise<void> | undefined;
 }
 
-const ASPECTS = [
-  "type",
-  "value",
-  "expiry times of fields",
-  "stream counters",
-  "consumer groups",
-  "pending entries",
-] as const;
+const ASPECTS = ["type", "value", "stream counters", "consumer groups", "pending entries"] as const;
 
 /** Sums of 64-bit hashes, so that a collection of any size can be compared. */
 interface Digest extends Record<Exclude<(typeof ASPECTS)[number], "type">, bigint> {
   type: string;
   /** A string, or the text of a JSON document. */
   bytes: Uint8Array | undefined;
+  /**
+   * The sums of the fields that expire, by the seconds from the start of the comparison to their deadlines.
+   * Which of them count is known only after both keys are read.
+   */
+  readonly expiring: (bigint | undefined)[];
 }
 
 /**
@@ -37,6 +36,8 @@ interface Digest extends Record<Exclude<(typeof ASPECTS)[number], "type">, bigin
  * may be missing, and an approximate deadline may be off by this much.
  */
 const CLOCK_ERROR_MS = 1000;
+/** No comparison takes longer, so the fields with later deadlines share one sum. */
+const SECONDS_MAX = 3600;
 const ELEMENTS_PER_CHECKPOINT = 1024;
 /** Odd, so that a product with it loses no bits. */
 const FACTOR = 0x9e37_79b9_7f4a_7c15n;
@@ -57,10 +58,15 @@ export async function differenceOf(
     if (only === undefined || endsSoon(only.deadlineMs, comparison)) return undefined;
     return (await hasOnlyEndingFields(only, comparison)) ? undefined : "existence";
   }
-  const [first, second] = [await digestOf(a, comparison), await digestOf(b, comparison)];
+  const startMs = comparison.clock.wallMs();
+  const [first, second] = [await digestOf(a, startMs, comparison), await digestOf(b, startMs, comparison)];
   const aspect = ASPECTS.find((name) => first[name] !== second[name]);
   if (aspect !== undefined) return aspect;
   if (first.bytes !== undefined && !isSameContent(first.type, first.bytes, second.bytes!)) return "value";
+  const lasting = secondOf(comparison.clock.wallMs() + CLOCK_ERROR_MS, startMs) + 1;
+  const differs = (_: unknown, at: number): boolean =>
+    at >= Math.min(lasting, SECONDS_MAX) && first.expiring[at] !== second.expiring[at];
+  if (first.expiring.some(differs) || second.expiring.some(differs)) return "expiring fields";
   if (a.deadlineMs === b.deadlineMs) return undefined;
   const errorMs = Math.abs(
     (a.deadlineMs ?? Number.POSITIVE_INFINITY) - (b.deadlineMs ?? Number.POSITIVE_INFINITY),
@@ -68,8 +74,12 @@ export async function differenceOf(
   return !comparison.hasExactDeadlines && errorMs <= CLOCK_ERROR_MS ? undefined : "expiry time";
 }
 
-function endsSoon(deadlineMs: number | undefined, { wallMs }: Comparison): boolean {
-  return deadlineMs !== undefined && deadlineMs <= wallMs + CLOCK_ERROR_MS;
+function secondOf(ms: number, startMs: number): number {
+  return Math.max(0, Math.min(Math.ceil((ms - startMs) / 1000), SECONDS_MAX));
+}
+
+function endsSoon(deadlineMs: number | undefined, { clock }: Comparison): boolean {
+  return deadlineMs !== undefined && deadlineMs <= clock.wallMs() + CLOCK_ERROR_MS;
 }
 
 async function hasOnlyEndingFields(stored: StoredKey, comparison: Comparison): Promise<boolean> {
@@ -84,12 +94,12 @@ function partsOf(stored: StoredKey): Iterable<RdbValue> | AsyncIterable<Collecti
   return "open" in stored ? [stored.open()] : stored.pages();
 }
 
-async function digestOf(stored: StoredKey, comparison: Comparison): Promise<Digest> {
+async function digestOf(stored: StoredKey, startMs: number, comparison: Comparison): Promise<Digest> {
   const digest: Digest = {
     type: "",
     bytes: undefined,
     value: 0n,
-    "expiry times of fields": 0n,
+    expiring: [],
     "stream counters": 0n,
     "consumer groups": 0n,
     "pending entries": 0n,
@@ -100,7 +110,7 @@ async function digestOf(stored: StoredKey, comparison: Comparison): Promise<Dige
     last = part;
     if (part.type === "string") digest.bytes = part.bytes;
     else
-      for (const _ of addElements(digest, part, comparison))
+      for (const _ of addElements(digest, part, startMs))
         if (++count % ELEMENTS_PER_CHECKPOINT === 0) await comparison.checkpoint();
   }
   digest.type = last!.type;
@@ -109,9 +119,10 @@ async function digestOf(stored: StoredKey, comparison: Comparison): Promise<Dige
 }
 
 /** Yields after each element. */
-function* addElements(digest: Digest, part: Collection, comparison: Comparison): Generator<void, void> {
+function* addElements(digest: Digest, part: Collection, startMs: number): Generator<void, void> {
   const append = (bytes: Uint8Array): void => {
-    digest.value = BigInt.asUintN(64, digest.value * FACTOR + xxh64(bytes));
+    // Without the shift, the hash would be a polynomial, which is equal for some regular lists.
+    digest.value = BigInt.asUintN(64, (digest.value ^ (digest.value >> 29n)) * FACTOR + xxh64(bytes));
   };
   const include = (hash: bigint): void => {
     digest.value += hash;
@@ -128,10 +139,12 @@ function* addElements(digest: Digest, part: Collection, comparison: Comparison):
       return;
     case "hash":
       for (const [field, value, deadlineMs] of part.elements) {
-        if (endsSoon(deadlineMs, comparison)) continue;
-        if (deadlineMs !== undefined)
-          digest["expiry times of fields"] += pairOf(field, utf8(`${deadlineMs}`));
-        yield include(pairOf(field, value));
+        if (deadlineMs === undefined) include(pairOf(field, value));
+        else {
+          const at = secondOf(deadlineMs, startMs);
+          digest.expiring[at] = (digest.expiring[at] ?? 0n) + pairOf(field, value) * BigInt(deadlineMs);
+        }
+        yield;
       }
       return;
     case "stream":

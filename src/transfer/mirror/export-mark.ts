@@ -14,19 +14,21 @@ export interface ExportMark {
   readonly clusterId: string;
   /** Identifies the process that may write. */
   readonly run: string;
+  /** The `run_id` of the server, which a restart changes. */
+  readonly serverId: string;
   /** How many write commands the server had run when the mark was set, including that SET. */
   readonly writes: number;
 }
 
-export function encodeExportMark({ clusterId, run, writes }: ExportMark): string {
-  return `${clusterId} ${run} ${writes}`;
+export function encodeExportMark({ clusterId, run, serverId, writes }: ExportMark): string {
+  return `${clusterId} ${run} ${serverId} ${writes}`;
 }
 
 /** `reply` is that of GET. */
 export function decodeExportMark(reply: RedisReply | undefined): ExportMark | undefined {
   if (!(reply instanceof Uint8Array)) return undefined;
-  const [clusterId = "", run = "", writes] = fromUtf8(reply).split(" ");
-  return { clusterId, run, writes: Number(writes) };
+  const [clusterId = "", run = "", serverId = "", writes] = fromUtf8(reply).split(" ");
+  return { clusterId, run, serverId, writes: Number(writes) };
 }
 
 /** A user who may only replicate cannot see the mark. */
@@ -34,6 +36,6 @@ export async function expectNoExport(source: Source): Promise<void> {
   if (source.isCluster) return;
   using link = await source.connect(0);
   if ((await link.call("EXISTS", EXPORT_MARK)) !== 1) return;
-  const message = `${source.name} holds an unfinished export; complete it, or end it with flotilla export --detach`;
+  const message = `${source.name} holds an unfinished export; complete it, or end it with flotilla export <url> --detach`;
   throw new JobError("UNFINISHED_COPY", message, { outcome: "notDone" });
 }

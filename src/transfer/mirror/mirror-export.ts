@@ -30,16 +30,26 @@ export async function mirrorExport(
   const { job } = cutOver;
   const server = await options.openServer(job);
   await expectUsable(server);
-  if ((await new Target(job, client).peek()) !== undefined) {
+  const imported = await new Target(job, client).peek().catch((cause) => {
+    if (!(cause instanceof JobError && cause.code === "DENIED")) throw cause;
+    throw new JobError(cause.code, "--follow needs a user with all commands, keys and keyspaces", {
+      cause,
+      outcome: "notDone",
+    });
+  });
+  if (imported !== undefined) {
     const message =
-      "the cluster holds an unfinished import; complete it, or end it with flotilla import --detach";
+      "the cluster holds an unfinished import; complete it, or end it with flotilla import <url> --detach";
     throw new JobError("UNFINISHED_COPY", message, { outcome: "notDone" });
   }
-  const { clusterId } = await retrying(job, () => client.status());
+  const idOfCluster = async (): Promise<string> => (await retrying(job, () => client.status())).clusterId;
+  const clusterId = await idOfCluster();
   const own = { clusterId, run: runner.drawToken().toString(36) };
   const warnOfOmissions = omissionWarnerOf(job, client);
   let isMarked = false;
   const open: OpenSides = async (attempt, backlog, resources) => {
+    if ((await idOfCluster()) !== clusterId)
+      throw new JobError("OTHER_CLUSTER", "the address now leads to another cluster");
     const source = new ClusterStore(attempt, client);
     const target = resources.use(await RedisStore.open(attempt, server));
     const writer = new RedisWriter(resources.use(new Channel(await server.connect(0, attempt.signal))), own);
@@ -88,7 +98,7 @@ async function mark(
   if (isOwn && isUntouched(state)) job.warn("continuing the export; checking all keys");
   else if ((await hasKeys(target)) || (await target.libraries()).size > 0) {
     const reason = isOwn
-      ? `another client has written to ${target.name} since the last export, or it has failed over`
+      ? `another client has written to ${target.name} since the last export, or it has restarted or failed over`
       : `${target.name} has keys or functions`;
     await expectPermission(options, reason, "the server");
     state = await writer.read();

@@ -1,5 +1,6 @@
 /** `flotilla import --follow` from a server that refuses replication. */
 import { Client } from "../../client/cluster-client.ts";
+import { counted } from "../../lib/counted.ts";
 import { CutOver, expectPermission } from "../cut-over.ts";
 import { createIndex } from "../import/create-index.ts";
 import { dropIndex, dropIndexes } from "../import/follow/index-commands.ts";
@@ -21,6 +22,9 @@ import type { OpenSides } from "./sides.ts";
  * import may empty it.
  */
 export type Start = "continue" | "empty" | "replace";
+
+/** After a restart, a source with a smaller share of the copy's keys has probably lost its data. */
+const KEPT_SHARE_MIN = 0.75;
 
 /** Resolves when the copy is complete. */
 export async function mirrorImport(
@@ -45,7 +49,9 @@ export async function mirrorImport(
     const redis = resources.use(await RedisStore.open(attempt, source));
     const feed = await RedisFeed.open(attempt, redis, backlog, resources);
     if (target.state === undefined) await mark(job, target, source, start, options);
-    return { source: redis, feed, target: new ClusterStore(attempt, client), writer, copyIndexes };
+    const copy = new ClusterStore(attempt, client);
+    await noteRestart(job, target, redis, copy, options);
+    return { source: redis, feed, target: copy, writer, copyIndexes };
   };
   const result = await mirror(cutOver, open, options);
   if (!(await target.hasAllDatabases())) throw databaseDropped();
@@ -93,6 +99,29 @@ async function mark(
     savedMs: 0,
     positions: [],
   });
+}
+
+/** A source that has lost its data would have the scan delete the copy, which may be all that is left. */
+async function noteRestart(
+  job: Job,
+  target: Target,
+  redis: RedisStore,
+  copy: ClusterStore,
+  options: MirrorOptions,
+): Promise<void> {
+  const { source } = redis;
+  const runIds = (await Promise.all(source.primaries.map((_, primary) => source.facts(primary))))
+    .map(({ runId }) => runId)
+    .join();
+  const earlier = target.state!.runIds;
+  if (earlier !== undefined && earlier !== runIds) {
+    const [keys, copied] = await Promise.all([redis.estimateKeys(), copy.estimateKeys()]);
+    const news = `${source.name} has restarted or failed over, and has ${counted(keys, "key")}; the copy has about ${copied}`;
+    if (keys >= KEPT_SHARE_MIN * copied) job.warn(news);
+    else await expectPermission(options, news);
+  }
+  target.state = { ...target.state!, runIds };
+  await target.saveEverywhere();
 }
 
 /**

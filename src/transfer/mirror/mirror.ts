@@ -11,18 +11,15 @@
  *
  * A scan only lists keys in the same backlog, so each key is in at most one copy at a time.
  */
-import { quoteKey } from "../../../protocol/quote-key.ts";
 import { FlotillaError } from "../../client/errors.ts";
-import { bytesOfName } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
 import type { Consent, CutOver } from "../cut-over.ts";
 import type { Source } from "../import/follow/source.ts";
-import { wordsOf } from "../import/follow/units.ts";
 import { isUnreachable } from "../import/redis/redis-link.ts";
 import { type Job, JobError, waited } from "../job.ts";
 import { ALL_KEYS, Backlog } from "./backlog.ts";
 import { Copier } from "./copier.ts";
-import { differingLibraries } from "./difference.ts";
+import { LibraryCopier } from "./library-copier.ts";
 import { Omissions } from "./omissions.ts";
 import type { OpenSides, Sides } from "./sides.ts";
 import { extraKeys, hasKeys } from "./store.ts";
@@ -53,9 +50,8 @@ const FEED_EVERY_MS = 100;
 const VERIFY_EVERY_MS = 1000;
 /** A scan waits while this many of its keys are unfinished. */
 const SCANNED_KEYS_MAX = 3 * BATCH_KEYS;
-/** Scans for the keys of a type take at most this share of the time. */
+/** Scans for the keys of a type, and the copies of those keys, take at most this share of the time. */
 const TYPE_SCAN_SHARE = 1 / 10;
-const CAUGHT_UP_MS = 1000;
 /** The source counts as quiet if it takes no write for this long. */
 const QUIET_MS = 500;
 const RECONNECT_MS = 500;
@@ -123,8 +119,10 @@ class Attempt {
   readonly #backlog: Backlog;
   readonly #cutOver: CutOver;
   readonly #options: Reporter;
-  readonly #omissions: Omissions;
+  readonly #omittedKeys: Omissions;
+  readonly #omittedLibraries: Omissions;
   readonly #copier: Copier;
+  readonly #libraries: LibraryCopier;
   /** The entry of `Backlog.scans` that is running. */
   #scan: string | undefined;
   #scannedKeys = 0;
@@ -132,8 +130,6 @@ class Attempt {
   /** When the running `Feed.catchUp` began, and when the last finished one did. */
   #askedMs: number | undefined;
   #heardMs = Number.NEGATIVE_INFINITY;
-  /** Those of the source, when they were last copied. */
-  #libraries: ReadonlyMap<string, Uint8Array> | undefined;
   #lastVerification: Promise<void> = Promise.resolve();
 
   constructor(job: Job, sides: Sides, backlog: Backlog, cutOver: CutOver, options: Reporter) {
@@ -142,13 +138,16 @@ class Attempt {
     this.#sides = sides;
     this.#backlog = backlog;
     this.#cutOver = cutOver;
-    this.#omissions = new Omissions(job);
-    this.#copier = new Copier(job, sides, backlog, this.#omissions);
+    this.#omittedKeys = new Omissions(job);
+    this.#omittedLibraries = new Omissions(job);
+    this.#copier = new Copier(job, sides, backlog, this.#omittedKeys);
+    this.#libraries = new LibraryCopier(sides, this.#omittedLibraries);
   }
 
   /** Returns the number of keys. `stop` aborts the job. No write is in flight when this settles. */
   async run(stop: AbortController): Promise<number> {
-    const isTargetEmpty = !(await hasKeys(this.#sides.target));
+    const { source, target } = this.#sides;
+    const isTargetEmpty = !(await hasKeys(target));
     this.#scan = ALL_KEYS;
     const tasks = [
       this.#followUntilComplete(),
@@ -157,6 +156,9 @@ class Attempt {
       this.#copyLargeKeys(),
       this.#repeat(FEED_EVERY_MS, () => this.#hearFeed()),
       this.#repeat(VERIFY_EVERY_MS, () => this.#verify()),
+      ...[source, target].map((store) =>
+        this.#repeat(VERIFY_EVERY_MS, async () => await store.keepAlive?.()),
+      ),
     ];
     try {
       await Promise.race(tasks);
@@ -167,19 +169,24 @@ class Attempt {
     }
   }
 
+  get #omitted(): number {
+    return this.#omittedKeys.count + this.#omittedLibraries.count;
+  }
+
   get #lagMs(): number {
     const nowMs = this.#job.env.clock.nowMs();
     return Math.round(Math.max(this.#backlog.lagMs, nowMs - (this.#askedMs ?? nowMs)));
   }
 
   async #followUntilComplete(): Promise<void> {
-    const [backlog, cutOver] = [this.#backlog, this.#cutOver];
-    await this.#until(() => this.#scan !== ALL_KEYS && backlog.scanned === 0 && this.#lagMs < CAUGHT_UP_MS);
+    const cutOver = this.#cutOver;
+    await this.#until(() => this.#scan !== ALL_KEYS);
+    await this.#untilCopied();
     await this.#verify();
     await this.#sides.copyIndexes();
     const isFirst = !cutOver.hasCaughtUp;
     cutOver.hasCaughtUp = true;
-    if (isFirst) await this.#options.caughtUp(this.#omissions.count);
+    if (isFirst) await this.#options.caughtUp(this.#omitted);
     else this.#job.warn("caught up again");
     await this.#until(() => cutOver.isRequested);
     await this.#complete();
@@ -200,16 +207,15 @@ class Attempt {
       );
     };
     backlog.isUrgent = true;
-    await this.#until(() => isQuiet() && this.#scan === undefined && backlog.scans.size === 0);
-    // Keys that expire keep the backlog from becoming empty. They expire in the copy too.
-    const listedMs = clock.nowMs();
-    await this.#until(() => isQuiet() && !backlog.hasListedBy(listedMs));
+    const isDone = (): boolean =>
+      isQuiet() && this.#scan === undefined && backlog.scans.size === 0 && backlog.isEmpty;
+    await this.#until(isDone);
     await this.#sides.copyIndexes();
     await heard(Math.max(quietMs, clock.nowMs()));
     await this.#verify();
-    isQuiet();
-    if (this.#scan !== undefined || backlog.scans.size > 0) return this.#complete();
-    const { count } = this.#omissions;
+    // A key that is written in pieces must not be cut off.
+    await this.#until(isDone);
+    const count = this.#omitted;
     if (count === 0) return;
     throw new JobError(
       "BAD_INPUT",
@@ -258,6 +264,8 @@ class Attempt {
       () => this.#lagMs,
     );
     this.#scannedKeys = 0;
+    // A flush may have deleted these, and no scan would find them.
+    for (const name of this.#omittedKeys.names) backlog.addNamed(name);
     for (const database of await source.databases())
       this.#scannedKeys += await list(database, source.scan(database), !isTargetEmpty);
     // A copy that began before a flush of the source may still write its key.
@@ -269,14 +277,15 @@ class Attempt {
   }
 
   async #scanType(type: string): Promise<void> {
-    const [backlog, { clock }, { source, feed }] = [this.#backlog, this.#job.env, this.#sides];
+    const [backlog, { clock }, { source, feed, target }] = [this.#backlog, this.#job.env, this.#sides];
     const startMs = clock.nowMs();
     for (const database of await source.databases()) {
-      for await (const keys of feed.keysOfType!(database, type)) {
+      for await (const keys of feed.keysOfType!(database, type, target)) {
         for (const key of keys) backlog.addChanged(database, key);
         await this.#until(() => keys.length === 0 || backlog.size < SCANNED_KEYS_MAX);
       }
     }
+    await this.#untilCopied();
     this.#nextTypeScanMs = startMs + Math.max(ROUND_MS, (clock.nowMs() - startMs) / TYPE_SCAN_SHARE);
   }
 
@@ -308,42 +317,20 @@ class Attempt {
     this.#heardMs = startMs;
   }
 
-  /** Verifies the target, and copies the function libraries, which no feed reports. */
+  /** Verifies the target, and copies the function libraries. Calls take turns. */
   #verify(): Promise<void> {
     this.#lastVerification = this.#lastVerification.then(async () => {
       await this.#sides.writer.verify();
-      await this.#copyLibraries();
+      if (await this.#libraries.copy()) this.#backlog.wrote(() => "a change of the functions");
     });
     return this.#lastVerification;
   }
 
-  async #copyLibraries(): Promise<void> {
-    const { source, target, writer } = this.#sides;
-    const libraries = await source.libraries();
-    const changed = differingLibraries(libraries, this.#libraries ?? new Map());
-    if (this.#libraries !== undefined && changed.length === 0) return;
-    if (this.#libraries !== undefined) this.#backlog.wrote(() => "a change of the functions");
-    const copied = await target.libraries();
-    const differing = differingLibraries(libraries, copied);
-    const errors = new Map<string, string | undefined>();
-    // A function may have moved to another library, so all old libraries go first.
-    for (const name of differing.filter((name) => copied.has(name)))
-      errors.set(name, await writer.changeFunctions(wordsOf("FUNCTION", "DELETE", bytesOfName(name))));
-    for (const name of differing.filter((name) => libraries.has(name)))
-      errors.set(
-        name,
-        await writer.changeFunctions(wordsOf("FUNCTION", "LOAD", "REPLACE", libraries.get(name)!)),
-      );
-    const left = differingLibraries(libraries, await target.libraries());
-    for (const name of [...changed, ...differing]) {
-      const problem = left.includes(name) ? `${target.name} refused it: ${errors.get(name)}` : undefined;
-      this.#omissions.note(
-        `library ${name}`,
-        problem,
-        () => `the function library ${quoteKey(bytesOfName(name))}`,
-      );
-    }
-    this.#libraries = libraries;
+  /** Resolves when the changes that are listed now are copied, except those of keys that are put off. */
+  async #untilCopied(): Promise<void> {
+    const { clock } = this.#job.env;
+    const startMs = clock.nowMs();
+    while (this.#backlog.lagMs > clock.nowMs() - startMs) await this.#pause(ROUND_MS / 2);
   }
 
   async #repeat(intervalMs: number, task: () => Promise<void>): Promise<never> {

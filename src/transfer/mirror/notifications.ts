@@ -25,12 +25,15 @@ const PROBES = [
   ["d", ["JSON.SET", "$", "1"], "json.set"],
   ["$", ["SET", "1", "PX", "1"], "set"],
 ] as const;
+const ATTEMPTS_MAX = 3;
 /** After this time, the probe key has expired. */
 const EXPIRY_MS = 3;
 
 export class Notifications {
   readonly #job: Job;
   readonly #subscriber: Channel;
+  /** The probe has its own connection, because CLIENT PAUSE may hold it back. */
+  readonly #prober: Channel;
   readonly #listener: EventListener;
   readonly #probeKey: string;
   /** They wait for the replies to the subscriber's commands, in order. */
@@ -38,12 +41,19 @@ export class Notifications {
   /** The events of the probe key, and the kinds of channels on which they have come. */
   readonly #probed = new Set<string>();
   #probes: readonly (typeof PROBES)[number][] = PROBES;
+  #probing: Promise<unknown> | undefined;
   #failure: unknown;
 
   /** `probeKey` must belong to the primary, and pass `isOwnKey`. */
-  constructor(job: Job, link: RedisLink, probeKey: string, listener: EventListener) {
+  constructor(
+    job: Job,
+    [link, proberLink]: readonly [RedisLink, RedisLink],
+    probeKey: string,
+    listener: EventListener,
+  ) {
     this.#job = job;
     this.#subscriber = new Channel(link);
+    this.#prober = new Channel(proberLink);
     this.#probeKey = probeKey;
     this.#listener = listener;
     this.#receive().catch((error) => {
@@ -52,26 +62,41 @@ export class Notifications {
     });
   }
 
-  /**
-   * Subscribes, and throws unless all classes of notifications arrive. `writer` leads to the same primary.
-   */
-  async subscribe(writer: Channel): Promise<void> {
+  /** Subscribes, and throws unless all classes of notifications arrive. */
+  async subscribe(): Promise<void> {
     for (const pattern of [BY_EVENT, BY_KEY]) await this.#call("PSUBSCRIBE", pattern);
-    const refusal = await this.probe(writer);
+    const refusal = await this.#probe();
     if (refusal !== undefined) throw refusal;
     if (this.#probed.has("event")) await this.#call("PUNSUBSCRIBE", BY_KEY);
   }
 
   /** Resolves when the notifications of all earlier writes have arrived. They precede the reply to a PING. */
   async catchUp(): Promise<void> {
-    await this.#call("PING");
+    await Promise.all([this.#call("PING"), this.#probing === undefined && this.#prober.ask([["PING"]])]);
+  }
+
+  /**
+   * Tests the notifications again. If some are missing, `catchUp` throws from then on. A primary that refuses
+   * or pauses writes passes, because operators stop the writers in those ways.
+   */
+  probeAgain(): Promise<unknown> {
+    this.#probing ??= this.#probe().then(
+      () => {
+        this.#probing = undefined;
+      },
+      (error) => {
+        this.#failure ??= error;
+      },
+    );
+    return this.#probing;
   }
 
   /**
    * Writes the probe key in all ways, and throws if a notification is missing. Returns the error if the
    * primary refuses the writes.
    */
-  async probe(writer: Channel): Promise<JobError | undefined> {
+  async #probe(attempt = 1): Promise<JobError | undefined> {
+    const writer = this.#prober;
     const key = this.#probeKey;
     const probes = this.#probes;
     this.#probed.clear();
@@ -79,9 +104,9 @@ export class Notifications {
       ["DEL", key],
       [name, key, ...args],
     ]);
-    const replies = await writer.ask([["SELECT", "0"], ...commands]);
+    const replies = await writer.ask(commands);
     const errorOf = (at: number): string | undefined => {
-      const error = replies.slice(1 + 2 * at, 3 + 2 * at).find((reply) => reply instanceof ErrorReply);
+      const error = replies.slice(2 * at, 2 + 2 * at).find((reply) => reply instanceof ErrorReply);
       return error?.text;
     };
     this.#probes = probes.filter(([letter], at) => letter !== "d" || !errorOf(at)?.startsWith("ERR unknown"));
@@ -91,11 +116,8 @@ export class Notifications {
     if (error !== undefined) return writer.refusal(`the writes of the probe key ${key}`, error);
     await waited(this.#job, EXPIRY_MS, this.#job.signal);
     // A read makes the server notice the expiry.
-    await writer.ask([
-      ["SELECT", "0"],
-      ["EXISTS", key],
-    ]);
-    await this.catchUp();
+    await writer.ask([["EXISTS", key]]);
+    await this.#call("PING");
     const expected = [
       ["g", "del"],
       ...this.#probes.map(([letter, , event]) => [letter, event]),
@@ -103,10 +125,12 @@ export class Notifications {
     ];
     const missing = expected.filter(([, event]) => !this.#probed.has(event!)).map(([letter]) => letter);
     if (missing.length === 0) return undefined;
+    // A flush or an eviction may have removed the key before it expired.
+    if (attempt < ATTEMPTS_MAX) return this.#probe(attempt + 1);
     const which =
       missing.length === expected.length
         ? "no keyspace notifications"
-        : `no keyspace notifications of the classes ${missing.join("")}`;
+        : `no keyspace notifications of the classes ${missing.join(" ")}`;
     throw lacksNotifications(writer.link.name, which);
   }
 

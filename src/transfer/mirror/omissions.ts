@@ -2,7 +2,7 @@ import { type Job, JobError } from "../job.ts";
 
 const COUNT_MAX = 10_000;
 
-/** The keys and function libraries that a mirror cannot copy at present. Each is named once. */
+/** The keys, or the function libraries, that a mirror cannot copy at present. Each is named once. */
 export class Omissions {
   readonly #job: Job;
   readonly #names = new Set<string>();
@@ -13,6 +13,10 @@ export class Omissions {
 
   get count(): number {
     return this.#names.size;
+  }
+
+  get names(): readonly string[] {
+    return [...this.#names];
   }
 
   /** Records the result of a copy. `problem` is `undefined` after a success. */

@@ -3,15 +3,16 @@
  * only in the counters of INFO, which tell the command but not its key.
  */
 import { utf8 } from "../../lib/bytes.ts";
-import type { Words } from "../import/follow/units.ts";
-import { type Job, JobError } from "../job.ts";
+import { type Words, wordsOf } from "../import/follow/units.ts";
+import { plainOf } from "../index-info.ts";
+import { type Job, JobError, waited } from "../job.ts";
 import { ALL_KEYS, type Backlog } from "./backlog.ts";
 import { changeListenerOf } from "./change-listener.ts";
 import { type Channel, callCountsOf, counterOf, slotsMoved } from "./channel.ts";
 import { lacksNotifications, Notifications } from "./notifications.ts";
 import type { RedisStore } from "./redis-store.ts";
 import type { Feed } from "./sides.ts";
-import { OWN_PREFIX } from "./store.ts";
+import { OWN_PREFIX, type Store } from "./store.ts";
 
 interface Primary {
   readonly channel: Channel;
@@ -29,13 +30,18 @@ const UNREPORTED: readonly (readonly [commands: RegExp, type: string])[] = [
   [/^bf\.(add|madd|insert|reserve|loadchunk)$/, "MBbloom--"],
   // Flotilla lacks these types. The scan finds their keys, so that the mirror can name them.
   [/^cf\.(add|addnx|insert|insertnx|reserve|loadchunk)$/, "MBbloomCF"],
+  [/^vadd$/, "vectorset"],
+  [/^ts\.create$/, "TSDB-TYPE"],
   [/^cms\.init/, "CMSk-TYPE"],
   [/^topk\.reserve$/, "TopK-TYPE"],
   [/^tdigest\.(create|merge)$/, "TDIS-TYPE"],
 ];
+const XINFO_GROUPS = wordsOf("XINFO", "GROUPS");
 const SECTIONS = ["commandstats", "stats", "replication"];
 /** An operator may change the setting of notifications at any time. */
 const PROBE_EVERY_MS = 10_000;
+/** The cut-over waits this long for a probe. */
+const PROBE_MS_MAX = 1000;
 const SLOTS_EVERY_MS = 1000;
 
 export class RedisFeed implements Feed {
@@ -63,11 +69,11 @@ export class RedisFeed implements Feed {
     for (const [index, channel] of store.channels.entries()) {
       const info = await channel.info(...SECTIONS);
       expectPrimary(channel, info);
-      const link = resources.use(await store.source.connect(index, job.signal));
+      const connect = async () => resources.use(await store.source.connect(index, job.signal));
       const listener = changeListenerOf(backlog);
       const notifications = new Notifications(
         job,
-        link,
+        [await connect(), await connect()],
         probeKeyOf(job, store, index),
         (database, key, event) => {
           if (event === "evicted") primary.reportsEvictions = true;
@@ -75,7 +81,7 @@ export class RedisFeed implements Feed {
         },
       );
       const primary = { channel, notifications, info, reportsEvictions: false };
-      await notifications.subscribe(channel);
+      await notifications.subscribe();
       primary.info = await channel.info(...SECTIONS);
       if (callCountsOf(primary.info).size === 0)
         throw new JobError(
@@ -89,28 +95,38 @@ export class RedisFeed implements Feed {
 
   async catchUp(isFinal: boolean): Promise<void> {
     const nowMs = this.#job.env.clock.nowMs();
-    const probes = isFinal || nowMs >= this.#probedMs + PROBE_EVERY_MS;
-    if (probes) {
-      this.#probedMs = nowMs;
-      await this.#store.keepAlive();
+    if (isFinal || nowMs >= this.#askedForSlotsMs + SLOTS_EVERY_MS) {
+      this.#askedForSlotsMs = nowMs;
+      // After a failover, this also ends the connections to the former primary.
+      if (await this.#store.source.haveSlotsMoved()) throw slotsMoved();
     }
-    await Promise.all(this.#primaries.map((primary) => this.#catchUpWith(primary, probes)));
-    if (!isFinal && nowMs < this.#askedForSlotsMs + SLOTS_EVERY_MS) return;
-    this.#askedForSlotsMs = nowMs;
-    if (await this.#store.source.haveSlotsMoved()) throw slotsMoved();
+    if (isFinal || nowMs >= this.#probedMs + PROBE_EVERY_MS) {
+      this.#probedMs = nowMs;
+      const probed = Promise.all(this.#primaries.map(({ notifications }) => notifications.probeAgain()));
+      if (isFinal) await Promise.race([probed, waited(this.#job, PROBE_MS_MAX, this.#job.signal)]);
+    }
+    await Promise.all(this.#primaries.map((primary) => this.#catchUpWith(primary)));
   }
 
-  keysOfType(database: number, type: string): AsyncIterable<Words> {
-    return this.#store.scan(database, type);
+  async *keysOfType(database: number, type: string, target: Store): AsyncGenerator<Words, void> {
+    for await (const keys of this.#store.scan(database, type)) {
+      const stores = type === "stream" && keys.length > 0 ? [this.#store, target] : [];
+      const [own, copied] = await Promise.all(
+        stores.map((store) => store.ask(database, keys, [XINFO_GROUPS])),
+      );
+      const isSettled = (at: number): boolean => {
+        const positions = own && settledPositionsOf(own[at]![0]);
+        return positions !== undefined && positions === settledPositionsOf(copied![at]![0]);
+      };
+      yield keys.filter((_, at) => !isSettled(at));
+    }
   }
 
-  async #catchUpWith(primary: Primary, probes: boolean): Promise<void> {
+  async #catchUpWith(primary: Primary): Promise<void> {
     const { channel, notifications, info: before } = primary;
     const { name } = channel.link;
     const info = await channel.info(...SECTIONS);
     expectPrimary(channel, info);
-    // An operator who stops the writers may also make the server refuse the probe.
-    if (probes) await notifications.probe(channel);
     await notifications.catchUp();
     primary.info = info;
     const hasRisen = (counter: string): boolean => counterOf(info, counter) > counterOf(before, counter);
@@ -140,6 +156,17 @@ function expectPrimary({ link }: Channel, info: string): void {
       "UNAVAILABLE",
       `${link.name} is a replica, and refuses replication; the import needs the address of the primary`,
     );
+}
+
+/**
+ * Describes the consumer groups of a stream by a reply to XINFO GROUPS. Returns `undefined` if an entry is
+ * pending, because the reply does not show all changes of those.
+ */
+function settledPositionsOf(reply: unknown): string | undefined {
+  if (!Array.isArray(reply)) return undefined;
+  // Each group begins with the fields name, consumers, pending and last-delivered-id.
+  const groups = reply.map((group) => plainOf(group, utf8).slice(0, 8));
+  return groups.every((fields) => fields[5] === "0") ? JSON.stringify(groups) : undefined;
 }
 
 function probeKeyOf({ env }: Job, { source }: RedisStore, primary: number): string {

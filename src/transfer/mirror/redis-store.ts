@@ -14,7 +14,7 @@ import { baseMsOf, type Found, isOwnKey, readingCommands, type Store, storedKeyO
 /** Redis serves no other client while it collects the keys of a page. */
 const PAGE_KEYS = "500";
 const NO_DATABASE = /^ERR (DB index is out of range|SELECT is not allowed)/;
-const OF_ONE_KEY = /^(ERR |NOPERM .* to access )/;
+const OF_ONE_KEY = /^(ERR |WRONGTYPE |NOPERM .* to access )/;
 
 export class RedisStore implements Store {
   readonly name: string;
@@ -143,7 +143,6 @@ export class RedisStore implements Store {
     );
   }
 
-  /** Services close idle connections. */
   async keepAlive(): Promise<void> {
     await Promise.all([...this.channels, ...this.#largeChannels].map((channel) => channel.ask([["PING"]])));
   }

@@ -14,6 +14,7 @@ import type { KeyWrite, Writer } from "./sides.ts";
 /** What Redis holds before a transaction. */
 export interface ServerState {
   readonly mark: ExportMark | undefined;
+  readonly serverId: string;
   /** How many write commands it has run. */
   readonly writes: number;
 }
@@ -24,7 +25,7 @@ const OF_ONE_COMMAND = /^(ERR|WRONGTYPE|BUSYKEY|NOGROUP) /;
 
 export class RedisWriter implements Writer {
   readonly #channel: Channel;
-  readonly #own: Omit<ExportMark, "writes">;
+  readonly #own: Pick<ExportMark, "clusterId" | "run">;
   /** By name: whether a command writes. */
   readonly #isWrite = new Map<string, boolean>();
   #evictedKeys: number | undefined;
@@ -32,7 +33,7 @@ export class RedisWriter implements Writer {
   #lastTurn: Promise<unknown> = Promise.resolve();
 
   /** No one else may use `channel`. */
-  constructor(channel: Channel, own: Omit<ExportMark, "writes">) {
+  constructor(channel: Channel, own: Pick<ExportMark, "clusterId" | "run">) {
     this.#channel = channel;
     this.#own = own;
   }
@@ -83,7 +84,7 @@ export class RedisWriter implements Writer {
   #hasOtherWriters(): JobError {
     return new JobError(
       "REPLACED",
-      `another client has written to ${this.#channel.link.name}, or it has failed over. The export has stopped, so that it overwrites nothing`,
+      `another client has written to ${this.#channel.link.name}, or it has restarted or failed over. The export has stopped, so that it overwrites nothing`,
     );
   }
 
@@ -110,7 +111,11 @@ export class RedisWriter implements Writer {
         if (typeof state === "string") return writes.map(() => state);
         expect(state);
         const commands = left.flatMap((write) => write.commands);
-        const mark = encodeExportMark({ ...this.#own, writes: state.writes + commands.length + 1 });
+        const mark = encodeExportMark({
+          ...this.#own,
+          serverId: state.serverId,
+          writes: state.writes + commands.length + 1,
+        });
         const last: RedisCommand[] = [
           ["SELECT", "0"],
           isLast ? ["DEL", EXPORT_MARK] : ["SET", EXPORT_MARK, mark],
@@ -158,7 +163,7 @@ export class RedisWriter implements Writer {
       ["GET", EXPORT_MARK],
       ["SELECT", `${database}`],
       keys.length === 0 ? ["PING"] : ["WATCH", ...keys],
-      ["INFO", "commandstats", "stats"],
+      ["INFO", "commandstats", "stats", "server"],
     ]);
     if (selected instanceof ErrorReply && selected.text.startsWith("ERR DB index")) return selected.text;
     channel.accepted("SELECT", selected!);
@@ -170,7 +175,11 @@ export class RedisWriter implements Writer {
         "KEYSPACE_FULL",
         `${channel.link.name} evicts keys; raise its maxmemory, and run the command again`,
       );
-    return { mark: decodeExportMark(channel.accepted("GET", mark!)), writes: await this.#countWrites(text) };
+    return {
+      mark: decodeExportMark(channel.accepted("GET", mark!)),
+      serverId: /^run_id:(\w+)/m.exec(text)?.[1] ?? "",
+      writes: await this.#countWrites(text),
+    };
   }
 
   async #countWrites(info: string): Promise<number> {
@@ -194,7 +203,7 @@ export class RedisWriter implements Writer {
   }
 }
 
-/** Whether no client has written since the mark was set. A restart resets the count. */
-export function isUntouched({ mark, writes }: ServerState): boolean {
-  return writes === mark?.writes || writes === 0;
+/** Whether no client has written since the mark was set. After a restart, no count can tell. */
+export function isUntouched({ mark, serverId, writes }: ServerState): boolean {
+  return writes === mark?.writes && serverId === mark.serverId;
 }

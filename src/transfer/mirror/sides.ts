@@ -25,8 +25,8 @@ export interface Feed {
    * lost. `isFinal`: the result decides whether the copy is complete.
    */
   catchUp(isFinal: boolean): Promise<void>;
-  /** Yields the keys of a type that the feed has put into `Backlog.scans`. */
-  keysOfType?(database: number, type: string): AsyncIterable<Words>;
+  /** Yields the keys that may differ from `target`, of a type that the feed has put into `Backlog.scans`. */
+  keysOfType?(database: number, type: string, target: Store): AsyncIterable<Words>;
 }
 
 /** All methods throw if the mirror has lost its right to write. */

@@ -28,6 +28,8 @@ export interface Store {
   readLarge(database: number, key: Uint8Array): Promise<Found>;
   /** The code of the function libraries, by `nameOfBytes` of their names. */
   libraries(): Promise<ReadonlyMap<string, Uint8Array>>;
+  /** Keeps a server from closing idle connections. */
+  keepAlive?(): Promise<void>;
 }
 
 /** `undefined`: the key is missing. */
@@ -50,16 +52,12 @@ export type StoredKey = {
 export const TOO_LARGE = Symbol("too large");
 /** A key that takes more memory than this is read alone. */
 export const SMALL_BYTES_MAX = 256 * 1024;
-/** The size of a key if the store refuses MEMORY USAGE. */
-export const ASSUMED_BYTES = 16 * 1024;
 /** The beginning of the keys that a mirror keeps in Redis for itself. */
 export const OWN_PREFIX = "flotilla:mirror:";
 
-const BATCH_BYTES = 4 * 1024 * 1024;
 /** Flotilla lowers later deadlines. */
 const DEADLINE_MS_MAX = 2 ** 52;
 const NO_KEY = -2;
-const MEMORY_USAGE = wordsOf("MEMORY", "USAGE");
 const DUMP = wordsOf("DUMP");
 const PEXPIRETIME = wordsOf("PEXPIRETIME");
 const PTTL = wordsOf("PTTL");
@@ -67,32 +65,6 @@ const EXISTS = wordsOf("EXISTS");
 
 export function isOwnKey(key: Uint8Array): boolean {
   return key[0] === OWN_PREFIX.charCodeAt(0) && nameOfBytes(key).startsWith(OWN_PREFIX);
-}
-
-/**
- * The largest memory that each key takes in one of `stores`, or `undefined` if a store does not tell. This
- * costs little even for a large key.
- */
-export async function sizesOf(
-  stores: readonly Store[],
-  database: number,
-  keys: Words,
-): Promise<(number | undefined)[]> {
-  const replies = await Promise.all(stores.map((store) => store.ask(database, keys, [MEMORY_USAGE])));
-  return keys.map((_, at) => {
-    const sizes = replies.map((ofStore) => ofStore[at]![0]);
-    return sizes.some((size) => size instanceof Error) ? undefined : Math.max(...sizes.map(Number));
-  });
-}
-
-/** Divides small keys into batches for `readSmall`, so that their values fit into memory. */
-export function* inBatches<Item extends { readonly bytes: number }>(
-  items: readonly Item[],
-): Generator<Item[], void> {
-  for (let from = 0, to = 0; from < items.length; from = to) {
-    for (let bytes = 0; to < items.length && bytes < BATCH_BYTES; to++) bytes += items[to]!.bytes;
-    yield items.slice(from, to);
-  }
 }
 
 export async function readSmall(

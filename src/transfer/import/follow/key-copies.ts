@@ -8,7 +8,7 @@ import type { Job } from "../../job.ts";
 import type { CommandSender } from "../../stream-entries.ts";
 import type { Database, Target } from "./target.ts";
 import { type Words, wordsOf } from "./units.ts";
-import { commandsOfValue, restoring } from "./value-commands.ts";
+import { commandsOfValue, entryCommands, needsClaims, restoring } from "./value-commands.ts";
 
 /**
  * Pages are sized for the average element, but the large ones may be neighbors. So the size of the key is
@@ -46,21 +46,36 @@ export async function* piecesOfCopy(
   if (deadlineMs > 0) yield [wordsOf("PEXPIREAT", to, deadlineMs)];
 }
 
-/** A stream is held in memory, because `commandsOfValue` reads it several times. */
 export async function* piecesOfPages(
   to: Uint8Array,
   pages: AsyncIterable<Collection>,
 ): AsyncGenerator<Iterable<Words>, void> {
   yield [wordsOf("DEL", to)];
-  const elements: RdbEntry[] = [];
+  const held: RdbEntry[] = [];
   let stream: RdbStream | undefined;
   for await (const page of pages) {
-    if (page.type === "stream") {
-      elements.push(...page.elements);
-      stream = { ...page, elements };
-    } else yield commandsOfValue(to, () => page, undefined);
+    if (page.type !== "stream") {
+      yield commandsOfValue(to, () => page, undefined);
+      continue;
+    }
+    // `commandsOfValue` reads such a stream several times.
+    if (needsClaims(page.state())) held.push(...page.elements);
+    else
+      yield [
+        ...(stream === undefined ? withoutEntries(to, page).slice(0, -1) : []),
+        ...entryCommands(to, page.elements),
+      ];
+    stream = { ...page, elements: held };
   }
-  if (stream !== undefined) yield commandsOfValue(to, () => stream, undefined);
+  if (stream === undefined) return;
+  yield needsClaims(stream.state())
+    ? commandsOfValue(to, () => stream, undefined)
+    : withoutEntries(to, stream).slice(-1);
+}
+
+/** The commands that create the groups of a stream. The last one sets its counters. */
+function withoutEntries(key: Uint8Array, stream: RdbStream): Words[] {
+  return [...commandsOfValue(key, () => ({ ...stream, elements: [] }), undefined)];
 }
 
 /** Reads in blocks of the import, for which no key or field has expired. */

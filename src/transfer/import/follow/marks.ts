@@ -14,6 +14,8 @@ export interface CopyState {
   readonly phase: "loading" | "following" | "mirroring" | "complete";
   /** The address of a mirror's source. */
   readonly source?: string;
+  /** The `run_id` of each primary of a mirror's source. */
+  readonly runIds?: string;
   /** Changes when hash slots of the source move. */
   readonly layout: string;
   readonly savedMs: number;

@@ -3,6 +3,7 @@ import { compareIds, formatId, MIN_ID, type StreamId } from "../../../data/strea
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { encodePayload, resultOf } from "../../../redis/rdb/dump-payload.ts";
 import type {
+  RdbEntry,
   RdbGroup,
   RdbHash,
   RdbPending,
@@ -107,8 +108,8 @@ function* commandsOfStream(key: Uint8Array, open: () => RdbStream): Generator<Wo
   );
   for (const id of trimmed) yield wordsOf("XADD", key, formatId(id), "", "");
   let length = 0;
-  for (const { id, fields } of open().elements) {
-    yield wordsOf("XADD", key, formatId(id)).concat(fields);
+  for (const command of entryCommands(key, open().elements)) {
+    yield command;
     length++;
   }
   for (const { name, consumers } of groups) {
@@ -128,6 +129,16 @@ function* commandsOfStream(key: Uint8Array, open: () => RdbStream): Generator<Wo
     "MAXDELETEDID",
     formatId(maxDeletedId),
   );
+}
+
+export function* entryCommands(key: Uint8Array, entries: Iterable<RdbEntry>): Generator<Words, void> {
+  for (const { id, fields } of entries) yield wordsOf("XADD", key, formatId(id)).concat(fields);
+}
+
+/** Whether a stream has too many pending entries for RESTORE. */
+export function needsClaims({ groups }: Pick<RdbStreamState, "groups">): boolean {
+  const consumers = groups.flatMap((group) => group.consumers);
+  return consumers.reduce((sum, { pending }) => sum + pending.length, 0) > RESTORED_PENDING_MAX;
 }
 
 /** Entries that were delivered together share a command. */
@@ -153,8 +164,8 @@ function claimedEntries(
   groups: readonly RdbGroup[],
   open: () => RdbStream,
 ): { readonly claimed: ReadonlySet<string>; readonly trimmed: readonly StreamId[] } {
+  if (!needsClaims({ groups })) return { claimed: new Set(), trimmed: [] };
   const pending = groups.flatMap(({ consumers }) => consumers.flatMap((consumer) => consumer.pending));
-  if (pending.length <= RESTORED_PENDING_MAX) return { claimed: new Set(), trimmed: [] };
   const ids = new Map(pending.map(({ id }) => [formatId(id), id]));
   const [first] = open().elements;
   const trimmed = [...ids.values()].filter((id) => first === undefined || compareIds(id, first.id) < 0);

@@ -1,0 +1,54 @@
+import { quoteKey } from "../../../protocol/quote-key.ts";
+import { bytesOfName } from "../../lib/bytes.ts";
+import { wordsOf } from "../import/follow/units.ts";
+import { JobError } from "../job.ts";
+import { differingLibraries } from "./difference.ts";
+import type { Omissions } from "./omissions.ts";
+import type { Sides } from "./sides.ts";
+
+type Libraries = ReadonlyMap<string, Uint8Array>;
+
+/** Copies the function libraries of a mirror's source, which no feed reports. */
+export class LibraryCopier {
+  readonly #sides: Sides;
+  readonly #omissions: Omissions;
+  /** What both stores had after the last copy. */
+  #known: { readonly source: Libraries; readonly target: Libraries } | undefined;
+
+  constructor(sides: Sides, omissions: Omissions) {
+    this.#sides = sides;
+    this.#omissions = omissions;
+  }
+
+  /** Returns whether the source's libraries have changed since the last call. */
+  async copy(): Promise<boolean> {
+    const { source, target, writer } = this.#sides;
+    const known = this.#known;
+    const [libraries, copied] = await Promise.all([source.libraries(), target.libraries()]);
+    // The import marks do not protect functions.
+    if (known !== undefined && differingLibraries(copied, known.target).length > 0)
+      throw new JobError(
+        "REPLACED",
+        `another client has changed the functions of ${target.name}; another run would replace them`,
+      );
+    const changed = differingLibraries(libraries, known?.source ?? new Map());
+    if (known !== undefined && changed.length === 0) return false;
+    const differing = differingLibraries(libraries, copied);
+    const errors = new Map<string, string | undefined>();
+    // A function may have moved to another library, so all old libraries go first.
+    for (const name of differing.filter((name) => copied.has(name)))
+      errors.set(name, await writer.changeFunctions(wordsOf("FUNCTION", "DELETE", bytesOfName(name))));
+    for (const name of differing.filter((name) => libraries.has(name)))
+      errors.set(
+        name,
+        await writer.changeFunctions(wordsOf("FUNCTION", "LOAD", "REPLACE", libraries.get(name)!)),
+      );
+    this.#known = { source: libraries, target: await target.libraries() };
+    const left = differingLibraries(libraries, this.#known.target);
+    for (const name of [...changed, ...differing]) {
+      const problem = left.includes(name) ? `${target.name} refused it: ${errors.get(name)}` : undefined;
+      this.#omissions.note(name, problem, () => `the function library ${quoteKey(bytesOfName(name))}`);
+    }
+    return known !== undefined;
+  }
+}
