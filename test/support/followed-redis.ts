@@ -47,7 +47,7 @@ class Following extends CommandProcess {
       "the command catches up",
       () => this.out.includes("caught up") || this.process.exitCode !== null,
     );
-    await this.says(/caught up/);
+    expect(this.out, this.err).toContain("caught up");
   }
 
   /** Waits until the command has caught up, and presses Ctrl-C. */

@@ -99,6 +99,13 @@ test.each(["all.jsonl", "all.rdb"])("an export to %s is imported unchanged", asy
   ]);
 });
 
+test("two tasks of an import may open a new database at the same time", async () => {
+  await using copy = await startNode();
+  const target = new Target(testJob(), copy.client);
+  const databases = await Promise.all([target.database(5), target.database(5)]);
+  expect(databases.map(({ client }) => client.keyspaceName)).toEqual(["5", "5"]);
+});
+
 test("a mirror copies and checks both types, also in pages", async () => {
   await using from = await startNode();
   await using copy = await startNode({ shards: 2, groups: 2 });

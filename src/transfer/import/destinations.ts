@@ -63,13 +63,20 @@ export class Destinations {
 
   async #open(name: string, options: KeyspaceOptions | undefined): Promise<Destination | string> {
     if (!isKeyspaceName(name)) return `${JSON.stringify(name)} is not a valid name for a keyspace`;
-    let keyspace = (await this.#client.listKeyspaces()).find((other) => other.name === name);
+    const find = async () => (await this.#client.listKeyspaces()).find((other) => other.name === name);
+    let keyspace = await find();
     if (keyspace === undefined) {
       if (options === undefined)
         return `there is no keyspace ${JSON.stringify(name)}; create it with keyspace create`;
       const conflicts = options.mode === "quorum" ? (options.conflicts ?? "lww") : undefined;
       if (this.#isDryRun) return { name, client: undefined, conflicts };
-      keyspace = await this.#client.createKeyspace(name, options);
+      try {
+        keyspace = await this.#client.createKeyspace(name, options);
+      } catch (error) {
+        // Another task or process may have created it meanwhile.
+        keyspace = isRejection(error) ? await find() : undefined;
+        if (keyspace === undefined) throw error;
+      }
     }
     const client = await this.#client.keyspace(name);
     return { name, client, keys: keyRunnerOf(client, keyspace), conflicts: keyspace.quorum?.conflicts };
