@@ -298,6 +298,24 @@ describe.skipIf(usualPeer === undefined)("import --follow without replication", 
     await expectCopyOf(usualPeer!, [redis], cluster());
   });
 
+  test("does not mistake the deletions of a client of Valkey for expiry", async () => {
+    const program = peerNamed("Valkey 9.1");
+    if (program === undefined) return;
+    await using redis = await startPeer(program, ...MANAGED_OPTIONS);
+    await run(
+      redis.client,
+      numbers(1000).map((i) => ["SET", i, i]),
+    );
+    await using follow = await following(redis.url);
+    follow.process.kill("SIGINT");
+    let deleted = 0;
+    await eventually("the end of the import", async () => {
+      await redis.client.call("EXPIRE", `${deleted++}`, "0");
+      return follow.process.exitCode !== null;
+    });
+    await follow.fails(/still takes writes, such as EXPIRE/);
+  });
+
   test("completes the copy of a server that has paused its writes", async () => {
     await using redis = await start();
     await using follow = await following(redis.url);
@@ -335,11 +353,13 @@ describe.skipIf(usualPeer === undefined)("import --follow without replication", 
     }
   });
 
-  test("stops if a client changes the functions of the cluster", async () => {
+  test("stops if a client changes the functions of the cluster, also during a reconnection", async () => {
     await using redis = await start();
     await using follow = await following(redis.url);
+    follow.process.kill("SIGSTOP");
+    await run(redis.client, [["CLIENT", "KILL", "TYPE", "normal"]]);
     await ask("FUNCTION", "LOAD", LIBRARY);
-    follow.process.kill("SIGINT");
+    follow.process.kill("SIGCONT");
     await follow.fails(/another client has changed the functions of the cluster/);
   });
 

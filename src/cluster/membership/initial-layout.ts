@@ -63,7 +63,12 @@ export function conflictOfGroups(own: PeerHello, other: PeerHello): string | und
 }
 
 function conflictOfPreset(whole: PeerHello, other: PeerHello): string | undefined {
-  if (!whole.splitsOnRequest || whole.settings.groups !== "auto" || other.members.length === 0)
+  if (
+    !whole.splitsOnRequest ||
+    whole.settings.groups !== "auto" ||
+    whole.members.length === 0 ||
+    other.members.length === 0
+  )
     return undefined;
   const { program, groups } = offerIn(other);
   const { level, since } = levelOf("initialAutoSplit");

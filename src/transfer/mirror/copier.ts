@@ -113,12 +113,16 @@ export class Copier {
       // A key that is listed again will be checked then. Its pages may have come from different moments.
       if (this.#backlog.hasChanged(pending) && (errors[at] === undefined || isRead)) this.#finish(pending);
       else if (errors[at] === undefined) written.push(copy);
+      else if (isRead) this.#fail(pending, errors[at]);
       else this.#finish(pending, errors[at]);
     }
-    for (const [{ pending }, problem] of await this.#finishEqual(written, read)) {
-      if (++pending.failures < FAILURES_MAX) this.#backlog.retry(pending);
-      else this.#finish(pending, problem);
-    }
+    for (const [{ pending }, problem] of await this.#finishEqual(written, read)) this.#fail(pending, problem);
+  }
+
+  /** Another attempt may succeed, for example if the key has expired while it was read. */
+  #fail(pending: Pending, problem: string): void {
+    if (++pending.failures < FAILURES_MAX) this.#backlog.retry(pending);
+    else this.#finish(pending, problem);
   }
 
   /** Compares the keys with the target. Returns those that differ, each with a description. */

@@ -23,8 +23,8 @@ import type { OpenSides } from "./sides.ts";
  */
 export type Start = "continue" | "empty" | "replace";
 
-/** After a restart, a source with a smaller share of the copy's keys has probably lost its data. */
-const KEPT_SHARE_MIN = 0.75;
+/** After a restart, a primary that lacks a larger share of its keys has probably lost its data. */
+const LOST_SHARE_MAX = 0.25;
 
 /** Resolves when the copy is complete. */
 export async function mirrorImport(
@@ -117,7 +117,7 @@ async function noteRestart(
   if (earlier !== undefined && earlier !== runIds) {
     const [keys, copied] = await Promise.all([redis.estimateKeys(), copy.estimateKeys()]);
     const news = `${source.name} has restarted or failed over, and has ${counted(keys, "key")}; the copy has about ${copied}`;
-    if (keys >= KEPT_SHARE_MIN * copied) job.warn(news);
+    if (copied - keys <= (LOST_SHARE_MAX * copied) / source.primaries.length) job.warn(news);
     else await expectPermission(options, news);
   }
   target.state = { ...target.state!, runIds };

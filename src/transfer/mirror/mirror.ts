@@ -19,7 +19,7 @@ import { isUnreachable } from "../import/redis/redis-link.ts";
 import { type Job, JobError, waited } from "../job.ts";
 import { ALL_KEYS, Backlog } from "./backlog.ts";
 import { Copier } from "./copier.ts";
-import { LibraryCopier } from "./library-copier.ts";
+import { type CopiedLibraries, LibraryCopier } from "./library-copier.ts";
 import { Omissions } from "./omissions.ts";
 import type { OpenSides, Sides } from "./sides.ts";
 import { extraKeys, hasKeys } from "./store.ts";
@@ -63,6 +63,7 @@ const PATIENCE_MS = 5 * 60_000;
  */
 export async function mirror(cutOver: CutOver, open: OpenSides, options: Reporter): Promise<MirrorResult> {
   const outer = cutOver.job;
+  const copied: CopiedLibraries = {};
   let writes = 0;
   const { clock } = outer.env;
   let lostMs: number | undefined;
@@ -76,7 +77,7 @@ export async function mirror(cutOver: CutOver, open: OpenSides, options: Reporte
       sides = await open(job, backlog, resources);
       if (lostMs !== undefined) job.warn("connected again; checking all keys");
       reported = "";
-      const keys = await new Attempt(job, sides, backlog, cutOver, options).run(stop);
+      const keys = await new Attempt(job, sides, backlog, cutOver, options, copied).run(stop);
       return { keys, writes: writes + backlog.writes };
     } catch (error) {
       outer.signal.throwIfAborted();
@@ -132,7 +133,14 @@ class Attempt {
   #heardMs = Number.NEGATIVE_INFINITY;
   #lastVerification: Promise<void> = Promise.resolve();
 
-  constructor(job: Job, sides: Sides, backlog: Backlog, cutOver: CutOver, options: Reporter) {
+  constructor(
+    job: Job,
+    sides: Sides,
+    backlog: Backlog,
+    cutOver: CutOver,
+    options: Reporter,
+    copied: CopiedLibraries,
+  ) {
     this.#options = options;
     this.#job = job;
     this.#sides = sides;
@@ -141,7 +149,7 @@ class Attempt {
     this.#omittedKeys = new Omissions(job);
     this.#omittedLibraries = new Omissions(job);
     this.#copier = new Copier(job, sides, backlog, this.#omittedKeys);
-    this.#libraries = new LibraryCopier(sides, this.#omittedLibraries);
+    this.#libraries = new LibraryCopier(sides, this.#omittedLibraries, copied);
   }
 
   /** Returns the number of keys. `stop` aborts the job. No write is in flight when this settles. */
@@ -279,6 +287,8 @@ class Attempt {
   async #scanType(type: string): Promise<void> {
     const [backlog, { clock }, { source, feed, target }] = [this.#backlog, this.#job.env, this.#sides];
     const startMs = clock.nowMs();
+    // A copy that has read an older state could replace a key after the feed has found it equal.
+    await this.#until(() => !backlog.hasTakenBy(startMs));
     for (const database of await source.databases()) {
       for await (const keys of feed.keysOfType!(database, type, target)) {
         for (const key of keys) backlog.addChanged(database, key);

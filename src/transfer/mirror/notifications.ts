@@ -25,6 +25,8 @@ const PROBES = [
   ["d", ["JSON.SET", "$", "1"], "json.set"],
   ["$", ["SET", "1", "PX", "1"], "set"],
 ] as const;
+/** CLIENT PAUSE may hold a probe back for this long. The other connections notice a silent server. */
+const PAUSE_MS_MAX = 24 * 3_600_000;
 const ATTEMPTS_MAX = 3;
 /** After this time, the probe key has expired. */
 const EXPIRY_MS = 3;
@@ -67,6 +69,7 @@ export class Notifications {
     for (const pattern of [BY_EVENT, BY_KEY]) await this.#call("PSUBSCRIBE", pattern);
     const refusal = await this.#probe();
     if (refusal !== undefined) throw refusal;
+    this.#prober.link.silenceMsMax = PAUSE_MS_MAX;
     if (this.#probed.has("event")) await this.#call("PUNSUBSCRIBE", BY_KEY);
   }
 

@@ -36,6 +36,8 @@ const UNREPORTED: readonly (readonly [commands: RegExp, type: string])[] = [
   [/^topk\.reserve$/, "TopK-TYPE"],
   [/^tdigest\.(create|merge)$/, "TDIS-TYPE"],
 ];
+/** With a time in the past, Valkey reports these writes only as an expiry. */
+const MAY_EXPIRE = /^h?(p?expire(at)?|getex|setex)$/;
 const XINFO_GROUPS = wordsOf("XINFO", "GROUPS");
 const SECTIONS = ["commandstats", "stats", "replication"];
 /** An operator may change the setting of notifications at any time. */
@@ -136,13 +138,10 @@ export class RedisFeed implements Feed {
       this.#backlog.scans.set(ALL_KEYS, `the statistics of ${name} were reset`);
     const earlier = callCountsOf(before);
     for (const [command, calls] of callCountsOf(info)) {
-      const type =
-        calls === earlier.get(command)
-          ? undefined
-          : UNREPORTED.find(([commands]) => commands.test(command))?.[1];
-      if (type === undefined || calls === 0) continue;
-      this.#backlog.scans.set(type, `${name} has run ${command.toUpperCase()}`);
-      this.#backlog.wrote(() => command.toUpperCase());
+      if (calls === (earlier.get(command) ?? 0) || calls === 0) continue;
+      const type = UNREPORTED.find(([commands]) => commands.test(command))?.[1];
+      if (type !== undefined) this.#backlog.scans.set(type, `${name} has run ${command.toUpperCase()}`);
+      if (type !== undefined || MAY_EXPIRE.test(command)) this.#backlog.wrote(() => command.toUpperCase());
     }
   }
 }

@@ -48,6 +48,8 @@ const LF = 0x0a;
 
 export class RedisLink {
   readonly name: string;
+  /** How long a reply may take, once the server has sent one. */
+  silenceMsMax = SILENCE_MS_MAX;
   readonly #job: Job;
   readonly #temporaryDirectory: string;
   readonly #connection: Connection;
@@ -203,7 +205,7 @@ export class RedisLink {
   async #nextChunk(): Promise<void> {
     while (this.#queue.length === 0) {
       if (this.#failure === undefined) this.#connection.resume();
-      await this.#event(this.#hasReplied ? SILENCE_MS_MAX : CONNECT_MS_MAX);
+      await this.#event(this.#hasReplied ? this.silenceMsMax : CONNECT_MS_MAX);
     }
     this.#chunk = this.#queue.shift()!;
     this.#queuedBytes -= this.#chunk.length;
