@@ -9,7 +9,7 @@ import type { NodeId } from "../../protocol/ids.ts";
 import type { Clock } from "../env/env.ts";
 
 /** Each announcing ping excuses this much silence. */
-const EXCUSED_MS = 10_000;
+export const EXCUSED_MS = 10_000;
 /** A pause counts for at most this long, and all pauses together extend a timeout by at most as much. */
 const PAUSE_MS_MAX = 60_000;
 /** A node announces a pause after it has been blocked for up to this long. */

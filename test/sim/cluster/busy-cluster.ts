@@ -54,6 +54,8 @@ export type Busy = Awaited<ReturnType<typeof startBusy>>;
 export async function startBusy(name: string, { groups = 1, isRemote, ...variation }: Layout) {
   const cluster = await SeveralGroups.start(testSeed(name), groups, {
     costFactor: COST_FACTOR,
+    // `counting` takes the interpreter's time for a loop.
+    compileScripts: "off",
     ...variation,
   });
   const { clock, machines } = cluster;

@@ -19,6 +19,8 @@ const POLL_MS = 20;
 const WRITES_MS = 300;
 /** How long commits are delayed, so that executed writes pile up on the leader. */
 const PENDING_MS = 240;
+/** A transfer of the leadership is requested again after this time. */
+const TRANSFER_MS = 2000;
 
 /**
  * Takes a group through each event that the state of its write path must survive, always with writes in
@@ -101,7 +103,9 @@ export class PendingWrites {
   async #transferTo(machine: SimulatedMachine): Promise<void> {
     const to = nodeId(machine.name);
     while (!leads(machine)) {
-      await machine.execute({ kind: "transferLeader", to, shard: SHARD, forwarded: false }, "forward");
+      const request = { kind: "transferLeader", to, shard: SHARD, forwarded: false } as const;
+      // A failed transfer is answered by its timeout, which stands still while nodes announce pauses.
+      await Promise.race([machine.execute(request, "forward"), this.#pause(TRANSFER_MS)]);
       await this.#pause(POLL_MS);
     }
   }

@@ -10,7 +10,13 @@ export type Choices = Pick<
   Partial<
     Pick<
       MachineOptions,
-      "sizes" | "redisReads" | "pipelineOrder" | "costFactor" | "autoRebuild" | "repairsLeaderless"
+      | "sizes"
+      | "redisReads"
+      | "pipelineOrder"
+      | "costFactor"
+      | "autoRebuild"
+      | "repairsLeaderless"
+      | "compileScripts"
     >
   > &
   Partial<Pick<SimulatedMachine, "program">>;
