@@ -24,7 +24,7 @@ export function planExportFollow(location: string, options: Options): JobAction 
     return undefined;
   }
   if (options.follow === undefined && options.detach === undefined)
-    throw new UsageError("An export to a Redis server needs --follow.");
+    throw new UsageError("An export to a Redis server needs --follow. Without it, name a local file.");
   const other = ["format", "prefix", "replace"].find((name) => options[name] !== undefined);
   if (other !== undefined) throw new UsageError(`--${other} cannot be combined with --follow or --detach.`);
   const openServer = serverOpener(options, "redis");
