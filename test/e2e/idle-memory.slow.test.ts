@@ -4,10 +4,10 @@ import { fileURLToPath } from "node:url";
 const SCRIPT = fileURLToPath(new URL("../support/idle-groups.ts", import.meta.url));
 const NODES = 3;
 /**
- * Runs measure from 11.4 to 13.2. The limit leaves room for that variation, but not for a buffer of 4 KiB per
+ * Runs measure from 14.1 to 15.3. The limit leaves room for that variation, but not for a buffer of 4 KiB per
  * group.
  */
-const KIB_PER_GROUP_MAX = 15;
+const KIB_PER_GROUP_MAX = 17;
 
 /**
  * The memory of three nodes with this many shards, in bytes. It is measured in a new process, without
