@@ -145,7 +145,10 @@ export class ProgressChecks {
    */
   #healthyMajority(group: GroupId, held: readonly Held[]): readonly SimulatedMachine[] | undefined {
     const { faults } = this.#options;
-    const healthy = held.filter(({ machine }) => faults.spares(machine) && canWrite(machine));
+    // A replica takes no entries while its engine flushes a snapshot, which is slow on a slow machine.
+    const healthy = held.filter(
+      ({ machine, replica }) => faults.spares(machine) && canWrite(machine) && !replica.isInstalling,
+    );
     for (let chosen = 2 ** healthy.length - 1; chosen > 0; chosen--) {
       const some = healthy.filter((_, at) => chosen & (1 << at));
       const machines = some.map(({ machine }) => machine);
