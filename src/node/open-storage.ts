@@ -5,7 +5,7 @@ import type { Identity } from "../cluster/membership/identity.ts";
 import { DEFAULT_LOG_STORE_OPTIONS, LogStore } from "../replica/log/log-store.ts";
 import { SealTracker } from "../replica/seal-tracker.ts";
 import { ApplyBuffer } from "../replica/state/apply-buffer.ts";
-import { ENGINE_LIMITS } from "../replica/state/engine-keys.ts";
+import { DATA_PREFIX_BYTES, ENGINE_LIMITS } from "../replica/state/engine-keys.ts";
 import { openLsm } from "../storage/lsm.ts";
 import type { Damage } from "../storage/storage-error.ts";
 import { DiskReads } from "../storage/table/disk-reads.ts";
@@ -28,7 +28,13 @@ export async function openStorage(
   const disk = new DiskReads(env.clock, env.log);
   const seals = new SealTracker();
   const { compression } = services.settings;
-  const engineOptions = { ...ENGINE_LIMITS, compression, ...services.options.engine, onFatal };
+  const engineOptions = {
+    ...ENGINE_LIMITS,
+    sectionPrefixBytes: DATA_PREFIX_BYTES,
+    compression,
+    ...services.options.engine,
+    onFatal,
+  };
   const damage = new DamageRecord(env, dataDirectory);
   const onDamage = (found: Damage): void => damage.found("engine", found);
   const kept = new KeptFiles(env, dataDirectory, "damaged");

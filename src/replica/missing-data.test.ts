@@ -11,7 +11,7 @@ test.each([
   const state = { hasData: true, index: 0, loseData: mock() };
   const missing = new MissingData(
     { self: n1, damage: { isSupported: () => true }, log: { warn() {} } } as never,
-    { core, state, installer: { cancel() {} }, close() {}, wake() {} } as never,
+    { core, state, close() {}, wake() {} } as never,
   );
   expect(missing.tryLose()).toBe(givesUp);
   expect(state.loseData).toHaveBeenCalledTimes(Number(givesUp));

@@ -27,7 +27,7 @@ interface Parts {
   readonly log: Pick<GroupLog, "base" | "compacted">;
   readonly state: AppliedState;
   readonly installer: SnapshotInstaller;
-  /** Refuses the requests that wait for this replica. */
+  /** Refuses the requests that wait for this replica, and drops an arriving snapshot. */
   readonly close: () => void;
   /** Called when the applied index has gone back. */
   readonly rewound: () => void;
@@ -64,10 +64,9 @@ export class MissingData {
 
   /** Gives up the data, and the part of a snapshot that has arrived. */
   lose(): void {
-    const { core, state, installer, close, wake } = this.#parts;
+    const { core, state, close, wake } = this.#parts;
     state.loseData();
     core.isSuspended = true;
-    installer.cancel();
     close();
     wake();
   }

@@ -170,6 +170,32 @@ export interface SealListener {
   flushed(seal: number): void;
 }
 
+/**
+ * Sorted data on its way into the last level (`import/table-import.ts`). Until it has ended, the caller must
+ * not write to its ranges, and what a read, a new snapshot or a new iterator finds there is unspecified.
+ */
+export interface TableImport {
+  /**
+   * Begins the next range, which must lie after the earlier ones. Returns `false`, and changes nothing, if
+   * the store still holds an entry or a tombstone of that range, or is damaged.
+   */
+  addRange(gte: Uint8Array, lt: Uint8Array): boolean;
+  /** Copies a batch of puts. All keys of an import must ascend, and lie in the range that was added last. */
+  write(batch: WriteBatch): void;
+  /** Whether so many tables wait to be written that the caller should wait for `onProgress`. */
+  readonly isBusy: boolean;
+  /**
+   * Resolves when all data is visible, and durable with all earlier writes. A crash leaves all of it or none.
+   * Rejects after `cancel`, with `CORRUPT` if a damaged table is in the way, and as `flush` does.
+   */
+  finish(): Promise<void>;
+  /**
+   * Discards the data, unless `finish` has resolved. If the data was about to become visible, it is deleted
+   * as by an unlogged write.
+   */
+  cancel(): void;
+}
+
 export type WritePressure = "none" | "slow" | "stop";
 
 /** The backlog that slows writers down: flushes, or compactions. */
@@ -281,6 +307,10 @@ export interface Engine {
    * then calls `sealIfFull`.
    */
   writeUnlogged(batch: WriteBatch): void;
+  /** `onProgress` is called whenever `TableImport.isBusy` may have ended. */
+  beginImport(onProgress: () => void): TableImport;
+  /** A range with fewer bytes is not worth tables of its own. */
+  readonly importBytesMin: number;
   /**
    * Seals the memtable if it has reached its limit. Writers of unlogged batches call this between batches.
    * `heldBytes` count as part of the memtable: the writer holds them back until `SealListener.beforeSeal`.

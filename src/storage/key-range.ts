@@ -18,6 +18,11 @@ export function keyRange({ smallestKey, largestKey, largestKeyIncluded }: KeyRan
   return { smallestKey, largestKey, largestKeyIncluded };
 }
 
+/** The keys from `gte` up to, but not including, `lt`. */
+export function rangeBetween(gte: Uint8Array, lt: Uint8Array): KeyRange {
+  return { smallestKey: gte, largestKey: lt, largestKeyIncluded: false };
+}
+
 /** Whether the whole range is below `key`. */
 export function endsBefore(range: KeyRange, key: Uint8Array): boolean {
   const order = compareBytes(range.largestKey, key);

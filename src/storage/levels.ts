@@ -6,15 +6,15 @@
  * the tables that it reads. The file of a dropped table is removed when its last holder releases it.
  */
 
-import { assert } from "../lib/assert.ts";
+import { assert, broken } from "../lib/assert.ts";
 import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
 import { type Attributes, copyAttributes } from "./attributes.ts";
 import { Entry, isGone, SEQUENCE_MAX } from "./entry.ts";
-import type { Cursor } from "./iterator/cursor.ts";
+import { type Cursor, hasEntryIn } from "./iterator/cursor.ts";
 import { LevelCursor } from "./iterator/level-cursor.ts";
 import { SkippingCursor } from "./iterator/skipping-cursor.ts";
 import type { KeyLottery } from "./key-lottery.ts";
-import { endsBefore } from "./key-range.ts";
+import { endsBefore, type KeyRange, overlap } from "./key-range.ts";
 import { type KeyTraceStep, settles, verdictOf } from "./key-trace.ts";
 import type { TableMeta } from "./manifest/manifest.ts";
 import { LEVELS } from "./manifest/manifest.ts";
@@ -97,6 +97,8 @@ export class Levels {
       kept[meta.level]!.push(moved ?? new Table(meta, this.#cache));
     }
     const levels = kept.map((tables, level) => tables.sort(level === 0 ? newestFirst : byKey));
+    for (const level of new Set(added.map((meta) => meta.level)))
+      if (level > 0) assertDisjoint(levels[level]!);
     for (const table of gone.values()) table!.drop();
     for (const { largestSequence } of added) {
       if (largestSequence <= this.#largestSequence) continue;
@@ -263,6 +265,19 @@ export class Levels {
     };
   }
 
+  /** Whether a table has an entry or a range tombstone in `range`. Throws `CORRUPT` or `FileError`. */
+  holdsAny(range: KeyRange): boolean {
+    const isDeleting = (table: Table): boolean =>
+      table.meta.rangeTombstones > 0 && overlap(table.meta, range) && table.rangeTombstones.overlaps(range);
+    if (this.#version.levels.some((tables) => tables.some(isDeleting))) return true;
+    const { cursors, release } = this.cursors();
+    try {
+      return cursors.some((cursor) => hasEntryIn(cursor, range));
+    } finally {
+      release();
+    }
+  }
+
   /** Keeps the files of all current tables until the returned function is called. */
   hold(): () => void {
     const version = this.#version;
@@ -341,6 +356,13 @@ function newestCovering(table: Table, key: Uint8Array, sequence: number): number
  * `get` returns a value of more than this many bytes as a view of a cached block, and copies a shorter one.
  */
 const VIEW_BYTES_MIN = 8192;
+
+function assertDisjoint(tables: readonly Table[]): void {
+  for (let i = 1; i < tables.length; i++) {
+    const [a, b] = [tables[i - 1]!.meta, tables[i]!.meta];
+    if (overlap(a, b)) broken(`tables ${a.number} and ${b.number} of level ${a.level} overlap`);
+  }
+}
 
 function newestFirst(a: Table, b: Table): number {
   return b.meta.largestSequence - a.meta.largestSequence;

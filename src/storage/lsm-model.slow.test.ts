@@ -11,6 +11,7 @@ import { testSeed } from "../../test/support/seed.ts";
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { consoleLog } from "../env/console-log.ts";
 import { systemClock } from "../env/system-clock.ts";
+import { prefixEnd } from "../lib/bytes.ts";
 import type {
   DurableEngine,
   Engine,
@@ -35,7 +36,19 @@ type Operation =
 /** A batch, and the options for writing it. */
 type Write = { operations: Operation[]; sync: boolean; wal: boolean };
 
+/** An import of all keys with a prefix. `meanwhile` is written to other keys after each batch. */
+type Import = {
+  kind: "import";
+  prefix: Uint8Array;
+  batches: (Operation & { kind: "put" })[][];
+  meanwhile: Operation[];
+  deletesFirst: boolean;
+  /** Cancels the import after it has been finishing for this many turns, unless it has finished by then. */
+  cancelsAfter: number | undefined;
+};
+
 type Step =
+  | Import
   | { kind: "write"; writes: Write[] }
   | { kind: "writeUnlogged"; operations: Operation[]; mayEnd: boolean }
   | { kind: "get"; key: Uint8Array; snapshot: number; now: number | undefined }
@@ -65,18 +78,16 @@ const value = fc.oneof(
 const time = fc.integer({ min: 1, max: 30 });
 // Revisions of every length, and none.
 const revision = fc.tuple(fc.maxSafeNat(), fc.nat({ max: 7 })).map(([n, bytes]) => n % 256 ** bytes);
+const put = fc.record({
+  kind: fc.constant("put" as const),
+  key,
+  value,
+  expiresAt: fc.oneof({ weight: 3, arbitrary: fc.constant(0) }, time),
+  revision,
+  isCollection: fc.boolean(),
+});
 const operation: fc.Arbitrary<Operation> = fc.oneof(
-  {
-    weight: 6,
-    arbitrary: fc.record({
-      kind: fc.constant("put" as const),
-      key,
-      value,
-      expiresAt: fc.oneof({ weight: 3, arbitrary: fc.constant(0) }, time),
-      revision,
-      isCollection: fc.boolean(),
-    }),
-  },
+  { weight: 6, arbitrary: put },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("delete" as const), key }) },
   {
     weight: 1,
@@ -162,6 +173,19 @@ const step: fc.Arbitrary<Step> = fc.oneof(
       wait: fc.boolean(),
     }),
   },
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      kind: kind("import"),
+      prefix: fc
+        .constantFrom("a", "ab", "b", "c", "key/1", "key/2", "key/x", "l")
+        .map((text) => Buffer.from(text)),
+      batches: fc.array(fc.array(put, { maxLength: 6 }), { minLength: 1, maxLength: 4 }),
+      meanwhile: operations,
+      deletesFirst: fc.boolean(),
+      cancelsAfter: fc.option(fc.nat({ max: 150 }), { nil: undefined, freq: 2 }),
+    }),
+  },
   { weight: 1, arbitrary: fc.record({ kind: kind("checkpoint") }) },
   { weight: 2, arbitrary: fc.record({ kind: kind("settle"), turns: fc.integer({ min: 1, max: 60 }) }) },
   { weight: 1, arbitrary: fc.record({ kind: kind("reopen"), flush: fc.boolean() }) },
@@ -183,7 +207,11 @@ const options: fc.Arbitrary<Partial<LsmOptions>> = fc.record({
   level1Bytes: fc.constantFrom(1, 1000, 10_000),
   levelSizeRatio: fc.constantFrom(1.1, 2, 10),
   garbageShare: fc.constantFrom(0.01, 0.25, 0.9),
+  sectionPrefixBytes: fc.constantFrom(0, 1, 5),
+  largeSectionBytes: fc.constantFrom(0, 500),
 });
+
+const imports = { finished: 0, declined: 0 };
 
 test("random operations under random options match a sorted map", async () => {
   await fc.assert(
@@ -192,6 +220,8 @@ test("random operations under random options match a sorted map", async () => {
     }),
     { numRuns: rounds(50, 150), seed: testSeed("lsm-model") },
   );
+  expect(imports.finished).toBeGreaterThan(0);
+  expect(imports.declined).toBeGreaterThan(0);
 });
 
 /** The same object of the engine and of the oracle. */
@@ -330,6 +360,9 @@ class Comparison {
         if (one.wait) await this.#compacted();
         return;
       }
+      case "import":
+        await this.#import(one);
+        return;
       case "checkpoint":
         await this.#checkpoint();
         return;
@@ -355,6 +388,57 @@ class Comparison {
       return this.#engine.write(fill(this.#engine.newBatch(), of, wal), { sync, wal });
     });
     await Promise.all(done);
+  }
+
+  async #import({ prefix: gte, batches, meanwhile, deletesFirst, cancelsAfter }: Import): Promise<void> {
+    const lt = prefixEnd(gte)!;
+    if (deletesFirst) {
+      await this.#step({
+        kind: "writeUnlogged",
+        operations: [{ kind: "deleteRange", gte, lt }],
+        mayEnd: true,
+      });
+      await this.#engine.compact({ gte, lt });
+    }
+    const pending = this.#engine.beginImport(() => {});
+    if (!pending.addRange(gte, lt)) {
+      imports.declined++;
+      pending.cancel();
+      return;
+    }
+    expect(drain(this.#oracle.iterate({ gte, lt }))).toEqual([]);
+    const isOutside = (one: Operation): boolean =>
+      one.kind === "deleteRange"
+        ? Buffer.compare(one.lt, gte) <= 0 || Buffer.compare(one.gte, lt) >= 0
+        : Buffer.compare(one.key, gte) < 0 || Buffer.compare(one.key, lt) >= 0;
+    const imported: Operation[] = [];
+    for (const batch of batches) {
+      const sorted = batch.map((one, i) => ({
+        ...one,
+        key: Buffer.concat([gte, Uint8Array.of(imported.length + i), one.key]),
+      }));
+      imported.push(...sorted);
+      pending.write(fill(this.#engine.newBatch(), sorted));
+      await this.#step({ kind: "writeUnlogged", operations: meanwhile.filter(isOutside), mayEnd: true });
+      this.#compare({ lt: gte }, undefined);
+      // This scan may find that a span around the range is empty.
+      drain(this.#engine.iterate({}));
+    }
+    const finished = pending.finish().then(
+      () => true,
+      () => false,
+    );
+    if (cancelsAfter !== undefined) {
+      await this.#step({ kind: "settle", turns: cancelsAfter });
+      pending.cancel();
+    }
+    if (await finished) {
+      imports.finished++;
+      this.#oracle.writeUnlogged(fill(this.#oracle.newBatch(), imported));
+    } else expect(cancelsAfter).toBeDefined();
+    this.#compare({}, undefined);
+    for (const one of imported)
+      if (one.kind === "put") await this.#step({ kind: "get", key: one.key, snapshot: -1, now: undefined });
   }
 
   /** A checkpoint is an independent store: writes to one do not appear in the other. */

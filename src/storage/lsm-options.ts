@@ -1,6 +1,7 @@
 import type { MachineLimits } from "../env/env.ts";
 import type { CompactionLimits } from "./compaction/compaction-policy.ts";
 import type { GarbageLimits } from "./compaction/garbage-timer.ts";
+import type { SectionLimits } from "./compaction/sections.ts";
 import { LOG_FILE_BYTES_MAX } from "./log/record-format.ts";
 import { GROUP_BYTES_MAX } from "./log/wal.ts";
 import { ARENA_BYTES_MAX } from "./memtable/memtable.ts";
@@ -16,6 +17,7 @@ export interface LsmOptions
   extends Omit<TableOptions, "compression">,
     CompactionLimits,
     GarbageLimits,
+    SectionLimits,
     ThrottleLimits,
     BatchLimits {
   /**
@@ -82,6 +84,8 @@ export const LSM_DEFAULTS: LsmOptions = {
   garbageShare: 0.25,
   garbageDelayMs: 5000,
   garbageBytesMin: 1024 * 1024,
+  sectionPrefixBytes: 0,
+  largeSectionBytes: MIB,
   sealedMemtablesSlow: 2,
   sealedMemtablesStop: 4,
   compactionDebtSlow: 8 * 1024 * 1024 * 1024,

@@ -26,8 +26,8 @@
  *
  * **Where to look.** `memtable/`, `table/`, `log/` and `manifest/` have the parts above, `compaction/` the
  * background work, `levels.ts` reads from tables, `iterator/` scans, `range-tombstones/` range deletions,
- * `recovery.ts` the startup, and `tools/` the commands for damaged stores. `open.ts` is the public interface,
- * `engine.ts` the internal one.
+ * `import/` the import of sorted data, `recovery.ts` the startup, and `tools/` the commands for damaged
+ * stores. `open.ts` is the public interface, `engine.ts` the internal one.
  *
  * **Not here.** One process has the store open. There are no transactions beyond the atomic batch, no merge
  * operators, no column families, and no clock: readers say what time it is.
@@ -51,6 +51,7 @@ import type {
   SkipOptions,
   Snapshot,
   StoredEntry,
+  TableImport,
   WriteBatch,
   WriteOptions,
   WritePressure,
@@ -61,19 +62,22 @@ import { filePath } from "./files/file-names.ts";
 import { FileRemovals } from "./files/file-removals.ts";
 import { orderedSyncs } from "./files/ordered-syncs.ts";
 import type { StoredFile } from "./files/stored-file.ts";
-import type { Cursor } from "./iterator/cursor.ts";
+import { ImportWriter } from "./import/import-writer.ts";
+import { type ImportHost, PendingImport } from "./import/table-import.ts";
+import { type Cursor, hasEntryIn } from "./iterator/cursor.ts";
 import { EmptySpans } from "./iterator/empty-spans.ts";
 import { MergeCursor } from "./iterator/merge-cursor.ts";
 import { Pins } from "./iterator/pins.ts";
 import { boundsOf, RangeIterator, type ReadView } from "./iterator/range-iterator.ts";
 import type { KeyLottery } from "./key-lottery.ts";
+import type { KeyRange } from "./key-range.ts";
 import { type KeyTrace, type KeyTraceStep, settles, traceOf, verdictOf } from "./key-trace.ts";
 import type { Levels } from "./levels.ts";
 import { Wal } from "./log/wal.ts";
 import type { WalOptions } from "./log/wal-files.ts";
 import { type LsmOptions, lsmOptions, tableOptions } from "./lsm-options.ts";
 import { Catalog } from "./manifest/catalog.ts";
-import { bytesOf, metaOf, type TableMeta } from "./manifest/manifest.ts";
+import { bytesOf, LEVELS, metaOf, type TableMeta } from "./manifest/manifest.ts";
 import type { Memtable } from "./memtable/memtable.ts";
 import { MemtablePool } from "./memtable/memtable-pool.ts";
 import { emptyEstimate, type RangeEstimate } from "./range-estimate.ts";
@@ -83,16 +87,16 @@ import {
   type TombstoneSource,
 } from "./range-tombstones/tombstone-aggregator.ts";
 import { type OpenStore, recoverStore } from "./recovery.ts";
-import { damageOf, invalid, isShortage, StorageError } from "./storage-error.ts";
+import { damageOf, invalid, isShortage, StorageError, unlessDamaged } from "./storage-error.ts";
 import { StoreHealth } from "./store-health.ts";
 import { tableStats, writeStats } from "./store-stats.ts";
 import { BlockCache } from "./table/block-cache.ts";
 import { bloomHash } from "./table/bloom.ts";
 import { type DiskReads, NOT_IN_MEMORY } from "./table/disk-reads.ts";
 import { TableCache } from "./table/table-cache.ts";
-import type { WrittenTable } from "./table/table-writer.ts";
+import type { TableOptions, WrittenTable } from "./table/table-writer.ts";
 import { ValueCache } from "./value-cache.ts";
-import { BATCH_HEADER_BYTES, EncodedBatch } from "./write-batch.ts";
+import { BATCH_HEADER_BYTES, EncodedBatch, encodedBatch } from "./write-batch.ts";
 import { type Strain, strainOf, WriteThrottle } from "./write-throttle.ts";
 
 /**
@@ -202,6 +206,7 @@ class LsmEngine implements DurableEngine {
   readonly #flusher: Flusher;
   readonly #compactor: Compactor;
   readonly #garbage: GarbageTimer;
+  readonly #imports: ImportHost;
   readonly #health: StoreHealth;
   readonly #throttle: WriteThrottle;
   readonly #snapshots = new Set<Snapshot>();
@@ -278,9 +283,28 @@ class LsmEngine implements DurableEngine {
         ...parts,
         table: (level) => tableOptions(options, level, storeBytes()),
         survives: this.#noticeDamage,
+        importing: () => writer.ranges,
       },
       options,
     );
+    const table = (moreBytes: number): TableOptions =>
+      tableOptions(options, LEVELS - 1, storeBytes() + moreBytes);
+    const writer = new ImportWriter({ ...parts, removals: store.removals, table }, options);
+    this.#imports = {
+      health: this.#health,
+      writer,
+      mayImport: (range) => !this.#compactor.isBlocked && !this.#holdsAny(range),
+      takeSequences: (count) => this.#takeSequences(count),
+      rangeAdded: () => this.#compactor.start(),
+      flush: () => this.flush(),
+      whenClear: (ranges, commit) => this.#compactor.whenClear(ranges, commit),
+      commit: (tables) => this.#commitImport(tables),
+      deleteRanges: (ranges) => {
+        const batch = this.newBatch();
+        for (const { smallestKey, largestKey } of ranges) batch.deleteRange(smallestKey, largestKey);
+        this.writeUnlogged(batch);
+      },
+    };
     this.#garbage = new GarbageTimer(
       {
         ...parts,
@@ -324,7 +348,7 @@ class LsmEngine implements DurableEngine {
     if (this.#health.refusal !== undefined) return Promise.reject(this.#health.refusal);
     const readOnly = this.readOnlyReason;
     if (readOnly !== undefined) return Promise.reject(new StorageError("READ_ONLY", readOnly));
-    const operations = encoded(batch);
+    const operations = encodedBatch(batch);
     const isLogged = options?.wal !== false;
     if (isLogged && !operations.isLoggable)
       return Promise.reject(invalid("a batch with a revision or a collection can't be written to the WAL"));
@@ -347,9 +371,18 @@ class LsmEngine implements DurableEngine {
 
   writeUnlogged(batch: WriteBatch): void {
     if (this.#health.refusal !== undefined) throw this.#health.refusal;
-    const { bytes, byteLength, count } = encoded(batch);
+    const { bytes, byteLength, count } = encodedBatch(batch);
     this.#apply(bytes, BATCH_HEADER_BYTES, byteLength, count);
     this.unloggedBytes += byteLength;
+  }
+
+  beginImport(onProgress: () => void): TableImport {
+    if (this.#health.refusal !== undefined) throw this.#health.refusal;
+    return new PendingImport(this.#imports, onProgress);
+  }
+
+  get importBytesMin(): number {
+    return this.#options.largeSectionBytes;
   }
 
   sealIfFull(heldBytes = 0): void {
@@ -631,7 +664,7 @@ class LsmEngine implements DurableEngine {
   async #close(): Promise<void> {
     this.#health.close();
     try {
-      await Promise.all([this.#garbage.stop(), this.#compactor.stop()]);
+      await Promise.all([this.#garbage.stop(), this.#compactor.stop(), this.#imports.writer.stop()]);
       await this.#flusher.settled();
       await Promise.all(this.#tracked);
       await this.#health.settled();
@@ -660,6 +693,37 @@ class LsmEngine implements DurableEngine {
     this.#sequence += count;
     this.#emptySpans.written(bytes, start, count, this.#sequence);
     this.#garbage.written(end - start);
+  }
+
+  // --- Imports.
+
+  /** A damaged table may hold anything. */
+  #holdsAny(range: KeyRange): boolean {
+    const isInMemtable = [{ memtable: this.#memtable }, ...this.#flusher.sealed].some(
+      ({ memtable }) =>
+        memtable.rangeTombstones.some((set) => set.overlaps(range)) || hasEntryIn(memtable.cursor(), range),
+    );
+    return (
+      isInMemtable || unlessDamaged(() => this.#readTables(() => this.#levels.holdsAny(range))) !== false
+    );
+  }
+
+  #takeSequences(count: number): number {
+    this.#sequence += count;
+    this.#emptySpans.written(NO_BYTES, 0, 0, this.#sequence);
+    return this.#sequence - count + 1;
+  }
+
+  async #commitImport(tables: readonly TableMeta[]): Promise<void> {
+    await this.#catalog.change(tables, []);
+    this.#health.tablesWritten();
+    // The new sequence number keeps open iterators, which lack the tables, from adding an empty span.
+    this.#emptySpans.clear(++this.#sequence);
+    this.#env.log.info("imported tables", {
+      directory: this.#directory,
+      tables: tables.length,
+      bytes: bytesOf(tables),
+    });
   }
 
   // --- Seals and flushes.
@@ -766,10 +830,4 @@ function addMemtable(
   return sets.length === 0
     ? rangeTombstones
     : [...rangeTombstones, ...sets.map((set) => new MemtableTombstones(set, older))];
-}
-
-function encoded(batch: WriteBatch): EncodedBatch {
-  if (!(batch instanceof EncodedBatch))
-    throw new TypeError("the batch belongs to another engine: make it with this one's newBatch");
-  return batch;
 }

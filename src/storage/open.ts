@@ -6,6 +6,7 @@ import { systemClock } from "../env/system-clock.ts";
 import { systemLimits } from "../env/system-limits.ts";
 import { record } from "../lib/arguments.ts";
 import { compareBytes } from "../lib/bytes.ts";
+import type { SectionLimits } from "./compaction/sections.ts";
 import type {
   DurableEngine,
   PlainIterator as EngineIterator,
@@ -46,7 +47,8 @@ export type {
 };
 export { compareBytes, StorageError };
 
-export interface OpenOptions extends Partial<Omit<LsmOptions, "onDamage" | "opensDamaged" | "anchorsWal">> {
+export interface OpenOptions
+  extends Partial<Omit<LsmOptions, "onDamage" | "opensDamaged" | "anchorsWal" | keyof SectionLimits>> {
   /**
    * Files, clock and background thread, for tests; the caller closes the thread. Default: Bun's files and
    * clock, and a Worker.

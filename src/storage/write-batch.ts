@@ -158,6 +158,13 @@ export class EncodedBatch implements WriteBatch {
   }
 }
 
+/** Throws `TypeError` if another kind of engine has made the batch. */
+export function encodedBatch(batch: WriteBatch): EncodedBatch {
+  if (!(batch instanceof EncodedBatch))
+    throw new TypeError("the batch belongs to another engine: make it with this one's newBatch");
+  return batch;
+}
+
 export function writeBatchHeader(bytes: Uint8Array, at: number, recordNumber: number, count: number): void {
   writeU64(bytes, at, recordNumber);
   writeU32(bytes, at + 8, count);

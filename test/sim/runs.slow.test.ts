@@ -186,4 +186,5 @@ test("snapshot streams are interrupted, resumed and replaced by new ones", async
   expect(count(/ streams to n\d: /)).toBeGreaterThan(2);
   expect(count(/ resumes its snapshot to n\d at part [1-9]/)).toBeGreaterThan(0);
   expect(count(/ sends a snapshot$/)).toBeGreaterThan(count(/ installed a snapshot$/));
+  expect(count(/ imported tables$/)).toBeGreaterThan(3);
 });

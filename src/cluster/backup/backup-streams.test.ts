@@ -26,8 +26,9 @@ function setUp(rows = ROWS, valueBytes = 1000) {
     new EngineKeys(),
   );
   const entry = { value: new Uint8Array(valueBytes), expiresAt: 0, revision: 2, isCollection: false };
-  for (let n = 0; n < rows; n++) space.add(space.shards.first, utf8(`\0k${n}`), entry);
-  space.fill();
+  const writer = space.receive(() => {});
+  for (let n = 0; n < rows; n++) writer.add(space.shards.first, utf8(`\0k${n}`), entry);
+  writer.finish();
   space.switchBank();
   const time = new TimeBudget(clock, () => {});
   const memory = {

@@ -16,15 +16,15 @@ const KEYS = 2000;
 /** Replaces the data of all shards with received copies, as a node does that was away for long. */
 async function receiveAll(engine: DurableEngine, spaces: readonly GroupSpace[]): Promise<void> {
   for (const space of spaces) {
-    space.clearInactive();
+    const writer = space.receive(() => {});
     for (let n = 0; n < KEYS; n++)
-      space.add(space.shards.first, utf8(`\0key${n + 10_000}`), {
+      writer.add(space.shards.first, utf8(`\0key${n + 10_000}`), {
         value: new Uint8Array(50),
         expiresAt: 0,
         revision: 2,
         isCollection: false,
       });
-    space.fill();
+    await writer.finish();
     space.switchBank();
     await engine.flush();
     space.clearInactive();

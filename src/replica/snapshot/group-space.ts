@@ -1,8 +1,8 @@
-import type { ShardId } from "../../../protocol/ids.ts";
 import { type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
-import type { Engine, EngineIterator, Snapshot, StoredEntry, WriteBatch } from "../../storage/engine.ts";
+import type { Engine, EngineIterator, Snapshot, WriteBatch } from "../../storage/engine.ts";
 import { unlessDamaged } from "../../storage/storage-error.ts";
 import type { Bank, EngineKeys } from "../state/engine-keys.ts";
+import { BankWriter } from "./bank-writer.ts";
 
 interface Group {
   readonly shards: ShardRange;
@@ -20,11 +20,7 @@ export class GroupSpace {
   readonly #group: Group;
   readonly #engine: Engine;
   readonly #keys: EngineKeys;
-  /**
-   * Collects the entries of a received snapshot for the inactive bank. The first `add` creates the batch, and
-   * `clearInactive` discards it.
-   */
-  #batch: WriteBatch | undefined;
+  #writer: BankWriter | undefined;
 
   constructor(group: Group, engine: Engine, keys: EngineKeys) {
     this.#group = group;
@@ -48,9 +44,9 @@ export class GroupSpace {
     this.use(this.#inactive);
   }
 
-  /** Whether entries were added since the last `clearInactive`. */
+  /** Whether a snapshot has begun to arrive since the last `clearInactive`. */
   get hasReceived(): boolean {
-    return this.#batch !== undefined;
+    return this.#writer !== undefined;
   }
 
   /**
@@ -58,8 +54,8 @@ export class GroupSpace {
    * replaced. This is expensive, because looking for the keys sorts the memtable.
    */
   clearInactive(): void {
-    // Discard the batch, which may hold entries from a damaged part of a snapshot.
-    this.#batch = undefined;
+    this.#writer?.cancel();
+    this.#writer = undefined;
     let batch: WriteBatch | undefined;
     for (const shard of shardsIn(this.shards)) {
       const [gte, lt] = this.#keys.span(shard, this.#inactive);
@@ -87,18 +83,14 @@ export class GroupSpace {
     return this.#engine.snapshot();
   }
 
-  /** Adds a key of a received snapshot to the batch that `fill` writes. */
-  add(shard: ShardId, key: Uint8Array, { value, expiresAt, revision, isCollection }: StoredEntry): void {
-    this.#batch ??= this.#engine.newBatch();
-    this.#batch.put(this.#keys.in(shard, this.#inactive, key), value, expiresAt, revision, isCollection);
-  }
-
-  /** Writes the batched entries to the inactive bank. They are durable after the engine's next flush. */
-  fill(): void {
-    const batch = this.#batch;
-    if (batch === undefined || batch.count === 0) return;
-    this.#engine.writeUnlogged(batch);
-    batch.clear();
+  /**
+   * Clears the inactive bank, and returns the writer that fills it with a snapshot. The next `clearInactive`
+   * ends that writer. See `Engine.beginImport` for `onProgress`.
+   */
+  receive(onProgress: () => void): BankWriter {
+    this.clearInactive();
+    this.#writer = new BankWriter(this.#engine, this.#keys, this.#inactive, onProgress);
+    return this.#writer;
   }
 
   /** Whether the engine should get no more data now, because it has stalled writes or is read-only. */

@@ -24,6 +24,7 @@ const SHARD = shardId(3);
 const sizes = DEFAULT_SNAPSHOT_SIZES;
 const WINDOW_BYTES = sizes.windowBytes;
 const sound = (): void => {};
+const UNHEARD = { progressed() {}, finished() {} };
 
 class Side {
   readonly engine = new MemoryEngine();
@@ -122,7 +123,7 @@ describe("a sender", () => {
     expect(sent.map(({ part }) => part)).toEqual(sent.map((_, at) => at));
     expect(sent.filter(({ last }) => last)).toEqual([sent.at(-1)!]);
     const to = new Side();
-    const receiver = new SnapshotReceiver(n2, to.space, sound);
+    const receiver = new SnapshotReceiver(n2, to.space, sound, UNHEARD);
     for (const part of sent) receiver.receive(part);
     expect(to.contents(1)).toHaveLength(300);
     expect(to.contents(1).every((entry) => entry.endsWith("=10000"))).toBe(true);
@@ -207,7 +208,7 @@ describe("a receiver", () => {
     const to = new Side();
     to.put("mine", "1");
     to.put("of a snapshot that broke off", "1", 1);
-    const receiver = new SnapshotReceiver(n2, to.space, sound);
+    const receiver = new SnapshotReceiver(n2, to.space, sound, UNHEARD);
     const parts = allParts(full(40));
     expect(parts.length).toBeGreaterThan(3);
     const results = parts.map((part) => receiver.receive(part));
@@ -221,7 +222,7 @@ describe("a receiver", () => {
   });
 
   test("takes each part once and in order", () => {
-    const receiver = new SnapshotReceiver(n2, new Side().space, sound);
+    const receiver = new SnapshotReceiver(n2, new Side().space, sound, UNHEARD);
     const parts = allParts(full(40));
     receiver.receive(parts[0]!);
     expect(receiver.receive(parts[2]!).ack).toMatchObject({ next: 1, refused: false });
@@ -231,7 +232,7 @@ describe("a receiver", () => {
 
   test("continues a stream during a write stall, but begins none, and takes nothing on a full disk", () => {
     const to = new Side();
-    const receiver = new SnapshotReceiver(n2, to.space, sound);
+    const receiver = new SnapshotReceiver(n2, to.space, sound, UNHEARD);
     const parts = allParts(full(40));
     Object.assign(to.engine, { pressure: "stop" });
     expect(receiver.receive(parts[0]!).ack).toBeUndefined();
@@ -245,7 +246,7 @@ describe("a receiver", () => {
 
   test("refuses a part with a wrong digest, and a stream without its beginning", () => {
     const to = new Side();
-    const receiver = new SnapshotReceiver(n2, to.space, sound);
+    const receiver = new SnapshotReceiver(n2, to.space, sound, UNHEARD);
     const parts = allParts(full(40));
     expect(receiver.receive(parts[1]!).ack).toMatchObject({ refused: true });
     receiver.receive(parts[0]!);
@@ -259,7 +260,7 @@ describe("a receiver", () => {
 
   test("refuses a malformed part, and accepts another stream", () => {
     const to = new Side();
-    const receiver = new SnapshotReceiver(n2, to.space, sound);
+    const receiver = new SnapshotReceiver(n2, to.space, sound, UNHEARD);
     const parts = allParts(full(20));
     for (const part of parts.slice(0, -1)) receiver.receive(part);
     expect(to.contents(1).length).toBeGreaterThan(0);
@@ -288,16 +289,21 @@ describe("a receiver", () => {
     });
     sender.fill();
     expect(sent).toHaveLength(3);
-    const receiver = new SnapshotReceiver(n2, undefined, sound);
+    const receiver = new SnapshotReceiver(n2, undefined, sound, UNHEARD);
     const results = sent.map((part) => receiver.receive(part));
     expect(results.at(-1)!.whole?.head).toEqual({ ...HEAD, dump });
   });
 
   test("refuses an impossible head before it takes entries, and reports the reason", () => {
     const to = new Side();
-    const strict = new SnapshotReceiver(n2, to.space, () => {
-      throw new ProtocolError("BAD_REQUEST", "no such dump");
-    });
+    const strict = new SnapshotReceiver(
+      n2,
+      to.space,
+      () => {
+        throw new ProtocolError("BAD_REQUEST", "no such dump");
+      },
+      UNHEARD,
+    );
     const parts = allParts(full(40));
     expect(strict.receive(parts[0]!)).toMatchObject({ ack: { refused: false }, fault: undefined });
     const second = strict.receive(parts[1]!);
@@ -310,7 +316,7 @@ describe("a receiver", () => {
   });
 
   test("refuses head slices behind entries, and a head that is too long", () => {
-    const receiver = new SnapshotReceiver(n2, new Side().space, sound);
+    const receiver = new SnapshotReceiver(n2, new Side().space, sound, UNHEARD);
     const parts = allParts(full(40));
     receiver.receive(parts[0]!);
     receiver.receive(parts[1]!);
@@ -324,7 +330,7 @@ describe("a receiver", () => {
 
   test("does not continue a stream of another term with the same number", () => {
     const to = new Side();
-    const receiver = new SnapshotReceiver(n2, to.space, sound);
+    const receiver = new SnapshotReceiver(n2, to.space, sound, UNHEARD);
     const parts = allParts(full(40));
     receiver.receive(parts[0]!);
     const later = parts.map((part) => ({ ...part, term: term(6) }));

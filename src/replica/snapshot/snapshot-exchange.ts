@@ -8,7 +8,7 @@ import { CatchUp } from "./catch-up.ts";
 import type { GroupSpace } from "./group-space.ts";
 import type { SnapshotSizes } from "./snapshot-format.ts";
 import type { SnapshotHead } from "./snapshot-head.ts";
-import { SnapshotReceiver, type WholeSnapshot } from "./snapshot-receiver.ts";
+import { type ReceiverEvents, SnapshotReceiver, type WholeSnapshot } from "./snapshot-receiver.ts";
 import { type SenderDependencies, SnapshotSender } from "./snapshot-sender.ts";
 import type { StreamBudget } from "./stream-budget.ts";
 
@@ -27,6 +27,7 @@ export interface ExchangeDependencies {
   readonly head: () => SnapshotHead;
   readonly send: (group: GroupId, message: GroupMessage) => void;
   readonly links: PeerLinks;
+  readonly events: ReceiverEvents;
   readonly isUntrusted?: SenderDependencies["isUntrusted"];
 }
 
@@ -57,7 +58,12 @@ export class SnapshotExchange {
 
   constructor(deps: ExchangeDependencies) {
     this.#deps = deps;
-    this.#receiver = new SnapshotReceiver(deps.self, deps.space, (dump) => deps.machine.checkDump(dump));
+    this.#receiver = new SnapshotReceiver(
+      deps.self,
+      deps.space,
+      (dump) => deps.machine.checkDump(dump),
+      deps.events,
+    );
   }
 
   /**
@@ -132,7 +138,16 @@ export class SnapshotExchange {
 
   stopReceiving(): void {
     this.#receiver.forget();
-    if (this.#deps.space?.hasReceived) this.#deps.space.clearInactive();
+  }
+
+  /** Drops an incomplete stream from a leader before `term`, which frees its memory and disk space. */
+  dropStreamBefore(term: Term): void {
+    if ((this.#receiver.unfinishedTerm ?? term) < term) this.#receiver.forget();
+  }
+
+  /** See `SnapshotReceiver.isBusy`. */
+  get isBusy(): boolean {
+    return this.#receiver.isBusy;
   }
 
   refuse(part: SnapshotPart): void {

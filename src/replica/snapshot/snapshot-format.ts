@@ -4,6 +4,7 @@
  * shard has no markers.
  */
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
+import { compareBytes } from "../../lib/bytes.ts";
 import type { StoredEntry } from "../../storage/engine.ts";
 import { DATA_PREFIX_BYTES, ENGINE_LIMITS } from "../state/engine-keys.ts";
 import { HEAD_BYTES_MAX } from "./snapshot-head.ts";
@@ -109,6 +110,8 @@ export class PartReader {
   #bytes = 0;
   #hasEntries = false;
   #shardOffset = 0;
+  /** The last key of the current shard. */
+  #lastKey: Uint8Array | undefined;
 
   /**
    * Reads a part and passes its entries to `visit`. Throws `ProtocolError` (BAD_REQUEST), perhaps after some
@@ -122,17 +125,22 @@ export class PartReader {
     else if (kind === ENTRIES && items === -1) {
       this.#hasEntries = true;
       while (!reader.atBreak()) {
-        if (reader.takeNil()) this.#shardOffset = reader.uint();
+        if (reader.takeNil()) this.#beginShard(reader);
         const revision = reader.isBytes() ? 0 : reader.uint();
         const isCollection = revision !== 0 && reader.bool();
         const key = reader.bytes();
         if (key.length > ENTRY_KEY_BYTES_MAX) reader.refuse(`a key of ${key.length} bytes in a snapshot`);
+        if (this.#lastKey !== undefined && compareBytes(this.#lastKey, key) >= 0)
+          reader.refuse("keys out of order in a snapshot");
+        this.#lastKey = key;
         visit(
           key,
           { value: reader.bytes(), expiresAt: reader.uint(), revision, isCollection },
           this.#shardOffset,
         );
       }
+      // The part's bytes are borrowed.
+      this.#lastKey &&= Uint8Array.from(this.#lastKey);
     } else reader.refuse(`a snapshot's part of kind ${kind} with ${items} items`);
     reader.expectEnd();
   }
@@ -152,6 +160,13 @@ export class PartReader {
     }
     this.#slices = [];
     return bytes;
+  }
+
+  #beginShard(reader: CborReader): void {
+    const offset = reader.uint();
+    if (offset <= this.#shardOffset) reader.refuse("shards out of order in a snapshot");
+    this.#shardOffset = offset;
+    this.#lastKey = undefined;
   }
 
   #addSlice(reader: CborReader): void {

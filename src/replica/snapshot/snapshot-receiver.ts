@@ -3,6 +3,8 @@ import type { NodeId, Term } from "../../../protocol/ids.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import { xxh32 } from "../../lib/hash.ts";
+import { messageOf } from "../../storage/storage-error.ts";
+import type { BankWriter } from "./bank-writer.ts";
 import type { GroupSpace } from "./group-space.ts";
 import { PartReader } from "./snapshot-format.ts";
 import { decodeHead, type SnapshotHead } from "./snapshot-head.ts";
@@ -17,12 +19,19 @@ export interface WholeSnapshot {
 
 /** The result of receiving a part. */
 export interface Taken {
-  /** The reply; `undefined`: none, and the sender repeats the part. */
+  /** The reply; `undefined`: none, and the sender or `ReceiverEvents.finished` repeats the part. */
   readonly ack: SnapshotAck | undefined;
   /** The snapshot, if this was its last part. */
   readonly whole: WholeSnapshot | undefined;
   /** Why the part made the stream fail. */
   readonly fault: string | undefined;
+}
+
+export interface ReceiverEvents {
+  /** `isBusy` may have ended. */
+  readonly progressed: () => void;
+  /** The import of the data has ended. Receiving `last` again now acknowledges or refuses the snapshot. */
+  readonly finished: (last: SnapshotPart) => void;
 }
 
 /**
@@ -34,6 +43,12 @@ interface Stream {
   readonly term: Term;
   readonly number: number;
   readonly reader: PartReader;
+  /** `undefined` for the system group. */
+  readonly writer: BankWriter | undefined;
+  /** `finishing` while the engine imports the data, and `finished` until the last part is acknowledged. */
+  state: "receiving" | "finishing" | "finished" | "whole";
+  /** Why the import has failed. */
+  fault: string | undefined;
   /** Known once the first entries or the last part have arrived. */
   head: SnapshotHead | undefined;
   next: number;
@@ -44,7 +59,8 @@ interface Stream {
  * Receives a snapshot from a leader. The entries go to the inactive bank of the group's space and mean
  * nothing until the group switches banks.
  *
- * Parts are taken in order, each once, and acknowledged once they are in the engine. During a write stall no
+ * Parts are taken in order, each once. The last one is acknowledged only when all data is in the engine,
+ * because the leader then expects the replica to continue after the snapshot. During a write stall no
  * stream begins. One that has begun continues until the sender's window is full, because `HeldAcks` withholds
  * the acknowledgements; a dropped part would come again only after a second. A newer stream replaces an older
  * one. Damage or an impossible value ends the stream and changes nothing else.
@@ -53,13 +69,30 @@ export class SnapshotReceiver {
   readonly #self: NodeId;
   readonly #space: GroupSpace | undefined;
   readonly #checkDump: (dump: unknown) => void;
+  readonly #events: ReceiverEvents;
   #stream: Stream | undefined;
 
   /** `checkDump` throws `ProtocolError` for an invalid dump. */
-  constructor(self: NodeId, space: GroupSpace | undefined, checkDump: (dump: unknown) => void) {
+  constructor(
+    self: NodeId,
+    space: GroupSpace | undefined,
+    checkDump: (dump: unknown) => void,
+    events: ReceiverEvents,
+  ) {
     this.#self = self;
     this.#space = space;
     this.#checkDump = checkDump;
+    this.#events = events;
+  }
+
+  /** Whether the acknowledgements must be withheld, because the engine is behind with the import. */
+  get isBusy(): boolean {
+    return this.#stream?.state === "receiving" && this.#stream.writer?.isBusy === true;
+  }
+
+  /** The leader's term, while a stream has begun and is not complete. */
+  get unfinishedTerm(): Term | undefined {
+    return this.#stream?.state === "whole" ? undefined : this.#stream?.term;
   }
 
   /** Receives a part. Its term must not be older than the core's. */
@@ -70,14 +103,20 @@ export class SnapshotReceiver {
     if (part.part !== stream.next) return answered(this.#answer(part, stream.next, false));
     if (stream.next === 0 ? this.#space?.isFull : this.#space?.isReadOnly) return answered(undefined);
     try {
-      this.#take(stream, part);
+      if (stream.state === "receiving") this.#take(stream, part);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      this.forget();
-      return { ack: this.#answer(part, 0, true), whole: undefined, fault: error.message };
+      stream.fault = error.message;
     }
+    if (stream.fault !== undefined) {
+      this.forget();
+      return { ack: this.#answer(part, 0, true), whole: undefined, fault: stream.fault };
+    }
+    if (stream.state === "finishing" || stream.state === "whole") return answered(undefined);
+    stream.next++;
     const ack = this.#answer(part, stream.next, false);
-    if (!part.last) return answered(ack);
+    if (stream.state === "receiving") return answered(ack);
+    stream.state = "whole";
     return {
       ack,
       whole: { from: stream.from, leaderTerm: stream.term, head: stream.head! },
@@ -85,9 +124,10 @@ export class SnapshotReceiver {
     };
   }
 
-  /** Drops the stream. The caller clears the inactive bank, unless the group has switched to it. */
+  /** Drops the stream, and its data unless the group has switched to that. */
   forget(): void {
     this.#stream = undefined;
+    if (this.#space?.hasReceived) this.#space.clearInactive();
   }
 
   refuse(part: SnapshotPart): SnapshotAck {
@@ -103,9 +143,18 @@ export class SnapshotReceiver {
       if (term < stream.term || (term === stream.term && number < stream.number)) return undefined;
     }
     if (part.part !== 0) return undefined;
-    this.#space?.clearInactive();
-    const reader = new PartReader();
-    this.#stream = { from, term, number, reader, head: undefined, next: 0, digest: 0 };
+    this.#stream = {
+      from,
+      term,
+      number,
+      reader: new PartReader(),
+      writer: this.#space?.receive(this.#events.progressed),
+      state: "receiving",
+      fault: undefined,
+      head: undefined,
+      next: 0,
+      digest: 0,
+    };
     return this.#stream;
   }
 
@@ -118,22 +167,39 @@ export class SnapshotReceiver {
         `part ${part.part} is damaged: its digest is ${digest}, expected ${part.digest}`,
       );
     }
-    const { reader } = stream;
+    const { reader, writer } = stream;
     reader.read(part.data, (key, entry, shardOffset) => {
       if (this.#space === undefined) throw new ProtocolError("BAD_REQUEST", "the group has no data");
       const { first, end } = this.#space.shards;
       const shard = shardId(first + shardOffset);
       if (shard >= end) throw new ProtocolError("BAD_REQUEST", `the group does not serve shard ${shard}`);
-      this.#space.add(shard, key, entry);
+      writer!.add(shard, key, entry);
     });
     // The head is checked as soon as it is complete, so a bad snapshot is refused before most of its data is
     // sent.
     if (stream.head === undefined && (reader.hasEntries || part.last)) {
       stream.head = decodeHead(reader.takeHead(), stream.term, this.#checkDump);
     }
-    this.#space?.fill();
     stream.digest = digest;
-    stream.next++;
+    if (part.last) this.#finish(stream, part);
+    else writer?.write();
+  }
+
+  #finish(stream: Stream, part: SnapshotPart): void {
+    const importing = stream.writer?.finish();
+    stream.state = importing === undefined ? "finished" : "finishing";
+    // The part's data is borrowed, and is not read again.
+    const last = { ...part, data: new Uint8Array(0) };
+    const end = (fault: string | undefined): void => {
+      if (this.#stream !== stream) return;
+      stream.state = "finished";
+      stream.fault = fault;
+      this.#events.finished(last);
+    };
+    importing?.then(
+      () => end(undefined),
+      (error: unknown) => end(messageOf(error)),
+    );
   }
 
   #answer({ from, term, stream }: SnapshotPart, next: number, refused: boolean): SnapshotAck {

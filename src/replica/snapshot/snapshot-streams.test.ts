@@ -27,14 +27,15 @@ const head = (index: number): SnapshotHead => ({
 function end(self: typeof n1, parts: number, streams = 4) {
   const engine = new MemoryEngine();
   const space = new GroupSpace({ shards: shardRange(0), writeBack() {} }, engine, new EngineKeys());
+  const writer = space.receive(() => {});
   for (let i = 0; i < parts; i++)
-    space.add(space.shards.first, utf8(`k${i}`), {
+    writer.add(space.shards.first, utf8(`k${i}`), {
       value: new Uint8Array(200_000),
       expiresAt: 0,
       revision: 2,
       isCollection: false,
     });
-  space.fill();
+  writer.finish();
   space.switchBank();
   const sent: GroupMessage[] = [];
   const time = { nowMs: 0 };
@@ -49,6 +50,7 @@ function end(self: typeof n1, parts: number, streams = 4) {
     space,
     budget,
     links: FAST_LINKS,
+    events: { progressed() {}, finished() {} },
     sizes: DEFAULT_SNAPSHOT_SIZES,
     machine: { checkDump: () => {} },
     log: { info: () => {}, warn: (message, fields) => void told.push(`${message}: ${fields?.reason}`) },

@@ -110,6 +110,8 @@ class Workshop {
         deeper: disjoint(deeper),
         below: [],
         belowBytesMax: 1 << 20,
+        separate: [],
+        isLastLevel: false,
         snapshots: this.snapshots,
         now: this.now,
         outputs: Array.from({ length: 100 }, () => ++this.#number),

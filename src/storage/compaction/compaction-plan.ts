@@ -8,7 +8,15 @@ import { disjoint, firstNotBefore, type KeyRange, overlap, overlapping, rangeOf 
 import type { TableMeta } from "../manifest/manifest.ts";
 
 /** Why tables are compacted. */
-export type CompactionCause = "level 0" | "reads" | "size" | "tombstones" | "expiry" | "versions" | "manual";
+export type CompactionCause =
+  | "level 0"
+  | "reads"
+  | "size"
+  | "tombstones"
+  | "expiry"
+  | "versions"
+  | "manual"
+  | "import";
 
 /**
  * One compaction. Plans are made by `compaction-policy.ts` and `span-compaction.ts`, and carried out by

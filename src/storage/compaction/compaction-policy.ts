@@ -22,7 +22,7 @@
  * metadata. It is a pure function, so tests and `bench/engine/sim-store.ts` run it without a disk.
  */
 
-import { endsBefore, overlap, overlapping } from "../key-range.ts";
+import { endsBefore, type KeyRange, overlap, overlapping } from "../key-range.ts";
 import { bytesOf, LEVELS, type TableMeta } from "../manifest/manifest.ts";
 import {
   type CompactionPlan,
@@ -198,7 +198,8 @@ export function pushPlan(
 
 /**
  * Whether a table can move to `level` without a rewrite. It must overlap nothing in `level`, and little in
- * `level + 1`, because its next compaction has to rewrite whatever it overlaps there.
+ * `level + 1`, because its next compaction has to rewrite whatever it overlaps there. A table with range
+ * tombstones is soon merged all the way down, so for it every deeper level counts.
  */
 function canMove(
   levels: CompactionView["levels"],
@@ -207,8 +208,8 @@ function canMove(
   { tableBytes }: CompactionLimits,
 ): boolean {
   if (overlapping(levels[level]!, table).length > 0) return false;
-  const below = levels[level + 1];
-  return below === undefined || bytesOf(overlapping(below, table)) <= BELOW_TABLES * tableBytes;
+  const below = levels.slice(level + 1, table.rangeTombstones > 0 ? LEVELS : level + 2);
+  return below.every((tables) => bytesOf(overlapping(tables, table)) <= BELOW_TABLES * tableBytes);
 }
 
 /**
@@ -332,6 +333,25 @@ export function garbagePlan(
  */
 function canBeCleaned({ levels, oldestSnapshot }: CompactionView, level: number, table: TableMeta): boolean {
   return table.largestSequence <= oldestSnapshot && !overlapsFrom(levels, level + 1, table);
+}
+
+// --- Imports.
+
+/**
+ * Plans to split a table of the last level that reaches across one of the `ranges`, in which it has no keys.
+ * Returns `undefined` if there is no such table.
+ */
+export function splitPlan(
+  { levels }: CompactionView,
+  { tableBytes }: CompactionLimits,
+  ranges: readonly KeyRange[],
+): CompactionPlan | undefined {
+  const last = LEVELS - 1;
+  for (const range of ranges) {
+    const across = overlapping(levels[last]!, range);
+    if (across.length > 0) return mergePlan(levels, "import", last, last, across, tableBytes);
+  }
+  return undefined;
 }
 
 // --- Running compactions.

@@ -7,18 +7,26 @@ import type { Background, Log } from "../../env/env.ts";
 import { COMPACT_JOB } from "../background-jobs.ts";
 import type { KeySpan } from "../engine.ts";
 import { SEQUENCE_MAX } from "../entry.ts";
-import { byStart, rangeOf } from "../key-range.ts";
+import { byStart, type KeyRange, overlap, overlapping, rangeOf } from "../key-range.ts";
 import type { Levels } from "../levels.ts";
 import type { Catalog } from "../manifest/catalog.ts";
-import { bytesOf, metaOf, type TableMeta } from "../manifest/manifest.ts";
-import { isShortage, messageOf } from "../storage-error.ts";
+import { bytesOf, LEVELS, metaOf, type TableMeta } from "../manifest/manifest.ts";
+import { isShortage, messageOf, StorageError } from "../storage-error.ts";
 import type { StoreHealth } from "../store-health.ts";
 import type { TableOptions, WrittenTable } from "../table/table-writer.ts";
 import type { CompactArgument } from "./compaction-job.ts";
 import type { CompactionPlan, CompactionView } from "./compaction-plan.ts";
-import { BELOW_TABLES, type CompactionLimits, pickCompaction, readPlan } from "./compaction-policy.ts";
+import {
+  BELOW_TABLES,
+  type CompactionLimits,
+  conflicts,
+  pickCompaction,
+  readPlan,
+  splitPlan,
+} from "./compaction-policy.ts";
 import { isStopped, requestStop } from "./job-control.ts";
 import { compactionDebt } from "./level-targets.ts";
+import { largeSections, type SectionLimits } from "./sections.ts";
 import {
   compactSpan,
   nextSpanCompaction,
@@ -34,6 +42,11 @@ import {
 const BYTES_PER_READ = 125;
 /** The minimum number of reads in level 0 that can trigger a compaction. */
 const READS_MIN = 10_000;
+/**
+ * A finished import interrupts a merge of more than this many full tables, which could take minutes. It never
+ * interrupts a merge of level 0, because writers wait for that one.
+ */
+const AWAITED_TABLES_MAX = 64;
 
 export interface CompactorHost {
   readonly background: Background;
@@ -51,6 +64,8 @@ export interface CompactorHost {
    * Reports the damage that has caused `error`. Returns `false` for other errors, and if the store must fail.
    */
   survives(error: unknown): boolean;
+  /** The ranges of the imports in progress. No table of the last level should reach across one. */
+  importing(): readonly KeyRange[];
 }
 
 /** A call of `compact` that waits until its key range is compacted. */
@@ -58,6 +73,12 @@ interface SpanRequest {
   progress: SpanProgress;
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
+}
+
+/** A call of `whenClear`. */
+interface CommitRequest extends Pick<SpanRequest, "resolve" | "reject"> {
+  readonly ranges: readonly KeyRange[];
+  readonly commit: () => Promise<void>;
 }
 
 export interface CompactionCounts {
@@ -73,11 +94,14 @@ export class Compactor {
   /** The error of the last attempt, while a compaction waits for disk space. */
   shortage: string | undefined;
   readonly #host: CompactorHost;
-  readonly #limits: CompactionLimits;
+  readonly #limits: CompactionLimits & SectionLimits;
   /** A flag shared with the background thread. The value 1 tells the running merge to end early. */
   readonly #stop = new Int32Array(new SharedArrayBuffer(4));
   readonly #spans: SpanRequest[] = [];
+  readonly #commits: CommitRequest[] = [];
   #running: Promise<void> | undefined;
+  /** Whether the running merge is a long one, and whether `whenClear` has asked it to end. */
+  #merging: "short" | "long" | "interrupted" = "short";
   /** The plans that have met damage. They count as running, so that no later plan repeats them. */
   #blocked: readonly CompactionPlan[] = [];
   #isPaused = false;
@@ -101,7 +125,7 @@ export class Compactor {
   #bytesRead = 0;
   #bytesWritten = 0;
 
-  constructor(host: CompactorHost, limits: CompactionLimits) {
+  constructor(host: CompactorHost, limits: CompactionLimits & SectionLimits) {
     this.#host = host;
     this.#limits = limits;
   }
@@ -134,7 +158,9 @@ export class Compactor {
   /** Starts compactions if any are needed and none run. Called when the tables have changed. */
   start(): void {
     if (this.#running !== undefined || this.#isPaused || this.#host.health.refusal !== undefined) return;
-    if (this.#spans.length > 0 || pickCompaction(this.#view(), this.#limits) !== undefined) {
+    const view = this.#view();
+    const isRequested = this.#spans.length > 0 || this.#commits.length > 0;
+    if (isRequested || (this.#split(view) ?? pickCompaction(view, this.#limits)) !== undefined) {
       this.#running = this.#run();
     } else this.#watchReads();
   }
@@ -208,11 +234,28 @@ export class Compactor {
     return done;
   }
 
+  /**
+   * Runs `commit` between two compactions, once no table of the last level overlaps `ranges`. A compaction
+   * that was planned before `commit` could write a table across them. Rejects with `CORRUPT` if a damaged
+   * table is in the way, and if the store fails or is closed meanwhile.
+   */
+  whenClear(ranges: readonly KeyRange[], commit: () => Promise<void>): Promise<void> {
+    const done = new Promise<void>((resolve, reject) => {
+      this.#commits.push({ ranges, commit, resolve, reject });
+    });
+    if (this.#merging === "long") {
+      this.#merging = "interrupted";
+      requestStop(this.#stop);
+    }
+    this.start();
+    return done;
+  }
+
   /** Ends the running compaction early, and resolves when it has ended. Its partial output is discarded. */
   async stop(): Promise<void> {
     requestStop(this.#stop);
     await this.#running;
-    this.#rejectSpans();
+    this.#rejectRequests();
   }
 
   /** Runs `replace`, which removes the damaged tables, while no compaction runs. */
@@ -232,9 +275,21 @@ export class Compactor {
     // Yield first, so that `start` assigns `#running` before the `finally` block below clears it.
     await Promise.resolve();
     try {
-      for (;;) {
-        const next = this.#next();
-        if (next?.plan === undefined || this.#isPaused || health.refusal !== undefined) break;
+      while (!this.#isPaused && health.refusal === undefined) {
+        if (this.#merging === "interrupted") Atomics.store(this.#stop, 0, 0);
+        this.#merging = "short";
+        const [request] = this.#commits;
+        const split = request && splitPlan(this.#view(), this.#limits, request.ranges);
+        if (request !== undefined && (split === undefined || conflicts(this.#view(), split))) {
+          const failed = (error: Error): void =>
+            request.reject(isShortage(error) ? error : health.fail(error));
+          if (split === undefined) await request.commit().then(request.resolve, failed);
+          else request.reject(new StorageError("CORRUPT", "a damaged table is in the way of an import"));
+          this.#commits.shift();
+          continue;
+        }
+        const next = split === undefined ? this.#next() : { plan: split, progress: NO_SPAN };
+        if (next?.plan === undefined) break;
         try {
           await this.#carryOut(next.plan);
           if (next.request !== undefined) next.request.progress = next.progress;
@@ -242,7 +297,7 @@ export class Compactor {
           if (this.shortage !== undefined) log.info("compaction continues", { directory });
           this.shortage = undefined;
         } catch (error) {
-          if (isStopped(error)) break;
+          if (isStopped(error)) continue;
           if (this.#host.survives(error)) {
             this.#blocked = [...this.#blocked, next.plan];
             continue;
@@ -263,18 +318,19 @@ export class Compactor {
     } finally {
       this.shortage = undefined;
       this.#running = undefined;
+      this.#merging = "short";
       this.#garbage = undefined;
       this.#endRemoval?.(true);
       this.#readUpTo = undefined;
       this.#watched = undefined;
-      if (health.refusal !== undefined) this.#rejectSpans();
+      if (health.refusal !== undefined) this.#rejectRequests();
       else this.#watchReads();
     }
   }
 
   /**
-   * Picks the next compaction. Level 0 comes first, because it must not grow. The key ranges requested with
-   * `compact` come second, and the other levels last.
+   * Picks the next compaction. Level 0 comes first, because it must not grow. The splits for imports and the
+   * key ranges requested with `compact` come second, and the other levels last.
    */
   #next():
     | (SpanCompaction & { readonly request: SpanRequest })
@@ -283,6 +339,8 @@ export class Compactor {
     const view = this.#view();
     const picked = pickCompaction(view, this.#limits);
     if (picked?.level !== 0) {
+      const split = this.#split(view);
+      if (split !== undefined) return { plan: split, progress: NO_SPAN };
       for (let request = this.#spans[0]; request !== undefined; request = this.#spans[0]) {
         const next = nextSpanCompaction(view, this.#limits, request.progress);
         if (next !== undefined) return { ...next, request };
@@ -291,6 +349,11 @@ export class Compactor {
       }
     }
     return picked === undefined ? undefined : { plan: picked, progress: NO_SPAN };
+  }
+
+  #split(view: CompactionView): CompactionPlan | undefined {
+    const plan = splitPlan(view, this.#limits, this.#host.importing());
+    return plan === undefined || conflicts(view, plan) ? undefined : plan;
   }
 
   #view(): CompactionView {
@@ -327,22 +390,33 @@ export class Compactor {
     log.debug("compaction done", { kind, cause, level, outputLevel, tables: inputs.length });
   }
 
-  async #merge({ inputs, outputLevel, deeper, below }: CompactionPlan, removed: number[]): Promise<void> {
+  async #merge(
+    { inputs, level, outputLevel, deeper, below }: CompactionPlan,
+    removed: number[],
+  ): Promise<void> {
     const { background, catalog, directory } = this.#host;
     const { tableBytes } = this.#limits;
     const bytesRead = bytesOf(inputs);
+    if (level > 0 && bytesRead > AWAITED_TABLES_MAX * tableBytes) this.#merging = "long";
+    const isLastLevel = outputLevel === LEVELS - 1;
+    const withRangeTombstones = inputs
+      .filter((table) => table.rangeTombstones > 0)
+      .map(({ number }) => number);
+    const separate = isLastLevel || withRangeTombstones.length > 0 ? this.#separate(rangeOf(inputs)) : [];
     // Reserve a file number for every table that the merge may write. Allow for an output that is a quarter
     // larger than the input. An output table may also be cut short to limit its overlap with the next level,
-    // so add one number for each table there (`below`).
-    const outputsMax = Math.ceil((bytesRead * 1.25) / tableBytes) + 1 + below.length;
+    // so add one number for each table there (`below`), and one for each end of a separate range.
+    const outputsMax = Math.ceil((bytesRead * 1.25) / tableBytes) + 1 + below.length + 2 * separate.length;
     const argument: CompactArgument = {
       directory,
       inputs: runsOf(inputs),
-      withRangeTombstones: inputs.filter((table) => table.rangeTombstones > 0).map(({ number }) => number),
+      withRangeTombstones,
       sharedBytes: sharedBytesOf(inputs),
       deeper,
       below,
       belowBytesMax: BELOW_TABLES * tableBytes,
+      separate,
+      isLastLevel,
       snapshots: this.#host.snapshots(),
       now: this.#host.now(),
       outputs: Array.from({ length: outputsMax }, () => catalog.newFileNumber()),
@@ -358,8 +432,16 @@ export class Compactor {
     this.#bytesWritten += bytesOf(added);
   }
 
-  #rejectSpans(): void {
-    for (const { reject } of this.#spans.splice(0)) reject(this.#host.health.refusal!);
+  /** The ranges within `merged` that should have tables of their own. */
+  #separate(merged: KeyRange): KeyRange[] {
+    const tables = overlapping(this.#host.levels.metas[LEVELS - 1]!, merged);
+    const importing = this.#host.importing().filter((range) => overlap(range, merged));
+    return [...largeSections(tables, this.#limits), ...importing];
+  }
+
+  #rejectRequests(): void {
+    for (const { reject } of [...this.#spans.splice(0), ...this.#commits.splice(0)])
+      reject(this.#host.health.refusal!);
   }
 }
 

@@ -83,7 +83,7 @@ export class SortedRunWriter {
       }
       const start = starts[this.#nextRange];
       if (start === undefined || (key !== undefined && compareBytes(start, key) > 0)) return;
-      if (this.#isFull()) this.#cut(start);
+      if (this.#isFull(this.#options.cuts?.passesBoundary(start, 0, start.length))) this.#cut(start);
       this.#openStart = start;
       this.#openEnd = ends[this.#nextRange++]!;
     }

@@ -15,7 +15,7 @@
 import { copyBytes } from "../../lib/copy-bytes.ts";
 import { hasExpired } from "../attributes.ts";
 import { compareRanges, type Entry, SEQUENCE_MAX } from "../entry.ts";
-import { containsKey, endsBefore, type KeyRange, overlapping } from "../key-range.ts";
+import { containsKey, endsBefore, type KeyRange, overlapping, rangeBetween } from "../key-range.ts";
 import { FragmentedTombstones, type StillRead } from "../range-tombstones/fragmented-tombstones.ts";
 
 /**
@@ -164,8 +164,7 @@ export class Visibility {
   }
 
   #isDeeperRange(start: Uint8Array, end: Uint8Array): boolean {
-    const range: KeyRange = { smallestKey: start, largestKey: end, largestKeyIncluded: false };
-    return overlapping(this.#deeper!, range).length > 0;
+    return overlapping(this.#deeper!, rangeBetween(start, end)).length > 0;
   }
 
   #remember({ keyBytes, keyStart, keyEnd }: Entry): void {

@@ -1,4 +1,5 @@
-import type { Entry } from "../entry.ts";
+import { type Entry, SEQUENCE_MAX } from "../entry.ts";
+import { endsBefore, type KeyRange } from "../key-range.ts";
 
 /**
  * A position among the sorted entries of a block, a memtable, a table, a level, or all of them merged.
@@ -18,4 +19,12 @@ export interface Cursor {
   seekBefore(key: Uint8Array): void;
   next(): void;
   prev(): void;
+}
+
+/** Whether there is any entry in `range`, even an old version or a tombstone. Moves the cursor. */
+export function hasEntryIn(cursor: Cursor, range: KeyRange): boolean {
+  cursor.seek(range.smallestKey, SEQUENCE_MAX);
+  if (!cursor.valid) return false;
+  const { keyBytes, keyStart, keyEnd } = cursor.entry;
+  return !endsBefore(range, keyBytes.subarray(keyStart, keyEnd));
 }

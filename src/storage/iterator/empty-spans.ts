@@ -95,6 +95,12 @@ export class EmptySpans {
     }
   }
 
+  /** Forgets all spans, because keys have appeared without `written`. `newest` is a new sequence number. */
+  clear(newest: number): void {
+    this.#newest = newest;
+    this.#spans = [];
+  }
+
   /** Splits the span that contains the key `bytes[start, end)`, because that key now exists. */
   #cutAt(bytes: Uint8Array, start: number, end: number): void {
     const index = this.#firstBehind(bytes, start, end);

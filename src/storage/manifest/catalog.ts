@@ -122,13 +122,14 @@ export class Catalog {
   async #change(
     added: readonly TableMeta[],
     removed: readonly number[],
-    flushed: Flushed = this.#flushed,
+    { lastSequence: lastFlushed, flushedRecord }: Flushed = this.#flushed,
   ): Promise<void> {
+    // The sequence numbers of imported tables have passed no flush, but a restart must not use them again.
+    const lastSequence = added.reduce((last, table) => Math.max(last, table.largestSequence), lastFlushed);
     for (;;) {
       this.#host.checkAlive();
       try {
         if (this.#manifest.mustBeReplaced) await this.#manifest.replace(this.newFileNumber(), this.state);
-        const { lastSequence, flushedRecord } = flushed;
         const nextFileNumber = this.#nextFileNumber;
         await this.#manifest.append({ nextFileNumber, lastSequence, flushedRecord, added, removed });
         break;
@@ -137,7 +138,7 @@ export class Catalog {
         await this.#host.retryAfter(error);
       }
     }
-    this.#flushed = flushed;
+    this.#flushed = { lastSequence, flushedRecord };
     this.#levels.change(added, removed);
     if (this.#isManifestDamaged || this.#manifest.size >= this.#manifestBytes) await this.#replaceManifest();
   }

@@ -9,6 +9,7 @@
  */
 import { compareBytes } from "../../lib/bytes.ts";
 import { compareRanges } from "../entry.ts";
+import { endsBefore, type KeyRange } from "../key-range.ts";
 import type { RangeTombstone } from "./range-tombstone.ts";
 
 /**
@@ -77,6 +78,12 @@ export class FragmentedTombstones {
     if (index === this.starts.length) return 0;
     const from = this.starts[index]!;
     return compareRanges(from, 0, from.length, key, start, end) > 0 ? 0 : this.newestIn(index, sequence);
+  }
+
+  /** Whether a tombstone covers any key of `range`. */
+  overlaps(range: KeyRange): boolean {
+    const start = this.starts[this.indexOf(range.smallestKey, 0, range.smallestKey.length)];
+    return start !== undefined && !endsBefore(range, start);
   }
 
   /**

@@ -155,6 +155,8 @@ class Repair {
           deeper: [],
           below: [],
           belowBytesMax: Number.POSITIVE_INFINITY,
+          separate: [],
+          isLastLevel: true,
           snapshots: [],
           now: 0,
           outputs,

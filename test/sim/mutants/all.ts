@@ -14,6 +14,7 @@ import { ELECTION_MUTANTS } from "./elections.ts";
 import { ENGINE_MUTANTS } from "./engine.ts";
 import { EXPIRY_MUTANTS } from "./expiry.ts";
 import { FEATURE_LEVEL_MUTANTS } from "./feature-levels.ts";
+import { IMPORT_MUTANTS } from "./imports.ts";
 import { JOB_QUEUE_MUTANTS } from "./job-queues.ts";
 import { KEYSPACE_MUTANTS } from "./keyspaces.ts";
 import { LEADERLESS_MUTANTS } from "./leaderless.ts";
@@ -60,6 +61,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LEADERLESS_MUTANTS,
   ...LEADERLESS_DAMAGE_MUTANTS,
   ...SNAPSHOT_MUTANTS,
+  ...IMPORT_MUTANTS,
   ...REPLICA_MUTANTS,
   ...SPLIT_MUTANTS,
   ...TRANSACTION_MUTANTS,

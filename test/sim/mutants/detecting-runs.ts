@@ -122,6 +122,7 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
   "--scenario upgrade --documents --operations 0 --faults none --no-leaderless --nodes 3": [
     "new-type-is-logged-below-its-level",
   ],
+  "--scenario snapshots --no-leaderless": ["last-part-is-acknowledged-before-the-import"],
   "--scenario snapshots --search --operations 0 --no-leaderless --nodes 3": [
     "search-skips-the-keys-beyond-the-frontier",
     "index-ignores-writes-after-its-build",

@@ -237,6 +237,18 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "engine-drops-by-the-latest-log": "the time that all shards have passed is the earliest of their flushed",
     "removed-replica-is-sealed": "the seal of a removed replica does not count for its successor",
   },
+  "src/storage/import/table-import.test.ts": {
+    "import-goes-beneath-a-range-tombstone": "is declined, wherever that is",
+    "import-goes-beneath-a-memtable": "is declined, wherever that is",
+    "import-overtakes-the-memtable": "earlier unlogged writes are durable",
+    "import-keeps-the-empty-spans": "a scan finds imported keys",
+    "import-that-is-cancelled-late-stays": "cancelled at any moment",
+    "cancelled-import-leaves-its-files": "cancelled at any moment",
+    "import-waits-for-a-long-merge": "does not wait for a long merge",
+    "tables-span-large-sections": "replacing large sections",
+    "deletion-of-sections-moves-down-as-one-table": "replacing large sections",
+    "sequence-numbers-of-an-import-are-used-again": "a write after a restart is newer",
+  },
   "src/replica/snapshot/snapshot-exchange.test.ts": {
     "lost-snapshot-parts-go-unnoticed": "takes each part once and in order",
     "abandoned-stream-leaves-its-data": "has all entries in the inactive bank, and the group's state",

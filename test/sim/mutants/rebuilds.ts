@@ -21,7 +21,12 @@ export const REBUILD_MUTANTS: readonly Mutant[] = [
     'case "voteReply": if (this.isSuspended) break;',
   ),
   mutant("skipped-entries-are-not-applied-after-the-snapshot", MISSING, "core.redeliver(index);", ""),
-  mutant("snapshot-continues-after-its-parts-were-dropped", MISSING, "installer.cancel();", ""),
+  mutant(
+    "snapshot-continues-after-its-parts-were-dropped",
+    "src/replica/replica.ts",
+    "this.#installer.cancel();",
+    "",
+  ),
   mutant("log-base-is-not-updated", MISSING, ": index > base.index &&", ": false &&"),
   mutant(
     "rebuilds-overlap",

@@ -11,9 +11,9 @@ const NO_DIGEST = { find: "if (digest !== part.digest) {", replace: "if (digest 
 export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
   mutant(
     "abandoned-stream-leaves-its-data",
-    RECEIVER,
-    "    this.#space?.clearInactive();\n    const reader",
-    "    const reader",
+    "src/replica/snapshot/group-space.ts",
+    "    this.clearInactive();\n    this.#writer = new",
+    "    this.#writer?.cancel();\n    this.#writer = new",
   ),
   {
     name: "lost-snapshot-parts-go-unnoticed",

@@ -152,7 +152,9 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
   const pageCacheBytes = 4096 << (2 * random.below(5));
   // A small memtable is sealed with nearly every write of a page, so that no page stays resident.
   const isRoomy = scenario === "any" && random.below(4) === 0;
-  const engine = { ...changed.sizes.engine, ...(isRoomy && { memtableBytes: 1 << 16 }) };
+  // A snapshot's shards are often large enough for an import, and often not.
+  const largeSectionBytes = drawn.sizes.engine.memtableBytes / 2;
+  const engine = { largeSectionBytes, ...changed.sizes.engine, ...(isRoomy && { memtableBytes: 1 << 16 }) };
   const profile = {
     ...changed,
     ...(options.scenario === undefined && drawGroups(scenarioRandom, changed)),

@@ -12,6 +12,7 @@ import type {
   SealListener,
   Snapshot,
   StoredEntry,
+  TableImport,
   WriteBatch,
   WriteOptions,
   WritePressure,
@@ -112,6 +113,16 @@ export class MemoryEngine implements Engine {
       else entries.splice(index, there, operation);
     }
     this.#entries = entries;
+  }
+
+  readonly importBytesMin = 0;
+
+  /** This engine has no tables, so it declines every range. */
+  beginImport(): TableImport {
+    const refuse = (): never => {
+      throw invalid("the import has no range");
+    };
+    return { isBusy: false, addRange: () => false, write: refuse, finish: refuse, cancel() {} };
   }
 
   sealIfFull(): void {}
