@@ -1,11 +1,15 @@
-/** Rules for the manual, which is the README and the pages directly in `docs/`. */
+/** Rules for the manual, which is the README and the pages directly in `docs/`, and for its details. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, sourceFiles } from "./source-files.ts";
 
 const textOf = (path: string): string => readFileSync(join(ROOT, path), "utf8");
-const PAGES = ["README.md", ...sourceFiles(["docs"], "*.md").map(({ path }) => path)];
+const DETAILS = "reference/{cache,console,damage,failover,limit,memory,redis,script,search}-details.md";
+const PAGES = [
+  "README.md",
+  ...["*.md", DETAILS].flatMap((glob) => sourceFiles(["docs"], glob)).map(({ path }) => path),
+];
 
 /** Each match of `pattern` in the pages that `known` lacks. */
 function unknownNames(pages: readonly string[], pattern: RegExp, known: ReadonlySet<string>): string[] {
