@@ -16,7 +16,7 @@ jobs:
         stage:
           [
             quick,
-            gate,
+            smoke,
             components,
             e2e,
             generated,

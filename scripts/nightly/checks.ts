@@ -17,7 +17,7 @@ export const LONG_STAGES = ["components", "e2e", "generated", "compatibility", "
 export function nightlyStages(seed: number): Record<string, Checks> {
   return {
     quick: command(["npm", "test"]),
-    ...Object.fromEntries(["gate", ...LONG_STAGES].map((stage) => [stage, tests(stage, seed)])),
+    ...Object.fromEntries(["smoke", ...LONG_STAGES].map((stage) => [stage, tests(stage, seed)])),
     // With the same seed, this stage would repeat the inputs of the stages above.
     seeded: tests("seeded", seed + 1),
     balanced: tests("balanced", seed),

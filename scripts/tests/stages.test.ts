@@ -6,7 +6,7 @@ import { ROOT, withoutCommentsAndStrings } from "../../test/house/source-files.t
 import { TIMING_LANE } from "../../test/support/lanes.ts";
 import { LONG_STAGES, nightlyStages } from "../nightly/checks.ts";
 import { isSlow } from "./parts.ts";
-import { COVERING_STAGES, GATE, type Stage, testFiles } from "./stages.ts";
+import { COVERING_STAGES, SMOKE, type Stage, testFiles } from "./stages.ts";
 
 const FILES = testFiles();
 const textOf = (path: string): string => readFileSync(join(ROOT, path), "utf8");
@@ -24,15 +24,15 @@ test("every test file is in exactly one stage, and so is each release of a test 
 });
 
 test("the scripts of CI run every stage, and the workflow has a job for each nightly stage", () => {
-  expect(textOf(".ci/run")).toMatch(/^npm test\n.* --stage gate$/m);
-  expect(["quick", "gate", ...LONG_STAGES]).toEqual(Object.keys(COVERING_STAGES));
+  expect(textOf(".ci/run")).toMatch(/^npm test\n.* --stage smoke$/m);
+  expect(["quick", "smoke", ...LONG_STAGES]).toEqual(Object.keys(COVERING_STAGES));
   expect(Bun.YAML.parse(textOf(".github/workflows/nightly.yml"))).toHaveProperty(
     "jobs.stage.strategy.matrix.stage",
     Object.keys(nightlyStages(1)),
   );
 });
 
-test("the gate names only existing tests, and the timing lane only existing long tests", () => {
-  expect(GATE.filter((path) => !FILES.some((file) => file.startsWith(path)))).toEqual([]);
+test("the stage smoke names only existing tests, and the timing lane only existing long tests", () => {
+  expect(SMOKE.filter((path) => !FILES.some((file) => file.startsWith(path)))).toEqual([]);
   expect(TIMING_LANE.filter((file) => !FILES.includes(file) || !isSlow(file))).toEqual([]);
 });

@@ -1,5 +1,5 @@
 /**
- * Which test files run when. `.ci/run` runs the stages `quick` and `gate` for every change. `.ci/nightly`
+ * Which test files run when. `.ci/run` runs the stages `quick` and `smoke` for every change. `.ci/nightly`
  * runs all stages (`scripts/nightly/checks.ts`).
  */
 import { readdirSync, readFileSync } from "node:fs";
@@ -49,7 +49,7 @@ const UPGRADES = [
 ];
 
 /** The files and folders whose long tests run for every change. */
-export const GATE = [
+export const SMOKE = [
   "test/package/",
   "test/compatibility/stored-data.slow.test.ts",
   ...UPGRADES,
@@ -73,7 +73,7 @@ export interface Stage {
 /** Between them, these stages run every test once. */
 export const COVERING_STAGES = {
   quick: { has: (file) => !isSlow(file) },
-  gate: { has: (file) => isSlow(file) && isIn(file, GATE), releases: RELEASES.slice(-1) },
+  smoke: { has: (file) => isSlow(file) && isIn(file, SMOKE), releases: RELEASES.slice(-1) },
   components: { has: (file) => remainsIn(file, ["bench/", "src/", "test/node/", "test/sim/", "test/soak."]) },
   e2e: { has: (file) => remainsIn(file, ["test/backup/", "test/console/", "test/e2e/", "test/transfer/"]) },
   generated: { has: (file) => remainsIn(file, ["test/generated/"]) },
@@ -81,7 +81,7 @@ export const COVERING_STAGES = {
     has: (file) => remainsIn(file, ["test/compatibility/"]) || UPGRADES.includes(file),
     releases: RELEASES.slice(0, -1),
   },
-  timing: { has: (file) => TIMING_LANE.includes(file) && !isIn(file, GATE) },
+  timing: { has: (file) => TIMING_LANE.includes(file) && !isIn(file, SMOKE) },
 } satisfies Record<string, Stage>;
 
 /** Matches the text of tests whose inputs depend on the seed or on a number of rounds. */
@@ -121,7 +121,7 @@ function isIn(file: string, paths: readonly string[]): boolean {
   return paths.some((path) => file.startsWith(path));
 }
 
-/** Whether `file` is a long test of function in one of `paths` that the gate leaves to the night. */
+/** Whether `file` is a long test of function in one of `paths` that the stage `smoke` leaves to the night. */
 function remainsIn(file: string, paths: readonly string[]): boolean {
-  return isSlow(file) && isIn(file, paths) && !isIn(file, [...GATE, ...TIMING_LANE]);
+  return isSlow(file) && isIn(file, paths) && !isIn(file, [...SMOKE, ...TIMING_LANE]);
 }
