@@ -3,14 +3,14 @@
  * control: it shows how much two equal builds differ on this machine now.
  */
 
-import { CONTROL, costTables, isSteady, REDIS } from "./cost/judgment.ts";
-import { type CostRow, rowsOf } from "./cost/rows.ts";
+import { CONTROL, costTables, isSteady, REDIS, verdictOf } from "./cost/judgment.ts";
+import { type CostRow, rowNames, rowsOf } from "./cost/rows.ts";
 import { checkoutOf } from "./harness/baseline.ts";
 import { workloadCommand } from "./harness/command-line.ts";
 import { isSelected } from "./harness/harness.ts";
 import { type NodeOptions, Nodes, startFlotilla } from "./harness/nodes.ts";
 import { listOf, pattern, positive, whole } from "./harness/options.ts";
-import { formatNumber, report, tell } from "./harness/output.ts";
+import { formatNumber, report, reportJson, tell } from "./harness/output.ts";
 import { type RedisOptions, startRedis, WAIT_AND_WAITAOF } from "./harness/peers.ts";
 import { isInstalled } from "./harness/programs.ts";
 import type { Servers } from "./harness/servers.ts";
@@ -26,6 +26,7 @@ interface Options {
   readonly warmup: number;
   readonly keys: number;
   readonly redis: boolean;
+  readonly verdicts?: boolean;
 }
 
 const options = workloadCommand("cost")
@@ -41,6 +42,7 @@ const options = workloadCommand("cost")
   .option("--warmup <seconds>", "how long each load runs before it is measured", positive, 4)
   .option("--keys <n>", "number of keys", whole(1), 100_000)
   .option("--no-redis", "do not measure Redis")
+  .option("--verdicts", "also print the verdict of each row as a line of JSON, as soon as it is known")
   .parse()
   .opts<Options>();
 
@@ -48,31 +50,18 @@ const checkouts: Record<string, string | undefined> = { ours: undefined, [CONTRO
 for (const baseline of options.baselines ?? []) checkouts[baseline] = await checkoutOf(baseline);
 const stolenPercent = startStealMeter();
 const results = [
-  ...(await measure("one node", 1, {}, {})),
+  ...(await measure(1, {}, {})),
   ...(await measure(
-    "three nodes",
     3,
     { tls: true, users: true },
     { replicas: 2, isSecured: true, afterWrites: WAIT_AND_WAITAOF },
   )),
 ];
-if (results.length === 0) {
-  const names = rowsOf(3, 1).map(({ what }) => what);
-  throw new Error(
-    `no row matches --rows; after "one node: " or "three nodes: ", the rows are:\n${names.join("\n")}`,
-  );
-}
+if (results.length === 0) throw new Error(`no row matches --rows; the rows are:\n${rowNames().join("\n")}`);
 report(...costTables(results), `Steal time: ${formatNumber(stolenPercent())}% of a core.`);
 
-async function measure(
-  title: string,
-  count: number,
-  nodes: NodeOptions,
-  redis: RedisOptions,
-): Promise<Measured[]> {
-  const rows = rowsOf(count, options.keys)
-    .map((row) => ({ ...row, what: `${title}: ${row.what}` }))
-    .filter(({ what }) => isSelected(what, options));
+async function measure(count: 1 | 3, nodes: NodeOptions, redis: RedisOptions): Promise<Measured[]> {
+  const rows = rowsOf(count, options.keys).filter(({ what }) => isSelected(what, options));
   if (rows.length === 0) return [];
   await using stack = new AsyncDisposableStack();
   const sides: Record<string, Servers> = {};
@@ -82,7 +71,9 @@ async function measure(
   const measured: Measured[] = [];
   for (const row of rows) {
     const running = Object.entries(sides).filter(([name]) => !row.except?.includes(name));
-    measured.push(await measureRow(row, Object.fromEntries(running)));
+    const result = await measureRow(row, Object.fromEntries(running));
+    if (options.verdicts) reportJson({ row: row.what, verdict: verdictOf(result) });
+    measured.push(result);
   }
   return measured;
 }

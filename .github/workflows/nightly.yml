@@ -4,6 +4,7 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
@@ -28,6 +29,7 @@ jobs:
             simulator,
             planted-bugs,
             newest-bun,
+            cost,
           ]
     uses: ./.github/workflows/script.yml
     with:

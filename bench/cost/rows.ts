@@ -23,7 +23,16 @@ const WARM_UP_RATE = 8000;
 /** With few clients, batches stay small, and the code for each turn gets hot too. */
 const WARM_UP_CLIENTS = 4;
 
-export function rowsOf(nodes: number, keys: number): CostRow[] {
+export function rowsOf(nodes: 1 | 3, keys: number): CostRow[] {
+  const title = nodes === 1 ? "one node" : "three nodes";
+  return untitledRowsOf(nodes, keys).map((row) => ({ ...row, what: `${title}: ${row.what}` }));
+}
+
+export function rowNames(): string[] {
+  return [...rowsOf(1, 1), ...rowsOf(3, 1)].map(({ what }) => what);
+}
+
+function untitledRowsOf(nodes: number, keys: number): CostRow[] {
   const atLeader = COMMANDS.flatMap(([name, rate]) => loadsOf({ name, keys }, rate));
   if (nodes === 1) return atLeader;
   // A replica of Redis takes no writes, and its reads may be stale.

@@ -1,14 +1,14 @@
 /** The stages of `.ci/nightly`, and how each runs its checks. */
-import { createInterface } from "node:readline";
-import { Readable } from "node:stream";
 import { ROOT } from "../../test/house/source-files.ts";
 import { MUTANTS } from "../../test/sim/mutants/all.ts";
 import type { Hunt } from "../../test/sim/mutants/mutant-hunt.ts";
 import { parseSimArguments } from "../../test/sim/runs/arguments.ts";
 import { runMany } from "../../test/sim/runs/many-runs.ts";
 import { partsOfStage, runStage } from "../tests/run-stage.ts";
+import { costChecks } from "./cost.ts";
 import { commandOf, RUNS_OF_STAGE, type SimulatorRun, seriesOf, spreadSeeds } from "./profiles.ts";
 import type { Checks } from "./progress.ts";
+import { resultsOf } from "./results.ts";
 
 /** The stages with the long tests that `.ci/run` leaves out. */
 export const LONG_STAGES = ["components", "e2e", "generated", "compatibility", "timing"];
@@ -26,6 +26,7 @@ export function nightlyStages(seed: number): Record<string, Checks> {
     simulator: simulator(spreadSeeds(seed + 1000, RUNS_OF_STAGE)),
     "planted-bugs": plantedBugs(),
     "newest-bun": command([".ci/newest-bun"]),
+    cost: costChecks(),
   };
 }
 
@@ -80,16 +81,12 @@ function plantedBugs(): Checks {
   return {
     names: () => MUTANTS.map(({ name }) => name),
     run: async (names, done) => {
-      const child = Bun.spawn([process.execPath, "test/sim/mutants.ts", "--mutants", names.join()], {
-        cwd: ROOT,
-      });
-      for await (const line of createInterface(Readable.from(child.stdout))) {
-        console.log(line);
-        if (!line.startsWith('{"mutant":')) continue;
-        const { mutant, caught } = JSON.parse(line) as Hunt;
+      for await (const { mutant, caught } of resultsOf<Hunt>("mutant", [
+        "test/sim/mutants.ts",
+        "--mutants",
+        names.join(),
+      ]))
         done(mutant, caught);
-      }
-      await child.exited;
     },
   };
 }

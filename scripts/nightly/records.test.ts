@@ -1,24 +1,7 @@
 import { expect, test } from "bun:test";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { repository } from "../../test/support/repository.ts";
 import { temporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { Checkout, RecordFile } from "./records.ts";
-
-/** A repository with one commit, which has the file `tracked`. */
-function repository() {
-  const directory = temporaryDirectory();
-  const git = (...args: string[]): void => {
-    const settings = ["user.name=test", "user.email=test@example.com", "commit.gpgsign=false"];
-    const words = ["git", ...settings.flatMap((setting) => ["-c", setting]), ...args];
-    expect(Bun.spawnSync(words, { cwd: directory.path }).exitCode).toBe(0);
-  };
-  const write = (name: string, text: string): void => writeFileSync(join(directory.path, name), text);
-  git("init");
-  write("tracked", "first");
-  git("add", "tracked");
-  git("commit", "-m", "first");
-  return Object.assign(directory, { git, write });
-}
 
 test("a tree with a changed or a new file is not its commit", () => {
   for (const name of ["tracked", "new"]) {

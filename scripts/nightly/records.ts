@@ -65,6 +65,17 @@ export class Checkout {
     return this.#git("rev-parse", "--verify", `${revision}^{commit}`);
   }
 
+  parentsOf(commit: string): string[] {
+    return this.#git("rev-parse", `${commit}^@`).match(/\w+/g) ?? [];
+  }
+
+  /** The paths that differ between `commit` and this tree's commit. A renamed file has both its paths. */
+  changesSince(commit: string): string[] {
+    return this.#git("diff", "--name-only", "--no-renames", "-z", commit, this.commit)
+      .split("\0")
+      .slice(0, -1);
+  }
+
   #git(...args: string[]): string {
     const { success, stdout, stderr } = Bun.spawnSync(["git", "--no-optional-locks", ...args], {
       cwd: this.#root,
