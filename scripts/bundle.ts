@@ -21,8 +21,14 @@ export async function bundled(
 
 /**
  * Compiles the entry file `entry` to an executable, for this machine's system unless `target` names another.
+ * `runtime` is the path of Bun for that system. Without it, Bun downloads one.
  */
-export async function compile(entry: string, outfile: string, target?: string): Promise<void> {
+export async function compile(
+  entry: string,
+  outfile: string,
+  target?: string,
+  runtime?: string,
+): Promise<void> {
   await Bun.build({
     entrypoints: [join(ROOT, entry)],
     target: "bun",
@@ -37,6 +43,7 @@ export async function compile(entry: string, outfile: string, target?: string): 
       autoloadBunfig: false,
       autoloadDotenv: false,
       ...(target === undefined ? {} : { target: target as Bun.Build.CompileTarget }),
+      ...(runtime === undefined ? {} : { executablePath: runtime }),
     },
   });
 }
