@@ -35,7 +35,8 @@ export async function buildFiles(
     // This also installs Bun for the other systems, and checks it against the lock file.
     const systems = ["--os=linux", "--os=darwin", "--cpu=x64", "--cpu=arm64"];
     run(process.execPath, "install", "--frozen-lockfile", "--ignore-scripts", "--silent", ...systems);
-    run("npm", "pack", "--ignore-scripts=false", "--loglevel=error", "--pack-destination", output);
+    run(process.execPath, "scripts/package.ts");
+    run("npm", "pack", "--ignore-scripts", "--loglevel=error", "--pack-destination", output);
     for (const [system, flags] of Object.entries(SYSTEMS)) {
       const name = `flotilla-${version}-${system}`;
       run(process.execPath, "scripts/build.ts", "--outfile", `${name}/flotilla`, ...flags);
