@@ -4,8 +4,11 @@ import type { Keyspace } from "../../../../protocol/messages.ts";
 export interface DatabaseCounts {
   /** The result of the last count. */
   readonly cached: readonly DatabaseCount[];
-  /** The current counts, or the last ones while counting is slow. */
-  latest(): Promise<readonly DatabaseCount[]>;
+  /**
+   * The current counts, or the last ones while counting is slow. With `needsList`, a node that has just
+   * started waits up to the request timeout until it knows which databases have keys.
+   */
+  latest(needsList?: boolean): Promise<readonly DatabaseCount[]>;
   /** The size of a whole database with a size limit, or `undefined` if a replica does not answer soon. */
   bytesOf(database: Keyspace | undefined): Promise<number | undefined>;
 }

@@ -3,7 +3,7 @@ import type { Counted } from "../../../../protocol/client/count-messages.ts";
 import type { Routing } from "../../../../protocol/client/request-handler.ts";
 import type { ShardId } from "../../../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Keyspace, KeyValue } from "../../../../protocol/messages.ts";
-import type { ShardRange } from "../../../../protocol/shard-range.ts";
+import { type ShardRange, shardRange, shardsIn } from "../../../../protocol/shard-range.ts";
 import type { ScanPage } from "../../../data/transaction.ts";
 import type { Log } from "../../../env/env.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
@@ -16,17 +16,17 @@ import { DatabaseScope } from "../databases/database-scope.ts";
 import { isDatabase } from "../databases/databases.ts";
 import type { DatabaseCount, DatabaseCounts } from "./database-counts.ts";
 
-type Estimate = Pick<Counted, "keys" | "expiring" | "bytes">;
+type Estimate = Record<"keys" | "expiring" | "bytes", number>;
 type CountedServer = ServerContext & { readonly log: Log };
 
 /**
  * INFO waits this long for new counts, and then returns the last ones. After such a delay it waits only
- * briefly, until a pass is fast again.
+ * briefly, until a count is fast again.
  */
 const WAIT_MS = 500;
 const SHORT_WAIT_MS = 20;
-/** A slow pass is followed by a pause of this many times its duration. */
-const PAUSES = 20;
+/** A slow count, or a listing, is not repeated for this many times its duration. */
+const REST_FACTOR = 20;
 /** A database within these limits is scanned. */
 const SMALL = { keys: 10_000, bytes: 8 * 1024 * 1024 };
 /** Of a larger one, at most this many keys are scanned, as a sample. */
@@ -34,19 +34,28 @@ const SAMPLED_KEYS_MAX = 256;
 /** An estimate may count a key several times. */
 const OVERESTIMATE_MAX = 4;
 const SAMPLES_MAX = 64;
+/** A listing extrapolates the size of a database from this many shards. */
+const SAMPLED_SHARDS = 3;
 
 /**
  * How many keys each database has, for INFO. As for DBSIZE, cluster clients get the keys of the shards that
  * this node leads.
+ *
+ * A _count_ reads from every shard and table, so it can take longer than INFO waits, above all after a start.
+ * A _listing_ only looks for one key of each database. It precedes the first count, and keeps the set of
+ * databases current while counts are slow or fail.
  */
 export class KeyCounts implements DatabaseCounts {
   readonly #server: CountedServer;
   #counts: readonly DatabaseCount[] = [];
   #counting: Promise<void> | undefined;
-  /** The pass that starts when the current one ends. */
+  /** The count that starts when the current one ends. */
   #following: Promise<void> | undefined;
   #isFast = true;
-  #nextMs = Number.NEGATIVE_INFINITY;
+  #nextCountMs = Number.NEGATIVE_INFINITY;
+  #listing: Promise<void> | undefined;
+  /** Unset until the first listing has ended. */
+  #nextListingMs: number | undefined;
 
   constructor(server: CountedServer) {
     this.#server = server;
@@ -56,34 +65,38 @@ export class KeyCounts implements DatabaseCounts {
     return this.#counts;
   }
 
-  async latest(): Promise<readonly DatabaseCount[]> {
-    const { clock } = this.#server;
-    const isFast = this.#isFast;
-    if (!isFast && clock.nowMs() >= this.#nextMs) this.#counting ??= this.#countAll();
-    const counting = isFast ? this.#newCount() : this.#counting;
-    if (counting !== undefined) {
-      const late = Promise.withResolvers<void>();
-      const timer = clock.timer(isFast ? WAIT_MS : SHORT_WAIT_MS, () => {
-        if (this.#counting !== undefined) this.#isFast = false;
-        late.resolve();
-      });
-      await Promise.race([counting, late.promise]);
-      timer.cancel();
+  async latest(needsList = false): Promise<readonly DatabaseCount[]> {
+    const { clock, limits } = this.#server;
+    if (this.#isFast) {
+      await this.#within(WAIT_MS, this.#newCount(), () => (this.#isFast &&= this.#counting === undefined));
+    } else {
+      if (clock.nowMs() >= this.#nextCountMs) this.#counting ??= this.#countAll();
+      const isDue = clock.nowMs() >= (this.#nextListingMs ?? Number.POSITIVE_INFINITY);
+      await this.#within(SHORT_WAIT_MS, Promise.all([this.#counting, isDue && this.#list()]));
     }
+    if (needsList && this.#nextListingMs === undefined) await this.#within(limits.forwardMsMax, this.#list());
     return this.#counts;
   }
 
   async bytesOf(database: Keyspace | undefined): Promise<number | undefined> {
-    const { clock, cluster } = this.#server;
-    const ranges = cluster.groupsOf(database).rangesOf(new DatabaseScope(this.#server, database).shards());
-    const late = Promise.withResolvers<undefined>();
-    const timer = clock.timer(WAIT_MS, () => late.resolve(undefined));
-    const estimate = await Promise.race([this.#estimate(ranges, database), late.promise]);
-    timer.cancel();
-    return estimate?.bytes;
+    const shards = new DatabaseScope(this.#server, database).shards();
+    const ranges = this.#server.cluster.groupsOf(database).rangesOf(shards);
+    return (await this.#within(WAIT_MS, this.#estimate(ranges, database)))?.bytes;
   }
 
-  /** A pass in progress may have missed the caller's writes, so another one follows it. */
+  /** The result of `work`, or `undefined` if it takes longer than `waitMs`. */
+  async #within<T>(waitMs: number, work: Promise<T>, onLate?: () => void): Promise<T | undefined> {
+    const late = Promise.withResolvers<undefined>();
+    const timer = this.#server.clock.timer(waitMs, () => {
+      onLate?.();
+      late.resolve(undefined);
+    });
+    const result = await Promise.race([work, late.promise]);
+    timer.cancel();
+    return result;
+  }
+
+  /** A count in progress may have missed the caller's writes, so another one follows it. */
   #newCount(): Promise<void> {
     if (this.#counting === undefined) {
       this.#counting = this.#countAll();
@@ -98,44 +111,101 @@ export class KeyCounts implements DatabaseCounts {
   }
 
   async #countAll(): Promise<void> {
-    const { clock } = this.#server;
+    const { clock, log } = this.#server;
+    if (this.#nextListingMs === undefined) await this.#list();
     const startedMs = clock.nowMs();
     try {
-      this.#counts = await this.#databases();
+      const counts: DatabaseCount[] = [];
+      for (const keyspace of await this.#databases()) counts.push(await this.#count(keyspace));
+      this.#counts = counts.filter(({ keys }) => keys > 0);
     } catch (error) {
-      this.#server.log.debug("cannot count the keys now", { error });
+      log.debug("cannot count the keys now", { error });
+      await this.#list();
     }
     const endedMs = clock.nowMs();
     this.#isFast = endedMs - startedMs < WAIT_MS;
-    this.#nextMs = endedMs + PAUSES * (endedMs - startedMs);
+    this.#nextCountMs = endedMs + REST_FACTOR * (endedMs - startedMs);
     this.#counting = undefined;
   }
 
-  async #databases(): Promise<readonly DatabaseCount[]> {
-    const databases = await this.#ask(
-      { kind: "listKeyspaces", consistency: "stale", forwarded: false },
-      (response) =>
-        response.kind === "keyspaces" ? response.keyspaces.filter(({ name }) => isDatabase(name)) : [],
-    );
-    const estimates = new Map<Keyspace | undefined, Estimate | undefined>();
-    for (const keyspace of [undefined, ...databases]) {
-      const ranges = new DatabaseScope(this.#server, keyspace).listedRanges();
-      estimates.set(keyspace, ranges && (await this.#estimate(ranges, keyspace)));
-    }
-    // The scans may take longer than INFO waits. Until they end, estimates stand in for missing databases.
-    this.#counts = [...estimates].flatMap(([keyspace, estimate]) => {
-      const database = keyspace?.name ?? "0";
-      const { keys = 0, expiring = 0 } = estimate ?? {};
-      const standIn = keys > 0 ? [{ database, keys, expiring, averageTtlMs: 0, withExpiringFields: 0 }] : [];
-      return this.#counts.find((count) => count.database === database) ?? standIn;
-    });
-    const counts: DatabaseCount[] = [];
-    for (const [keyspace, estimate] of estimates) counts.push(await this.#count(keyspace, estimate));
-    return counts.filter(({ keys }) => keys > 0);
+  #list(): Promise<void> {
+    this.#listing ??= this.#listAll();
+    return this.#listing;
   }
 
-  async #count(keyspace: Keyspace | undefined, estimate: Estimate | undefined): Promise<DatabaseCount> {
+  async #listAll(): Promise<void> {
+    const { clock, log } = this.#server;
+    const startedMs = clock.nowMs();
+    const report = (error: unknown): void => log.debug("cannot list the databases now", { error });
+    try {
+      const databases = await this.#databases();
+      this.#counts = this.#counts.filter(({ database }) => databases.map(nameOf).includes(database));
+      await Promise.all(databases.map((keyspace) => this.#listOne(keyspace).catch(report)));
+    } catch (error) {
+      report(error);
+    }
+    const endedMs = clock.nowMs();
+    // The first listing meets empty caches, so its duration says little about the next.
+    const restMs = this.#nextListingMs === undefined ? 0 : REST_FACTOR * (endedMs - startedMs);
+    this.#nextListingMs = endedMs + restMs;
+    this.#listing = undefined;
+  }
+
+  /** Removes the database from the counts if it is empty, and otherwise adds an estimate if it is missing. */
+  async #listOne(keyspace: Keyspace | undefined): Promise<void> {
     const scope = new DatabaseScope(this.#server, keyspace);
+    const shards = scope.listedShards();
+    const groups = scope.listedRanges()?.map(shardsIn);
+    const found = await this.#shardWithKeys(groups ?? [shards], keyspace);
+    const database = nameOf(keyspace);
+    const isListed = (): boolean => this.#counts.some((count) => count.database === database);
+    if (found === undefined) this.#counts = this.#counts.filter((count) => count.database !== database);
+    if (found === undefined || isListed()) return;
+    // The found shard does not stand for the others, because it may be the only one with keys.
+    const at = shards.indexOf(found);
+    const others = [...shards.slice(at + 1), ...shards.slice(0, at)].slice(0, SAMPLED_SHARDS);
+    const sum = { keys: 0, expiring: 0, bytes: 0 };
+    for (const shard of groups === undefined ? [] : [found, ...others]) {
+      const part = await this.#estimate([shardRange(shard)], keyspace);
+      if (part) addEstimate(sum, part, shard === found ? 1 : (shards.length - 1) / others.length);
+    }
+    if (isListed()) return;
+    const keys = Math.max(1, Math.round(sum.keys));
+    const expiring = Math.min(keys, Math.round(sum.expiring));
+    const count = { database, keys, expiring, averageTtlMs: 0, withExpiringFields: 0 };
+    this.#counts = [...this.#counts, count].sort((a, b) => Number(a.database) - Number(b.database));
+  }
+
+  /**
+   * Searches the groups side by side, so that one that fails or hangs does not hide the keys of another.
+   * Rejects if no group has a key, and one could not be read.
+   */
+  #shardWithKeys(
+    groups: readonly (readonly ShardId[])[],
+    keyspace: Keyspace | undefined,
+  ): Promise<ShardId | undefined> {
+    const { promise, resolve, reject } = Promise.withResolvers<ShardId | undefined>();
+    const searches = groups.map((shards) =>
+      this.#scan(shards, keyspace, 0, (_entry, shard) => resolve(shard)),
+    );
+    void Promise.allSettled(searches)
+      .then(() => Promise.all(searches))
+      .then(() => resolve(undefined), reject);
+    return promise;
+  }
+
+  /** `undefined` is database 0. */
+  async #databases(): Promise<readonly (Keyspace | undefined)[]> {
+    return this.#ask({ kind: "listKeyspaces", consistency: "stale", forwarded: false }, (response) => [
+      undefined,
+      ...(response.kind === "keyspaces" ? response.keyspaces.filter(({ name }) => isDatabase(name)) : []),
+    ]);
+  }
+
+  async #count(keyspace: Keyspace | undefined): Promise<DatabaseCount> {
+    const scope = new DatabaseScope(this.#server, keyspace);
+    const ranges = scope.listedRanges();
+    const estimate = ranges && (await this.#estimate(ranges, keyspace));
     const sample = new Sample();
     const hashes = new Sample();
     const share = await this.#scan(scope.listedShards(), keyspace, scanLimit(estimate), ({ key, type }) => {
@@ -159,7 +229,7 @@ export class KeyCounts implements DatabaseCounts {
     let withExpiringFields = 0;
     for (const { key } of hashes.kept) if (await this.#hasExpiringFields(key, keyspace)) withExpiringFields++;
     return {
-      database: keyspace?.name ?? "0",
+      database: nameOf(keyspace),
       keys,
       expiring: Math.min(keys, known?.expiring ?? sample.extrapolate(expiring * scale)),
       averageTtlMs: expiring === 0 ? 0 : Math.round(leftMs / expiring),
@@ -190,9 +260,7 @@ export class KeyCounts implements DatabaseCounts {
           routing,
         ).catch(() => undefined);
         if (counted === undefined) return undefined;
-        sum.keys += counted.keys;
-        sum.expiring += counted.expiring;
-        sum.bytes += counted.bytes;
+        addEstimate(sum, counted);
         shard = counted.next;
       }
     }
@@ -207,14 +275,14 @@ export class KeyCounts implements DatabaseCounts {
     shards: readonly ShardId[],
     keyspace: Keyspace | undefined,
     limit: number,
-    visit: (entry: KeyValue) => void,
+    visit: (entry: KeyValue, shard: ShardId) => void,
   ): Promise<number> {
     // One more key shows whether the limit is exceeded.
     let left = limit + 1;
     for (const [finished, shard] of shards.entries()) {
       const scanning = scanRange({ ...ALL_KEYS, shard, limit: left }, (entry) => {
         left--;
-        visit(entry);
+        visit(entry, shard);
       });
       let step = scanning.next();
       while (!step.done) {
@@ -257,6 +325,16 @@ export class KeyCounts implements DatabaseCounts {
     handler.execute(access.isOpen ? request : { ...request, caller: SERVER }, { reply }, 0, routing);
     return promise;
   }
+}
+
+function addEstimate(sum: Estimate, part: Readonly<Estimate>, weight = 1): void {
+  sum.keys += part.keys * weight;
+  sum.expiring += part.expiring * weight;
+  sum.bytes += part.bytes * weight;
+}
+
+function nameOf(database: Keyspace | undefined): string {
+  return database?.name ?? "0";
 }
 
 /** How many keys to scan in a database of about this size. */

@@ -29,7 +29,7 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
         "or more. A recently overwritten key may count several times. Use `DBSIZE` for the exact number.",
       "After many deletions, `keys` is an estimate until compaction has removed the deleted values. For a " +
         "large leaderless database, the estimate may be far too low. Just after a node has started on a " +
-        "slow disk, a large database may be missing from the list.",
+        "slow disk, `INFO` may omit a database unless the command names the section `keyspace`.",
       "With more than 64 keys, `expires` and `avg_ttl` are estimates. With more than 64 hashes, " +
         "`subexpiry` is an estimate.",
       "`INFO keyspace` returns the previous counts if counting takes more than half a second, and inside a " +
@@ -168,7 +168,9 @@ async function info(context: CommandContext, args: Arguments, position: number):
   }
   const hidesRole = sections.length === 0 && server.sentinel.isReadyCheck(context);
   const { database } = context;
-  const databases = isWanted("Keyspace", sections) ? await server.keyCounts.latest() : [];
+  // Client libraries send a plain INFO when they connect, so that must not wait long.
+  const needsList = sections.includes("keyspace");
+  const databases = isWanted("Keyspace", sections) ? await server.keyCounts.latest(needsList) : [];
   const response = requestOwnStatus(server);
   if (response?.kind === "error") {
     context.error(position, errorText(response));
