@@ -2,7 +2,6 @@ import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { integer, optionName, parseCount } from "../../../redis/arguments.ts";
 import { NOT_AN_INTEGER, wrongSubcommand } from "../../../redis/errors.ts";
-import { askOtherNodes } from "../cluster/other-nodes.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 
 export const UNBLOCK: CommandRow = {
@@ -27,6 +26,6 @@ export const UNBLOCK: CommandRow = {
       context.end(position);
     };
     if (isFound || !server.features.isActive("collections")) reply();
-    else askOtherNodes(server, "unblock", args[2]!, utf8(reason), collect, reply);
+    else server.rounds.gather({ subject: "unblock", name: args[2]!, content: utf8(reason) }, collect, reply);
   },
 };

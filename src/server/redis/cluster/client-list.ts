@@ -11,7 +11,6 @@ import { type Arguments, optionName, parseCount, shownText } from "../../../redi
 import { CommandError, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import type { CommandContext, ConnectedClient, ServerContext } from "../context.ts";
-import { askOtherNodes } from "./other-nodes.ts";
 
 export type ClientListSubject = "listClients" | "killClients";
 
@@ -100,7 +99,7 @@ function askOthers(
   }
   const writer = new ByteWriter(256);
   appendCommand(writer, options);
-  askOtherNodes(server, subject, NOTHING, writer.copy(), collect, done);
+  server.rounds.gather({ subject, name: NOTHING, content: writer.copy() }, collect, done);
 }
 
 function matching(server: ServerContext, { tests }: Filter): readonly ConnectedClient[] {

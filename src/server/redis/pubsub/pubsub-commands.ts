@@ -12,9 +12,9 @@ import { type Arguments, shownText } from "../../../redis/arguments.ts";
 import { CommandError, errorText, OUT_OF_MEMORY, wrongSubcommand } from "../../../redis/errors.ts";
 import { keyAt, keysFrom } from "../../../redis/key-specs.ts";
 import { writeItems } from "../../../redis/reply.ts";
-import { askOtherNodes, readCounts } from "../cluster/other-nodes.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { readCounts } from "./subscription-lists.ts";
 import { bytesOfSubscription, type Topic } from "./subscriptions.ts";
 
 export const PUBSUB_COMMANDS: readonly CommandRow[] = [
@@ -332,5 +332,5 @@ function countSubscribers(
   };
   const finish = (): void => (refusal === undefined ? done(counts) : fail(refusal));
   if (server.redirect === "moved") finish();
-  else askOtherNodes(server, topic, pattern, NOTHING, collect, finish);
+  else server.rounds.gather({ subject: topic, name: pattern, content: NOTHING }, collect, finish);
 }

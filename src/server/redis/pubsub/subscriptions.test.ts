@@ -172,6 +172,9 @@ test("messages and questions reach the clients of other nodes, and a lost node i
     `*4\r\n${bulks("c")}:1\r\n${bulks("e")}:0\r\n:1\r\n`,
   );
   await expectReplies(here, "PUBSUB CHANNELS [d]\r\n", `*1\r\n${bulks("d")}`);
+  expect(one.log.lines.filter((line) => line.includes("has not responded"))).toEqual([
+    expect.stringContaining("n3"),
+  ]);
   await one.handler.put("k", utf8("v"));
   await expectReplies(here, "GET k\r\n", "$1\r\nv\r\n");
 });
