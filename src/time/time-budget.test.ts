@@ -111,3 +111,13 @@ test("only turns that leave work of clients undone count as saturated", () => {
   for (let i = 0; i < 3; i++) turn();
   expect(time.saturatedMs).toBe(20);
 });
+
+test("the equal share shrinks with the busy kinds, and ignores overruns", () => {
+  const { time, turn, flood } = setUp();
+  const shares = [WORK.writes, WORK.reads, WORK.messages, WORK.pipelines].map((kind) => {
+    flood(kind, kind === WORK.writes ? 30 : 1);
+    for (let i = 0; i < 3; i++) turn();
+    return time.shareMs;
+  });
+  expect(shares).toEqual([5, 5, 10 / 3, 2.5]);
+});

@@ -26,8 +26,11 @@ import { Stalls } from "./stalls.ts";
 
 /** The budget of a turn. One kind gets at most half, so that another can begin in the same turn. */
 const TURN_MS = 10;
-/** After a step has overrun its share, the other kinds get as much extra time, up to this. */
-const COMPENSATION_MS_MAX = 50;
+/**
+ * After a step has overrun its share, the other kinds get as much extra time, up to this. So work for which
+ * stopping is expensive may choose to run this long.
+ */
+export const OVERRUN_MS_MAX = 50;
 /** The clock is read after this much charged work. It is also the least time of a deferred task. */
 const CHECK_US = 250;
 /** Applying has no limit, and may follow a step that has used most of its timeout. So it announces early. */
@@ -63,6 +66,11 @@ export class TimeBudget {
   readonly waits = new DurationHistogram();
   /** The total length of the turns that left work of clients undone. */
   saturatedMs = 0;
+  /**
+   * The equal share of this turn. It is the length of a step that should not shrink with the time that is
+   * left, because each further step costs a round trip, a commit or a snapshot.
+   */
+  shareMs = TURN_MS / 2;
   readonly pauses: Pauses;
   readonly stalls: Stalls;
   readonly #clock: Pick<Clock, "nowMs" | "endOfTurn" | "spend">;
@@ -217,10 +225,10 @@ export class TimeBudget {
     }
     if (contenders > Number(shares[WORK.background]!.isShort))
       this.saturatedMs += this.#clock.nowMs() - this.#turnStartMs!;
-    const limitMs = TURN_MS / Math.max(2, contenders);
-    const compensationMs = longest?.isShort ? Math.min(overrunMs, COMPENSATION_MS_MAX) : 0;
+    this.shareMs = TURN_MS / Math.max(2, contenders);
+    const compensationMs = longest?.isShort ? Math.min(overrunMs, OVERRUN_MS_MAX) : 0;
     for (const share of shares) {
-      share.limitMs = share === longest ? limitMs : limitMs + compensationMs;
+      share.limitMs = this.shareMs + (share === longest ? 0 : compensationMs);
       share.spentMs = 0;
       share.isShort = false;
     }

@@ -5,7 +5,7 @@ import type { KeyObserver } from "../../data/key-events.ts";
 import type { Clock, Log, Random } from "../../env/env.ts";
 import type { MemoryAccount } from "../../memory/memory-account.ts";
 import type { Permissions } from "../../security/permissions.ts";
-import type { Pauses } from "../../time/pauses.ts";
+import type { TimeBudget } from "../../time/time-budget.ts";
 import type { MissingPermission } from "../admission.ts";
 import type { Arguments } from "../arguments.ts";
 import { type Command, commandIn } from "../command.ts";
@@ -22,7 +22,7 @@ export interface RunnerDependencies extends WaitersDependencies {
   /** Stands still during pauses, in which a client cannot ask for the next part of a read. */
   readonly idleClock: Pick<Clock, "nowMs" | "timer">;
   readonly log: Pick<Log, "warn">;
-  readonly pauses: Pick<Pauses, "begin" | "restMs">;
+  readonly time: Pick<TimeBudget, "pauses" | "shareMs">;
   readonly features: Features;
   readonly cursors: ScanCursors;
   readonly scriptLimits: ScriptLimits;

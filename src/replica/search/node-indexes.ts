@@ -8,7 +8,7 @@ import type { IndexFigures } from "../../search/results.ts";
 import { damageOf } from "../../storage/storage-error.ts";
 import { BackgroundWork, BLOCKED, type Job } from "../../time/background-work.ts";
 import { WORK } from "../../time/kinds.ts";
-import type { TimeBudget } from "../../time/time-budget.ts";
+import { OVERRUN_MS_MAX, type TimeBudget } from "../../time/time-budget.ts";
 import type { GroupData } from "../state/group-data.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import { Documents, LISTED_KEYS_MAX } from "./documents.ts";
@@ -28,8 +28,8 @@ const SMALL_INDEX = { share: 1 / 64, buildShare: 7 / 8 } as const;
 const SEGMENT = { share: 1 / 8, bytesMax: 24 * MIB } as const;
 /** How long `Part.sizeMax` applies. */
 const SIZE_LIMIT_MS = 60_000;
-/** The most time that a turn spends on indexing its writes. The rest continues in the background. */
-const TURN_MS_MAX = 100;
+/** One step indexes the changed key, and one moves a key out of a sparse segment. */
+const STEPS_PER_CHANGE = 2;
 const STEP_US = 4;
 const STEPS_PER_CHOICE = 256;
 /** Assumed for an index that has no documents in memory. */
@@ -67,7 +67,7 @@ export interface Part {
   generation: number;
   /** What the part has added to `NodeIndexes.bytes`. */
   bytes: number;
-  /** The number of keys that writes have changed in this turn. */
+  /** The steps of indexing that writes have caused, and that are still to be made. */
   debt: number;
   /** Set after an error. Only a search tries again. */
   hasFailed: boolean;
@@ -100,6 +100,9 @@ export class NodeIndexes {
   /** The parts that are incomplete or need upkeep. Regular work visits only these, however many there are. */
   readonly #unsettled = new Set<Part>();
   readonly #indebted = new Set<Part>();
+  /** Whether a payment is scheduled for the writes of this turn, and for those of earlier turns. */
+  #hasNewDebts = false;
+  #hasOldDebts = false;
   #isWorking = false;
   #isStopped = false;
   /**
@@ -290,32 +293,48 @@ export class NodeIndexes {
   }
 
   #addDebt(part: Part): void {
-    if (part.debt++ > 0) return;
-    if (this.#indebted.size === 0) this.#deps.env.clock.endOfTurn(this.#payDebts);
-    this.#indebted.add(part);
+    if (part.debt === 0) this.#indebted.add(part);
+    part.debt += STEPS_PER_CHANGE;
+    if (!this.#hasNewDebts) this.#deps.env.clock.endOfTurn(this.#payNewDebts);
+    this.#hasNewDebts = true;
   }
 
   /**
-   * Indexes as many keys as this turn has changed, and moves as many out of sparse segments. That slows the
-   * writers down to the speed of indexing, so neither backlog grows.
+   * Indexes as many keys as writes have changed, and moves as many out of sparse segments. That slows the
+   * writers down to the speed of indexing, so neither backlog grows. It may overrun the share of applying,
+   * because indexing a key can cost many times as much as writing it. The following turns pay the rest.
    */
-  readonly #payDebts = (): void => {
+  #payDebts(): void {
     const { time } = this.#deps.host;
-    const endMs = time.countedMs(WORK.applying) + TURN_MS_MAX;
+    const endMs = time.countedMs(WORK.applying) + OVERRUN_MS_MAX;
+    let hasRest = false;
     time.run(WORK.applying, () => {
       for (const part of this.#indebted) {
-        for (let steps = 2 * part.debt; steps > 0 && this.#needsUpkeep(part); steps--) {
-          const cost = time.countedMs(WORK.applying) < endMs ? this.#stepQuietly(part) : BLOCKED;
-          if (cost === BLOCKED) break;
-          time.charge(cost);
+        while (part.debt > 0 && time.countedMs(WORK.applying) < endMs) {
+          const cost = this.#needsUpkeep(part) ? this.#stepQuietly(part) : BLOCKED;
+          part.debt = cost === BLOCKED ? 0 : part.debt - 1;
+          if (cost !== BLOCKED) time.charge(cost);
         }
-        part.debt = 0;
         this.#account(part);
+        if (part.debt > 0) continue;
+        this.#indebted.delete(part);
+        hasRest ||= this.#hasWork(part);
       }
     });
-    const hasRest = [...this.#indebted].some((part) => this.#hasWork(part));
-    this.#indebted.clear();
     if (hasRest) this.#startWork();
+    if (this.#indebted.size === 0 || this.#hasOldDebts) return;
+    this.#hasOldDebts = true;
+    time.defer(WORK.applying, this.#payOldDebts);
+  }
+
+  readonly #payNewDebts = (): void => {
+    this.#hasNewDebts = false;
+    this.#payDebts();
+  };
+
+  readonly #payOldDebts = (): void => {
+    this.#hasOldDebts = false;
+    this.#payDebts();
   };
 
   #startWork(): void {

@@ -17,8 +17,6 @@ import { IndexView } from "./index-view.ts";
 import type { NodeIndexes, Part } from "./node-indexes.ts";
 import { type SearchMemory, WAITS_FOR_MEMORY } from "./search-memory.ts";
 
-/** A search runs for this long before other reads get their turn. */
-const SLICE_MS = 2;
 /** A request is answered after this long, even without rows, so that it never reaches its timeout. */
 const REQUEST_MS_MAX = 500;
 const NEEDS_LOG_TIME = -3;
@@ -80,11 +78,11 @@ export class OpenSearch {
     this.#job = this.#run(request, checksClockExpiry ? clockMs : 0);
   }
 
-  /** Works on a request for one slice of time. */
+  /** Works on a request for one share of the turn. */
   serve(request: SearchRequest, nowMs: number): Progress {
     if (!this.#isAsked) [this.#isAsked, this.askedMs] = [true, nowMs];
     const time = this.#time;
-    const endMs = time.countedMs(WORK.reads) + SLICE_MS;
+    const endMs = time.countedMs(WORK.reads) + time.shareMs;
     for (;;) {
       if (this.#isDone(request)) return this.#respond(request, true);
       const cost = this.#results.bytes < PART_BYTES ? this.#step(request) : WAITS_FOR_MEMORY;

@@ -47,6 +47,7 @@ export function scriptLeader(compilation: ScriptCompilation, options: LeaderOpti
   const runner = new RedisRunner({
     clock,
     idleClock: clock,
+    time: { shareMs: Number.POSITIVE_INFINITY },
     log,
     random: seededRandom(1),
     features: featuresAt(() => THIS_PROGRAM.featureLevel),

@@ -41,7 +41,7 @@ export function createRunner(server: ServerContext, log: Log, settings: ScriptSe
     clock,
     idleClock: server.time.pauses.excludedFrom(clock),
     log,
-    pauses: server.time.pauses,
+    time: server.time,
     cursors,
     features: server.features,
     scriptLimits: {

@@ -1,0 +1,46 @@
+/** Indexing keeps up with writes, in steps that the time budget allows. */
+import { expect, spyOn, test } from "bun:test";
+import { GroupIndex } from "../../src/replica/search/group-index.ts";
+import { WORK } from "../../src/time/kinds.ts";
+import { OVERRUN_MS_MAX } from "../../src/time/time-budget.ts";
+import { eventually } from "../support/eventually.ts";
+import { SearchClient } from "../support/search/search-client.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
+import { pushableClock } from "../support/server/pushable-clock.ts";
+
+const KEYS = 400;
+const KEY_MS = 1;
+
+test("a large write is indexed over several turns, and not at the pace of a background job", async () => {
+  const clock = pushableClock();
+  const { node, port } = (await startMemoryNodes(1, { clock }))[0]!;
+  try {
+    const { host, searches } = node.components!;
+    using redis = await SearchClient.connect(port);
+    await redis.run("FT.CREATE i SCHEMA n NUMERIC");
+    await eventually("the index is built", () => searches.indexes.status?.building === 0);
+    const { indexChange } = GroupIndex.prototype;
+    let [inTurn, inTurnMax] = [0, 0];
+    // The system's clock reads the sockets after each callback that has taken long.
+    const { endOfTurn } = clock;
+    clock.endOfTurn = (callback) =>
+      endOfTurn(() => {
+        inTurn = 0;
+        callback();
+      });
+    using indexed = spyOn(GroupIndex.prototype, "indexChange").mockImplementation(function (
+      this: GroupIndex,
+    ) {
+      inTurnMax = Math.max(inTurnMax, ++inTurn);
+      clock.push(KEY_MS);
+      host.time.charge(1000 * KEY_MS);
+      indexChange.call(this);
+    });
+    await redis.run("EVAL", `for i = 1, ${KEYS} do redis.call('hset', 'k' .. i, 'n', i) end`, "0");
+    await eventually("all keys are indexed", () => indexed.mock.calls.length >= KEYS);
+    expect(inTurnMax * KEY_MS).toBeLessThanOrEqual(OVERRUN_MS_MAX);
+    expect(host.time.measuredMs(WORK.applying)).toBeGreaterThanOrEqual(0.9 * KEYS * KEY_MS);
+  } finally {
+    await node.stop();
+  }
+});
