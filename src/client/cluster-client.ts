@@ -50,7 +50,7 @@ import { type Bytes, type CommandArgument, toBytes } from "./bytes.ts";
 import { atCaller, callSite } from "./call-site.ts";
 import { checkMethods, rejectionFor } from "./checked-methods.ts";
 import { CommandRunner, type Route } from "./commands/command-runner.ts";
-import type { RedisConnection, RedisListener } from "./commands/redis-connection.ts";
+import type { CommandConnection, RedisListener } from "./commands/redis-connection.ts";
 import { type TextReply, textReplyOf } from "./commands/text-reply.ts";
 import { FlotillaError } from "./errors.ts";
 import { CLEAR, type ExpiryOptions, expiryOf, type PutOptions } from "./expiry.ts";
@@ -173,7 +173,7 @@ export class Client {
     route: Route,
     greeting: readonly RespCommand[],
     listener: RedisListener,
-  ): RedisConnection {
+  ): CommandConnection {
     return client.#commands.open(client.#keyspace, route, greeting, listener);
   }
 

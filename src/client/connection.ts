@@ -32,21 +32,21 @@ import {
 } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
 import { concatBytes } from "../lib/bytes.ts";
-import type { PendingRequest } from "./pending-request.ts";
+import type { PendingClientRequest } from "./pending-request.ts";
 
 export interface ConnectionOwner {
   readonly features: Pick<Features, "limits">;
-  answered(pending: PendingRequest, response: ClientResponse): void;
+  answered(pending: PendingClientRequest, response: ClientResponse): void;
   /** The connection failed. The node may have received the request only if `sent` is true. */
-  undelivered(pending: PendingRequest, address: string, sent: boolean, error: Error): void;
+  undelivered(pending: PendingClientRequest, address: string, sent: boolean, error: Error): void;
   /**
    * The node has been silent for `quietMs`. The owner may remove the request from this connection with
    * `forget`, and send it to another node.
    */
-  quiet(pending: PendingRequest, address: string): void;
+  quiet(pending: PendingClientRequest, address: string): void;
   /** The node has pushed a new topology, because this client has subscribed to topology changes. */
   pushed(response: ClientResponse, address: string): void;
-  unsendable(pending: PendingRequest, error: ProtocolError): void;
+  unsendable(pending: PendingClientRequest, error: ProtocolError): void;
   /** Connecting failed, or the connection was lost. Afterwards, `undelivered` is called for each request. */
   unreachable(address: string): void;
 }
@@ -100,8 +100,8 @@ export class NodeConnection implements ConnectionHandler {
   /** The parallel attempts to connect. When one succeeds, the others are closed. */
   #attempts: Connection[] = [];
   /** Requests to be sent when the connection is ready. */
-  #waiting = new Set<PendingRequest>();
-  #pending = new Map<number, PendingRequest>();
+  #waiting = new Set<PendingClientRequest>();
+  #pending = new Map<number, PendingClientRequest>();
   #nextRequestId = 0;
   /** The request id under which the node pushes new topologies, or -1 without a subscription. */
   #subscriptionId = -1;
@@ -185,7 +185,7 @@ export class NodeConnection implements ConnectionHandler {
    * Sends a request, after connecting if necessary. It may call the owner's `undelivered` or `unsendable` at
    * once.
    */
-  send(pending: PendingRequest): void {
+  send(pending: PendingClientRequest): void {
     if (this.#state === "none") this.#connect();
     if (this.#state === "ready") {
       pending.connection = this;
@@ -199,12 +199,12 @@ export class NodeConnection implements ConnectionHandler {
   }
 
   /** Whether the request was sent and is not answered. */
-  has(pending: PendingRequest): boolean {
+  has(pending: PendingClientRequest): boolean {
     return this.#pending.get(pending.requestId) === pending;
   }
 
   /** Stops tracking a request. If a response to it still arrives, the response is ignored. */
-  forget(pending: PendingRequest): void {
+  forget(pending: PendingClientRequest): void {
     if (this.has(pending)) this.#pending.delete(pending.requestId);
     else this.#waiting.delete(pending);
     pending.connection = undefined;
@@ -356,7 +356,7 @@ export class NodeConnection implements ConnectionHandler {
     for (const pending of pendingRequests) if (!pending.settled) this.#encode(pending);
   }
 
-  #encode(pending: PendingRequest): void {
+  #encode(pending: PendingClientRequest): void {
     const requestId = this.#takeRequestId();
     try {
       encodeRequest(this.#writer, pending.request, requestId, 0, this.#owner.features.limits.commandBytesMax);
@@ -413,7 +413,7 @@ export class NodeConnection implements ConnectionHandler {
    * Handles the next frame. Returns `false` if no complete frame has arrived, or if the frame is malformed.
    */
   #readFrame(): boolean {
-    let pending: PendingRequest | undefined;
+    let pending: PendingClientRequest | undefined;
     let response: ClientResponse;
     try {
       const frame = this.#frames.next();

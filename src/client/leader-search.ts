@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../env/env.ts";
-import type { PendingRequest } from "./pending-request.ts";
+import type { PendingClientRequest } from "./pending-request.ts";
 
 /**
  * The polling interval is this share of the time waited so far, so polling adds little to a failover of any
@@ -22,8 +22,8 @@ const PROBES_MAX = 128;
 export class LeaderSearch {
   readonly #clock: Clock;
   readonly #look: () => void;
-  readonly #pendingRequests = new Set<PendingRequest>();
-  readonly #probes = new Set<PendingRequest>();
+  readonly #pendingRequests = new Set<PendingClientRequest>();
+  readonly #probes = new Set<PendingClientRequest>();
   #waitedMs = 0;
   #timer: Timer | undefined;
 
@@ -32,11 +32,11 @@ export class LeaderSearch {
     this.#look = look;
   }
 
-  get pendingRequests(): Iterable<PendingRequest> {
+  get pendingRequests(): Iterable<PendingClientRequest> {
     return this.#pendingRequests;
   }
 
-  add(pending: PendingRequest): void {
+  add(pending: PendingClientRequest): void {
     this.#pendingRequests.add(pending);
     if (this.#probes.size < PROBES_MAX) this.#probes.add(pending);
     if (this.#timer === undefined) this.#lookLater();
@@ -46,11 +46,11 @@ export class LeaderSearch {
    * Whether the request should not retry until a leader is known, because `PROBES_MAX` others were already
    * retrying.
    */
-  isHeld(pending: PendingRequest): boolean {
+  isHeld(pending: PendingClientRequest): boolean {
     return this.#pendingRequests.has(pending) && !this.#probes.has(pending);
   }
 
-  delete(pending: PendingRequest): void {
+  delete(pending: PendingClientRequest): void {
     this.#pendingRequests.delete(pending);
     this.#probes.delete(pending);
   }

@@ -35,19 +35,19 @@ export type SlotSpan = readonly [lowest: number, highest: number];
 /** A `NodeConnection`, as seen from a request that it carries. */
 interface RequestConnection {
   readonly address: string;
-  has(pending: PendingRequest): boolean;
-  forget(pending: PendingRequest): void;
+  has(pending: PendingClientRequest): boolean;
+  forget(pending: PendingClientRequest): void;
 }
 
 /** A `WriteWindow`, as seen from a request that it has admitted. */
 interface RequestWindow {
-  finished(pending: PendingRequest): void;
+  finished(pending: PendingClientRequest): void;
 }
 
 /** A `ShardSession`, as seen from a request that it has admitted. */
 export interface RequestSession extends RequestWindow {
   expired(session: number): void;
-  blocked(pending: PendingRequest): void;
+  blocked(pending: PendingClientRequest): void;
 }
 
 /** The first slot of the coordinator's shard. */
@@ -57,7 +57,7 @@ const COORDINATOR_SLOT = 0;
  * A request in flight, with its promise and the state of its attempts. All parts of the client share this
  * object.
  */
-export class PendingRequest implements Deadlined {
+export class PendingClientRequest implements Deadlined {
   request: Outgoing;
   readonly answer: Answer<unknown>;
   /** -1: the request does not belong to a slot. */

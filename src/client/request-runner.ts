@@ -43,7 +43,7 @@ import { LeaderSearch } from "./leader-search.ts";
 import {
   type Answer,
   type Outgoing,
-  PendingRequest,
+  PendingClientRequest,
   type RequestSession,
   type Route,
 } from "./pending-request.ts";
@@ -126,13 +126,13 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   readonly #options: RunnerOptions;
   readonly #topology: TopologyCache;
   readonly #connections = new Map<string, NodeConnection>();
-  readonly #deadlines: Deadlines<PendingRequest>;
+  readonly #deadlines: Deadlines<PendingClientRequest>;
   #sessions: (ShardSession | undefined)[] = [];
   /**
    * The unanswered `openSession` requests. They are kept so that a write that times out while it waits for
    * its session can report their last error.
    */
-  readonly #openings = new Map<RequestSession, PendingRequest>();
+  readonly #openings = new Map<RequestSession, PendingClientRequest>();
   #refreshing: Promise<void> | undefined;
   /**
    * The address of the node that pushes topology changes to this client. One node is enough: if a change is
@@ -159,7 +159,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#options = options;
     this.#env = env;
     this.#topology = new TopologyCache(options.addresses, env.random.below(options.addresses.length));
-    this.#deadlines = new Deadlines<PendingRequest>(env.clock, (pending) => this.#expire(pending));
+    this.#deadlines = new Deadlines<PendingClientRequest>(env.clock, (pending) => this.#expire(pending));
     this.#search = new LeaderSearch(env.clock, () => this.#refresh());
   }
 
@@ -251,7 +251,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     const site = this.#deadlines.isEmpty ? callSite() : undefined;
     try {
       return await new Promise<T>((resolve, reject) => {
-        this.#start(new PendingRequest(request, answer, route, resolve as (value: unknown) => void, reject));
+        this.#start(
+          new PendingClientRequest(request, answer, route, resolve as (value: unknown) => void, reject),
+        );
       });
     } catch (error) {
       throw atCaller(error as FlotillaError, site);
@@ -308,7 +310,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 
   // The methods of `ConnectionOwner`, which connections call.
 
-  answered(pending: PendingRequest, found: ClientResponse): void {
+  answered(pending: PendingClientRequest, found: ClientResponse): void {
     const response = asExpected(found, pending.answer.kind);
     const clock = pending.isLeaderless ? found.clock : undefined;
     if (clock !== undefined) {
@@ -353,7 +355,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#refreshSoon();
   }
 
-  quiet(pending: PendingRequest, address: string): void {
+  quiet(pending: PendingClientRequest, address: string): void {
     if (pending.settled || pending.address !== undefined) return;
     const isSent = pending.connection!.has(pending);
     // A long response may pause, for example after packet loss. So wait until the connection counts as lost.
@@ -386,12 +388,12 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#dispatch(pending);
   }
 
-  unsendable(pending: PendingRequest, error: ProtocolError): void {
+  unsendable(pending: PendingClientRequest, error: ProtocolError): void {
     pending.problem = error.message;
     this.#fail(pending, error.error);
   }
 
-  undelivered(pending: PendingRequest, address: string, sent: boolean, error: Error): void {
+  undelivered(pending: PendingClientRequest, address: string, sent: boolean, error: Error): void {
     pending.connection = undefined;
     pending.problemCode = sent ? "TIMEOUT" : "UNAVAILABLE";
     pending.problem = sent ? `the connection to ${address} was lost (${error.message})` : error.message;
@@ -435,7 +437,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     const slot = Math.ceil((session.shard * SLOTS) / this.#topology.shards);
     const request = { kind: "openSession", shard: shardId(session.shard) } as const;
     new Promise<number>((resolve, reject) => {
-      const opening = new PendingRequest(
+      const opening = new PendingClientRequest(
         request,
         SESSION,
         { slot },
@@ -458,11 +460,11 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       );
   }
 
-  admitted(pending: PendingRequest): void {
+  admitted(pending: PendingClientRequest): void {
     this.#dispatch(pending);
   }
 
-  #start(pending: PendingRequest): void {
+  #start(pending: PendingClientRequest): void {
     if (this.#closed) {
       pending.problem = "the client is closed";
       pending.reject(this.#error(pending, "UNAVAILABLE"));
@@ -481,35 +483,35 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#admit(pending);
   }
 
-  #spansGroups({ span }: PendingRequest): boolean {
+  #spansGroups({ span }: PendingClientRequest): boolean {
     if (span === undefined || !this.#topology.hasCoordinator) return false;
     return this.#topology.areApart(shardOfSlot(span[0], this.shards), shardOfSlot(span[1], this.shards));
   }
 
-  #admit(pending: PendingRequest): void {
+  #admit(pending: PendingClientRequest): void {
     if (pending.isWrite && pending.isLeaderless && !this.#windowFor(pending).admit(pending)) return;
     const needsSession = pending.isWrite && !pending.isLeaderless && this.#options.sessions;
     if (needsSession && !this.#sessionFor(pending).admit(pending)) return;
     this.#dispatch(pending);
   }
 
-  #sessionFor(pending: PendingRequest): ShardSession {
+  #sessionFor(pending: PendingClientRequest): ShardSession {
     const shard = this.#shardOf(pending);
     this.#sessions[shard] ??= new ShardSession(shard, this.#options.sessionWindow, this);
     return this.#sessions[shard];
   }
 
-  #windowFor(pending: PendingRequest): WriteWindow {
+  #windowFor(pending: PendingClientRequest): WriteWindow {
     const shard = this.#shardOf(pending);
     this.#windows[shard] ??= new WriteWindow((next) => this.#dispatch(next));
     return this.#windows[shard];
   }
 
-  #shardOf(pending: PendingRequest): number {
+  #shardOf(pending: PendingClientRequest): number {
     return shardOfSlot(pending.slot, this.#topology.shards);
   }
 
-  #dispatch(pending: PendingRequest): void {
+  #dispatch(pending: PendingClientRequest): void {
     // `close` fails the requests in flight, which makes room for queued writes. Do not send those writes.
     if (this.#closed) return;
     if (pending.overdueMs > 0) {
@@ -522,7 +524,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#connectionTo(this.#target(pending)).send(pending);
   }
 
-  #noteTime({ isWrite, lateAttempts, request }: PendingRequest): void {
+  #noteTime({ isWrite, lateAttempts, request }: PendingClientRequest): void {
     request.clock = this.#time.highest;
     if (isWrite) request.timestampLimit = this.#time.limit(this.#env.clock.nowMs(), lateAttempts);
   }
@@ -535,7 +537,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
    * later writes. To prevent that, the client advances its clock past the highest timestamp that the attempt
    * can get.
    */
-  #doubt(pending: PendingRequest): void {
+  #doubt(pending: PendingClientRequest): void {
     if (!pending.isChange) return;
     pending.mayHaveHappened = true;
     if (pending.isLeaderless) this.#time.passed(pending.request.timestampLimit!);
@@ -572,7 +574,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     );
   }
 
-  #target(pending: PendingRequest): string {
+  #target(pending: PendingClientRequest): string {
     if (pending.address !== undefined) return pending.address;
     if (pending.slot >= 0) {
       const shard = this.#shardOf(pending);
@@ -602,7 +604,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return connection;
   }
 
-  #refused(pending: PendingRequest, response: ErrorResponse, address: string): void {
+  #refused(pending: PendingClientRequest, response: ErrorResponse, address: string): void {
     const { error } = response;
     const facts = ERRORS[error];
     pending.refusedBy = address;
@@ -671,7 +673,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#retryLater(pending);
   }
 
-  #redirected(pending: PendingRequest, from: string, to: string | undefined): void {
+  #redirected(pending: PendingClientRequest, from: string, to: string | undefined): void {
     if (pending.address !== undefined) {
       this.#fail(pending, "NOT_LEADER");
       return;
@@ -700,7 +702,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#retryLater(pending);
   }
 
-  #mayRetry(pending: PendingRequest): boolean {
+  #mayRetry(pending: PendingClientRequest): boolean {
     return !pending.mayHaveHappened || pending.session !== undefined || pending.canRepeat;
   }
 
@@ -708,7 +710,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
    * Retries after a delay that grows with each attempt. It is partly random, so that clients do not all retry
    * at the same time.
    */
-  #retryLater(pending: PendingRequest, retry = this.#dispatchAgain): void {
+  #retryLater(pending: PendingClientRequest, retry = this.#dispatchAgain): void {
     if (retry === this.#dispatchAgain && this.#lacksLeader(pending)) this.#search.add(pending);
     const isHeld = this.#search.isHeld(pending) && !isForAnyReplica(pending);
     const ceilingMs = isHeld
@@ -721,14 +723,14 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     });
   }
 
-  #endBackoff(pending: PendingRequest): void {
+  #endBackoff(pending: PendingClientRequest): void {
     pending.backoff?.cancel();
     pending.backoff = undefined;
     this.#search.delete(pending);
   }
 
   /** Whether the request needs a leader, and the client knows none that it can reach. */
-  #lacksLeader(pending: PendingRequest): boolean {
+  #lacksLeader(pending: PendingClientRequest): boolean {
     if (pending.slot < 0 || pending.isLeaderless) return false;
     const leader = this.#topology.leaderOf(this.#shardOf(pending));
     return leader === undefined || !this.#isUsable(leader);
@@ -743,9 +745,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     }
   }
 
-  readonly #dispatchAgain = (pending: PendingRequest): void => this.#dispatch(pending);
+  readonly #dispatchAgain = (pending: PendingClientRequest): void => this.#dispatch(pending);
 
-  readonly #admitAgain = (pending: PendingRequest): void => this.#admit(pending);
+  readonly #admitAgain = (pending: PendingClientRequest): void => this.#admit(pending);
 
   #refreshSoon(): void {
     if (this.#closed || this.shards === 0) return;
@@ -757,7 +759,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.refresh().catch(() => undefined);
   }
 
-  #expire(pending: PendingRequest): void {
+  #expire(pending: PendingClientRequest): void {
     const { connection, overdueMs } = pending;
     if (overdueMs < this.overdueMsMax && connection?.has(pending)) {
       pending.overdueMs += this.requestTimeoutMs;
@@ -772,7 +774,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /** Describes what a request was waiting for when it timed out. */
-  #lastProblem(pending: PendingRequest): Pick<PendingRequest, "problem" | "problemCode"> {
+  #lastProblem(pending: PendingClientRequest): Pick<PendingClientRequest, "problem" | "problemCode"> {
     const { connection } = pending;
     const before = pending.problem === "" ? "" : ` (before that: ${pending.problem})`;
     if (connection?.has(pending)) {
@@ -792,7 +794,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   /** Fails a request that was already removed from the list of deadlines. */
-  #giveUp(pending: PendingRequest): void {
+  #giveUp(pending: PendingClientRequest): void {
     if (pending.connection?.has(pending)) {
       pending.connection.forget(pending);
       this.#doubt(pending);
@@ -804,17 +806,17 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     pending.reject(this.#error(pending, isTimeout ? "TIMEOUT" : pending.problemCode));
   }
 
-  #fail(pending: PendingRequest, code: ErrorName): void {
+  #fail(pending: PendingClientRequest, code: ErrorName): void {
     this.#settle(pending);
     pending.reject(this.#error(pending, code));
   }
 
-  #settle(pending: PendingRequest): void {
+  #settle(pending: PendingClientRequest): void {
     this.#deadlines.remove(pending);
     this.#finish(pending);
   }
 
-  #finish(pending: PendingRequest): void {
+  #finish(pending: PendingClientRequest): void {
     pending.settled = true;
     pending.connection = undefined;
     if (pending.backoff !== undefined) this.#endBackoff(pending);
@@ -822,7 +824,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     pending.window?.finished(pending);
   }
 
-  #error(pending: PendingRequest, code: ErrorName): FlotillaError {
+  #error(pending: PendingClientRequest, code: ErrorName): FlotillaError {
     // If an earlier attempt got no response, the outcome is normally unknown. NOT_AN_INTEGER is the
     // exception: all attempts of an increment share one stored result, so this error proves that none has
     // written anything.
@@ -846,7 +848,7 @@ function asExpected(response: ClientResponse, expected: ClientResponse["kind"]):
 }
 
 /** Whether any replica can serve the request, as is true of stale reads and of leaderless keyspaces. */
-function isForAnyReplica({ isLeaderless, request }: PendingRequest): boolean {
+function isForAnyReplica({ isLeaderless, request }: PendingClientRequest): boolean {
   return isLeaderless || ("consistency" in request && request.consistency === "stale");
 }
 
@@ -855,7 +857,7 @@ function isUnfounded(response: ClientResponse): boolean {
   return response.kind === "topology" && response.topology.shards.length === 0;
 }
 
-function failureOf({ request, attempts }: PendingRequest, problem: string): string {
+function failureOf({ request, attempts }: PendingClientRequest, problem: string): string {
   const tries = attempts === 0 ? "" : ` after ${attempts} attempt${attempts === 1 ? "" : "s"}`;
   return `${describeRequest(request)} failed${tries}: ${problem === "" ? "no node was asked yet" : problem}`;
 }

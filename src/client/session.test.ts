@@ -3,21 +3,21 @@ import { NO_SESSION } from "../../protocol/messages.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { BOOLEAN } from "./answers.ts";
-import { PendingRequest } from "./pending-request.ts";
+import { PendingClientRequest } from "./pending-request.ts";
 import { ShardSession } from "./session.ts";
 
-const write = (): PendingRequest =>
-  new PendingRequest(
+const write = (): PendingClientRequest =>
+  new PendingClientRequest(
     { kind: "delete", stamp: NO_SESSION, key: new Uint8Array() },
     BOOLEAN,
     { slot: 0 },
     () => undefined,
     () => undefined,
   );
-const stampOf = (pending: PendingRequest) => (pending.request as { stamp: typeof NO_SESSION }).stamp;
+const stampOf = (pending: PendingClientRequest) => (pending.request as { stamp: typeof NO_SESSION }).stamp;
 
 function opened(window: number) {
-  const admitted: PendingRequest[] = [];
+  const admitted: PendingClientRequest[] = [];
   let openings = 0;
   const session = new ShardSession(0, window, {
     openSession: () => void openings++,

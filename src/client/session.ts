@@ -11,13 +11,13 @@
  * too. The client then opens a new session for them.
  */
 import { assert } from "../lib/assert.ts";
-import type { PendingRequest } from "./pending-request.ts";
+import type { PendingClientRequest } from "./pending-request.ts";
 
 export interface SessionOwner {
   /** Asks the shard for a session, and calls `opened` or `failed` of `session` with the result. */
   openSession(session: ShardSession): void;
   /** The request was stamped and can be sent. */
-  admitted(pending: PendingRequest): void;
+  admitted(pending: PendingClientRequest): void;
 }
 
 const UNANSWERED = 0;
@@ -38,7 +38,7 @@ export class ShardSession {
    * `ANSWERED` or `BLOCKED`. The index is `sequence % #window`.
    */
   readonly #states: Uint8Array;
-  #waiting: PendingRequest[] = [];
+  #waiting: PendingClientRequest[] = [];
   #waitingFrom = 0;
 
   constructor(shard: number, window: number, owner: SessionOwner) {
@@ -52,7 +52,7 @@ export class ShardSession {
    * Gives a write its stamp. Returns `false` if the write must wait for the session to open or for room in
    * the window. In that case the owner's `admitted` is called later.
    */
-  admit(pending: PendingRequest): boolean {
+  admit(pending: PendingClientRequest): boolean {
     pending.session = this;
     if (this.#id !== 0 && this.#waitingFrom === this.#waiting.length && this.#hasRoom()) {
       this.#stamp(pending);
@@ -64,7 +64,7 @@ export class ShardSession {
   }
 
   /** A request has ended, with a result or with an error. It will not be sent again. */
-  finished(pending: PendingRequest): void {
+  finished(pending: PendingClientRequest): void {
     if (!this.#mark(pending, ANSWERED)) return;
     while (
       this.#acknowledgedBelow < this.#nextSequence &&
@@ -80,7 +80,7 @@ export class ShardSession {
    * Records that the request waits for a locked key, which may take long. If too many unconfirmed writes pile
    * up behind this request, later writes get a new session.
    */
-  blocked(pending: PendingRequest): void {
+  blocked(pending: PendingClientRequest): void {
     if (this.#mark(pending, BLOCKED)) this.#drain();
   }
 
@@ -94,7 +94,7 @@ export class ShardSession {
   }
 
   /** The session could not be opened. Removes and returns the requests that wait for it. */
-  failed(): PendingRequest[] {
+  failed(): PendingClientRequest[] {
     this.#opening = false;
     const pendingRequests = this.#waiting.slice(this.#waitingFrom);
     this.#waiting = [];
@@ -111,7 +111,7 @@ export class ShardSession {
    * Records the state of a request's sequence number. Returns `false` if the request was not stamped by the
    * current session.
    */
-  #mark({ request }: PendingRequest, state: number): boolean {
+  #mark({ request }: PendingClientRequest, state: number): boolean {
     if (!("stamp" in request)) return false;
     const { session, sequence } = request.stamp;
     if (session === 0 || session !== this.#id) return false;
@@ -138,7 +138,7 @@ export class ShardSession {
     return this.#nextSequence - this.#acknowledgedBelow < this.#window;
   }
 
-  #stamp(pending: PendingRequest): void {
+  #stamp(pending: PendingClientRequest): void {
     assert("stamp" in pending.request, `a ${pending.request.kind} has no stamp`);
     pending.request.stamp = {
       session: this.#id,

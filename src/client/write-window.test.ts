@@ -1,20 +1,20 @@
 import { expect, test } from "bun:test";
 import { NO_SESSION } from "../../protocol/messages.ts";
 import { BOOLEAN } from "./answers.ts";
-import { PendingRequest } from "./pending-request.ts";
+import { PendingClientRequest } from "./pending-request.ts";
 import { WriteWindow } from "./write-window.ts";
 
 const COUNT = 100_000;
 const ignore = () => {};
 
-function newCall(): PendingRequest {
+function newCall(): PendingClientRequest {
   const request = { kind: "delete", stamp: NO_SESSION, key: new Uint8Array(0) } as const;
-  return new PendingRequest({ ...request }, BOOLEAN, { slot: 0, isLeaderless: true }, ignore, ignore);
+  return new PendingClientRequest({ ...request }, BOOLEAN, { slot: 0, isLeaderless: true }, ignore, ignore);
 }
 
 test("only so many writes are under way, and each one that ends lets another go", () => {
-  const sent: PendingRequest[] = [];
-  const send = (pending: PendingRequest) => {
+  const sent: PendingClientRequest[] = [];
+  const send = (pending: PendingClientRequest) => {
     pending.attempts++;
     sent.push(pending);
   };
@@ -39,7 +39,7 @@ test("only so many writes are under way, and each one that ends lets another go"
 
 test("any number of writes may fail at once", () => {
   let failed = 0;
-  const fail = (pending: PendingRequest) => {
+  const fail = (pending: PendingClientRequest) => {
     pending.attempts++;
     pending.settled = true;
     failed++;

@@ -1,4 +1,4 @@
-import type { PendingRequest } from "./pending-request.ts";
+import type { PendingClientRequest } from "./pending-request.ts";
 
 /** Enough for tens of thousands of writes to a shard a second, if each takes a few milliseconds. */
 const UNDER_WAY_MAX = 256;
@@ -9,18 +9,18 @@ const UNDER_WAY_MAX = 256;
  * last ones of very many.
  */
 export class WriteWindow {
-  readonly #send: (pending: PendingRequest) => void;
+  readonly #send: (pending: PendingClientRequest) => void;
   #underWay = 0;
-  #waiting: PendingRequest[] = [];
+  #waiting: PendingClientRequest[] = [];
   #waitingFrom = 0;
   #isDraining = false;
 
-  constructor(send: (pending: PendingRequest) => void) {
+  constructor(send: (pending: PendingClientRequest) => void) {
     this.#send = send;
   }
 
   /** `false`: the write waits, and is sent later. */
-  admit(pending: PendingRequest): boolean {
+  admit(pending: PendingClientRequest): boolean {
     pending.window = this;
     if (this.#underWay === UNDER_WAY_MAX) {
       this.#waiting.push(pending);
@@ -31,7 +31,7 @@ export class WriteWindow {
   }
 
   /** A write has ended, with a result or with an error. */
-  finished(pending: PendingRequest): void {
+  finished(pending: PendingClientRequest): void {
     // It has waited in vain.
     if (pending.attempts === 0) return;
     this.#underWay--;

@@ -7,7 +7,7 @@ import type { CommandRunner } from "../data/command-runner.ts";
 import type { Env } from "../env/env.ts";
 import type { BacklogLimits } from "../memory/memory-shares.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
-import { Backlog } from "./backlog.ts";
+import { BacklogMeter } from "./backlog-meter.ts";
 
 /** What the coordinator needs from its node. */
 export interface CoordinatorDependencies {
@@ -54,5 +54,5 @@ export class CoordinatorStats {
   runs = 0;
   /** The batches that have ended without a commit. */
   aborts = 0;
-  readonly backlog = new Backlog();
+  readonly backlog = new BacklogMeter();
 }

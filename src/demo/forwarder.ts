@@ -21,7 +21,7 @@ const HOP_BY_HOP_HEADERS = ["connection", "keep-alive", "transfer-encoding"];
  */
 const READ_MS_MAX = 7000;
 
-export class Forwarder {
+export class HttpForwarder {
   readonly #nodes: () => readonly SupervisedNode[];
   readonly #clock: Clock;
 

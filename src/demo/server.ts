@@ -9,7 +9,7 @@ import { contentHeaders, PROBLEM_JSON, Problem, problemResponse } from "../serve
 import { requireSameOrigin } from "../server/http/same-origin.ts";
 import { DEFAULT_HOST } from "../settings/config.ts";
 import type { Controller } from "./controller.ts";
-import { Forwarder } from "./forwarder.ts";
+import { HttpForwarder } from "./forwarder.ts";
 import { NODE_ACTIONS, Refusal } from "./supervised-node.ts";
 
 const FORWARDED_PATH = /^\/(v1\/|metrics$|openapi\.json$)/;
@@ -17,7 +17,7 @@ const FORWARDED_PATH = /^\/(v1\/|metrics$|openapi\.json$)/;
 const BODY_BYTES_MAX = 32 << 20;
 
 export function serveDemo(controller: Controller, clock: Clock, port: number): Bun.Server<undefined> {
-  const forwarder = new Forwarder(() => controller.nodes, clock);
+  const forwarder = new HttpForwarder(() => controller.nodes, clock);
   return Bun.serve({
     hostname: DEFAULT_HOST,
     port,
@@ -29,7 +29,11 @@ export function serveDemo(controller: Controller, clock: Clock, port: number): B
   });
 }
 
-async function respond(request: Request, controller: Controller, forwarder: Forwarder): Promise<Response> {
+async function respond(
+  request: Request,
+  controller: Controller,
+  forwarder: HttpForwarder,
+): Promise<Response> {
   const url = URL.parse(request.url);
   if (url === null) throw new Problem("BAD_REQUEST", "the request has no valid Host header");
   const { pathname: path, search } = url;

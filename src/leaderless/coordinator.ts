@@ -11,7 +11,7 @@ import type {
 } from "../../protocol/messages.ts";
 import type { Engine } from "../storage/engine.ts";
 import { decodeRecord } from "./core/record-format.ts";
-import type { ReplicaSets } from "./core/replica-sets.ts";
+import type { QuorumSets } from "./core/replica-sets.ts";
 import type { Actor } from "./core/version.ts";
 import { NO_FEED, REPLICAS_UNKNOWN, UNREADABLE, unreachable } from "./errors.ts";
 import { explainKey } from "./key-versions.ts";
@@ -191,7 +191,7 @@ export class LeaderlessCoordinator {
   #read(
     shard: ShardId,
     request: KeyRead,
-    sets: ReplicaSets,
+    sets: QuorumSets,
     settings: QuorumSettings,
     reply: (response: ClientResponse) => void,
   ): void {
@@ -217,7 +217,7 @@ export class LeaderlessCoordinator {
     this.#reads.read(place, sets, level, observer);
   }
 
-  #scan(scan: Scan, sets: ReplicaSets, level: QuorumLevel, reply: (response: ClientResponse) => void): void {
+  #scan(scan: Scan, sets: QuorumSets, level: QuorumLevel, reply: (response: ClientResponse) => void): void {
     if (scan.snapshot !== undefined) {
       reply(errorResponse("BAD_REQUEST", "a leaderless keyspace has no snapshots; scan without one"));
       return;

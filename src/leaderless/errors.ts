@@ -1,7 +1,7 @@
 /** The errors with which a coordinator responds. */
 import { errorResponse, errorWithReason } from "../../protocol/errors.ts";
 import type { ErrorResponse, QuorumLevel } from "../../protocol/messages.ts";
-import { type ReplicaSets, repliesNeeded } from "./core/replica-sets.ts";
+import { type QuorumSets, repliesNeeded } from "./core/replica-sets.ts";
 import type { WriteFailure } from "./write-coordinator.ts";
 
 export const REPLICAS_UNKNOWN = errorResponse(
@@ -20,7 +20,7 @@ export const TIMESTAMP_ERRORS = {
   tooLate: errorResponse("TOO_LATE", "the write reached this node after its limit; nothing was done"),
 } as const;
 
-export function unreachable(sets: ReplicaSets, level: QuorumLevel, next: string): ErrorResponse {
+export function unreachable(sets: QuorumSets, level: QuorumLevel, next: string): ErrorResponse {
   const needed = repliesNeeded(level, sets.nodes.length);
   return errorResponse(
     "UNAVAILABLE",
@@ -28,7 +28,7 @@ export function unreachable(sets: ReplicaSets, level: QuorumLevel, next: string)
   );
 }
 
-export function failureOf(failure: WriteFailure, sets: ReplicaSets, level: QuorumLevel): ErrorResponse {
+export function failureOf(failure: WriteFailure, sets: QuorumSets, level: QuorumLevel): ErrorResponse {
   const needed = repliesNeeded(level, sets.nodes.length);
   const what = {
     unreachable: "a replica was lost",

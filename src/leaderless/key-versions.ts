@@ -4,7 +4,7 @@ import type { ClientResponse, KeyExplanation } from "../../protocol/messages.ts"
 import type { Engine } from "../storage/engine.ts";
 import { latestOf } from "./core/record.ts";
 import { decodeRecord, mergeEncoded } from "./core/record-format.ts";
-import type { ReplicaSets } from "./core/replica-sets.ts";
+import type { QuorumSets } from "./core/replica-sets.ts";
 import { msOf } from "./core/version.ts";
 import { recordKey } from "./keys.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
@@ -23,7 +23,7 @@ export async function explainKey(
   engine: Pick<Engine, "trace">,
   questions: Questions,
   place: Place,
-  sets: ReplicaSets,
+  sets: QuorumSets,
 ): Promise<ClientResponse> {
   const records = new Map<NodeId, Uint8Array | undefined>();
   const ask = async (node: NodeId): Promise<void> => {

@@ -13,7 +13,7 @@ import type {
 } from "../../protocol/messages.ts";
 import { type Change, type ChangeAt, changeOf, type KeyWrite } from "./changes.ts";
 import { decodeRecord, encodeRecord, latestTimestampOf } from "./core/record-format.ts";
-import type { ReplicaSets } from "./core/replica-sets.ts";
+import type { QuorumSets } from "./core/replica-sets.ts";
 import { type Actor, NO_TIMESTAMP, nextActor, type Timestamp } from "./core/version.ts";
 import {
   failureOf,
@@ -25,7 +25,7 @@ import {
 } from "./errors.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { ReadCoordinator } from "./read-coordinator.ts";
-import { type QueuedWrite, ReadRounds } from "./read-rounds.ts";
+import { type QueuedWrite, ReadsBeforeWrites } from "./read-rounds.ts";
 import type { WriteCoordinator } from "./write-coordinator.ts";
 
 type Reply = (response: ClientResponse) => void;
@@ -48,18 +48,18 @@ export class KeyWriter {
   readonly #context: LeaderlessContext;
   readonly #actor: Actor;
   readonly #writes: WriteCoordinator;
-  readonly #rounds: ReadRounds<ClientWrite>;
+  readonly #rounds: ReadsBeforeWrites<ClientWrite>;
 
   constructor(context: LeaderlessContext, actor: Actor, reads: ReadCoordinator, writes: WriteCoordinator) {
     this.#context = context;
     this.#actor = actor;
     this.#writes = writes;
-    this.#rounds = new ReadRounds(context, reads, (write, hasReadFailed) =>
+    this.#rounds = new ReadsBeforeWrites(context, reads, (write, hasReadFailed) =>
       this.#proceed(write, hasReadFailed),
     );
   }
 
-  write(shard: ShardId, request: KeyWrite, sets: ReplicaSets, settings: QuorumSettings, reply: Reply): void {
+  write(shard: ShardId, request: KeyWrite, sets: QuorumSets, settings: QuorumSettings, reply: Reply): void {
     const requestedLevel = request.quorum?.level;
     const level = requestedLevel ?? settings.write;
     const ownBit = sets.bitOf(this.#context.self);
@@ -79,7 +79,7 @@ export class KeyWriter {
   }
 
   /** Each key by itself: a leaderless keyspace can't write several keys together or not at all. */
-  writeBatch(shard: ShardId, batch: Batch, sets: ReplicaSets, settings: QuorumSettings, reply: Reply): void {
+  writeBatch(shard: ShardId, batch: Batch, sets: QuorumSets, settings: QuorumSettings, reply: Reply): void {
     const { entries, keyspace, quorum, stamp } = batch;
     const { store } = this.#context;
     // Another replica can take the batch only while no part of it is written.
@@ -136,7 +136,7 @@ export class KeyWriter {
   #apply(
     { level, place, reply, request }: ClientWrite,
     before: Uint8Array | undefined,
-    sets: ReplicaSets,
+    sets: QuorumSets,
     { conflicts, sloppy }: QuorumSettings,
   ): void {
     const { store } = this.#context;
@@ -181,7 +181,7 @@ export class KeyWriter {
   }
 
   /** Why a write can't succeed now. Found before anything is written, so a retry is safe. */
-  #validate(sets: ReplicaSets, level: QuorumLevel, countsHints: boolean): ErrorResponse | undefined {
+  #validate(sets: QuorumSets, level: QuorumLevel, countsHints: boolean): ErrorResponse | undefined {
     const { isReachable, self, store } = this.#context;
     const { readOnlyReason } = store;
     if (readOnlyReason !== undefined) return errorResponse("READ_ONLY", readOnlyReason);
@@ -201,7 +201,7 @@ export class KeyWriter {
 /** How many replicas a sloppy write, or a write to a minority, tries to read first. */
 function readLevelWithoutMajority(
   { kind }: KeyWrite,
-  sets: ReplicaSets,
+  sets: QuorumSets,
   level: QuorumLevel,
   settings: QuorumSettings,
 ): QuorumLevel {

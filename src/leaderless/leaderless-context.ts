@@ -4,7 +4,7 @@ import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ErrorResponse, QuorumSettings } from "../../protocol/messages.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { BackgroundWork } from "../time/background-work.ts";
-import type { ReplicaSets } from "./core/replica-sets.ts";
+import type { QuorumSets } from "./core/replica-sets.ts";
 import type { Timestamp } from "./core/version.ts";
 import type { RecordStore } from "./record-store.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
@@ -19,7 +19,7 @@ export interface LeaderlessContext {
   readonly failureResponse: (error: unknown) => ErrorResponse;
   readonly store: RecordStore;
   /** The replicas of a shard by this node's newest knowledge; `undefined`: it holds none of it. */
-  readonly setsOf: (shard: ShardId) => ReplicaSets | undefined;
+  readonly setsOf: (shard: ShardId) => QuorumSets | undefined;
   /** Whether the shard may lack records that this node has acknowledged; see `refill.ts`. */
   readonly isRefilling: (shard: ShardId) => boolean;
   /** Whether this node may take part in the shard's repairs: it is not refilling, and can scan the shard. */

@@ -13,7 +13,7 @@ import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { StorageError } from "../storage/storage-error.ts";
-import { ReplicaSets } from "./core/replica-sets.ts";
+import { QuorumSets } from "./core/replica-sets.ts";
 import { timestampAt } from "./core/version.ts";
 import { FIRST_PATIENCE_MS } from "./write-coordinator.ts";
 
@@ -386,7 +386,7 @@ test("a node that lags behind a change of the replicas serves as soon as it know
   const cluster = await started(seededRandom(testSeed("quorum-host members")), 4);
   await cluster.answer(n1, put("k", "before"));
   cluster.outdated.set(n1, cluster.sets);
-  cluster.sets = new ReplicaSets({ voters: cluster.nodes, outgoing: [], learners: [] }, logIndex(2));
+  cluster.sets = new QuorumSets({ voters: cluster.nodes, outgoing: [], learners: [] }, logIndex(2));
   // The first write is refused in its read round, the second one while it is replicated.
   const answers = [put("a", "v"), put("b", "v", 2), get("k")].map((request) => cluster.execute(n1, request));
   await cluster.pass(300);
@@ -406,7 +406,7 @@ test.each([false, true])(
     const cluster = await started(random, 3, { ...LWW, sloppy });
     await cluster.answer(n1, put("k", "before"));
     cluster.outdated.set(n1, cluster.sets);
-    cluster.sets = new ReplicaSets({ voters: cluster.nodes, outgoing: [], learners: [] }, logIndex(2));
+    cluster.sets = new QuorumSets({ voters: cluster.nodes, outgoing: [], learners: [] }, logIndex(2));
     const answers: ClientResponse[] = [];
     const page = { kind: "scan", start: utf8(""), end: undefined, limit: 1, keysOnly: false } as const;
     const scan = { ...page, consistency: "quorum", shard: shardId(0), keyspace: KEYSPACE } as const;
@@ -500,7 +500,7 @@ describe("a deleted key of a leaderless keyspace stays deleted", () => {
   test("although a learner has missed the deletion", async () => {
     const cluster = await started(random(), 3, LWW, QUICK);
     await cluster.answer(n1, put("k", "v", "all"));
-    cluster.sets = new ReplicaSets({ voters: [n1, n2], outgoing: [], learners: [n3] }, logIndex(2));
+    cluster.sets = new QuorumSets({ voters: [n1, n2], outgoing: [], learners: [n3] }, logIndex(2));
     cluster.isolate(n3);
     await cluster.answer(n1, erase("k"));
     await cluster.pass(20_000);

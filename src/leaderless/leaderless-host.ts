@@ -34,7 +34,7 @@ import { WORK } from "../time/kinds.ts";
 import type { TimeBudget } from "../time/time-budget.ts";
 import { respondToAntiEntropy } from "./anti-entropy-responses.ts";
 import { type KeyspaceRequest, LeaderlessCoordinator } from "./coordinator.ts";
-import type { ReplicaSets } from "./core/replica-sets.ts";
+import type { QuorumSets } from "./core/replica-sets.ts";
 import { type Actor, msOf, NO_TIMESTAMP, type Timestamp } from "./core/version.ts";
 import { REFILLING, STOPPED } from "./errors.ts";
 import { Hints } from "./hints.ts";
@@ -68,7 +68,7 @@ export interface LeaderlessDependencies {
   readonly isDamaged: () => boolean;
   /** Whether the engine replaces a damaged one, and some shards may not be refilled yet. */
   readonly isRebuilding: () => boolean;
-  readonly setsOf: (shard: ShardId) => ReplicaSets | undefined;
+  readonly setsOf: (shard: ShardId) => QuorumSets | undefined;
   /** See `StaleReplicasDependencies`. */
   readonly memberSince: (shard: ShardId) => LogIndex;
   readonly settingsOf: (keyspace: KeyspaceId) => QuorumSettings | undefined;

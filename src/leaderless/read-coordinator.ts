@@ -10,7 +10,7 @@ import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import type { QuorumLevel } from "../../protocol/messages.ts";
 import { equalBytes } from "../lib/bytes.ts";
 import { hashOfRecord, latestTimestampOf, mergeEncoded } from "./core/record-format.ts";
-import type { ReplicaSets } from "./core/replica-sets.ts";
+import type { QuorumSets } from "./core/replica-sets.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { Place } from "./replica-messages.ts";
 import { LARGE_RECORD_BYTES } from "./replica-reads.ts";
@@ -32,7 +32,7 @@ export interface ReadObserver {
 interface PendingRead {
   readonly id: number;
   readonly place: Place;
-  readonly sets: ReplicaSets;
+  readonly sets: QuorumSets;
   readonly level: QuorumLevel;
   readonly startedMs: number;
   /** Only in a read for a write: how long it waits for silent replicas. */
@@ -84,7 +84,7 @@ export class ReadCoordinator {
     this.#takeId = takeId;
   }
 
-  read(place: Place, sets: ReplicaSets, level: QuorumLevel, observer: ReadObserver): void {
+  read(place: Place, sets: QuorumSets, level: QuorumLevel, observer: ReadObserver): void {
     if (this.#waiting.length === 0 && this.#heldBytes < HELD_BYTES_MAX)
       this.#start(place, sets, level, undefined, observer);
     else this.#waiting.push({ place, sets, level, observer, startedMs: this.#context.clock.nowMs() });
@@ -105,7 +105,7 @@ export class ReadCoordinator {
    */
   readForWrite(
     place: Place,
-    sets: ReplicaSets,
+    sets: QuorumSets,
     level: QuorumLevel,
     waitMs: number,
     observer: ReadObserver,
@@ -115,7 +115,7 @@ export class ReadCoordinator {
 
   #start(
     place: Place,
-    sets: ReplicaSets,
+    sets: QuorumSets,
     level: QuorumLevel,
     writeWaitMs: number | undefined,
     observer: ReadObserver,

@@ -31,7 +31,7 @@ interface Queue<Write> {
   readonly writes: Write[];
 }
 
-export class ReadRounds<Write extends QueuedWrite> {
+export class ReadsBeforeWrites<Write extends QueuedWrite> {
   readonly #context: LeaderlessContext;
   readonly #reads: ReadCoordinator;
   readonly #proceed: (write: Write, hasReadFailed: boolean) => void;

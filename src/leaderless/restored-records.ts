@@ -3,7 +3,7 @@ import { decodeKey } from "../../protocol/client/request-fields.ts";
 import { errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import type { ClientResponse, QuorumSettings, RestoreData } from "../../protocol/messages.ts";
 import { decodeRecord, latestTimestampOf } from "./core/record-format.ts";
-import type { ReplicaSets } from "./core/replica-sets.ts";
+import type { QuorumSets } from "./core/replica-sets.ts";
 import { failureOf } from "./errors.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { WriteCoordinator, WriteFailure } from "./write-coordinator.ts";
@@ -17,7 +17,7 @@ const RECORD_KINDS = { lww: "register", siblings: "siblings", counter: "counter"
 export function restoreRecords(
   { context, writes }: { readonly context: LeaderlessContext; readonly writes: WriteCoordinator },
   request: RestoreData,
-  sets: ReplicaSets,
+  sets: QuorumSets,
   { conflicts }: QuorumSettings,
   reply: (response: ClientResponse) => void,
 ): void {

@@ -3,7 +3,7 @@ import { logIndex, nodeId, type ShardId, shardId } from "../../protocol/ids.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { BackgroundWork } from "../time/background-work.ts";
 import { TimeBudget } from "../time/time-budget.ts";
-import { ReplicaSets } from "./core/replica-sets.ts";
+import { QuorumSets } from "./core/replica-sets.ts";
 import type { Timestamp } from "./core/version.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { Questions } from "./questions.ts";
@@ -34,7 +34,7 @@ function setUp() {
     background: new BackgroundWork(new TimeBudget(new VirtualClock(), () => {})),
     store,
     isComplete: () => true,
-    setsOf: () => new ReplicaSets({ voters: [n1, n2], outgoing: [], learners: [] }, logIndex(1)),
+    setsOf: () => new QuorumSets({ voters: [n1, n2], outgoing: [], learners: [] }, logIndex(1)),
     nextTimestamp: () => 1,
     observe: () => true,
     send: (_: unknown, message: ReplicaMessage) => void sent.push(message),

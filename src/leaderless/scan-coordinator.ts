@@ -14,7 +14,7 @@ import type { ClientResponse, KeyValue, QuorumLevel, Scan } from "../../protocol
 import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
 import { unlessDamaged } from "../storage/storage-error.ts";
 import { decodeRecord, hashOfRecord, latestTimestampOf, mergeEncoded } from "./core/record-format.ts";
-import type { ReplicaSets } from "./core/replica-sets.ts";
+import type { QuorumSets } from "./core/replica-sets.ts";
 import { UNREADABLE } from "./errors.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import { liveValueOf } from "./read-results.ts";
@@ -46,7 +46,7 @@ interface MergedRecord extends KeyRecord {
 interface PendingScan {
   readonly id: number;
   readonly scan: Scan;
-  readonly sets: ReplicaSets;
+  readonly sets: QuorumSets;
   readonly level: QuorumLevel;
   readonly startedMs: number;
   /** As in `PendingWrite`. */
@@ -86,7 +86,7 @@ export class ScanCoordinator {
   /** Calls `done` with the entries, or with `undefined` if not enough replicas have answered. */
   scan(
     scan: Scan,
-    sets: ReplicaSets,
+    sets: QuorumSets,
     level: QuorumLevel,
     done: (response: ClientResponse | undefined) => void,
   ): void {

@@ -4,7 +4,7 @@ import { LeaderlessCluster, LWW, SHARD } from "../../test/support/leaderless/lea
 import { put, remove } from "../../test/support/leaderless/requests.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { seededRandom } from "../lib/prng.ts";
-import { ReplicaSets } from "./core/replica-sets.ts";
+import { QuorumSets } from "./core/replica-sets.ts";
 import { deletionsKey } from "./keys.ts";
 
 const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];
@@ -18,8 +18,8 @@ function newCluster(): LeaderlessCluster {
   });
 }
 
-function setsWith(learners: readonly NodeId[], version: number): ReplicaSets {
-  return new ReplicaSets({ voters: [n1, n2], outgoing: [], learners }, logIndex(version));
+function setsWith(learners: readonly NodeId[], version: number): QuorumSets {
+  return new QuorumSets({ voters: [n1, n2], outgoing: [], learners }, logIndex(version));
 }
 
 test.each(["a voter", "a voter with hints", "a restarted voter", "a learner"])(

@@ -11,7 +11,7 @@
 import type { LogIndex, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { Engine } from "../storage/engine.ts";
 import { unlessDamaged } from "../storage/storage-error.ts";
-import type { ReplicaSets } from "./core/replica-sets.ts";
+import type { QuorumSets } from "./core/replica-sets.ts";
 import { configurationKey } from "./keys.ts";
 import type { RecordStore } from "./record-store.ts";
 
@@ -19,7 +19,7 @@ export interface StaleReplicasDependencies {
   readonly self: NodeId;
   readonly engine: Pick<Engine, "getSync">;
   readonly store: RecordStore;
-  readonly setsOf: (shard: ShardId) => ReplicaSets | undefined;
+  readonly setsOf: (shard: ShardId) => QuorumSets | undefined;
   /** The log index from which this node is known to have been a member of the shard without interruption. */
   readonly memberSince: (shard: ShardId) => LogIndex;
   readonly onCleared: (shard: ShardId) => void;
@@ -39,7 +39,7 @@ export class StaleReplicas {
   }
 
   /** The replicas of a shard; `undefined` if this node has none, or is deleting its stale records. */
-  setsOf(shard: ShardId): ReplicaSets | undefined {
+  setsOf(shard: ShardId): QuorumSets | undefined {
     const { memberSince, self, setsOf, store } = this.#deps;
     const sets = setsOf(shard);
     if (sets === undefined || this.#clearing.has(shard)) return undefined;

@@ -12,7 +12,7 @@
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import type { QuorumLevel } from "../../protocol/messages.ts";
 import { isRegister, latestTimestampOf } from "./core/record-format.ts";
-import type { ReplicaSets } from "./core/replica-sets.ts";
+import type { QuorumSets } from "./core/replica-sets.ts";
 import { NO_TIMESTAMP } from "./core/version.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { Place, RefusalReason } from "./replica-messages.ts";
@@ -41,7 +41,7 @@ export interface WriteObserver {
 interface PendingWrite {
   readonly id: number;
   readonly place: Place;
-  sets: ReplicaSets;
+  sets: QuorumSets;
   readonly goal: WriteGoal;
   readonly startedMs: number;
   /**
@@ -109,7 +109,7 @@ export class WriteCoordinator {
   writeBack(
     place: Place,
     merged: Uint8Array,
-    sets: ReplicaSets,
+    sets: QuorumSets,
     level: QuorumLevel,
     observer: WriteObserver,
     current = 0,
@@ -128,7 +128,7 @@ export class WriteCoordinator {
   replicate(
     place: Place,
     record: Uint8Array,
-    sets: ReplicaSets,
+    sets: QuorumSets,
     goal: WriteGoal,
     observer: WriteObserver,
     answered = 0,

@@ -8,7 +8,7 @@ import { Replicas } from "../cluster/replicas/replicas.ts";
 import { ChangeFeed } from "../replica/feed/change-feed.ts";
 import { DEFAULT_FEED_SIZES } from "../replica/feed/feed-sizes.ts";
 import { leaderAgeMs } from "../replica/feed/leader-age.ts";
-import { PauseDetector } from "../replica/read/pause-detector.ts";
+import { SuspensionDetector } from "../replica/read/suspension-detector.ts";
 import type { Replica } from "../replica/replica.ts";
 import { DEFAULT_INDEX_MEMORY } from "../replica/search/node-indexes.ts";
 import { Searches } from "../replica/search/searches.ts";
@@ -66,7 +66,7 @@ export function buildReplicas(
     snapshots: services.options.snapshots ?? DEFAULT_SNAPSHOT_SIZES,
     feedSizes: services.options.feed ?? DEFAULT_FEED_SIZES,
     sendBytesPerSecond: moveLimitsOf(services.settings).bytesPerSecond,
-    pauses: new PauseDetector(env.clock, services.timings.tickMs),
+    suspensions: new SuspensionDetector(env.clock, services.timings.tickMs),
     engine,
     logStore: parts.logStore,
     host,

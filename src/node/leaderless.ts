@@ -11,7 +11,7 @@ import { LeaderlessFiles } from "../cluster/damage/leaderless-files.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
 import type { Identity } from "../cluster/membership/identity.ts";
 import type { Clock, Env } from "../env/env.ts";
-import { ReplicaSets } from "../leaderless/core/replica-sets.ts";
+import { QuorumSets } from "../leaderless/core/replica-sets.ts";
 import { actor } from "../leaderless/core/version.ts";
 import { ENGINE_KEY_BYTES_MAX } from "../leaderless/keys.ts";
 import { LeaderlessHost } from "../leaderless/leaderless-host.ts";
@@ -177,15 +177,15 @@ export function createLeaderlessMode(
  * changed. The latest ones in the log count, applied or not: after a start, a replica applies nothing before
  * it hears from a leader, and leaderless keyspaces need none.
  */
-function replicaSetsOf(host: ReplicaHost, self: NodeId): (shard: ShardId) => ReplicaSets | undefined {
-  const known: ({ readonly members: Configuration; readonly sets: ReplicaSets } | undefined)[] = [];
+function replicaSetsOf(host: ReplicaHost, self: NodeId): (shard: ShardId) => QuorumSets | undefined {
+  const known: ({ readonly members: Configuration; readonly sets: QuorumSets } | undefined)[] = [];
   return (shard) => {
     const replica = host.replicaOf(shard);
     if (replica?.membership.hasFormerLog !== true || !isMember(replica.members, self)) return undefined;
     const { members } = replica;
     const last = known[shard];
     if (last?.members === members) return last.sets;
-    const sets = new ReplicaSets(members, replica.membership.index);
+    const sets = new QuorumSets(members, replica.membership.index);
     known[shard] = { members, sets };
     return sets;
   };

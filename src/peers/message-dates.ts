@@ -1,5 +1,5 @@
 import type { Clock, Env } from "../env/env.ts";
-import { PauseDetector } from "../replica/read/pause-detector.ts";
+import { SuspensionDetector } from "../replica/read/suspension-detector.ts";
 
 /** This node moves on to its next frame number at most this often. Frames in between share a number. */
 const RESOLUTION_MS = 2;
@@ -7,7 +7,7 @@ const RESOLUTION_MS = 2;
 const REMEMBERED = 512;
 const NUMBERS = 0x1_0000;
 /** A suspension of this machine, such as a paused VM, is ignored if it is shorter than this. */
-const PAUSE_MS_MIN = 50;
+const SUSPENSION_MS_MIN = 50;
 
 /**
  * Finds the earliest time at which a peer can have sent a Raft message, without comparing clocks. Both nodes
@@ -27,8 +27,8 @@ export class MessageDates {
    */
   readonly #numbers = new Uint16Array(REMEMBERED);
   readonly #timesMs = new Float64Array(REMEMBERED);
-  readonly #pauses: PauseDetector;
-  #pausesSeen = 0;
+  readonly #suspensions: SuspensionDetector;
+  #suspensionsSeen = 0;
   /** The last frame number received from the peer, which this node echoes. */
   #heard = 0;
 
@@ -38,7 +38,7 @@ export class MessageDates {
    */
   constructor(env: Pick<Env, "clock" | "random">) {
     this.#clock = env.clock;
-    this.#pauses = new PauseDetector(env.clock, PAUSE_MS_MIN);
+    this.#suspensions = new SuspensionDetector(env.clock, SUSPENSION_MS_MIN);
     this.#number = env.random.below(NUMBERS - 1);
   }
 
@@ -66,7 +66,7 @@ export class MessageDates {
     // A node of an earlier version sends no numbers, so assume that its frame was sent just now.
     if (header === 0) return this.#clock.nowMs();
     this.#heard = Math.floor(header / NUMBERS);
-    this.#noticePause();
+    this.#noticeSuspension();
     const own = header % NUMBERS;
     const at = own % REMEMBERED;
     return own !== 0 && this.#numbers[at] === own ? this.#timesMs[at]! : Number.NEGATIVE_INFINITY;
@@ -76,10 +76,10 @@ export class MessageDates {
    * Forgets the recorded times if the machine was suspended. The monotonic clock stands still during a
    * suspension, so a time from before it would seem more recent than it is.
    */
-  #noticePause(): void {
-    const pauses = this.#pauses.check();
-    if (pauses === this.#pausesSeen) return;
-    this.#pausesSeen = pauses;
+  #noticeSuspension(): void {
+    const suspensions = this.#suspensions.check();
+    if (suspensions === this.#suspensionsSeen) return;
+    this.#suspensionsSeen = suspensions;
     this.#numbers.fill(0);
     // Start a new frame number with the next frame, because the current number's time was just erased.
     this.#usedMs = Number.NEGATIVE_INFINITY;

@@ -14,7 +14,7 @@ import type { GroupLimits } from "./limits/group-limits.ts";
 import type { EntryBuffers } from "./log/entry-buffers.ts";
 import type { LogStore } from "./log/log-store.ts";
 import type { GroupReader } from "./read/group-reader.ts";
-import type { PauseDetector } from "./read/pause-detector.ts";
+import type { SuspensionDetector } from "./read/suspension-detector.ts";
 import type { TermProbes } from "./read/term-probes.ts";
 import type { RequestStats } from "./request-stats.ts";
 import type { GroupSpace } from "./snapshot/group-space.ts";
@@ -33,7 +33,7 @@ export interface ReplicaDependencies {
    * Detects suspensions of this machine, which end leases. Shared by all replicas; `undefined`: leases are
    * off.
    */
-  readonly pauses?: Pick<PauseDetector, "check"> | undefined;
+  readonly suspensions?: Pick<SuspensionDetector, "check"> | undefined;
   readonly logStore: LogStore;
   /** Without it, all reads wait for the disk. */
   readonly disk?: DiskReads | undefined;

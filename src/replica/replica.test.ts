@@ -76,7 +76,7 @@ function setUp(
   flushed?: Promise<void>,
   log = DEFAULT_LOG_STORE_OPTIONS,
 ) {
-  const time = { nowMs: 1000, wallMs: 5000, pauses: 0 };
+  const time = { nowMs: 1000, wallMs: 5000, suspensions: 0 };
   const engine = new MemoryEngine();
   const buffer = new ApplyBuffer(engine);
   const logStore = LogStore.open({ fs: disk, background: inlineBackground(disk) }, "/log", log);
@@ -93,7 +93,7 @@ function setUp(
     group: GROUP,
     clock: { nowMs: () => time.nowMs, wallMs: () => time.wallMs },
     time: timeBudget({ nowMs: () => time.nowMs, endOfTurn: (callback) => void turnEnds.push(callback) }),
-    pauses: { check: () => time.pauses },
+    suspensions: { check: () => time.suspensions },
     logStore,
     ...dataPathOf(machine, { level: () => cluster.level }),
     space: new GroupSpace({ shards: shardRange(SHARD), writeBack() {} }, engine, keys),
@@ -701,7 +701,7 @@ test("after a suspension of the machine, the age is unknown until the leader is 
   turn();
   shard.receive(heartbeat(1));
   expect(readStale("a")?.ageMs).toBe(0);
-  time.pauses++;
+  time.suspensions++;
   expect(readStale("a")?.ageMs).toBe(Number.MAX_SAFE_INTEGER);
   shard.receive(heartbeat(1));
   expect(readStale("a")?.ageMs).toBe(0);

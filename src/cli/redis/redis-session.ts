@@ -20,10 +20,10 @@ import {
 import { FlotillaError } from "../../client/client.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { failureOf, type Route, redirectOf } from "../../client/commands/command-runner.ts";
-import type { Delivery, RedisConnection } from "../../client/commands/redis-connection.ts";
+import type { CommandConnection, Delivery } from "../../client/commands/redis-connection.ts";
 import { nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { nameOf } from "./command-names.ts";
-import { Subscriptions } from "./subscriptions.ts";
+import { PromptSubscriptions } from "./subscriptions.ts";
 
 export interface SessionParts {
   /** The client of the current user and keyspace. Rejects if the running command is cancelled meanwhile. */
@@ -55,10 +55,10 @@ const HELLO_2 = [utf8("HELLO"), utf8("2")];
 
 export class RedisSession {
   readonly #parts: SessionParts;
-  #connection: RedisConnection | undefined;
+  #connection: CommandConnection | undefined;
   /** The last connection that ended without being closed by the session. */
-  #failed: RedisConnection | undefined;
-  #subscriptions = new Subscriptions();
+  #failed: CommandConnection | undefined;
+  #subscriptions = new PromptSubscriptions();
   /** By their text, in the order of their last use. */
   readonly #settings = new Map<string, RespCommand>();
   #usesResp2 = false;
@@ -120,7 +120,7 @@ export class RedisSession {
       this.#settings.delete(text);
       this.#settings.set(text, args);
     }
-    return Subscriptions.isChangedBy(args) ? undefined : reply;
+    return PromptSubscriptions.isChangedBy(args) ? undefined : reply;
   }
 
   /** Makes an open transaction fail, because one of its lines was not sent. */
@@ -133,7 +133,7 @@ export class RedisSession {
     const connection = this.#connection;
     const wasListening = this.isListening;
     this.#connection = undefined;
-    this.#subscriptions = new Subscriptions();
+    this.#subscriptions = new PromptSubscriptions();
     if (this.#transaction === "queued" || this.#watched.size > 0) this.abort();
     for (const key of this.#watched) this.#unguarded.add(key);
     this.#watched.clear();
@@ -240,7 +240,7 @@ export class RedisSession {
     }
   }
 
-  async #open(route: Route, transaction: TransactionState): Promise<RedisConnection> {
+  async #open(route: Route, transaction: TransactionState): Promise<CommandConnection> {
     const greeting = [
       ...(this.#usesResp2 ? [HELLO_2] : []),
       ...this.#settings.values(),

@@ -11,7 +11,7 @@ import { nameOf } from "./command-names.ts";
 const SUBSCRIPTION = /^([ps]?)(un)?subscribe$/;
 const MONITOR_LINE = /^\d+\.\d{6} \[/;
 
-export class Subscriptions {
+export class PromptSubscriptions {
   /** Channels, patterns and shard channels, by the letter before "subscribe". */
   readonly #names: Readonly<Record<string, Set<string>>> = { "": new Set(), p: new Set(), s: new Set() };
   #isMonitoring = false;

@@ -30,7 +30,7 @@ import {
   type RequestRunner,
   type RunnerOptions,
 } from "../request-runner.ts";
-import type { Attempt, Delivery, RedisConnection, RedisListener } from "./redis-connection.ts";
+import type { Attempt, CommandConnection, Delivery, RedisListener } from "./redis-connection.ts";
 import { RedisConnections } from "./redis-connections.ts";
 
 interface Invocation {
@@ -157,7 +157,7 @@ export class CommandRunner {
     route: Route,
     greeting: readonly RespCommand[],
     listener: RedisListener,
-  ): RedisConnection {
+  ): CommandConnection {
     const isValid = route.address !== undefined && parseAddress(route.address) !== undefined;
     const address = isValid ? route.address : this.#runner.addressFor(homeSlotOf(keyspace), route.failed);
     return this.#connectionsOf(keyspace).open(address, greeting, listener);

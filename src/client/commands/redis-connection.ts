@@ -44,7 +44,7 @@ export interface RedisListener {
 }
 
 /** A pipelined RESP3 connection to a node. It never reconnects. */
-export class RedisConnection implements ConnectionHandler {
+export class CommandConnection implements ConnectionHandler {
   readonly address: string;
   readonly #setup: RedisConnectionSetup;
   readonly #listener: RedisListener | undefined;

@@ -3,7 +3,7 @@ import type { RespCommand } from "../../../protocol/resp/resp.ts";
 import { encodeCommand } from "../../../protocol/resp/single-command.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { ConnectionEnv, ConnectionOptions } from "../connection.ts";
-import { RedisConnection, type RedisConnectionSetup, type RedisListener } from "./redis-connection.ts";
+import { CommandConnection, type RedisConnectionSetup, type RedisListener } from "./redis-connection.ts";
 
 /** Idle connections for blocking commands beyond this number are closed. */
 const IDLE_MAX = 16;
@@ -16,9 +16,9 @@ export class RedisConnections {
   /** The node that gets all commands while its connection lasts, which keeps them in order. */
   home: string | undefined;
   readonly #setup: RedisConnectionSetup;
-  readonly #shared = new Map<string, RedisConnection>();
-  readonly #blocked = new Set<RedisConnection>();
-  #idle: RedisConnection[] = [];
+  readonly #shared = new Map<string, CommandConnection>();
+  readonly #blocked = new Set<CommandConnection>();
+  #idle: CommandConnection[] = [];
 
   constructor(
     keyspace: string,
@@ -34,31 +34,31 @@ export class RedisConnections {
     this.#setup = { ...options, ...checks, clock, transport, greeting: commands.map(encodeCommand) };
   }
 
-  shared(address: string): RedisConnection {
+  shared(address: string): CommandConnection {
     let connection = this.#shared.get(address);
     if (connection === undefined || connection.isClosed) {
-      connection = new RedisConnection(address, this.#setup);
+      connection = new CommandConnection(address, this.#setup);
       this.#shared.set(address, connection);
     }
     return connection;
   }
 
   /** A connection for one blocking command. The caller must release it. */
-  take(address: string): RedisConnection {
+  take(address: string): CommandConnection {
     this.#idle = this.#idle.filter(({ isClosed }) => !isClosed);
     const at = this.#idle.findIndex((idle) => idle.address === address);
-    const connection = at < 0 ? new RedisConnection(address, this.#setup) : this.#idle.splice(at, 1)[0]!;
+    const connection = at < 0 ? new CommandConnection(address, this.#setup) : this.#idle.splice(at, 1)[0]!;
     this.#blocked.add(connection);
     return connection;
   }
 
   /** A connection that the caller owns and closes. `greeting` follows HELLO and SELECT. */
-  open(address: string, greeting: readonly RespCommand[], listener: RedisListener): RedisConnection {
+  open(address: string, greeting: readonly RespCommand[], listener: RedisListener): CommandConnection {
     const setup = { ...this.#setup, greeting: [...this.#setup.greeting, ...greeting.map(encodeCommand)] };
-    return new RedisConnection(address, setup, listener);
+    return new CommandConnection(address, setup, listener);
   }
 
-  release(connection: RedisConnection): void {
+  release(connection: CommandConnection): void {
     this.#blocked.delete(connection);
     if (!connection.isClosed && this.#idle.push(connection) > IDLE_MAX) this.#idle.shift()!.close("idle");
   }

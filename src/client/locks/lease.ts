@@ -13,7 +13,7 @@ const RETRY_SHARE = 1 / 20;
  * Keeps a key from expiring, and tells when it may have expired. The time to live counts from the moment a
  * request was sent, which is before the leader began to count, and on the monotonic clock.
  */
-export class Lease {
+export class KeyLease {
   readonly #runner: LeaseRunner;
   readonly #ttlMs: number;
   readonly #renew: () => Promise<boolean>;

@@ -12,7 +12,7 @@ import type { TransactionResult } from "../../../protocol/client/transaction-mes
 import { FlotillaError } from "../errors.ts";
 import type { RequestRunner } from "../request-runner.ts";
 import type { Comparison, Operation } from "../transactions/compare-and-run.ts";
-import { Lease, type LeaseRunner } from "./lease.ts";
+import { KeyLease, type LeaseRunner } from "./lease.ts";
 import { type LockStore, lockKeyOf, untilAborted, untilReplaced } from "./lock-keys.ts";
 
 export interface Lock extends AsyncDisposable {
@@ -176,7 +176,7 @@ export class LockRequest {
   }
 
   async #wait(): Promise<Lock> {
-    const place = new Lease(this.#runner, this.#ttlMs, this.#runner.nowMs(), async () => {
+    const place = new KeyLease(this.#runner, this.#ttlMs, this.#runner.nowMs(), async () => {
       const [isQueued] = await Promise.all([
         this.#renew(this.#ownKey, WAITING),
         this.#renew(this.#lastKey, this.#id),
@@ -225,7 +225,7 @@ export class LockRequest {
   }
 
   #hold(fencingToken: number, sentMs: number): Lock {
-    const lease = new Lease(this.#runner, this.#ttlMs, sentMs, () => this.#renew(this.#key, this.#id));
+    const lease = new KeyLease(this.#runner, this.#ttlMs, sentMs, () => this.#renew(this.#key, this.#id));
     // A deletion would otherwise go unnoticed until the next renewal. If this watch fails, the lease still
     // holds.
     this.#until(this.#key, (value) => value !== this.#id, lease.signal).then(

@@ -6,7 +6,7 @@ import { INDEX_ZERO, type NodeId, type ShardId, SYSTEM_GROUP } from "../../../pr
 import type { QuorumLevel } from "../../../protocol/messages.ts";
 import { formatRange, type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
 import type { Log } from "../../env/env.ts";
-import { ReplicaSets } from "../../leaderless/core/replica-sets.ts";
+import { QuorumSets } from "../../leaderless/core/replica-sets.ts";
 import type { LeaderlessService } from "../../leaderless/leaderless-service.ts";
 import type { Refill } from "../../leaderless/refill.ts";
 import { isMember, votersOf } from "../../raft/configuration.ts";
@@ -115,7 +115,7 @@ export class LeaderlessRebuild implements RebuiltStore {
   /** Why a rebuild that begins now would lose data, or would stop requests that succeed. */
   #risk({ members, shards }: Replica): Obstacle | undefined {
     const { self, isDamaged, isRequested, record, service } = this.#deps;
-    const sets = new ReplicaSets(members, INDEX_ZERO);
+    const sets = new QuorumSets(members, INDEX_ZERO);
     const others = sets.nodes.filter((node) => node !== self);
     const subject = `the leaderless data of ${formatRange(shards)}`;
     const refusal = (reason: string): Obstacle => ({ obstacle: `${subject} ${reason}`, needsOperator: true });

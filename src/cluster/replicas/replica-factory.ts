@@ -28,8 +28,8 @@ import { RecentReads } from "../../replica/limits/recent-reads.ts";
 import { EntryBuffers } from "../../replica/log/entry-buffers.ts";
 import type { LogStore } from "../../replica/log/log-store.ts";
 import { GroupReader, type GroupReaderDependencies } from "../../replica/read/group-reader.ts";
-import type { PauseDetector } from "../../replica/read/pause-detector.ts";
 import { ScanSnapshots } from "../../replica/read/scan-snapshots.ts";
+import type { SuspensionDetector } from "../../replica/read/suspension-detector.ts";
 import { type HostedReplicaDependencies, Replica } from "../../replica/replica.ts";
 import type { DamagePolicy } from "../../replica/replica-dependencies.ts";
 import type { ReplicaHost } from "../../replica/replica-host.ts";
@@ -71,7 +71,7 @@ export interface ReplicasDependencies {
   /** The maximum number of bytes of snapshots that this node sends in a second. */
   readonly sendBytesPerSecond: number;
   /** Detects that the machine was suspended, which ends all leases. */
-  readonly pauses: PauseDetector | undefined;
+  readonly suspensions: SuspensionDetector | undefined;
   readonly engine: Engine;
   readonly logStore: LogStore;
   readonly host: ReplicaHost;
@@ -176,7 +176,7 @@ export class ReplicaFactory {
         self,
         group,
         clock: this.#deps.clock,
-        pauses: this.#deps.pauses,
+        suspensions: this.#deps.suspensions,
         logStore,
         disk: engine.disk,
         ...(machine === undefined

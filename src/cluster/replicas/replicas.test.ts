@@ -180,7 +180,7 @@ async function votesFor(dropped: boolean): Promise<boolean> {
     buffer: new ApplyBuffer(engine),
     stats: new RequestStats(),
     snapshots: DEFAULT_SNAPSHOT_SIZES,
-    pauses: undefined,
+    suspensions: undefined,
     fail: silent,
     timings: timingsOf(DEFAULT_TIMING_OPTIONS),
     replication: { appendBytesMax: 1000, inflightAppendsMax: 1, inflightBytesMax: 1000 },

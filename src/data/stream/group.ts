@@ -43,7 +43,7 @@ const U56 = 7;
 const PASSED_PER_SEARCH = 32;
 
 /** Changes reach the transaction with `Stream.save`. */
-export class Group {
+export class ConsumerGroup {
   readonly stream: Stream;
   readonly name: Uint8Array;
   /** Call `save` after changing this or `entriesRead`. */
@@ -64,14 +64,14 @@ export class Group {
     this.pending = this.#section(1);
   }
 
-  static open(stream: Stream, name: Uint8Array): Group | undefined {
+  static open(stream: Stream, name: Uint8Array): ConsumerGroup | undefined {
     const record = groupsOf(stream).get(name);
-    return record && Group.#decode(stream, name, record);
+    return record && ConsumerGroup.#decode(stream, name, record);
   }
 
   /** The name must be unused. */
-  static create(stream: Stream, name: Uint8Array, lastId: StreamId, entriesRead: number): Group {
-    const group = new Group(stream, name, stream.newNumber(), lastId, entriesRead);
+  static create(stream: Stream, name: Uint8Array, lastId: StreamId, entriesRead: number): ConsumerGroup {
+    const group = new ConsumerGroup(stream, name, stream.newNumber(), lastId, entriesRead);
     group.save();
     return group;
   }
@@ -81,16 +81,22 @@ export class Group {
   }
 
   /** In the order of their names. The stream must not change meanwhile. */
-  static *all(stream: Stream): Generator<Group, void> {
+  static *all(stream: Stream): Generator<ConsumerGroup, void> {
     const groups = groupsOf(stream);
     for (const cursor = groups.range(); cursor.next(); )
-      yield Group.#decode(stream, groups.keyOf(cursor), cursor.value());
+      yield ConsumerGroup.#decode(stream, groups.keyOf(cursor), cursor.value());
   }
 
-  static #decode(stream: Stream, name: Uint8Array, record: Uint8Array): Group {
+  static #decode(stream: Stream, name: Uint8Array, record: Uint8Array): ConsumerGroup {
     const end = NUMBER_BYTES + ID_BYTES;
     const lastId = record.subarray(NUMBER_BYTES, end);
-    return new Group(stream, name, record.subarray(0, NUMBER_BYTES), lastId, readUint(record, end, U56) - 1);
+    return new ConsumerGroup(
+      stream,
+      name,
+      record.subarray(0, NUMBER_BYTES),
+      lastId,
+      readUint(record, end, U56) - 1,
+    );
   }
 
   save(): void {

@@ -3,12 +3,12 @@
  * ever added. Deleted entries ahead of it make the count unreliable. The tree could count the remaining
  * entries exactly, but programs expect the figures of Redis.
  */
-import { type Group, UNKNOWN } from "./group.ts";
+import { type ConsumerGroup, UNKNOWN } from "./group.ts";
 import { compareIds, MIN_ID, type StreamId } from "./id.ts";
 import type { Stream } from "./stream.ts";
 
 /** `undefined`: it cannot be determined. */
-export function lagOf(group: Group): number | undefined {
+export function lagOf(group: ConsumerGroup): number | undefined {
   const { stream, lastId } = group;
   if (stream.length === 0) return 0;
   if (compareIds(lastId, stream.firstId) < 0 && !hasGaps(stream)) return stream.length;
@@ -17,14 +17,14 @@ export function lagOf(group: Group): number | undefined {
 }
 
 /** Moves a group to the next entry. The caller must save the group. */
-export function advance(group: Group, id: StreamId): void {
+export function advance(group: ConsumerGroup, id: StreamId): void {
   if (isCountable(group) && compareIds(group.lastId, group.stream.firstId) >= 0)
     group.entriesRead = Math.min(group.entriesRead + 1, Number.MAX_SAFE_INTEGER);
   else group.entriesRead = positionOf(group.stream, id);
   group.lastId = id;
 }
 
-function isCountable({ stream, entriesRead, lastId }: Group): boolean {
+function isCountable({ stream, entriesRead, lastId }: ConsumerGroup): boolean {
   return entriesRead !== UNKNOWN && (compareIds(lastId, stream.maxDeletedId) > 0 || !hasGaps(stream));
 }
 

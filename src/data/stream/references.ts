@@ -4,7 +4,7 @@
  */
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { Spans } from "../tree/spans.ts";
-import { Group } from "./group.ts";
+import { ConsumerGroup } from "./group.ts";
 import { compareIds, MAX_ID, type StreamId } from "./id.ts";
 import { IdCursor } from "./id-cursor.ts";
 import type { Stream } from "./stream.ts";
@@ -21,12 +21,12 @@ const STREAK_MIN = 32;
 export class References {
   readonly #readByAll: StreamId;
   /** The groups with few pending entries, by the ids of these. */
-  readonly #indexed = new Map<string, Group[]>();
-  readonly #others: Group[] = [];
+  readonly #indexed = new Map<string, ConsumerGroup[]>();
+  readonly #others: ConsumerGroup[] = [];
 
   /** No entry may become pending afterwards. */
   constructor(stream: Stream, idCount: number) {
-    const groups = [...Group.all(stream)];
+    const groups = [...ConsumerGroup.all(stream)];
     this.#readByAll = smallestOf(groups.map(({ lastId }) => lastId));
     for (const group of groups) {
       const span = group.pending.all();
@@ -45,7 +45,7 @@ export class References {
   }
 
   /** Includes every group in which `id` is pending. */
-  candidates(id: StreamId): readonly Group[] {
+  candidates(id: StreamId): readonly ConsumerGroup[] {
     return this.#indexed.get(nameOfBytes(id))?.concat(this.#others) ?? this.#others;
   }
 }
@@ -54,13 +54,13 @@ export class References {
 export function trimWithReferences(stream: Stream, count: number): void {
   const { entries, firstId } = stream;
   const lastId = entries.keyAt(stream.span.from + count - 1);
-  for (const group of [...Group.all(stream)])
+  for (const group of [...ConsumerGroup.all(stream)])
     group.acknowledgeBetween(firstId, lastId, deletedIds(group, firstId, lastId));
   stream.trim(count);
 }
 
 /** The names of the ids from `first` to `last` that are pending in the group, but whose entry was deleted. */
-function deletedIds({ stream, pending }: Group, first: StreamId, last: StreamId): Set<string> {
+function deletedIds({ stream, pending }: ConsumerGroup, first: StreamId, last: StreamId): Set<string> {
   const names = new Set<string>();
   const cursor = new IdCursor(pending, pending.between(first, last));
   if (cursor.id === undefined) return names;
@@ -80,7 +80,7 @@ export function trimUnreferenced(stream: Stream, count: number, examined: number
 function unreferencedSpans(stream: Stream, count: number, examined: number): Spans {
   const { entries, firstId } = stream;
   const { from } = stream.span;
-  const groups = [...Group.all(stream)];
+  const groups = [...ConsumerGroup.all(stream)];
   const readByAll = smallestOf(groups.map(({ lastId }) => lastId));
   const to = Math.min(from + examined, entries.after(readByAll, 0).from);
   const entry = new IdCursor(entries, { from, to });

@@ -110,7 +110,7 @@ function sizeOf(record: LeaderlessRecord): number {
 
 /** The record that `bytes` hold; its values are views of them. Throws `ProtocolError` (BAD_REQUEST). */
 export function decodeRecord(bytes: Uint8Array): LeaderlessRecord {
-  const reader = new RecordReader(bytes);
+  const reader = new RecordDecoder(bytes);
   const first = reader.u8();
   let record: LeaderlessRecord;
   switch (first & KIND_MASK) {
@@ -162,7 +162,7 @@ export function mergeEncoded(a: Uint8Array, b: Uint8Array): Uint8Array {
 
 /** The timestamp of a register. */
 export function timestampOfRegister(register: Uint8Array): Timestamp {
-  const reader = new RecordReader(register);
+  const reader = new RecordDecoder(register);
   reader.u8();
   return reader.timestamp();
 }
@@ -208,14 +208,14 @@ export function encodeVector(vector: VersionVector): Uint8Array {
 /** Throws `ProtocolError` (BAD_REQUEST). */
 export function decodeVector(bytes: Uint8Array): VersionVector {
   if (bytes.length % DOT_BYTES !== 0) throw malformed(`a context of ${bytes.length} bytes`);
-  const reader = new RecordReader(bytes);
+  const reader = new RecordDecoder(bytes);
   const vector = Array.from({ length: bytes.length / DOT_BYTES }, () => reader.dot());
   if (vector.some((dot, at) => at > 0 && vector[at - 1]!.actor >= dot.actor))
     throw malformed("a context without order");
   return vector;
 }
 
-function decodeRegister(reader: RecordReader, flags: number): RegisterRecord {
+function decodeRegister(reader: RecordDecoder, flags: number): RegisterRecord {
   const timestamp = reader.timestamp();
   const actor = reader.u48() as Actor;
   const expiresAt = (flags & EXPIRES) === 0 ? 0 : reader.u48();
@@ -227,13 +227,13 @@ function decodeRegister(reader: RecordReader, flags: number): RegisterRecord {
   return deadline === undefined ? record : { ...record, deadline };
 }
 
-function readSibling(reader: RecordReader): Sibling {
+function readSibling(reader: RecordDecoder): Sibling {
   const dot = reader.dot();
   const expiresAt = (reader.u8() & EXPIRES) === 0 ? 0 : reader.u48();
   return { actor: dot.actor, timestamp: dot.timestamp, value: reader.take(reader.u32()), expiresAt };
 }
 
-function readPart(reader: RecordReader): CounterPart {
+function readPart(reader: RecordDecoder): CounterPart {
   const { actor, timestamp } = reader.dot();
   const total = reader.i64();
   return { actor, timestamp, total, removedTimestamp: reader.timestamp(), removedTotal: reader.i64() };
@@ -294,7 +294,7 @@ class RecordWriter {
   }
 }
 
-class RecordReader {
+class RecordDecoder {
   readonly #bytes: Uint8Array;
   #at = 0;
 

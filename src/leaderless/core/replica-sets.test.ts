@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { logIndex, nodeId } from "../../../protocol/ids.ts";
-import { ReplicaSets, repliesNeeded } from "./replica-sets.ts";
+import { QuorumSets, repliesNeeded } from "./replica-sets.ts";
 
 const [a, b, c, d] = ["a", "b", "c", "d"].map(nodeId) as [never, never, never, never];
-const stable = new ReplicaSets({ voters: [a, b, c], outgoing: [], learners: [] }, logIndex(1));
-const bits = (sets: ReplicaSets, ...nodes: never[]) => nodes.reduce((all, node) => all | sets.bitOf(node), 0);
+const stable = new QuorumSets({ voters: [a, b, c], outgoing: [], learners: [] }, logIndex(1));
+const bits = (sets: QuorumSets, ...nodes: never[]) => nodes.reduce((all, node) => all | sets.bitOf(node), 0);
 
 test.each([
   ["one", 3, 1],
@@ -30,7 +30,7 @@ test("other nodes and repeated answers do not count", () => {
 });
 
 test("while the replicas change, both sets count on their own", () => {
-  const joint = new ReplicaSets({ voters: [b, c, d], outgoing: [a, b, c], learners: [] }, logIndex(2));
+  const joint = new QuorumSets({ voters: [b, c, d], outgoing: [a, b, c], learners: [] }, logIndex(2));
   expect(joint.nodes).toHaveLength(4);
   expect(joint.isEnough("quorum", bits(joint, a, b))).toBe(false);
   expect(joint.isEnough("quorum", bits(joint, a, b, d))).toBe(true);

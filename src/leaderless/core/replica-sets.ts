@@ -12,7 +12,7 @@ import { assert } from "../../lib/assert.ts";
 /** Two sets of 16 voters at the most (`REPLICAS_MAX`) fit into the bits of a number. */
 const NODES_MAX = 32;
 
-export class ReplicaSets {
+export class QuorumSets {
   /** The log index of the configuration: a higher one is newer. */
   readonly version: LogIndex;
   /** All replicas, of both sets; a replica's place is its bit. */

@@ -1,6 +1,6 @@
 /** XCLAIM and XAUTOCLAIM. */
 
-import type { Consumer, Group } from "../../data/stream/group.ts";
+import type { Consumer, ConsumerGroup } from "../../data/stream/group.ts";
 import { compareIds, MAX_ID, MIN_ID, parseId, type StreamId } from "../../data/stream/id.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, optionName, parseCount, shownText } from "../arguments.ts";
@@ -167,7 +167,7 @@ function newClaim(wallMs: number, idleMsMin: number): Claim {
 
 /** An entry that the stream no longer has stops being pending. */
 function claimOne(
-  group: Group,
+  group: ConsumerGroup,
   consumer: Consumer,
   id: StreamId,
   claim: Claim,
@@ -186,7 +186,12 @@ function claimOne(
   return "claimed";
 }
 
-function writeClaimed(reply: Reply, { stream }: Group, ids: readonly StreamId[], { isJustId }: Claim): void {
+function writeClaimed(
+  reply: Reply,
+  { stream }: ConsumerGroup,
+  ids: readonly StreamId[],
+  { isJustId }: Claim,
+): void {
   reply.arrayHeader(ids.length);
   for (const id of ids) {
     if (isJustId) writeId(reply, id);

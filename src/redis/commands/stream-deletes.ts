@@ -1,5 +1,5 @@
 /** XDELEX and XACKDEL of Redis 8.2, which delete entries with regard to consumer groups. */
-import type { Group } from "../../data/stream/group.ts";
+import type { ConsumerGroup } from "../../data/stream/group.ts";
 import type { StreamId } from "../../data/stream/id.ts";
 import { References } from "../../data/stream/references.ts";
 import { Stream } from "../../data/stream/stream.ts";
@@ -74,7 +74,7 @@ function deleteEntries(
   reply: Reply,
   stream: Stream | undefined,
   { policy, ids }: Deletion,
-  owner?: Group,
+  owner?: ConsumerGroup,
 ): void {
   if (stream === undefined) {
     reply.arrayHeader(ids.length);
@@ -85,7 +85,8 @@ function deleteEntries(
   const references =
     policy === "ACKED" || policy === "DELREF" ? new References(stream, ids.length) : undefined;
   let acknowledged = 0;
-  const acknowledge = (group: Group, id: StreamId): boolean => group.acknowledge(id) && ++acknowledged > 0;
+  const acknowledge = (group: ConsumerGroup, id: StreamId): boolean =>
+    group.acknowledge(id) && ++acknowledged > 0;
   const outcomes = ids
     .map((id) => exactId(id))
     .map((id) => {

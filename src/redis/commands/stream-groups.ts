@@ -1,5 +1,5 @@
 /** XGROUP. */
-import { type Consumer, Group, UNKNOWN } from "../../data/stream/group.ts";
+import { type Consumer, ConsumerGroup, UNKNOWN } from "../../data/stream/group.ts";
 import type { StreamId } from "../../data/stream/id.ts";
 import { Stream } from "../../data/stream/stream.ts";
 import type { Transaction } from "../../data/transaction.ts";
@@ -50,7 +50,7 @@ const SUBCOMMANDS = collectionCommands("stream", "stream", [
     syntax: "key group",
     howToDivide: ACKNOWLEDGE_FIRST,
     execute: (transaction, args, reply) => {
-      const group = Group.open(namedStream(transaction, args), args[3]!);
+      const group = ConsumerGroup.open(namedStream(transaction, args), args[3]!);
       group?.destroy();
       group?.stream.save("xgroup-destroy");
       reply.integer(group === undefined ? 0 : 1);
@@ -107,9 +107,9 @@ function create(transaction: Transaction, args: Arguments, reply: Reply): void {
     : namedStream(transaction, args);
   if (args.length > 8) throw wrongArguments(args);
   const id = isSymbol(args[4]!, "$") ? stream.lastId : exactId(args[4]!);
-  if (Group.open(stream, args[3]!) !== undefined)
+  if (ConsumerGroup.open(stream, args[3]!) !== undefined)
     throw new CommandError("BUSYGROUP Consumer Group name already exists");
-  Group.create(stream, args[3]!, id, entriesRead);
+  ConsumerGroup.create(stream, args[3]!, id, entriesRead);
   stream.save("xgroup-create");
   reply.simple("OK");
 }
@@ -118,7 +118,7 @@ function create(transaction: Transaction, args: Arguments, reply: Reply): void {
  * Deletes the pending entries of the consumer with the empty name, and returns their number. The entries that
  * XNACK has released stay, because they have no consumer in Redis. The consumer stays to hold them.
  */
-function deleteUnlessReleased(group: Group, consumer: Consumer): number {
+function deleteUnlessReleased(group: ConsumerGroup, consumer: Consumer): number {
   const owned = group.pendingOf(consumer);
   const delivered: StreamId[] = [];
   for (const cursor = owned.range(); cursor.next(); ) {
@@ -152,7 +152,7 @@ function namedStream(transaction: Transaction, args: Arguments): Stream {
   );
 }
 
-function namedGroup(transaction: Transaction, args: Arguments): Group {
+function namedGroup(transaction: Transaction, args: Arguments): ConsumerGroup {
   return groupIn(namedStream(transaction, args), args[2]!, args[3]!);
 }
 

@@ -1,5 +1,5 @@
 /** XINFO. */
-import { type Consumer, decodePending, Group, UNKNOWN } from "../../data/stream/group.ts";
+import { type Consumer, ConsumerGroup, decodePending, UNKNOWN } from "../../data/stream/group.ts";
 import { formatId, MAX_ID, MIN_ID, type StreamId } from "../../data/stream/id.ts";
 import { lagOf } from "../../data/stream/lag.ts";
 import type { Section } from "../../data/stream/section.ts";
@@ -75,8 +75,8 @@ export const XINFO: CommandRow = {
 
 function* describeGroups(transaction: Transaction, args: Arguments, reply: Reply): Resumable {
   const stream = existingStream(transaction, args[2]!);
-  reply.arrayHeader(Group.count(stream));
-  for (const group of Group.all(stream)) {
+  reply.arrayHeader(ConsumerGroup.count(stream));
+  for (const group of ConsumerGroup.all(stream)) {
     const { name, consumerCount, pending } = group;
     yield writeMap(reply, { name, consumers: consumerCount, pending: pending.size, ...progressOf(group) });
   }
@@ -94,7 +94,7 @@ function* describeConsumers(transaction: Transaction, args: Arguments, reply: Re
 }
 
 function describeStream(reply: Reply, stream: Stream): void {
-  writeMap(reply, { ...propertiesOf(stream), groups: Group.count(stream) }, 2);
+  writeMap(reply, { ...propertiesOf(stream), groups: ConsumerGroup.count(stream) }, 2);
   const { from, to } = stream.span;
   for (const [name, rank] of [
     ["first-entry", from],
@@ -120,8 +120,8 @@ function* describeFully(reply: Reply, stream: Stream, count: number): Resumable 
   reply.text("entries");
   yield* writeEntries(reply, stream, stream.entries.between(MIN_ID, MAX_ID, count));
   reply.text("groups");
-  reply.arrayHeader(Group.count(stream));
-  for (const group of Group.all(stream)) {
+  reply.arrayHeader(ConsumerGroup.count(stream));
+  for (const group of ConsumerGroup.all(stream)) {
     yield writeMap(reply, { name: group.name, ...progressOf(group), "pel-count": group.pending.size }, 2);
     yield* writePending(reply, group.pending, count, (id, cursor) => {
       const { owner, deliveredMs, deliveries } = decodePending(cursor.value());
@@ -137,7 +137,7 @@ function* describeFully(reply: Reply, stream: Stream, count: number): Resumable 
   }
 }
 
-function* describeConsumer(reply: Reply, group: Group, consumer: Consumer, count: number): Resumable {
+function* describeConsumer(reply: Reply, group: ConsumerGroup, consumer: Consumer, count: number): Resumable {
   const { name, seenMs, activeMs } = consumer;
   const owned = group.pendingOf(consumer);
   yield writeMap(reply, { name, "seen-time": seenMs, "active-time": activeMs, "pel-count": owned.size }, 1);
@@ -176,7 +176,7 @@ function propertiesOf(stream: Stream): Properties {
   };
 }
 
-function progressOf(group: Group): Properties {
+function progressOf(group: ConsumerGroup): Properties {
   return {
     "last-delivered-id": formatId(group.lastId),
     "entries-read": group.entriesRead === UNKNOWN ? undefined : group.entriesRead,

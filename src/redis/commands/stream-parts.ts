@@ -1,6 +1,6 @@
 /** What the commands of streams share. */
 import { decodeFields } from "../../data/stream/entry.ts";
-import { type Consumer, Group } from "../../data/stream/group.ts";
+import { type Consumer, ConsumerGroup } from "../../data/stream/group.ts";
 import { adjacentId, formatId, MAX_ID, MIN_ID, parseId, type StreamId } from "../../data/stream/id.ts";
 import type { Span } from "../../data/stream/section.ts";
 import { Stream } from "../../data/stream/stream.ts";
@@ -69,9 +69,13 @@ export function existingStream(transaction: Transaction, key: Uint8Array): Strea
 }
 
 /** `undefined`: the key or the group does not exist. */
-export function openGroup(transaction: Transaction, key: Uint8Array, name: Uint8Array): Group | undefined {
+export function openGroup(
+  transaction: Transaction,
+  key: Uint8Array,
+  name: Uint8Array,
+): ConsumerGroup | undefined {
   const stream = Stream.open(transaction, key);
-  return stream && Group.open(stream, name);
+  return stream && ConsumerGroup.open(stream, name);
 }
 
 /** `context` ends the error. */
@@ -80,7 +84,7 @@ export function existingGroup(
   key: Uint8Array,
   name: Uint8Array,
   context = "",
-): Group {
+): ConsumerGroup {
   const group = openGroup(transaction, key, name);
   if (group !== undefined) return group;
   throw new CommandError(
@@ -89,8 +93,8 @@ export function existingGroup(
 }
 
 /** Like `existingGroup`, with the error of XGROUP and XINFO. */
-export function groupIn(stream: Stream, key: Uint8Array, name: Uint8Array): Group {
-  const group = Group.open(stream, name);
+export function groupIn(stream: Stream, key: Uint8Array, name: Uint8Array): ConsumerGroup {
+  const group = ConsumerGroup.open(stream, name);
   if (group !== undefined) return group;
   throw new CommandError(
     `NOGROUP No such consumer group '${shownName(name)}' for key name '${shownName(key)}'`,
@@ -102,7 +106,7 @@ export function groupIn(stream: Stream, key: Uint8Array, name: Uint8Array): Grou
  * whether it changed the stream.
  */
 export function actAsConsumer(
-  group: Group,
+  group: ConsumerGroup,
   name: Uint8Array,
   wallMs: number,
   act: (consumer: Consumer) => boolean,

@@ -1,6 +1,6 @@
 /** XACK and XPENDING. */
 
-import { decodePending, type Group, type Pending } from "../../data/stream/group.ts";
+import { type ConsumerGroup, decodePending, type Pending } from "../../data/stream/group.ts";
 import type { StreamId } from "../../data/stream/id.ts";
 import { NO_EVENT, type Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
@@ -44,7 +44,7 @@ export const STREAM_PENDING_COMMANDS = collectionCommands("stream", "stream", [
   },
 ]);
 
-function* summarize(group: Group, reply: Reply): Resumable {
+function* summarize(group: ConsumerGroup, reply: Reply): Resumable {
   const { from, to } = group.pending.all();
   reply.arrayHeader(4);
   reply.integer(to - from);

@@ -5,7 +5,7 @@ import { LOWEST_LIMITS } from "../../../protocol/step-limits.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { sharedOpener } from "../../data/shared-opener.ts";
-import type { Consumer, Group } from "../../data/stream/group.ts";
+import type { Consumer, ConsumerGroup } from "../../data/stream/group.ts";
 import { compareIds, formatId, MAX_ID, MIN_ID, type StreamId } from "../../data/stream/id.ts";
 import { advance } from "../../data/stream/lag.ts";
 import type { Span } from "../../data/stream/section.ts";
@@ -44,7 +44,7 @@ interface Delivery {
 /** What XREADGROUP returns for one stream. */
 interface Found {
   readonly key: Uint8Array;
-  readonly group: Group;
+  readonly group: ConsumerGroup;
   readonly deliveries: Delivery[];
   /** Whether the entries were pending already. */
   readonly isHistory: boolean;
@@ -170,7 +170,7 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
     const group = existingGroup(transaction, key, name, " in XREADGROUP with GROUP option");
     return { group, collection: group.stream.collection };
   });
-  const groups: Group[] = [];
+  const groups: ConsumerGroup[] = [];
   const starts = keys.map((key, i) => {
     groups.push(open(key).group);
     const symbol = (["$", "+"] as const).find((one) => isSymbol(ids[i]!, one));
@@ -249,7 +249,7 @@ function fillRoom(room: Room, found: readonly Found[], options: ReadOptions, wal
 
 /** The new entries of the group, or the consumer's pending entries after `start`. */
 function* candidates(
-  group: Group,
+  group: ConsumerGroup,
   consumer: Consumer,
   start: StreamId | undefined,
   countMax: number,
@@ -264,7 +264,7 @@ function* candidates(
 }
 
 function deliver(
-  group: Group,
+  group: ConsumerGroup,
   consumer: Consumer,
   deliveries: readonly Delivery[],
   wallMs: number,
@@ -278,7 +278,12 @@ function deliver(
   group.save();
 }
 
-function redeliver(group: Group, consumer: Consumer, deliveries: readonly Delivery[], wallMs: number): void {
+function redeliver(
+  group: ConsumerGroup,
+  consumer: Consumer,
+  deliveries: readonly Delivery[],
+  wallMs: number,
+): void {
   for (const { id, fields } of deliveries)
     if (fields !== undefined) group.assign(id, consumer, wallMs, group.findPending(id)!.deliveries + 1);
 }

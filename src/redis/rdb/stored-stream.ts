@@ -4,7 +4,7 @@ import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import { LOWEST_LIMITS } from "../../../protocol/step-limits.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { decodeFields, encodeFields } from "../../data/stream/entry.ts";
-import { type Consumer, Group } from "../../data/stream/group.ts";
+import { type Consumer, ConsumerGroup } from "../../data/stream/group.ts";
 import type { StreamId } from "../../data/stream/id.ts";
 import type { Stream } from "../../data/stream/stream.ts";
 import { type BuildLimit, checked } from "./build-limit.ts";
@@ -15,7 +15,12 @@ export function loadStream(stream: Stream): RdbStream {
   return {
     type: "stream",
     elements: loadEntries(stream),
-    state: () => ({ lastId, maxDeletedId, entriesAdded, groups: Array.from(Group.all(stream), loadGroup) }),
+    state: () => ({
+      lastId,
+      maxDeletedId,
+      entriesAdded,
+      groups: Array.from(ConsumerGroup.all(stream), loadGroup),
+    }),
   };
 }
 
@@ -27,7 +32,7 @@ export function fillStream(stream: Stream, value: RdbStream, limit: BuildLimit):
   stream.maxDeletedId = state.maxDeletedId;
   stream.entriesAdded = state.entriesAdded;
   for (const { name, lastId, entriesRead, consumers } of limit.take(state.groups)) {
-    const group = Group.create(stream, checked(name), lastId, entriesRead);
+    const group = ConsumerGroup.create(stream, checked(name), lastId, entriesRead);
     for (const { name: owner, seenMs, activeMs, pending } of limit.take(consumers)) {
       const consumer = group.createConsumer(checked(owner), seenMs, activeMs);
       for (const { id, deliveredMs, deliveries } of limit.take(pending)) {
@@ -44,13 +49,13 @@ function* loadEntries({ entries, span }: Stream): Generator<RdbEntry, void> {
   }
 }
 
-function loadGroup(group: Group): RdbGroup {
+function loadGroup(group: ConsumerGroup): RdbGroup {
   const { name, lastId, entriesRead } = group;
   const consumers = Array.from(group.consumers(), (consumer) => loadConsumer(group, consumer));
   return { name, lastId, entriesRead, consumers };
 }
 
-function loadConsumer(group: Group, consumer: Consumer): RdbConsumer {
+function loadConsumer(group: ConsumerGroup, consumer: Consumer): RdbConsumer {
   const owned = group.pendingOf(consumer);
   const pending: RdbPending[] = [];
   for (const cursor = owned.range(); cursor.next(); ) {

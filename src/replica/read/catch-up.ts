@@ -34,7 +34,7 @@ const ROUND_TRIP_MS_MAX = WAIT_MS_MAX / 2;
  * The wait guarantees nothing, and never fails a read: a follower cannot wait for an entry that is still on
  * its way, and does not wait without a leader.
  */
-export class CatchUp {
+export class ReadCatchUp {
   readonly #deps: Dependencies;
   #arrived: WaitingRead[] = [];
   #targets: Target[] = [];

@@ -43,7 +43,7 @@ class Leader {
       core,
       state: { index: logIndex(5), hasData: true },
       splits: { mustRepeat: false },
-      age: { noticePause: () => {} },
+      age: { noticeSuspension: () => {} },
       termOf: () => term(3),
     };
     const { clock, probes } = this;

@@ -23,7 +23,7 @@ export interface LeaderParts {
   >;
   readonly state: Pick<AppliedState, "index" | "hasData">;
   readonly splits: Pick<Splitter, "mustRepeat">;
-  readonly age: Pick<DataAge, "noticePause">;
+  readonly age: Pick<DataAge, "noticeSuspension">;
   readonly termOf: (index: LogIndex) => Term | undefined;
 }
 
@@ -77,8 +77,8 @@ export class Confirmation {
     if (this.#core.role !== "leader") return false;
     if (this.#isMajorityWith(NO_NODES) || this.covers(request)) return true;
     if (request.consistency !== "lease") return false;
-    // Read the clock only after `noticePause`. With an earlier time, an expired lease could seem valid.
-    this.#parts.age.noticePause();
+    // Read the clock only after `noticeSuspension`. With an earlier time, an expired lease could seem valid.
+    this.#parts.age.noticeSuspension();
     return this.#core.hasFreshLease(this.#deps.clock.nowMs());
   }
 

@@ -20,7 +20,7 @@ import type { AppliedState } from "../applied-state.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { Staleness } from "./staleness.ts";
 
-type Dependencies = Pick<ReplicaDependencies, "self" | "clock" | "pauses" | "space">;
+type Dependencies = Pick<ReplicaDependencies, "self" | "clock" | "suspensions" | "space">;
 
 interface Parts {
   readonly core: RaftCore;
@@ -45,8 +45,8 @@ export class DataAge {
   /** On a leader: the last time at which each member is known to have accepted this node as its leader. */
   readonly #heardAtMs = new Map<NodeId, number>();
   #followedTerm = 0;
-  /** The number of suspensions of this machine that `noticePause` has handled. */
-  #pausesSeen = 0;
+  /** The number of suspensions of this machine that `noticeSuspension` has handled. */
+  #suspensionsSeen = 0;
   #lastStaleReadMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: Dependencies, { core, state, termOf, wake }: Parts) {
@@ -124,7 +124,7 @@ export class DataAge {
    */
   withAge<Message extends AppendRequest | Heartbeat>(message: Message): Message {
     if (message.commit < this.#core.commitIndex) return { ...message, ageMs: AGE_UNKNOWN_MS };
-    this.noticePause();
+    this.noticeSuspension();
     const nowMs = this.#deps.clock.nowMs();
     // Assume that the receiver, `message.to`, still follows this leader. If it follows a newer leader, it
     // ignores the message, so a wrong assumption does no harm.
@@ -136,10 +136,10 @@ export class DataAge {
    * Ends the lease and forgets the age of the data if this machine was suspended. The monotonic clock stands
    * still during a suspension, so an expired lease would seem valid, and old data would seem fresh.
    */
-  noticePause(): void {
-    const pauses = this.#deps.pauses?.check() ?? 0;
-    if (pauses === this.#pausesSeen) return;
-    this.#pausesSeen = pauses;
+  noticeSuspension(): void {
+    const suspensions = this.#deps.suspensions?.check() ?? 0;
+    if (suspensions === this.#suspensionsSeen) return;
+    this.#suspensionsSeen = suspensions;
     this.#core.endLease();
     this.#staleness.forget();
     this.#heardAtMs.clear();
@@ -163,7 +163,7 @@ export class DataAge {
    * node may have been elected since a majority last responded, and committed entries may not be applied yet.
    */
   #ageMs(nowMs: number): number {
-    this.noticePause();
+    this.noticeSuspension();
     const { commitIndex, role, term } = this.#core;
     const applied = this.#state.index;
     if (role !== "leader" || this.#termOf(commitIndex) !== term) return this.#staleness.ageMs(applied, nowMs);

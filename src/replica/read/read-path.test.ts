@@ -76,7 +76,7 @@ async function leaderWithScan(clockMs: number, fill: (batch: WriteBatch, keys: E
     state,
     writes: { timeMs: clockMs, wallMs: clockMs },
     splits: { mustRepeat: false },
-    age: { staleReadArrived: () => {}, statedMs: () => 0, noticePause: () => {} },
+    age: { staleReadArrived: () => {}, statedMs: () => 0, noticeSuspension: () => {} },
     termOf: () => term(1),
     wake: () => {},
     noteWork: () => {},

@@ -32,7 +32,7 @@ import type { ReplicaDependencies, ReplicaLimits } from "../replica-dependencies
 import { UNFINISHED } from "../search/unfinished.ts";
 import type { Splitter } from "../split/splitter.ts";
 import { notLeader, overloaded, type WriteQueue } from "../write/write-queue.ts";
-import { CatchUp } from "./catch-up.ts";
+import { ReadCatchUp } from "./catch-up.ts";
 import { Confirmation, confirmSeries } from "./confirmation.ts";
 import { COUNTED_ENTRIES_PER_SLICE } from "./count-keys.ts";
 import type { DataAge } from "./data-age.ts";
@@ -65,7 +65,7 @@ interface Parts {
   readonly state: AppliedState;
   readonly writes: Pick<WriteQueue, "timeMs" | "wallMs">;
   readonly splits: Pick<Splitter, "mustRepeat">;
-  readonly age: Pick<DataAge, "staleReadArrived" | "statedMs" | "noticePause">;
+  readonly age: Pick<DataAge, "staleReadArrived" | "statedMs" | "noticeSuspension">;
   readonly termOf: (index: LogIndex) => Term | undefined;
   readonly wake: () => void;
   /** Keeps the group from becoming quiescent for a while. */
@@ -151,7 +151,7 @@ export class ReadPath {
   readonly #queue = new ReadQueue();
   readonly #confirmation: Confirmation;
   /** Created on demand, because most replicas have no READONLY clients. */
-  #catchUp: CatchUp | undefined;
+  #catchUp: ReadCatchUp | undefined;
   /** Scans and reads of long values, in the order in which `servePostponed` answers them. */
   readonly #postponed: PostponedRead[] = [];
   /** Redis commands that wait for the time budget. They take turns with `#postponed`. */
@@ -269,7 +269,12 @@ export class ReadPath {
     age.staleReadArrived(nowMs, !request.catchesUp);
     if (request.catchesUp && this.waiting < this.waitingMax) {
       const { links, machine } = this.#deps;
-      this.#catchUp ??= new CatchUp({ core: this.#core, state: this.#state, locks: machine.locks, links });
+      this.#catchUp ??= new ReadCatchUp({
+        core: this.#core,
+        state: this.#state,
+        locks: machine.locks,
+        links,
+      });
       this.#catchUp.add(read);
       wake();
       return;
@@ -336,9 +341,9 @@ export class ReadPath {
     this.#confirmation.checkLeadership();
     if (!this.#queue.hasUnconfirmed) return;
     this.#parts.noteWork();
-    this.#parts.age.noticePause();
-    // Read the clock only now, after the reads have arrived and after `noticePause`. With an earlier time, an
-    // expired lease could seem valid.
+    this.#parts.age.noticeSuspension();
+    // Read the clock only now, after the reads have arrived and after `noticeSuspension`. With an earlier
+    // time, an expired lease could seem valid.
     const nowMs = this.#deps.clock.nowMs();
     this.#deps.stats.errors += this.#queue.submit(
       (byLease) =>

@@ -25,7 +25,7 @@ import { warnOfWrongLength, writeInChunks } from "./large-collection.ts";
 import { AllFieldsExpired, withLiveFields } from "./live-fields.ts";
 import { isKept, type WriteSettings } from "./small-writes.ts";
 import type { ItemPage } from "./source.ts";
-import { WriteQueue } from "./write-queue.ts";
+import { ImportQueue } from "./write-queue.ts";
 
 export interface ImportOptions {
   /** Receives the keys of the default keyspace, and those for which the source names none. */
@@ -58,7 +58,7 @@ class Importer {
   readonly #tally: ImportTally;
   readonly #settings: WriteSettings;
   readonly #destinations: Destinations;
-  readonly #queue: WriteQueue;
+  readonly #queue: ImportQueue;
   readonly #checkpoint: () => Promise<void> | undefined;
 
   constructor(job: Job, client: Client, options: ImportOptions, tally: ImportTally) {
@@ -73,7 +73,7 @@ class Importer {
       failed: ({ name }, { item }, error) => tally.refusals.addError({ ...item, keyspace: name }, error),
     };
     this.#destinations = new Destinations(job, client, options.isDryRun);
-    this.#queue = new WriteQueue(this.#settings);
+    this.#queue = new ImportQueue(this.#settings);
     this.#checkpoint = checkpoints(job);
   }
 

@@ -17,7 +17,7 @@ interface Round {
  * Collects small writes into rounds, and keeps a few rounds in flight. Writes of one key take effect in their
  * order.
  */
-export class WriteQueue {
+export class ImportQueue {
   readonly #settings: WriteSettings;
   /** A source may alternate between keyspaces, so each has its own round. The limits apply to their sum. */
   readonly #open = new Map<Destination, Round>();

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
-import { ALL_KEYS, Backlog, keyOf, type Pending } from "./backlog.ts";
+import { ALL_KEYS, keyOf, MirrorBacklog, type Pending } from "./backlog.ts";
 
 const MIB = 1024 * 1024;
 
 function start(bytesMax?: number) {
   const clock = { nowMs: 0 };
-  const backlog = new Backlog(() => clock.nowMs, bytesMax);
+  const backlog = new MirrorBacklog(() => clock.nowMs, bytesMax);
   const change = (key: string): void => backlog.addChanged(0, utf8(key));
   /** Does what the copier does. Returns whether it has copied the key. */
   const copyLarge = (bytes: number): boolean => {

@@ -30,7 +30,7 @@ interface Rest {
   readonly bytes: number;
 }
 
-/** In `Backlog.scans`: all keys of both stores. */
+/** In `MirrorBacklog.scans`: all keys of both stores. */
 export const ALL_KEYS = "";
 /** A larger key is copied again only after it has stopped changing, or at the cut-over. */
 export const BUSY_BYTES_MAX = 1024 * 1024;
@@ -46,7 +46,7 @@ const MEASURE_EVERY_MS = 1000;
 const LISTED_BYTES_MAX = 96 * 1024 * 1024;
 const PENDING_BYTES = 160;
 
-export class Backlog {
+export class MirrorBacklog {
   /** The types whose keys may have changed without a report, or `ALL_KEYS`, each with its cause. */
   readonly scans = new Map<string, string>();
   /** Describes the last write of the source's clients; `writes` counts them. */

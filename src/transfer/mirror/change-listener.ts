@@ -1,5 +1,5 @@
 import { nameOfBytes } from "../../lib/bytes.ts";
-import type { Backlog } from "./backlog.ts";
+import type { MirrorBacklog } from "./backlog.ts";
 import { describeKey } from "./copier.ts";
 
 /**
@@ -7,7 +7,7 @@ import { describeKey } from "./copier.ts";
  * writes of clients, which expiry is not.
  */
 export function changeListenerOf(
-  backlog: Backlog,
+  backlog: MirrorBacklog,
 ): (database: number, key: Uint8Array, event: string) => void {
   /**
    * The hash whose fields have just expired. Its further edits and its deletion may belong to that expiry.

@@ -13,7 +13,7 @@ import type { TokenContent } from "../../watch/token.ts";
 import { currentPositions } from "../../watch/watch.ts";
 import { type Job, waited } from "../job.ts";
 import { retrying } from "../retries.ts";
-import { ALL_KEYS, type Backlog } from "./backlog.ts";
+import { ALL_KEYS, type MirrorBacklog } from "./backlog.ts";
 import { changeListenerOf } from "./change-listener.ts";
 import type { ClusterStore } from "./cluster-store.ts";
 import type { Feed } from "./sides.ts";
@@ -46,7 +46,12 @@ export class ClusterFeed implements Feed {
     this.#source = { ...source, waitMs: IDLE_MS, changes };
   }
 
-  static async open(job: Job, client: Client, store: ClusterStore, backlog: Backlog): Promise<ClusterFeed> {
+  static async open(
+    job: Job,
+    client: Client,
+    store: ClusterStore,
+    backlog: MirrorBacklog,
+  ): Promise<ClusterFeed> {
     const feed = new ClusterFeed(job, client, store);
     feed.#follow(await feed.#positions(), backlog).catch((error) => {
       feed.#failure = error;
@@ -74,7 +79,7 @@ export class ClusterFeed implements Feed {
     await this.#store.keyspaces();
   }
 
-  async #follow(start: TokenContent, backlog: Backlog): Promise<void> {
+  async #follow(start: TokenContent, backlog: MirrorBacklog): Promise<void> {
     const listener = changeListenerOf(backlog);
     for await (const { records, next, completeMs } of readLog(this.#source, start, this.#job.signal)) {
       for (const mutation of records.flatMap(({ mutations }) => mutations)) {

@@ -9,7 +9,7 @@ import { type Words, weightOf, wordsOf } from "../import/follow/units.ts";
 import { commandsOfValue, restoring } from "../import/follow/value-commands.ts";
 import { Refusal } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
-import { type Backlog, BUSY_BYTES_MAX, databaseOf, keyOf, type Pending } from "./backlog.ts";
+import { BUSY_BYTES_MAX, databaseOf, keyOf, type MirrorBacklog, type Pending } from "./backlog.ts";
 import { compareFound, comparisonOf, refusalOf } from "./compare.ts";
 import type { Omissions } from "./omissions.ts";
 import type { Sides } from "./sides.ts";
@@ -35,12 +35,12 @@ const DEL = wordsOf("DEL")[0]!;
 export class Copier {
   readonly #job: Job;
   readonly #sides: Sides;
-  readonly #backlog: Backlog;
+  readonly #backlog: MirrorBacklog;
   readonly #omissions: Omissions;
   /** The very large keys that a warning has named. */
   readonly #named = new Set<string>();
 
-  constructor(job: Job, sides: Sides, backlog: Backlog, omissions: Omissions) {
+  constructor(job: Job, sides: Sides, backlog: MirrorBacklog, omissions: Omissions) {
     this.#job = job;
     this.#sides = sides;
     this.#backlog = backlog;

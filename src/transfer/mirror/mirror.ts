@@ -3,7 +3,7 @@
  * (`docs/internals/decisions/mirrors.md`). `mirror-import.ts` and `mirror-export.ts` are its two directions.
  * For example, a client of the source sends `LPUSH jobs 7`:
  *
- * 1. The `Feed` hears that `jobs` has changed, and lists the key in the `Backlog`.
+ * 1. The `Feed` hears that `jobs` has changed, and lists the key in the `MirrorBacklog`.
  * 2. The next round takes the key. The `Copier` reads it with DUMP, and the `Writer` replaces it with
  *    RESTORE.
  * 3. The copier reads the key from the target, and compares the two. If the source has changed the key
@@ -17,7 +17,7 @@ import type { Consent, CutOver } from "../cut-over.ts";
 import type { Source } from "../import/follow/source.ts";
 import { isUnreachable } from "../import/redis/redis-link.ts";
 import { type Job, JobError, waited } from "../job.ts";
-import { ALL_KEYS, Backlog } from "./backlog.ts";
+import { ALL_KEYS, MirrorBacklog } from "./backlog.ts";
 import { Copier } from "./copier.ts";
 import { type CopiedLibraries, LibraryCopier } from "./library-copier.ts";
 import { Omissions } from "./omissions.ts";
@@ -70,7 +70,7 @@ export async function mirror(cutOver: CutOver, open: OpenSides, options: Reporte
   for (let reported = ""; ; ) {
     const stop = new AbortController();
     const job = { ...outer, signal: AbortSignal.any([outer.signal, stop.signal]) };
-    const backlog = new Backlog(() => clock.nowMs());
+    const backlog = new MirrorBacklog(() => clock.nowMs());
     let sides: Sides | undefined;
     try {
       using resources = new DisposableStack();
@@ -117,14 +117,14 @@ function ended(): JobError {
 class Attempt {
   readonly #job: Job;
   readonly #sides: Sides;
-  readonly #backlog: Backlog;
+  readonly #backlog: MirrorBacklog;
   readonly #cutOver: CutOver;
   readonly #options: Reporter;
   readonly #omittedKeys: Omissions;
   readonly #omittedLibraries: Omissions;
   readonly #copier: Copier;
   readonly #libraries: LibraryCopier;
-  /** The entry of `Backlog.scans` that is running. */
+  /** The entry of `MirrorBacklog.scans` that is running. */
   #scan: string | undefined;
   #scannedKeys = 0;
   #nextTypeScanMs = 0;
@@ -136,7 +136,7 @@ class Attempt {
   constructor(
     job: Job,
     sides: Sides,
-    backlog: Backlog,
+    backlog: MirrorBacklog,
     cutOver: CutOver,
     options: Reporter,
     copied: CopiedLibraries,

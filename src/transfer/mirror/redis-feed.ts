@@ -6,7 +6,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { type Words, wordsOf } from "../import/follow/units.ts";
 import { plainOf } from "../index-info.ts";
 import { type Job, JobError, waited } from "../job.ts";
-import { ALL_KEYS, type Backlog } from "./backlog.ts";
+import { ALL_KEYS, type MirrorBacklog } from "./backlog.ts";
 import { changeListenerOf } from "./change-listener.ts";
 import { type Channel, callCountsOf, counterOf, slotsMoved } from "./channel.ts";
 import { lacksNotifications, Notifications } from "./notifications.ts";
@@ -49,12 +49,12 @@ const SLOTS_EVERY_MS = 1000;
 export class RedisFeed implements Feed {
   readonly #job: Job;
   readonly #store: RedisStore;
-  readonly #backlog: Backlog;
+  readonly #backlog: MirrorBacklog;
   readonly #primaries: Primary[] = [];
   #probedMs: number;
   #askedForSlotsMs = 0;
 
-  private constructor(job: Job, store: RedisStore, backlog: Backlog) {
+  private constructor(job: Job, store: RedisStore, backlog: MirrorBacklog) {
     this.#job = job;
     this.#store = store;
     this.#backlog = backlog;
@@ -64,7 +64,7 @@ export class RedisFeed implements Feed {
   static async open(
     job: Job,
     store: RedisStore,
-    backlog: Backlog,
+    backlog: MirrorBacklog,
     resources: DisposableStack,
   ): Promise<RedisFeed> {
     const feed = new RedisFeed(job, store, backlog);

@@ -1,14 +1,14 @@
 /** What each direction of a mirror provides. */
 import type { Words } from "../import/follow/units.ts";
 import type { Job } from "../job.ts";
-import type { Backlog } from "./backlog.ts";
+import type { MirrorBacklog } from "./backlog.ts";
 import type { Store } from "./store.ts";
 
 /**
  * Connects to both stores. From then on, the feed lists each change of the source in `backlog`. The signal of
  * `job` ends all that the sides have started.
  */
-export type OpenSides = (job: Job, backlog: Backlog, resources: DisposableStack) => Promise<Sides>;
+export type OpenSides = (job: Job, backlog: MirrorBacklog, resources: DisposableStack) => Promise<Sides>;
 
 export interface Sides {
   readonly source: Store;
@@ -25,7 +25,10 @@ export interface Feed {
    * lost. `isFinal`: the result decides whether the copy is complete.
    */
   catchUp(isFinal: boolean): Promise<void>;
-  /** Yields the keys that may differ from `target`, of a type that the feed has put into `Backlog.scans`. */
+  /**
+   * Yields the keys that may differ from `target`, of a type that the feed has put into
+   * `MirrorBacklog.scans`.
+   */
   keysOfType?(database: number, type: string, target: Store): AsyncIterable<Words>;
 }
 

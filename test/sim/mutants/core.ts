@@ -111,8 +111,8 @@ export const CORE_MUTANTS: readonly Mutant[] = [
   mutant(
     "lease-survives-a-pause",
     "src/replica/read/data-age.ts",
-    "    this.#pausesSeen = pauses;\n    this.#core.endLease();\n",
-    "    this.#pausesSeen = pauses;\n",
+    "    this.#suspensionsSeen = suspensions;\n    this.#core.endLease();\n",
+    "    this.#suspensionsSeen = suspensions;\n",
   ),
   mutant("truncated-configuration-stays", LOG, "      this.#history.cut(index);\n", ""),
   mutant(

@@ -18,7 +18,7 @@ import { PEER_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { ClientResponse, QuorumSettings } from "../../../protocol/messages.ts";
 import type { Log } from "../../../src/env/env.ts";
 import type { KeyspaceRequest } from "../../../src/leaderless/coordinator.ts";
-import { ReplicaSets } from "../../../src/leaderless/core/replica-sets.ts";
+import { QuorumSets } from "../../../src/leaderless/core/replica-sets.ts";
 import { type Actor, actor } from "../../../src/leaderless/core/version.ts";
 import { recordsOfShard } from "../../../src/leaderless/keys.ts";
 import { LeaderlessHost } from "../../../src/leaderless/leaderless-host.ts";
@@ -50,9 +50,9 @@ export class LeaderlessCluster {
   readonly nodes: readonly NodeId[];
   /** All of them have the replicas `sets`. */
   shards: ReadonlySet<ShardId> = new Set([SHARD]);
-  sets: ReplicaSets;
+  sets: QuorumSets;
   /** The replicas as single nodes know them, where that differs from `sets`. */
-  readonly outdated = new Map<NodeId, ReplicaSets>();
+  readonly outdated = new Map<NodeId, QuorumSets>();
   /** The configuration that has added a node, if it is not the first. */
   readonly memberSince = new Map<NodeId, LogIndex>();
   lossPercent = 0;
@@ -84,7 +84,7 @@ export class LeaderlessCluster {
     this.#settings = settings;
     this.#repair = { ...DEFAULT_REPAIR, ...repair };
     this.nodes = Array.from({ length: size }, (_, at) => nodeId(`n${at + 1}`));
-    this.sets = new ReplicaSets({ voters: this.nodes, outgoing: [], learners: [] }, logIndex(1));
+    this.sets = new QuorumSets({ voters: this.nodes, outgoing: [], learners: [] }, logIndex(1));
     for (const node of this.nodes) this.start(node, new MemoryEngine());
   }
 
@@ -196,7 +196,7 @@ export class LeaderlessCluster {
     return actor(1000 * this.#actors.get(engine)!);
   }
 
-  #setsAt(node: NodeId): ReplicaSets {
+  #setsAt(node: NodeId): QuorumSets {
     return this.outdated.get(node) ?? this.sets;
   }
 

@@ -2,7 +2,7 @@ import { nameOfBytes } from "../../../lib/bytes.ts";
 import { GLOBALS, LUA_TYPE } from "../lua-module.ts";
 import type { LuaStack } from "../lua-values.ts";
 import { type Budget, bail } from "./budget.ts";
-import { Table, type TableHistory, type TableLayouts, type Value } from "./values.ts";
+import { LuaTable, type TableHistory, type TableLayouts, type Value } from "./values.ts";
 
 /** Lends the interpreter's empty stack to `action`. */
 export type StackLender = <Result>(action: (stack: LuaStack) => Result) => Result;
@@ -159,7 +159,7 @@ function read(stack: LuaStack, index: number): Value {
     case LUA_TYPE.boolean:
       return stack.boolean(index);
     case LUA_TYPE.table: {
-      const table = new Table([]);
+      const table = new LuaTable([]);
       for (const name of REPLY_FIELDS) {
         const text = stack.stringField(index, name);
         if (text !== undefined) table.set(name, nameOfBytes(text));

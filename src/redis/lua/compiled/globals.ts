@@ -17,7 +17,7 @@ import type { Bridge } from "./bridge.ts";
 import { type Budget, bail } from "./budget.ts";
 import { DEPTH_MAX, type Operators, tableOf, VALUES_MAX } from "./operators.ts";
 import type { ValueStack } from "./value-stack.ts";
-import { type LuaFunction, NO_RESULTS, type Results, sliceOf, Table, type Value } from "./values.ts";
+import { type LuaFunction, LuaTable, NO_RESULTS, type Results, sliceOf, type Value } from "./values.ts";
 
 export interface GlobalsDependencies {
   readonly budget: Budget;
@@ -123,7 +123,7 @@ function baseFunctions({ budget, bridge, operators }: GlobalsDependencies): Func
     // Scripts ask whether a growing list is empty, which must not take the list of its keys each time.
     next: (depth, table, key) => {
       const isFirstItem =
-        key === undefined && table instanceof Table && table.isPlainList && table.list.length > 0;
+        key === undefined && table instanceof LuaTable && table.isPlainList && table.list.length > 0;
       return isFirstItem ? [1, table.list[0]] : next(depth, table, key);
     },
     pairs: (_, table) => [next, tableOf(table), undefined],
@@ -230,7 +230,7 @@ function withOneArgument(push: typeof pushEncodedJson): (stack: ScriptStack) => 
 function typeName(value: Value): string {
   if (value === undefined) return "nil";
   if (value === null) return "userdata";
-  return value instanceof Table ? "table" : typeof value;
+  return value instanceof LuaTable ? "table" : typeof value;
 }
 
 /** Lua truncates and wraps other arguments, which is left to the interpreter. */

@@ -10,7 +10,7 @@ import { type HotKey, MISSING, STRING_BYTES_MAX } from "../../../data/hot/hot-ke
 import type { HotKeys } from "../../../data/hot/hot-keys.ts";
 import { SmallHash } from "../../../data/hot/small-hash.ts";
 import { SAFE_DIGITS } from "../../../data/integer.ts";
-import { Table, type Value } from "./values.ts";
+import { LuaTable, type Value } from "./values.ts";
 
 export interface HotContext {
   readonly keys: HotKeys;
@@ -70,11 +70,11 @@ export const HOT_COMMANDS: Readonly<Record<string, HotCommand>> = {
 
   hget: onHash((hash, args) => hash.get(args[2]!) ?? false),
   hexists: onHash((hash, args) => Number(hash.get(args[2]!) !== undefined)),
-  hgetall: onHash((hash) => new Table(hash.items.slice())),
+  hgetall: onHash((hash) => new LuaTable(hash.items.slice())),
   hmget: onHash((hash, args) => {
     const values: Value[] = [];
     for (let i = 2; i < args.length; i++) values.push(hash.get(args[i]!) ?? false);
-    return new Table(values);
+    return new LuaTable(values);
   }),
   hset: setFields,
   hmset: (hot, args, context) => (setFields(hot, args, context) === undefined ? undefined : statusOk()),
@@ -94,7 +94,7 @@ export const HOT_COMMANDS: Readonly<Record<string, HotCommand>> = {
     if (hot.value !== MISSING || !PLAIN_SCORE.test(args[2]!) || !PLAIN_SCORE.test(args[3]!)) return undefined;
     const hasLimit =
       args.length === 7 && args[4] === "LIMIT" && args[5] === "0" && integerOf(args[6]!) !== undefined;
-    return args.length === 4 || hasLimit ? new Table([]) : undefined;
+    return args.length === 4 || hasLimit ? new LuaTable([]) : undefined;
   },
 };
 
@@ -192,8 +192,8 @@ function integerOf(text: string): number | undefined {
   return start === 0 ? magnitude : -magnitude;
 }
 
-function statusOk(): Table {
-  const status = new Table([]);
+function statusOk(): LuaTable {
+  const status = new LuaTable([]);
   status.set("ok", "OK");
   return status;
 }

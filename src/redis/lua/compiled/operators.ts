@@ -1,7 +1,7 @@
 /** Lua's operators on the values of compiled scripts. Generated code can call only these and the globals. */
 import type { Bridge } from "./bridge.ts";
 import { type Budget, bail } from "./budget.ts";
-import { type LuaFunction, NO_RESULTS, type Results, Table, type Value } from "./values.ts";
+import { type LuaFunction, LuaTable, NO_RESULTS, type Results, type Value } from "./values.ts";
 
 /** Lua raises an error at 200 nested calls of C functions, such as `pcall`. */
 export const DEPTH_MAX = 100;
@@ -93,10 +93,10 @@ export function createOperators(budget: Budget, bridge: Bridge, methods: Readonl
     method: (object: Value, name: string): Value =>
       typeof object === "string" ? (methods.get(name) ?? bail("unsupported")) : tableOf(object).field(name),
     /** A table with these items, and with the room that its constructor reserves. */
-    table(items: Value[], arraySize: number, hashSize: number): Table {
+    table(items: Value[], arraySize: number, hashSize: number): LuaTable {
       const size = Math.max(arraySize, items.length);
-      if (!items.includes(undefined)) return new Table(items, size, hashSize);
-      const table = new Table([], size, hashSize);
+      if (!items.includes(undefined)) return new LuaTable(items, size, hashSize);
+      const table = new LuaTable([], size, hashSize);
       for (let i = 0; i < items.length; i++) table.set(i + 1, items[i]);
       return table;
     },
@@ -112,8 +112,8 @@ export function createOperators(budget: Budget, bridge: Bridge, methods: Readonl
   };
 }
 
-export function tableOf(value: Value): Table {
-  return value instanceof Table ? value : bail(typeof value === "string" ? "unsupported" : "error");
+export function tableOf(value: Value): LuaTable {
+  return value instanceof LuaTable ? value : bail(typeof value === "string" ? "unsupported" : "error");
 }
 
 /** Returns `undefined` unless the text consists of a few decimal digits. */

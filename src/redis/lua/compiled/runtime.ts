@@ -13,7 +13,7 @@ import { createOperators, type Operators } from "./operators.ts";
 import { parseScript } from "./syntax-tree.ts";
 import { translate } from "./translator.ts";
 import { ValueStack } from "./value-stack.ts";
-import { type LuaFunction, Table, type Value } from "./values.ts";
+import { type LuaFunction, LuaTable, type Value } from "./values.ts";
 
 export interface CompiledScript {
   readonly main: LuaFunction;
@@ -121,7 +121,7 @@ export class Runtime {
   }
 
   /** Takes a string from `last` if that has it at the same index, and updates `last`. */
-  #listOf(strings: readonly Uint8Array[], last?: string[]): Table {
+  #listOf(strings: readonly Uint8Array[], last?: string[]): LuaTable {
     const items: Value[] = [];
     for (let i = 0; i < strings.length; i++) {
       const bytes = strings[i]!;
@@ -131,7 +131,7 @@ export class Runtime {
       if (last !== undefined && i < LAST_KEYS_MAX) last[i] = text.length <= LAST_KEY_BYTES_MAX ? text : "";
       items.push(text);
     }
-    return new Table(items, items.length);
+    return new LuaTable(items, items.length);
   }
 
   /** Replaces the numbers in `values` with their texts. */
@@ -149,7 +149,7 @@ export class Runtime {
     const texts = values as readonly string[];
     const value = caller.callHot?.(texts, isReadOnly, allowsOom);
     if (value === undefined) return this.#runOrdinary(texts, returnsError);
-    if (value instanceof Table) budget.spend(value.list.length);
+    if (value instanceof LuaTable) budget.spend(value.list.length);
     return value;
   }
 

@@ -3,7 +3,7 @@ import { bytesOfName, nameOfSlice } from "../../../lib/bytes.ts";
 import { LUA_TYPE } from "../lua-module.ts";
 import type { ScriptStack } from "../script-stack.ts";
 import { type Budget, bail } from "./budget.ts";
-import { sliceOf, Table, type TableLayouts, type Value } from "./values.ts";
+import { LuaTable, sliceOf, type TableLayouts, type Value } from "./values.ts";
 
 /** Far below the limits of Lua's stack, and of the recursion of the codecs. */
 const VALUES_MAX = 200;
@@ -60,7 +60,7 @@ export class ValueStack implements ScriptStack {
     const value = this.#at(index);
     if (typeof value === "string") return LUA_TYPE.string;
     if (typeof value === "number") return LUA_TYPE.number;
-    if (value instanceof Table) return LUA_TYPE.table;
+    if (value instanceof LuaTable) return LUA_TYPE.table;
     if (typeof value === "boolean") return LUA_TYPE.boolean;
     if (value === undefined) return LUA_TYPE.nil;
     return value === null ? LUA_TYPE.pointer : LUA_TYPE.function;
@@ -161,7 +161,7 @@ export class ValueStack implements ScriptStack {
   pushTable(): void {
     this.reserve(4);
     this.work.spend(TABLE_UNITS);
-    this.#values.push(new Table([]));
+    this.#values.push(new LuaTable([]));
   }
 
   setPushed(): void {
@@ -236,7 +236,7 @@ export class ValueStack implements ScriptStack {
     return typeof value === "string" ? value : bail("unsupported");
   }
 
-  #table(index: number): Table {
-    return this.#at(index) as Table;
+  #table(index: number): LuaTable {
+    return this.#at(index) as LuaTable;
   }
 }

@@ -3,7 +3,7 @@ import { bytesOfName, nameOfBytes } from "../../../lib/bytes.ts";
 import { bail } from "./budget.ts";
 
 /** A string has one character for each byte. `undefined` is nil, and `null` is `cjson.null`. */
-export type Value = undefined | null | boolean | number | string | Table | LuaFunction;
+export type Value = undefined | null | boolean | number | string | LuaTable | LuaFunction;
 /** What a function returns. An array holds any number of values, and is never a value itself. */
 export type Results = Value | readonly Value[];
 /** `depth` measures the calls that are in progress. */
@@ -46,7 +46,7 @@ const SEARCHED_WRITES_MAX = 32;
  * A Lua table without a metatable. It keeps its values in arrays and a `Map`, so no key can name a property
  * of a JavaScript object.
  */
-export class Table {
+export class LuaTable {
   /** The items from 1 on. Only a sparse table has nil among them. */
   readonly list: Value[];
   /** The index in `keys` of the key that `next` has returned last. */

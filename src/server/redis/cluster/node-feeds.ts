@@ -32,7 +32,7 @@ const FORGET_MS = 5_000;
 const WAITING_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Polls the feeds of all other nodes. */
-export class FeedReader {
+export class FeedPoller {
   readonly #server: FeedServer;
   readonly #subject: FeedSubject;
   readonly #id: Uint8Array;

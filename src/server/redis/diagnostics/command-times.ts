@@ -3,7 +3,7 @@ import { TurnClock } from "../../../lib/turn-clock.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import { withoutSecrets } from "../../../redis/without-secrets.ts";
-import type { Settings } from "./settings.ts";
+import type { RedisSettings } from "./settings.ts";
 import { SlowLog, type TimedClient } from "./slow-log.ts";
 
 export interface CommandCount {
@@ -60,13 +60,13 @@ export class CommandTimes {
   readonly errors = new Map<string, number>();
   readonly slow: SlowLog;
   readonly #clock: Pick<Clock, "nowMs" | "wallMs" | "endOfTurn">;
-  readonly #settings: Settings;
+  readonly #settings: RedisSettings;
   /** The statistics by command name, such as `get` or `client|id`. */
   readonly #counts = new Map<string, CommandCount>();
   readonly #turn: TurnClock;
   readonly #events = new Map<string, { readonly samples: LatencyEvent[]; maxMs: number }>();
 
-  constructor(clock: Pick<Clock, "nowMs" | "wallMs" | "endOfTurn">, settings: Settings) {
+  constructor(clock: Pick<Clock, "nowMs" | "wallMs" | "endOfTurn">, settings: RedisSettings) {
     this.#clock = clock;
     this.#turn = new TurnClock(clock);
     this.#settings = settings;

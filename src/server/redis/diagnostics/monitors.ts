@@ -16,7 +16,7 @@ import { keysIn } from "../../../redis/command.ts";
 import { withoutSecrets } from "../../../redis/without-secrets.ts";
 import type { TimeBudget } from "../../../time/time-budget.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
-import { FeedReader, type FeedServer, OtherFeeds } from "../cluster/node-feeds.ts";
+import { FeedPoller, type FeedServer, OtherFeeds } from "../cluster/node-feeds.ts";
 import type { Subscriber } from "../pubsub/subscriptions.ts";
 
 export interface MonitoredClient {
@@ -51,7 +51,7 @@ export function filterOf(options: Arguments): Filter | undefined {
 /** A client of this node that has sent MONITOR. `others` polls the other nodes for their commands. */
 interface Monitor {
   readonly filter: Filter;
-  readonly others: FeedReader;
+  readonly others: FeedPoller;
   /** No line may precede the reply to MONITOR. */
   isAnswered: boolean;
 }
@@ -91,7 +91,7 @@ export class Monitors {
   add(subscriber: Subscriber, options: Arguments, filter: Filter, ready: () => void): void {
     this.remove(subscriber);
     const id = `${this.#server.cluster.self}/${++this.#lastId}`;
-    const others = new FeedReader(this.#server, "commands", id, options, (lines) =>
+    const others = new FeedPoller(this.#server, "commands", id, options, (lines) =>
       this.#push(subscriber, lines),
     );
     const monitor = { filter, others, isAnswered: false };

@@ -30,7 +30,7 @@ export interface SettingsDependencies {
   readonly redirect: RedirectMode;
 }
 
-export class Settings {
+export class RedisSettings {
   /** Commands that take at least as many microseconds are kept for SLOWLOG; negative: none. */
   slowerThanUs = 10_000;
   /** The maximum number of commands that SLOWLOG keeps. */

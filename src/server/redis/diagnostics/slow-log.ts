@@ -1,7 +1,7 @@
 import { concatBytes, utf8 } from "../../../lib/bytes.ts";
 import { copyBytes } from "../../../lib/copy-bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import type { Settings } from "./settings.ts";
+import type { RedisSettings } from "./settings.ts";
 
 export interface SlowCommand {
   readonly id: number;
@@ -34,13 +34,13 @@ const SHOWN_BYTES = 128;
  * arguments are formatted only when they are read.
  */
 export class SlowLog {
-  readonly #settings: Pick<Settings, "slowCommandsMax">;
+  readonly #settings: Pick<RedisSettings, "slowCommandsMax">;
   /** Oldest first. */
   #entries: Entry[] = [];
   #nextId = 0;
   #spare: Uint8Array | undefined;
 
-  constructor(settings: Pick<Settings, "slowCommandsMax">) {
+  constructor(settings: Pick<RedisSettings, "slowCommandsMax">) {
     this.#settings = settings;
   }
 

@@ -5,7 +5,7 @@
  */
 import type { Features } from "../../../../protocol/features.ts";
 import { utf8 } from "../../../lib/bytes.ts";
-import { FeedReader, type FeedServer } from "../cluster/node-feeds.ts";
+import { FeedPoller, type FeedServer } from "../cluster/node-feeds.ts";
 import { EventMerger, UNCONFIRMED_MS } from "./event-merger.ts";
 import type { EventSource, LocalReader } from "./event-source.ts";
 import { decodeLegacyEvents, decodeSegments, type NamedEvent, type Segment, type Wish } from "./segments.ts";
@@ -39,7 +39,7 @@ export class KeyFeed {
   readonly #local: LocalReader & { wish: Wish };
   #merger: EventMerger | undefined;
   /** The last one has the current wish. The others continue until it is ready. */
-  readonly #readers: FeedReader[] = [];
+  readonly #readers: FeedPoller[] = [];
   #lastId = 0;
   /** When all nodes had answered the last reader; `undefined`: some have not. */
   #answeredMs: number | undefined;
@@ -82,7 +82,7 @@ export class KeyFeed {
     const { isOnlyExpiry, extras } = this.#local.wish;
     const id = `${this.#server.cluster.self}/${runId}/${this.#name}/${++this.#lastId}`;
     const options = [utf8(isOnlyExpiry ? "expiry" : "everything"), utf8(extras)];
-    const reader = new FeedReader(this.#server, "keyEvents", id, options, (bytes, node) => {
+    const reader = new FeedPoller(this.#server, "keyEvents", id, options, (bytes, node) => {
       // Events without a revision would arrive through each reader.
       const isLast = reader === this.#readers.at(-1);
       const legacy = decodeLegacyEvents(bytes);

@@ -11,7 +11,7 @@ import { WORK } from "../../../time/kinds.ts";
 import type { TimeBudget } from "../../../time/time-budget.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { mayUseKeyspace } from "../databases/keyspace-access.ts";
-import type { Settings } from "../diagnostics/settings.ts";
+import type { RedisSettings } from "../diagnostics/settings.ts";
 import type { LocalReader } from "./event-source.ts";
 import { KeyFeed, type KeyFeedServer } from "./key-feed.ts";
 import type { NamedEvent, Wish } from "./segments.ts";
@@ -22,7 +22,7 @@ export interface NotifyingServer extends KeyFeedServer {
   readonly time: Pick<TimeBudget, "run">;
   readonly redirect: RedirectMode;
   readonly subscriptions: Subscriptions;
-  readonly settings: Pick<Settings, "keyEvents" | "areKeyEventsSet">;
+  readonly settings: Pick<RedisSettings, "keyEvents" | "areKeyEventsSet">;
 }
 
 const PREFIX = "__key";

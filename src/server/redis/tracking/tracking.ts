@@ -10,7 +10,7 @@ import type { Access } from "../../../net/access.ts";
 import { WORK } from "../../../time/kinds.ts";
 import type { TimeBudget } from "../../../time/time-budget.ts";
 import { mayUseKeyspace } from "../databases/keyspace-access.ts";
-import type { Settings } from "../diagnostics/settings.ts";
+import type { RedisSettings } from "../diagnostics/settings.ts";
 import { KeyFeed, type KeyFeedServer } from "../pubsub/key-feed.ts";
 import type { NamedEvent } from "../pubsub/segments.ts";
 import { RecentChanges } from "./recent-changes.ts";
@@ -22,7 +22,7 @@ export interface TrackingServer extends KeyFeedServer {
   readonly access: Access;
   readonly time: Pick<TimeBudget, "run" | "charge">;
   readonly memory: Pick<MemoryAccount, "maxBytes">;
-  readonly settings: Pick<Settings, "trackedKeysMax">;
+  readonly settings: Pick<RedisSettings, "trackedKeysMax">;
 }
 
 type TrackingClient = TrackedClient & { tracker: Tracker | undefined };

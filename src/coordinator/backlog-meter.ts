@@ -10,7 +10,7 @@ const READING_MS = 1000;
  * flight. More load makes the batches and the queue longer instead. Only committed batches count, so steps
  * that wait for an unavailable group are no backlog by themselves.
  */
-export class Backlog {
+export class BacklogMeter {
   /** The values of `#totalMs` in the last minute, oldest first. */
   readonly #readings: { readonly atMs: number; readonly totalMs: number }[] = [];
   #totalMs = 0;
