@@ -142,7 +142,7 @@ export class Fetcher {
       return [];
     }
     return needs.filter((need) => {
-      work.charge();
+      work.chargeBytes();
       if (response.remaining === 0 || response.takeNil()) return true;
       const found = FOUND.decode(response);
       const isRoom = found.kind === "room" || found.kind === "overdraft";
@@ -175,7 +175,7 @@ function withoutDuplicates(needs: readonly Need[], work: Work): Need[] {
    */
   const copies = new Set<readonly string[]>();
   for (const need of needs) {
-    work.charge();
+    work.chargeBytes();
     if (!isKeyNeed(need)) {
       if (!others.has(nameOf(need))) others.set(nameOf(need), need);
       continue;

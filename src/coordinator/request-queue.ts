@@ -362,7 +362,7 @@ export class RequestQueue {
     if (needs.length <= keysMax || this.#replica.members.voters.length === 1) return undefined;
     const distinct = new KeyMap<KeyNeed>();
     for (const need of needs) {
-      host.work.charge();
+      host.work.chargeBytes();
       distinct.set(need);
       if (distinct.size > keysMax)
         return errorResponse("TOO_LARGE", exceededLimit(`may name at most ${keysMax} keys`));
@@ -377,7 +377,7 @@ export class RequestQueue {
     const count = shards();
     const needs: KeyNeed[] = [];
     for (const { key, token, isBlind } of this.#keysOf(request)) {
-      host.work.charge();
+      host.work.chargeBytes();
       if (key.length > KEY_BYTES_MAX) continue;
       const shard = shardOfSlot(slotOf(key), count);
       needs.push({

@@ -145,7 +145,7 @@ export class FieldMap {
     if (++this.#searches <= LINEAR_SEARCHES_MAX) return this.#searchTree(field);
     const hashes = this.#allHashes();
     const hash = hashOf(field);
-    this.collection.work.charge(field.length);
+    this.collection.work.chargeBytes(field.length);
     for (let rank = hashes.indexOf(hash); rank >= 0; rank = hashes.indexOf(hash, rank + 1)) {
       const item = this.range(rank, rank + 1);
       if (item.next() && item.hasKey(field)) return rank;

@@ -25,7 +25,7 @@ export function sharedOpener<Opened extends { readonly collection: Collection } 
   const known = new Map<string, Opened>();
   return (key) => {
     const name = nameOfBytes(key);
-    work.charge(key.length);
+    work.chargeBytes(key.length);
     let opened = known.get(name);
     if (opened === undefined) {
       opened = open(key);

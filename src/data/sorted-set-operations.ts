@@ -16,7 +16,7 @@ import type { Work } from "./work-meter.ts";
 
 /** A merge sorts each compact set in memory. */
 const COPIED_BYTES_MAX = 32 * 1024 * 1024;
-/** The work of one score of a repeated key, in the bytes that `Work.charge` counts. */
+/** The work of one score of a repeated key, in the bytes that `Work.chargeBytes` counts. */
 const REPEAT_BYTES = 64;
 
 export interface Operand {
@@ -145,7 +145,7 @@ function* merge(
       found.push(index);
       scores[index] = score;
     }
-    if (input.indexes.length > 1) work.charge(input.indexes.length * REPEAT_BYTES);
+    if (input.indexes.length > 1) work.chargeBytes(input.indexes.length * REPEAT_BYTES);
     const next = input.items.next().value;
     work.hold((next?.key.length ?? 0) - key.length);
     if (next) {

@@ -98,7 +98,7 @@ test("charged work starts collections of garbage, whose time counts only beyond 
   });
   try {
     const endless = () => {
-      for (let i = 0; i < 100_000; i++) meter.charge();
+      for (let i = 0; i < 100_000; i++) meter.chargeBytes();
     };
     expect(() => meter.measure(endless)).toThrow("more than 100 ms");
   } finally {

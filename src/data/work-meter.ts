@@ -2,9 +2,9 @@
  * Limits the work of a command. A node has one event loop, so no other client is served until a command ends
  * or pauses.
  *
- * Code whose running time depends on a client's input calls `charge`. The transaction does so for each key
- * and page that it reads, the tree for each search, and the runner for each yield of a resumable command. So
- * most commands never use the meter themselves.
+ * Code whose running time depends on a client's input calls `chargeBytes`. The transaction does so for each
+ * key and page that it reads, the tree for each search, and the runner for each yield of a resumable command.
+ * So most commands never use the meter themselves.
  *
  * After a fraction of a millisecond of charged work, the meter reads the clock. It charges the node's
  * `TimeBudget`, which sends the Raft heartbeats that are due, and aborts the transaction if that has used too
@@ -15,14 +15,15 @@ import { countGarbage } from "../lib/garbage.ts";
 import { LimitExceeded, TransactionAborted } from "./errors.ts";
 
 /**
- * The interface through which a command reports its work. `charge` and `hold` may throw `TransactionAborted`.
+ * The interface through which a command reports its work. `chargeBytes` and `hold` may throw
+ * `TransactionAborted`.
  */
 export interface Work {
   /** Whether the command shares its limits with the other commands of a script or MULTI block. */
   readonly isShared?: boolean;
   readonly isLong?: boolean;
   /** Accounts for one operation that processes `bytes` bytes. */
-  charge(bytes?: number): void;
+  chargeBytes(bytes?: number): void;
   /** Accounts for memory that the command keeps until it ends. A negative number releases it. */
   hold(bytes: number): void;
   /**
@@ -64,11 +65,13 @@ export interface WorkLimits extends CpuLimits {
 export type Extension = (startMs: number, exceeded: CpuLimitExceeded) => void;
 
 /** For work that must not fail, such as the replay of committed entries. */
-export const UNMETERED: Work = { charge() {}, hold() {}, addedItem() {} };
+export const UNMETERED: Work = { chargeBytes() {}, hold() {}, addedItem() {} };
 
 /** The memory overhead of a small object in a heap or an array, in addition to its content. */
 export const HELD_ITEM_BYTES = 64;
-/** The clock is read after this many charged bytes. Each call of `charge` also adds `OPERATION_BYTES`. */
+/**
+ * The clock is read after this many charged bytes. Each call of `chargeBytes` also adds `OPERATION_BYTES`.
+ */
 const BYTES_PER_CHECK = 256 * 1024;
 const OPERATION_BYTES = 1024;
 const BYTES_PER_US = 1024;
@@ -219,12 +222,12 @@ export class WorkMeter implements Work {
     if (this.#current !== undefined) this.#current.items++;
   }
 
-  charge(bytes = 0): void {
+  chargeBytes(bytes = 0): void {
     this.#bytes += OPERATION_BYTES + bytes;
     if (this.#bytes >= BYTES_PER_CHECK) this.check();
   }
 
-  /** Makes the next `charge` read the clock. Call it after slow work that was not charged. */
+  /** Makes the next `chargeBytes` read the clock. Call it after slow work that was not charged. */
   checkSoon(): void {
     this.#bytes = BYTES_PER_CHECK;
   }

@@ -39,7 +39,7 @@ function isSpecial(byte: number): boolean {
 export function globMatches(
   pattern: Uint8Array,
   text: Uint8Array,
-  work?: { charge(steps: number): void },
+  work?: { chargeBytes(steps: number): void },
 ): boolean {
   let steps = 0;
   let at = 0;
@@ -50,7 +50,7 @@ export function globMatches(
     // A class may be as long as the rest of the pattern.
     steps += pattern[p] === OPEN ? pattern.length - p : 1;
     if (steps >= STEPS_PER_CHARGE) {
-      work?.charge(steps);
+      work?.chargeBytes(steps);
       steps = 0;
     }
     if (pattern[p] === STAR) {
@@ -70,7 +70,7 @@ export function globMatches(
     }
   }
   while (pattern[p] === STAR) p++;
-  work?.charge(steps + p);
+  work?.chargeBytes(steps + p);
   return at === text.length && p === pattern.length;
 }
 

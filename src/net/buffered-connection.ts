@@ -357,7 +357,7 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
 
   sweep(nowMs: number): void {
     // After `finish`, the last replies stay in memory until the client has read them.
-    this.#charge();
+    this.#chargeMemory();
     if (this.isClosed) return;
     this.#protocol.trim();
     if (this.#isPaused) this.#reviewPause();
@@ -523,7 +523,7 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
       time.charge(newBytes / BYTES_PER_US);
       this.#buffers.chargeInput(protocol.input.bufferedBytes);
       // Only a shortage makes the other charges matter before `#pauseOrResume` updates them.
-      if (this.memory.account.isShort) this.#charge();
+      if (this.memory.account.isShort) this.#chargeMemory();
       protocol.retryReads();
       let handled = 0;
       for (; (this.#phase === "open" || this.#phase === "ending") && !this.#isBusy(); handled++) {
@@ -577,7 +577,7 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
   }
 
   #pauseOrResume(): void {
-    this.#charge();
+    this.#chargeMemory();
     const pause = this.#phase === "open" && this.#mustPause();
     if (pause === this.#isPaused) return;
     this.#isPaused = pause;
@@ -617,7 +617,7 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
   }
 
   /** Brings the account up to date. Call it only between requests. */
-  #charge(): void {
+  #chargeMemory(): void {
     const protocol = this.#protocol;
     this.#buffers.chargeInput(protocol.input.bufferedBytes);
     this.#chargeOutput();

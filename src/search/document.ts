@@ -205,7 +205,7 @@ class JsonDocument implements Document, Work {
   /** A match is one vector, or an array of them. */
   #blobsIn(match: Value, { space, identifier }: Field): readonly Uint8Array[] {
     const text = bytesOf(match);
-    this.charge(PARSED_BYTE_WORK * text.length);
+    this.chargeBytes(PARSED_BYTE_WORK * text.length);
     const parsed: unknown = text.length > INDEXED_BYTES_MAX ? false : JSON.parse(nameOfBytes(text));
     if (parsed === null) return [];
     return (Array.isArray(parsed) && Array.isArray(parsed[0]) ? parsed : [parsed]).map((numbers) => {
@@ -222,7 +222,7 @@ class JsonDocument implements Document, Work {
     });
   }
 
-  charge(bytes = 0): void {
+  chargeBytes(bytes = 0): void {
     this.#workBytes += PATH_WORK.bytesPerStep + bytes;
     this.#chargeTime((PATH_WORK.bytesPerStep + bytes) / BYTES_PER_US);
     if (this.#workBytes > PATH_WORK.bytesMax) throw new InvalidDocument("the JSON paths need too much work");

@@ -144,7 +144,7 @@ export class BloomFilter {
   }
 
   #hash(item: Uint8Array): ItemHash {
-    this.#collection.work.charge(item.length);
+    this.#collection.work.chargeBytes(item.length);
     return hashOf(this.#layout, item);
   }
 

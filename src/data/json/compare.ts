@@ -29,7 +29,7 @@ export function isEqual(a: Value, b: Value, numbers: "byValue" | "byType", work:
   }
   const size = a.end - a.start;
   if (size === b.end - b.start) {
-    work.charge(size);
+    work.chargeBytes(size);
     if (compareBytes(bytesOf(a), bytesOf(b)) === 0) return true;
   }
   if (!isContainer(a)) return false;

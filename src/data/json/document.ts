@@ -83,6 +83,6 @@ export function editDocument(
   }
   for (const splice of shrinking) logged.push(splice);
   const counted = revision === transaction.revision ? text.length : 0;
-  transaction.work.charge(logged.length * size);
+  transaction.work.chargeBytes(logged.length * size);
   transaction.editMetadata(key, logged.reverse(), Math.max(0, size - counted), event);
 }

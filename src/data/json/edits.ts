@@ -66,7 +66,7 @@ export function editEach<Result>(
     const text = inner.length > 0 ? spliced(match, inner, work) : undefined;
     const value = text === undefined ? match : { ...rootOf(text), nameStart: nameStart - start, depth };
     const edited = edit(value);
-    work.charge();
+    work.chargeBytes();
     result[index] = edited?.result;
     let splices = edited?.splices ?? inner;
     if (edited !== undefined && text !== undefined)
@@ -166,7 +166,7 @@ export function merge(target: Value, patch: Value, work: Work): Splice[] {
   for (const [name, value] of patched) {
     const child = members.get(name);
     const isNull = kindOf(value) === "null";
-    work.charge();
+    work.chargeBytes();
     if (child !== undefined || !isNull) work.hold(EDITED_MATCH_BYTES);
     if (child !== undefined) changes.push({ child, splices: isNull ? undefined : merge(child, value, work) });
     else if (!isNull) changes.push({ child: value, splices: withoutNulls(value, work) });
@@ -213,7 +213,7 @@ function inOrderOfRemoval(changes: readonly Change[], work: Work): Change[] {
     return { change, rank: /^\d{1,19}$/.test(name) ? -BigInt(name) : name };
   });
   ranked.sort(({ rank: a }, { rank: b }) => {
-    work.charge();
+    work.chargeBytes();
     if (typeof a !== typeof b) return typeof a === "string" ? -1 : 1;
     return a < b ? -1 : Number(a > b);
   });
@@ -226,7 +226,7 @@ function indexesByOffset(matches: readonly Value[], direction: 1 | -1, work: Wor
   return matches
     .map((_, index) => index)
     .sort((a, b) => {
-      work.charge();
+      work.chargeBytes();
       return direction * (matches[a]!.start - matches[b]!.start);
     });
 }

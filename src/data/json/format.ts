@@ -33,7 +33,7 @@ export function formatJson(text: Uint8Array, { indent, newline, space }: Layout,
     // An empty array or object stays on its line.
     if (opens === closes && byte !== COMMA && byte !== COLON) continue;
     depth += Number(opens) - Number(closes);
-    work.charge(at - written + space.length + newline.length + depth * indent.length);
+    work.chargeBytes(at - written + space.length + newline.length + depth * indent.length);
     output.appendRange(text, written, at);
     written = at;
     output.append(byte === COLON ? space : newline);

@@ -60,13 +60,13 @@ class Normalizer {
   run(): Uint8Array {
     this.#value(0);
     if (this.#peek() >= 0) throw this.#error("trailing characters");
-    this.#charge();
+    this.#chargeProgress();
     return this.#length === this.#output.length ? this.#output : this.#output.slice(0, this.#length);
   }
 
   #value(depth: number): void {
     const byte = this.#peek();
-    if (this.#at - this.#chargedAt > 4096) this.#charge();
+    if (this.#at - this.#chargedAt > 4096) this.#chargeProgress();
     if (byte === QUOTE) this.#string();
     else if (byte === MINUS || isDigit(byte)) this.#number();
     else if (byte === OPEN_OBJECT || byte === OPEN_ARRAY) {
@@ -158,7 +158,7 @@ class Normalizer {
       if (byte !== BACKSLASH)
         throw this.#error("control character (\\u0000-\\u001F) found while parsing a string", "a string");
       this.#escape();
-      if (at - this.#chargedAt > 4096) this.#charge();
+      if (at - this.#chargedAt > 4096) this.#chargeProgress();
     }
     this.#copy();
   }
@@ -282,10 +282,10 @@ class Normalizer {
     for (let i = 0; i < ascii.length; i++) this.#output[this.#length++] = ascii.charCodeAt(i);
   }
 
-  #charge(): void {
+  #chargeProgress(): void {
     if (this.#length > DOCUMENT_BYTES_MAX) throw documentTooLarge();
     // Converting a byte takes about as long as copying 16.
-    this.#work.charge(16 * (this.#at - this.#chargedAt));
+    this.#work.chargeBytes(16 * (this.#at - this.#chargedAt));
     this.#chargedAt = this.#at;
   }
 

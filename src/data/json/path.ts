@@ -66,7 +66,7 @@ export function parsePath(bytes: Uint8Array, work: Work): Path {
   if (bytes.length === 1 && bytes[0] === 0x2e) return LEGACY_ROOT;
   if (bytes.length > PATH_BYTES_MAX)
     throw new JsonError(`ERR a path may have at most ${PATH_BYTES_MAX} bytes`);
-  work.charge(bytes.length * HELD_ITEM_BYTES);
+  work.chargeBytes(bytes.length * HELD_ITEM_BYTES);
   work.hold(bytes.length * HELD_ITEM_BYTES);
   if (bytes.length > CACHED_BYTES_MAX) return parse(bytes);
   const name = latin1Of({ text: bytes, start: 0, end: bytes.length });

@@ -55,7 +55,7 @@ export class Patterns {
       throw new JsonError(
         `ERR the regular expression is too complex for a string of ${content.length} bytes`,
       );
-    this.#work.charge(steps * STEP_BYTES);
+    this.#work.chargeBytes(steps * STEP_BYTES);
     // `test` is usually faster, but it builds an automaton, which can take far longer than these steps.
     return expression.matcher(fromUtf8(content)).find();
   }
@@ -66,7 +66,7 @@ export class Patterns {
     const source = fromUtf8(pattern);
     if (!this.#compiled.has(source)) {
       // Charge first, because a compilation that ends in a refusal takes as long as any other.
-      this.#work.charge(COMPILATION_BYTES);
+      this.#work.chargeBytes(COMPILATION_BYTES);
       if (this.#compiled.size === KEPT_PATTERNS_MAX) this.#compiled.clear();
       this.#compiled.set(source, compile(source));
     }

@@ -49,7 +49,7 @@ export function rebuilt(
     if (!isSame) splices.push(replacing(from, to, concatBytes(gap)));
   };
   for (const [i, part] of parts.entries()) {
-    work.charge();
+    work.chargeBytes();
     if (i > 0) gap.push(SEPARATOR);
     const next = parts[i + 1];
     const isInOrder =
@@ -73,7 +73,7 @@ function partsAfter(container: Value, changes: readonly Change[], fillsGaps: boo
   const byStart = new Map<number, Part>();
   let removals = 0;
   for (const part of changed) {
-    work.charge();
+    work.chargeBytes();
     if (part.text === container.text) byStart.set(part.start, part);
     if (part.splices === undefined) removals++;
   }

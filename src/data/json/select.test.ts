@@ -208,7 +208,7 @@ test.each(["(a", "a{2,1}", "[z-a]", "(?=a)", String.raw`(a)d\1`])(
 
 test("a compilation is charged even if its result is refused", () => {
   let bytes = 0;
-  const work = { ...UNMETERED, charge: (more = 0) => (bytes += more) };
+  const work = { ...UNMETERED, chargeBytes: (more = 0) => (bytes += more) };
   expect(() => matchesOf(`$[?@ =~ "${".{1000}".repeat(11)}"]`, documentOf('["a"]'), work)).toThrow(
     "instructions",
   );
@@ -240,7 +240,7 @@ test("a comparison with an operand that matches nothing still charges the work m
   let charges = 0;
   matchesOf("$[?$.* == $.none]", documentOf(`[${Array(100).fill(0)}]`), {
     ...UNMETERED,
-    charge: () => charges++,
+    chargeBytes: () => charges++,
   });
   expect(charges).toBeGreaterThan(100 * 100);
 });

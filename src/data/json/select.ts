@@ -135,7 +135,7 @@ class Selection {
   }
 
   #someValue(operand: Operand, current: Value, test: (value: Value) => boolean): boolean {
-    this.#work.charge();
+    this.#work.chargeBytes();
     if (operand.kind === "literal") return test(operand.value);
     if (operand.kind === "$") {
       this.#constants ??= new Map();
@@ -151,7 +151,7 @@ class Selection {
 
   #compare(a: Value, operator: Operator, b: Value): boolean {
     const work = this.#work;
-    work.charge();
+    work.chargeBytes();
     switch (operator) {
       case "==":
       case "!=":
@@ -171,7 +171,7 @@ class Selection {
   }
 
   #add(values: Value[], value: Value | undefined): void {
-    this.#work.charge();
+    this.#work.chargeBytes();
     if (value === undefined) return;
     this.#work.hold(MATCH_BYTES);
     values.push(value);

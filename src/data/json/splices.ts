@@ -32,7 +32,7 @@ export function checkedSize(bytes: number): number {
 /** A copy of a range, with the splices applied. All of them must lie within the range. */
 export function spliced({ text, start, end }: Range, splices: readonly Splice[], work: Work): Uint8Array {
   const result = new Uint8Array(checkedSize(end - start + growthOf(splices)));
-  work.charge(result.length);
+  work.chargeBytes(result.length);
   let from = start;
   let at = 0;
   for (const { offset, length, value } of splices) {

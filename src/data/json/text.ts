@@ -129,7 +129,7 @@ export function memberNamed(object: Value, name: Uint8Array, work: Work): Value 
     while (same < name.length && text[at + same] === name[same]) same++;
     if (same === name.length) return childAt(text, at, depth + 1, work);
     const next = endOfValue(text, endOfString(text, at) + 1) + 1;
-    work.charge(next - at);
+    work.chargeBytes(next - at);
     at = next;
   }
   return undefined;
@@ -156,7 +156,7 @@ export function latin1Of({ text, start, end }: Range): string {
 /** The UTF-8 of a string, without quotes and escapes. The result may be a view of the text. */
 export function contentOf(string: Value, work: Work): Uint8Array {
   const content = string.text.subarray(string.start + 1, string.end - 1);
-  work.charge(content.length);
+  work.chargeBytes(content.length);
   return content.includes(BACKSLASH) ? utf8(JSON.parse(fromUtf8(bytesOf(string)))) : content;
 }
 
@@ -195,7 +195,7 @@ function childAt(text: Uint8Array, nameStart: number, depth: number, work: Work)
     start = end + 1;
     end = endOfValue(text, start);
   }
-  work.charge(end - nameStart);
+  work.chargeBytes(end - nameStart);
   return { text, start, end, nameStart, depth };
 }
 

@@ -120,7 +120,7 @@ export class PageCache {
   peekOverflow(number: number): Uint8Array {
     const cached = this.#dirty?.get(number);
     if (!(cached instanceof Uint8Array)) return this.#read(number, this.#decoded.revision);
-    this.work.charge(cached.length);
+    this.work.chargeBytes(cached.length);
     return cached;
   }
 

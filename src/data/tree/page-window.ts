@@ -39,7 +39,7 @@ export class PageWindow {
   find(number: number): Uint8Array | undefined {
     const page = this.#pages.get(number);
     if (page !== undefined) {
-      this.#store.work.charge(page.length);
+      this.#store.work.chargeBytes(page.length);
       return page;
     }
     const block = Math.floor(number / BLOCK_PAGES);

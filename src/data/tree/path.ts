@@ -13,7 +13,7 @@ export class Path {
   readonly #cache: PageCache;
 
   private constructor(cache: PageCache, root: Page, keyBytes: number) {
-    cache.work.charge(keyBytes);
+    cache.work.chargeBytes(keyBytes);
     this.#cache = cache;
     this.pages = [root];
     this.indexes = [0];

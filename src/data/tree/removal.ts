@@ -66,7 +66,7 @@ class Removal {
 
   /** Adds the leaves below `parent` that may lose some of their items and keep others. */
   #listLeaves(parent: Page, first: number, leaves: Leaf[]): void {
-    this.#cache.work.charge(parent.size);
+    this.#cache.work.chargeBytes(parent.size);
     for (let index = 0, end = first; index < parent.length; index++) {
       const start = end;
       end += parent.childWeight(index);
@@ -82,7 +82,7 @@ class Removal {
     const spans = this.#spans;
     const test = this.#test;
     const { length } = leaf;
-    cache.work.charge(leaf.size);
+    cache.work.chargeBytes(leaf.size);
     let span = spanAfter(spans, first);
     let removed = 0;
     let run = 0;
@@ -119,7 +119,7 @@ class Removal {
       }
       const child = parent.height === 1 ? this.#filtered.get(number) : cache.load(number);
       if (child === undefined) continue;
-      cache.work.charge(child.size);
+      cache.work.chargeBytes(child.size);
       if (child.height > 0) this.#repair(child, start);
       const left = child.weight;
       if (left === 0) removeChild(cache, cache.editing(parent), index--);
@@ -146,7 +146,7 @@ class Removal {
   /** Deletes all pages that the page `number` refers to, directly or not. */
   #releaseContent(number: number, height: number): void {
     const cache = this.#cache;
-    cache.work.charge();
+    cache.work.chargeBytes();
     if (height === 0) {
       if (cache.usage.overflowBytes === 0) return;
       const leaf = cache.peek(number);

@@ -55,7 +55,7 @@ function advising(execute: Execute, advice: string): Execute {
     try {
       const steps = execute(transaction, args, reply, environment);
       // A write never pauses. Its steps run here, so that an error between two steps gets the advice too.
-      if (typeof steps === "object") while (!steps.next().done) transaction.work.charge();
+      if (typeof steps === "object") while (!steps.next().done) transaction.work.chargeBytes();
     } catch (error) {
       const isLimit = error instanceof TransactionAborted && error.response.error === "TOO_LARGE";
       throw isLimit && !transaction.work.isShared

@@ -138,7 +138,7 @@ function* collect(set: SortedSet | undefined, query: GeoQuery, work: Work): Gene
   const results = new Heap<Result>((a, b) => order * (a.distance - b.distance) || a.index - b.index);
   if (set === undefined) return results;
   for (const match of searchArea(set, center!, shape!)) {
-    if (shape!.kind === "polygon") work.charge(EDGE_BYTES * shape!.vertices.length);
+    if (shape!.kind === "polygon") work.chargeBytes(EDGE_BYTES * shape!.vertices.length);
     if (match !== undefined) {
       const { member, score, distance } = match;
       work.hold(HELD_ITEM_BYTES + member.length);

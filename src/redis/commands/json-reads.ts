@@ -238,7 +238,7 @@ function textOfKey(transaction: Transaction, key: Uint8Array, path: Path): Uint8
 }
 
 function typeNameOf(value: Value, work: Work): string {
-  work.charge();
+  work.chargeBytes();
   const kind = kindOf(value);
   return kind === "number" && typeof numberOf(value) === "bigint" ? "integer" : kind;
 }

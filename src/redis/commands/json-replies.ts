@@ -51,7 +51,7 @@ export function sizeOfAll(values: readonly Range[]): number {
 /** The text of a JSON array of the values. */
 export function arrayOf(values: readonly Range[], work: Work): Uint8Array {
   const array = new Uint8Array(sizeOfAll(values));
-  work.charge(array.length);
+  work.chargeBytes(array.length);
   let at = 0;
   for (const { text, start, end } of values) {
     array[at++] = COMMA;
@@ -95,7 +95,7 @@ export function writeExpanded(
   work: Work,
 ): void {
   const kind = kindOf(value);
-  work.charge();
+  work.chargeBytes();
   if (kind === "null") reply.nullBulk();
   else if (kind === "number") writeNumber(reply, numberOf(value));
   else if (kind === "boolean" && form === "RESP") reply.simple(latin1Of(value));

@@ -231,7 +231,7 @@ function clear(transaction: Transaction, args: Arguments, reply: Reply): void {
   const splices: Splice[] = [];
   for (const value of outermost(select(path, document.root, transaction.work), transaction.work)) {
     const { start, end } = value;
-    transaction.work.charge();
+    transaction.work.chargeBytes();
     if (isContainer(value) && end - start > 2) splices.push(removing(start + 1, end - 1));
     else if (kindOf(value) === "number" && Number(latin1Of(value)) !== 0)
       splices.push(replacing(start, end, ZERO));

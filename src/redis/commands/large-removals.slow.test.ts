@@ -186,7 +186,7 @@ test.each([
   using client = await RespClient.connect((await start()).port);
   await FILLS[type](client);
   // The meter is charged for each page, each search of the tree and each step of a command.
-  using charges = spyOn(WorkMeter.prototype, "charge");
+  using charges = spyOn(WorkMeter.prototype, "chargeBytes");
   expect(await client.call(...command.split(" "))).toBe(reply);
   expect(charges.mock.calls.length).toBeLessThan(SIZE / 5);
 });
@@ -217,7 +217,7 @@ test("a removal that exceeds a limit changes nothing, and its error says how to 
   // The command is interrupted while it drops leaves, while it filters them, and while it repairs the tree.
   for (const allowed of [100, 500, 900]) {
     let left = allowed;
-    using _ = spyOn(WorkMeter.prototype, "charge").mockImplementation(() => {
+    using _ = spyOn(WorkMeter.prototype, "chargeBytes").mockImplementation(() => {
       if (--left === 0) throw new CpuLimitExceeded("command", 900);
     });
     expect(await client.call("ZREMRANGEBYLEX", "k", "-", "(00018000")).toMatch(

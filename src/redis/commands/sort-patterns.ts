@@ -38,7 +38,7 @@ export function lookUp(
   pattern: SortPattern,
   element: string,
 ): Uint8Array | undefined {
-  transaction.work.charge(element.length);
+  transaction.work.chargeBytes(element.length);
   if (pattern.kind !== "key") return pattern.kind === "element" ? bytesOfName(element) : undefined;
   const key = keyFor(pattern, element);
   const entry = key && transaction.get(key);

@@ -55,7 +55,7 @@ const DOUBLE = new DataView(new ArrayBuffer(8));
  * a double.
  */
 function argument(stack: LuaStack, index: number, name: string): number {
-  stack.work.charge();
+  stack.work.chargeBytes();
   DOUBLE.setFloat64(0, stack.checkNumber(index, name) + (2 ** 52 + 2 ** 51));
   return DOUBLE.getInt32(4);
 }

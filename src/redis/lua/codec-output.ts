@@ -38,7 +38,7 @@ export class CodecOutput {
   /** Makes room for `bytes` more bytes, and returns their offset. */
   #extend(bytes: number): number {
     const at = this.length;
-    this.#stack.work.charge(bytes);
+    this.#stack.work.chargeBytes(bytes);
     this.#stack.checkSize(at + bytes);
     this.length += bytes;
     if (this.length > this.#bytes.length) {

@@ -118,7 +118,7 @@ class JsonParser {
   }
 
   next(): Token {
-    this.#stack.work.charge();
+    this.#stack.work.chargeBytes();
     while (isSpace(this.#bytes[this.#at])) this.#at++;
     const at = this.#at;
     const character = this.#text[at];

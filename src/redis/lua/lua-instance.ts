@@ -46,7 +46,7 @@ export class LuaInstance {
         throw LONG_JUMP;
       },
       emscripten_memcpy_js: (to: number, from: number, bytes: number) => {
-        work.charge(bytes);
+        work.chargeBytes(bytes);
         this.heap.copyWithin(to, from, from + bytes);
       },
       emscripten_resize_heap: (bytes: number) => this.#grow(bytes),
@@ -60,7 +60,7 @@ export class LuaInstance {
     this.view = new DataView(module.memory.buffer);
     const toInteger = (thread: number, index: number): number => toInt(module.lua_tonumber(thread, index));
     const hashString = (at: number, bytes: number): number => {
-      work.charge(bytes);
+      work.chargeBytes(bytes);
       return Number(Bun.hash.xxHash3(this.heap.subarray(at, at + bytes)) & 0x7fff_ffffn);
     };
     module.__indirect_function_table.grow(Object.keys(CALLBACKS).length);

@@ -136,7 +136,7 @@ export class LuaReply implements Reply {
     if (this.#open.length === 0) return;
     const stack = this.#stack;
     const table = this.#open.at(-1)!;
-    stack.work.charge();
+    stack.work.chargeBytes();
     table.filled++;
     if (table.kind === "array") stack.setItem(table.filled);
     else if (table.kind === "set") {

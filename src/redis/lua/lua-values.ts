@@ -118,7 +118,7 @@ export class LuaStack {
 
   /** The address of room for `length` bytes; valid until the next call. */
   #room(length: number): number {
-    this.work.charge(length);
+    this.work.chargeBytes(length);
     if (length >= this.#bufferBytes) {
       this.module.free(this.#buffer);
       this.#bufferBytes = length + 1024;
@@ -154,7 +154,7 @@ export class LuaStack {
 
   /** Pushes a part of the string at `index`. */
   pushSlice(index: number, start: number, end: number): void {
-    this.work.charge(end - start);
+    this.work.chargeBytes(end - start);
     this.module.lua_pushlstring(this.state, this.textAddress(index) + start, end - start);
   }
 
@@ -203,7 +203,7 @@ export class LuaStack {
 
   /** Pushes an item of the table on top. `false`: it is nil, and was taken again. */
   pushItem(position: number): boolean {
-    this.work.charge();
+    this.work.chargeBytes();
     this.module.lua_rawgeti(this.state, -1, position);
     if (this.type(-1) !== LUA_TYPE.nil) return true;
     this.pop(1);
@@ -347,7 +347,7 @@ export class LuaStack {
   writeText(index: number, writer: RespWriter): void {
     const at = this.textAddress(index);
     const length = this.textLength(index);
-    this.work.charge(length);
+    this.work.chargeBytes(length);
     writer.bulk(this.instance.heap, at, at + length);
   }
 
@@ -362,7 +362,7 @@ export class LuaStack {
     if (!this.#toText(index)) return new Uint8Array(0);
     const at = this.textAddress(index);
     const length = this.textLength(index);
-    this.work.charge(length);
+    this.work.chargeBytes(length);
     const { heap } = this.instance;
     if (length > LOOPED_BYTES_MAX) return heap.slice(at, at + length);
     const copy = new Uint8Array(length);

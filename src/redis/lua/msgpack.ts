@@ -167,7 +167,7 @@ class MsgpackReader {
   pushNext(depth = 1): void {
     if (depth > UNPACKED_DEPTH_MAX) throw new LuaError("stack overflow (the input is nested too deep)");
     const stack = this.#stack;
-    stack.work.charge();
+    stack.work.chargeBytes();
     stack.reserve(2);
     const code = this.#uint(1);
     if (code < 0x80) stack.pushNumber(code);

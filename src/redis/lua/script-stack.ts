@@ -44,7 +44,7 @@ export interface ScriptStack
     | "typeName"
     | "writeText"
   > {
-  readonly work: Pick<Work, "charge">;
+  readonly work: Pick<Work, "chargeBytes">;
 }
 
 /**

@@ -66,7 +66,7 @@ function formatIntegers(stack: LuaStack): void {
   let index = 1;
   DIRECTIVE.lastIndex = 0;
   for (let match = DIRECTIVE.exec(format); match !== null; match = DIRECTIVE.exec(format)) {
-    stack.work.charge();
+    stack.work.chargeBytes();
     const [directive, flags = "", width, precision, conversion = ""] = match;
     if (directive === "%%") continue;
     if (++index > stack.top) break;

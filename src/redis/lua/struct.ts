@@ -44,7 +44,7 @@ class Format {
   /** `offset`: where the item would begin. */
   next(offset: number): Item | undefined {
     for (;;) {
-      this.#work.charge();
+      this.#work.chargeBytes();
       const code = this.#text[this.#at++];
       if (code === undefined) return undefined;
       if (code === ">" || code === "<") this.#isLittle = code === "<";

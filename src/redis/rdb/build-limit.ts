@@ -23,7 +23,7 @@ export class BuildLimit {
     const all: Element[] = [];
     for (const element of elements) {
       all.push(element);
-      this.#work.charge();
+      this.#work.chargeBytes();
       if (++this.#count > BUILT_ELEMENTS_MAX) {
         throw new CommandError(
           `ERR the value has more than ${BUILT_ELEMENTS_MAX} elements; nothing was changed`,

@@ -129,7 +129,7 @@ class Text {
 
   /** A string must be ASCII. */
   add(piece: string | Uint8Array): void {
-    this.#work.charge(piece.length);
+    this.#work.chargeBytes(piece.length);
     if (this.writer.length + piece.length > DOCUMENT_BYTES_MAX) throw documentTooLarge();
     if (typeof piece === "string") this.writer.ascii(piece);
     else this.writer.append(piece);

@@ -148,11 +148,11 @@ test.each([
   ["compressed text", [documentId(3), 5, compressedRun(200_000), 0]],
 ] as const)("the work meter can abort the reading of %s", (_what, parts) => {
   let charged = 0;
-  const charge = (bytes = 0): void => {
+  const chargeBytes = (bytes = 0): void => {
     charged += bytes;
     if (charged > 100_000) throw new Error("aborted");
   };
   const payload = payloadOf(RDB_TYPE.module, parts);
   const take = (value: RdbValue): unknown => [...(value as RdbDocument).elements];
-  expect(() => decodePayload(payload, take, { ...UNMETERED, charge })).toThrow("aborted");
+  expect(() => decodePayload(payload, take, { ...UNMETERED, chargeBytes })).toThrow("aborted");
 });

@@ -110,7 +110,7 @@ export class RdbInput {
     if (this.#expandedBytes > this.#expandedBytesMax) {
       throw new RdbError("tooLarge", `the value expands to more than ${this.#expandedBytesMax} bytes`);
     }
-    this.work.charge(length);
+    this.work.chargeBytes(length);
   }
 
   #integer(first: number): number | bigint {

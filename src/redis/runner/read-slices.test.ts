@@ -36,13 +36,13 @@ async function read(
   });
   using client = await RespClient.connect(nodes[0]!.port);
   await client.call("HSET", "h", "f", VALUE);
-  const { charge } = WorkMeter.prototype;
+  const { chargeBytes } = WorkMeter.prototype;
   let nowMs = clock.nowMs();
   spyOn(clock, "nowMs").mockImplementation(() => nowMs);
   spyOn(clock, "cpuMs").mockImplementation(() => nowMs);
-  spyOn(WorkMeter.prototype, "charge").mockImplementation(function (this: WorkMeter, bytes) {
+  spyOn(WorkMeter.prototype, "chargeBytes").mockImplementation(function (this: WorkMeter, bytes) {
     if (bytes === undefined) nowMs += stepMs;
-    charge.call(this, bytes);
+    chargeBytes.call(this, bytes);
   });
   const pause = spyOn(PausedReads.prototype, "add");
   return { reply: await client.call(...command), pauses: pause.mock.calls.length };

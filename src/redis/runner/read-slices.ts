@@ -37,7 +37,7 @@ export function sliceOf(args: Arguments, partBytes: number, replyBytesMax: numbe
   let bytes = 0;
   for (const { length } of args) bytes += ARGUMENT_BYTES + length;
   // If the arguments are long, this updates `elapsedMs`, so that checking them does not use up the slice.
-  work.charge(bytes);
+  work.chargeBytes(bytes);
   const endMs = Math.min(work.elapsedMs + bytes / ARGUMENT_BYTES_PER_MS, work.commandCpuMs * CPU_SHARE_MAX);
   return {
     bytes: Math.max(partBytes, Math.min(bytes * PART_SHARE, replyBytesMax * REPLY_SHARE_MAX)),

@@ -168,7 +168,7 @@ export class Participant {
       entry.write(first.shard, keyspace, (transaction) => {
         for (const wait of ownWaits) if (wait.keyspace === keyspace) this.#deps.waiters.follow(wait);
         for (const mutation of changes) {
-          transaction.work.charge();
+          transaction.work.chargeBytes();
           transaction.add(mutation);
         }
         for (const { kind, shard } of changes)

@@ -116,7 +116,7 @@ export class ReadTransaction implements Transaction {
 
   get(key: Uint8Array): KeyEntry | undefined {
     const entry = this.#data.get(this.scope.useKey(key), this.keyspace, key, this.#snapshot);
-    this.work.charge(entry?.value.length);
+    this.work.chargeBytes(entry?.value.length);
     if (entry === undefined) return undefined;
     if (mayExpireBetween(fieldExpiryOf(entry), this.#logMs, this.#overdueMs)) {
       // A field of this hash may have expired by the clock but not yet by the log time, so the whole read
@@ -150,7 +150,7 @@ export class ReadTransaction implements Transaction {
 
   getPage(shard: ShardId, id: number, page: number): Uint8Array {
     const bytes = this.#data.getPage(shard, this.keyspace, id, page, this.#snapshot);
-    this.work.charge(bytes.length);
+    this.work.chargeBytes(bytes.length);
     return bytes;
   }
 

@@ -274,7 +274,7 @@ export class WriteTransaction implements HotKeyStore {
 
   get(key: Uint8Array): KeyEntry | undefined {
     const entry = this.#overlay.get(this.scope.useKey(key), this.keyspace, key);
-    this.work.charge(bytesOf(entry));
+    this.work.chargeBytes(bytesOf(entry));
     return entry === undefined || hasExpired(endOf(entry), this.nowMs) ? undefined : entry;
   }
 
@@ -312,7 +312,7 @@ export class WriteTransaction implements HotKeyStore {
 
   findKept(key: Uint8Array): DecodedCollection | undefined {
     const decoded = this.#kept.find(this.scope.useKey(key), this.keyspace, key);
-    this.work.charge();
+    this.work.chargeBytes();
     if (decoded === undefined) return undefined;
     return hasExpired(endOfKey(decoded.deadline, fieldExpiryIn(decoded.header)), this.nowMs)
       ? undefined
@@ -335,7 +335,7 @@ export class WriteTransaction implements HotKeyStore {
     if (this.#data.revision === 0) return OTHER;
     this.#overlay.knowName(key, name);
     const entry = this.#overlay.get(shard, this.keyspace, key);
-    this.work.charge(bytesOf(entry));
+    this.work.chargeBytes(bytesOf(entry));
     // A value from before feature level 3 is missing from the expiry index.
     return entry !== undefined && entry.revision <= FIRST_REVISION ? OTHER : entry;
   }
@@ -443,7 +443,7 @@ export class WriteTransaction implements HotKeyStore {
     // If the page's last write is already applied, the overlay need not be searched.
     const source = revision <= this.#data.revision ? this.#data : this.#overlay;
     const bytes = source.getPage(shard, this.keyspace, id, page);
-    this.work.charge(bytes.length);
+    this.work.chargeBytes(bytes.length);
     return bytes;
   }
 
@@ -454,7 +454,7 @@ export class WriteTransaction implements HotKeyStore {
     end: number,
   ): Iterable<readonly [number, Uint8Array]> {
     for (const page of this.#overlay.unchangedPages(shard, this.keyspace, id, first, end)) {
-      this.work.charge(page[1].length);
+      this.work.chargeBytes(page[1].length);
       yield page;
     }
   }
@@ -644,7 +644,7 @@ export class WriteTransaction implements HotKeyStore {
     const { keyspace } = this;
     if (!this.readsOldValues(shard)) return 0;
     const entry = this.#overlay.get(shard, keyspace, key);
-    this.work.charge(bytesOf(entry));
+    this.work.chargeBytes(bytesOf(entry));
     if (entry === undefined) return 0;
     const deadline = indexedDeadlineOf(entry);
     const endMs = deadline === 0 ? 0 : endOf(entry);

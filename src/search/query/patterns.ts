@@ -93,7 +93,7 @@ export function* expand(pattern: Pattern, column: TermColumn, found: number[], c
     if (term !== 0) found.push(term);
   } else if (pattern.kind === "stem") for (const term of column.wordsOf(pattern.bytes)) found.push(term);
   if (pattern.kind !== "wildcard" && pattern.kind !== "fuzzy") return;
-  const work = { charge: (steps: number): void => charge(steps * TERM_US) };
+  const work = { chargeBytes: (steps: number): void => charge(steps * TERM_US) };
   for (let first = 1, { count } = terms; first <= count; first += TERMS_PER_STEP) {
     const end = Math.min(count + 1, first + TERMS_PER_STEP);
     for (let term = first; term < end; term++) {

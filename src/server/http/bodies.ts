@@ -91,12 +91,12 @@ export class Bodies {
 
   /** Copies the bytes that a sink only borrows, whether or not there is memory for them. */
   keep(response: ClientResponse): ClientResponse {
-    this.charge(bytesOfResponse(response));
+    this.chargeMemory(bytesOfResponse(response));
     return owned(response);
   }
 
   /** Charges a result until it has been sent. */
-  charge(bytes: number): void {
+  chargeMemory(bytes: number): void {
     this.#resultBytes += bytes;
     this.#memory.add(USE.replies, bytes);
   }
@@ -113,7 +113,7 @@ export class Bodies {
       for (;;) {
         const { done, value } = chunks.next();
         if (!done) return value;
-        this.charge(-this.#resultBytes);
+        this.chargeMemory(-this.#resultBytes);
         this.#memory.settle();
         const part = await nextPart?.();
         if (part === undefined) return undefined;

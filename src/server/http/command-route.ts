@@ -141,7 +141,7 @@ async function roundTrip(
         end();
         return;
       }
-      bodies.charge(part.length);
+      bodies.chargeMemory(part.length);
       for (const reply of reader.read(new Uint8Array(part))) end(reply);
     },
     pause() {},

@@ -100,7 +100,7 @@ export class Bridge implements TableLayouts {
     this.#budget.spend(CALL_UNITS + VALUE_UNITS * values.length);
     for (let i = 0; i < values.length; i += step) {
       const value = values[i];
-      if (typeof value === "string") this.#budget.charge(value.length);
+      if (typeof value === "string") this.#budget.chargeBytes(value.length);
     }
   }
 

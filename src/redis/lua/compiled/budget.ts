@@ -57,7 +57,7 @@ export class Budget {
   }
 
   /** Spends the units for one operation on `bytes` bytes. */
-  charge(bytes = 0): void {
+  chargeBytes(bytes = 0): void {
     this.spend(1 + ((bytes / BYTES_PER_UNIT) | 0));
   }
 

@@ -87,7 +87,7 @@ const SHORTCUTS: Readonly<Record<string, (args: readonly Value[], budget: Budget
   "string.sub": ([text, first, last], budget) => {
     if (typeof text !== "string" || !isPosition(first) || !isPosition(last)) return undefined;
     const part = sliceOf(text, first - 1, last);
-    budget.charge(part.length);
+    budget.chargeBytes(part.length);
     return part;
   },
 };
@@ -173,7 +173,7 @@ function tableFunctions({ budget, bridge, operators }: GlobalsDependencies): Fun
       const parts: string[] = [];
       for (let position = first; position <= last; position++) {
         const part = operators.text(table.get(position));
-        budget.charge(part.length + separator.length);
+        budget.chargeBytes(part.length + separator.length);
         parts.push(part);
       }
       return parts.join(separator);

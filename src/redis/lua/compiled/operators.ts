@@ -22,7 +22,7 @@ export type Operators = ReturnType<typeof createOperators>;
 export function createOperators(budget: Budget, bridge: Bridge, methods: ReadonlyMap<string, Value>) {
   /** Lua interns its strings, but JavaScript compares and hashes their bytes. */
   const touch = (value: Value): void => {
-    if (typeof value === "string" && value.length > SHORT_BYTES_MAX) budget.charge(value.length);
+    if (typeof value === "string" && value.length > SHORT_BYTES_MAX) budget.chargeBytes(value.length);
   };
   const parse = (text: string): Value => parseDigits(text) ?? bridge.call(TO_NUMBER, [text])[0];
   const number = (value: Value): number => {
@@ -75,7 +75,7 @@ export function createOperators(budget: Budget, bridge: Bridge, methods: Readonl
     power: (a: number, b: number): Value => bridge.call(POWER, [a, b])[0],
     concat(a: Value, b: Value): string {
       const joined = text(a) + text(b);
-      budget.charge(joined.length);
+      budget.chargeBytes(joined.length);
       return joined;
     },
     length: (value: Value): number =>

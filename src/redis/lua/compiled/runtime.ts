@@ -71,7 +71,7 @@ export class Runtime {
 
   /** The interpreter must have accepted `code`. Returns `undefined` if the code has no translation. */
   compile(code: Uint8Array): CompiledScript | undefined {
-    const onProgress = (): void => this.#work.charge();
+    const onProgress = (): void => this.#work.chargeBytes();
     try {
       const tree = parseScript(nameOfBytes(code), onProgress);
       const translation = translate(tree, (name) => this.#globals.has(name), onProgress);
@@ -125,7 +125,7 @@ export class Runtime {
     const items: Value[] = [];
     for (let i = 0; i < strings.length; i++) {
       const bytes = strings[i]!;
-      this.#budget.charge(bytes.length);
+      this.#budget.chargeBytes(bytes.length);
       const known = last?.[i];
       const text = known !== undefined && isNameOf(known, bytes) ? known : nameOfBytes(bytes);
       if (last !== undefined && i < LAST_KEYS_MAX) last[i] = text.length <= LAST_KEY_BYTES_MAX ? text : "";
@@ -145,7 +145,7 @@ export class Runtime {
       bytes += (values[i] as string).length;
     }
     budget.spend(COMMAND_UNITS + values.length);
-    budget.charge(bytes);
+    budget.chargeBytes(bytes);
     const texts = values as readonly string[];
     const value = caller.callHot?.(texts, isReadOnly, allowsOom);
     if (value === undefined) return this.#runOrdinary(texts, returnsError);

@@ -92,7 +92,7 @@ export class ValueStack implements ScriptStack {
 
   bytes(index: number): Uint8Array {
     const text = this.#text(index);
-    this.work.charge(text.length);
+    this.work.chargeBytes(text.length);
     return bytesOfName(text);
   }
 
@@ -114,7 +114,7 @@ export class ValueStack implements ScriptStack {
 
   writeText(index: number, writer: RespWriter): void {
     const text = this.#text(index);
-    this.work.charge(text.length);
+    this.work.chargeBytes(text.length);
     writer.latin1(text);
   }
 
@@ -135,7 +135,7 @@ export class ValueStack implements ScriptStack {
   }
 
   pushBytes(bytes: Uint8Array, start = 0, end = bytes.length): void {
-    this.work.charge(end - start);
+    this.work.chargeBytes(end - start);
     this.#values.push(nameOfSlice(bytes, start, end));
   }
 
@@ -145,12 +145,12 @@ export class ValueStack implements ScriptStack {
       this.pushBytes(Buffer.from(text));
       return;
     }
-    this.work.charge(text.length);
+    this.work.chargeBytes(text.length);
     this.#values.push(text);
   }
 
   pushSlice(index: number, start: number, end: number): void {
-    this.work.charge(end - start);
+    this.work.chargeBytes(end - start);
     this.#values.push(sliceOf(this.#text(index), start, end));
   }
 
@@ -200,7 +200,7 @@ export class ValueStack implements ScriptStack {
   stringField(index: number, name: string): Uint8Array | undefined {
     const value = this.#table(index).field(name);
     if (typeof value !== "string") return undefined;
-    this.work.charge(value.length);
+    this.work.chargeBytes(value.length);
     return bytesOfName(value);
   }
 

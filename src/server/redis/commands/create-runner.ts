@@ -96,7 +96,7 @@ function withAnswers(command: Command, server: ServerContext): Command {
   if (answer !== undefined) {
     const execute: Execute = (_transaction, args, reply, { work }) => {
       answer(server, args, reply);
-      work.charge(ANSWER_BYTES);
+      work.chargeBytes(ANSWER_BYTES);
     };
     return { ...command, isScriptable: true, execute };
   }

@@ -64,7 +64,7 @@ export class StreamedReply implements LongReply, ReplySink {
 
   cancel(): void {
     this.#isCancelled = true;
-    this.#charge(0);
+    this.#chargeMemory(0);
     if (this.#cursor !== 0) this.#deps.release(this.#cursor);
     this.#cursor = 0;
   }
@@ -75,7 +75,7 @@ export class StreamedReply implements LongReply, ReplySink {
     const cursor = this.#cursor;
     if (part !== undefined) {
       this.#part = undefined;
-      this.#charge(0);
+      this.#chargeMemory(0);
       if (typeof part === "string") writer.error(part);
       else writer.append(part);
       if (this.#received.bytes > this.#sent.bytes) Object.assign(this.#sent, this.#received);
@@ -87,13 +87,13 @@ export class StreamedReply implements LongReply, ReplySink {
       }
     }
     if (cursor === 0 || !memory.request(this.#partBytes, onMemory)) return false;
-    this.#charge(this.#partBytes);
+    this.#chargeMemory(this.#partBytes);
     this.#cursor = 0;
     this.#deps.request(cursor, this);
     return false;
   }
 
-  #charge(bytes: number): void {
+  #chargeMemory(bytes: number): void {
     this.#deps.memory.add(USE.replies, bytes - this.#chargedBytes);
     this.#chargedBytes = bytes;
   }
@@ -115,7 +115,7 @@ export class StreamedReply implements LongReply, ReplySink {
     }
     this.#part = new Uint8Array(bytes.subarray(skipped));
     this.#partBytes = bytes.length;
-    this.#charge(this.#part.length);
+    this.#chargeMemory(this.#part.length);
     received.checksum = Bun.hash.crc32(this.#part, received.checksum);
     received.bytes += this.#part.length;
   }

@@ -293,7 +293,7 @@ function countEach(context: CommandContext, args: Arguments, position: number, t
     context.end(position);
   };
   for (const [i, channel] of channels.entries()) {
-    context.server.work.charge(channel.length);
+    context.server.work.chargeBytes(channel.length);
     const counted = (found: ReadonlyMap<string, number>): void => {
       counts[i] = found.values().next().value ?? 0;
       arrived();
