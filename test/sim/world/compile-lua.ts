@@ -9,6 +9,6 @@ let isCompiled = false;
  */
 export function compileLua(): void {
   if (!isCompiled)
-    new LuaInstance({ check() {}, charge() {}, chargeTime() {} } as unknown as WorkMeter, () => {});
+    new LuaInstance({ check() {}, chargeBytes() {}, chargeTime() {} } as unknown as WorkMeter, () => {});
   isCompiled = true;
 }
