@@ -185,8 +185,9 @@ export interface TableImport {
   /** Whether so many tables wait to be written that the caller should wait for `onProgress`. */
   readonly isBusy: boolean;
   /**
-   * Resolves when all data is visible, and durable with all earlier writes. A crash leaves all of it or none.
-   * Rejects after `cancel`, with `CORRUPT` if a damaged table is in the way, and as `flush` does.
+   * Resolves when all data is visible, and durable with all writes from before the first range. A crash
+   * leaves all of the data or none. Rejects after `cancel`, with `CORRUPT` if a damaged table is in the way,
+   * and as `flush` does.
    */
   finish(): Promise<void>;
   /**

@@ -282,6 +282,7 @@ class LsmEngine implements DurableEngine {
       {
         ...parts,
         table: (level) => tableOptions(options, level, storeBytes()),
+        clock: env.clock,
         survives: this.#noticeDamage,
         importing: () => writer.ranges,
       },
@@ -294,9 +295,8 @@ class LsmEngine implements DurableEngine {
       health: this.#health,
       writer,
       mayImport: (range) => !this.#compactor.isBlocked && !this.#holdsAny(range),
-      takeSequences: (count) => this.#takeSequences(count),
+      reserveSequence: () => this.#reserveSequence(),
       rangeAdded: () => this.#compactor.start(),
-      flush: () => this.flush(),
       whenClear: (ranges, commit) => this.#compactor.whenClear(ranges, commit),
       commit: (tables) => this.#commitImport(tables),
       deleteRanges: (ranges) => {
@@ -708,10 +708,19 @@ class LsmEngine implements DurableEngine {
     );
   }
 
-  #takeSequences(count: number): number {
-    this.#sequence += count;
-    this.#emptySpans.written(NO_BYTES, 0, 0, this.#sequence);
-    return this.#sequence - count + 1;
+  /**
+   * A repair infers the sequence numbers of a lost table of level 0 from those of the other tables. So an
+   * import's number must not lie within a memtable's. The flush also makes the caller's earlier writes
+   * durable, such as a replica's metadata, by which it finds the imported data after a crash.
+   */
+  async #reserveSequence(): Promise<number> {
+    // The caller may be in the middle of other writes, which a seal must not separate.
+    await Promise.resolve();
+    const flushed = this.#flush();
+    const sequence = ++this.#sequence;
+    this.#emptySpans.clear(sequence);
+    await flushed;
+    return sequence;
   }
 
   async #commitImport(tables: readonly TableMeta[]): Promise<void> {

@@ -68,10 +68,15 @@ async function follower(fs: MemoryFileSystem, clock: VirtualClock) {
     keys,
   );
   const finished: SnapshotPart[] = [];
-  const receiver = new SnapshotReceiver(n2, space, () => {}, {
-    progressed() {},
-    finished: (last) => void finished.push(last),
-  });
+  const receiver: SnapshotReceiver = new SnapshotReceiver(
+    n2,
+    space,
+    () => {},
+    () => {
+      const last = receiver.takeFinished();
+      if (last !== undefined) finished.push(last);
+    },
+  );
   const pass = (ms: number) => new Promise<void>((resolve) => clock.timer(ms, resolve));
   const counts = () =>
     [0, 1, 2].map((shard) => {

@@ -24,7 +24,7 @@ const SHARD = shardId(3);
 const sizes = DEFAULT_SNAPSHOT_SIZES;
 const WINDOW_BYTES = sizes.windowBytes;
 const sound = (): void => {};
-const UNHEARD = { progressed() {}, finished() {} };
+const UNHEARD = (): void => {};
 
 class Side {
   readonly engine = new MemoryEngine();

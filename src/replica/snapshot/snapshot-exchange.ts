@@ -8,7 +8,7 @@ import { CatchUp } from "./catch-up.ts";
 import type { GroupSpace } from "./group-space.ts";
 import type { SnapshotSizes } from "./snapshot-format.ts";
 import type { SnapshotHead } from "./snapshot-head.ts";
-import { type ReceiverEvents, SnapshotReceiver, type WholeSnapshot } from "./snapshot-receiver.ts";
+import { SnapshotReceiver, type WholeSnapshot } from "./snapshot-receiver.ts";
 import { type SenderDependencies, SnapshotSender } from "./snapshot-sender.ts";
 import type { StreamBudget } from "./stream-budget.ts";
 
@@ -27,7 +27,8 @@ export interface ExchangeDependencies {
   readonly head: () => SnapshotHead;
   readonly send: (group: GroupId, message: GroupMessage) => void;
   readonly links: PeerLinks;
-  readonly events: ReceiverEvents;
+  /** See the constructor of `SnapshotReceiver`. */
+  readonly wake: () => void;
   readonly isUntrusted?: SenderDependencies["isUntrusted"];
 }
 
@@ -62,7 +63,7 @@ export class SnapshotExchange {
       deps.self,
       deps.space,
       (dump) => deps.machine.checkDump(dump),
-      deps.events,
+      deps.wake,
     );
   }
 
@@ -143,6 +144,11 @@ export class SnapshotExchange {
   /** Drops an incomplete stream from a leader before `term`, which frees its memory and disk space. */
   dropStreamBefore(term: Term): void {
     if ((this.#receiver.unfinishedTerm ?? term) < term) this.#receiver.forget();
+  }
+
+  /** See `SnapshotReceiver.takeFinished`. */
+  takeFinished(): SnapshotPart | undefined {
+    return this.#receiver.takeFinished();
   }
 
   /** See `SnapshotReceiver.isBusy`. */

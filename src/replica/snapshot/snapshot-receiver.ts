@@ -19,19 +19,12 @@ export interface WholeSnapshot {
 
 /** The result of receiving a part. */
 export interface Taken {
-  /** The reply; `undefined`: none, and the sender or `ReceiverEvents.finished` repeats the part. */
+  /** The reply; `undefined`: none, and the sender or `takeFinished` repeats the part. */
   readonly ack: SnapshotAck | undefined;
   /** The snapshot, if this was its last part. */
   readonly whole: WholeSnapshot | undefined;
   /** Why the part made the stream fail. */
   readonly fault: string | undefined;
-}
-
-export interface ReceiverEvents {
-  /** `isBusy` may have ended. */
-  readonly progressed: () => void;
-  /** The import of the data has ended. Receiving `last` again now acknowledges or refuses the snapshot. */
-  readonly finished: (last: SnapshotPart) => void;
 }
 
 /**
@@ -43,12 +36,14 @@ interface Stream {
   readonly term: Term;
   readonly number: number;
   readonly reader: PartReader;
-  /** `undefined` for the system group. */
-  readonly writer: BankWriter | undefined;
+  /** `undefined` for the system group, and once the snapshot is whole, which frees the writer's buffer. */
+  writer: BankWriter | undefined;
   /** `finishing` while the engine imports the data, and `finished` until the last part is acknowledged. */
   state: "receiving" | "finishing" | "finished" | "whole";
   /** Why the import has failed. */
   fault: string | undefined;
+  /** See `takeFinished`. */
+  last: SnapshotPart | undefined;
   /** Known once the first entries or the last part have arrived. */
   head: SnapshotHead | undefined;
   next: number;
@@ -69,20 +64,23 @@ export class SnapshotReceiver {
   readonly #self: NodeId;
   readonly #space: GroupSpace | undefined;
   readonly #checkDump: (dump: unknown) => void;
-  readonly #events: ReceiverEvents;
+  readonly #wake: () => void;
   #stream: Stream | undefined;
 
-  /** `checkDump` throws `ProtocolError` for an invalid dump. */
+  /**
+   * `checkDump` throws `ProtocolError` for an invalid dump. `wake` is called when `isBusy` may have ended,
+   * and when `takeFinished` has a part.
+   */
   constructor(
     self: NodeId,
     space: GroupSpace | undefined,
     checkDump: (dump: unknown) => void,
-    events: ReceiverEvents,
+    wake: () => void,
   ) {
     this.#self = self;
     this.#space = space;
     this.#checkDump = checkDump;
-    this.#events = events;
+    this.#wake = wake;
   }
 
   /** Whether the acknowledgements must be withheld, because the engine is behind with the import. */
@@ -93,6 +91,16 @@ export class SnapshotReceiver {
   /** The leader's term, while a stream has begun and is not complete. */
   get unfinishedTerm(): Term | undefined {
     return this.#stream?.state === "whole" ? undefined : this.#stream?.term;
+  }
+
+  /**
+   * Returns the last part once, after its import has ended. Receiving it again then acknowledges or refuses
+   * the snapshot, without waiting for the sender to repeat the part.
+   */
+  takeFinished(): SnapshotPart | undefined {
+    const last = this.#stream?.last;
+    if (last !== undefined) this.#stream!.last = undefined;
+    return last;
   }
 
   /** Receives a part. Its term must not be older than the core's. */
@@ -117,6 +125,7 @@ export class SnapshotReceiver {
     const ack = this.#answer(part, stream.next, false);
     if (stream.state === "receiving") return answered(ack);
     stream.state = "whole";
+    stream.writer = undefined;
     return {
       ack,
       whole: { from: stream.from, leaderTerm: stream.term, head: stream.head! },
@@ -148,9 +157,10 @@ export class SnapshotReceiver {
       term,
       number,
       reader: new PartReader(),
-      writer: this.#space?.receive(this.#events.progressed),
+      writer: this.#space?.receive(this.#wake),
       state: "receiving",
       fault: undefined,
+      last: undefined,
       head: undefined,
       next: 0,
       digest: 0,
@@ -194,7 +204,8 @@ export class SnapshotReceiver {
       if (this.#stream !== stream) return;
       stream.state = "finished";
       stream.fault = fault;
-      this.#events.finished(last);
+      stream.last = last;
+      this.#wake();
     };
     importing?.then(
       () => end(undefined),

@@ -50,7 +50,7 @@ function end(self: typeof n1, parts: number, streams = 4) {
     space,
     budget,
     links: FAST_LINKS,
-    events: { progressed() {}, finished() {} },
+    wake() {},
     sizes: DEFAULT_SNAPSHOT_SIZES,
     machine: { checkDump: () => {} },
     log: { info: () => {}, warn: (message, fields) => void told.push(`${message}: ${fields?.reason}`) },

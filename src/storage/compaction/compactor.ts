@@ -3,7 +3,7 @@
  * on the background thread; one durable manifest edit replaces their inputs with their outputs. Moving or
  * dropping a table takes only a manifest edit.
  */
-import type { Background, Log } from "../../env/env.ts";
+import type { Background, Clock, Log } from "../../env/env.ts";
 import { COMPACT_JOB } from "../background-jobs.ts";
 import type { KeySpan } from "../engine.ts";
 import { SEQUENCE_MAX } from "../entry.ts";
@@ -43,14 +43,15 @@ const BYTES_PER_READ = 125;
 /** The minimum number of reads in level 0 that can trigger a compaction. */
 const READS_MIN = 10_000;
 /**
- * A finished import interrupts a merge of more than this many full tables, which could take minutes. It never
- * interrupts a merge of level 0, because writers wait for that one.
+ * A finished import waits this long for the running merge, and then interrupts it. A merge can take minutes,
+ * and the sender of a snapshot gives up after half a minute.
  */
-const AWAITED_TABLES_MAX = 64;
+const IMPORT_WAIT_MS = 10_000;
 
 export interface CompactorHost {
   readonly background: Background;
   readonly log: Log;
+  readonly clock: Pick<Clock, "timer">;
   readonly directory: string;
   readonly catalog: Catalog;
   readonly levels: Levels;
@@ -100,8 +101,6 @@ export class Compactor {
   readonly #spans: SpanRequest[] = [];
   readonly #commits: CommitRequest[] = [];
   #running: Promise<void> | undefined;
-  /** Whether the running merge is a long one, and whether `whenClear` has asked it to end. */
-  #merging: "short" | "long" | "interrupted" = "short";
   /** The plans that have met damage. They count as running, so that no later plan repeats them. */
   #blocked: readonly CompactionPlan[] = [];
   #isPaused = false;
@@ -243,12 +242,9 @@ export class Compactor {
     const done = new Promise<void>((resolve, reject) => {
       this.#commits.push({ ranges, commit, resolve, reject });
     });
-    if (this.#merging === "long") {
-      this.#merging = "interrupted";
-      requestStop(this.#stop);
-    }
+    const timer = this.#host.clock.timer(IMPORT_WAIT_MS, () => requestStop(this.#stop));
     this.start();
-    return done;
+    return done.finally(() => timer.cancel());
   }
 
   /** Ends the running compaction early, and resolves when it has ended. Its partial output is discarded. */
@@ -266,7 +262,6 @@ export class Compactor {
     await replace();
     this.#blocked = [];
     this.#isPaused = false;
-    Atomics.store(this.#stop, 0, 0);
     this.start();
   }
 
@@ -276,8 +271,7 @@ export class Compactor {
     await Promise.resolve();
     try {
       while (!this.#isPaused && health.refusal === undefined) {
-        if (this.#merging === "interrupted") Atomics.store(this.#stop, 0, 0);
-        this.#merging = "short";
+        Atomics.store(this.#stop, 0, 0);
         const [request] = this.#commits;
         const split = request && splitPlan(this.#view(), this.#limits, request.ranges);
         if (request !== undefined && (split === undefined || conflicts(this.#view(), split))) {
@@ -318,7 +312,6 @@ export class Compactor {
     } finally {
       this.shortage = undefined;
       this.#running = undefined;
-      this.#merging = "short";
       this.#garbage = undefined;
       this.#endRemoval?.(true);
       this.#readUpTo = undefined;
@@ -329,18 +322,19 @@ export class Compactor {
   }
 
   /**
-   * Picks the next compaction. Level 0 comes first, because it must not grow. The splits for imports and the
-   * key ranges requested with `compact` come second, and the other levels last.
+   * Picks the next compaction. The few splits for imports come first, so that none is left when an import
+   * finishes. Then comes level 0, because it must not grow, then the key ranges requested with `compact`, and
+   * the other levels last.
    */
   #next():
     | (SpanCompaction & { readonly request: SpanRequest })
     | (SpanCompaction & { request?: undefined })
     | undefined {
     const view = this.#view();
+    const split = this.#split(view);
+    if (split !== undefined) return { plan: split, progress: NO_SPAN };
     const picked = pickCompaction(view, this.#limits);
     if (picked?.level !== 0) {
-      const split = this.#split(view);
-      if (split !== undefined) return { plan: split, progress: NO_SPAN };
       for (let request = this.#spans[0]; request !== undefined; request = this.#spans[0]) {
         const next = nextSpanCompaction(view, this.#limits, request.progress);
         if (next !== undefined) return { ...next, request };
@@ -390,14 +384,10 @@ export class Compactor {
     log.debug("compaction done", { kind, cause, level, outputLevel, tables: inputs.length });
   }
 
-  async #merge(
-    { inputs, level, outputLevel, deeper, below }: CompactionPlan,
-    removed: number[],
-  ): Promise<void> {
+  async #merge({ inputs, outputLevel, deeper, below }: CompactionPlan, removed: number[]): Promise<void> {
     const { background, catalog, directory } = this.#host;
     const { tableBytes } = this.#limits;
     const bytesRead = bytesOf(inputs);
-    if (level > 0 && bytesRead > AWAITED_TABLES_MAX * tableBytes) this.#merging = "long";
     const isLastLevel = outputLevel === LEVELS - 1;
     const withRangeTombstones = inputs
       .filter((table) => table.rangeTombstones > 0)

@@ -88,10 +88,14 @@ export class ImportWriter {
    * Resolves with the synced table, or with `undefined` if the import or the store has ended. Waits while the
    * disk is full.
    */
-  write(pending: WritingImport, memtable: Memtable): Promise<TableMeta | undefined> {
+  write(
+    pending: WritingImport,
+    memtable: Memtable,
+    sequence: Promise<number>,
+  ): Promise<TableMeta | undefined> {
     this.#waiting++;
     const table = this.#last.then(async () => {
-      const written = await this.#write(pending, memtable);
+      const written = await this.#write(pending, memtable, await sequence);
       this.#waiting--;
       this.#pool?.retire(memtable);
       for (const { onProgress } of [...this.#imports.keys()]) onProgress();
@@ -113,7 +117,11 @@ export class ImportWriter {
     await this.#last;
   }
 
-  async #write(pending: WritingImport, memtable: Memtable): Promise<WrittenTable | undefined> {
+  async #write(
+    pending: WritingImport,
+    memtable: Memtable,
+    sequence: number,
+  ): Promise<WrittenTable | undefined> {
     const { background, catalog, directory, health, log } = this.#host;
     for (let hasWarned = false; this.#imports.has(pending) && health.refusal === undefined; ) {
       const argument: FlushArgument = {
@@ -122,6 +130,7 @@ export class ImportWriter {
         memtable: memtable.share(),
         snapshots: [],
         now: 0,
+        sequence,
         table: this.#host.table(this.#imports.get(pending)!),
       };
       try {

@@ -15,6 +15,7 @@ import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import type { DurableEngine } from "../engine.ts";
 import { parseFileName } from "../files/file-names.ts";
 import type { LsmOptions } from "../lsm-options.ts";
+import { readManifest } from "../manifest/manifest.ts";
 
 /** Runs `check` on a new store, in virtual time. The store must have no leftover files when it is closed. */
 async function withStore(
@@ -98,7 +99,7 @@ test.each(Object.keys(LEFTOVERS))("a range with %s is declined, wherever that is
       return isAccepted;
     };
     LEFTOVERS[kind]!(engine);
-    expect([accepts("b"), accepts("c")]).toEqual([false, true]);
+    expect(accepts("b")).toBe(false);
     const flushed = engine.flush();
     await Promise.resolve();
     expect([engine.stats().sealedMemtables, accepts("b")]).toEqual([1, false]);
@@ -135,9 +136,23 @@ test("earlier unlogged writes are durable with an import", () =>
     await restarted.close();
   }));
 
+test("the sequence number of an import lies between those of two memtables", () =>
+  withStore({}, async (engine, fs, clock) => {
+    engine.writeUnlogged(batchOf(engine, "a", 5));
+    const pending = importSections(engine, "b", 40);
+    await pass(clock, 1);
+    engine.writeUnlogged(batchOf(engine, "c", 5));
+    pending.write(batchOf(engine, "b", 40, 40));
+    await pending.finish();
+    await engine.flush();
+    const sequences = readManifest(fs, DIRECTORY)!.tables.map(({ largestSequence }) => largestSequence);
+    expect(sequences.sort((a, b) => a - b)).toEqual([5, 6, 6, 11]);
+  }));
+
 test("a write after a restart is newer than the import", () =>
   withStore({}, async (engine, fs, clock) => {
     await importSections(engine, "b", 10).finish();
+    expect(readManifest(fs, DIRECTORY)!.lastSequence).toBe(1);
     const restarted = await openSections(fs.copy(), clock);
     await restarted.write(batchOf(restarted, "b", 1, 9, "new"));
     await restarted.compact();
@@ -220,6 +235,7 @@ test("a damaged table in the way fails the import, and the next one is declined"
 test("a finished import does not wait for a long merge, which then begins again", () =>
   withStore({ tableBytes: 40_000, level1Bytes: 100_000 }, async (engine, _, clock) => {
     await importSections(engine, "a", 60_000).finish();
+    const pending = importSections(engine, "c", 10);
     // One small table with both tombstones is merged with the whole section.
     const batch = engine.newBatch();
     batch.deleteRange(utf8("a00000"), utf8("a00010"));
@@ -227,7 +243,10 @@ test("a finished import does not wait for a long merge, which then begins again"
     engine.writeUnlogged(batch);
     const compacted = engine.compact();
     while (engine.stats().compactions === 0) await pass(clock, 1);
-    await importSections(engine, "c", 10).finish();
+    const finished = pending.finish();
+    await pass(clock, 2);
+    clock.advance(10_000);
+    await finished;
     expect(engine.stats().compactionBytesWritten).toBeLessThan(1000);
     await compacted;
     expect(engine.stats().compactionBytesWritten).toBeGreaterThan(6_000_000);

@@ -2,7 +2,8 @@
  * Adds sorted data to the last level, so that it passes neither the store's memtable nor compactions
  * (RocksDB: `IngestExternalFile`). `docs/internals/decisions/raft-snapshots.md` has the reasons.
  *
- * 1. The caller adds key ranges in which the store holds nothing, and writes their entries in order.
+ * 1. The caller adds key ranges in which the store holds nothing, and writes their entries in order. The
+ *    store flushes its memtable, and reserves one sequence number for all entries.
  * 2. The background thread writes tables (`import-writer.ts`). The manifest does not name them yet, so a
  *    crash or `cancel` leaves no data behind.
  * 3. Meanwhile the compactor splits each table of the last level that reaches across one of the ranges.
@@ -27,11 +28,10 @@ export interface ImportHost {
   readonly writer: ImportWriter;
   /** Whether no memtable or table has an entry or a tombstone in the range, and no compaction is blocked. */
   mayImport(range: KeyRange): boolean;
-  /** Takes `count` sequence numbers, and returns the first. */
-  takeSequences(count: number): number;
+  /** Seals the memtable, and resolves after its flush, with a sequence number between it and the next one. */
+  reserveSequence(): Promise<number>;
   /** Called when a range was added, which a table of the last level may reach across. */
   rangeAdded(): void;
-  flush(): Promise<void>;
   /** See `Compactor.whenClear`. */
   whenClear(ranges: readonly KeyRange[], commit: () => Promise<void>): Promise<void>;
   /** Adds the tables to the store, durably. */
@@ -49,6 +49,8 @@ export class PendingImport implements TableImport, WritingImport {
   /** Carries the entries of the next table to the background thread. No reader sees it. */
   #memtable: Memtable | undefined;
   #bytes = 0;
+  /** The sequence number of all entries. It is 0 if the store has ended before it was reserved. */
+  #sequence: Promise<number> | undefined;
   /** In key order. A table is `undefined` if the import or the store ended before the table was written. */
   readonly #tables: Promise<TableMeta | undefined>[] = [];
 
@@ -71,6 +73,7 @@ export class PendingImport implements TableImport, WritingImport {
     if (!this.#host.mayImport(range)) return false;
     this.#endTable();
     this.ranges.push(range);
+    this.#sequence ??= this.#host.reserveSequence().catch(() => 0);
     this.#host.rangeAdded();
     return true;
   }
@@ -81,7 +84,7 @@ export class PendingImport implements TableImport, WritingImport {
     if (count === 0) return;
     const { writer } = this.#host;
     this.#memtable ??= writer.newMemtable();
-    this.#memtable.insert(bytes, BATCH_HEADER_BYTES, byteLength, count, this.#host.takeSequences(count), -1);
+    this.#memtable.insert(bytes, BATCH_HEADER_BYTES, byteLength, count, 1, -1);
     this.#bytes += byteLength;
     if (this.#bytes >= writer.tableBytes) this.#endTable();
   }
@@ -91,15 +94,15 @@ export class PendingImport implements TableImport, WritingImport {
     const host = this.#host;
     this.#endTable();
     try {
-      // After a crash, the caller finds the imported data by way of its earlier writes, such as a replica's
-      // metadata. So those must be durable first.
-      const [written] = await Promise.all([Promise.all(this.#tables), host.flush()]);
+      const written = await Promise.all(this.#tables);
       this.#checkWriting();
       const tables = written as TableMeta[];
       this.#checkOrder(tables);
       await host.whenClear(this.ranges, async () => {
         if (this.#state !== "writing") return;
         this.#state = "committing";
+        // Otherwise the compactor would find the new tables in these ranges, and split them.
+        host.writer.leave(this);
         await host.commit(tables);
       });
       if (this.#state !== "committing") throw cancelled();
@@ -128,7 +131,7 @@ export class PendingImport implements TableImport, WritingImport {
 
   #endTable(): void {
     if (this.#memtable === undefined) return;
-    this.#tables.push(this.#host.writer.write(this, this.#memtable));
+    this.#tables.push(this.#host.writer.write(this, this.#memtable, this.#sequence!));
     this.#memtable = undefined;
     this.#bytes = 0;
   }

@@ -13,7 +13,12 @@ export const IMPORT_MUTANTS: readonly Mutant[] = [
     "tables.some(isDeleting))) return false;",
   ),
   mutant("import-goes-beneath-a-memtable", LSM, "isInMemtable ||", ""),
-  mutant("import-overtakes-the-memtable", IMPORT, ", host.flush()]", "]"),
+  mutant(
+    "import-overtakes-the-memtable",
+    LSM,
+    "const flushed = this.#flush();\n    const sequence",
+    "const flushed = 0;\n    const sequence",
+  ),
   mutant(
     "sequence-numbers-of-an-import-are-used-again",
     "src/storage/manifest/catalog.ts",
@@ -23,7 +28,7 @@ export const IMPORT_MUTANTS: readonly Mutant[] = [
   mutant("import-keeps-the-empty-spans", LSM, "this.#emptySpans.clear(++this.#sequence);", ""),
   mutant("import-that-is-cancelled-late-stays", IMPORT, "host.deleteRanges(this.ranges);", ";"),
   mutant("cancelled-import-leaves-its-files", IMPORT, "host.writer.remove(table);", ";"),
-  mutant("import-waits-for-a-long-merge", COMPACTOR, 'if (this.#merging === "long") {', "if (false) {"),
+  mutant("import-waits-for-a-long-merge", COMPACTOR, "() => requestStop(this.#stop))", "() => {})"),
   mutant("tables-span-large-sections", COMPACTOR, "...largeSections(tables, this.#limits), ", ""),
   mutant(
     "deletion-of-sections-moves-down-as-one-table",
