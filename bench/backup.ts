@@ -8,7 +8,6 @@ import { randomInt } from "node:crypto";
 import { rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Option } from "commander";
-import { CLI } from "../test/support/cli.ts";
 import { temporaryDirectory } from "./harness/cleanup.ts";
 import { workloadCommand } from "./harness/command-line.ts";
 import { type Nodes, startFlotilla } from "./harness/nodes.ts";
@@ -48,8 +47,8 @@ report(await (prefix === undefined ? measure() : measurePrefix()));
 
 async function measure(): Promise<string> {
   const [pipe, saved] = await load(pipeCommands, measureSaving);
-  const [restore] = await load((servers) => flotilla(servers, "restore", backups));
-  const [imported] = await load((servers) => flotilla(servers, "import", rdb));
+  const [restore] = await load((servers) => servers.measureCommand("restore", backups));
+  const [imported] = await load((servers) => servers.measureCommand("import", rdb));
   const { tar, backup, exported, usualMs, duringMs } = saved!;
   const row = (name: string, { seconds, peakMib }: Finished, beside: Finished): [string, ...number[]] => [
     name,
@@ -76,10 +75,10 @@ async function measure(): Promise<string> {
 }
 
 async function measurePrefix(): Promise<string> {
-  await load(pipeCommands, (servers) => flotilla(servers, "backup", backups));
+  await load(pipeCommands, (servers) => servers.measureCommand("backup", backups));
   rmSync(commands);
   const [{ seconds, peakMib }] = await load((servers) =>
-    flotilla(servers, "restore", backups, "--prefix", "key:", "--yes"),
+    servers.measureCommand("restore", backups, "--prefix", "key:", "--yes"),
   );
   return tableOf(
     ["command", "MiB", "seconds", "peak memory, MiB"],
@@ -108,9 +107,9 @@ async function measureSaving(servers: Nodes) {
   // The first run warms the node up, and lets the compactions of the load end.
   await p99Ms(servers, Bun.sleep(USUAL_MS));
   const usualMs = await p99Ms(servers, Bun.sleep(USUAL_MS));
-  const duringMs = await p99Ms(servers, flotilla(servers, "backup", backups));
-  const backup = await flotilla(servers, "backup", backups, "--keep", "1");
-  const exported = await flotilla(servers, "export", rdb);
+  const duringMs = await p99Ms(servers, servers.measureCommand("backup", backups));
+  const backup = await servers.measureCommand("backup", backups, "--keep", "1");
+  const exported = await servers.measureCommand("export", rdb);
   await Promise.all(servers.processes.map((node) => node.kill("SIGTERM")));
   const tar = await measureProgram([
     "tar",
@@ -131,11 +130,6 @@ async function p99Ms(servers: Nodes, end: Promise<unknown>): Promise<number> {
     return randomInt(2) === 0 ? client.get(key) : client.put(key, newValue());
   };
   return percentile((await concurrently(PROBES, () => latenciesUntil(end, request, 1))).flat(), 99);
-}
-
-function flotilla({ processes }: Nodes, ...args: string[]): Promise<Finished> {
-  tell(args[0]!);
-  return measureProgram([process.execPath, CLI, "--addr", processes[0]!.address, ...args]);
 }
 
 async function writeCommands(): Promise<void> {

@@ -1,6 +1,6 @@
 /** Watches the event loop of this process, and the files of its engine. */
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
-import { directoryBytes, ownWrittenBytes } from "../harness/usage.ts";
+import { directoryBytes, writtenBytesOf } from "../harness/usage.ts";
 
 const PROBE_MS = 1;
 
@@ -83,7 +83,7 @@ export async function settle(directory: string): Promise<number> {
   for (;;) {
     const now = performance.now();
     const bytes = directoryBytes(directory);
-    const state = `${bytes} ${ownWrittenBytes()}`;
+    const state = `${bytes} ${writtenBytesOf(process)}`;
     if (state !== seen) {
       seen = state;
       changed = now;

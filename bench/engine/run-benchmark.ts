@@ -1,6 +1,6 @@
 /** Runs one benchmark on an open engine: warm-up, measurement, and a check of the result. */
 
-import { directoryBytes, MIB, ownWrittenBytes, peakMibOf, resetPeakMemory } from "../harness/usage.ts";
+import { directoryBytes, MIB, peakMibOf, resetPeakMemory, writtenBytesOf } from "../harness/usage.ts";
 import type { EngineName, Figure, Op } from "./benchmarks.ts";
 import { type Contender, type ContenderLoop, turn } from "./contender.ts";
 import { KEY_BYTES, KeySequence, type KeySet, newKey, seedOf, VALUE_BYTES, Values } from "./data.ts";
@@ -84,14 +84,14 @@ async function fill(
   const seed = seedOf(stage.seed, op);
   const values = new Values(seed);
   const probe = new LoopProbe();
-  const before = ownWrittenBytes();
+  const before = writtenBytesOf(process);
   const timed = await time(stage, op, loop, count, async () => {
     probe.start();
     await contender[loop](order(num, seed), values, count);
     probe.stop();
   });
   const settleMs = await settle(directory);
-  const after = ownWrittenBytes();
+  const after = writtenBytesOf(process);
   keys.addAll(order(num, seed), count);
   const entryBytes = KEY_BYTES + VALUE_BYTES;
   return {

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { THIS_PROGRAM } from "../../protocol/features.ts";
 import { type Client, type ClientOptions, connect } from "../../src/client/client.ts";
+import { CLI } from "../../test/support/cli.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { freePorts } from "../../test/support/free-port.ts";
 import { NodeProcess } from "../../test/support/node-process.ts";
@@ -19,7 +20,8 @@ import {
   type Login,
   writeClusterSecret,
 } from "./credentials.ts";
-import { flagsOf } from "./programs.ts";
+import { tell } from "./output.ts";
+import { type Finished, flagsOf, measureProgram } from "./programs.ts";
 import { type Access, callRedis, type Servers } from "./servers.ts";
 import type { SlowLinks } from "./slow-links.ts";
 import { concurrently } from "./timing.ts";
@@ -118,6 +120,12 @@ export class Nodes implements Servers {
   connect(options: Partial<ClientOptions> = {}): Promise<Client> {
     const { tls = false, login } = this.access;
     return connect({ addresses: this.addresses, tls, ...(login && ADMIN), ...options });
+  }
+
+  /** Runs a command of this checkout's `flotilla` against the first node. */
+  measureCommand(...args: readonly string[]): Promise<Finished> {
+    tell(args[0]!);
+    return measureProgram([process.execPath, CLI, "--addr", this.addresses[0]!, ...args]);
   }
 
   /** Waits until all shards have leaders. */

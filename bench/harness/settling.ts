@@ -57,7 +57,7 @@ export async function untilBalanced(nodes: Nodes, seconds: number): Promise<void
   );
 }
 
-export async function untilCompacted({ processes }: Servers): Promise<void> {
+export async function untilCompacted({ processes }: Pick<Servers, "processes">): Promise<void> {
   tell("waiting for compactions");
   await patiently(
     "the servers are idle",

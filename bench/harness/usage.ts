@@ -68,10 +68,11 @@ export function resetPeakMemory({ pid }: Process): void {
 }
 
 /**
- * The bytes that this process has passed to write calls, or `undefined` if the system does not report them.
+ * The bytes that all threads have passed to write calls, or `undefined` if the system does not report them.
+ * Bun writes to sockets with other calls, so these are essentially the bytes written to files.
  */
-export function ownWrittenBytes(): number | undefined {
-  const bytes = fieldOf("self/io", "wchar");
+export function writtenBytesOf({ pid }: Process): number | undefined {
+  const bytes = fieldOf(`${pid}/io`, "wchar");
   return Number.isNaN(bytes) ? undefined : bytes;
 }
 
@@ -115,7 +116,7 @@ export function startStealMeter(): () => number {
 }
 
 /**
- * The bytes written so far to the block device of `directory`, or 0 if it has none. A process's own counter
+ * The bytes written so far to the block device of `directory`, or 0 if it has none. A process's `write_bytes`
  * is useless here: it counts a whole folio of the page cache, up to megabytes, for each small synced write.
  */
 export function deviceWrittenBytes(directory: string): number {

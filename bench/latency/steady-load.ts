@@ -1,19 +1,14 @@
-/**
- * Sends `GET` and `SET` at fixed rates, on the schedule of `src/load/`. A latency counts from the time at
- * which the request was due, so a pause of the server counts for every request that it delays.
- */
-import { systemClock } from "../../src/env/system-clock.ts";
+/** Sends `GET` and `SET` at fixed rates. */
 import { seededRandom } from "../../src/lib/prng.ts";
-import type { Driver } from "../../src/load/driver.ts";
 import { makeValues } from "../../src/load/keys.ts";
-import { type Percentiles, Recorder } from "../../src/load/recorder.ts";
+import type { Percentiles } from "../../src/load/recorder.ts";
 import { errorLines } from "../../src/load/report.ts";
-import { Runner } from "../../src/load/runner.ts";
 import { KeySpace, Workload } from "../../src/load/workload.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { KEY_PREFIX } from "../harness/credentials.ts";
 import { Nodes } from "../harness/nodes.ts";
 import { callRedis, type Servers } from "../harness/servers.ts";
+import { sendSteadily } from "../load/open-loop.ts";
 import {
   connectClients,
   fillRedis,
@@ -62,14 +57,18 @@ export async function prepareClients(servers: Servers, load: SteadyLoad): Promis
     kind === "get"
       ? sendPipeline(sockets[client]!, pipelineOf([["GET", numbered(KEY_PREFIX, key)]]))
       : sendPipeline(sockets[CONNECTIONS + client]!, pipelineOf([set(key)], servers.access.afterWrites));
-  const send = (
+  const send = async (
     kind: keyof typeof SHARES,
     seconds: number,
     seed: number,
     rate: number,
   ): Promise<Percentiles> => {
     const source = new Workload(kind, new KeySpace(load.keys), seededRandom(seed));
-    return sendSteadily(source, rate * SHARES[kind], seconds, request);
+    const loop = { source, rate: rate * SHARES[kind], clients: CONNECTIONS };
+    const summary = await sendSteadily(loop, Bun.sleep(seconds * 1000), request);
+    if (summary.errors > 0) throw new Error(errorLines(summary).join("\n"));
+    const { p50, p99, p999, max } = summary;
+    return { p50, p99, p999, max };
   };
   return {
     send: (seconds, seed, rate = load.rate) =>
@@ -89,28 +88,4 @@ async function restart(servers: Servers): Promise<void> {
   await eventually("the data is loaded", () =>
     callRedis(port, ["GET", numbered(KEY_PREFIX, 0)], servers.access),
   );
-}
-
-async function sendSteadily(
-  source: Workload,
-  rate: number,
-  seconds: number,
-  request: (kind: string, client: number, key: number) => Promise<void>,
-): Promise<Percentiles> {
-  const clock = systemClock();
-  const submit: Driver["submit"] = (client, kind, key) =>
-    request(kind, client, key).then(
-      () => runner.succeeded(client, true, clock.nowMs()),
-      (error: Error) => runner.failed(client, kind, error.message, clock.nowMs()),
-    );
-  const runner: Runner = new Runner({ driver: { submit }, clock, clients: CONNECTIONS });
-  const recorder = new Recorder();
-  recorder.begin(clock.nowMs());
-  clock.timer(seconds * 1000, () => runner.stop());
-  await runner.start({ source, recorder, rate }).done;
-  recorder.end(clock.nowMs());
-  const summary = recorder.summary();
-  if (summary.errors > 0) throw new Error(errorLines(summary).join("\n"));
-  const { p50, p99, p999, max } = summary;
-  return { p50, p99, p999, max };
 }

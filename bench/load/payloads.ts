@@ -1,16 +1,19 @@
 /** Random values, which compression cannot shrink. */
 
-import { randomBytes } from "node:crypto";
+import { createCipheriv } from "node:crypto";
 import { MIB } from "../harness/usage.ts";
 
-/** Much larger than a block of the storage engine, so that compression finds no repetitions. */
-const POOL = randomBytes(16 * MIB);
+/**
+ * Much larger than a block of the storage engine, so that compression finds no repetitions. It is the same in
+ * every run, so a run can verify the data of an earlier one.
+ */
+const POOL = createCipheriv("aes-128-ctr", Buffer.alloc(16), Buffer.alloc(16)).update(Buffer.alloc(16 * MIB));
 export const PAYLOAD_BYTES = 1000;
 
 /** The result must not be changed. */
-export function valueAt(index: number): Uint8Array {
-  const at = (index * PAYLOAD_BYTES) % (POOL.length - PAYLOAD_BYTES);
-  return POOL.subarray(at, at + PAYLOAD_BYTES);
+export function valueAt(index: number, length = PAYLOAD_BYTES): Uint8Array {
+  const at = (index * length) % (POOL.length - length);
+  return POOL.subarray(at, at + length);
 }
 
 /** Returns a function that gives each number its own random text of this length. */
