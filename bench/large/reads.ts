@@ -1,7 +1,5 @@
 /** Commands that read the loaded data. */
 import { randomInt } from "node:crypto";
-import { once } from "node:events";
-import { Worker } from "node:worker_threads";
 import { tell } from "../harness/output.ts";
 import { redisClient, type Servers } from "../harness/servers.ts";
 import { untilCompacted } from "../harness/settling.ts";
@@ -10,8 +8,8 @@ import { latenciesUntil, timeMs } from "../harness/timing.ts";
 import { corePercentDuring } from "../harness/usage.ts";
 import { valueAt } from "../load/payloads.ts";
 import { ANY_KEY, loadRedis, numbered, type RawCommand, type RedisLoad } from "../load/redis-load.ts";
-import { type Figures, peakMemory, type Run } from "./store.ts";
-import { hashesFor, startFilled } from "./writes.ts";
+import { type Figures, peakMemory, type Run, startDropping, startSettled } from "./store.ts";
+import { hashesFor } from "./writes.ts";
 
 const PROBE_PAUSE_MS = 5;
 const MGET_KEYS = 1000;
@@ -19,11 +17,8 @@ const MGET_ROUNDS = 7;
 const AFTER_INFO_SECONDS = 3;
 
 export async function measureReads(run: Run): Promise<Figures> {
-  await using store = await startFilled(run);
-  await using dropper = new Worker(new URL("drop-tables.ts", import.meta.url), {
-    workerData: store.directory,
-  });
-  await once(dropper, "message");
+  await using store = await startSettled(run);
+  await using _dropper = await startDropping(store);
   using client = redisClient(store.ports[0]!);
   const send = async (command: RedisLoad["command"], seconds: number): Promise<number> =>
     (await loadRedis(store, { command, seconds, keys: run.keys })).opsPerSecond;
@@ -50,7 +45,12 @@ export async function measureReads(run: Run): Promise<Figures> {
   await untilCompacted(store);
   // A filter could rule out a new field without a read, so the existing field is replaced.
   const anyHash = (): number => randomInt(hashesFor(run.keys));
-  const hset = (): RawCommand => ["HSET", numbered("hash:", anyHash()), "field", valueAt(anyHash())];
+  const hset = (): RawCommand => [
+    "HSET",
+    numbered("hash:", anyHash()),
+    "field",
+    valueAt(anyHash(), run.valueBytes),
+  ];
   await warmUp(hset);
   const hsetRate = await send(hset, run.seconds);
   return {
@@ -67,7 +67,7 @@ export async function measureReads(run: Run): Promise<Figures> {
 export async function measureCounts(run: Run): Promise<Figures> {
   const info = await measureInfo(run);
   // The store starts again, so that a scan that INFO has started neither helps nor delays DBSIZE.
-  await using store = await startFilled(run);
+  await using store = await startSettled(run);
   return {
     ...info,
     "first DBSIZE, ms": await timeCommand(store, "DBSIZE"),
@@ -77,7 +77,7 @@ export async function measureCounts(run: Run): Promise<Figures> {
 }
 
 async function measureInfo(run: Run): Promise<Figures> {
-  await using store = await startFilled(run);
+  await using store = await startSettled(run);
   const infoMs = await timeCommand(store, "INFO");
   const percent = await corePercentDuring(store.processes, Bun.sleep(AFTER_INFO_SECONDS * 1000));
   return { "first INFO, ms": infoMs, [`CPU in the ${AFTER_INFO_SECONDS} s after it, %`]: percent };

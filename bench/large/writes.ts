@@ -1,6 +1,4 @@
 /** Pipelines of writes: the data that other parts read, a bulk load, and the load while nodes join. */
-import { existsSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import type { RedisClient } from "bun";
 import { temporaryDirectory } from "../harness/cleanup.ts";
 import type { Nodes } from "../harness/nodes.ts";
@@ -10,7 +8,7 @@ import { untilCompacted, untilReplicated } from "../harness/settling.ts";
 import { concurrently, timeMs } from "../harness/timing.ts";
 import { valueAt } from "../load/payloads.ts";
 import { numbered } from "../load/redis-load.ts";
-import { type Figures, peakMemory, type Run, startStore } from "./store.ts";
+import { type Figures, peakMemory, type Run, startSettled, startStore } from "./store.ts";
 
 const PIPELINES = 8;
 const PIPELINE_WRITES = 100;
@@ -27,28 +25,24 @@ type Write = (client: RedisClient, index: number) => Promise<unknown>;
 /** The number of hashes that are loaded in addition to `keys` strings. Each has one field. */
 export const hashesFor = (keys: number): number => Math.ceil(keys / 5);
 
-const setString: Write = (client, index) => client.set(numbered("key:", index), valueAt(index));
-const setHash: Write = (client, index) => client.hset(numbered("hash:", index), "field", valueAt(index));
-
-/** Starts the store with its strings and hashes, which it loads unless an earlier run has kept them. */
-export async function startFilled(run: Run): Promise<Servers> {
-  const marker = join(run.directory, "filled");
-  if (!existsSync(marker)) {
-    await using loading = await startStore(run);
-    await load(loading, setHash, hashesFor(run.keys));
-    await load(loading, setString, run.keys);
-    await untilCompacted(loading);
-    writeFileSync(marker, "");
-  }
-  // After a restart, the caches and the peak memory are the same as with kept data.
-  const store = await startStore(run);
-  await untilCompacted(store);
-  return store;
+function setString({ valueBytes }: Run): Write {
+  return (client, index) => client.set(numbered("key:", index), valueAt(index, valueBytes));
 }
 
-export async function fill(run: Run): Promise<Figures> {
-  await using _store = await startFilled(run);
-  return { strings: run.keys, hashes: hashesFor(run.keys) };
+function setHash({ valueBytes }: Run): Write {
+  // Bun's `hset` would decode the value as UTF-8, which lengthens it. `send` passes bytes on, despite its
+  // type.
+  return (client, index) =>
+    client.send("HSET", [numbered("hash:", index), "field", valueAt(index, valueBytes) as unknown as string]);
+}
+
+/** Loads the strings and hashes into an empty directory, and stops the store. */
+export async function fill(run: Run, isSorted: boolean): Promise<void> {
+  await using store = await startStore(run);
+  const stride = isSorted ? 1 : STRIDE;
+  await load(store, setHash(run), hashesFor(run.keys), stride);
+  await load(store, setString(run), run.keys, stride);
+  await untilCompacted(store);
 }
 
 export async function measureLoad(run: Run): Promise<Figures> {
@@ -56,7 +50,7 @@ export async function measureLoad(run: Run): Promise<Figures> {
   for (const nodes of run.subject === "kvrocks" ? [1] : [1, 3]) {
     using directory = temporaryDirectory(run.directory);
     await using store = await startStore({ ...run, directory: directory.path }, nodes);
-    const loaded = await load(store, setString, Math.round((run.keys * 4) / 3));
+    const loaded = await load(store, setString(run), Math.round((run.keys * 4) / 3));
     for (const [row, value] of Object.entries({ ...loaded, ...peakMemory(store) }))
       figures[`${nodes === 1 ? "one node" : "three nodes"}: ${row}`] = value;
   }
@@ -64,27 +58,25 @@ export async function measureLoad(run: Run): Promise<Figures> {
 }
 
 export async function measureJoin(run: Run): Promise<Figures> {
-  await using store = (await startStore(run)) as Nodes;
-  await load(store, setString, run.keys);
-  await untilCompacted(store);
+  await using store = (await startSettled(run)) as Nodes;
   const joined = timeMs(() => concurrently(2, () => store.join()).then(() => untilReplicated(store)));
   function* untilJoined(): Generator<number> {
     for (let i = 0; Bun.peek.status(joined) === "pending"; i++) yield (i * STRIDE) % run.keys;
   }
   tell("two nodes join");
   const [written, joinMs] = await Promise.all([
-    sendPipelines(store, setString, untilJoined(), 1, JOIN_PAUSE_MS),
+    sendPipelines(store, setString(run), untilJoined(), 1, JOIN_PAUSE_MS),
     joined,
   ]);
   return { "until all groups have three voters, s": joinMs / 1000, ...written, ...peakMemory(store) };
 }
 
 /** Writes each of `count` keys once, as fast as the store accepts them. */
-function load(store: Servers, write: Write, count: number): Promise<Figures> {
+function load(store: Servers, write: Write, count: number, stride = STRIDE): Promise<Figures> {
   function* indexes(): Generator<number> {
     for (let i = 0; i < count; i++) {
       if (i % 100_000 === 0) tell(`loading key ${i} of ${count}`);
-      yield (i * STRIDE) % count;
+      yield (i * stride) % count;
     }
   }
   return sendPipelines(store, write, indexes(), PIPELINES, 0);
