@@ -1,12 +1,14 @@
 /**
  * `bun run bench scale` predicts the throughput of clusters on separate machines. Its figures are the results
- * of a model, which `scale/model.ts` describes. `prices` and `check` run real nodes, and need a quiet
- * machine.
+ * of a model, which `scale/model.ts` describes. `slow-nodes` measures up to nine real nodes instead. That
+ * command, `prices` and `check` need a quiet machine.
  */
 import { InvalidArgumentError } from "commander";
+import { baselineOption, checkoutOf } from "./harness/baseline.ts";
 import { workloadCommand } from "./harness/command-line.ts";
-import { listOf, someOf, whole } from "./harness/options.ts";
+import { listOf, positive, someOf, whole } from "./harness/options.ts";
 import { type Cell, report, tableOf } from "./harness/output.ts";
+import { settleOption } from "./harness/settling.ts";
 import { chartOf, type Series } from "./scale/chart.ts";
 import { checkModel } from "./scale/check.ts";
 import { EVENT_NAMES, EVENTS } from "./scale/events.ts";
@@ -14,6 +16,7 @@ import { LOAD_NAMES, type LoadName } from "./scale/loads.ts";
 import { type ModelOptions, measureModel, type Prices } from "./scale/model.ts";
 import PRICES from "./scale/prices.json";
 import { measurePrices } from "./scale/pricing.ts";
+import { COMMAND_NAMES, measureSlowNodes, type SlowNodesOptions } from "./scale/slow-nodes.ts";
 import { type Measurement, rateOf, workPerRequest } from "./scale/testbed.ts";
 
 const DEFAULT_LOADS: readonly LoadName[] = [
@@ -34,7 +37,7 @@ interface Options {
   readonly prices?: string;
   readonly syncMs?: number;
   readonly networkMs: number;
-  readonly flags?: string;
+  readonly flags?: readonly string[];
   readonly seed: number;
   readonly events?: true;
   readonly chart?: string;
@@ -47,7 +50,9 @@ const program = workloadCommand("scale")
   .option("--prices <file>", "use the output of the command prices (default: bench/scale/prices.json)")
   .option("--sync-ms <ms>", "how long a sync takes (default: as in the prices)", milliseconds)
   .option("--network-ms <ms>", "delay of the network in one direction", milliseconds, 0.1)
-  .option("--flags <flags>", 'further flags of each node, such as "--groups 16"')
+  .option("--flags <flags>", 'further flags of each node, such as "--groups 16"', (text) =>
+    text.trim().split(/\s+/),
+  )
   .option(
     "--seed <n>",
     "seed of the keys, the clients' addresses and the nodes' timers",
@@ -62,6 +67,16 @@ program
   .description("Measure the prices on real nodes, and print them as JSON.")
   .action(price);
 program.command("check").description("Compare the model with three and nine real nodes.").action(check);
+program
+  .command("slow-nodes")
+  .description("Measure three and nine real nodes, each on a tenth of a core. Takes --clients and --flags.")
+  .option("--commands <list>", `some of ${COMMAND_NAMES.join()}`, someOf(COMMAND_NAMES), COMMAND_NAMES)
+  .option("--rounds <n>", "turns of each cluster", whole(1), 5)
+  .option("--seconds <n>", "duration of a turn", positive, 8)
+  .option("--warmup <n>", "the most seconds of each command at full speed on each cluster", positive, 60)
+  .addOption(settleOption())
+  .addOption(baselineOption())
+  .action(slowNodes);
 await program.parseAsync();
 
 async function predict({ nodes: sizes, loads, clients, events, chart }: Options): Promise<void> {
@@ -105,6 +120,13 @@ async function check(): Promise<void> {
   if (!isPassed) throw new Error("the model and the real nodes disagree");
 }
 
+async function slowNodes(options: SlowNodesOptions & { readonly baseline?: string }): Promise<void> {
+  const { clients, flags = [] } = program.opts<Options>();
+  report(
+    await measureSlowNodes({ ...options, clients, flags, checkout: await checkoutOf(options.baseline) }),
+  );
+}
+
 async function modelOptions(): Promise<Omit<ModelOptions, "nodes">> {
   const { prices: path, syncMs, networkMs, flags, seed } = program.opts<Options>();
   const prices: Prices = path === undefined ? PRICES : await Bun.file(path).json();
@@ -113,7 +135,7 @@ async function modelOptions(): Promise<Omit<ModelOptions, "nodes">> {
   return {
     prices: { ...prices, syncMs: syncMs ?? prices.syncMs },
     networkMs,
-    flags: flags?.trim().split(/\s+/) ?? [],
+    flags: flags ?? [],
     seed,
   };
 }

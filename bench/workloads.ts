@@ -28,7 +28,7 @@ export const WORKLOADS: readonly Workload[] = [
   { name: "idle-groups", file: "idle.ts", summary: "CPU time and memory of idle Raft groups" },
   { name: "import-follow", file: "follow.ts", summary: "lag and cut-over of import and export --follow" },
   { name: "indexes", summary: "the CPU time of writes and searches beside many search indexes" },
-  { name: "large", summary: "data larger than memory, beside Kvrocks" },
+  { name: "large", summary: "data larger than memory: reads, loads, restarts, new replicas and backups" },
   {
     name: "large-steps",
     summary: "time and memory of the largest commands, transactions and scripts, beside Redis",
@@ -48,7 +48,7 @@ export const WORKLOADS: readonly Workload[] = [
     summary: "the balance of replicas, and how many of them move, computed",
   },
   { name: "queues", summary: "Sidekiq, Celery and RQ under faults, and the cost of redelivery" },
-  { name: "scale", summary: "throughput on separate machines, predicted by a model" },
+  { name: "scale", summary: "throughput of larger clusters, in a model and on slow real nodes" },
   { name: "scrape", summary: "the cost of scraping the metrics" },
   { name: "scrub", summary: "the rate and p99 with and without a background scrub" },
   { name: "search", summary: "text, tag, range and vector queries, beside PostgreSQL with pgvector" },

@@ -40,7 +40,7 @@ export const measureUncached: Part = async (share, checkout) => {
   };
   const seconds = SECONDS * Math.min(1, 10 * share);
   const load = (node: BenchNode, write: () => Words, duration: number): Promise<Sample> =>
-    loadRedis(node.servers, { command: write, seconds: duration, port: node.process.port });
+    loadRedis(node.servers, { command: write, seconds: duration, ports: [node.process.port] });
   const rows: Cell[][] = [];
   const addRows = <Each>(name: string, { samples }: Measured<Each>, pick: (sample: Each) => number): void => {
     for (const [side, all] of Object.entries(samples))

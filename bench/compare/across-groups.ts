@@ -75,7 +75,9 @@ async function timeCoordinatorFailover(servers: Nodes): Promise<readonly [across
     ...keyPerShard(shards.length, prefix).flatMap((key) => [key, VALUE]),
   ];
   const [loaded, probed] = [mset("load"), mset("across")];
-  const load = loadRedis(servers, { port, seconds: (2 * LOAD_MS) / 1000, command: loaded }).catch(() => {});
+  const load = loadRedis(servers, { ports: [port], seconds: (2 * LOAD_MS) / 1000, command: loaded }).catch(
+    () => {},
+  );
   await Bun.sleep(LOAD_MS);
   const startMs = performance.now();
   const killed = coordinator.kill();

@@ -31,8 +31,8 @@ export interface RedisLoad extends Partial<Loop> {
   readonly keys?: number;
   readonly pipeline?: number;
   readonly isRead?: boolean;
-  /** Default: that of the leader. */
-  readonly port?: number;
+  /** Each of these ports gets `clients` connections. Default: that of the leader. */
+  readonly ports?: readonly number[];
 }
 
 export interface Pipeline {
@@ -45,14 +45,17 @@ export interface Pipeline {
 export async function loadRedis(servers: Servers, load: RedisLoad): Promise<Sample> {
   const { command, keys = 1, clients = REDIS_CLIENTS, pipeline = 1 } = load;
   const afterWrites = load.isRead ? undefined : servers.access.afterWrites;
-  using sockets = await connectClients(servers, clients, load.port);
+  using stack = new DisposableStack();
+  const connect = async (port?: number): Promise<LoadSocket[]> =>
+    stack.use(await connectClients(servers, clients, port));
+  const sockets = (await Promise.all(load.ports?.map(connect) ?? [connect()])).flat();
   const sources = sockets.map(() =>
     typeof command === "function"
       ? () => pipelineOf(Array.from({ length: pipeline }, command), afterWrites)
       : randomized(pipelineOf(Array(pipeline).fill(command), afterWrites), keys),
   );
   // Without further writes, the last WAITAOF can take a second.
-  const loop = { ...load, clients, ignoresStragglers: afterWrites === WAITAOF };
+  const loop = { ...load, clients: sockets.length, ignoresStragglers: afterWrites === WAITAOF };
   return await closedLoop(servers, loop, async (client) => {
     await sendPipeline(sockets[client]!, sources[client]!());
     return pipeline;

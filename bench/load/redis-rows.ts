@@ -124,7 +124,7 @@ export function redisRow(given: RedisCase): Row {
         clients,
         pipeline,
         isRead,
-        port,
+        ports: [port],
         seconds,
         operationsMax,
         perSecond: given.perSecond,
