@@ -73,7 +73,16 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
     "longest lag, ms # #",
     "peak memory, MiB # #",
   ],
-  large: ["--dir . --keys 1000 --seconds 0.1 --parts reads,join", "HSETs a second # #", "voters, s #"],
+  large: [
+    "--dir . --keys 1000 --seconds 0.1 --parts reads,join,restart,lagging,restore",
+    "HSETs a second # #",
+    "voters, s #",
+    "restart: time, s #",
+    "new replica: bytes that the receiver wrote.* #",
+    "lagging replica: time, s #",
+    "backup: p99 of the writes, ms #",
+    "restore: time, s #",
+  ],
   "large-steps": [
     "--memory-mib 512 --rows MSET --places redis single",
     "MSET.* redis # #",
@@ -129,7 +138,17 @@ describe.if(hasBenchPrograms)("with etcd, Kvrocks and the other programs of the 
     const { code, output, errors } = await run(`${name} ${args}${address}`, home);
     // The figures of a soak of seconds need not level off.
     expect(code, errors).toBe(output.includes("DID NOT LEVEL OFF") ? 1 : 0);
-    for (const text of prints) expect(output).toMatch(new RegExp(text.replaceAll("#", "[0.]*[1-9][\\d,.]*")));
+    for (const text of prints) expect(output).toMatch(patternOf(text));
+    expect(readdirSync(home.path)).toEqual([]);
+  });
+
+  test("scale slow-nodes prints its figures, or none if it cannot reserve CPU time", async () => {
+    using home = temporaryDirectory();
+    const args = "--commands SET --clients 1 --rounds 1 --seconds 0.1 --warmup 0.1 --settle-seconds 0.1";
+    const { code, output, errors } = await run(`scale slow-nodes ${args}`, home);
+    const isRefused = errors.includes("cannot reserve a share of a core");
+    expect(code, errors).toBe(isRefused ? 1 : 0);
+    expect(output).toMatch(patternOf(isRefused ? "^$" : "SET 9 nodes # # to # #[^]*error of the control"));
     expect(readdirSync(home.path)).toEqual([]);
   });
 
@@ -190,6 +209,10 @@ test("latency reports its run with earlier ones of that load", async () => {
     expect((await run(`${args} --keys ${keys}`, home)).output).toContain(`Flotilla ${runs} `);
   expect(readFileSync(join(home.path, "svg"), "utf8").match(/<polyline points="[\d, ]+"/g)).toHaveLength(2);
 });
+
+function patternOf(text: string): RegExp {
+  return new RegExp(text.replaceAll("#", "[0.]*[1-9][\\d,.]*"));
+}
 
 function start(args: string, { path }: TemporaryDirectory, env = {}): Bun.ReadableSubprocess {
   const command = [process.execPath, join(import.meta.dir, "bench.ts"), ...args.split(" ")];
