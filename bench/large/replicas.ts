@@ -67,21 +67,22 @@ async function measureTransfer(pair: Pair, phase: string, begin: () => Promise<u
   const [sender, receiver] = store.processes as [NodeProcess, NodeProcess];
   const lastInstall = (): string | undefined => receiver.lines.findLast((line) => INSTALLED.test(line));
   const earlierInstall = lastInstall();
-  const { tableBytes } = (await client.status({ scope: "node", address: sender.address })).storage;
+  const { storage } = await client.status({ scope: "node", address: sender.address });
+  const sizeBytes = storage.tableBytes + storage.memtableBytes;
   await dropTables(store);
   resetPeakMemory(sender);
   const during = await writes.during(phase, () =>
     Promise.all([begin(), untilCurrent(client, sender, receiver)]),
   );
-  if (lastInstall() === earlierInstall) throw new Error(`the ${phase} has caught up without a snapshot`);
   await untilCaughtUp(client);
   // The compactions that a transfer leaves behind belong to its cost.
   await untilCompacted(store);
+  if (lastInstall() === earlierInstall) throw new Error(`the ${phase} has caught up without a snapshot`);
   const figures = {
     ...during,
-    [`${phase}: size, MiB`]: tableBytes / MIB,
-    [`${phase}: MiB/s`]: tableBytes / MIB / during[`${phase}: time, s`]!,
-    [`${phase}: bytes that the receiver wrote, per byte of size`]: writtenBytesOf(receiver)! / tableBytes,
+    [`${phase}: size, MiB`]: sizeBytes / MIB,
+    [`${phase}: MiB/s`]: sizeBytes / MIB / during[`${phase}: time, s`]!,
+    [`${phase}: bytes that the receiver wrote, per byte of size`]: writtenBytesOf(receiver)! / sizeBytes,
     [`${phase}: peak memory of the sender, MiB`]: peakMibOf(sender),
     [`${phase}: peak memory of the receiver, MiB`]: peakMibOf(receiver),
   };
