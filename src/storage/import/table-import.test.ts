@@ -112,7 +112,7 @@ test.each(Object.keys(LEFTOVERS))("a range with %s is declined, wherever that is
 );
 
 test("a scan finds imported keys where earlier scans found only deleted ones", () =>
-  withStore({}, async (engine) => {
+  withStore({}, async (engine, _, clock) => {
     await fill(engine, "acz", 500);
     const batch = engine.newBatch();
     for (const letter of "ac")
@@ -120,6 +120,7 @@ test("a scan finds imported keys where earlier scans found only deleted ones", (
     using _keepsTombstones = engine.snapshot();
     engine.writeUnlogged(batch);
     const pending = importSections(engine, "b", 10);
+    await pass(clock, 100);
     expect(countSections(engine)).toEqual({ z: 500 });
     using early = engine.iterate({});
     await pending.finish();
