@@ -151,16 +151,28 @@ export class KeyCounts implements DatabaseCounts {
     this.#listing = undefined;
   }
 
-  /** Removes the database from the counts if it is empty, and otherwise adds an estimate if it is missing. */
+  /** Even the scan for one key can be slow, after many deletions. Until it ends, an estimate decides. */
   async #listOne(keyspace: Keyspace | undefined): Promise<void> {
+    let isScanned = false;
+    const scanned = this.#listByScan(keyspace).then(() => {
+      isScanned = true;
+    });
+    await this.#within(WAIT_MS / 2, scanned);
+    const ranges = isScanned ? undefined : new DatabaseScope(this.#server, keyspace).listedRanges();
+    const estimate = ranges && (await Promise.race([scanned, this.#estimate(ranges, keyspace)]));
+    if (!estimate || isScanned) await scanned;
+    else if (estimate.keys > 0) this.#addUnlisted(nameOf(keyspace), estimate);
+  }
+
+  /** Removes the database from the counts if it is empty, and otherwise adds an estimate if it is missing. */
+  async #listByScan(keyspace: Keyspace | undefined): Promise<void> {
     const scope = new DatabaseScope(this.#server, keyspace);
     const shards = scope.listedShards();
     const groups = scope.listedRanges()?.map(shardsIn);
     const found = await this.#shardWithKeys(groups ?? [shards], keyspace);
     const database = nameOf(keyspace);
-    const isListed = (): boolean => this.#counts.some((count) => count.database === database);
     if (found === undefined) this.#counts = this.#counts.filter((count) => count.database !== database);
-    if (found === undefined || isListed()) return;
+    if (found === undefined || this.#isListed(database)) return;
     // The found shard does not stand for the others, because it may be the only one with keys.
     const at = shards.indexOf(found);
     const others = [...shards.slice(at + 1), ...shards.slice(0, at)].slice(0, SAMPLED_SHARDS);
@@ -169,7 +181,15 @@ export class KeyCounts implements DatabaseCounts {
       const part = await this.#estimate([shardRange(shard)], keyspace);
       if (part) addEstimate(sum, part, shard === found ? 1 : (shards.length - 1) / others.length);
     }
-    if (isListed()) return;
+    this.#addUnlisted(database, sum);
+  }
+
+  #isListed(database: string): boolean {
+    return this.#counts.some((count) => count.database === database);
+  }
+
+  #addUnlisted(database: string, sum: Estimate): void {
+    if (this.#isListed(database)) return;
     const keys = Math.max(1, Math.round(sum.keys));
     const expiring = Math.min(keys, Math.round(sum.expiring));
     const count = { database, keys, expiring, averageTtlMs: 0, withExpiringFields: 0 };
