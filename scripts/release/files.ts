@@ -12,6 +12,9 @@ const SYSTEMS: Readonly<Record<string, readonly string[]>> = {
   "macos-arm64": crossBuild("bun-darwin-aarch64"),
 };
 
+/** Bun's own notice of its license and of the libraries that it links. Each executable contains Bun. */
+const BUN_LICENSE = "node_modules/bun-types/docs/project/license.mdx";
+
 /**
  * Writes an archive for each system, the npm package, the notes and, last, their checksums into `output`. The
  * build uses a fresh copy of `commit` and its dependencies, so no ignored or patched file enters a release.
@@ -41,6 +44,7 @@ export async function buildFiles(
       const name = `flotilla-${version}-${system}`;
       run(process.execPath, "scripts/build.ts", "--outfile", `${name}/flotilla`, ...flags);
       run("cp", "-R", "LICENSE", "dist/licenses.txt", "dist/sbom.cdx.json", "deploy/systemd", name);
+      run("cp", BUN_LICENSE, `${name}/bun-license.md`);
       run("tar", "--owner=0", "--group=0", "-czf", join(output, `${name}.tar.gz`), name);
     }
   } finally {
