@@ -1,6 +1,8 @@
 /** Gives main threads a fixed share of a core, with Linux's scheduling policy `SCHED_DEADLINE`. */
+import { eventually } from "../../test/support/eventually.ts";
 import { flagsOf, runProgram } from "./programs.ts";
 import type { ServerProcess } from "./servers.ts";
+import { isStopped, isThrottled } from "./usage.ts";
 
 /** Short beside the nodes' timers, so that a thread appears slow rather than paused. */
 const PERIOD_NS = 2_000_000;
@@ -30,11 +32,12 @@ export async function reserveCoreShares(
 
 /**
  * If a sleeping thread changes to another policy, Linux can keep counting its reservation, and soon refuses
- * all new ones. So the reservation first shrinks to nothing. The process is frozen meanwhile, because a
- * thread that ran on so small a reservation would be throttled for a long time.
+ * all new ones. So the reservation first shrinks to nothing. Repaying an overrun from so small a reservation
+ * takes minutes, so the thread must have stopped, and must have repaid its last overrun.
  */
 async function release(server: ServerProcess): Promise<void> {
   server.pause();
+  await eventually("the server has stopped", () => isStopped(server) && !isThrottled(server));
   await reserve(server, NOTHING.runtimeNs, NOTHING.periodNs);
   await setPolicy(server, "--other");
   server.resume();

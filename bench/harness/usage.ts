@@ -85,6 +85,18 @@ export function directoryBytes(directory: string, measure: "length" | "space" = 
   return sum(files.map(({ size, blocks }) => (measure === "length" ? size : blocks * SECTOR_BYTES)));
 }
 
+/** Whether a signal has stopped the main thread. */
+export function isStopped({ pid }: Process): boolean {
+  return /^State:\s*T/m.test(readProc(`${pid}/status`));
+}
+
+/**
+ * Whether the main thread has used more than its `SCHED_DEADLINE` reservation, and waits for a new period.
+ */
+export function isThrottled({ pid }: Process): boolean {
+  return /^dl\.runtime\s*:\s*-/m.test(readProc(`${pid}/sched`));
+}
+
 export function openFilesOf({ pid }: Process): number {
   return readdirSync(`/proc/${pid}/fd`).length;
 }
