@@ -13,7 +13,7 @@ const SYSTEMS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Bun's own notice of its license and of the libraries that it links. Each executable contains Bun. */
-const BUN_LICENSE = "node_modules/bun-types/docs/project/license.mdx";
+const BUN_LICENSE = join("node_modules", "bun-types", "docs", "project", "license.mdx");
 
 /**
  * Writes an archive for each system, the npm package, the notes and, last, their checksums into `output`. The
