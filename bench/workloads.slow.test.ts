@@ -137,7 +137,7 @@ describe.if(hasBenchPrograms)("with etcd, Kvrocks and the other programs of the 
     const address = target ? ` --addr 127.0.0.1:${target.ports[0]}` : "";
     const { code, output, errors } = await run(`${name} ${args}${address}`, home);
     // The figures of a soak of seconds need not level off.
-    expect(code, errors).toBe(output.includes("DID NOT LEVEL OFF") ? 1 : 0);
+    expect(code, errors + output).toBe(output.includes("DID NOT LEVEL OFF") ? 1 : 0);
     for (const text of prints) expect(output).toMatch(patternOf(text));
     expect(readdirSync(home.path)).toEqual([]);
   });
