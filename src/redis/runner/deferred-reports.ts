@@ -23,6 +23,8 @@ export class DeferredReports {
   #heldBytes = 0;
   /** The results of the lookups in the last report. Those of an MGET share one report. */
   #lookups: boolean[] | undefined;
+  /** Once the reports have reached their limit, equal ones for the statistics are held only once. */
+  #repeated: Map<string, { times: number }> | undefined;
   /** While a part of the step may be undone alone: the number and the size of the reports before it. */
   #attemptStart = -1;
   #bytesBeforeAttempt = 0;
@@ -40,8 +42,11 @@ export class DeferredReports {
         note: (denial) => this.#defer(() => access.note(denial)),
       },
       statistics: {
-        count: (name, microseconds, hasFailed) =>
-          this.#defer(() => statistics.count(name, microseconds, hasFailed)),
+        count: (name, microseconds, hasFailed) => {
+          const report = (): void => statistics.count(name, microseconds, hasFailed);
+          if (this.#isFull) this.#repeat(`${name} ${microseconds} ${hasFailed}`, report);
+          else this.#defer(report);
+        },
         countError: (text) => this.#defer(() => statistics.countError(text)),
         lookedUp: (exists) => this.#lookedUp(exists),
       },
@@ -65,6 +70,7 @@ export class DeferredReports {
     if (reports.length > 0) this.#reports = [];
     this.#heldBytes = 0;
     this.#lookups = undefined;
+    this.#repeated = undefined;
     this.#attemptStart = -1;
     return reports;
   }
@@ -85,24 +91,43 @@ export class DeferredReports {
     this.#attemptStart = -1;
   }
 
+  /** The budget of a compiled script bounds the reports of an attempt. */
+  get #isFull(): boolean {
+    return this.#heldBytes >= HELD_BYTES_MAX && this.#attemptStart < 0;
+  }
+
   #lookedUp(exists: boolean): void {
-    if (this.#lookups !== undefined) {
-      this.#lookups.push(exists);
+    if (this.#isFull) this.#repeat(String(exists), () => this.#statistics.lookedUp(exists));
+    else if (this.#lookups !== undefined) this.#lookups.push(exists);
+    else {
+      const results = [exists];
+      this.#defer(() => {
+        for (const result of results) this.#statistics.lookedUp(result);
+      });
+      if (this.#reports.length > 0) this.#lookups = results;
+    }
+  }
+
+  /** Reports with the same `key` must have the same effect. */
+  #repeat(key: string, report: () => void): void {
+    this.#repeated ??= new Map();
+    const known = this.#repeated.get(key);
+    if (known !== undefined) {
+      known.times++;
       return;
     }
-    const results = [exists];
+    const repeats = { times: 1 };
+    this.#repeated.set(key, repeats);
     this.#defer(() => {
-      for (const result of results) this.#statistics.lookedUp(result);
+      for (let i = 0; i < repeats.times; i++) report();
     });
-    if (this.#reports.length > 0) this.#lookups = results;
   }
 
   #defer(report: () => void, bytes = 0): void {
     this.#reports.push(report);
     this.#lookups = undefined;
     this.#heldBytes += REPORT_BYTES + bytes;
-    // The budget of a compiled script bounds the reports of an attempt.
-    if (this.#heldBytes < HELD_BYTES_MAX || this.#attemptStart >= 0 || !this.makeFinal?.()) return;
+    if (!this.#isFull || !this.makeFinal?.()) return;
     for (const deferred of this.take()) deferred();
   }
 }
