@@ -247,7 +247,8 @@ export class ReadPath {
     if (request.catchesUp && this.#deps.machine.locks?.isEmpty === false) return undefined;
     this.#parts.noteWork();
     const response = this.#read(home, request, 0, this.#timeOfRead(true));
-    if (response === undefined || response === LOCKED) return undefined;
+    // Only the ordinary path repeats a read on the successor.
+    if (response === undefined || response === LOCKED || response === TRY_SUCCESSOR) return undefined;
     if (response === ON_DISK || response === NOT_DIRECT || costOf(response) > LONG_BYTES) {
       this.#skippedAtOnce = SKIPPED_AT_ONCE;
       return undefined;

@@ -29,6 +29,7 @@ describe.each([1, 4])("with %d groups", (groups) => {
     ["reads", forAllKeys((key) => `GET ${key}`)],
     ["writes", forAllKeys((key) => `SETRANGE ${key} 0 k`)],
     ["a transaction", `MULTI; ${forAllKeys((key) => `SETRANGE ${key} 0 k`)}; EXEC`],
+    ["single reads", KEYS.map((key) => `GET ${key}`).join("\n")],
     ["a scan", "KEYS *"],
     ["stale reads", `READONLY; ${forAllKeys((key) => `GET ${key}`)}`],
     ["reads of several keys", `MGET ${KEYS.join(" ")}`],
@@ -46,8 +47,9 @@ describe.each([1, 4])("with %d groups", (groups) => {
         replica.transferLeadership(nodeId(leader.name));
       }
     await cluster.pass(200);
-    // These commands read the tables of the node that receives them.
-    const send = await cluster.connect(/^(READONLY|MGET)/.test(pipeline) ? leader : cluster.followers[0]!);
+    // These commands read the tables of the node that receives them, or take a leader's fast path.
+    const isLocal = /^(READONLY|MGET|GET[^;]*$)/.test(pipeline);
+    const send = await cluster.connect(isLocal ? leader : cluster.followers[0]!);
     const { damage } = leader.components!;
     expect(damage.hasFindings("engine")).toBe(false);
     for (const line of pipeline.split("\n")) {
