@@ -4,10 +4,16 @@
  *
  * The control is three separate clusters of three nodes. Its true gain is 3, so its measured gain shows the
  * error of the method.
+ *
+ * The load generator must never wait for a core. If it does, fewer requests are in flight, the nodes' batches
+ * shrink, and the rate falls by up to a half. So it runs before the nodes' helper threads, and the clusters
+ * that are not being measured are stopped.
  */
+import { constants, getPriority, setPriority } from "node:os";
 import { type NodeOptions, type Nodes, startFlotilla } from "../harness/nodes.ts";
 import { type Cell, formatNumber, tableOf, tell } from "../harness/output.ts";
 import { reserveCoreShares } from "../harness/reservations.ts";
+import type { ServerProcess } from "../harness/servers.ts";
 import { untilBalanced, untilReplicated } from "../harness/settling.ts";
 import { median, spreadOf, sum } from "../harness/statistics.ts";
 import { type Measured, takeTurns } from "../harness/turns.ts";
@@ -79,15 +85,22 @@ export async function measureSlowNodes(options: SlowNodesOptions): Promise<strin
   tell("waiting for the leaders to settle");
   await Promise.all(clusters.map(untilReplicated));
   await Promise.all(clusters.map((nodes) => untilBalanced(nodes, options.settleSeconds)));
+  for (const node of clusters.flatMap(({ processes }) => processes)) node.pause();
+  stack.adopt(getPriority(), (priority) => setPriority(priority));
+  setPriority(constants.priority.PRIORITY_HIGHEST);
   tell("writing the keys");
-  if (options.commands.includes("GET"))
-    for (const nodes of clusters)
+  if (options.commands.includes("GET")) {
+    for (const nodes of clusters) {
+      using _running = resume(nodes.processes);
       await fillRedis(nodes, KEYS, (key) => ["SET", numbered("key:", key), VALUE]);
+    }
+  }
 
   const results = await Array.fromAsync(options.commands, async (name) => {
     const load = { command: COMMANDS[name], keys: KEYS, clients, seconds: options.seconds };
     tell(`${name}: warming up at full speed`);
     for (const nodes of clusters) {
+      using _running = resume(nodes.processes);
       const operationsMax = WARM_UP_REQUESTS * nodes.ports.length;
       await loadRedis(nodes, { ...load, ports: nodes.ports, seconds: warmup, operationsMax });
     }
@@ -96,8 +109,19 @@ export async function measureSlowNodes(options: SlowNodesOptions): Promise<strin
   return reportOf(results);
 }
 
+/** Lets stopped servers run until the result is disposed of. */
+function resume(processes: readonly ServerProcess[]): Disposable {
+  const running = new DisposableStack();
+  for (const server of processes) {
+    server.resume();
+    running.defer(() => server.pause());
+  }
+  return running;
+}
+
 async function measureTurn(side: Side, load: RedisLoad): Promise<Turn> {
   const processes = side.flatMap((nodes) => nodes.processes);
+  using _running = resume(processes);
   await using _reservations = await reserveCoreShares(processes, CORE_SHARE);
   const samples = await Promise.all(
     side.map(async (nodes) => {
