@@ -103,7 +103,11 @@ export class Flusher {
           if (!isShortage(error)) throw error;
           if (health.hasFreedFiles(error)) continue;
           health.tablesFull("a memtable can't be written to a table", error);
-          if (health.closing) break;
+          if (health.closing) {
+            // `close` waits for work, such as an import, that waits for this flush.
+            this.rejectWaiters(health.refusal!);
+            break;
+          }
           await health.retryDelay();
         }
         health.wake();

@@ -191,6 +191,17 @@ test("closing the store ends an import, and removes its files", () =>
     expect(tableFiles(fs)).toBe(0);
   }));
 
+test("the store closes while the flush before an import waits for disk space", () =>
+  withStore({}, async (engine, fs, clock) => {
+    engine.writeUnlogged(batchOf(engine, "a", 1));
+    fs.capacityBytes = fs.usedBytes;
+    importSections(engine, "b", 40);
+    await pass(clock, 100);
+    const closed = engine.close().then(() => "closed");
+    expect(await Promise.race([closed, pass(clock, 10_000)])).toBe("closed");
+    fs.capacityBytes = Number.POSITIVE_INFINITY;
+  }));
+
 test("an import is busy while its tables wait for the disk, and continues when there is space", () =>
   withStore({}, async (engine, fs, clock) => {
     fs.onOperation = (operation, path) => {
