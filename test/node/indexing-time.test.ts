@@ -8,10 +8,15 @@ import { SearchClient } from "../support/search/search-client.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { pushableClock } from "../support/server/pushable-clock.ts";
 
-const KEYS = 400;
+const KEYS = 2000;
 const KEY_MS = 1;
+/** A search and the background job also index keys, within their shares of the same turn. */
+const SHARES_MS = 10;
 
-test("a large write is indexed over several turns, and not at the pace of a background job", async () => {
+test.each([
+  ["and not at the pace of a background job", false],
+  ["also while a search waits for it", true],
+])("a large write is indexed over several turns, %s", async (_, isSearched) => {
   const clock = pushableClock();
   const { node, port } = (await startMemoryNodes(1, { clock }))[0]!;
   try {
@@ -37,9 +42,10 @@ test("a large write is indexed over several turns, and not at the pace of a back
       indexChange.call(this);
     });
     await redis.run("EVAL", `for i = 1, ${KEYS} do redis.call('hset', 'k' .. i, 'n', i) end`, "0");
+    if (isSearched) await redis.run("FT.SEARCH i * LIMIT 0 0");
     await eventually("all keys are indexed", () => indexed.mock.calls.length >= KEYS);
-    expect(inTurnMax * KEY_MS).toBeLessThanOrEqual(OVERRUN_MS_MAX);
-    expect(host.time.measuredMs(WORK.applying)).toBeGreaterThanOrEqual(0.9 * KEYS * KEY_MS);
+    expect(inTurnMax * KEY_MS).toBeLessThanOrEqual(OVERRUN_MS_MAX + SHARES_MS);
+    expect(host.time.measuredMs(WORK.applying)).toBeGreaterThanOrEqual(0.8 * KEYS * KEY_MS);
   } finally {
     await node.stop();
   }

@@ -206,8 +206,9 @@ export class NodeIndexes {
    */
   *catchUp(part: Part): Job {
     for (const { index } = part; ; yield this.#step(part)) {
-      // Otherwise each turn's writes could use up the search's slice of time.
-      if (part.debt > 0) this.#payDebts();
+      // Otherwise each turn's writes could use up the search's slice of time. A payment does not count
+      // toward that slice, so the search makes none while the next one is already scheduled.
+      if (part.debt > 0 && !this.#hasOldDebts) this.#payDebts();
       index.noteExpired();
       if (!index.hasChanges && !this.#mayBuild(part)) return;
     }
