@@ -71,6 +71,23 @@ test.each([1, 4])("the first INFO after a start lists the databases of %d groups
   expect(db0).toBeWithin(0.7 * LARGE_KEYS, 1.3 * LARGE_KEYS);
 });
 
+test("the first INFO after a start lists a database whose deletions outnumber its keys", async () => {
+  const options = { shards: 1, groups: 1, fs: new MemoryFileSystem(), engine: { blockBytes: 512 } };
+  node = (await startMemoryNodes(1, options))[0]!;
+  using writer = await RespClient.connect(node.port);
+  for (let first = 0; first < LARGE_KEYS; first += 1000) {
+    const keys = Array.from({ length: 1000 }, (_, i) => `job${first + i}`);
+    await writer.call("MSET", ...keys.flatMap((key) => [key, "1"]));
+    await writer.call("DEL", ...keys);
+  }
+  await writer.call("SET", "state", "1");
+  await node.node.components!.engine.flush();
+  await node.node.stop();
+  node = (await startMemoryNodes(1, { ...options, clock: slowDown(options.fs) }))[0]!;
+  using client = await RespClient.connect(node.port);
+  expect(Object.keys(await listed(client))).toEqual(["db0"]);
+});
+
 test("the list follows new and emptied databases while no count finishes", async () => {
   using client = await restart(1);
   const execute = node.handler.execute.bind(node.handler);

@@ -160,8 +160,9 @@ export class KeyCounts implements DatabaseCounts {
     await this.#within(WAIT_MS / 2, scanned);
     const ranges = isScanned ? undefined : new DatabaseScope(this.#server, keyspace).listedRanges();
     const estimate = ranges && (await Promise.race([scanned, this.#estimate(ranges, keyspace)]));
-    if (!estimate || isScanned) await scanned;
-    else if (estimate.keys > 0) this.#addUnlisted(nameOf(keyspace), estimate);
+    // Deletions can outnumber the keys, so an estimate of 0 does not show that the database is empty.
+    if (!estimate || estimate.keys <= 0 || isScanned) await scanned;
+    else this.#addUnlisted(nameOf(keyspace), estimate);
   }
 
   /** Removes the database from the counts if it is empty, and otherwise adds an estimate if it is missing. */
