@@ -25,7 +25,7 @@ test.each([
     await redis.run("FT.CREATE i SCHEMA n NUMERIC");
     await eventually("the index is built", () => searches.indexes.status?.building === 0);
     const { indexChange } = GroupIndex.prototype;
-    let [inTurn, inTurnMax] = [0, 0];
+    let [inTurn, inTurnMax, longTurns] = [0, 0, 0];
     // The system's clock reads the sockets after each callback that has taken long.
     const { endOfTurn } = clock;
     clock.endOfTurn = (callback) =>
@@ -37,6 +37,7 @@ test.each([
       this: GroupIndex,
     ) {
       inTurnMax = Math.max(inTurnMax, ++inTurn);
+      if (inTurn * KEY_MS === 2 * SHARES_MS) longTurns++;
       clock.push(KEY_MS);
       host.time.charge(1000 * KEY_MS);
       indexChange.call(this);
@@ -45,7 +46,9 @@ test.each([
     if (isSearched) await redis.run("FT.SEARCH i * LIMIT 0 0");
     await eventually("all keys are indexed", () => indexed.mock.calls.length >= KEYS);
     expect(inTurnMax * KEY_MS).toBeLessThanOrEqual(OVERRUN_MS_MAX + SHARES_MS);
-    expect(host.time.measuredMs(WORK.applying)).toBeGreaterThanOrEqual(0.8 * KEYS * KEY_MS);
+    expect(longTurns).toBe(2);
+    // The background job gets only a fraction of an equal share. A waiting search has a share of its own.
+    if (!isSearched) expect(host.time.measuredMs(WORK.applying)).toBeGreaterThan(0.5 * KEYS * KEY_MS);
   } finally {
     await node.stop();
   }

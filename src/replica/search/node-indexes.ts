@@ -30,6 +30,8 @@ const SEGMENT = { share: 1 / 8, bytesMax: 24 * MIB } as const;
 const SIZE_LIMIT_MS = 60_000;
 /** One step indexes the changed key, and one moves a key out of a sparse segment. */
 const STEPS_PER_CHANGE = 2;
+/** After a write, this many payments may overrun. Later ones would only delay clients that write nothing. */
+const OVERRUNS_PER_WRITE = 2;
 const STEP_US = 4;
 const STEPS_PER_CHOICE = 256;
 /** Assumed for an index that has no documents in memory. */
@@ -103,6 +105,7 @@ export class NodeIndexes {
   /** Whether a payment is scheduled for the writes of this turn, and for those of earlier turns. */
   #hasNewDebts = false;
   #hasOldDebts = false;
+  #overrunsLeft = 0;
   #isWorking = false;
   #isStopped = false;
   /**
@@ -296,6 +299,7 @@ export class NodeIndexes {
   #addDebt(part: Part): void {
     if (part.debt === 0) this.#indebted.add(part);
     part.debt += STEPS_PER_CHANGE;
+    this.#overrunsLeft = OVERRUNS_PER_WRITE;
     if (!this.#hasNewDebts) this.#deps.env.clock.endOfTurn(this.#payNewDebts);
     this.#hasNewDebts = true;
   }
@@ -307,7 +311,7 @@ export class NodeIndexes {
    */
   #payDebts(): void {
     const { time } = this.#deps.host;
-    const endMs = time.countedMs(WORK.applying) + OVERRUN_MS_MAX;
+    const endMs = time.countedMs(WORK.applying) + (this.#overrunsLeft-- > 0 ? OVERRUN_MS_MAX : time.shareMs);
     let hasRest = false;
     time.run(WORK.applying, () => {
       for (const part of this.#indebted) {
