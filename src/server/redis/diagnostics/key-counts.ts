@@ -25,6 +25,7 @@ type CountedServer = ServerContext & { readonly log: Log };
  */
 const WAIT_MS = 500;
 const SHORT_WAIT_MS = 20;
+const CATCH_UP_POLL_MS = 10;
 /** A slow count, or a listing, is not repeated for this many times its duration. */
 const REST_FACTOR = 20;
 /** A database within these limits is scanned. */
@@ -47,6 +48,8 @@ const SAMPLED_SHARDS = 3;
  */
 export class KeyCounts implements DatabaseCounts {
   readonly #server: CountedServer;
+  readonly #hasCaughtUp: () => boolean;
+  #catchingUp: Promise<void> | undefined;
   #counts: readonly DatabaseCount[] = [];
   #counting: Promise<void> | undefined;
   /** The count that starts when the current one ends. */
@@ -57,8 +60,9 @@ export class KeyCounts implements DatabaseCounts {
   /** Unset until the first listing has ended. */
   #nextListingMs: number | undefined;
 
-  constructor(server: CountedServer) {
+  constructor(server: CountedServer, hasCaughtUp: () => boolean) {
     this.#server = server;
+    this.#hasCaughtUp = hasCaughtUp;
   }
 
   get cached(): readonly DatabaseCount[] {
@@ -67,6 +71,8 @@ export class KeyCounts implements DatabaseCounts {
 
   async latest(needsList = false): Promise<readonly DatabaseCount[]> {
     const { clock, limits } = this.#server;
+    this.#catchingUp ??= this.#untilCaughtUp();
+    if (needsList) await this.#catchingUp;
     if (this.#isFast) {
       await this.#within(WAIT_MS, this.#newCount(), () => (this.#isFast &&= this.#counting === undefined));
     } else {
@@ -82,6 +88,17 @@ export class KeyCounts implements DatabaseCounts {
     const shards = new DatabaseScope(this.#server, database).shards();
     const ranges = this.#server.cluster.groupsOf(database).rangesOf(shards);
     return (await this.#within(WAIT_MS, this.#estimate(ranges, database)))?.bytes;
+  }
+
+  /**
+   * Counts read the node's own replicas, which after a crash lack the last writes until they have replayed
+   * their logs. The wait has a limit, because a node without a majority never catches up.
+   */
+  async #untilCaughtUp(): Promise<void> {
+    const { clock, limits } = this.#server;
+    const endMs = clock.nowMs() + limits.forwardMsMax;
+    while (!this.#hasCaughtUp() && clock.nowMs() < endMs)
+      await new Promise<void>((resolve) => clock.timer(CATCH_UP_POLL_MS, resolve));
   }
 
   /** The result of `work`, or `undefined` if it takes longer than `waitMs`. */
@@ -135,6 +152,7 @@ export class KeyCounts implements DatabaseCounts {
 
   async #listAll(): Promise<void> {
     const { clock, log } = this.#server;
+    await this.#catchingUp;
     const startedMs = clock.nowMs();
     const report = (error: unknown): void => log.debug("cannot list the databases now", { error });
     try {
