@@ -57,6 +57,8 @@ const shardStatus = {
   learners: list(node),
   /** On the leader: the progress of the other replicas. Empty on other nodes. */
   replicas: list(record({ node, matchIndex: number, active: boolean })),
+  /** On the leader, while it sends snapshots: how much of each it has sent. Missing before 0.9.0. */
+  snapshots: optional(list(record({ node, sentBytes: number, sentShards: number }))),
 };
 
 /** A replica and its last log entries, for debugging: `cli log`. */
@@ -570,6 +572,8 @@ const placementStatus = {
   bytes: number,
   /** How long that takes at the configured limits, estimated. */
   seconds: number,
+  /** Present while groups are due to split, which further moves may follow. Missing before 0.9.0. */
+  isSplitting: optional(boolean),
 };
 export const placementSchema = record<PlacementStatus>(placementStatus);
 

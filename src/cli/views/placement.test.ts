@@ -45,6 +45,11 @@ test("says so if there is nothing to move", () => {
   expect(none.text(PLAIN)).toEndWith("every replica is where it belongs");
 });
 
+test("does not report the end of the moves while groups are due to split", () => {
+  const none = placementReply({ ...placement, underWay: [], toCome: [], isSplitting: true });
+  expect(none.text(PLAIN)).toEndWith("\n\ngroups are splitting, and further moves may follow");
+});
+
 test("the move of a group is one line with the size of all its shards", () => {
   const move = { ...shardRow(shardRange(32, 64)), add: null, remove: null, bytes: 1024, reason: "balance" };
   const reply = placementReply({

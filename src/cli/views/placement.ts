@@ -24,7 +24,9 @@ export function placementReply(placement: PlacementStatus): Reply {
 function textOf(placement: PlacementStatus, look: Look): string {
   const { underWay, toCome, bytes: all, seconds } = placement;
   const moves = [...underWay, ...toCome];
-  if (moves.length === 0) return `${nodesTable(placement, look)}\n\nevery replica is where it belongs`;
+  const split = placement.isSplitting ? ["groups are splitting, and further moves may follow"] : [];
+  if (moves.length === 0)
+    return `${nodesTable(placement, look)}\n\n${split[0] ?? "every replica is where it belongs"}`;
   const table = plainTable([shardsHeading(moves), "from", "to", "size", "reason"], look, { right: [0, 3] });
   for (const move of moves.slice(0, SHOWN_MAX)) {
     const { remove, add, reason } = move;
@@ -35,7 +37,7 @@ function textOf(placement: PlacementStatus, look: Look): string {
   const sum =
     `moves: ${underWay.length} in flight, ${toCome.length} planned; ` +
     `about ${bytes(all)} in ${duration(seconds * 1000)}`;
-  return `${nodesTable(placement, look)}\n\n${[table.toString(), ...more, sum].join("\n")}`;
+  return `${nodesTable(placement, look)}\n\n${[table.toString(), ...more, sum, ...split].join("\n")}`;
 }
 
 /** How many replicas each node gains and loses. */

@@ -112,6 +112,16 @@ test("a removed node matters to placement while it holds replicas or votes", () 
   ]);
 });
 
+test("the status of the moves says whether groups are due to split", () => {
+  const isSplitting = (metadata: ClusterMetadata) =>
+    placementStatus(metadata, sources(), MOVE_LIMITS).isSplitting;
+  const split = { ...metadataOf(NODES), featureLevel: { ...NO_METADATA.featureLevel, level: 9 } };
+  const whole = { ...split.shards[0]!, shards: shardRange(0, 4) };
+  const settings = { ...SETTINGS, groups: "auto" as const };
+  expect(isSplitting(split)).toBeUndefined();
+  expect(isSplitting({ ...split, settings, shards: split.shards.map(() => whole) })).toBe(true);
+});
+
 test("the size of a replica is the average of its nodes, or 0 if unknown", () => {
   const loads = { n1: { shards: 4, dataBytes: 400 }, n2: { shards: 4, dataBytes: 4000 } };
   const metadata = metadataOf(NODES);

@@ -150,6 +150,7 @@ export function placementStatus(
     toCome: onePerShard(toCome.map((move) => told(move, move.reason))),
     bytes: estimate.bytes,
     seconds: estimate.seconds,
+    ...(driven.isSplitting && { isSplitting: true }),
   };
 }
 
