@@ -8,6 +8,7 @@ import { remedyIfStuck } from "../../health/removals.ts";
 import { systemVotersOf } from "../../health/system-group.ts";
 import { counted } from "../../lib/counted.ts";
 import type { CommandContext, CommandOption } from "../command.ts";
+import { snapshotLines } from "../views/snapshots.ts";
 
 export const WAIT: CommandOption = {
   flags: "--wait",
@@ -81,6 +82,8 @@ export async function untilDone(
       .filter((other) => other.status === null && other.id !== leaving)
       .map(({ id }) => id);
     warn(`waiting for ${left}${silent.length === 0 ? "" : `; no response from ${silent.join(", ")}`}`);
+    const [snapshot] = snapshotLines(status);
+    if (snapshot !== undefined) warn(snapshot);
     const remedy = remedyIfStuck(status, leaving);
     if (remedy !== undefined) warn(remedy);
   }

@@ -44,6 +44,7 @@ import { eventLoopText } from "./event-loop.ts";
 import { hasMany, shardsSummary } from "./many-shards.ts";
 import { networkText } from "./network.ts";
 import { requirementsText } from "./requirements.ts";
+import { snapshotLines } from "./snapshots.ts";
 import { memberWord } from "./state-word.ts";
 
 /** Of more moves, only the first ones are listed. */
@@ -71,6 +72,7 @@ export function statusReply(status: ClusterStatus): Reply {
         ...eventLoopText(status, look),
         ...networkText(status, look),
         ...movesText(status, look),
+        ...snapshotsText(status),
         hasMany(onePerGroup(status.shards)) ? shardsSummary(status, look) : shardsTable(status, look),
       ].join("\n\n"),
     json: () => status,
@@ -288,6 +290,11 @@ function movesText(status: ClusterStatus, look: Look): readonly string[] {
   const obstacles = obstaclesTo(status);
   const rest = obstacles === "" ? `about ${bytes(size)} in ${duration(seconds * 1000)}` : obstacles;
   return [[...table, `${count}; ${rest}`].join("\n")];
+}
+
+function snapshotsText(status: ClusterStatus): readonly string[] {
+  const lines = snapshotLines(status);
+  return lines.length === 0 ? [] : [lines.slice(0, MOVES_SHOWN_MAX).join("\n")];
 }
 
 /** Which moves can't go on, and why; empty: none is known. */

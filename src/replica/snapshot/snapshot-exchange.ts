@@ -9,7 +9,7 @@ import type { GroupSpace } from "./group-space.ts";
 import type { SnapshotSizes } from "./snapshot-format.ts";
 import type { SnapshotHead } from "./snapshot-head.ts";
 import { SnapshotReceiver, type WholeSnapshot } from "./snapshot-receiver.ts";
-import { type SenderDependencies, SnapshotSender } from "./snapshot-sender.ts";
+import { type SenderDependencies, type SnapshotProgress, SnapshotSender } from "./snapshot-sender.ts";
 import type { StreamBudget } from "./stream-budget.ts";
 
 export interface ExchangeDependencies {
@@ -209,6 +209,10 @@ export class SnapshotExchange {
   stopSending(): void {
     this.#waiting = [];
     for (const sender of [...this.#senders]) this.#end(sender);
+  }
+
+  get progress(): SnapshotProgress[] {
+    return this.#senders.map(({ progress }) => progress);
   }
 
   /** Whether streams are in progress or waiting, so that `tick` must be called. */

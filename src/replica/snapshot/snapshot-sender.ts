@@ -1,4 +1,5 @@
 import type { LogIndex, NodeId, Term } from "../../../protocol/ids.ts";
+import type { ShardStatus } from "../../../protocol/messages.ts";
 import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../lib/assert.ts";
 import { xxh32 } from "../../lib/hash.ts";
@@ -20,6 +21,8 @@ const RESEND_MS_MAX = 4000;
 /** Beyond this round trip, the window grows in proportion, so that distance does not lower the rate. */
 const WINDOW_ROUND_TRIP_MS = 20;
 const WINDOW_TIMES_MAX = 4;
+
+export type SnapshotProgress = NonNullable<ShardStatus["snapshots"]>[number];
 
 export interface SenderDependencies {
   readonly self: NodeId;
@@ -70,6 +73,7 @@ export class SnapshotSender {
   /** Parts that are sent and not acknowledged, oldest first. */
   #window: SnapshotPart[] = [];
   #windowBytes = 0;
+  #sentBytes = 0;
   #sentMs: number;
   #progressMs: number;
   #tickedMs: number;
@@ -95,6 +99,10 @@ export class SnapshotSender {
   /** Whether the receiver has the whole snapshot. */
   get isDone(): boolean {
     return this.#ended && this.#window.length === 0;
+  }
+
+  get progress(): SnapshotProgress {
+    return { node: this.to, sentBytes: this.#sentBytes, sentShards: this.#offset };
   }
 
   get hasMetDamage(): boolean {
@@ -134,6 +142,7 @@ export class SnapshotSender {
       };
       this.#window.push(part);
       this.#windowBytes += data.length;
+      this.#sentBytes += data.length;
       this.#send(part);
       if (this.#iterators[this.#offset]?.shouldYield) return;
     }
