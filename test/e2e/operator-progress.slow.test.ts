@@ -12,14 +12,15 @@ async function load(client: RespClient, count: number, valueBytes: number): Prom
     );
 }
 
-test("the first INFO keyspace after a crash includes the writes that the node must replay", async () => {
-  await withCluster({ nodes: 1, shards: "default" }, async ({ nodes: [node] }) => {
+test.each([1, 3])("the first INFO keyspace after a crash of %d nodes has the last writes", async (count) => {
+  await withCluster({ nodes: count, shards: "default" }, async ({ nodes }) => {
+    const node = nodes.at(-1);
     using writer = await RespClient.connect(node!.port);
     await load(writer, 50_000, 200);
     await writer.call("SELECT", "7");
     await writer.call("SET", "last", "1");
-    await node!.kill();
-    await node!.start();
+    await Promise.all(nodes.map((each) => each.kill()));
+    await Promise.all(nodes.map((each) => each.start()));
     using client = await RespClient.connect(node!.port);
     await eventually("the node answers", async () => (await client.call("PING")).includes("PONG"));
     expect(await client.call("INFO", "keyspace")).toMatch(/db0:keys=\d+,.*db7:keys=1,/s);
