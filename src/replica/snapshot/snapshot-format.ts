@@ -28,7 +28,8 @@ export interface SnapshotSizes {
 }
 
 export const DEFAULT_SNAPSHOT_SIZES: SnapshotSizes = {
-  partBytes: 128 * 1024,
+  // A busy link cuts frames above 64 KiB into pieces, which the receiver must copy into a new buffer.
+  partBytes: 48 * 1024,
   windowBytes: 1024 * 1024,
   giveUpMs: 30_000,
 };
