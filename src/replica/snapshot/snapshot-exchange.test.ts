@@ -271,7 +271,7 @@ describe("a receiver", () => {
   });
 
   test("joins a head of several parts, also without entries", () => {
-    const dump = "x".repeat(300_000);
+    const dump = "x".repeat(2.5 * sizes.partBytes);
     const sent: SnapshotPart[] = [];
     const sender = new SnapshotSender({
       largeBytes: LARGE_BYTES,
