@@ -14,9 +14,10 @@ const KEY_MS = 1;
 const SHARES_MS = 10;
 
 test.each([
-  ["and not at the pace of a background job", false],
-  ["also while a search waits for it", true],
-])("a large write is indexed over several turns, %s", async (_, isSearched) => {
+  ["and not at the pace of a background job", "nothing"],
+  ["also while a search waits for it", "search"],
+  ["which slow down a writer that adds to the backlog", "write"],
+])("a large write is indexed over several turns, %s", async (_, next) => {
   const clock = pushableClock();
   const { node, port } = (await startMemoryNodes(1, { clock }))[0]!;
   try {
@@ -42,13 +43,22 @@ test.each([
       host.time.charge(1000 * KEY_MS);
       indexChange.call(this);
     });
-    await redis.run("EVAL", `for i = 1, ${KEYS} do redis.call('hset', 'k' .. i, 'n', i) end`, "0");
-    if (isSearched) await redis.run("FT.SEARCH i * LIMIT 0 0");
-    await eventually("all keys are indexed", () => indexed.mock.calls.length >= KEYS);
+    let written = 0;
+    const write = () => {
+      const script = `for i = ${written + 1}, ${written + KEYS} do redis.call('hset', 'k' .. i, 'n', i) end`;
+      written += KEYS;
+      return redis.run("EVAL", script, "0");
+    };
+    await write();
+    if (next === "search") await redis.run("FT.SEARCH i * LIMIT 0 0");
+    if (next === "write") await write();
+    await eventually("all keys are indexed", () => indexed.mock.calls.length >= written);
     expect(inTurnMax * KEY_MS).toBeLessThanOrEqual(OVERRUN_MS_MAX + SHARES_MS);
-    expect(longTurns).toBe(2);
+    if (next === "write") expect(longTurns).toBeGreaterThanOrEqual((KEYS * KEY_MS) / OVERRUN_MS_MAX);
+    else expect(longTurns).toBe(2);
     // The background job gets only a fraction of an equal share. A waiting search has a share of its own.
-    if (!isSearched) expect(host.time.measuredMs(WORK.applying)).toBeGreaterThan(0.5 * KEYS * KEY_MS);
+    if (next !== "search")
+      expect(host.time.measuredMs(WORK.applying)).toBeGreaterThan(0.5 * written * KEY_MS);
   } finally {
     await node.stop();
   }

@@ -106,6 +106,8 @@ export class NodeIndexes {
   #hasNewDebts = false;
   #hasOldDebts = false;
   #overrunsLeft = 0;
+  /** The unpaid steps of writes that found a backlog. Payments overrun until these are paid. */
+  #urgentSteps = 0;
   #isWorking = false;
   #isStopped = false;
   /**
@@ -300,6 +302,7 @@ export class NodeIndexes {
     if (part.debt === 0) this.#indebted.add(part);
     part.debt += STEPS_PER_CHANGE;
     this.#overrunsLeft = OVERRUNS_PER_WRITE;
+    if (this.#hasOldDebts) this.#urgentSteps += STEPS_PER_CHANGE;
     if (!this.#hasNewDebts) this.#deps.env.clock.endOfTurn(this.#payNewDebts);
     this.#hasNewDebts = true;
   }
@@ -311,14 +314,17 @@ export class NodeIndexes {
    */
   #payDebts(): void {
     const { time } = this.#deps.host;
-    const endMs = time.countedMs(WORK.applying) + (this.#overrunsLeft-- > 0 ? OVERRUN_MS_MAX : time.shareMs);
+    const mayOverrun = this.#overrunsLeft-- > 0 || this.#urgentSteps > 0;
+    const endMs = time.countedMs(WORK.applying) + (mayOverrun ? OVERRUN_MS_MAX : time.shareMs);
     let hasRest = false;
     time.run(WORK.applying, () => {
       for (const part of this.#indebted) {
         while (part.debt > 0 && time.countedMs(WORK.applying) < endMs) {
           const cost = this.#needsUpkeep(part) ? this.#stepQuietly(part) : BLOCKED;
           part.debt = cost === BLOCKED ? 0 : part.debt - 1;
-          if (cost !== BLOCKED) time.charge(cost);
+          if (cost === BLOCKED) continue;
+          time.charge(cost);
+          if (this.#urgentSteps > 0) this.#urgentSteps--;
         }
         this.#account(part);
         if (part.debt > 0) continue;
@@ -327,6 +333,7 @@ export class NodeIndexes {
       }
     });
     if (hasRest) this.#startWork();
+    if (this.#indebted.size === 0) this.#urgentSteps = 0;
     if (this.#indebted.size === 0 || this.#hasOldDebts) return;
     this.#hasOldDebts = true;
     time.defer(WORK.applying, this.#payOldDebts);
