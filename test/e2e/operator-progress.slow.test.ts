@@ -27,6 +27,24 @@ test.each([1, 3])("the first INFO keyspace after a crash of %d nodes has the las
   });
 });
 
+test("INFO keyspace waits for the replay again if an earlier wait has timed out", async () => {
+  const spec = { nodes: 3, shards: "default", flags: ["--request-timeout-ms", "8000"] } as const;
+  await withCluster(spec, async ({ nodes }) => {
+    const [node, ...others] = nodes;
+    using writer = await RespClient.connect(node!.port);
+    await load(writer, 50_000, 200);
+    await writer.call("SELECT", "7");
+    await writer.call("SET", "last", "1");
+    await Promise.all(nodes.map((each) => each.kill()));
+    await node!.start();
+    using client = await RespClient.connect(node!.port);
+    await eventually("the node answers", async () => (await client.call("PING")).includes("PONG"));
+    expect(await client.call("INFO", "keyspace")).toContain("# Keyspace");
+    await Promise.all(others.map((each) => each.start()));
+    expect(await client.call("INFO", "keyspace")).toMatch(/db0:keys=\d+,.*db7:keys=1,/s);
+  });
+});
+
 test("status shows how much of a snapshot the leader has sent", async () => {
   const spec = { nodes: 3, shards: "default", flags: ["--move-mib-per-second", "1"] } as const;
   await withCluster(spec, async (cluster) => {

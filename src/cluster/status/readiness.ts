@@ -75,6 +75,11 @@ export class ReadinessCheck {
     return this.#obstacle() === undefined;
   }
 
+  /** Whether waiting may let the node catch up. */
+  get isCatchingUp(): boolean {
+    return !this.#isStopping && !this.hasCaughtUp;
+  }
+
   check(): Readiness {
     const reason =
       this.#obstacle() ?? (this.#awaitsIndexes() ? "the node is building its search indexes" : undefined);

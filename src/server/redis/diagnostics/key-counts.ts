@@ -48,8 +48,8 @@ const SAMPLED_SHARDS = 3;
  */
 export class KeyCounts implements DatabaseCounts {
   readonly #server: CountedServer;
-  readonly #hasCaughtUp: () => boolean;
-  #catchingUp: Promise<void> | undefined;
+  readonly #isCatchingUp: () => boolean;
+  #hasReplayed = false;
   #counts: readonly DatabaseCount[] = [];
   #counting: Promise<void> | undefined;
   /** The count that starts when the current one ends. */
@@ -59,10 +59,12 @@ export class KeyCounts implements DatabaseCounts {
   #listing: Promise<void> | undefined;
   /** Unset until the first listing has ended. */
   #nextListingMs: number | undefined;
+  /** Whether a listing has ended that began after the replay. */
+  #hasFullList = false;
 
-  constructor(server: CountedServer, hasCaughtUp: () => boolean) {
+  constructor(server: CountedServer, isCatchingUp: () => boolean) {
     this.#server = server;
-    this.#hasCaughtUp = hasCaughtUp;
+    this.#isCatchingUp = isCatchingUp;
   }
 
   get cached(): readonly DatabaseCount[] {
@@ -71,8 +73,7 @@ export class KeyCounts implements DatabaseCounts {
 
   async latest(needsList = false): Promise<readonly DatabaseCount[]> {
     const { clock, limits } = this.#server;
-    this.#catchingUp ??= this.#untilCaughtUp();
-    if (needsList) await this.#catchingUp;
+    if (needsList) await this.#untilReplayed();
     if (this.#isFast) {
       await this.#within(WAIT_MS, this.#newCount(), () => (this.#isFast &&= this.#counting === undefined));
     } else {
@@ -80,7 +81,7 @@ export class KeyCounts implements DatabaseCounts {
       const isDue = clock.nowMs() >= (this.#nextListingMs ?? Number.POSITIVE_INFINITY);
       await this.#within(SHORT_WAIT_MS, Promise.all([this.#counting, isDue && this.#list()]));
     }
-    if (needsList && this.#nextListingMs === undefined) await this.#within(limits.forwardMsMax, this.#list());
+    if (needsList && !this.#hasFullList) await this.#within(limits.forwardMsMax, this.#listAnew());
     return this.#counts;
   }
 
@@ -92,12 +93,18 @@ export class KeyCounts implements DatabaseCounts {
 
   /**
    * Counts read the node's own replicas, which after a crash lack the last writes until they have replayed
-   * their logs. The wait has a limit, because a node without a majority never catches up.
+   * their logs.
    */
-  async #untilCaughtUp(): Promise<void> {
+  #isReplayed(): boolean {
+    this.#hasReplayed ||= !this.#isCatchingUp();
+    return this.#hasReplayed;
+  }
+
+  /** The wait has a limit, because a node without a majority never catches up. */
+  async #untilReplayed(): Promise<void> {
     const { clock, limits } = this.#server;
     const endMs = clock.nowMs() + limits.forwardMsMax;
-    while (!this.#hasCaughtUp() && clock.nowMs() < endMs)
+    while (!this.#isReplayed() && clock.nowMs() < endMs)
       await new Promise<void>((resolve) => clock.timer(CATCH_UP_POLL_MS, resolve));
   }
 
@@ -130,11 +137,12 @@ export class KeyCounts implements DatabaseCounts {
   async #countAll(): Promise<void> {
     const { clock, log } = this.#server;
     if (this.#nextListingMs === undefined) await this.#list();
+    const isFull = this.#isReplayed();
     const startedMs = clock.nowMs();
     try {
       const counts: DatabaseCount[] = [];
       for (const keyspace of await this.#databases()) counts.push(await this.#count(keyspace));
-      this.#counts = counts.filter(({ keys }) => keys > 0);
+      if (isFull || !this.#hasFullList) this.#counts = counts.filter(({ keys }) => keys > 0);
     } catch (error) {
       log.debug("cannot count the keys now", { error });
       await this.#list();
@@ -150,9 +158,15 @@ export class KeyCounts implements DatabaseCounts {
     return this.#listing;
   }
 
+  /** The listing in progress may have begun before the end of the replay. */
+  async #listAnew(): Promise<void> {
+    await this.#listing;
+    if (!this.#hasFullList) await this.#list();
+  }
+
   async #listAll(): Promise<void> {
     const { clock, log } = this.#server;
-    await this.#catchingUp;
+    const isFull = this.#isReplayed();
     const startedMs = clock.nowMs();
     const report = (error: unknown): void => log.debug("cannot list the databases now", { error });
     try {
@@ -166,6 +180,7 @@ export class KeyCounts implements DatabaseCounts {
     // The first listing meets empty caches, so its duration says little about the next.
     const restMs = this.#nextListingMs === undefined ? 0 : REST_FACTOR * (endedMs - startedMs);
     this.#nextListingMs = endedMs + restMs;
+    this.#hasFullList = isFull;
     this.#listing = undefined;
   }
 

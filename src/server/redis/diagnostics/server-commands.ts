@@ -29,8 +29,9 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
         "or more. A recently overwritten key may count several times. Use `DBSIZE` for the exact number.",
       "After many deletions, `keys` is an estimate until compaction has removed the deleted values. For a " +
         "large leaderless database, the estimate may be far too low. Just after a node has started, " +
-        "`INFO` may omit a database unless the command names the section `keyspace`. That form waits up to 5 " +
-        "seconds for the node to catch up with its log. Until the first count has ended, `avg_ttl` is 0.",
+        "`INFO` may omit a database unless the command names the section `keyspace`. That form waits " +
+        "for the node to catch up with its log, for up to 5 seconds or `--request-timeout-ms`, whichever is " +
+        "longer. After that, it may omit a database too. Until the first count has ended, `avg_ttl` is 0.",
       "With more than 64 keys, `expires` and `avg_ttl` are estimates. With more than 64 hashes, " +
         "`subexpiry` is an estimate.",
       "`INFO keyspace` returns the previous counts if counting takes more than half a second, and inside a " +
