@@ -45,6 +45,40 @@ test("INFO keyspace waits for the replay again if an earlier wait has timed out"
   });
 });
 
+/** Longer than a test may take, so that a needless wait for the replay fails the test. */
+const ENDLESS_WAIT = ["--request-timeout-ms", "600000"];
+
+test("INFO keyspace does not wait on a node that had caught up before it lost its majority", async () => {
+  await withCluster({ nodes: 3, shards: "default", flags: ENDLESS_WAIT }, async (cluster) => {
+    const [node, ...others] = cluster.nodes;
+    const admin = await cluster.connect();
+    const isReady = async (): Promise<boolean> =>
+      (await admin.status({ scope: "node", address: node!.address })).readiness!.isReady;
+    using client = await RespClient.connect(node!.port);
+    await client.call("SET", "key", "1");
+    await client.call("GET", "key");
+    await eventually("the node is ready", isReady);
+    await Promise.all(others.map((each) => each.kill()));
+    await eventually("the node misses its majority", async () => !(await isReady()));
+    expect(await client.call("INFO", "keyspace")).toContain("# Keyspace");
+  });
+});
+
+test("a stop ends the wait of INFO keyspace for the replay", async () => {
+  await withCluster({ nodes: 3, shards: "default", flags: ENDLESS_WAIT }, async ({ nodes }) => {
+    const [node] = nodes;
+    await Promise.all(nodes.map((each) => each.kill()));
+    await node!.start();
+    using client = await RespClient.connect(node!.port);
+    await eventually("the node answers", async () => (await client.call("PING")).includes("PONG"));
+    // The reply to PING shows that the node has read both commands.
+    client.raw.write(Buffer.from("PING\r\nINFO keyspace\r\n"));
+    expect(await client.next()).toBe("+PONG");
+    const [reply] = await Promise.all([client.next(), node!.kill("SIGTERM")]);
+    expect(reply).toContain("# Keyspace");
+  });
+});
+
 test("status shows how much of a snapshot the leader has sent", async () => {
   const spec = { nodes: 3, shards: "default", flags: ["--move-mib-per-second", "1"] } as const;
   await withCluster(spec, async (cluster) => {

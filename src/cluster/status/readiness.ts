@@ -42,6 +42,7 @@ export class ReadinessCheck {
   readonly #deps: ReadinessDependencies;
   /** When each replica last had all committed entries. */
   readonly #currentAtMs = new WeakMap<Replica, number>();
+  #wasCaughtUp = false;
   #wasReady = false;
   #isStopping = false;
 
@@ -55,6 +56,7 @@ export class ReadinessCheck {
   observe(): void {
     const nowMs = this.#deps.clock.nowMs();
     for (const shard of this.#deps.host.replicas) this.#observe(shard, nowMs);
+    this.#wasCaughtUp ||= this.hasCaughtUp;
   }
 
   /** The node has begun to stop. */
@@ -75,9 +77,10 @@ export class ReadinessCheck {
     return this.#obstacle() === undefined;
   }
 
-  /** Whether waiting may let the node catch up. */
+  /** Whether the node has never caught up since its start, and waiting may let it do so. */
   get isCatchingUp(): boolean {
-    return !this.#isStopping && !this.hasCaughtUp;
+    this.#wasCaughtUp ||= this.#wasReady || this.hasCaughtUp;
+    return !this.#isStopping && !this.#wasCaughtUp;
   }
 
   check(): Readiness {

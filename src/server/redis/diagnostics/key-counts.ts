@@ -48,8 +48,11 @@ const SAMPLED_SHARDS = 3;
  */
 export class KeyCounts implements DatabaseCounts {
   readonly #server: CountedServer;
+  /**
+   * Counts read the node's own replicas, which after a crash lack the last writes until they have replayed
+   * their logs.
+   */
   readonly #isCatchingUp: () => boolean;
-  #hasReplayed = false;
   #counts: readonly DatabaseCount[] = [];
   #counting: Promise<void> | undefined;
   /** The count that starts when the current one ends. */
@@ -91,20 +94,11 @@ export class KeyCounts implements DatabaseCounts {
     return (await this.#within(WAIT_MS, this.#estimate(ranges, database)))?.bytes;
   }
 
-  /**
-   * Counts read the node's own replicas, which after a crash lack the last writes until they have replayed
-   * their logs.
-   */
-  #isReplayed(): boolean {
-    this.#hasReplayed ||= !this.#isCatchingUp();
-    return this.#hasReplayed;
-  }
-
   /** The wait has a limit, because a node without a majority never catches up. */
   async #untilReplayed(): Promise<void> {
     const { clock, limits } = this.#server;
     const endMs = clock.nowMs() + limits.forwardMsMax;
-    while (!this.#isReplayed() && clock.nowMs() < endMs)
+    while (this.#isCatchingUp() && clock.nowMs() < endMs)
       await new Promise<void>((resolve) => clock.timer(CATCH_UP_POLL_MS, resolve));
   }
 
@@ -137,7 +131,7 @@ export class KeyCounts implements DatabaseCounts {
   async #countAll(): Promise<void> {
     const { clock, log } = this.#server;
     if (this.#nextListingMs === undefined) await this.#list();
-    const isFull = this.#isReplayed();
+    const isFull = !this.#isCatchingUp();
     const startedMs = clock.nowMs();
     try {
       const counts: DatabaseCount[] = [];
@@ -166,7 +160,7 @@ export class KeyCounts implements DatabaseCounts {
 
   async #listAll(): Promise<void> {
     const { clock, log } = this.#server;
-    const isFull = this.#isReplayed();
+    const isFull = !this.#isCatchingUp();
     const startedMs = clock.nowMs();
     const report = (error: unknown): void => log.debug("cannot list the databases now", { error });
     try {
