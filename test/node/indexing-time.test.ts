@@ -26,9 +26,11 @@ test.each([
     await redis.run("FT.CREATE i SCHEMA n NUMERIC");
     await eventually("the index is built", () => searches.indexes.status?.building === 0);
     const { indexChange } = GroupIndex.prototype;
-    let [inTurn, inTurnMax, longTurns] = [0, 0, 0];
+    let [inTurn, inTurnMax, longTurns, firstKeyMs] = [0, 0, 0, 0];
+    const { endOfTurn, nowMs } = clock;
+    // While a turn indexes keys, only their time counts. Otherwise a busy machine would end the turn early.
+    clock.nowMs = () => (inTurn === 0 ? nowMs() : firstKeyMs + inTurn * KEY_MS);
     // The system's clock reads the sockets after each callback that has taken long.
-    const { endOfTurn } = clock;
     clock.endOfTurn = (callback) =>
       endOfTurn(() => {
         inTurn = 0;
@@ -37,6 +39,7 @@ test.each([
     using indexed = spyOn(GroupIndex.prototype, "indexChange").mockImplementation(function (
       this: GroupIndex,
     ) {
+      if (inTurn === 0) firstKeyMs = nowMs();
       inTurnMax = Math.max(inTurnMax, ++inTurn);
       if (inTurn * KEY_MS === 2 * SHARES_MS) longTurns++;
       clock.push(KEY_MS);
