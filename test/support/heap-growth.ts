@@ -10,3 +10,12 @@ export function heapGrowth(work: () => void): number {
   work();
   return heapBytes() - before;
 }
+
+/**
+ * The least growth of the heap in three runs of `work`. A leak shows in every run. The runtime can also keep
+ * an earlier version of a `Map` alive for a while, and with it all later versions, which adds megabytes to
+ * one run.
+ */
+export function steadyHeapGrowth(work: () => void): number {
+  return Math.min(heapGrowth(work), heapGrowth(work), heapGrowth(work));
+}

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { heapGrowth } from "../../../test/support/heap-growth.ts";
+import { steadyHeapGrowth } from "../../../test/support/heap-growth.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
@@ -34,7 +34,7 @@ test("watching known keys again and again after an eviction takes no memory", ()
   watchOthers(watched);
   const token = watched.watch(KEY, true);
   const keys = Array.from({ length: 10_000 }, (_, i) => utf8(`other${7000 + i}`));
-  const grownBytes = heapGrowth(() => {
+  const grownBytes = steadyHeapGrowth(() => {
     for (let round = 0; round < 50; round++) for (const key of keys) watched.watch(key, true);
   });
   expect(grownBytes).toBeLessThan(4 << 20);
