@@ -1,4 +1,4 @@
-# Build from the root of the repository: docker build -f deploy/Dockerfile -t flotilla:0.9.0 .
+# Build from the root of the repository: docker build -f deploy/Dockerfile -t flotilla:0.10.0 .
 FROM oven/bun:1.4.4 AS build
 WORKDIR /source
 COPY package.json bun.lock bunfig.toml tsconfig.json ./

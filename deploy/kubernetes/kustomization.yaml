@@ -13,4 +13,4 @@ images:
   # Replace newName with the image that you built from deploy/Dockerfile.
   - name: flotilla
     newName: registry.example/flotilla
-    newTag: 0.9.0
+    newTag: 0.10.0

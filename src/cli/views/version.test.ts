@@ -23,7 +23,7 @@ test("version shows the client, the nodes, and what an upgrade waits for", () =>
   const reply = versionReply(statusOf({ n1: "0.2.0", n2: "0.1.0", n3: null }, { featureLevel: 1, upgrade }));
   expect(`\n${reply.text(PLAIN)}\n`).toMatchInlineSnapshot(`
     "
-    client: Flotilla 0.9.0 (feature level 9)
+    client: Flotilla 0.10.0 (feature level 10)
     cluster: feature level 1
     upgrade incomplete: waits for n2 (0.1.0), n3 (unknown version) to run 0.2.0; the cluster stays at feature level 1 until then
 
