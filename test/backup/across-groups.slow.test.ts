@@ -2,8 +2,6 @@
 import { expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { shardId } from "../../protocol/ids.ts";
-import { shardRange } from "../../protocol/shard-range.ts";
 import { type Backup, findBackup } from "../../src/backup/format/backups.ts";
 import { writeJson } from "../../src/backup/format/json-file.ts";
 import { ARCHIVE_FILE, segmentName } from "../../src/backup/format/manifest.ts";
@@ -11,7 +9,6 @@ import { restore } from "../../src/backup/restore/restore.ts";
 import { ClusterSource } from "../../src/backup/take/cluster-source.ts";
 import { follow } from "../../src/backup/take/follow.ts";
 import { verifyAll } from "../../src/backup/verify-all.ts";
-import { CHANGES, VALUE } from "../../src/client/answers.ts";
 import { connect } from "../../src/client/client.ts";
 import { Client } from "../../src/client/cluster-client.ts";
 import { backupJob, openTarget, savedStrings, TestStore, takeBackup } from "../support/backups.ts";
@@ -143,34 +140,6 @@ test("a restore into a cluster that has used the coordinator undoes a flush acro
   expect(await restored.balances()).toEqual(["-1", "1"]);
   await restored.transfer();
   expect(await restored.balances()).toEqual(["-2", "2"]);
-});
-
-test("the requests of version 0.3.0 are refused only after a step that it would have refused", async () => {
-  await using node = await startNode();
-  const runner = Client.runnerOf(node.client);
-  const shard = shardId(0);
-  const outcomes = async (): Promise<readonly unknown[]> => {
-    await node.balances();
-    const { index } = (await (await ClusterSource.open(backupJob(), runner)).positions())[0]!;
-    const from = { shards: shardRange(shard), index, offset: 0 };
-    const requests = [
-      runner.run({ kind: "openBackup", shard, stream: runner.drawToken(), forwarded: false }, VALUE, "any"),
-      runner.run(
-        { kind: "changes", history: "", from, filters: undefined, waitMs: 0, isFallback: false },
-        CHANGES,
-        "any",
-      ),
-    ];
-    return (await Promise.allSettled(requests)).map(
-      (result) => result.status === "fulfilled" || result.reason.message,
-    );
-  };
-  await node.redis.pipeline([["MSET", A, "1", D, "1"], ["INCR", A], ["INCR", D], ["DEL", A, D], ["FLUSHDB"]]);
-  await node.multi(["GET", A], ["GET", D]);
-  expect(await outcomes()).toEqual([true, true]);
-  await node.transfer();
-  const advice = expect.stringContaining("take backups with version 0.4.0 or later");
-  expect(await outcomes()).toEqual([advice, advice]);
 });
 
 test("a watcher gets each group's part as one transaction, with the deadlines of its keys", async () => {

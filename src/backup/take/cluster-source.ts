@@ -1,9 +1,8 @@
 import { decodeObject } from "../../../protocol/cbor-object.ts";
-import { BACKUP_LEASE_MS, OLD_BACKUP_PROGRAM } from "../../../protocol/client/backup-requests.ts";
-import { levelOf } from "../../../protocol/features.ts";
+import { BACKUP_LEASE_MS } from "../../../protocol/client/backup-requests.ts";
 import { type KeyspaceId, logIndex, type NodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { SLOTS } from "../../../protocol/limits.ts";
-import { node, optional, record, text } from "../../../protocol/schema.ts";
+import { node, record, text } from "../../../protocol/schema.ts";
 import { BOOLEAN, ENTRIES, VALUE } from "../../client/answers.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import type { Route } from "../../client/pending-request.ts";
@@ -42,10 +41,10 @@ const versionSchema = record<CatalogVersion>({
   history: text,
   catalog: catalogSchema,
 });
-const openedSchema = record<GroupHead & { readonly node: NodeId; readonly window?: number }>({
+const openedSchema = record<GroupHead & { readonly node: NodeId; readonly window: number }>({
   ...GROUP_HEAD_FIELDS,
   node,
-  window: optional(count),
+  window: count,
 });
 
 /** The cluster that is being backed up. */
@@ -53,8 +52,6 @@ export class ClusterSource {
   readonly runner: RequestRunner;
   readonly clusterId: string;
   readonly #job: Job;
-  /** Empty until a node has asked for it. */
-  #batchFields: { readonly knowsBatches?: true } = {};
 
   private constructor(job: Job, runner: RequestRunner, clusterId: string) {
     this.#job = job;
@@ -64,20 +61,9 @@ export class ClusterSource {
     runner.overdueMsMax = BACKUP_LEASE_MS;
   }
 
-  /** Fails at once if the user may not take a backup, or the cluster cannot. */
+  /** Fails at once if the user may not take a backup. */
   static async open(job: Job, runner: RequestRunner): Promise<ClusterSource> {
-    try {
-      return new ClusterSource(job, runner, (await readCatalog(runner, undefined))!.clusterId);
-    } catch (cause) {
-      // Collections and backups have the same feature level.
-      if (runner.hasCollections) throw cause;
-      const { level, since } = levelOf("backups");
-      throw new JobError(
-        "UNAVAILABLE",
-        `a backup needs feature level ${level}: upgrade all nodes to ${since} or later`,
-        { cause },
-      );
-    }
+    return new ClusterSource(job, runner, (await readCatalog(runner, undefined))!.clusterId);
   }
 
   get shards(): number {
@@ -100,12 +86,7 @@ export class ClusterSource {
 
   /** For reading all changes. */
   feed(waitMs: number): FeedSource {
-    const feed = feedSources(this.runner)();
-    const changes: FeedSource["changes"] = (request, isBusy) =>
-      this.runner.features.isActive("largeValues")
-        ? feed.changes({ ...request, knowsBatches: true, knowsLargeRecords: true }, isBusy)
-        : this.#withBatches(request, (sent) => feed.changes(sent, isBusy));
-    return { ...feed, waitMs, changes };
+    return { ...feedSources(this.runner)(), waitMs };
   }
 
   /** Where the log of each group continues now. */
@@ -124,11 +105,9 @@ export class ClusterSource {
     const { runner } = this;
     const [route, stream] = [this.#routeTo(shard), runner.drawToken()];
     const opened = await this.#persist(() =>
-      this.#withBatches({ kind: "openBackup", shard, stream, forwarded: false } as const, (request) =>
-        runner.run(request, VALUE, route),
-      ),
+      runner.run({ kind: "openBackup", shard, stream, forwarded: false }, VALUE, route),
     );
-    const { node, window = 1, ...head } = openedSchema(decodeObject(opened!), "snapshot");
+    const { node, window, ...head } = openedSchema(decodeObject(opened!), "snapshot");
     const release = { kind: "readBackup", node, stream, part: undefined } as const;
     let isNodeSilent = false;
     const noteFailure = (): void => {
@@ -176,17 +155,6 @@ export class ClusterSource {
       await this.runner.run({ kind: "recordBackup", timeMs, forwarded: false }, BOOLEAN, "any");
     } catch (error) {
       this.#job.warn(`warning: the cluster has not recorded the backup's time: ${(error as Error).message}`);
-    }
-  }
-
-  /** See `OLD_BACKUP_PROGRAM`. */
-  async #withBatches<Request, T>(request: Request, send: (request: Request) => Promise<T>): Promise<T> {
-    try {
-      return await send({ ...request, ...this.#batchFields });
-    } catch (error) {
-      if (!(error instanceof FlotillaError && error.code === OLD_BACKUP_PROGRAM.error)) throw error;
-      this.#batchFields = { knowsBatches: true };
-      return await send({ ...request, ...this.#batchFields });
     }
   }
 

@@ -6,14 +6,12 @@
 import { encodeObject } from "../../../protocol/cbor-object.ts";
 import {
   BACKUP_WINDOW,
-  OLD_BACKUP_PROGRAM,
   type OpenBackup,
   type ReadRecords,
 } from "../../../protocol/client/backup-requests.ts";
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import type { RequestTo } from "../../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
-import type { Features } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { keyAfter } from "../../../protocol/key-after.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
@@ -35,7 +33,7 @@ import { BackupStreams, type BackupStreamsDependencies } from "./backup-streams.
 export interface BackupServiceDependencies extends BackupStreamsDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer" | "endOfTurn">;
   readonly self: NodeId;
-  readonly features: Features;
+  readonly features?: unknown;
   readonly host: Pick<ReplicaHost, "replicaOf" | "handover">;
   readonly leaders: Pick<LeaderHints, "leaderOf" | "refused">;
   readonly membership: Pick<Membership, "metadata">;
@@ -109,13 +107,12 @@ export class BackupService {
     replica.reads.add(request.shard, LEADERSHIP_CHECK, { reply: confirmed }, 0, clock.nowMs());
   }
 
-  #takeSnapshot(replica: Replica, { shard, stream, knowsBatches }: OpenBackup): ClientResponse {
-    const { features, host, self } = this.#deps;
+  #takeSnapshot(replica: Replica, { shard, stream }: OpenBackup): ClientResponse {
+    const { host, self } = this.#deps;
     if (host.replicaOf(shard) !== replica || !replica.isLeader) return NO_LEADER;
     if (replica.shards.first !== shard)
       return errorResponse("BAD_REQUEST", `no group begins at shard ${shard}`);
     const machine = replica.machine!;
-    if (machine.hadStrictBatch && !knowsBatches) return OLD_BACKUP_PROGRAM;
     return this.#streams.open(stream, () => {
       const { shards, appliedIndex: index, logTimeMs } = replica;
       const head: GroupHead = {
@@ -127,11 +124,7 @@ export class BackupService {
         ...replica.currentTime(),
         ...(machine.locks.changedMs !== undefined && { hasBatches: true }),
       };
-      const fields = {
-        ...head,
-        node: self,
-        ...(features.isActive("backupWindows") && { window: BACKUP_WINDOW }),
-      };
+      const fields = { ...head, node: self, window: BACKUP_WINDOW };
       return {
         opened: { kind: "value", value: new Uint8Array(encodeObject(fields)), ageMs: 0 },
         cursor: new RowCursor(replica.space!, logTimeMs),

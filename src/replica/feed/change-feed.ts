@@ -10,7 +10,6 @@
  * kept (`log/log-history.ts`).
  */
 
-import { OLD_BACKUP_PROGRAM } from "../../../protocol/client/backup-requests.ts";
 import { validateHistory } from "../../../protocol/client/feed-history.ts";
 import type { Changes, FeedPosition } from "../../../protocol/client/feed-messages.ts";
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
@@ -173,8 +172,6 @@ export class ChangeFeed {
     if (error !== undefined) return error;
     const mayServe = replica.isLeader || request.isFallback;
     if (!mayServe || replica.isInstalling || !replica.hasData) return NOT_CURRENT;
-    if (request.filters === undefined && !request.knowsBatches && replica.machine?.hadStrictBatch)
-      return OLD_BACKUP_PROGRAM;
     const log = this.#deps.logStore.group(replica.group);
     // `lastIndex` is below `appliedIndex` if the replica was removed from this node, which empties its log.
     if (from.index > replica.appliedIndex + 1 || log.lastIndex < replica.appliedIndex) return NOT_CURRENT;

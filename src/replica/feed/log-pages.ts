@@ -1,17 +1,14 @@
 /** Reads pages of changes from the applied entries of a group's log. */
 
 import { ByteWriter } from "../../../protocol/cbor.ts";
-import { LARGE_RECORD } from "../../../protocol/client/backup-requests.ts";
 import { encodeChange } from "../../../protocol/client/feed-codec.ts";
 import type { Changes, FeedPosition, Flush } from "../../../protocol/client/feed-messages.ts";
 import { logIndex, type ShardId } from "../../../protocol/ids.ts";
-import { PEER_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Effects } from "../../../protocol/log/effects.ts";
 import { encodeLoggedRecord, type LoggedRecord } from "../../../protocol/log/logged-record.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
-import { DataError } from "../../data/errors.ts";
 import type { LogReader } from "../../raft/types.ts";
 import { EntryReader } from "../state/entry-codec.ts";
 import { holdsReceipts } from "../state/hidden-keyspaces.ts";
@@ -99,9 +96,6 @@ export class LogPages {
     writer.reset();
     for (const entry of entries) {
       const { index } = entry;
-      const isTooLarge = entry.data.length > PEER_FRAME_BYTES_MAX && !request.knowsLargeRecords;
-      if (isTooLarge && request.filters === undefined)
-        throw new DataError(LARGE_RECORD.error, LARGE_RECORD.message);
       const decoded = this.#decoded(log, entry);
       const skipped = index === from.index ? from.offset : 0;
       timeMs = Math.max(timeMs, decoded.timeMs);

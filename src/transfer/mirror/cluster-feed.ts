@@ -37,13 +37,11 @@ export class ClusterFeed implements Feed {
 
   private constructor(job: Job, client: Client, store: ClusterStore) {
     const source = feedSources(Client.runnerOf(client))();
-    const changes: FeedSource["changes"] = (request, isBusy) =>
-      source.changes({ ...request, knowsBatches: true, knowsLargeRecords: true }, isBusy);
     this.#job = job;
     this.#client = client;
     this.#store = store;
     // The groups of this copy stay as they are now. Requests find the groups that split from them.
-    this.#source = { ...source, waitMs: IDLE_MS, changes };
+    this.#source = { ...source, waitMs: IDLE_MS };
   }
 
   static async open(
