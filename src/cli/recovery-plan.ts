@@ -74,9 +74,6 @@ export function planRecovery(
   if (doubtful !== undefined) {
     return `${doubtful.id} does not respond, but the other nodes have not declared it dead yet. Try again in a few seconds.`;
   }
-  const old = answering.find(({ status }) => status!.shards.some(({ lastTerm }) => lastTerm === undefined));
-  if (old !== undefined)
-    return `${old.id} runs version ${old.status!.version}, which can't recover. Update it first.`;
 
   const lost = new Set(silent.map(({ id }) => id).filter(isNamed));
   const groups: RecoveredGroup[] = [];

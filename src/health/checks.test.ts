@@ -4,14 +4,14 @@ import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
 import { CHECKS } from "./checks.ts";
 
 /** The remedies for a cluster whose only group is on its first nodes. */
-function remedies({ nodes = 5, replicas = 3, level = 4, toCome = 0, draining = "", learner = "" }): string[] {
+function remedies({ nodes = 5, replicas = 3, toCome = 0, draining = "", learner = "" }): string[] {
   const ids = Array.from({ length: nodes }, (_, at) => nodeId(`n${at + 1}`));
   const copies = ids.filter((id) => id === learner);
   const lag = [...ids.slice(0, replicas), ...copies].map((node) => ({ node, entries: 0 }));
   const status = { shards: [{ shard: -1, role: "leader" }] } as unknown as NodeStatus;
   const cluster: ClusterStatus = {
     clusterId: "c",
-    featureLevel: level,
+    featureLevel: 10,
     available: 1,
     nodes: ids.map((id) => {
       const standing = id === draining ? "draining" : "member";
@@ -40,7 +40,6 @@ test.each<[string, Parameters<typeof remedies>[0], string[]]>([
   ["a spare and a drained node", { draining: "n5" }, []],
   ["spares beside five replicas", { nodes: 7, replicas: 5 }, []],
   ["new nodes to which replicas will move", { toCome: 1 }, []],
-  ["a feature level without the command", { level: 3 }, []],
 ])("advice on the number of replicas for %s", (_, cluster, expected) => {
   expect(remedies(cluster)).toEqual(expected);
 });

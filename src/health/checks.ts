@@ -13,15 +13,7 @@ import { checkDistantLeaders } from "./distant-leaders.ts";
 import { checkFailingSteps } from "./failing-steps.ts";
 import { ago, bytes, clockError, percent } from "./figures.ts";
 import { type Finding, finding } from "./finding.ts";
-import {
-  canChangeReplicas,
-  canReplace,
-  failuresSurvivedBy,
-  isAtomicAcrossGroups,
-  lowerReplicaCount,
-  saferReplicaCount,
-  WEAKER_ORDER,
-} from "./growth.ts";
+import { failuresSurvivedBy, lowerReplicaCount, saferReplicaCount, WEAKER_ORDER } from "./growth.ts";
 import { checkImport } from "./imports.ts";
 import { checkKeyspaces } from "./keyspace-sizes.ts";
 import { checkRedelivery } from "./redelivery.ts";
@@ -97,7 +89,7 @@ function unreported({ id, version }: NodeStatus, subject: string): Finding {
   );
 }
 
-function* checkNodes({ available, featureLevel, nodes }: ClusterStatus): Iterable<Finding> {
+function* checkNodes({ available, nodes }: ClusterStatus): Iterable<Finding> {
   const responding = new Set(
     nodes.filter(({ status, standing }) => status !== null && standing !== "removed").map(({ id }) => id),
   );
@@ -113,12 +105,11 @@ function* checkNodes({ available, featureLevel, nodes }: ClusterStatus): Iterabl
       continue;
     }
     if (status === null) {
-      const flag = canReplace(featureLevel) ? ` with --replaces ${id},` : "";
       // A replacement needs a majority, and `checkReplacements` reports one that has begun.
       const replace =
         available < 1 || nodes.some(({ replaces }) => replaces === id)
           ? ""
-          : ` If its disk is lost, join a new node${flag} and run: flotilla replace ${id} <new node>`;
+          : ` If its disk is lost, join a new node with --replaces ${id}, and run: flotilla replace ${id} <new node>`;
       const seen = lastSeenMs === null ? "" : `, last seen ${ago(lastSeenMs)}`;
       yield finding(
         "warning",
@@ -216,7 +207,7 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
     const draining = members.filter(({ standing }) => standing === "draining");
     const staying = withoutReplaced(members.filter(({ standing }) => standing === "member")).length;
     const lacking = replicas - staying;
-    const lower = canChangeReplicas(cluster.featureLevel) ? lowerReplicaCount(staying, replicas) : undefined;
+    const lower = lowerReplicaCount(staying, replicas);
     const damaged = members.filter(({ status }) => status !== null && isDamaged(status)).map(({ id }) => id);
     let remedy = "Fix any full disk, then wait for the replicas to catch up: flotilla status --watch";
     if (down !== "") remedy = `Start or replace ${down}, and stop no other node until then.`;
@@ -238,9 +229,7 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
       "note",
       null,
       `with ${counted(redundancy.replicas, "replica")}, one failure makes shards unavailable`,
-      canChangeReplicas(cluster.featureLevel)
-        ? `To survive a failure, ${members.length < 3 ? "add a node and " : ""}run: flotilla replicas 3`
-        : "To survive a failure, a cluster needs --replicas 3.",
+      `To survive a failure, ${members.length < 3 ? "add a node and " : ""}run: flotilla replicas 3`,
     );
   } else if (isSystemGroupAtRisk(cluster) && down !== "") {
     yield finding("warning", null, SYSTEM_GROUP_AT_RISK, `Start, replace or remove ${down}.`);
@@ -258,14 +247,8 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
  * With fewer than three replicas, `checkRedundancy` gives this advice. A node that has just joined is no
  * spare while moves are planned.
  */
-function* checkSpares({
-  featureLevel,
-  nodes,
-  outlook,
-  redundancy,
-  shards,
-}: ClusterStatus): Iterable<Finding> {
-  if (!canChangeReplicas(featureLevel) || redundancy === undefined) return;
+function* checkSpares({ nodes, outlook, redundancy, shards }: ClusterStatus): Iterable<Finding> {
+  if (redundancy === undefined) return;
   if (redundancy.replicas < 3 || redundancy.missing > 0 || outlook.underWay + outlook.toCome > 0) return;
   const running = withoutReplaced(
     nodes.filter(({ standing, status }) => standing === "member" && status !== null),
@@ -293,9 +276,7 @@ function* checkGroups(status: ClusterStatus): Iterable<Finding> {
     "note",
     null,
     "some nodes are only spares: the only Raft group is pinned, as clients use several shards atomically",
-    isAtomicAcrossGroups(status.featureLevel)
-      ? `Atomic steps across groups are slower, unless their keys share a {hash tag}. ${WEAKER_ORDER} To use all nodes, run: flotilla split`
-      : `${WEAKER_ORDER} To use all nodes, give related keys a {hash tag}, then run: flotilla split`,
+    `Atomic steps across groups are slower, unless their keys share a {hash tag}. ${WEAKER_ORDER} To use all nodes, run: flotilla split`,
   );
 }
 

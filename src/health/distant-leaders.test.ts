@@ -4,11 +4,7 @@ import { checkDistantLeaders } from "./distant-leaders.ts";
 import type { Finding } from "./finding.ts";
 
 /** The nodes lie on a line, at these round trips from its start. `null` is a node that is down. n1 leads. */
-function findings(
-  places: readonly (number | null)[],
-  own: readonly object[] = [],
-  featureLevel = 8,
-): Finding[] {
+function findings(places: readonly (number | null)[], own: readonly object[] = []): Finding[] {
   const voters = places.map((_, at) => `n${at + 1}`);
   const nodes = places.map((place, at) => ({
     standing: "member",
@@ -26,7 +22,7 @@ function findings(
             ...own[at],
           },
   }));
-  return [...checkDistantLeaders({ featureLevel, nodes } as unknown as ClusterStatus)];
+  return [...checkDistantLeaders({ nodes } as unknown as ClusterStatus)];
 }
 
 test("a distant leader is named once, with the nearest voter", () => {
@@ -68,10 +64,9 @@ test.each<[string, Parameters<typeof findings>]>([
   ],
 ])("there is no finding for %s", (_, input) => expect(findings(...input)).toEqual([]));
 
-test("the remedy depends on the priorities and the feature level", () => {
-  const remedy = (own: readonly object[], level?: number) => findings([0, 80, 82], own, level)[0]!.remedy;
+test("the remedy depends on the priorities", () => {
+  const remedy = (own: readonly object[]) => findings([0, 80, 82], own)[0]!.remedy;
   expect(remedy([{ leaderPriority: 1 }])).toContain("give n1 a lower leader-priority than n2");
   expect(remedy([{}, { leaderPriority: 1 }])).toContain("n2 has a higher leader-priority");
-  expect(remedy([])).not.toContain("upgrade");
-  expect(remedy([], 7)).toContain("finish the upgrade");
+  expect(remedy([])).toContain("--label leader-priority=1");
 });

@@ -1,7 +1,6 @@
 /** Finds leaders that are much farther from their group's majority than another voter is. */
 
 import { onePerGroup, SYSTEM_SHARD } from "../../protocol/client/shard-rows.ts";
-import { levelOf } from "../../protocol/features.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
 import { counted } from "../lib/counted.ts";
@@ -13,7 +12,7 @@ import { type Finding, finding } from "./finding.ts";
 const SAVING_MS_MIN = 10;
 
 /** The findings are notes, because the application may run beside the distant leader. */
-export function* checkDistantLeaders({ featureLevel = 1, nodes }: ClusterStatus): Iterable<Finding> {
+export function* checkDistantLeaders({ nodes }: ClusterStatus): Iterable<Finding> {
   const members = nodes.flatMap(({ standing, status }) => (standing === "member" && status) || []);
   const able = members.filter(({ readOnly, storage }) => !readOnly && !storage.slowDisk);
   for (const leader of members) {
@@ -36,7 +35,7 @@ export function* checkDistantLeaders({ featureLevel = 1, nodes }: ClusterStatus)
       "note",
       leader.id,
       `leads ${counted(distant.length, "Raft group")} far from the other voters: its round trip to a majority takes ${roundTrip(ownMs)}, and that of ${nearest.id} takes ${roundTrip(nearestMs)}`,
-      remedyFor(leader, nearest, featureLevel),
+      remedyFor(leader, nearest),
     );
   }
 }
@@ -49,15 +48,10 @@ function majorityMs(node: NodeStatus, voters: readonly NodeId[]): number {
   return times.sort((a, b) => a - b)[voters.length >> 1] ?? Number.POSITIVE_INFINITY;
 }
 
-function remedyFor(
-  { id, leaderPriority = 0 }: NodeStatus,
-  nearest: NodeStatus,
-  featureLevel: number,
-): string {
+function remedyFor({ id, leaderPriority = 0 }: NodeStatus, nearest: NodeStatus): string {
   if ((nearest.leaderPriority ?? 0) > leaderPriority)
     return `${nearest.id} has a higher leader-priority, and takes over when it has caught up, or five minutes after a transfer-leader.`;
   const unless = `Unless your application runs near ${id},`;
   if (leaderPriority > 0) return `${unless} give ${id} a lower leader-priority than ${nearest.id}.`;
-  const upgrade = featureLevel < levelOf("leaderPriority").level ? " finish the upgrade, and" : "";
-  return `${unless}${upgrade} restart ${nearest.id} and the nodes near it, one at a time, with their current labels and --label leader-priority=1.`;
+  return `${unless} restart ${nearest.id} and the nodes near it, one at a time, with their current labels and --label leader-priority=1.`;
 }

@@ -22,11 +22,6 @@ export function canChangeReplicas(featureLevel = 1): boolean {
   return featureLevel >= levelOf("coordinator").level;
 }
 
-/** Whether the cluster knows `--replaces` and `auto-split`. */
-export function canReplace(featureLevel = 1): boolean {
-  return featureLevel >= levelOf("replacements").level;
-}
-
 /** `WEAKER_ORDER` in lines that fit a terminal. */
 export const WEAKER_ORDER_LINES: readonly string[] = [
   "Several Raft groups weaken the order of pipelined commands in database 0:",
@@ -37,9 +32,8 @@ export const WEAKER_ORDER_LINES: readonly string[] = [
 export const WEAKER_ORDER: string = WEAKER_ORDER_LINES.join(" ");
 
 /** What changes for clients when the only group splits, as sentences. */
-export function costOfSplit(featureLevel: number | undefined): string {
-  const effect = isAtomicAcrossGroups(featureLevel) ? "is slower" : "fails with CROSSSLOT";
-  return `After the split, a transaction, script or atomic batch ${effect} unless its keys share a {hash tag} or are in a database from 1 to 15. ${WEAKER_ORDER}`;
+export function costOfSplit(_featureLevel?: number): string {
+  return `After the split, a transaction, script or atomic batch is slower unless its keys share a {hash tag} or are in a database from 1 to 15. ${WEAKER_ORDER}`;
 }
 
 /** How many of a group's voters may fail. */

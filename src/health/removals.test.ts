@@ -12,7 +12,7 @@ function remedies({ members = 3, down = ["n3"], holds = false, votes = false }):
     status: down.includes(id) ? null : { shards: id === "n1" ? [system] : [] },
   }));
   const shards = [{ lag: holds ? [{ node: "n4" }] : [] }];
-  const status = { featureLevel: 5, nodes, shards, redundancy: { replicas: 3 } } as unknown as ClusterStatus;
+  const status = { nodes, shards, redundancy: { replicas: 3 } } as unknown as ClusterStatus;
   return Array.from(checkRemovals(status), ({ remedy }) => remedy);
 }
 

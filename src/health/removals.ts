@@ -5,7 +5,6 @@
 
 import type { ClusterStatus } from "../../protocol/messages.ts";
 import { type Finding, finding } from "./finding.ts";
-import { canReplace } from "./growth.ts";
 import { withoutReplaced } from "./replacements.ts";
 import { systemVotersOf } from "./system-group.ts";
 
@@ -30,7 +29,7 @@ export function remedyIfStuck(status: ClusterStatus, node: string): string | und
 }
 
 /** How to get a member that can take the place of `node`; `undefined` if no member is down. */
-export function howToRelieve({ featureLevel, nodes }: ClusterStatus, node: string): string | undefined {
+export function howToRelieve({ nodes }: ClusterStatus, node: string): string | undefined {
   const down = nodes.filter(
     ({ id, standing, status }) => id !== node && standing === "member" && status === null,
   );
@@ -43,5 +42,5 @@ export function howToRelieve({ featureLevel, nodes }: ClusterStatus, node: strin
     elsewhere.length > 0
       ? `Start ${next.id}`
       : `Stop ${node}, which uses the address of ${next.id}, and start ${next.id}`;
-  return `${start}. If ${next.id} is lost, join a new node${canReplace(featureLevel) ? ` with --replaces ${next.id}` : ""}.`;
+  return `${start}. If ${next.id} is lost, join a new node with --replaces ${next.id}.`;
 }

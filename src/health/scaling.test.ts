@@ -14,21 +14,16 @@ const IDLE: ClientLoad = {
 const BUSY = { perSecond: 9000, redisPerSecond: 9000, redisConnections: 40, oneHostPerSecond: 900 };
 const LEADER = { sentinelNamesLeader: true };
 
-/** A number is a node of an earlier version with so many clients, and `null` is a node that is down. */
-type Node = Partial<ClientLoad> | number | null;
+/** `null` is a node that is down. */
+type Node = Partial<ClientLoad> | null;
 
-function adviceFor(nodes: readonly Node[], { groups = 4, featureLevel = 6 } = {}): readonly string[] {
-  const statusOf = (node: NonNullable<Node>, id: string) =>
-    typeof node === "number"
-      ? { id, peers: [{ connected: true }], requests: { connections: node + 1 } }
-      : { id, clients: { ...IDLE, ...node } };
+function adviceFor(nodes: readonly Node[], { groups = 4 } = {}): readonly string[] {
   const cluster = {
-    featureLevel,
     redundancy: { replicas: 3 },
     shards: Array.from({ length: groups }, (_, shard) => ({ shard, leader: "n1" })),
     nodes: nodes.map((node, at) => ({
       standing: "member",
-      status: node === null ? null : statusOf(node, `n${at + 1}`),
+      status: node === null ? null : { id: `n${at + 1}`, clients: { ...IDLE, ...node } },
     })),
   } as unknown as ClusterStatus;
   return checkScaling(cluster).map(({ severity, node, remedy }) => `${severity} ${node}: ${remedy}`);
@@ -47,7 +42,6 @@ test.each<[string, Parameters<typeof adviceFor>, string]>([
     [[{ ...BUSY, ...LEADER }, LEADER, LEADER, LEADER]],
     "n1: Restart n1, n2, n3, n4 without --sentinel-master",
   ],
-  ["an upgrade", [[BUSY, 2, 0, {}], { featureLevel: 5 }], "n1: Finish the upgrade"],
 ])("the remedy for most clients on one node fits %s", (_, cluster, expected) => {
   expect(adviceFor(...cluster)).toEqual([expect.stringContaining(`note ${expected}`)]);
 });
@@ -61,7 +55,6 @@ test.each<[string, Parameters<typeof adviceFor>]>([
   ["a handful of connections", [[{ ...BUSY, redisConnections: 5 }, {}, {}, {}]]],
   ["a hot key of the client library", [[{ ...BUSY, perSecond: 90_000 }, {}, {}, {}]]],
   ["a hot key of cluster clients", [[{ ...BUSY, redirects: true }, {}, {}, {}]]],
-  ["older nodes with as many clients", [[BUSY, 40, 40, 40], { featureLevel: 5 }]],
 ])("there is no finding for %s", (_, cluster) => {
   expect(adviceFor(...cluster)).toEqual([]);
 });

@@ -5,7 +5,6 @@
 
 import { onePerGroup } from "../../protocol/client/shard-rows.ts";
 import type { ClientLoad } from "../../protocol/client/status-messages.ts";
-import { levelOf } from "../../protocol/features.ts";
 import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
 import { percent } from "./figures.ts";
 import { type Finding, finding } from "./finding.ts";
@@ -36,34 +35,24 @@ function* checkClientSpread(cluster: ClusterStatus): Iterable<Finding> {
   if (isSmallCluster(members.length, redundancy?.replicas ?? 0, onePerGroup(shards).length)) return;
   const running = cluster.nodes.flatMap(({ status }) => status ?? []);
   const total = running.reduce((sum, { clients }) => sum + (clients?.perSecond ?? 0), 0);
-  const older = running.filter(({ clients }) => clients === undefined);
-  // Older nodes do not report their load, so assume that each of their connections is a busy client.
-  const unknownConnections = older.reduce((sum, status) => sum + clientConnectionsOf(status), 0);
   for (const { id, clients } of running) {
     if (clients === undefined || clients.redirects) continue;
     const { redisConnections, redisPerSecond } = clients;
     if (redisPerSecond < REQUESTS_PER_SECOND_MIN || redisConnections < CONNECTIONS_MIN) continue;
-    const share = redisPerSecond / (total + (unknownConnections * redisPerSecond) / redisConnections);
+    const share = redisPerSecond / total;
     if (share <= 1 / 2) continue;
     yield finding(
       "note",
       id,
       `most clients are on this node: in the last minute, its Redis clients sent about ${redisPerSecond} requests a second, or ${percent(share)} of the cluster's load`,
-      `${remedyFor(cluster, running, clients)} ${SEE_SCALING}`,
+      `${remedyFor(running, clients)} ${SEE_SCALING}`,
     );
   }
 }
 
-/** The connections of a node include one from each connected peer. */
-function clientConnectionsOf({ peers, requests }: NodeStatus): number {
-  return Math.max(0, requests.connections - peers.filter(({ connected }) => connected).length);
-}
-
-function remedyFor(cluster: ClusterStatus, running: readonly NodeStatus[], load: ClientLoad): string {
+function remedyFor(running: readonly NodeStatus[], load: ClientLoad): string {
   if (2 * load.oneHostPerSecond > load.redisPerSecond)
     return "Most of these requests come from one address, such as a proxy, a NAT gateway or a single host, and Sentinel gives one address one node. Give the clients the addresses of different nodes, or use a TCP load balancer.";
-  if ((cluster.featureLevel ?? 1) < levelOf("spreadClients").level)
-    return "Finish the upgrade, and connect through Sentinel. Until all nodes are upgraded, Sentinel names the same node to all clients.";
   const naming = running.filter(({ clients }) => clients?.sentinelNamesLeader).map(({ id }) => id);
   if (naming.length > 0)
     return `Restart ${naming.join(", ")} without --sentinel-master leader, which names the same node to all clients, and connect through Sentinel.`;

@@ -5,7 +5,6 @@ import { checkProofs } from "./unproven-nodes.ts";
 test.each<[string, (string[] | undefined)[], string[]]>([
   ["no node has a secret", [undefined, undefined, undefined], []],
   ["all have the same", [[], [], []], []],
-  ["an earlier version has it, and reports nothing", [[], [], undefined], []],
   ["one has none", [["n3"], ["n3"], undefined], ["n3"]],
   ["most have none", [["n2", "n3"], undefined, undefined], ["n2", "n3"]],
   ["one has another", [["n3"], ["n3"], ["n1", "n2"]], ["n3"]],

@@ -1,8 +1,7 @@
 /** The command that shows or changes whether Raft groups split by themselves. */
 
-import { levelOf } from "../../../protocol/features.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
-import { canReplace, costOfSplit, WEAKER_ORDER_LINES } from "../../health/growth.ts";
+import { costOfSplit, WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { withoutReplaced } from "../../health/replacements.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type Options, UsageError } from "../command.ts";
@@ -33,19 +32,13 @@ function planAutoSplit([argument]: readonly Uint8Array[], { yes }: Options): Act
     throw new UsageError("auto-split takes on or off.");
   return async ({ ask, client, warn }) => {
     const status = await client.status();
-    const { clusterId, featureLevel, splitting } = status;
+    const { clusterId, splitting } = status;
     if (clusterId === "") return refused("the cluster has not bootstrapped yet");
     const wasOn = splitting?.autoSplit ?? true;
     const isOn = state === undefined ? wasOn : state === "on";
     if (state !== undefined) {
-      if (!canReplace(featureLevel)) {
-        const { level, since } = levelOf("replacements");
-        return refused(`this needs feature level ${level}: upgrade all nodes to ${since} or later`);
-      }
       if (isOn && !wasOn && wouldSplit(status)) {
-        warn(
-          `warning: the cluster will split once its nodes run, and groups never merge. ${costOfSplit(featureLevel)}`,
-        );
+        warn(`warning: the cluster will split once its nodes run, and groups never merge. ${costOfSplit()}`);
         if (yes === undefined) {
           if (ask === undefined) return refused("nothing was changed; --yes turns it on anyway");
           if (!(await isConfirmed(ask, "Continue?"))) return DECLINED;

@@ -205,14 +205,9 @@ test("a node that is already removed causes no warning", () => {
   expect(costOfLeaving(statusOf({ n1: "member", n2: "member", n3: "removed" }), "n3")).toBeUndefined();
 });
 
-test("replace refuses a swapped pair, whatever version the nodes run", async () => {
-  expect(await operatorOf(replacing).run(["replace", "n4", "n3", "--yes"])).toMatchObject({
-    code: 1,
-    changes: 0,
-    errors: expect.stringMatching(
-      /^error: n4 has joined to replace n3; complete that with "flotilla replace n3 n4"/,
-    ),
-  });
+test("replace leaves the refusal of a swapped pair to the cluster, without a warning", async () => {
+  const { errors, questions } = await operatorOf(replacing).run(["replace", "n4", "n3"], "y");
+  expect([errors.includes("warning"), questions]).toEqual([false, 0]);
 });
 
 test("replace warns if the successor has joined for another node, unless the named one is down", () => {
@@ -228,7 +223,6 @@ test("replace warns if the successor has joined for another node, unless the nam
 test("remove lowers the number of replicas only if a person agrees", async () => {
   const { run, replicas } = operatorOf({
     ...four,
-    featureLevel: 4,
     redundancy: { ...four.redundancy!, replicas: 5 },
   });
   const advised = { code: 0, questions: 0, errors: expect.stringContaining("flotilla replicas 3") };
@@ -240,7 +234,7 @@ test("remove lowers the number of replicas only if a person agrees", async () =>
 });
 
 test("remove offers no number of replicas that survives no failure", async () => {
-  const { run, replicas } = operatorOf({ ...three, featureLevel: 4 });
+  const { run, replicas } = operatorOf(three);
   expect(await run(["remove", "n3"], "y")).toMatchObject({ code: 0, questions: 1 });
   expect(replicas).toEqual([]);
 });

@@ -40,9 +40,7 @@ async function measuredStatus(client: Client): Promise<ClusterStatus> {
   const hasSilentNode = status.nodes.some((node) => node.status === null && node.standing !== "removed");
   if (hasSilentNode || !needsKeyCounts(status)) return status;
   await client.keyspaceUsage();
-  const measured = await settledStatus(client);
-  // A node before 0.9.0 drops the settings from the status that it assembles.
-  return measured.nodes.some((node) => node.status?.settings !== undefined) ? measured : status;
+  return settledStatus(client);
 }
 
 export function doctorReply(status: ClusterStatus, nowMs: number): Reply {

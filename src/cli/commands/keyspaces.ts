@@ -7,11 +7,10 @@ import {
 } from "../../../protocol/client/keyspaces.ts";
 import { defaultOptionsOf } from "../../../protocol/client/topology.ts";
 import { isDatabase, isDefaultKeyspace } from "../../../protocol/databases.ts";
-import { levelOf as featureLevelOf } from "../../../protocol/features.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { Keyspace, QuorumSettings } from "../../../protocol/messages.ts";
 import { FlotillaError } from "../../client/client.ts";
-import { Client } from "../../client/cluster-client.ts";
+import type { Client } from "../../client/cluster-client.ts";
 import { bytes } from "../../health/figures.ts";
 import { limitText, marked } from "../../health/keyspace-sizes.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
@@ -255,25 +254,12 @@ async function changeLimit(
   const { client } = context;
   const name = isDefaultKeyspace(given) ? DEFAULT_KEYSPACE : given;
   const before = await describeOne(client, name);
-  const isHidden =
-    name === DEFAULT_KEYSPACE && before?.usage === undefined && (await hidesDefaultLimit(client));
   const { bytes: size, whenFull = "refuse" } = { ...before?.limit, ...change };
-  if (size === undefined) {
-    const cause = isHidden
-      ? `the limit of ${given} cannot be read without the permission info`
-      : `${given} has no limit yet`;
-    throw new UsageError(`--when-full needs --max-size, because ${cause}.`);
-  }
+  if (size === undefined)
+    throw new UsageError(`--when-full needs --max-size, because ${given} has no limit yet.`);
   const limit = size === 0 ? undefined : { bytes: size, whenFull };
-  // No warning precedes the error of a change that must fail.
-  await Client.runnerOf(client).expectFeature("sizeLimits", "a size limit");
-  if (redeliver !== undefined) await Client.runnerOf(client).expectFeature("receipts", "redelivery");
   if (limit !== undefined) {
     const doubts = [doubtAboutSize(options, size)];
-    if (isHidden && change.whenFull === undefined)
-      doubts.push(
-        `the policy of ${given} cannot be read without the permission info, so it becomes refuse unless you add --when-full`,
-      );
     if (before?.mode === "raft") {
       const objection = await objectionTo(context, options, name, limit, doubts);
       if (objection !== undefined) return objection;
@@ -294,12 +280,6 @@ async function changeLimit(
 function changedReply({ limit, redeliver, usage: _, ...keyspace }: Described): Reply {
   const changed = { ...keyspace, ...(limit && { limit }), ...(redeliver && { redeliver }) };
   return textReply(true, `changed ${describe(changed)}`, changed);
-}
-
-/** Whether the cluster may have nodes that report the limit of the default keyspace only in their status. */
-async function hidesDefaultLimit(client: Client): Promise<boolean> {
-  const { featureLevel, defaultLimit } = await client.topology();
-  return defaultLimit === undefined && featureLevel === featureLevelOf("sizeLimits").level;
 }
 
 function isConflicts(text: string): text is QuorumSettings["conflicts"] {

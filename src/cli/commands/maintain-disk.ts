@@ -10,7 +10,7 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 import type { Command } from "../command.ts";
 import { textReply } from "../reply.ts";
 import { acceptsWarnings, DECLINED, YES } from "./consent.ts";
-import { addressOfNode, idOfNode, NODE } from "./nodes.ts";
+import { idOfNode, NODE } from "./nodes.ts";
 
 export const REBUILD_COMMAND: Command = {
   name: "rebuild",
@@ -28,12 +28,10 @@ export const REBUILD_COMMAND: Command = {
   plan:
     ([name], options) =>
     async (context) => {
-      const { via, status } = await respondingNode(context.client, name!);
-      const { id } = status;
+      const { id } = await respondingNode(context.client, name!);
       const warning = `all data of ${id} will be replaced with that of the other nodes. If the replicas differ, the majority can be wrong, and ${id} may have the only correct copy.`;
-      await Client.runnerOf(context.client).expectFeature("rebuilds", "a rebuild");
       if (!(await acceptsWarnings(context, options, [warning]))) return DECLINED;
-      await maintainDisk(context.client, via, { node: id, action: "rebuild" }, BOOLEAN);
+      await maintainDisk(context.client, { node: id, action: "rebuild" }, BOOLEAN);
       return textReply(true, `${id} will rebuild its data; status shows the progress`, { changed: true });
     },
 };
@@ -52,46 +50,26 @@ export const CLEAR_FAILURE_COMMAND: Command = {
   plan:
     ([name]) =>
     async ({ client }) => {
-      const { via, status } = await respondingNode(client, name!);
-      const { id } = status;
-      if (status.damage?.failure === undefined)
+      const { id, damage } = await respondingNode(client, name!);
+      if (damage?.failure === undefined)
         return textReply(true, `${id} reports no disk error`, { changed: false });
-      await maintainDisk(client, via, { node: id, action: "clearFailure" }, BOOLEAN);
+      await maintainDisk(client, { node: id, action: "clearFailure" }, BOOLEAN);
       return textReply(true, `cleared the disk error of ${id}`, { changed: true });
     },
 };
 
-async function respondingNode(client: Client, name: Uint8Array): Promise<{ via: Via; status: NodeStatus }> {
+async function respondingNode(client: Client, name: Uint8Array): Promise<NodeStatus> {
   const id = await idOfNode(client, fromUtf8(name));
-  const via = await upgradedNode(client);
-  const status = (await client.status(via)).nodes.find((node) => node.id === id)?.status;
+  const status = (await client.status()).nodes.find((node) => node.id === id)?.status;
   if (status === undefined) throw new FlotillaError("BAD_REQUEST", `there is no node ${id}`, "notDone");
   if (status === null) throw new FlotillaError("UNAVAILABLE", `${id} does not respond`, "notDone");
-  return { via, status };
-}
-
-/** The node to ask. Without an address, any node will do. */
-export interface Via {
-  readonly address?: string;
-}
-
-/** A node of an earlier version neither forwards these requests, nor passes on the damage in a status. */
-export async function upgradedNode(client: Client): Promise<Via> {
-  const responding = (await client.status()).nodes.filter(({ status }) => status !== null);
-  if (responding.every(({ status }) => status!.scrub !== undefined)) return {};
-  for (const { id } of responding) {
-    const address = await addressOfNode(client, id);
-    if ((await client.status({ scope: "node", address })).scrub !== undefined) return { address };
-  }
-  return {};
+  return status;
 }
 
 export function maintainDisk<Result>(
   client: Client,
-  { address }: Via,
   request: Omit<MaintainDisk, "kind">,
   answer: Answer<Result>,
 ): Promise<Result> {
-  const route = address === undefined ? "any" : { address };
-  return Client.runnerOf(client).run({ kind: "maintainDisk", ...request }, answer, route);
+  return Client.runnerOf(client).run({ kind: "maintainDisk", ...request }, answer, "any");
 }

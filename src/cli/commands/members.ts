@@ -1,7 +1,5 @@
 /** The commands that take nodes out of use, and that move replicas and leaders. */
 import type { ClusterStatus } from "../../../protocol/messages.ts";
-import { FlotillaError } from "../../client/client.ts";
-import { howToEndReplacement } from "../../health/replacements.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Command, UsageError } from "../command.ts";
 import { textReply } from "../reply.ts";
@@ -161,14 +159,10 @@ function warningsOnLeaving(status: ClusterStatus, typed: Uint8Array, node: strin
   return [doubtAboutAddress(status, fromUtf8(typed), node), costOfLeaving(status, node)];
 }
 
-/**
- * `false` if the cluster will refuse the replacement, so that a warning would only hide its error. Throws if
- * a node and its replacement are swapped, because nodes before 0.6.0 would remove the replacement.
- */
+/** `false` if the cluster will refuse the replacement, so that a warning would only hide its error. */
 function mayReplace({ nodes }: ClusterStatus, node: string, successor: string): boolean {
   const [old, next] = [node, successor].map((name) => nodes.find(({ id }) => id === name));
-  if (old?.replaces === successor)
-    throw new FlotillaError("BAD_REQUEST", howToEndReplacement(successor, node), "notDone");
+  if (old?.replaces === successor) return false;
   if (old === undefined || old.standing === "removed" || old === next || next?.standing !== "member")
     return false;
   if (old.replaces !== undefined && next.replaces !== undefined) return false;

@@ -3,12 +3,11 @@
  * be interrupted and repeated.
  */
 
-import { levelOf } from "../../../protocol/features.ts";
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { FlotillaError } from "../../client/client.ts";
 import { bytes, duration } from "../../health/figures.ts";
-import { canChangeReplicas, lowerReplicaCount, WEAKER_ORDER_LINES } from "../../health/growth.ts";
+import { lowerReplicaCount, WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { withoutReplaced } from "../../health/replacements.ts";
 import { counted } from "../../lib/counted.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
@@ -54,10 +53,6 @@ function planReplicas([argument]: readonly Uint8Array[], options: Options): Acti
     if (status.redundancy === undefined) return refused("this node is too old to report its replicas");
     const { replicas } = status.redundancy;
     if (wanted === undefined) return countReply(status, replicas, false);
-    if (!canChangeReplicas(status.featureLevel)) {
-      const { level, since } = levelOf("replicaCount");
-      return refused(`this needs feature level ${level}: upgrade all nodes to ${since} or later`);
-    }
     const refusal = await askAbout(context, wanted, options.yes !== undefined);
     if (refusal !== undefined) return refusal;
     await context.client.setReplicas(wanted);
@@ -76,8 +71,8 @@ export async function offerFewerReplicas(
 ): Promise<void> {
   const { ask, client, warn } = context;
   try {
-    const { featureLevel, nodes, redundancy } = await client.status();
-    if (redundancy === undefined || !canChangeReplicas(featureLevel)) return;
+    const { nodes, redundancy } = await client.status();
+    if (redundancy === undefined) return;
     // Draining nodes count, because they may hold replicas again.
     const left = withoutReplaced(
       nodes.filter(({ id, standing }) => id !== node && standing !== "removed"),

@@ -1,8 +1,6 @@
 /** The command that lifts and restores the cluster's security requirements. */
 
-import { levelOf } from "../../../protocol/features.ts";
 import { REQUIREMENTS } from "../../../protocol/requirements.ts";
-import { FlotillaError } from "../../client/errors.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Command, UsageError } from "../command.ts";
 import { textReply } from "../reply.ts";
@@ -33,15 +31,8 @@ export const REQUIRE_COMMAND: Command = {
       ? `the cluster requires ${name}`
       : `the cluster no longer requires ${name}; to turn it off, restart each node with --no-require-${name}`;
     return async ({ client }) => {
-      await client.setRequirement(name, required).catch(explainOldNode);
+      await client.setRequirement(name, required);
       return textReply(true, text, { requirement: name, required });
     };
   },
 };
-
-/** Nodes before version 0.3.0 do not know the request. */
-function explainOldNode(error: unknown): never {
-  if (!(error instanceof FlotillaError && error.message.includes("no request of type"))) throw error;
-  const message = `require needs feature level ${levelOf("requirements").level}; status says which nodes to upgrade`;
-  throw new FlotillaError(error.code, message, error.outcome, { cause: error });
-}

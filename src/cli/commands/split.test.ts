@@ -96,14 +96,8 @@ test.each(["split", "auto-split", "replicas"])("the help of %s warns of the weak
 
 test("doctor warns of the weaker order when it suggests the first split", async () => {
   const status = await store.status();
-  for (const featureLevel of [3, 4]) {
-    const pinned: ClusterStatus = {
-      ...status,
-      featureLevel,
-      splitting: { ...status.splitting!, reason: "pinned" },
-    };
-    expect(doctorReply(pinned, 0).text(look).replace(/\s+/g, " ")).toContain(WEAKER_ORDER);
-  }
+  const pinned: ClusterStatus = { ...status, splitting: { ...status.splitting!, reason: "pinned" } };
+  expect(doctorReply(pinned, 0).text(look).replace(/\s+/g, " ")).toContain(WEAKER_ORDER);
 });
 
 test("leaving one group needs a confirmation, and a pin needs one without a terminal too", async () => {

@@ -7,7 +7,7 @@ import { onePerGroup, rangeOf, shardsLabel } from "../../../protocol/client/shar
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { formatRange, type ShardRange, shardRange, widthOf } from "../../../protocol/shard-range.ts";
 import { FlotillaError } from "../../client/client.ts";
-import { costOfSplit, isAtomicAcrossGroups, WEAKER_ORDER_LINES } from "../../health/growth.ts";
+import { costOfSplit, WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
 import { failureJson } from "../failure.ts";
@@ -26,10 +26,10 @@ export const SPLIT_COMMAND: Command = {
   ],
   summary: "split a Raft group in two, permanently",
   details: [
-    "Groups never merge. A transaction or script across groups is slower, and fails",
-    "while the cluster is below feature level 4. Keys stay in one group if they have",
-    "the same {hash tag}, or are in the same Redis database from 1 to 15. Repeating",
-    "the command is safe, because it does not split the group again.",
+    "Groups never merge. A transaction or script across groups is slower. Keys stay",
+    "in one group if they have the same {hash tag}, or are in the same Redis database",
+    "from 1 to 15. Repeating the command is safe, because it does not split the group",
+    "again.",
     "",
     ...WEAKER_ORDER_LINES,
   ],
@@ -70,7 +70,7 @@ function planSplit([shards]: readonly Uint8Array[], options: Options): Action {
 
 async function split(
   { ask, client, warn }: CommandContext,
-  { featureLevel, nodes, shards, splitting }: ClusterStatus,
+  { nodes, shards, splitting }: ClusterStatus,
   at: number,
   yes: boolean,
 ): Promise<Reply> {
@@ -83,11 +83,10 @@ async function split(
     return refused(`a split needs all replicas of the group; start or replace ${silent.join(", ")}`);
   const isPinned = splitting?.isPinned === true;
   if (widthOf(group) === shards.length) {
-    warn(`warning: groups never merge, so this cannot be undone. ${costOfSplit(featureLevel)}`);
+    warn(`warning: groups never merge, so this cannot be undone. ${costOfSplit()}`);
     if (isPinned) {
-      const effect = isAtomicAcrossGroups(featureLevel) ? "be slower" : "fail with CROSSSLOT";
       warn(
-        `warning: the group is pinned: clients have used several shards atomically. Such requests will ${effect}.`,
+        "warning: the group is pinned: clients have used several shards atomically. Such requests will be slower.",
       );
     }
     if (!yes && isPinned && ask === undefined) return refused("the group is pinned; --yes splits it anyway");

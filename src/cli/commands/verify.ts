@@ -6,7 +6,7 @@ import { type Client, FlotillaError } from "../../client/client.ts";
 import { progressText } from "../../health/damage.ts";
 import type { Command } from "../command.ts";
 import { type Attempt, verifyReply } from "../views/verify.ts";
-import { maintainDisk, upgradedNode, type Via } from "./maintain-disk.ts";
+import { maintainDisk } from "./maintain-disk.ts";
 import { untilDone } from "./waiting.ts";
 
 type Member = ClusterStatus["nodes"][number];
@@ -26,23 +26,21 @@ export const VERIFY_COMMAND: Command = {
   takesKeys: false,
   plan: () => async (context) => {
     const { client } = context;
-    const via = await upgradedNode(client);
     const attempts = new Map<string, Attempt>();
-    for (const node of (await client.status(via)).nodes)
-      if (node.standing !== "removed") attempts.set(node.id, await begin(client, via, node));
+    for (const node of (await client.status()).nodes)
+      if (node.standing !== "removed") attempts.set(node.id, await begin(client, node));
     const remaining = ({ nodes }: ClusterStatus): string | undefined =>
       nodes.flatMap((node) => progressOf(node, attempts.get(node.id)) ?? []).join(", ") || undefined;
-    await untilDone(context, remaining, { firstReportMs: 1000, via });
+    await untilDone(context, remaining, { firstReportMs: 1000 });
     // The last status may have the end of one node's pass, but not the difference that it told another node.
-    return verifyReply(await client.status(via), attempts);
+    return verifyReply(await client.status(), attempts);
   },
 };
 
-async function begin(client: Client, via: Via, { id, status }: Member): Promise<Attempt> {
+async function begin(client: Client, { id, status }: Member): Promise<Attempt> {
   if (status === null) return { obstacle: "it does not respond" };
-  if (status.scrub === undefined) return { obstacle: `its version ${status.version} is too old` };
   try {
-    return { pass: Number(await maintainDisk(client, via, { node: id, action: "scrub" }, INTEGER)) };
+    return { pass: Number(await maintainDisk(client, { node: id, action: "scrub" }, INTEGER)) };
   } catch (error) {
     if (!(error instanceof FlotillaError && (error.retryable || error.outcome === "unknown"))) throw error;
     return { obstacle: error.message };

@@ -53,20 +53,20 @@ export async function untilVacated(context: CommandContext, node: string): Promi
 
 /**
  * Resolves with the first status in which nothing is `remaining`. Meanwhile it reports what remains and which
- * nodes are silent, except for the one that is `leaving`. `via` has the options of `Client.status`. Rejects
+ * nodes are silent, except for the one that is `leaving`. Rejects
  * if the cluster stays unreachable.
  */
 export async function untilDone(
   { client, warn }: CommandContext,
   remaining: (status: ClusterStatus) => string | undefined,
-  { leaving = "", firstReportMs = PROGRESS_EVERY_MS, via = {} } = {},
+  { leaving = "", firstReportMs = PROGRESS_EVERY_MS } = {},
 ): Promise<ClusterStatus> {
   let reportAtMs = performance.now() + firstReportMs;
   let failures = 0;
   for (; ; await delay(MOVE_POLL_MS)) {
     let status: ClusterStatus;
     try {
-      status = await client.status(via);
+      status = await client.status();
     } catch (error) {
       // A removed node may exit while it answers.
       if (error instanceof FlotillaError && error.retryable && ++failures < FAILED_POLLS_MAX) continue;

@@ -73,7 +73,7 @@ function obstacleOf({ shards }: ClusterStatus, areIntact: boolean): string {
   if (shards.some(({ leader }) => leader === null))
     return "a Raft group has no leader. Start a majority of its nodes, and run verify again.";
   return areIntact
-    ? "a replica could not take part, as during a move or an upgrade, or with a full disk. Run doctor, and then verify again."
+    ? "a replica could not take part, as during a move or with a full disk. Run doctor, and then verify again."
     : "a node was down, damaged or being rebuilt. Run verify again when status shows that all replicas work.";
 }
 

@@ -38,9 +38,7 @@ export function Charts(props: { readonly samples: readonly Sample[] }): JSX.Elem
           ))}
         </select>
         {samples.some(({ isPartial }) => isPartial) && (
-          <span class="muted">
-            Dashed lines lack the figures of a node that was down, has restarted or runs an older version.
-          </span>
+          <span class="muted">Dashed lines lack the figures of a node that was down or has restarted.</span>
         )}
       </div>
       <div class="columns">

@@ -16,7 +16,6 @@ const COLUMNS: readonly Column[] = [
   { name: "Redelivery" },
 ];
 
-/** Nodes of earlier versions report no sizes. */
 export function KeyspaceTable({ status }: { readonly status: ClusterStatus }): JSX.Element | null {
   const rows = sumUsage(status).map((usage) => {
     const { name, limit } = usage;

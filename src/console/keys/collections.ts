@@ -193,8 +193,8 @@ async function withTtls(
       .map((field, at) => Object.assign(field, { ttlMs: ttls[at] === NO_TTL ? null : ttls[at]! }))
       .filter(({ ttlMs }) => ttlMs !== NO_FIELD);
   } catch (error) {
-    // The user may not run the command, or a node of an earlier version does not know it.
-    if (!hasCode(error, "DENIED", "COMMAND_FAILED", "TOO_LARGE")) throw error;
+    // The user may not run the command, or the fields are too large for one command.
+    if (!hasCode(error, "DENIED", "TOO_LARGE")) throw error;
     return fields;
   }
 }

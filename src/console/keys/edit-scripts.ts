@@ -32,10 +32,9 @@ expect(call(unpack(ARGV, 2)) ~= 0, "this element exists already")`;
 /** Arguments: the field and its value. */
 const IF_FIELD = `expect(call("HGET", ARGV[1]) == ARGV[2])`;
 export const REMOVE_FIELD = `${IF_FIELD} call("HDEL", ARGV[1])`;
-/** HSET removes the TTL of a field. Nodes of earlier versions know neither such TTLs nor their commands. */
+/** HSET removes the TTL of a field. */
 export const UPDATE_FIELD = `${IF_FIELD}
-local hasTtls = pcall(redis.acl_check_cmd, "HPEXPIRETIME", KEYS[1], "FIELDS", 1, ARGV[1])
-local deadline = hasTtls and call("HPEXPIRETIME", "FIELDS", 1, ARGV[1])[1] or -1
+local deadline = call("HPEXPIRETIME", "FIELDS", 1, ARGV[1])[1]
 local isRenamed = ARGV[3] ~= ARGV[1]
 if isRenamed then
   expect(call("HEXISTS", ARGV[3]) == 0, "the hash has this field already")

@@ -80,10 +80,7 @@ export class Store {
       if ((await this.run(["SET", key, value, "IFEQ", known, "KEEPTTL"])) === null)
         throw new Error(KEY_CHANGED);
     } catch (error) {
-      if (hasCode(error, "WRONG_TYPE")) throw new Error(KEY_CHANGED);
-      if (!hasCode(error, "COMMAND_FAILED")) throw error;
-      // A cluster below feature level 4 may refuse IFEQ.
-      await this.#checkAndPut(key, value, known);
+      throw hasCode(error, "WRONG_TYPE") ? new Error(KEY_CHANGED) : error;
     }
   }
 
