@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
 import { doctorReply } from "../../src/cli/commands/doctor.ts";
-import { VERIFY_COMMAND } from "../../src/cli/commands/verify.ts";
 import { diagnose } from "../../src/health/health.ts";
 import { eventually } from "../support/eventually.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
@@ -9,9 +8,9 @@ import { releasedNodes } from "./released-nodes.ts";
 
 test.each(await releasedNodes())(
   "doctor checks nodes of $version, and an upgraded node becomes ready among them",
-  async ({ commit, main, featureLevel }) => {
+  async ({ commit, main }) => {
     using data = await unpackReleased(commit, "three");
-    await using nodes = new ReleasedCluster(data.path, { hasSecret: featureLevel > 1 });
+    await using nodes = new ReleasedCluster(data.path, { hasSecret: true });
     await nodes.start(main);
     const client = await nodes.connect();
     const report = () =>
@@ -23,9 +22,7 @@ test.each(await releasedNodes())(
         if (!text.includes("nodes: ok\nredundancy: ok")) throw new Error(text);
         return text;
       });
-    const before = await report();
-    expect(before).toContain("versions: ok");
-    expect(before.includes("n1: does not report its free space")).toBe(featureLevel < 3);
+    expect(await report()).toContain("versions: ok");
     await nodes.upgrade(0);
     expect(await report()).toMatch(/versions: warning\n.*waits for n2 .*n3/);
   },
@@ -53,22 +50,4 @@ test("doctor warns about upgraded nodes that have users but require no login", a
     });
   await client.deleteUser("shop");
   await eventually("the warning ends", async () => (await access()).health === "ok");
-});
-
-test("verify checks an upgraded node, and names those that are too old", async () => {
-  const { commit, main } = (await releasedNodes()).findLast(({ featureLevel }) => featureLevel < 8)!;
-  using data = await unpackReleased(commit, "three");
-  await using nodes = new ReleasedCluster(data.path, { hasSecret: true });
-  await nodes.start(main);
-  await nodes.upgrade(0);
-  const client = await nodes.connect();
-  await eventually("all nodes respond", async () =>
-    (await client.status({ address: "127.0.0.1:17412" })).nodes.every(({ status }) => status !== null),
-  );
-  const verify = VERIFY_COMMAND.plan([], {});
-  const reply = await verify({ client, warn: () => {}, ask: undefined, readInput: undefined });
-  expect(reply.text({ tables: false, colors: false })).toMatch(
-    /^n1: intact\nn2: unchecked\n {2}its version \S+ is too old\n/,
-  );
-  expect(reply.ok).toBe(false);
 });

@@ -73,10 +73,8 @@ export const RELEASES = [
 
 export type Release = (typeof RELEASES)[number];
 
-/** The releases that the current stage of CI selects (`scripts/tests/stages.ts`). Otherwise, all of them. */
-export const RELEASES_OF_STAGE = RELEASES.filter(
-  ({ version }) => process.env.FLOTILLA_TEST_RELEASES?.split(",").includes(version) ?? true,
-);
+/** The only release whose nodes and clients work together with those of today. */
+export const PREVIOUS_RELEASE: Release = RELEASES.at(-1)!;
 
 export type ReleasedSource = Release &
   Disposable & {
@@ -91,7 +89,9 @@ const UNUSED_FILES = [":!*.test.ts", ":!bench", ":!docs", ":!test/sim"];
  * Unpacks the source of releases, with today's dependencies, for the tests of the calling file. Leaves out
  * releases that the history lacks, as in a shallow clone, and says so.
  */
-export async function releasedSources(releases: readonly Release[] = RELEASES): Promise<ReleasedSource[]> {
+export async function releasedSources(
+  releases: readonly Release[] = [PREVIOUS_RELEASE],
+): Promise<ReleasedSource[]> {
   const sources = (await Promise.all(releases.map(unpack))).filter((source) => source !== undefined);
   afterAll(() => {
     for (const source of sources) source[Symbol.dispose]();
@@ -108,7 +108,6 @@ export async function unpack(release: Release): Promise<ReleasedSource | undefin
   const directory = await sharedDirectory(`source-${commit}`, async (root) => {
     const archive = await Bun.$`git archive ${commit} ${UNUSED_FILES}`.cwd(ROOT).arrayBuffer();
     await new Bun.Archive(archive).extract(root);
-    // So package.json keeps the libraries that only earlier releases use: jsep.
     symlinkSync(join(ROOT, "node_modules"), join(root, "node_modules"));
     // Programs import the client library from the source, which saves a build.
     const manifest = join(root, "package.json");

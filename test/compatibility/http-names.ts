@@ -1,7 +1,4 @@
-/**
- * The names that a node offers on its HTTP port. The files `released/http-*.txt` were recorded with these
- * functions.
- */
+/** The names that a node offers on its HTTP port, in the form of `released/names-c6df5bf.txt`. */
 
 interface Operation {
   readonly parameters: readonly { readonly name: string; readonly in: string }[];

@@ -1,4 +1,4 @@
-/** Every name that the releases since 0.2.0 offered to programs still exists. */
+/** Every name that 0.9.0 offered to programs still exists. */
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -81,27 +81,9 @@ function pathsOf(value: unknown, path = ""): string[] {
   return [path, ...Object.entries(value).flatMap(([name, part]) => pathsOf(part, path + step(name)))];
 }
 
-const lines = new Set(
-  [
-    "names-1c71804.txt",
-    "names-f69d13a.txt",
-    "names-3286e11.txt",
-    "names-6c03f0f.txt",
-    "names-2d57251.txt",
-    "names-b986592.txt",
-    "names-921160f.txt",
-    "http-f69d13a.txt",
-    "http-3286e11.txt",
-    "http-6c03f0f.txt",
-    "http-2d57251.txt",
-    "http-b986592.txt",
-    "http-921160f.txt",
-  ].flatMap((name) =>
-    readFileSync(join(import.meta.dir, "released", name), "utf8")
-      .trim()
-      .split("\n"),
-  ),
-);
+const lines = readFileSync(join(import.meta.dir, "released/names-c6df5bf.txt"), "utf8")
+  .trim()
+  .split("\n");
 const groups = Map.groupBy(lines, (line) => line.slice(0, line.lastIndexOf(" ")));
 
 test.each([...groups])("%s", async (group, released) => {

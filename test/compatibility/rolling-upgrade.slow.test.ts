@@ -14,7 +14,6 @@ import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { startWorkload } from "../support/workload.ts";
-import { RELEASES_OF_STAGE } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkClusterData, unpackReleased } from "./released-data.ts";
 import { checkDeadlines, writeDeadlines } from "./released-deadlines.ts";
@@ -66,7 +65,7 @@ async function checkCollections(port: number, areAvailable: boolean): Promise<vo
   }
 }
 
-const RELEASED = await releasedNodes(RELEASES_OF_STAGE);
+const RELEASED = await releasedNodes();
 
 describe.each(RELEASED)("$version", ({ commit, main, version, featureLevel }) => {
   test.each(chosen.map((order) => ({ order, names: order.map(idOf).join(", ") })))(

@@ -1,13 +1,9 @@
-/**
- * Released engines read today's stores. Those before 0.3.0 refuse a table that has a revision or a
- * collection.
- */
+/** The engine of the previous release reads today's stores. */
 import { expect, test } from "bun:test";
 import { consoleLog } from "../../src/env/console-log.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { type LsmEnv, openLsm } from "../../src/storage/lsm.ts";
-import { NO_PROGRESS } from "../../src/storage/tools/progress.ts";
 import { inlineBackground } from "../support/inline-background.ts";
 import { MemoryFileSystem } from "../support/memory-fs.ts";
 import { releasedSources } from "./earlier-release.ts";
@@ -30,9 +26,8 @@ async function writeStore(fs: MemoryFileSystem, revision: number, isCollection: 
   return env;
 }
 
-for (const { version, root, featureLevel } of await releasedSources()) {
+for (const { version, root } of await releasedSources()) {
   const released: { openLsm: typeof openLsm } = await import(`${root}/src/storage/lsm.ts`);
-  const { planRepair } = await import(`${root}/src/storage/tools/repair-plan.ts`);
 
   test(`${version} reads a store that has no revisions or collections left`, async () => {
     const fs = new MemoryFileSystem();
@@ -42,25 +37,9 @@ for (const { version, root, featureLevel } of await releasedSources()) {
     await engine.close();
   });
 
-  if (featureLevel >= 3) {
-    test(`${version} reads a table with revisions and collections`, async () => {
-      const engine = await released.openLsm(await writeStore(new MemoryFileSystem(), 7, true), "/d");
-      for (const key of [IN_TABLE, IN_WAL]) expect(engine.getSync(key)).toEqual(key);
-      await engine.close();
-    });
-    continue;
-  }
-
-  test.each([
-    ["a revision", 7, false],
-    ["a collection", 0, true],
-  ])(`${version} refuses to open or repair a table with %s`, async (_what, revision, isCollection) => {
-    const fs = new MemoryFileSystem();
-    const env = await writeStore(fs, revision, isCollection);
-    const files = (): unknown => fs.paths().map((path) => [path, fs.readFile(path)]);
-    const before = files();
-    await expect(released.openLsm(env, "/d")).rejects.toMatchObject({ code: "NEWER" });
-    expect(() => planRepair(fs, "/d", { afterDamage: false }, NO_PROGRESS)).toThrow("format version 3");
-    expect(files()).toEqual(before);
+  test(`${version} reads a table with revisions and collections`, async () => {
+    const engine = await released.openLsm(await writeStore(new MemoryFileSystem(), 7, true), "/d");
+    for (const key of [IN_TABLE, IN_WAL]) expect(engine.getSync(key)).toEqual(key);
+    await engine.close();
   });
 }

@@ -11,7 +11,7 @@ import { IS_NIGHTLY } from "../support/rounds.ts";
 import { endOfReply } from "../support/server/random/replies.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
-import { RELEASES, RELEASES_OF_STAGE } from "./earlier-release.ts";
+import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkClusterData, engineEntries, unpackReleased } from "./released-data.ts";
 import { releasedNodes } from "./released-nodes.ts";
@@ -39,7 +39,7 @@ function withoutErrorText(reply: string): string {
   return reply.startsWith("-") ? reply.split(" ")[0]! : reply;
 }
 
-const RELEASED = await releasedNodes(RELEASES_OF_STAGE);
+const RELEASED = await releasedNodes();
 
 describe.each(RELEASED)("$version", ({ commit, root, main, redisCasesFile, featureLevel }) => {
   test("it opens an embedded store that today's code has changed", async () => {

@@ -12,7 +12,7 @@ import { systemRandom } from "../../src/env/system-random.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
-import { keyPerShard, LEVEL_3, split } from "../support/server/groups.ts";
+import { keyPerShard, split } from "../support/server/groups.ts";
 import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
 
 const SHARDS = 8;
@@ -157,18 +157,6 @@ test("a retry stays with its group, even if the client has learned of a split si
   isSplit = true;
   expect((await created).succeeded).toBe(true);
   expect(routes.at(-1)).toBe("group");
-});
-
-test("below feature level 4, the caller gets CROSS_SHARD", async () => {
-  const [node] = await start(1, { program: LEVEL_3 });
-  const client = await open(node!);
-  const routes = routesAt(node!);
-  await expect(client.batch(entriesOf("1"), { atomic: true })).rejects.toMatchObject({
-    code: "CROSS_SHARD",
-    outcome: "notDone",
-    message: expect.stringMatching(/feature level 4.*hash tag/),
-  });
-  expect(routes).toEqual(["group"]);
 });
 
 test("a key that stays locked neither delays nor misroutes the requests for other keys", async () => {

@@ -6,7 +6,7 @@ import { type CopyState, encodeMark } from "../../src/transfer/import/follow/mar
 import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { codeOf } from "../support/outcome.ts";
-import { keyPerShard, LEVEL_3, split } from "../support/server/groups.ts";
+import { keyPerShard, split } from "../support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
@@ -157,11 +157,4 @@ test("a mark stays with its shard in a split", async () => {
   await block(A2, "", "v1");
   await split(node, 1, true);
   await eventually("the new group serves", async () => (await markOf(A2)) === "v1");
-});
-
-test("a cluster below feature level 4 stores no mark", async () => {
-  const [old] = (await startMemoryNodes(1, { shards: 4, program: LEVEL_3 })) as [MemoryNode];
-  using oldClient = await RespClient.connect(old.port);
-  expect(await oldClient.call("IMPORTMARK", A, "SET", "", "v1")).toContain("need feature level 4");
-  await old.node.stop();
 });

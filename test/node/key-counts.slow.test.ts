@@ -6,8 +6,6 @@ import { split } from "../support/server/groups.ts";
 import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
-const LEVEL_4 = { version: "0.4.0", featureLevel: 4 };
-
 let nodes: MemoryNode[] = [];
 afterEach(() => Promise.all(nodes.map(({ node }) => node.stop())));
 
@@ -116,11 +114,8 @@ test("INFO is current for a small database", async () => {
   expect(await client.call("INFO", "keyspace")).not.toContain("db0");
 });
 
-test.each([
-  ["this version", {}],
-  ["an earlier feature level", { program: LEVEL_4 }],
-])("INFO estimates a large database with %s", async (_name, options) => {
-  using client = await start(1, { shards: 2, ...options });
+test("INFO estimates a large database", async () => {
+  using client = await start(1, { shards: 2 });
   const { engine } = nodes[0]!.node.components!;
   await load(client, 0, 30_000);
   await engine.flush();
@@ -129,7 +124,7 @@ test.each([
   expect(Number(keys)).toBeWithin(42_000, 58_000);
   expect((await scanned(client, "INFO", "keyspace"))[1]).toBeLessThan(1000);
   expect(await client.call("DBSIZE")).toBe(":50000");
-  if (!("program" in options)) await untilInfo(client, /db0:keys=50000,/);
+  await untilInfo(client, /db0:keys=50000,/);
   await client.call("FLUSHDB");
   await load(client, 0, 3000);
   await untilInfo(client, /db0:keys=3000,/);

@@ -147,10 +147,3 @@ test("keys that are read only with NO-TOUCH are evicted first", async () => {
   expect(await left("plain")).toBeGreaterThan(80);
   expect(await left("quiet")).toBeLessThan(20);
 });
-
-test("below feature level 6, NO-TOUCH has no effect", async () => {
-  const client = await start(1, { program: { version: "0.5.0", featureLevel: 5 } });
-  expect(await usedBy(client, [ON, ["GET", A], ...multi(["HLEN", HASH], ["GET", B])])).toEqual(
-    [A, B, HASH].sort(),
-  );
-});

@@ -1,18 +1,13 @@
 /** The keyspace option `redeliver`: how it is set, shown, saved and restored. */
 
 import { afterEach, expect, test } from "bun:test";
-import { join } from "node:path";
-import { keyspaceId } from "../../protocol/ids.ts";
 import { type Client, connect } from "../../src/client/client.ts";
-import { RELEASES, releasedSources } from "../compatibility/earlier-release.ts";
 import { TestStore } from "../support/backups.ts";
 import { cli } from "../support/cli.ts";
-import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { codeOf } from "../support/outcome.ts";
 import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
 
-const LEVEL_5 = { program: { version: "0.5.0", featureLevel: 5 } };
 const NOTHING_TO_REDELIVER = "a leaderless keyspace has no lists or sorted sets";
 
 interface Cluster {
@@ -139,81 +134,17 @@ test("wrong uses are refused with their cause, and change nothing", async () => 
   expect([await redelivering(), (await admin.listKeyspaces()).length]).toEqual([[], 1]);
 });
 
-test("feature level 5 refuses the option before anything changes", async () => {
-  const { admin, flotilla, nodes } = await start(1, LEVEL_5);
-  for (const line of ["change 1", "change 1 --max-size 1mb", "create jobs"]) {
-    const { errors } = await flotilla(`keyspace ${line} --redeliver`);
-    expect(errors).toContain("redelivery needs feature level 6: upgrade all nodes");
-  }
-  const catalog = { shards: 2, isPinned: false, nextKeyspace: keyspaceId(2), users: [], libraries: [] };
-  const restore = { kind: "changeRestore", action: "begin", token: 1 } as const;
-  const jobs = { name: "jobs", mode: "raft", redeliver: true } as const;
-  for (const request of [
-    { kind: "setRedelivery", id: undefined, isOn: true },
-    { kind: "createKeyspace", ...jobs, token: 1 },
-    { ...restore, catalog: { ...catalog, keyspaces: [], defaultRedeliver: true } },
-    { ...restore, catalog: { ...catalog, keyspaces: [{ ...jobs, id: keyspaceId(1) }] } },
-  ] as const) {
-    const response = await nodes[0]!.handler.send({ ...request, forwarded: false }, "error");
-    expect(response.message).toContain("feature level 6");
-  }
-  expect(await admin.listKeyspaces()).toEqual([]);
-});
-
-test("a restore keeps the option, or warns if the cluster's feature level lacks it", async () => {
+test("a restore keeps the option", async () => {
   using store = new TestStore();
-  const [source, copy, old] = [await start(), await start(), await start(1, LEVEL_5)];
+  const [source, copy] = [await start(), await start()];
   await source.admin.setRedelivery("0", true);
   await source.admin.setRedelivery("1", true);
   await (await source.admin.keyspace("1")).put("key", "value");
   expect((await source.flotilla(`backup ${store.location}`)).code).toBe(0);
-  for (const [target, names] of [
-    [copy, ["default", "1"]],
-    [old, []],
-  ] as const) {
-    const { errors } = await target.flotilla(`restore ${store.location}`);
-    expect(errors.includes("lose the option --redeliver")).toBe(target === old);
-    expect(await target.redelivering()).toEqual([...names]);
-    expect(await (await target.admin.keyspace("1")).getText("key")).toBe("value");
-  }
+  expect((await copy.flotilla(`restore ${store.location}`)).code).toBe(0);
+  expect(await copy.redelivering()).toEqual(["default", "1"]);
+  expect(await (await copy.admin.keyspace("1")).getText("key")).toBe("value");
   await source.admin.dropKeyspace("1");
   expect((await source.flotilla(`--keyspace 1 restore ${store.location} --prefix k --yes`)).code).toBe(0);
   expect(await source.redelivering()).toEqual(["default", "1"]);
 });
-
-/** The releases that do not know the option. */
-const RELEASED = await releasedSources(RELEASES.filter(({ featureLevel }) => featureLevel < 6));
-
-test.each(RELEASED)("the client of $version reads metadata that has the option", async ({ root }) => {
-  const { addresses, admin } = await start();
-  await admin.setRedelivery("0", true);
-  await admin.createKeyspace("jobs", { redeliver: true });
-  const released: { connect: typeof connect } = await import(join(root, "src/client/client.ts"));
-  const client = await released.connect({ addresses });
-  using _ = { [Symbol.dispose]: () => client.close() };
-  expect(await client.listKeyspaces()).toEqual([{ id: keyspaceId(1), name: "jobs", mode: "raft" }]);
-  expect((await client.topology()).shards).toHaveLength(2);
-  expect((await client.status()).nodes).toHaveLength(1);
-});
-
-test.each(RELEASED.filter(({ version }) => version === "0.5.0"))(
-  "$version keeps the option when it changes a limit, and restores a backup that has it",
-  async ({ root }) => {
-    using store = new TestStore();
-    const released = async ({ addresses }: Cluster, line: string): Promise<void> => {
-      const program = [process.execPath, join(root, "src/bin/cli.ts"), "--addr", addresses.join()];
-      const running = new CommandProcess([...program, ...line.split(" ")], store.location);
-      expect(await running.exitCode(), running.err).toBe(0);
-    };
-    const source = await start();
-    await source.admin.setRedelivery("0", true);
-    await source.admin.createKeyspace("jobs", { redeliver: true });
-    await (await source.admin.keyspace("jobs")).put("key", "value");
-    for (const name of ["0", "jobs"]) await released(source, `keyspace change ${name} --max-size 1gb`);
-    expect(await source.redelivering()).toEqual(["default", "jobs"]);
-    expect((await source.flotilla(`backup ${store.location}`)).code).toBe(0);
-    const old = await start(1, LEVEL_5);
-    await released(old, `restore ${store.location}`);
-    expect(await (await old.admin.keyspace("jobs")).getText("key")).toBe("value");
-  },
-);

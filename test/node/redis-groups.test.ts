@@ -1,14 +1,13 @@
 import { afterEach, expect, test } from "bun:test";
-import { THIS_PROGRAM } from "../../protocol/features.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { eventually } from "../support/eventually.ts";
-import { keyPerShard, LEVEL_3, split } from "../support/server/groups.ts";
+import { keyPerShard, split } from "../support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 const SHARDS = 4;
 const KEYS = keyPerShard(SHARDS);
-const [A, B, C, D] = KEYS as [string, string, string, string];
+const [A, , C, D] = KEYS as [string, string, string, string];
 const list = (...items: string[]) =>
   [`*${items.length}`, ...items.map((item) => `$${item.length}\r\n${item}`)].join("\r\n");
 
@@ -49,8 +48,8 @@ test("FLUSHDB, DEL and pipelines use one request for all shards of a group", asy
   expect(kinds[0]).toBe("call");
 });
 
-async function connectWithoutKnowingOfSplit(program = THIS_PROGRAM): Promise<RespClient> {
-  nodes = await startMemoryNodes(1, { shards: SHARDS, groups: 1, program });
+async function connectWithoutKnowingOfSplit(): Promise<RespClient> {
+  nodes = await startMemoryNodes(1, { shards: SHARDS, groups: 1 });
   const node = nodes[0]!;
   node.handler.topology = await node.handler.ownTopology();
   await split(node, 2);
@@ -75,30 +74,6 @@ test("a node that has not heard of a split sends the steps that span it to the c
     [["DEL", D, C, A], ":2"],
     [["FLUSHDB"], "+OK"],
     [["EXISTS", ...KEYS, `{${D}}to`], ":0"],
-  ];
-  expect(await client.pipeline(steps.map(([command]) => command))).toEqual(steps.map(([, reply]) => reply));
-  for (const [command, reply] of steps) expect(await client.call(...command)).toEqual(reply);
-});
-
-test("below feature level 4, such a node divides what it can, and fails atomic steps as a whole", async () => {
-  using client = await connectWithoutKnowingOfSplit(LEVEL_3);
-  const crossSlot = expect.stringMatching(/^-CROSSSLOT/);
-  const steps: [command: string[], reply: string][] = [
-    [["MSET", A, "1", D, "1"], "+OK"],
-    [["INCR", A], ":2"],
-    [["INCR", D], ":2"],
-    [["MGET", A, D], list("2", "2")],
-    [["MULTI"], "+OK"],
-    [["INCR", A], "+QUEUED"],
-    [["INCR", D], "+QUEUED"],
-    [["EXEC"], crossSlot],
-    [["EVAL", "return redis.call('incr', KEYS[1])", "2", D, A], crossSlot],
-    [["RENAME", A, B], crossSlot],
-    [["MGET", D, A], list("2", "2")],
-    [["DEL", D, C, A], ":2"],
-    [["MSET", C, "3", B, "3"], "+OK"],
-    [["FLUSHDB"], "+OK"],
-    [["EXISTS", ...KEYS], ":0"],
   ];
   expect(await client.pipeline(steps.map(([command]) => command))).toEqual(steps.map(([, reply]) => reply));
   for (const [command, reply] of steps) expect(await client.call(...command)).toEqual(reply);

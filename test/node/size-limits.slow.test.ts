@@ -319,20 +319,6 @@ test("a database that is created with a limit is colocated, like one that SELECT
   );
 });
 
-test("an earlier feature level refuses a limit at once, and create says what it has done", async () => {
-  await start(1, { program: { version: "0.4.0", featureLevel: 4 } });
-  const changed = await flotilla("keyspace", "change", "1", "--max-size", "1mb");
-  expect(changed.errors).toContain("needs feature level 5: upgrade all nodes");
-  expect(await admin.listKeyspaces()).toEqual([]);
-  const created = await flotilla("keyspace", "create", "cache", "--max-size", "1mb");
-  expect([created.code, created.output + created.errors]).toEqual([
-    1,
-    expect.stringMatching(
-      /created cache \(raft\), but could not set its limit: .*needs feature level 5.*keyspace change/,
-    ),
-  ]);
-});
-
 test("wrong limits are refused with their cause, and maxmemory only causes a warning", async () => {
   await start();
   await admin.createKeyspace("carts", { mode: "quorum" });

@@ -106,20 +106,12 @@ test("a user without the permission info sees the limit of database 0, and chang
 });
 
 test("a command that must fail prints only its error", async () => {
-  await start({ program: { version: "0.4.0", featureLevel: 4 } });
-  await admin.createKeyspace("1");
-  for (const [line, error] of [
-    [
-      "change 1 --max-size 2500kb --when-full evict-expiring --yes",
-      /^error: a size limit needs feature level 5/,
-    ],
-    ["drop typo", /^error: there is no keyspace/],
-  ] as const)
-    expect(await flotilla(`keyspace ${line}`, "y")).toEqual({
-      code: 1,
-      questions: 0,
-      text: expect.stringMatching(error),
-    });
+  await start();
+  expect(await flotilla("keyspace drop typo", "y")).toEqual({
+    code: 1,
+    questions: 0,
+    text: expect.stringMatching(/^error: there is no keyspace/),
+  });
 });
 
 test("replace asks before it removes a running node in favor of one that is down", async () => {

@@ -294,20 +294,3 @@ test("REDIRECT reaches another user only with permission for the channel, on any
     await Promise.all(pair.map(({ node }) => node.stop()));
   }
 });
-
-test("below feature level 3, REDIRECT sends nothing to a node that may not understand it", async () => {
-  const pair = await startMemoryNodes(2, { program: { version: "0.2.0", featureLevel: 2 } });
-  try {
-    const id = (await (await connect("PING", pair[1])).call("CLIENT", "ID")).slice(1);
-    const subjects: string[] = [];
-    pair[0]!.handler.askRedisClients = ({ subject }, sink, requestId) => {
-      subjects.push(subject);
-      sink.reply(requestId, { kind: "boolean", value: true });
-    };
-    const client = await connect("PING", pair[0]);
-    expect(await client.call("CLIENT", "TRACKING", "ON", "REDIRECT", id)).toContain("feature level 3");
-    expect(subjects).toEqual([]);
-  } finally {
-    await Promise.all(pair.map(({ node }) => node.stop()));
-  }
-});

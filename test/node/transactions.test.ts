@@ -15,9 +15,7 @@ afterAll(() => cleanup.disposeAsync());
 async function start(options: MemoryNodeOptions = {}) {
   const { node, port } = (await startMemoryNodes(1, { shards: SHARDS, groups: 1, ...options }))[0]!;
   cleanup.defer(() => node.stop());
-  const client = cleanup.use(
-    await connect(`127.0.0.1:${port}`, { requestTimeoutMs: options.program ? 300 : 20_000 }),
-  );
+  const client = cleanup.use(await connect(`127.0.0.1:${port}`, { requestTimeoutMs: 20_000 }));
   const execute = (request: ClientRequest) =>
     new Promise<ClientResponse>((resolve) =>
       node.execute(request, { reply: (_, response) => resolve(response) }, 1, "forward"),
@@ -166,13 +164,6 @@ describe("compareAndRun", () => {
     await client.put("k", "later");
     expect(await execute(request)).toEqual(first);
     expect(await client.getText("k")).toBe("later");
-  });
-
-  test("a cluster below feature level 3 refuses it", async () => {
-    const { client } = await start({ groups: SHARDS, program: { version: "0.2.0", featureLevel: 2 } });
-    await expect(client.compareAndRun({ success: [{ delete: "k" }] })).rejects.toThrow(
-      "needs feature level 3",
-    );
   });
 });
 

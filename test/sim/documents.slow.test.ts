@@ -7,28 +7,22 @@ import { simulate } from "./simulation.ts";
 /** A seed whose faults let nothing through proves nothing, so the next seeds follow, up to this many. */
 const RUNS_MAX = 10;
 
-test.each([
-  ["transactions", "documentEdits"],
-  ["upgrade", "levelRefusals"],
-] as const)(
-  "a document and a Bloom filter stay correct in the scenario %s, which has %s",
-  async (scenario, counter) => {
-    const first = testSeed("documents");
-    let count = 0;
-    for (let seed = first; count === 0 && seed < first + RUNS_MAX; seed++) {
-      const options: SimulationOptions = {
-        ...DEFAULT_OPTIONS,
-        seed,
-        scenario,
-        nodes: 3,
-        operationsMax: 0,
-        isLeaderless: false,
-        hasDocuments: true,
-      };
-      const { problem, counts } = await simulate(options);
-      expect(problem, `bun run sim ${flagsOf(options)} --trace`).toBeUndefined();
-      count += counts![counter]!;
-    }
-    expect(count).toBeGreaterThan(0);
-  },
-);
+test("a document and a Bloom filter stay correct during transactions", async () => {
+  const first = testSeed("documents");
+  let count = 0;
+  for (let seed = first; count === 0 && seed < first + RUNS_MAX; seed++) {
+    const options: SimulationOptions = {
+      ...DEFAULT_OPTIONS,
+      seed,
+      scenario: "transactions",
+      nodes: 3,
+      operationsMax: 0,
+      isLeaderless: false,
+      hasDocuments: true,
+    };
+    const { problem, counts } = await simulate(options);
+    expect(problem, `bun run sim ${flagsOf(options)} --trace`).toBeUndefined();
+    count += counts!.documentEdits!;
+  }
+  expect(count).toBeGreaterThan(0);
+});

@@ -26,7 +26,6 @@ test("the flags of a run give the same options again", () => {
     hasFiveVoters: false,
     hasCpuTime: true,
     hasLastingFaults: true,
-    library: "0.2.0",
     operationsMax: 40,
     only: [1, 4],
   };

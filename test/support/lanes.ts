@@ -14,7 +14,6 @@ import { join, relative } from "node:path";
 export const TIMING_LANE: readonly string[] = [
   "bench/network/transfers.slow.test.ts",
   "bench/overload/loads.slow.test.ts",
-  "test/compatibility/timings-upgrade.slow.test.ts",
   "test/console/cluster.slow.test.ts",
   "test/console/demo.slow.test.ts",
   "test/deploy/deploy.slow.test.ts",

@@ -4,7 +4,7 @@
  */
 import { dlopen } from "bun:ffi";
 import { readFileSync } from "node:fs";
-import { RELEASES } from "../compatibility/earlier-release.ts";
+import { PREVIOUS_RELEASE } from "../compatibility/earlier-release.ts";
 import { ROOT } from "../house/source-files.ts";
 import { CHROMIUM } from "./browser.ts";
 import { canRunContainers } from "./deploy/containers.ts";
@@ -93,8 +93,8 @@ export function missingPrerequisites(): string[] {
     ["ip and permission to create network namespaces", canRunContainers(), "the deployment files"],
     [
       "the full Git history",
-      RELEASES.every(({ commit }) => succeeds("git", "cat-file", "-e", commit)),
-      "the nodes and clients of released versions",
+      succeeds("git", "cat-file", "-e", PREVIOUS_RELEASE.commit),
+      "the nodes and clients of the previous release",
     ],
   ];
   return prerequisites

@@ -82,8 +82,7 @@ export class CollectionClients {
   }
 
   async #change(connection: RedisConnection): Promise<void> {
-    const { random, isUpgraded, observe } = this.#options;
-    if (this.#acknowledged === 0 && !isUpgraded()) return;
+    const { random, observe } = this.#options;
     if (this.#pending === undefined) {
       this.#pending = this.#model.draw(this.#states.at(-1)!);
       this.#states.push(this.#pending.after);

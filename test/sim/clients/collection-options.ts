@@ -13,8 +13,6 @@ export interface CollectionClientOptions {
   readonly operationsMax: number;
   /** About the most bytes that the client's collections hold. */
   readonly bytesMax: number;
-  /** Whether the nodes use the newest feature level. */
-  readonly isUpgraded: () => boolean;
   /** Whether the keys of a client belong to any shards. Otherwise they share a hash tag. */
   readonly spansShards: boolean;
   /** A keyspace of all shards that a client may flush. Without it, the client uses a colocated database. */

@@ -1,12 +1,7 @@
 /**
  * Writers add unique ids to a JSON document and to a Bloom filter, in one atomic step. A reader checks that
  * the document is exactly the text that its ids imply, that its ids only grow, and that the filter has them.
- *
- * The writers do not wait for an upgrade. Until the cluster has the feature level of both types, the nodes
- * must refuse every write: alone, in a transaction and in a script.
  */
-import { levelOf } from "../../../protocol/features.ts";
-import type { SimulatedMachine } from "../world/machine.ts";
 import { type CollectionClientOptions, drawPrefix } from "./collection-options.ts";
 import type { RedisConnection } from "./redis-connection.ts";
 import { exchange, type Outcome, RedisLoops } from "./redis-loops.ts";
@@ -22,8 +17,6 @@ while at <= #ARGV do
   at = at + ARGV[at] + 1
 end`;
 
-/** The error for a queued command whose feature the cluster does not have yet. */
-const NOT_YET_IN_MULTI = "ERR Command not allowed inside a transaction";
 const WRITERS = 4;
 /** Patient clients would spend most of a run on connections to nodes that are down. */
 const TIMEOUT_MS_MAX = 1500;
@@ -37,7 +30,7 @@ function documentOf(ids: readonly number[]): string {
 }
 
 export class DocumentClients {
-  readonly counts = { documentEdits: 0, levelRefusals: 0 };
+  readonly counts = { documentEdits: 0 };
   readonly #options: Options;
   readonly #loops: RedisLoops;
   readonly #document: string;
@@ -49,8 +42,6 @@ export class DocumentClients {
   readonly #outcomes: Outcome[] = [];
   /** The ids that the last read has found. Reads do not overlap. */
   #seen: readonly number[] = [];
-  /** The highest feature level that any node has known. */
-  #level = 0;
   #isStopped = false;
 
   constructor(options: Options) {
@@ -85,11 +76,6 @@ export class DocumentClients {
     });
   }
 
-  /** To be called before a node sends anything. */
-  observe({ components }: SimulatedMachine): void {
-    this.#level = Math.max(this.#level, components?.membership.metadata.featureLevel.level ?? 0);
-  }
-
   stop(): void {
     this.#isStopped = true;
   }
@@ -109,10 +95,7 @@ export class DocumentClients {
   async #create(connection: RedisConnection): Promise<void> {
     const command = [...this.#creations][this.#options.random.below(this.#creations.size)]!;
     const outcome = await this.#write(connection, [command]);
-    if (outcome !== "committed") return;
-    if (this.#level < levelOf("documents").level)
-      throw new Error(`${command[0]} has succeeded at feature level ${this.#level}`);
-    this.#creations.delete(command);
+    if (outcome === "committed") this.#creations.delete(command);
   }
 
   async #edit(connection: RedisConnection): Promise<void> {
@@ -136,13 +119,8 @@ export class DocumentClients {
       ...(commands.length === 1 ? [commands] : []),
     ];
     const form = forms[random.below(forms.length)]!;
-    const { outcome, reply } = await exchange(connection, form).catch(abortedIfNotYetInMulti);
+    const { outcome, reply } = await exchange(connection, form);
     observe(`${connection.name}: ${commands[0]!.join(" ")} by ${form[0]![0]}: ${outcome}`);
-    // A leader may learn of the level later than the node that has queued the commands.
-    if ([reply].flat().every(isLevelRefusal)) {
-      this.counts.levelRefusals++;
-      return "aborted";
-    }
     if (outcome === "committed") expectNoError(reply);
     return outcome;
   }
@@ -156,7 +134,7 @@ export class DocumentClients {
       ["BF.MEXISTS", this.#filter, ...asked, "first"],
       ["BF.CARD", this.#filter],
       ["EXEC"],
-    ]).catch(abortedIfNotYetInMulti);
+    ]);
     this.#options.observe(`${connection.name}: read the document and the filter: ${outcome}`);
     if (outcome !== "committed") return false;
     expectNoError(reply);
@@ -184,17 +162,7 @@ export class DocumentClients {
   }
 }
 
-/** A node refuses to queue the commands until it has learned of the level, even if others already use it. */
-function abortedIfNotYetInMulti(error: Error): { outcome: Outcome; reply: Reply } {
-  if (error.message !== NOT_YET_IN_MULTI) throw error;
-  return { outcome: "aborted", reply: "" };
-}
-
 function expectNoError(reply: Reply): void {
   if (reply instanceof ErrorReply) throw reply;
   if (Array.isArray(reply)) for (const item of reply) expectNoError(item);
-}
-
-function isLevelRefusal(reply: Reply): boolean {
-  return reply instanceof ErrorReply && reply.message.includes("feature level");
 }

@@ -15,8 +15,6 @@ export interface HeavyLoadOptions {
   /** Without it, no step is large. */
   readonly largeBytes: number | undefined;
   readonly costFactor: number;
-  /** Whether the cluster's feature level allows long steps. */
-  readonly allowsLongSteps: () => boolean;
   readonly trace: (event: string) => void;
 }
 
@@ -47,10 +45,10 @@ export class HeavyLoad {
 
   /** Draws which kinds of load run until `stop`. Those that last once begin within `withinMs`. */
   start(withinMs: number): void {
-    const { random, largeBytes, costFactor, allowsLongSteps } = this.#options;
+    const { random, largeBytes, costFactor } = this.#options;
     if (largeBytes !== undefined && random.below(4) > 0) this.#writeLarge(largeBytes);
     if (costFactor < COST_FACTOR_MIN) return;
-    if (random.below(2) === 0 && allowsLongSteps()) this.#runLongStep(random.float() * withinMs);
+    if (random.below(2) === 0) this.#runLongStep(random.float() * withinMs);
     if (random.below(2) === 0) this.#buildBacklog(random.float() * withinMs);
   }
 

@@ -30,7 +30,6 @@ export interface JobWorkloadOptions {
   readonly profile: QueuesProfile;
   readonly machines: readonly SimulatedMachine[];
   readonly isMember: (machine: SimulatedMachine) => boolean;
-  readonly isUpgraded: () => boolean;
   readonly networkOf: (host: string) => NetworkClientOptions;
   readonly observe: (operation: string) => void;
 }
@@ -147,8 +146,7 @@ export class JobWorkload {
 
   /** Creates the keyspace. A node makes no receipts until it has learned of the option. */
   async #create(): Promise<void> {
-    const { random, machines, profile, isUpgraded } = this.#options;
-    await this.#until(isUpgraded);
+    const { random, machines, profile } = this.#options;
     const token = random.below(2 ** 32);
     const created = await this.#ask({
       kind: "createKeyspace",

@@ -20,7 +20,6 @@ export class LastingWaiter {
   #connection: RedisConnection | undefined;
   /** Set once the faults have ended. */
   #healthy: readonly string[] | undefined;
-  #isReady = false;
   #isOver = false;
 
   constructor(options: CollectionClientOptions) {
@@ -43,11 +42,9 @@ export class LastingWaiter {
 
   /** Pushes an element through one of the `healthy` nodes. `isDone` tells when the waiter has received it. */
   wake(healthy: readonly string[]): void {
-    const { networkOf, isUpgraded } = this.#options;
+    const { networkOf } = this.#options;
     this.#healthy = healthy;
-    // A cluster that loses a founder early stays at the first feature level, which has no lists.
-    this.#isOver = !isUpgraded();
-    if (this.#isOver || !healthy.includes(this.#connection?.node ?? "")) this.#connection?.close();
+    if (!healthy.includes(this.#connection?.node ?? "")) this.#connection?.close();
     else this.#connection!.probe();
     void this.#loops.repeat(
       { ...networkOf("waker"), nodes: healthy },
@@ -64,9 +61,7 @@ export class LastingWaiter {
       connection.close();
       return;
     }
-    const { spansShards, isUpgraded } = this.#options;
-    this.#isReady ||= !spansShards || isUpgraded();
-    if (!this.#isReady) return;
+    const { spansShards } = this.#options;
     const keys = spansShards ? [`${this.#key}.empty`, this.#key] : [this.#key];
     const { outcome, reply } = await exchange(connection, [["BLPOP", ...keys, "0"]], NO_TIMEOUT_MS);
     if (outcome !== "committed") return;

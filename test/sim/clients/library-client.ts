@@ -4,14 +4,14 @@
  * server's connections. Sometimes its connections break, and one side may not notice.
  */
 import type { ErrorName } from "../../../protocol/errors.ts";
-import type { Client } from "../../../src/client/cluster-client.ts";
+import { Client } from "../../../src/client/cluster-client.ts";
+import { FlotillaError } from "../../../src/client/errors.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { type Random, seededRandom } from "../../../src/lib/prng.ts";
 import type { Action } from "../../support/history.ts";
 import type { MemoryNetwork } from "../world/network.ts";
 import { SimulatedProcess } from "../world/process.ts";
 import { isRow, nameOf, ROW_PARTS } from "./keys.ts";
-import { type Library, THIS_LIBRARY } from "./libraries.ts";
 
 export interface NetworkClientOptions {
   readonly network: MemoryNetwork;
@@ -48,11 +48,9 @@ const REQUEST_MS_MAX = 4_000;
 export class LibraryClient {
   readonly #options: NetworkClientOptions;
   readonly #process: SimulatedProcess;
-  readonly #library: Library;
   #client: Client | undefined;
 
-  constructor(options: NetworkClientOptions, library: Library = THIS_LIBRARY) {
-    this.#library = library;
+  constructor(options: NetworkClientOptions) {
     this.#options = options;
     const uncaught = (error: unknown) => options.fail(`${options.host}: ${(error as Error).stack ?? error}`);
     this.#process = new SimulatedProcess(options.network.clock, uncaught);
@@ -107,7 +105,7 @@ export class LibraryClient {
       this.#client ??= await this.#open();
       return { action: await work(this.#client), outcome: "done" };
     } catch (error) {
-      if (!(error instanceof this.#library.FlotillaError)) {
+      if (!(error instanceof FlotillaError)) {
         this.#options.fail(`${this.#options.host}: ${(error as Error).stack ?? error}`);
         return { action, outcome: "unknown", error: "INTERNAL", message: String(error) };
       }
@@ -120,7 +118,7 @@ export class LibraryClient {
     const { keyspace, network, random, host, nodes, port } = this.#options;
     const first = random.below(nodes.length);
     const addresses = [...nodes.slice(first), ...nodes.slice(0, first)].map((node) => `${node}:${port}`);
-    const client = await this.#library.Client.open(
+    const client = await Client.open(
       {
         addresses: addresses.slice(0, 1 + random.below(addresses.length)),
         requestTimeoutMs: 500 + random.below(REQUEST_MS_MAX - 500),

@@ -34,10 +34,6 @@ export const CHANNEL = "announcements";
 export class ListCommands {
   /** All keys so far. They sort before the ranges that other clients scan. */
   readonly keys: string[] = [];
-  /**
-   * Whether to use MGET, EXISTS, MSET and DEL with several keys, which are not atomic at all feature levels.
-   */
-  usesSeveralKeys = false;
   readonly #random: Random;
   readonly #active: { readonly key: string; elements: number }[];
   #serial = 0;
@@ -52,8 +48,8 @@ export class ListCommands {
 
   read(): ListCommand {
     const random = this.#random;
-    const choice = this.usesSeveralKeys ? random.below(9) : undefined;
-    const count = choice === undefined || choice > 3 ? 1 : 2 + random.below(2);
+    const choice = random.below(9);
+    const count = choice > 3 ? 1 : 2 + random.below(2);
     const keys = Array.from({ length: count }, () => this.#active[random.below(ACTIVE_KEYS)]!.key);
     return choice === 0 ? existenceOf(keys) : readOf(keys);
   }
@@ -132,7 +128,6 @@ export class ListCommands {
   /** Sets or deletes a key together with the other one that may be overwritten. */
   #overwriteBoth(set: Extract<ListOperation, { kind: "set" }>): ListCommand {
     const other = this.#active.find(({ key }, at) => at % 2 === 1 && key !== set.key)!.key;
-    if (!this.usesSeveralKeys) return blindWrite(["SET", set.key, set.element], set);
     const keys = [set.key, other];
     if (this.#random.below(3) === 0)
       return blindWrite(["DEL", ...keys], ...keys.map((key) => ({ kind: "delete", key }) as const));

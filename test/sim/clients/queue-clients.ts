@@ -58,9 +58,6 @@ export class QueueClients {
   /** Starts a client that reads the rest of the queue through one of `nodes`, and checks the history. */
   readAll(nodes: readonly string[]): void {
     let isChecked = this.#history.every(({ kind, outcome }) => kind !== "push" || outcome === "aborted");
-    // A cluster that loses a founder early stays at the first feature level, which has no collections.
-    isChecked ||=
-      !this.#options.isUpgraded() && this.#history.every(({ outcome }) => outcome !== "committed");
     const network = { ...this.#options.networkOf("queue-final"), nodes };
     const read = async (connection: RedisConnection): Promise<void> => {
       const { outcome, reply } = await exchange(connection, atomic(this.#form.contents(this.#key)));
@@ -74,7 +71,6 @@ export class QueueClients {
   }
 
   async #create(connection: RedisConnection): Promise<void> {
-    if (!this.#options.isUpgraded()) return;
     const command = this.#form.create?.(this.#key);
     if (command === undefined || (await exchange(connection, [command])).outcome === "committed")
       this.#isCreated = true;

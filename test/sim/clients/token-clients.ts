@@ -65,9 +65,8 @@ export class TokenClients {
   }
 
   async #move(connection: RedisConnection): Promise<void> {
-    const { random, isUpgraded, observe } = this.#options;
+    const { random, observe } = this.#options;
     if (this.#holder === undefined) {
-      if (!isUpgraded()) return;
       const { outcome } = await exchange(connection, [["MSETNX", "a-has-token", "", KEYS[0]!, "token"]]);
       if (outcome === "committed") this.#holder = KEYS[0];
       return;

@@ -99,7 +99,7 @@ export class WatchWorkload {
     const { clock, random, profile, watch, networkOf, observe } = this.#options;
     const keyspace = name === DEFAULT_KEYSPACE ? undefined : await this.#createKeyspace();
     const library = new LibraryClient(networkOf(`watch-${name}`, name));
-    // The log tells what a write did only once all groups are at feature level 3, which a watch needs too.
+    // The log tells what a write did only once all groups write effects, which a watch needs too.
     await this.#repeat(async () => {
       const { outcome } = await library.use(async (client) => {
         using watcher = client.watch({ prefix: WATCHED_PREFIX });

@@ -1,6 +1,5 @@
 /** More scripts and reads than a leader can execute within the request timeout. */
 import { describe, expect, test } from "bun:test";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import type { RedisConnection } from "../clients/redis-connection.ts";
 import { keyIn, type Words } from "../world/several-groups.ts";
 import {
@@ -174,16 +173,4 @@ test("a write whose response was lost runs once, although its retry waits at a b
   expect(await busy.finish(replies)).toEqual(["1"]);
   await busy.finish(outcomes);
   expect(await busy.counters([counterOf(-1)])).toEqual(["1"]);
-});
-
-test.each([
-  ["leader", SCRIPT, 1],
-  ["coordinator", SPANNING_SCRIPT, 4],
-])("at feature level 7, a busy %s returns nothing", async (name, load, groups) => {
-  const program = { ...THIS_PROGRAM, featureLevel: 7 };
-  const busy = await startBusy(`level 7, ${name}`, { ...FOLLOWER, groups, program });
-  const { outcomes } = await startLoad(busy, load, 50);
-  await busy.cluster.until(() => busy.backlog() > 0 || Bun.peek.status(outcomes) !== "pending");
-  expect(busy.backlog()).toBe(0);
-  expect(new Set((await outcomes).flatMap(({ replies }) => replies))).toEqual(new Set(["1"]));
 });

@@ -1,5 +1,4 @@
 /** A small simulated cluster that a test grows and shrinks step by step. */
-import { featureLevel } from "../../../protocol/features.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { Client } from "../../../src/client/cluster-client.ts";
 import { groupsOf } from "../../../src/cluster/system/cluster-metadata.ts";
@@ -13,17 +12,8 @@ import { SimulatedProcess } from "../world/process.ts";
 export const SHARDS = 4;
 export const LOST_AFTER_MS = 40_000;
 
-/**
- * Five machines, of which `founders` create a cluster with three replicas. The first `old` ones run a version
- * of `oldLevel`.
- */
-export async function fiveMachines(
-  seed: number,
-  founders: number,
-  groups: number | "auto",
-  old = 0,
-  oldLevel = 3,
-) {
+/** Five machines, of which `founders` create a cluster with three replicas. */
+export async function fiveMachines(seed: number, founders: number, groups: number | "auto") {
   const clock = new VirtualClock();
   const random = seededRandom(seed);
   const network = new MemoryNetwork(clock, random);
@@ -43,8 +33,6 @@ export async function fiveMachines(
     (member, at) =>
       new SimulatedMachine({ ...common, member, members: all.slice(0, founders), joins: at >= founders }),
   );
-  for (const machine of machines.slice(0, old))
-    machine.program = { version: featureLevel(oldLevel).since, featureLevel: oldLevel };
   for (const machine of machines.slice(0, founders)) machine.boot();
   const until = (condition: () => unknown) => clock.until(() => Boolean(condition()), 60_000);
   const pass = (durationMs: number): Promise<void> => {

@@ -1,6 +1,5 @@
 /** The label `leader-priority` on whole nodes. */
 import { expect, test } from "bun:test";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
 import { testSeed } from "../../support/seed.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
@@ -9,9 +8,9 @@ import { fiveMachines } from "./five-machines.ts";
 const seed = testSeed("leader priority");
 const GROUPS = 4;
 
-/** A cluster without priorities, whose first `old` nodes lack the feature. */
-async function started(nodes: number, old = 0) {
-  const cluster = await fiveMachines(seed, nodes, GROUPS, old, 7);
+/** A cluster without priorities. */
+async function started(nodes: number) {
+  const cluster = await fiveMachines(seed, nodes, GROUPS);
   const { machines, pass, until } = cluster;
   const ledBy = ({ components }: SimulatedMachine) =>
     components?.host.replicas.filter(({ isLeader }) => isLeader) ?? [];
@@ -100,15 +99,4 @@ test("a preferred node with a slow disk gets no leadership until the disk has re
   await untilAllAreLedBy(n3);
   isWriting = false;
   await settle(writes);
-});
-
-test("a priority takes effect only when the last node is upgraded", async () => {
-  const { machines, restart, ledBy, untilAllAreLedBy, expectNoElection } = await started(3, 1);
-  const [n1, n3] = [machines[0]!, machines[2]!];
-  await restart(n3, 1);
-  await expectNoElection();
-  expect(ledBy(n1).length).toBeGreaterThan(0);
-  n1.program = THIS_PROGRAM;
-  await restart(n1, 0);
-  await untilAllAreLedBy(n3);
 });

@@ -1,7 +1,6 @@
 /** A node whose leaderless engine is damaged keeps serving, and rebuilds that engine. */
 
 import { expect, spyOn, test } from "bun:test";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { keyspaceId, nodeId, shardId } from "../../../protocol/ids.ts";
 import {
   type ClientRequest,
@@ -27,7 +26,6 @@ const SEED = testSeed("leaderless-damage");
 const SHARD = shardId(0);
 const KEYSPACE = keyspaceId(1);
 const DONE = { kind: "boolean" };
-const LEVEL_7 = { ...THIS_PROGRAM, featureLevel: 7 };
 const AT_ONE = { quorum: { level: "one", context: undefined } } as const;
 
 const target = (key: string) => ({ keyspace: KEYSPACE, key: utf8(key), stamp: NO_SESSION });
@@ -173,8 +171,8 @@ async function refillWithoutVoter(options?: Options) {
   return cluster;
 }
 
-test("below feature level 8, other replicas serve the requests that need a damaged table", async () => {
-  const { a, b, execute, flush, harm, pass, read, settle, write } = await start({ program: LEVEL_7 });
+test("without automatic rebuilds, other replicas serve the requests that need a damaged table", async () => {
+  const { a, b, execute, flush, harm, pass, read, settle, write } = await start({ autoRebuild: "off" });
   await write(a, put("k"));
   await harm(a, [await flush(a)]);
   await pass(2000);
@@ -187,12 +185,12 @@ test("below feature level 8, other replicas serve the requests that need a damag
   await write(a, { kind: "batch", stamp: NO_SESSION, keyspace: KEYSPACE, entries });
   expect(await read(a, "k")).toBe("batch");
   expect(await settle(a.execute(get("k"), "redirect"))).toMatchObject({ error: "NOT_LEADER" });
-  expect(statusOf(a)).toMatchObject({ isRunning: false, obstacle: expect.stringContaining("level 8") });
+  expect(statusOf(a)).toMatchObject({ isRunning: false, obstacle: expect.stringContaining("auto-rebuild") });
 });
 
 test("other replicas take the writes of a node whose damage blocks its compactions", async () => {
   const sizes = { engine: { level0Tables: 2, level0TablesSlow: 3, level0TablesStop: 5 } };
-  const { a, flush, harm, pass, write } = await start({ program: LEVEL_7, sizes });
+  const { a, flush, harm, pass, write } = await start({ autoRebuild: "off", sizes });
   await write(a, put("k"));
   const table = await flush(a);
   await write(a, put("readable"));
@@ -251,7 +249,7 @@ test("an unreadable record does not count as a missing one", async () => {
 });
 
 test("a damaged replica that reaches no other one lets the client try again", async () => {
-  const { a, b, c, flush, harm, pass, read, write } = await start({ program: LEVEL_7 });
+  const { a, b, c, flush, harm, pass, read, write } = await start({ autoRebuild: "off" });
   await write(a, put("k"));
   await harm(a, [await flush(a)]);
   await pass(2000);

@@ -1,6 +1,5 @@
 /** Steps that block a node for many seconds, with the default timings and limits. */
 import { describe, expect, test } from "bun:test";
-import { type Program, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import { CHECKS } from "../../../src/health/checks.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
@@ -174,12 +173,6 @@ test.each([
   const busy = await start(`limit of ${scriptCpuMs}`, { ...FOLLOWER, timings: { scriptCpuMs } });
   for (let attempt = 0; attempt < 2; attempt++) expect((await call(busy, endless())).reply).toMatch(error);
   busy.expectNoElection();
-});
-
-test("below feature level 8, the usual limit applies", async () => {
-  const program: Program = { ...THIS_PROGRAM, featureLevel: 7 };
-  const busy = await start("level 7", { ...FOLLOWER, program });
-  expect((await call(busy, script(3))).reply).toMatch(/more than 2000 ms of CPU time; .* --script-cpu-ms$/);
 });
 
 test("a long step may make only as many changes as the memory allows", async () => {

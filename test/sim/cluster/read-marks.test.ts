@@ -1,6 +1,5 @@
 /** Reads that a follower forwards with a mark, and the cases in which the leader must ignore the mark. */
 import { expect, spyOn, test } from "bun:test";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { LeaderHints } from "../../../src/cluster/leader-hints.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
@@ -37,20 +36,14 @@ async function startWithLearner(): Promise<[ReadCluster, SimulatedMachine]> {
   return [cluster, learner];
 }
 
-test.each([
-  [7, 2],
-  [8, 1],
-])(
-  "at feature level %d, a read through a follower takes %d round trips",
-  async (featureLevel, roundTrips) => {
-    const cluster = await ReadCluster.start(3, { program: { ...THIS_PROGRAM, featureLevel } });
-    for (const pipeline of [["GET a"], ["GETRANGE a 0 2"], ["MULTI", "GET a", "EXEC"]]) {
-      const result = await cluster.measure(cluster.followers[0], ...pipeline);
-      expect(result).toMatchObject({ roundTrips, rounds: roundTrips - 1 });
-      expect(result.replies.flat().at(-1)).toBe("old");
-    }
-  },
-);
+test("a read through a follower takes one round trip", async () => {
+  const cluster = await ReadCluster.start(3);
+  for (const pipeline of [["GET a"], ["GETRANGE a 0 2"], ["MULTI", "GET a", "EXEC"]]) {
+    const result = await cluster.measure(cluster.followers[0], ...pipeline);
+    expect(result).toMatchObject({ roundTrips: 1, rounds: 0 });
+    expect(result.replies.flat().at(-1)).toBe("old");
+  }
+});
 
 test("a marked read leaves its group quiescent, and returns no expired key", async () => {
   const cluster = await ReadCluster.start(3);

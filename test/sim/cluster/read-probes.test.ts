@@ -1,6 +1,5 @@
 /** Reads that a leader confirms with a probe, and answers on the fast path. */
 import { expect, spyOn, test } from "bun:test";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { RequestStats } from "../../../src/replica/request-stats.ts";
 import { RaftMode } from "../../../src/routing/raft-mode.ts";
@@ -50,11 +49,6 @@ test.each([
     });
   },
 );
-
-test("at feature level 8, a leader sends no probe", async () => {
-  const cluster = await ReadCluster.start(3, { program: { ...THIS_PROGRAM, featureLevel: 8 } });
-  expect(await count(cluster, "GET a")).toEqual({ replies: ["old"], probes: 0, ordinary: 1 });
-});
 
 test.each([
   ["a long value", ["GET long"]],

@@ -1,6 +1,5 @@
 /** Reads that need several requests, but only one confirmation. */
 import { expect, spyOn, test } from "bun:test";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { RaftMode } from "../../../src/routing/raft-mode.ts";
 import { ReadCluster, replicaOn } from "./read-cluster.ts";
@@ -17,20 +16,14 @@ test.each([4, 100])("a pipeline of %d long reads at the leader takes one round",
   expect(rounds).toBe(1);
 });
 
-test.each([
-  [7, 17],
-  [8, 3],
-])(
-  "at feature level %d, a follower fetches 50 long values with %d queries",
-  async (featureLevel, expected) => {
-    const cluster = await ReadCluster.start(3, { program: { ...THIS_PROGRAM, featureLevel } });
-    await cluster.send(cluster.leader, `SET long ${LONG}`);
-    const queries = spyOn(replicaOn(cluster.leader)!.reads, "add");
-    const replies = await cluster.send(cluster.followers[0], ...times(50, "GET long"));
-    expect(replies.filter((reply) => reply === LONG).length).toBe(50);
-    expect(queries.mock.calls.length).toBe(expected);
-  },
-);
+test("a follower fetches 50 long values with 3 queries", async () => {
+  const cluster = await ReadCluster.start(3);
+  await cluster.send(cluster.leader, `SET long ${LONG}`);
+  const queries = spyOn(replicaOn(cluster.leader)!.reads, "add");
+  const replies = await cluster.send(cluster.followers[0], ...times(50, "GET long"));
+  expect(replies.filter((reply) => reply === LONG).length).toBe(50);
+  expect(queries.mock.calls.length).toBe(3);
+});
 
 test("a connection's next pipeline of long reads takes one round too", async () => {
   const cluster = await ReadCluster.start(3);

@@ -9,8 +9,8 @@ import { fiveMachines, LOST_AFTER_MS, SHARDS } from "./five-machines.ts";
 const SEED = testSeed("replacement");
 const KEYS = keyOfEachShard(SHARDS, "key");
 
-async function start(founders: number, groups: number | "auto" = "auto", old = 0) {
-  const cluster = await fiveMachines(SEED, founders, groups, old, 4);
+async function start(founders: number, groups: number | "auto" = "auto") {
+  const cluster = await fiveMachines(SEED, founders, groups);
   const { client, groupsNow, machines, pass, settle, until } = cluster;
   const machine = (name: string) => machines.find((one) => one.name === name)!;
   const voters = () => groupsNow().map(({ current }) => [...current.voters].sort().join());
@@ -153,20 +153,6 @@ test("while auto-split is off, new nodes split nothing, also after a restart and
   expect(splitting).toMatchObject({ groups: 2, autoSplit: false, reason: "turnedOff" });
   await settle(client.setAutoSplit(true));
   await until(() => groupsNow().length === SHARDS);
-});
-
-test("a cluster with a node of an earlier version admits no replacement, and keeps auto-split on", async () => {
-  const { client, join, machine, settle } = await start(3, "auto", 1);
-  await join("n4", "n3");
-  expect(machine("n4").failures).toEqual([expect.stringContaining("--replaces needs feature level 5")]);
-  const request = { node: nodeId("n5"), incarnation: "i", address: "n5:7001", labels: {} };
-  const program = machine("n5").program;
-  for (const refused of [
-    client.join({ ...request, program, replaces: nodeId("n3") }),
-    client.setAutoSplit(false),
-  ].map((done) => done.catch(String)))
-    expect(await settle<unknown>(refused)).toContain("needs feature level 5");
-  expect((await settle(client.status())).nodes).toHaveLength(3);
 });
 
 test("the old node holds replicas again if another one is lost before the replacement is complete", async () => {

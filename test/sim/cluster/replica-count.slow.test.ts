@@ -94,9 +94,3 @@ test("the number falls while two of five nodes are down, and the running ones ke
   await untilReplicas(3);
   expect(groupsNow().map(({ current }) => current.voters.join())).toEqual(["n3,n4,n5", "n3,n4,n5"]);
 });
-
-test("a cluster with a node of an earlier version refuses the change", async () => {
-  const { machines, client, settle } = await start(3, 1, 1);
-  await expect(settle(client.setReplicas(5).catch(String))).resolves.toContain("needs feature level 4");
-  expect(machines.flatMap(({ failures }) => failures)).toEqual([]);
-});

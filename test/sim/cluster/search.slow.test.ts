@@ -1,13 +1,11 @@
 /** Search indexes on a simulated cluster: `docs/internals/decisions/search.md`. */
 import { expect, test } from "bun:test";
-import { LEVELS } from "../../../protocol/features.ts";
 import { testSeed } from "../../support/seed.ts";
 import { DEFAULT_OPTIONS, flagsOf, type SimulationOptions } from "../runs/options.ts";
-import { simulate, streamOf } from "../simulation.ts";
+import { simulate } from "../simulation.ts";
 import { DamagedCluster } from "./damaged-cluster.ts";
 
 const SEED = testSeed("search");
-const UPGRADE_SEEDS_MAX = 100;
 const DOCUMENTS = Array.from({ length: 300 }, (_, at) => `doc:${at}`);
 const CREATE = "FT.CREATE docs PREFIX 1 doc: SCHEMA n NUMERIC text TEXT";
 const FILL = DOCUMENTS.map((key, at) => `HSET ${key} n ${at} text ${"word".repeat(50)}`).join("; ");
@@ -22,17 +20,6 @@ test.each([
 ] as const)("searches agree with the model in the scenario %s (%d)", async (scenario, offset) => {
   const { searches, aggregations } = await countsOf(scenario, SEED + offset);
   expect(Math.min(searches!, aggregations!)).toBeGreaterThan(0);
-});
-
-test("aggregations agree with the model before, during and after an upgrade from level 8", async () => {
-  const oldLevelOf = (seed: number) => LEVELS[streamOf(seed, "upgrade").below(LEVELS.length - 1)]!.level;
-  let count = 0;
-  for (let seed = SEED; count === 0 && seed < SEED + UPGRADE_SEEDS_MAX; seed++) {
-    if (oldLevelOf(seed) !== 8) continue;
-    const { aggregations, aggregationsOfGrammar1 } = await countsOf("upgrade", seed);
-    count = Math.min(aggregations!, aggregationsOfGrammar1!);
-  }
-  expect(count).toBeGreaterThan(0);
 });
 
 async function countsOf(scenario: SimulationOptions["scenario"], seed: number) {

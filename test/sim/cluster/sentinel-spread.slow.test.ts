@@ -1,6 +1,5 @@
 /** Sentinel's answers and events for clients on many hosts, on whole nodes with a virtual clock. */
 import { expect, test } from "bun:test";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
@@ -43,7 +42,7 @@ class Cluster {
   readonly network = new MemoryNetwork(this.clock, this.#random);
   readonly machines: readonly SimulatedMachine[];
 
-  constructor(founders: number, options: Partial<MachineOptions> = {}, program = THIS_PROGRAM) {
+  constructor(founders: number, options: Partial<MachineOptions> = {}) {
     const members = ALL.map((name) => memberAt(nodeId(name), name, 7001));
     const common = { network: this.network, random: this.#random, sizes: {}, trace: () => {}, ...options };
     this.machines = members.map(
@@ -57,10 +56,7 @@ class Cluster {
           joins: i >= founders,
         }),
     );
-    for (const machine of this.machines) {
-      machine.program = program;
-      machine.boot();
-    }
+    for (const machine of this.machines) machine.boot();
   }
 
   machine(name: string): SimulatedMachine {
@@ -294,19 +290,6 @@ test("three nodes name the leader, before the cluster grows and after it has shr
   await cluster.drain("n4");
   await cluster.wait(5_000);
   await cluster.expectOneMaster("n1");
-});
-
-test("clients are spread only after the last node has been upgraded", async () => {
-  const cluster = new Cluster(5, {}, { version: "0.5.0", featureLevel: 5 });
-  await cluster.wait(3_000);
-  for (const machine of cluster.machines) {
-    await cluster.expectOneMaster("n1");
-    machine.end("killed");
-    machine.program = THIS_PROGRAM;
-    machine.boot();
-    await cluster.wait(3_000);
-  }
-  await cluster.untilSpread(ALL);
 });
 
 test.each([

@@ -1,6 +1,5 @@
 /** Writes that must wait for an eviction for longer than the timeout of a request. */
 import { describe, expect, spyOn, test } from "bun:test";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { Eviction } from "../../../src/replica/limits/eviction.ts";
 import { testSeed } from "../../support/seed.ts";
@@ -21,13 +20,13 @@ const VALUE = "v".repeat(6000);
 const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
 
 /** Starts a cluster, and fills the first group of a cache with short keys. */
-async function startFull(groups: number, count = 3, program = THIS_PROGRAM) {
+async function startFull(groups: number, count = 3) {
   const clock = new VirtualClock();
   const random = seededRandom(SEED);
   const network = new MemoryNetwork(clock, random);
   const machines = bootFounders(
     times(count, (i) => `n${i + 1}`),
-    { network, random, shards: 4, groups, program },
+    { network, random, shards: 4, groups },
   );
   const run = async <Result>(work: Promise<Result>): Promise<Result> => {
     let isDone = false;
@@ -143,12 +142,3 @@ test("an MSET that is sent in parts outlasts its timeout too", async () => {
   const { replies } = await write((i) => (i === WRITERS - 1 ? ["MSET", ...pairs.flat()] : large(i)), 500);
   expect(replies).toEqual(times(WRITERS, () => "OK"));
 });
-
-test.each([WRITES[0]!, WRITES[2]!])(
-  "below feature level 6, %s keeps its whole timeout",
-  async (_, groups, of) => {
-    const { write } = await startFull(groups, 1, { version: "0.5.0", featureLevel: 5 });
-    const { replies } = await write((writer) => of(keyIn(0, `large${writer}`)), 500);
-    expect(Bun.inspect(replies)).toContain("eviction did not make room in time");
-  },
-);

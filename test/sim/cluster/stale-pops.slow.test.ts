@@ -1,6 +1,5 @@
 /** No pop runs for a client that left long ago, wherever it has waited. A client that stays gets its job. */
 import { describe, expect, test } from "bun:test";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import { keyIn, type Words } from "../world/several-groups.ts";
 import { ask, type Busy, counting, FOLLOWER, LAYOUTS, type Layout, startBusy } from "./busy-cluster.ts";
@@ -190,11 +189,6 @@ test("a pop does not wait behind a large request on a slow link", async () => {
   await busy.cluster.wait(500);
   expect(await busy.finish(send(busy, [POP], 3000))).toEqual([LIST, JOBS.at(-1)]);
   expect(await busy.finish(large)).toBe("OK");
-});
-
-test("a cluster at the feature level of 0.8.0 returns old pops too", async () => {
-  const busy = await start("level 8", { ...FOLLOWER, program: { ...THIS_PROGRAM, featureLevel: 8 } });
-  await expectOnlyOnePop(busy, POPS, () => send(busy, [script(4)]));
 });
 
 test("a pop that has waited in the socket of its relay runs only if its client is still there", async () => {

@@ -1,6 +1,5 @@
 /** Transfers of leadership while other features are busy: `docs/internals/decisions/successors.md`. */
 import { describe, expect, test } from "bun:test";
-import { featureLevel } from "../../../protocol/features.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { testSeed } from "../../support/seed.ts";
@@ -144,19 +143,13 @@ describe.each(Object.entries(RELUCTANCES))("while both followers are %s", (reaso
   });
 });
 
-test("the flag of an older node means that it is unable, and older nodes get the flag of a reluctant one", async () => {
+test("a reluctant node is still able to lead", async () => {
   const cluster = await start(3);
   const [n1, n2, n3] = cluster.machines;
   await cluster.repeat(n2, largeWrite(2), 300);
   const { succession } = n1.components!.host;
   await cluster.until(() => !succession.isWilling(nodeId("n3")));
   expect(succession.isAble(nodeId("n3"))).toBe(true);
-
-  const older = await start(3, { program: { version: featureLevel(8).since, featureLevel: 8 } });
-  await older.repeat(older.machines[1], largeWrite(2), 300);
-  const seen = older.machines[0].components!.host.succession;
-  await older.until(() => !seen.isWilling(nodeId("n3")));
-  expect([reasonOf(older.machines[2]), seen.isAble(nodeId("n3"))]).toEqual(["pausing", false]);
   expect(n3.failures).toEqual([]);
 });
 

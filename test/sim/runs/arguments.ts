@@ -1,6 +1,5 @@
 /** The command line of `bun run sim`. */
 import { Command, InvalidArgumentError, Option } from "commander";
-import { RELEASES } from "../../compatibility/earlier-release.ts";
 import { FAULT_KINDS } from "../faults/fault-kinds.ts";
 import { SCENARIOS } from "../scenarios/scenarios.ts";
 import { withCurrentNames } from "./former-names.ts";
@@ -58,11 +57,6 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     .option("--search", "with a search index, whose results are compared with a model")
     .option("--documents", "with a JSON document and a Bloom filter beside the other keys")
     .option("--damage", "with damage to the tables of one or two nodes, which must repair themselves")
-    .addOption(
-      new Option("--library <version>", "use a released client library (default: the current one)").choices(
-        RELEASES.map(({ version }) => version),
-      ),
-    )
     .option("--minutes <m>", "how many simulated minutes faults happen (0: the seed decides)", fraction)
     .option("--clients <n>", "number of clients (0: the seed decides)", atLeast(0))
     .option("--operations <n>", "most operations that the clients start", atLeast(0))
@@ -90,7 +84,6 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     hasDocuments: given.documents,
     hasSearch: given.search,
     damagesTables: given.damage,
-    library: given.library,
     minutes: given.minutes ?? DEFAULT_OPTIONS.minutes,
     clients: given.clients ?? DEFAULT_OPTIONS.clients,
     operationsMax: given.operations ?? DEFAULT_OPTIONS.operationsMax,

@@ -4,7 +4,7 @@ import type { SimulationOptions } from "./options.ts";
 import type { Profile } from "./profile.ts";
 
 /** The other scenarios time their faults for a fast network, or must stay cheap. */
-const WITH_SLOW_LINKS: readonly Scenario[] = ["any", "churn", "snapshots", "upgrade"];
+const WITH_SLOW_LINKS: readonly Scenario[] = ["any", "churn", "snapshots"];
 
 /**
  * Gives a third of the runs of some scenarios slow links between their nodes. Other runs stay as they are.

@@ -38,8 +38,6 @@ export interface SimulationOptions {
   readonly hasSearch?: boolean | undefined;
   /** Whether the tables of one or two nodes are damaged again and again. Other disks then stay intact. */
   readonly damagesTables?: boolean | undefined;
-  /** The released version of the client library to use, instead of the current one. */
-  readonly library?: string | undefined;
   /** How long faults happen, in simulated minutes. With 0 the seed decides on some seconds. */
   readonly minutes: number;
   /** How many clients there are. With 0 the seed decides. */
@@ -91,7 +89,6 @@ export function flagsOf(options: SimulationOptions): string {
   if (options.hasDocuments) flags.push("--documents");
   if (options.hasSearch) flags.push("--search");
   if (options.damagesTables) flags.push("--damage");
-  if (options.library !== undefined) flags.push(`--library ${options.library}`);
   if (options.minutes !== DEFAULT_OPTIONS.minutes) flags.push(`--minutes ${options.minutes}`);
   if (options.clients !== DEFAULT_OPTIONS.clients) flags.push(`--clients ${options.clients}`);
   if (Number.isFinite(options.operationsMax)) flags.push(`--operations ${options.operationsMax}`);

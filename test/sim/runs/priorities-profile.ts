@@ -4,7 +4,7 @@ import type { SimulationOptions } from "./options.ts";
 import type { Profile } from "./profile.ts";
 
 /** Most other scenarios arrange the leaders or the replicas themselves. */
-const WITH_PRIORITIES: readonly Scenario[] = ["any", "churn", "upgrade", "splits", "transactions"];
+const WITH_PRIORITIES: readonly Scenario[] = ["any", "churn", "splits", "transactions"];
 
 /**
  * Gives the nodes leader priorities in a quarter of the runs of some scenarios, and in most of

@@ -3,7 +3,7 @@ import type { NodeOptions } from "../../../src/node/node-options.ts";
 import { DEFAULT_SNAPSHOT_SIZES, type SnapshotSizes } from "../../../src/replica/snapshot/snapshot-format.ts";
 import type { PipelineOrder } from "../../../src/server/redis/context.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
-import { DAMAGING, FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts";
+import { FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts";
 import type { Scenario } from "../scenarios/scenarios.ts";
 import type { LinkShape } from "../world/slow-link.ts";
 import type { ColdProfile } from "./cold-profile.ts";
@@ -179,13 +179,10 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
   return { ...profile, sizes: { ...profile.sizes, server: { ...server, largeBytes } } };
 }
 
-/**
- * Lets the groups split in two thirds of the runs whose scenario does not depend on one group per shard.
- * Upgrades begin with those.
- */
+/** Lets the groups split in two thirds of the runs whose scenario does not depend on one group per shard. */
 function drawGroups(random: Random, { scenario, shards }: Profile): Partial<Profile> {
-  if (!["any", "churn", "snapshots", "upgrade"].includes(scenario)) return {};
-  if (scenario === "upgrade" || random.below(3) === 0) return { spansShards: random.below(2) === 0 };
+  if (!["any", "churn", "snapshots"].includes(scenario)) return {};
+  if (random.below(3) === 0) return { spansShards: random.below(2) === 0 };
   return { shards: Math.max(2, shards), groups: 1, spansShards: random.below(3) === 0 };
 }
 
@@ -198,14 +195,13 @@ function drawScenario(random: Random, kinds: readonly FaultKind[], nodes: number
   if (random.below(9) === 0) return "figure-8";
   if (random.below(5) === 0) return "snapshots";
   if (random.below(12) === 0) return "leader-loss";
-  if (random.below(8) === 0) return "upgrade";
   if (random.below(4) === 0) return random.below(2) === 0 ? "splits" : "transactions";
   if (random.below(4) > 0) return "any";
   return random.below(3) === 0 ? "backup" : "watch";
 }
 
 /** A third of the runs of these scenarios have watchers. */
-const WITH_FEW_WATCHERS: readonly Scenario[] = ["any", "churn", "upgrade"];
+const WITH_FEW_WATCHERS: readonly Scenario[] = ["any", "churn"];
 const WITH_FEW_CLIENTS: readonly Scenario[] = [
   "splits",
   "transactions",
@@ -228,7 +224,6 @@ const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
   "wrong-clock": ["jump", "restart"],
   hints: ["partition"],
   "late-return": [],
-  upgrade: [],
   splits: [],
   transactions: [],
   watch: [],
@@ -377,12 +372,6 @@ const PROFILE_CHANGES: Readonly<Record<Scenario, (random: Random, drawn: Profile
     lostAfterMs: DEFAULT_TIMING_OPTIONS.lostAfterMs,
     // A node that returns is healthy soon, without a snapshot.
     sizes: { ...sizes, logBytesMax: 1 << 30, waiting: { requestsMax: 1024, forwardedBytesMax: 1 << 20 } },
-  }),
-  upgrade: (random, { kinds }) => ({
-    faultsMs: 5000 + random.below(4000),
-    // The level does not rise without a node that never comes back and is not removed.
-    kinds: kinds.filter((kind) => !DAMAGING.includes(kind)),
-    lostAfterMs: DEFAULT_TIMING_OPTIONS.lostAfterMs,
   }),
   hints: (random, { kinds }) => ({
     nodes: 3,

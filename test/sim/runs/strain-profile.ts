@@ -6,9 +6,9 @@ import type { SimulationOptions } from "./options.ts";
 import type { Profile } from "./profile.ts";
 
 /** The other scenarios choose their replicas themselves, or must stay cheap. */
-const WITH_FIVE_VOTERS: readonly Scenario[] = ["any", "bootstrap", "upgrade", "watch"];
+const WITH_FIVE_VOTERS: readonly Scenario[] = ["any", "bootstrap", "watch"];
 /** The other scenarios check times that assume an idle processor. */
-const WITH_CPU_TIME: readonly Scenario[] = ["any", "churn", "snapshots", "upgrade", "splits", "transactions"];
+const WITH_CPU_TIME: readonly Scenario[] = ["any", "churn", "snapshots", "splits", "transactions"];
 const WITH_LASTING_FAULTS: readonly Scenario[] = [
   ...WITH_FIVE_VOTERS,
   "churn",

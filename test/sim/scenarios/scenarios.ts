@@ -37,8 +37,6 @@ export const SCENARIOS = [
    * stay deleted.
    */
   "late-return",
-  /** The nodes begin as an old version and are upgraded one by one. */
-  "upgrade",
   /** A majority loses its disks for good, and an operator recovers the cluster from the rest. */
   "lost-majority",
   /**

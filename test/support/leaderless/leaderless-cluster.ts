@@ -3,7 +3,6 @@
  * delay and cut.
  */
 
-import { featuresAt, THIS_PROGRAM } from "../../../protocol/features.ts";
 import {
   type KeyspaceId,
   keyspaceId,
@@ -28,6 +27,7 @@ import type { Random } from "../../../src/lib/prng.ts";
 import { DEFAULT_SERVER_LIMITS } from "../../../src/net/limits.ts";
 import { failureResponse } from "../../../src/net/request-failure.ts";
 import { TimeBudget } from "../../../src/time/time-budget.ts";
+import { FEATURES } from "../features.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { VirtualClock } from "../virtual-clock.ts";
 
@@ -104,7 +104,7 @@ export class LeaderlessCluster {
       clock,
       time: new TimeBudget(clock, () => {}),
       isTimeSettled: () => true,
-      features: featuresAt(() => THIS_PROGRAM.featureLevel),
+      features: FEATURES,
       log: SILENT,
       failureResponse: (error) => failureResponse(error, SILENT),
       random: this.#random,
