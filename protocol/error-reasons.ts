@@ -1,9 +1,9 @@
 /**
  * A _reason_ tells apart the errors that share a code but need different handling. It travels as a number in
- * the extension field of a frame, to the clients and peers that accept such a field.
+ * the extension field of a frame.
  *
- * Versions before 0.9.0 send no reason, and recognize these errors by their text. So the texts below are part
- * of the protocol, and must never change. Only `reasonInText` compares them.
+ * Stored responses, handshakes and Redis replies have no such field. So a reason that occurs there is also
+ * recognized by its text, which is part of the protocol and must never change.
  */
 
 interface ReasonRow {
@@ -12,8 +12,10 @@ interface ReasonRow {
   /** A name in `ERRORS`. */
   readonly error: string;
   readonly text: string;
-  /** Which part of the message the text is. */
-  readonly place: "whole" | "start" | "anywhere";
+  /**
+   * Where `reasonInText` looks for the text in a message. Without it, only the number identifies the reason.
+   */
+  readonly place?: "start" | "anywhere";
 }
 
 export const REASONS = {
@@ -21,25 +23,21 @@ export const REASONS = {
     number: 1,
     error: "BLOCKED",
     text: "the leader is busy with other requests; nothing was done, try again",
-    place: "whole",
   },
   stillEvicting: {
     number: 2,
     error: "BLOCKED",
     text: "eviction is still making room in the keyspace; nothing was done, try again",
-    place: "whole",
   },
   responseDropped: {
     number: 3,
     error: "UNAVAILABLE",
     text: "too many large values wait to be sent between two nodes; try again",
-    place: "whole",
   },
   damagedRecord: {
     number: 4,
     error: "INTERNAL",
     text: "the request needs a record that is damaged on the node's disk; nothing was changed. Run: flotilla doctor",
-    place: "whole",
   },
   /** What a client gets for BLOCKED: only this request cannot proceed, and the leader is available. */
   blocked: { number: 5, error: "UNAVAILABLE", text: "blocked: ", place: "start" },
@@ -63,15 +61,11 @@ export function reasonOfNumber(number: number | undefined): ErrorReason | undefi
   return NAMES.find((name) => REASONS[name].number === number);
 }
 
-/**
- * Derives the reason of an error that has arrived without one: from an earlier version, from a stored
- * response, in a handshake, or in a Redis reply.
- */
+/** Derives the reason of an error from a stored response, a handshake, or a Redis reply. */
 export function reasonInText(error: string | undefined, message: string): ErrorReason | undefined {
   return NAMES.find((name) => {
-    const row = REASONS[name];
-    if (row.error !== error) return false;
-    if (row.place === "whole") return message === row.text;
+    const row: ReasonRow = REASONS[name];
+    if (row.error !== error || row.place === undefined) return false;
     return row.place === "start" ? message.startsWith(row.text) : message.includes(row.text);
   });
 }

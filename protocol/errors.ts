@@ -98,7 +98,7 @@ export function decodedError(error: ErrorName, message: string, leader?: LeaderH
   return reason === undefined ? response : { ...response, reason };
 }
 
-/** Returns the error that has this reason, with the text by which earlier versions recognize it. */
+/** Returns the error that has this reason, with its text. */
 export function errorWithReason(reason: ErrorReason, detail = ""): ErrorResponse {
   const { error, text } = REASONS[reason];
   return { ...errorResponse(error, text + detail), reason };
@@ -107,16 +107,13 @@ export function errorWithReason(reason: ErrorReason, detail = ""): ErrorResponse
 /** The response to a write that has waited for room for half of its timeout, while eviction made progress. */
 export const STILL_EVICTING = errorWithReason("stillEvicting");
 
-/**
- * A leader or the coordinator returns a call or query that has waited behind other commands. Needs feature
- * level 8.
- */
+/** A leader or the coordinator returns a call or query that has waited behind other commands. */
 export const LEADER_BUSY = errorWithReason("leaderBusy");
 
 /** A leader has dropped the long response of a forwarded read. */
 export const RESPONSE_DROPPED = errorWithReason("responseDropped");
 
-/** Released clients would take the code BLOCKED for an unknown outcome, so it becomes UNAVAILABLE. */
+/** Only nodes know the code BLOCKED. Clients get UNAVAILABLE instead. */
 export function errorForClients(response: ErrorResponse): ErrorResponse {
   return response.error === "BLOCKED" ? errorWithReason("blocked", response.message) : response;
 }

@@ -3,7 +3,6 @@
  * it does not know, so a new field needs neither a flag bit nor a protocol version.
  */
 import { decodeObject, encodeObject } from "./cbor-object.ts";
-import { FIRST_RELEASE, levelOf, type Program } from "./features.ts";
 import { number, optional, type RecordOf, record } from "./schema.ts";
 
 export interface FrameExtension extends RecordOf<typeof fields> {}
@@ -20,9 +19,4 @@ export function encodeExtension(extension: FrameExtension): Uint8Array {
 /** Throws `ProtocolError` (BAD_REQUEST). */
 export function decodeExtension(bytes: Uint8Array): FrameExtension {
   return schema(decodeObject(bytes), "extension");
-}
-
-/** Whether a peer accepts the extension field. A client announces that with `EXTENSIONS_VERSION` instead. */
-export function acceptsExtensions(peer: Program = FIRST_RELEASE): boolean {
-  return peer.featureLevel >= levelOf("frameExtensions").level;
 }

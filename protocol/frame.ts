@@ -7,8 +7,8 @@
  * zlib) of everything from the type to the body. It finds damage that TCP's checksum misses, for example by
  * broken memory in a router.
  *
- * A frame of any type may have an extension field (`frame-extension.ts`), if its receiver has announced that
- * it accepts one. No flag bit is free, so the type `EXTENDED` marks such a frame, and its real type follows:
+ * A frame of any type may have an extension field (`frame-extension.ts`). No flag bit is free, so the type
+ * `EXTENDED` marks such a frame, and its real type follows:
  *
  * | u32 length | u8 192 | u8 flags | u32 request id | u8 type | u16 length | extension | body | u32 checksum |
  */
@@ -50,10 +50,7 @@ export const FLAG_CLOCK = 8;
  * is the highest timestamp that a replica may give to the write.
  */
 export const FLAG_LIMIT = 16;
-/**
- * The same bit without `FLAG_CLOCK`: a forwarded stale read comes from a READONLY connection. Nodes before
- * 0.9.0 ignore it.
- */
+/** The same bit without `FLAG_CLOCK`: a forwarded stale read comes from a READONLY connection. */
 export const FLAG_CATCH_UP = FLAG_LIMIT;
 /** Set on a forwarded request whose reads do not count as uses for eviction. */
 export const FLAG_NO_TOUCH = 32;

@@ -11,16 +11,15 @@ export const LARGE_VALUE_BYTES_MAX = 64 * 1024 * 1024;
  * answer. A step can store a value of the largest size and also publish or return it.
  */
 export const STEP_BYTES_MAX = 17 * 1024 * 1024;
-/**
- * The same below feature level 7. Also the most bytes that a transaction, or a step across groups, may change
- * and answer.
- */
+/** The most bytes that a transaction, or a step across groups, may change and answer. */
 export const CALL_BYTES_MAX = 12 * 1024 * 1024;
-/** Longest frame of protocol versions 1 and 2, as its length field counts it. A batch must fit into one. */
+/** Longest frame of a request that is no write, as its length field counts it. A batch must fit into one. */
 export const CLIENT_FRAME_BYTES_MAX = 16 * 1024 * 1024;
-/** Longest frame between nodes below feature level 8. An append with the largest log entry fits. */
+/**
+ * Longest frame between the replicas of leaderless keyspaces. An append of a step of `STEP_BYTES_MAX` fits.
+ */
 export const PEER_FRAME_BYTES_MAX = 20 * 1024 * 1024;
-/** Longest frame between nodes from feature level 8 on, and to a client of protocol version 3. */
+/** Longest frame between nodes, and to a client. */
 export const LARGE_FRAME_BYTES_MAX = 512 * 1024 * 1024;
 /** Longest body of a peer's hello. It is small, since the sender is not known yet. */
 export const HELLO_BYTES_MAX = 64 * 1024;

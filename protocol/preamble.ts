@@ -9,15 +9,11 @@
 import { fromUtf8, utf8 } from "../src/lib/bytes.ts";
 import { ERRORS, type ErrorName, errorName } from "./errors.ts";
 
-/** The version of the protocol that every node supports, and that nodes use with each other. */
-export const PROTOCOL_VERSION = 1;
-/** From this version on, scans and watches report the types `json` and `bloom`. */
-export const MODULE_TYPES_VERSION = 2;
-/** From this version on, frames may exceed `CLIENT_FRAME_BYTES_MAX`. */
-export const LARGE_FRAMES_VERSION = 3;
-/** From this version on, frames may have an extension field. */
-export const EXTENSIONS_VERSION = 4;
-export const PROTOCOL_VERSION_MAX = 4;
+/** The lowest and the highest version of the protocol that a node serves to clients. */
+export const PROTOCOL_VERSION = 4;
+export const PROTOCOL_VERSION_MAX = PROTOCOL_VERSION;
+/** The version in a peer's preamble. Nodes compare their feature levels instead, in the hello. */
+export const PEER_VERSION = 1;
 /** Length of a caller's preamble. */
 export const PREAMBLE_BYTES = 8;
 /** The first byte of a binary connection. */
@@ -60,8 +56,8 @@ export type PreambleReply =
 /** The first bytes that a client or a peer sends. The result is a new array. */
 export function encodePreamble(
   role: PreambleRole,
-  low = PROTOCOL_VERSION,
-  high = PROTOCOL_VERSION,
+  low = role === "client" ? PROTOCOL_VERSION : PEER_VERSION,
+  high = role === "client" ? PROTOCOL_VERSION_MAX : PEER_VERSION,
 ): Uint8Array {
   return Uint8Array.of(...MAGIC, ROLE_NUMBERS[role], low, high, 0);
 }

@@ -573,12 +573,12 @@ const gossip: Record<string, GossipMessage> = {
 
 const others: Record<string, Uint8Array> = {
   "error UNAVAILABLE with the reason blocked": written((writer) =>
-    encodeResponse(writer, errorWithReason("blocked", "busy"), ID, true),
+    encodeResponse(writer, errorWithReason("blocked", "busy"), ID),
   ),
   "client preamble": encodePreamble("client"),
   "peer preamble": encodePreamble("peer"),
-  "preamble accepted": encodePreambleReply(undefined, 1),
-  "preamble refused": encodePreambleReply("UNSUPPORTED_VERSION", 0, "this node speaks only version 1."),
+  "preamble accepted": encodePreambleReply(undefined, 4),
+  "preamble refused": encodePreambleReply("UNSUPPORTED_VERSION", 0, "this node speaks only version 4."),
   "hello of n1": written((writer) => encodeHello(writer, hello)),
   "raft: group 0 heartbeat, and group 3 append of one entry": written((writer) => {
     const mark = beginBundle(writer);
@@ -626,9 +626,9 @@ describe("examples", () => {
 
   test("of preambles, the hello and the bundle can be decoded", () => {
     const bytes = (title: string) => new Uint8Array(Buffer.from(examples.get(title)!, "hex"));
-    expect(parsePreamble(bytes("client preamble"), 0)).toMatchObject({ role: "client", low: 1, high: 1 });
+    expect(parsePreamble(bytes("client preamble"), 0)).toMatchObject({ role: "client", low: 4, high: 4 });
     expect(parsePreamble(bytes("peer preamble"), 0)).toMatchObject({ role: "peer" });
-    expect(parsePreambleReply(bytes("preamble accepted"), 0)).toMatchObject({ error: undefined, version: 1 });
+    expect(parsePreambleReply(bytes("preamble accepted"), 0)).toMatchObject({ error: undefined, version: 4 });
     expect(parsePreambleReply(bytes("preamble refused"), 0)).toMatchObject({ error: "UNSUPPORTED_VERSION" });
     expect(decodeHello(frameOfHex(examples.get("hello of n1")!))).toEqual(hello);
     expect(decodeReports(frameOfHex(examples.get("report: shard 2 has n1 and n2")!))).toEqual(reports);
@@ -664,12 +664,11 @@ describe("tables", () => {
 
   test("reasons of errors", () => {
     expect(table("number", "reason").map((row) => row.slice(0, 5))).toEqual(
-      Object.entries(REASONS).map(([name, { number, error, place, text }]) => [
-        `${number}`,
+      Object.entries(REASONS).map(([name, row]) => [
+        `${row.number}`,
         name,
-        error,
-        place,
-        `\`"${text}"\``,
+        row.error,
+        ...("place" in row ? [row.place, `\`"${row.text}"\``] : ["", ""]),
       ]),
     );
   });

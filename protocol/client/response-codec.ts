@@ -47,17 +47,11 @@ export const RESPONSE_TYPES = {
   error: 191,
 } as const satisfies Record<ClientResponse["kind"], number>;
 
-/** The reason of an error is sent only if the receiver has announced that it `acceptsExtensions`. */
-export function encodeResponse(
-  writer: ByteWriter,
-  response: ClientResponse,
-  requestId: number,
-  acceptsExtensions = false,
-): void {
+export function encodeResponse(writer: ByteWriter, response: ClientResponse, requestId: number): void {
   const clock = response.clock;
   const flags = clock === undefined ? 0 : FLAG_CLOCK;
   const type = RESPONSE_TYPES[response.kind];
-  const reason = response.kind === "error" && acceptsExtensions ? response.reason : undefined;
+  const reason = response.kind === "error" ? response.reason : undefined;
   const mark =
     reason === undefined
       ? beginFrame(writer, type, flags, requestId)
@@ -112,7 +106,7 @@ export function decodeResponse(frame: Frame): ClientResponse {
   return reason === undefined ? response : { ...response, reason };
 }
 
-/** The log stores this form too. It never holds the reason of an error, so every version can read it. */
+/** The log stores this form too. It does not hold the reason of an error. */
 export function encodeResponseBody(writer: ByteWriter, response: ClientResponse): void {
   switch (response.kind) {
     case "pong":

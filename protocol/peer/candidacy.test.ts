@@ -15,7 +15,9 @@ test.each([undefined, ...DECLINE_REASONS])(
 );
 
 test("a reason of a newer version counts as the worst one", () => {
-  expect(decodeCandidacy(encodeObject({ reason: "later", more: 1 })).reason).toBe(DECLINE_REASONS.at(-1)!);
+  expect(decodeCandidacy(encodeObject({ reason: "later", reaches: [], more: 1 })).reason).toBe(
+    DECLINE_REASONS.at(-1)!,
+  );
 });
 
 test("a malformed candidacy is refused", () => {

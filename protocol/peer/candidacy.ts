@@ -1,6 +1,6 @@
 /**
- * What a node tells its peers about its fitness to lead, in the body of a ping. It belongs to the feature
- * `candidacies`. `src/replica/successor.ts` says what follows from it.
+ * What a node tells its peers about its fitness to lead, in the body of a ping. `src/replica/successor.ts`
+ * says what follows from it.
  */
 import { decodeObject, encodeObject } from "../cbor-object.ts";
 import type { NodeId } from "../ids.ts";
@@ -9,11 +9,8 @@ import { boolean, list, node, optional, record, text } from "../schema.ts";
 export interface Candidacy {
   /** Why the node declines to lead, or `undefined` if it is willing. */
   readonly reason: DeclineReason | undefined;
-  /**
-   * The peers that the node is connected to, and that can write to their logs. It is `undefined` for a node
-   * below feature level 9.
-   */
-  readonly reaches: readonly NodeId[] | undefined;
+  /** The peers that the node is connected to, and that can write to their logs. */
+  readonly reaches: readonly NodeId[];
   /** The cluster has search indexes, and the node has not yet caught up and built them since its start. */
   readonly lacksIndexes?: boolean;
 }
@@ -32,26 +29,22 @@ export const DECLINE_REASONS = [
   "fullDisk",
   "damaged",
   "stopping",
-  /** The reason of an older node, or one that only a newer version knows. */
+  /** A reason that only a newer version knows. */
   "unknown",
 ] as const;
 
 export type DeclineReason = (typeof DECLINE_REASONS)[number];
 
-/** The candidacies of an older node, which only sets or clears `FLAG_DECLINES`. */
-export const WILLING: Candidacy = { reason: undefined, reaches: undefined };
-export const DECLINING: Candidacy = { reason: "unknown", reaches: undefined };
-
 const schema = record({
   reason: optional(text),
-  reaches: optional(list(node)),
+  reaches: list(node),
   lacksIndexes: optional(boolean),
 });
 
 export function encodeCandidacy({ reason, reaches, lacksIndexes }: Candidacy): Uint8Array {
   return encodeObject({
     ...(reason && { reason }),
-    ...(reaches && { reaches }),
+    reaches,
     ...(lacksIndexes && { lacksIndexes }),
   });
 }

@@ -4,24 +4,12 @@
  */
 import type { ByteWriter } from "../cbor.ts";
 import { ProtocolError } from "../errors.ts";
-import { FIRST_RELEASE, levelOf, type Program } from "../features.ts";
 import { beginFrame, endFrame, type Frame, FrameReader } from "../frame.ts";
-import { LARGE_FRAME_BYTES_MAX, PEER_FRAME_BYTES_MAX } from "../limits.ts";
+import { LARGE_FRAME_BYTES_MAX } from "../limits.ts";
 import { PEER_TYPES } from "./peer-codec.ts";
 
 /** Bounds the incomplete frames that a receiver holds for one connection. */
-const LANES = 4;
-
-/** The number of lanes that a peer accepts. `connection` is "outgoing" if the sender has opened it. */
-export function lanesOf(connection: "outgoing" | "incoming", peer: Program = FIRST_RELEASE): number {
-  if (peer.featureLevel >= levelOf("partLanes").level) return LANES;
-  return connection === "outgoing" && peer.featureLevel >= levelOf("messageParts").level ? 1 : 0;
-}
-
-/** The longest frame that a peer accepts. */
-export function frameBytesMaxOf(peer: Program = FIRST_RELEASE): number {
-  return peer.featureLevel >= levelOf("largeValues").level ? LARGE_FRAME_BYTES_MAX : PEER_FRAME_BYTES_MAX;
-}
+export const LANES = 4;
 
 export function encodePart(writer: ByteWriter, lane: number, bytes: Uint8Array): void {
   const mark = beginFrame(writer, PEER_TYPES.part, 0, lane);

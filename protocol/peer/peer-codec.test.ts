@@ -72,13 +72,12 @@ test("a malformed message ends the bundle, after the messages before it were vis
   expect(visited).toBe(1);
 });
 
-test("a pong has the wall clock of its sender, but not from earlier versions", () => {
+test("a pong has the wall clock of its sender", () => {
   const writer = new ByteWriter();
   encodePeerPong(writer, 77, 1_700_000_000_000.4);
   const frame = frameOf(writer.copy());
   expect(frame).toMatchObject({ type: PEER_TYPES.pong, flags: 0, requestId: 77 });
   expect(decodePeerPong(frame)).toBe(1_700_000_000_000);
-  expect(decodePeerPong({ ...frame, body: new Uint8Array(0) })).toBeUndefined();
 });
 
 test("a ping has no body", () => {

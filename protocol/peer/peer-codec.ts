@@ -93,15 +93,14 @@ export function decodeChallenge({ body }: Frame): PeerChallenge {
   return challengeSchema(decodeObject(body), "challenge");
 }
 
-/** A flag of pings and bundles: the sender is reluctant or unable to lead. `Candidacy` has the reason. */
-export const FLAG_DECLINES = 1;
-/** A flag of pings: Sentinel may name the sender to clients. It belongs to the feature `spreadClients`. */
+// Bit 1 of a ping is reserved: nodes of 0.9.0 set it, and receivers ignore it.
+/** A flag of pings: Sentinel may name the sender to clients. */
 export const FLAG_SERVING = 2;
-/** A flag of pings: the sender may fall silent for a while. It belongs to the feature `longSteps`. */
+/** A flag of pings: the sender may fall silent for a while. */
 export const FLAG_PAUSING = 4;
 /**
- * Flags of pings and bundles: the sender's tables are damaged or incomplete; it wants to rebuild itself, or
- * is doing so. They belong to the feature `rebuilds`.
+ * Flags of pings: the sender's tables are damaged or incomplete; it wants to rebuild itself, or
+ * is doing so.
  */
 export const FLAG_DAMAGED = 8;
 export const FLAG_WANTS_REBUILD = 16;
@@ -152,12 +151,9 @@ export function encodePeerPong(writer: ByteWriter, requestId: number, wallMs: nu
   endFrame(writer, mark);
 }
 
-/**
- * Returns the peer's wall-clock time from its response to a ping, or `undefined` if the peer's version does
- * not send the time.
- */
-export function decodePeerPong({ body }: Frame): number | undefined {
-  return body.length === 0 ? undefined : new CborReader(body).uint();
+/** Returns the peer's wall-clock time from its response to a ping. */
+export function decodePeerPong({ body }: Frame): number {
+  return new CborReader(body).uint();
 }
 
 /**
@@ -166,8 +162,8 @@ export function decodePeerPong({ body }: Frame): number | undefined {
  * A bundle has no request id, so that field carries `header`: this node's frame number and the last one that
  * it received from the peer, or 0. The peer uses these numbers to estimate how old the messages are.
  */
-export function beginBundle(writer: ByteWriter, flags = 0, header = 0): number {
-  const mark = beginFrame(writer, PEER_TYPES.raft, flags, header);
+export function beginBundle(writer: ByteWriter, header = 0): number {
+  const mark = beginFrame(writer, PEER_TYPES.raft, 0, header);
   writer.beginArray();
   return mark;
 }
@@ -178,17 +174,11 @@ export function endBundle(writer: ByteWriter, mark: number): void {
 }
 
 /** Encodes a bundle with an append of one entry. The pieces of the frame include the entry's data itself. */
-export function encodeLoneEntry(
-  flags: number,
-  header: number,
-  group: GroupId,
-  message: AppendRequest,
-  takesAges: boolean,
-): Uint8Array[] {
-  const ageMs = takesAges ? message.ageMs : undefined;
+export function encodeLoneEntry(header: number, group: GroupId, message: AppendRequest): Uint8Array[] {
+  const { ageMs } = message;
   const writer = new ByteWriter();
   const { term, kind, data } = message.entries[0]!;
-  beginBundle(writer, flags, header);
+  beginBundle(writer, header);
   beginAppend(writer, group, message, ageMs);
   writer.uint(term);
   writer.uint(ENTRY_KINDS.indexOf(kind));
@@ -201,14 +191,9 @@ export function encodeLoneEntry(
 
 /**
  * Adds a Raft message to the bundle. In an append, the entries must have consecutive indexes from `prevIndex
- * + 1`. `takesAges` says whether the receiver's version understands the field `ageMs`.
+ * + 1`.
  */
-export function appendMessage(
-  writer: ByteWriter,
-  group: GroupId,
-  message: GroupMessage,
-  takesAges = true,
-): void {
+export function appendMessage(writer: ByteWriter, group: GroupId, message: GroupMessage): void {
   switch (message.kind) {
     case "vote":
       begin(writer, 7, group, message);
@@ -223,7 +208,7 @@ export function appendMessage(
       writer.bool(message.granted);
       return;
     case "append": {
-      const ageMs = takesAges ? message.ageMs : undefined;
+      const { ageMs } = message;
       beginAppend(writer, group, message, ageMs);
       encodeEntries(writer, message);
       if (ageMs !== undefined) writer.uint(ageMs);
@@ -237,7 +222,7 @@ export function appendMessage(
       writer.uint(message.hintTerm);
       return;
     case "heartbeat": {
-      const ageMs = takesAges ? message.ageMs : undefined;
+      const { ageMs } = message;
       begin(writer, ageMs === undefined ? 6 : 7, group, message);
       writer.uint(message.commit);
       writer.uint(message.readRound);

@@ -206,9 +206,12 @@ const peerHello = {
    */
   leaseMs: whole(0, 86_400_000),
   promiseMs: whole(0, 86_400_000),
-  /** Default: the first release, which does not send it. */
+  /**
+   * Every admitted node sends this field, the next two and `requires`. They are optional so that the hello of
+   * a node that is too old decodes, and gets a clear refusal.
+   */
   program: optional(programSchema),
-  /** The random id of the process. Missing before 0.3.0, like the next two. */
+  /** The random id of the process. */
   runId: optional(text),
   starts: optional(record<Starts>(starts)),
   /** From the connecting node: the node that it wants to reach. */
@@ -217,7 +220,7 @@ const peerHello = {
   takesTls: optional(boolean),
   /** `scheme://host:port` to which HTTP clients can be redirected. */
   httpOrigin: optional(text),
-  /** The requirements that the node enforces: `auth`, `tls`. Missing before 0.3.0. */
+  /** The requirements that the node enforces: `auth`, `tls`. */
   requires: optional(list(text)),
   /**
    * Hexadecimal, from a connecting node that knows the cluster's secret: the other node answers it with its

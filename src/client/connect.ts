@@ -12,9 +12,9 @@ import { selectDatabase } from "./select-database.ts";
 /**
  * Connects to a cluster: `connect()`, `connect("127.0.0.1:7001")`,
  * `connect("rediss://app:secret@host:7001/1", { tls: { ca } })` or `connect({ addresses })`. Rejects with a
- * `FlotillaError`: at once if an argument is wrong, or if every address refuses the connection or fails with
- * TLS; after `requestTimeoutMs` if no node answers. Close the client at the end, since its connections keep
- * the process running.
+ * `FlotillaError`: at once if an argument is wrong, or if every address refuses the connection, fails with
+ * TLS or speaks another protocol version; after `requestTimeoutMs` if no node answers. Close the client at
+ * the end, since its connections keep the process running.
  */
 export function connect(
   location?: ClusterLocation | ConnectOptions,

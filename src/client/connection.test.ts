@@ -36,6 +36,13 @@ test("a node's refusal is reported, even if it arrives byte by byte", async () =
   }
 });
 
+test("connecting to a node without protocol version 4 fails at once, and names the upgrade step", async () => {
+  const refusal = "this node speaks versions 1 to 3, the caller 4 to 4";
+  const message = await messageFrom(encodePreambleReply("UNSUPPORTED_VERSION", 0, refusal));
+  expect(message).toStartWith(`cannot connect to a cluster at ${ADDRESS}: ${ADDRESS} refused the connection`);
+  expect(message).toContain("upgrade nodes that are older than Flotilla 0.9.0");
+});
+
 test("a server with another protocol is recognized", async () => {
   expect(await messageFrom(new TextEncoder().encode("-ERR unknown command\r\n"))).toContain(
     "10.0.0.1:7001 is not a Flotilla node",
@@ -43,7 +50,7 @@ test("a server with another protocol is recognized", async () => {
 });
 
 test("a malformed frame closes the connection, and is reported", async () => {
-  const answer = new Uint8Array([...encodePreambleReply(undefined, 1), 0xff, 0xff, 0xff, 0xff, 1, 2, 3]);
+  const answer = new Uint8Array([...encodePreambleReply(undefined, 4), 0xff, 0xff, 0xff, 0xff, 1, 2, 3]);
   expect(await messageFrom(answer)).toContain("it sent a malformed frame: a frame has 4294967295 bytes");
 });
 

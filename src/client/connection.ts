@@ -16,12 +16,7 @@ import type { Features } from "../../protocol/features.ts";
 import { type Frame, FrameReader } from "../../protocol/frame.ts";
 import { LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Authenticate, ClientResponse } from "../../protocol/messages.ts";
-import {
-  encodePreamble,
-  PROTOCOL_VERSION,
-  PROTOCOL_VERSION_MAX,
-  parsePreambleReply,
-} from "../../protocol/preamble.ts";
+import { encodePreamble, PROTOCOL_VERSION, parsePreambleReply } from "../../protocol/preamble.ts";
 import {
   type Clock,
   ConnectError,
@@ -58,6 +53,8 @@ export interface ConnectFailure {
 }
 
 export const NOT_LISTENING: ConnectFailure = { code: "UNAVAILABLE", message: "connection refused" };
+
+const UPGRADE_NODES = `This client needs protocol version ${PROTOCOL_VERSION}: upgrade nodes that are older than Flotilla 0.9.0, or use the client of their version`;
 
 export interface ConnectionOptions {
   /** The timeout for connecting, including the exchange of the protocol's opening bytes. */
@@ -150,13 +147,16 @@ export class NodeConnection implements ConnectionHandler {
   }
 
   /**
-   * Set if the last attempt found that nothing listens at the address, or that the TLS settings of the two
-   * sides do not match.
+   * Set if the last attempt found that nothing listens at the address, or that the TLS settings or the
+   * protocol versions of the two sides do not match.
    */
   get connectFailure(): ConnectFailure | undefined {
     const failure = this.#failure;
     if (this.#state !== "none") return undefined;
-    if (failure instanceof ProtocolError && failure.error === "UNAUTHENTICATED")
+    if (
+      failure instanceof ProtocolError &&
+      (failure.error === "UNAUTHENTICATED" || failure.error === "UNSUPPORTED_VERSION")
+    )
       return { code: failure.error, message: failure.message };
     if (!(failure instanceof ConnectError)) return undefined;
     if (failure.code === "EPROTO") return { code: "UNAVAILABLE", message: failure.message };
@@ -230,7 +230,7 @@ export class NodeConnection implements ConnectionHandler {
     this.#attempts = this.#attempts.filter((other) => other !== connection);
     this.#dropAttempts();
     this.#connection = connection;
-    connection.send(encodePreamble("client", PROTOCOL_VERSION, PROTOCOL_VERSION_MAX));
+    connection.send(encodePreamble("client"));
   }
 
   received(connection: Connection, bytes: Uint8Array): void {
@@ -305,12 +305,9 @@ export class NodeConnection implements ConnectionHandler {
       return undefined;
     }
     if (reply.error !== undefined) {
-      this.#abort(
-        new ProtocolError(
-          reply.error,
-          `${this.address} refused the connection: ${reply.error}: ${reply.message}`,
-        ),
-      );
+      const advice = reply.error === "UNSUPPORTED_VERSION" ? `. ${UPGRADE_NODES}` : "";
+      const message = `${this.address} refused the connection: ${reply.error}: ${reply.message}${advice}`;
+      this.#abort(new ProtocolError(reply.error, message));
       return undefined;
     }
     if (this.#options.login === undefined) this.#ready();

@@ -212,7 +212,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 
   /**
    * Set if the client has never reached the cluster, and at every address nothing listens, the TLS settings
-   * do not match, or the login was refused.
+   * or the protocol versions do not match, or the login was refused.
    */
   get connectFailure(): ConnectFailure | undefined {
     if (this.shards > 0) return undefined;

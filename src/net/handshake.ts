@@ -1,15 +1,15 @@
 import { REASONS } from "../../protocol/error-reasons.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
 import {
-  chooseVersion,
   encodePreambleReply,
+  PEER_VERSION,
   PREAMBLE_FIRST_BYTE,
   PROTOCOL_VERSION,
-  PROTOCOL_VERSION_MAX,
   parsePreamble,
 } from "../../protocol/preamble.ts";
 import type { Connection, Env, Log } from "../env/env.ts";
 import { concatBytes, utf8 } from "../lib/bytes.ts";
+import { OutdatedClient, UPGRADE_CLIENT } from "./outdated-client.ts";
 import type { ServerConnection } from "./server-connection.ts";
 import { isHttpRequest, WRONG_PORT_RESPONSE } from "./wrong-port.ts";
 
@@ -20,8 +20,7 @@ import { isHttpRequest, WRONG_PORT_RESPONSE } from "./wrong-port.ts";
 export interface ProtocolAcceptor {
   /** `deadlineMs`: when the first complete command must have arrived, on the monotonic clock. */
   acceptRedis(connection: Connection, deadlineMs: number): ServerConnection | undefined;
-  /** `version`: the chosen version of the protocol. */
-  acceptClient(connection: Connection, version: number): ServerConnection | undefined;
+  acceptClient(connection: Connection): ServerConnection | undefined;
   acceptPeer(connection: Connection): ServerConnection | undefined;
 }
 
@@ -41,6 +40,7 @@ export class Handshake implements ServerConnection {
   readonly #acceptor: ProtocolAcceptor;
   readonly #requiresTls: boolean;
   #bytes: Uint8Array = new Uint8Array(0);
+  #outdated: OutdatedClient | undefined;
 
   constructor(
     connection: Connection,
@@ -59,6 +59,10 @@ export class Handshake implements ServerConnection {
 
   received(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
+    if (this.#outdated !== undefined) {
+      this.#outdated.received(bytes);
+      return;
+    }
     if (this.#bytes.length === 0) this.#deadlineMs = this.#clock.nowMs() + this.#handshakeMsMax;
     const all = this.#bytes.length === 0 ? bytes : concatBytes([this.#bytes, bytes]);
     if (isHttpRequest(all)) {
@@ -84,20 +88,28 @@ export class Handshake implements ServerConnection {
       this.#refuse("BAD_FRAME", preamble.message);
       return;
     }
-    const version = chooseVersion(preamble.low, preamble.high);
-    if (version === undefined) {
+    const { role, low, high } = preamble;
+    const version = role === "client" ? PROTOCOL_VERSION : PEER_VERSION;
+    if (low > version) {
       this.#refuse(
         "UNSUPPORTED_VERSION",
-        `this node speaks versions ${PROTOCOL_VERSION} to ${PROTOCOL_VERSION_MAX}, the caller ${preamble.low} to ${preamble.high}`,
+        `this node speaks version ${version}, the caller ${low} to ${high}`,
       );
       return;
     }
-    this.#connection.send(encodePreambleReply(undefined, version));
+    this.#connection.send(encodePreambleReply(undefined, Math.min(high, version)));
+    const rest = all.subarray(preamble.length);
+    if (high < version) {
+      this.#logRefusal("UNSUPPORTED_VERSION", UPGRADE_CLIENT);
+      this.#outdated = new OutdatedClient(this.#connection);
+      this.#outdated.received(rest);
+      return;
+    }
     const accepted =
-      preamble.role === "client"
-        ? this.#acceptor.acceptClient(this.#connection, version)
+      role === "client"
+        ? this.#acceptor.acceptClient(this.#connection)
         : this.#acceptor.acceptPeer(this.#connection);
-    if (all.length > preamble.length) accepted?.received(all.subarray(preamble.length));
+    if (rest.length > 0) accepted?.received(rest);
   }
 
   drained(): void {}
@@ -126,8 +138,12 @@ export class Handshake implements ServerConnection {
     this.#connection.finish();
   }
 
+  #logRefusal(error: ErrorName, reason: string): void {
+    this.#log.warn("refused a connection", { remote: this.#connection.remote, error, reason });
+  }
+
   #refuse(error: ErrorName, message: string): void {
-    this.#log.warn("refused a connection", { remote: this.#connection.remote, error, reason: message });
+    this.#logRefusal(error, message);
     this.#connection.send(encodePreambleReply(error, 0, message));
     this.#connection.finish();
   }

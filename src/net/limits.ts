@@ -76,7 +76,7 @@ export interface ServerLimits {
   readonly gatherBytesMax: number;
   /** Redis protocol: most memory that a command such as SORT or ZUNION may hold. */
   readonly heldBytesMax: number;
-  /** The longest frame of a write from a client of protocol version 3. */
+  /** The longest frame of a write from a client. */
   readonly writeFrameBytesMax: number;
   /** See `Pauses.largeBytes`. */
   readonly largeBytes: number;

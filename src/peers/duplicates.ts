@@ -56,7 +56,6 @@ export class Duplicates {
   }
 }
 
-/** Versions before 0.3.0 send no run id, so only their addresses tell two processes apart. */
-function processOf({ node, runId, address }: PeerHello): string {
-  return `${node} ${runId ?? address}`;
+function processOf({ node, runId }: PeerHello): string {
+  return `${node} ${runId}`;
 }

@@ -6,12 +6,11 @@ import { isDeferrable } from "../../protocol/client/request-memory.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../protocol/frame.ts";
-import { acceptsExtensions } from "../../protocol/frame-extension.ts";
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import { HELLO_BYTES_MAX, LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
-import { type Candidacy, DECLINING, decodeCandidacy, WILLING } from "../../protocol/peer/candidacy.ts";
-import { FrameParts, frameBytesMaxOf, lanesOf } from "../../protocol/peer/frame-parts.ts";
+import { type Candidacy, decodeCandidacy } from "../../protocol/peer/candidacy.ts";
+import { FrameParts } from "../../protocol/peer/frame-parts.ts";
 import { decodeGossip } from "../../protocol/peer/gossip-codec.ts";
 import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import {
@@ -20,7 +19,6 @@ import {
   encodeChallenge,
   encodeHello,
   encodePeerPong,
-  FLAG_DECLINES,
   FLAG_PAUSING,
   FLAG_SERVING,
   NO_PING,
@@ -88,8 +86,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
    */
   #challenge: string | undefined;
   #isProven = false;
-  #acceptsExtensions = false;
-  /** The last candidacy on this connection, and the flags of the last ping. An older peer sends none. */
+  /** The last candidacy on this connection, and the flags of the last ping. */
   #candidacy: Candidacy | undefined;
   #pingFlags = 0;
   #inFlight = 0;
@@ -178,11 +175,10 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#largeRequests.delete(requestId);
     if (this.#closed) return;
     const start = this.#writer.length;
-    const bytesMax = frameBytesMaxOf(this.#hello?.program);
-    encodeResponse(this.#writer, response, requestId, this.#acceptsExtensions);
-    if (this.#writer.length - start > bytesMax) {
+    encodeResponse(this.#writer, response, requestId);
+    if (this.#writer.length - start > LARGE_FRAME_BYTES_MAX) {
       this.#writer.truncate(start);
-      const message = `a response between nodes may have at most ${bytesMax} bytes`;
+      const message = `a response between nodes may have at most ${LARGE_FRAME_BYTES_MAX} bytes`;
       encodeResponse(this.#writer, errorResponse("TOO_LARGE", message), requestId);
     }
     this.#output.assign(stream ?? streamOfResponse(this.#writer.length - start), start);
@@ -309,8 +305,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     }
     this.#reader = new FrameReader(LARGE_FRAME_BYTES_MAX);
     this.#hello = hello;
-    this.#acceptsExtensions = acceptsExtensions(hello.program);
-    this.#output.admitted(lanesOf("incoming", hello.program));
+    this.#output.admitted();
     encodeHello(this.#writer, this.#deps.hello());
     this.#send();
     this.#events.admitted(this, hello.node);
@@ -340,17 +335,16 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     return true;
   }
 
-  /** A peer that sends candidacies announces all changes in pings. The flags of a bundle may be older. */
-  #heardFlags(node: NodeId, ofFrame: number): void {
-    const flags = this.#candidacy === undefined ? ofFrame : this.#pingFlags;
-    this.#deps.leading?.heard(node, this.#candidacy ?? ((flags & FLAG_DECLINES) === 0 ? WILLING : DECLINING));
-    this.#deps.damage?.heard(node, flags);
+  /** Passes on what the last ping said. The peer announces every change in a ping. */
+  #heardState(node: NodeId): void {
+    if (this.#candidacy !== undefined) this.#deps.leading?.heard(node, this.#candidacy);
+    this.#deps.damage?.heard(node, this.#pingFlags);
   }
 
   #read(frame: Frame, node: NodeId): void {
     switch (frame.type) {
       case PEER_TYPES.raft:
-        this.#heardFlags(node, frame.flags);
+        this.#heardState(node);
         this.#dateMs = this.#events.dateOf(node, frame.requestId);
         decodeBundle(frame, node, this.#deps.self, this.#deliver);
         return;
@@ -367,7 +361,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
       case PEER_TYPES.ping:
         if (frame.body.length > 0) this.#candidacy = decodeCandidacy(frame.body);
         this.#pingFlags = frame.flags;
-        this.#heardFlags(node, frame.flags);
+        this.#heardState(node);
         this.#deps.time.pauses.heard(node, (frame.flags & FLAG_PAUSING) !== 0);
         this.isServing = (frame.flags & FLAG_SERVING) !== 0;
         encodePeerPong(this.#writer, frame.requestId, this.#deps.env.clock.wallMs());

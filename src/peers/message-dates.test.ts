@@ -27,13 +27,12 @@ test("a message is dated by the last number that its sender had received", () =>
   expect(here.received(late)).toBe(1010);
 });
 
-test("without a number of this node there is no date, and a node of an earlier version counts as prompt", () => {
-  const { time, here, there } = setUp();
+test("without a number of this node there is no date", () => {
+  const { here, there } = setUp();
   expect(here.received(there.header())).toBe(Number.NEGATIVE_INFINITY);
   there.received(here.header());
   there.reset();
   expect(here.received(there.header())).toBe(Number.NEGATIVE_INFINITY);
-  expect(here.received(0)).toBe(time.nowMs);
 });
 
 test("old numbers are forgotten, and never taken for new ones", () => {

@@ -63,8 +63,6 @@ export class MessageDates {
    * `-Infinity` if this node does not remember the number.
    */
   received(header: number): number {
-    // A node of an earlier version sends no numbers, so assume that its frame was sent just now.
-    if (header === 0) return this.#clock.nowMs();
     this.#heard = Math.floor(header / NUMBERS);
     this.#noticeSuspension();
     const own = header % NUMBERS;

@@ -2,17 +2,15 @@ import type { ByteWriter } from "../../protocol/cbor.ts";
 import { ticketOf } from "../../protocol/client/local-pipeline.ts";
 import { encodeRequest } from "../../protocol/client/request-codec.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
-import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
 import { bytesOfRequest, isDeferrable } from "../../protocol/client/request-memory.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, ProtocolError } from "../../protocol/errors.ts";
-import { type FeatureName, FIRST_RELEASE, levelOf, nameOf, type Program } from "../../protocol/features.ts";
 import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../protocol/frame.ts";
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import { LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, PeerStatus } from "../../protocol/messages.ts";
 import type { Candidacy } from "../../protocol/peer/candidacy.ts";
-import { FrameParts, frameBytesMaxOf, lanesOf } from "../../protocol/peer/frame-parts.ts";
+import { FrameParts } from "../../protocol/peer/frame-parts.ts";
 import { decodeGossip } from "../../protocol/peer/gossip-codec.ts";
 import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import {
@@ -26,7 +24,6 @@ import {
   encodeReplicaFrame,
   encodeReports,
   endBundle,
-  FLAG_DECLINES,
   FLAG_PAUSING,
   FLAG_SERVING,
   NO_PING,
@@ -96,8 +93,6 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #roundTrips = new RoundTrips();
   #hello: PeerHello | undefined;
   #isServing = false;
-  #takesAges = false;
-  #takesCandidacies = false;
   /** What the last ping on this connection said. */
   #announced: Candidacy | undefined;
   #announcedFlags = 0;
@@ -275,10 +270,6 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     return this.isConnected ? this.#hello : undefined;
   }
 
-  get #program(): Program {
-    return this.#hello?.program ?? FIRST_RELEASE;
-  }
-
   /** Whether the peer has proven its identity, by its TLS certificate or by knowing the cluster's secret. */
   get isProven(): boolean {
     return this.#phase === "ready" && (this.#knowsSecret || this.#connection?.encryption !== undefined);
@@ -313,16 +304,18 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     if (isStreamed && !this.#output.isDirect(dataBytes)) {
       this.#deps.time.pauses.expect(dataBytes);
       this.#endBundle();
-      const start = beginBundle(this.#writer, this.#announce(), this.dates.header());
-      appendMessage(this.#writer, group, message, this.#takesAges);
+      this.#announce();
+      const start = beginBundle(this.#writer, this.dates.header());
+      appendMessage(this.#writer, group, message);
       endBundle(this.#writer, start);
       this.#assign(group, start);
       return;
     }
     if (this.#bundleStart < 0) {
-      this.#bundleStart = beginBundle(this.#writer, this.#announce(), this.dates.header());
+      this.#announce();
+      this.#bundleStart = beginBundle(this.#writer, this.dates.header());
     }
-    appendMessage(this.#writer, group, message, this.#takesAges);
+    appendMessage(this.#writer, group, message);
     if (this.#writer.length - this.#bundleStart >= this.#deps.limits.peerBundleBytes) this.#endBundle();
     this.#mark();
   }
@@ -334,10 +327,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       return;
     }
     this.#deps.time.pauses.expect(dataBytesOf(message));
-    this.#output.addLarge(
-      group,
-      encodeLoneEntry(this.#announce(), this.dates.header(), group, message, this.#takesAges),
-    );
+    this.#announce();
+    this.#output.addLarge(group, encodeLoneEntry(this.dates.header(), group, message));
     this.#mark();
   }
 
@@ -356,18 +347,13 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       refuse(sink, requestId, "OVERLOADED", `too many requests wait for ${this.#node}; try again`);
       return;
     }
-    const { receiverFeature } = REQUEST_KINDS[request.kind];
-    if (receiverFeature !== undefined && !this.#supports(receiverFeature)) {
-      refuse(sink, requestId, "UNAVAILABLE", `${this.#node} runs ${nameOf(this.#program)}, which is too old`);
-      return;
-    }
     this.#deps.time.pauses.expect(bytesOfRequest(request));
     this.#endBundle();
     const start = this.#writer.length;
     const flags = isRelayed ? FLAG_FORWARDED | FLAG_RELAY : FLAG_FORWARDED;
     const wireId = this.#forwards.nextId();
     try {
-      encodeRequest(this.#writer, request, wireId, flags, frameBytesMaxOf(this.#program));
+      encodeRequest(this.#writer, request, wireId, flags, LARGE_FRAME_BYTES_MAX);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       refuse(sink, requestId, error.error, error.message);
@@ -609,9 +595,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#phase = "ready";
     this.heard(0, this.#connectionHeardMs);
     this.#hello = hello;
-    this.#output.admitted(lanesOf("outgoing", hello.program));
-    this.#takesAges = this.#supports("commitAges");
-    this.#takesCandidacies = this.#supports("candidacies");
+    this.#output.admitted();
     this.#announced = undefined;
     this.#retryMs = this.#deps.limits.reconnectMsMin;
     this.#loggedReason = "";
@@ -752,10 +736,6 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#excusedMs = runningMs;
   }
 
-  #supports(feature: FeatureName): boolean {
-    return this.#program.featureLevel >= levelOf(feature).level;
-  }
-
   #isWatched(nowMs: number): boolean {
     return nowMs - this.#askedMs <= WATCHED_MS;
   }
@@ -765,34 +745,27 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#pingNumber = (this.#pingNumber + 1) % 2 ** 32;
     this.#roundTrips.sent(this.#pingNumber, nowMs);
     this.#endBundle();
-    const isPausing = this.#deps.time.pauses.isPausing && this.#supports("longSteps");
+    const { isPausing } = this.#deps.time.pauses;
     const state = (this.#isServing ? FLAG_SERVING : 0) | (isPausing ? FLAG_PAUSING : 0);
     const candidacy = this.#deps.leading?.own();
-    const news = this.#takesCandidacies && candidacy !== this.#announced ? candidacy : undefined;
+    const news = candidacy !== this.#announced ? candidacy : undefined;
     this.#announced = candidacy;
-    this.#announcedFlags = this.#flagsOf(candidacy);
+    this.#announcedFlags = this.#damageFlags();
     encodePeerPing(this.#writer, this.#pingNumber, this.#announcedFlags | state, news);
     this.flush();
   }
 
   /**
-   * Sends a ping if this node's candidacy or flags have changed, and returns the flags. A bundle carries them
-   * too, but it may wait in a stream while newer frames pass it. Pings keep their order.
+   * Sends a ping if this node's candidacy or damage has changed, so that the peer learns of it before the
+   * next Raft message.
    */
-  #announce(): number {
-    const candidacy = this.#deps.leading?.own();
-    const flags = this.#flagsOf(candidacy);
-    if (this.#takesCandidacies && (candidacy !== this.#announced || flags !== this.#announcedFlags))
+  #announce(): void {
+    if (this.#deps.leading?.own() !== this.#announced || this.#damageFlags() !== this.#announcedFlags)
       this.ping();
-    return flags;
   }
 
-  #flagsOf(candidacy: Candidacy | undefined): number {
-    const flags = this.#deps.damage?.flags(this.#node) ?? 0;
-    return (
-      (candidacy?.reason === undefined ? 0 : FLAG_DECLINES) |
-      (flags !== 0 && this.#supports("rebuilds") ? flags : 0)
-    );
+  #damageFlags(): number {
+    return this.#deps.damage?.flags(this.#node) ?? 0;
   }
 
   #endBundle(): void {

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { beginFrame, endFrame, FrameReader } from "../../protocol/frame.ts";
 import { groupId } from "../../protocol/ids.ts";
-import { PEER_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
-import { FrameParts } from "../../protocol/peer/frame-parts.ts";
+import { LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
+import { FrameParts, LANES } from "../../protocol/peer/frame-parts.ts";
 import { PEER_TYPES } from "../../protocol/peer/peer-codec.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import type { Connection } from "../env/env.ts";
@@ -13,8 +13,8 @@ import { PeerOutput } from "./peer-output.ts";
 const SEED = testSeed("peer output");
 
 /** An output on a socket that queues everything until `drain`. A frame's request id identifies it. */
-function slowOutput(lanes: number, largeBytes = LARGE_BYTES) {
-  const [reader, parts] = [new FrameReader(PEER_FRAME_BYTES_MAX), new FrameParts()];
+function slowOutput(largeBytes = LARGE_BYTES) {
+  const [reader, parts] = [new FrameReader(LARGE_FRAME_BYTES_MAX), new FrameParts()];
   const arrived: number[] = [];
   const usedLanes = new Set<number>();
   const socket = {
@@ -31,7 +31,7 @@ function slowOutput(lanes: number, largeBytes = LARGE_BYTES) {
   };
   const output = new PeerOutput(largeBytes, () => {});
   output.reset(socket as Connection);
-  output.admitted(lanes);
+  output.admitted();
   const write = (id: number, bytes: number, stream?: number) => {
     const start = beginFrame(output.writer, PEER_TYPES.raft, 0, id);
     output.writer.append(new Uint8Array(bytes).fill(id));
@@ -45,9 +45,9 @@ function slowOutput(lanes: number, largeBytes = LARGE_BYTES) {
   return { output, socket, arrived, usedLanes, write, drain };
 }
 
-test.each([0, 1, 4])("with %d lanes, each frame arrives once, in the order of its stream", (lanes) => {
+test("each frame arrives once, in the order of its stream", () => {
   const random = seededRandom(SEED);
-  const { output, socket, arrived, usedLanes, write, drain } = slowOutput(lanes, 300_000);
+  const { output, socket, arrived, usedLanes, write, drain } = slowOutput(300_000);
   const streams = Array.from({ length: 500 }, () => random.below(7));
   for (const [id, stream] of streams.entries()) {
     write(id, random.below([10, 5_000, 70_000, 600_000][random.below(4)]!), stream);
@@ -59,7 +59,7 @@ test.each([0, 1, 4])("with %d lanes, each frame arrives once, in the order of it
   drain();
   const byStream = (ids: number[]) => ids.toSorted((a, b) => streams[a]! - streams[b]!);
   expect(byStream(arrived)).toEqual(byStream([...streams.keys()]));
-  expect([...usedLanes].sort()).toEqual([0, 1, 2, 3].slice(0, lanes));
+  expect([...usedLanes].sort()).toEqual([0, 1, 2, 3]);
   expect([output.queuedBytes, output.ordinaryBytes]).toEqual([0, 0]);
 });
 
@@ -67,7 +67,7 @@ test.each([
   ["one long frame", 1, 8_000_000],
   ["many short frames", 8_000, 1_000],
 ])("urgent frames and other streams pass %s", (_, count, bytes) => {
-  const { output, arrived, write, drain } = slowOutput(4);
+  const { output, arrived, write, drain } = slowOutput();
   for (let i = 0; i < count; i++) write(1, bytes, 1);
   output.flush();
   write(2, 200_000, 2);
@@ -79,16 +79,16 @@ test.each([
   expect(output.sentBytes).toBeLessThan(1_000_000);
 });
 
-test.each([1, 4])("with %d lanes, a waiting stream gets the next free lane", (lanes) => {
-  const { arrived, write, drain } = slowOutput(lanes);
-  for (let i = 0; i < 20 * lanes; i++) write(1, 300_000, i % lanes);
-  write(2, 100_000, lanes);
+test("a waiting stream gets the next free lane", () => {
+  const { arrived, write, drain } = slowOutput();
+  for (let i = 0; i < 20 * LANES; i++) write(1, 300_000, i % LANES);
+  write(2, 100_000, LANES);
   while (!arrived.includes(2)) drain();
-  expect(arrived.indexOf(2)).toBeLessThanOrEqual(lanes);
+  expect(arrived.indexOf(2)).toBeLessThanOrEqual(LANES);
 });
 
 test("a flush leaves most of a long frame to later turns, even if the socket takes everything", () => {
-  const { output, socket, write } = slowOutput(4);
+  const { output, socket, write } = slowOutput();
   socket.send = () => {};
   write(1, 8_000_000, 1);
   output.flush();

@@ -1,5 +1,5 @@
 import { ByteWriter } from "../../protocol/cbor.ts";
-import { encodePart } from "../../protocol/peer/frame-parts.ts";
+import { encodePart, LANES } from "../../protocol/peer/frame-parts.ts";
 import { encodeGossip } from "../../protocol/peer/gossip-codec.ts";
 import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import type { MessageStream } from "../../protocol/peer/peer-network.ts";
@@ -52,8 +52,7 @@ export class PeerOutput {
   #streamBytes = 0;
   #largeBytes = 0;
   #connection: Connection | undefined;
-  /** `undefined` if the peer accepts no parts. */
-  #freeLanes: number[] | undefined;
+  #freeLanes: number[] = [];
   readonly #onSent: (bytes: number) => void;
   readonly #ordinaryBytesMax: number;
 
@@ -74,9 +73,9 @@ export class PeerOutput {
     this.#connection = connection;
   }
 
-  /** Called after the handshake. The peer can reassemble `lanes` frames at a time. */
-  admitted(lanes: number): void {
-    this.#freeLanes = lanes === 0 ? undefined : Array.from({ length: lanes }, (_, lane) => lane);
+  /** Called after the handshake. */
+  admitted(): void {
+    this.#freeLanes = Array.from({ length: LANES }, (_, lane) => lane);
     this.#connection?.limitUnsent?.(UNSENT_BYTES_MAX);
   }
 
@@ -96,7 +95,7 @@ export class PeerOutput {
 
   /** Whether `addLarge` takes a frame of this length. */
   isLarge(bytes: number): boolean {
-    return bytes > this.#ordinaryBytesMax && this.#freeLanes !== undefined;
+    return bytes > this.#ordinaryBytesMax;
   }
 
   bytesOf(stream: MessageStream): number {
@@ -171,7 +170,7 @@ export class PeerOutput {
   #sendFromStreams(): void {
     let isLaneAwaited = false;
     for (const [stream, queue] of this.#streams) {
-      if (isLaneAwaited && this.#freeLanes!.length > 0) break;
+      if (isLaneAwaited && this.#freeLanes.length > 0) break;
       const before = queue.bytes;
       this.#takeTurn(queue);
       // A stream that waits for a lane stays at the front, so it gets the next free one.
@@ -192,8 +191,8 @@ export class PeerOutput {
     const endBytes = Math.max(0, queue.bytes - PART_BYTES);
     while (queue.bytes > endBytes) {
       const { bytes, buffer } = queue.frames[0]!;
-      if (buffer === undefined || (bytes.length > PART_BYTES && this.#freeLanes !== undefined)) {
-        this.#takePart(queue, this.#freeLanes!);
+      if (buffer === undefined || bytes.length > PART_BYTES) {
+        this.#takePart(queue);
         return;
       }
       this.#scratch.append(bytes);
@@ -203,8 +202,8 @@ export class PeerOutput {
     }
   }
 
-  #takePart(queue: StreamQueue, freeLanes: number[]): void {
-    queue.lane ??= freeLanes.pop();
+  #takePart(queue: StreamQueue): void {
+    queue.lane ??= this.#freeLanes.pop();
     if (queue.lane === undefined) return;
     const { bytes, buffer, endsFrame } = queue.frames[0]!;
     const part = bytes.subarray(queue.offset, queue.offset + PART_BYTES);
@@ -217,7 +216,7 @@ export class PeerOutput {
     queue.offset = 0;
     if (buffer !== undefined) giveBuffer(buffer);
     if (!endsFrame) return;
-    freeLanes.push(queue.lane);
+    this.#freeLanes.push(queue.lane);
     queue.lane = undefined;
   }
 

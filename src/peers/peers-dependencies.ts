@@ -35,17 +35,14 @@ export interface PeersDependencies {
    * malformed.
    */
   readonly heardReplica: (from: NodeId, body: Uint8Array) => void;
-  /**
-   * `node` has answered a ping of the time `askedMs` with its wall clock; `undefined`: it is of a version
-   * that does not send it.
-   */
-  readonly heardClock?: (node: NodeId, wallMs: number | undefined, askedMs: number) => void;
+  /** `node` has answered a ping of the time `askedMs` with its wall clock. */
+  readonly heardClock?: (node: NodeId, wallMs: number, askedMs: number) => void;
   /** This node's candidacy, which must stay the same object until it changes; and those of the others. */
   readonly leading?: {
     readonly own: () => Candidacy | undefined;
     readonly heard: (node: NodeId, candidacy: Candidacy) => void;
   };
-  /** The same for `FLAG_DAMAGED` and `FLAG_WANTS_REBUILD`. `heard` gets all flags of a frame. */
+  /** The same for `FLAG_DAMAGED` and `FLAG_WANTS_REBUILD`. `heard` gets all flags of the last ping. */
   readonly damage?: {
     readonly flags: (to: NodeId) => number;
     readonly heard: (node: NodeId, flags: number) => void;

@@ -32,7 +32,7 @@ test("a preamble may arrive one byte at a time", async () => {
   expect(parsePreambleReply(await client.take(8), 0)).toMatchObject({
     kind: "reply",
     error: undefined,
-    version: 1,
+    version: 4,
   });
 });
 

@@ -37,18 +37,19 @@ test("requests are answered under their ids, in the order of their responses", a
   expect(await client.next()).toMatchObject({ id: 11, response: { kind: "value", value: utf8("v") } });
 });
 
-test.each([
-  [1, undefined],
-  [3, undefined],
-  [4, "responseDropped"],
-])("with protocol version %d, the reason of an error arrives as %p", async (version, reason) => {
+test("the reason of an error arrives as a number", async () => {
   const { port, handler } = await start();
   // The client cannot derive the reason from this text.
   handler.answer = { ...errorWithReason("responseDropped"), message: "reworded" };
-  const client = await BinaryClient.connect(port, version);
+  const client = await BinaryClient.connect(port);
   client.send(put("k", utf8("v")), 1);
   const { response } = await client.next();
-  expect<unknown>(response).toEqual({ kind: "error", error: "UNAVAILABLE", message: "reworded", reason });
+  expect<unknown>(response).toEqual({
+    kind: "error",
+    error: "UNAVAILABLE",
+    message: "reworded",
+    reason: "responseDropped",
+  });
 });
 
 test("all replies of a turn of the event loop leave in one write", async () => {

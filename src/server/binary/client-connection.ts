@@ -6,16 +6,14 @@
  * the connection, because the beginning of the next frame is unknown.
  */
 
-import { inFirstVersion } from "../../../protocol/client/first-version.ts";
 import { decodeRequest } from "../../../protocol/client/request-codec.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../../protocol/client/request-handler.ts";
 import { isRead, isWrite, kindOfType, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
 import { bytesOfRequest, isDeferrable } from "../../../protocol/client/request-memory.ts";
 import { encodeResponse } from "../../../protocol/client/response-codec.ts";
-import { inSmallFrame } from "../../../protocol/client/small-frames.ts";
 import { itemsOf, writesOf } from "../../../protocol/client/transaction-messages.ts";
 import { type ErrorName, errorForClients, errorResponse, ProtocolError } from "../../../protocol/errors.ts";
-import { type Frame, FrameReader, LENGTH_BYTES } from "../../../protocol/frame.ts";
+import { type Frame, FrameReader } from "../../../protocol/frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type {
   Authenticate,
@@ -23,11 +21,6 @@ import type {
   ClientResponse,
   ErrorResponse,
 } from "../../../protocol/messages.ts";
-import {
-  EXTENSIONS_VERSION,
-  LARGE_FRAMES_VERSION,
-  MODULE_TYPES_VERSION,
-} from "../../../protocol/preamble.ts";
 import type { Connection } from "../../env/env.ts";
 import { USE, type Use } from "../../memory/uses.ts";
 import { type Access, UNKNOWN_USERS } from "../../net/access.ts";
@@ -57,11 +50,10 @@ export interface ClientConnectionParts extends ConnectionDependencies {
 /** Serves the binary protocol on `connection`, after the handshake has answered its preamble. */
 export function serveClient(
   connection: Connection,
-  version: number,
   parts: ClientConnectionParts,
   flushQueue: FlushQueue,
 ): ServerConnection {
-  return new ClientConnection(connection, version, parts, flushQueue).connection;
+  return new ClientConnection(connection, parts, flushQueue).connection;
 }
 
 const UNKNOWN_CLIENT = errorResponse("UNAUTHENTICATED", "the cluster has users: authenticate first");
@@ -99,8 +91,6 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   readonly defersReads = true;
   readonly input: FrameReader;
   readonly connection: BufferedConnection;
-  /** The version of the protocol. */
-  readonly #version: number;
   readonly #parts: ClientConnectionParts;
   readonly #identity: ClientIdentity;
   #routing: Routing = "redirect";
@@ -117,8 +107,6 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
    */
   readonly #ids: number[] = [];
   readonly #reads: (ClientRequest | undefined)[] = [];
-  /** By request slot: the request, if the client's version has no large frames. */
-  readonly #oldRequests: (ClientRequest | undefined)[] = [];
   /** By request slot: the request's record in the activity statistics, which sample only some requests. */
   readonly #samples: (Sample | undefined)[] = [];
   /**
@@ -147,11 +135,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
    */
   #blocked: Frame | undefined;
 
-  constructor(connection: Connection, version: number, parts: ClientConnectionParts, flushQueue: FlushQueue) {
-    this.#version = version;
-    this.input = new FrameReader(
-      version < LARGE_FRAMES_VERSION ? CLIENT_FRAME_BYTES_MAX : parts.limits.writeFrameBytesMax,
-    );
+  constructor(connection: Connection, parts: ClientConnectionParts, flushQueue: FlushQueue) {
+    this.input = new FrameReader(parts.limits.writeFrameBytesMax);
     this.#parts = parts;
     this.connection = new BufferedConnection(connection, this, parts, flushQueue);
     this.#deferred = new DeferredReads(this.connection.memory, this.connection.resume);
@@ -197,15 +182,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   trim(): void {
     if (this.#ids.length <= 1 || this.#freeSlots.length < this.#ids.length) return;
     const sizes = [this.#writeBytes, this.#windowKeys, this.#chargedBytes];
-    for (const table of [
-      this.#ids,
-      this.#reads,
-      this.#oldRequests,
-      this.#samples,
-      this.#admittedMs,
-      this.#freeSlots,
-      ...sizes,
-    ])
+    for (const table of [this.#ids, this.#reads, this.#samples, this.#admittedMs, this.#freeSlots, ...sizes])
       table.length = 0;
   }
 
@@ -243,10 +220,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     }
     if (response.kind === "topology") this.#knownView = response.topology.view;
     this.#freeSlots.push(slot);
-    this.#answer(
-      slot,
-      read !== undefined && this.#version < MODULE_TYPES_VERSION ? inFirstVersion(read, response) : response,
-    );
+    this.#answer(slot, response);
   }
 
   withdraws(_slot: number, isDelayed: boolean): boolean {
@@ -268,9 +242,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       this.connection.releaseWrite(this.#writeBytes[slot]!, admittedMs, response.kind !== "error");
     const sample = this.#samples[slot];
     if (sample !== undefined && isRedirected(response)) sample.weight = 0;
-    const oldRequest = this.#oldRequests[slot];
-    this.#oldRequests[slot] = undefined;
-    this.#respond(requestId, response, oldRequest);
+    this.#respond(requestId, response);
   }
 
   #leaveWindow(slot: number, hasSucceeded: boolean): void {
@@ -407,7 +379,6 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#chargedBytes[slot] = IN_FLIGHT_BYTES + frame.body.length;
     this.connection.memory.add(useOf(request), this.#chargedBytes[slot]);
     this.#reads[slot] = isDeferrable(request) ? request : undefined;
-    this.#oldRequests[slot] = this.#version < LARGE_FRAMES_VERSION ? request : undefined;
     const { sampler } = this.#parts;
     const isSampled = sampler.isDue() && isDataRequest(request);
     this.#samples[slot] = isSampled ? recordRequest(sampler, "binary", request) : undefined;
@@ -459,18 +430,14 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     return result === "busy" ? LATER : WRONG;
   }
 
-  #respond(requestId: number, found: ClientResponse, oldRequest?: ClientRequest): void {
+  #respond(requestId: number, found: ClientResponse): void {
     const response = found.kind === "error" ? errorForClients(found) : found;
     if (response.kind === "error") this.#parts.handler.countError?.(response.error);
     if (this.connection.isClosed) return;
     const { output } = this.connection;
     const start = output.length;
     try {
-      encodeResponse(output, response, requestId, this.#version >= EXTENSIONS_VERSION);
-      if (oldRequest !== undefined && output.length - start > LENGTH_BYTES + CLIENT_FRAME_BYTES_MAX) {
-        output.truncate(start);
-        encodeResponse(output, inSmallFrame(oldRequest, response), requestId);
-      }
+      encodeResponse(output, response, requestId);
     } catch (error) {
       output.truncate(start);
       encodeResponse(output, failureResponse(error, this.#parts.log), requestId);

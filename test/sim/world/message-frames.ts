@@ -164,7 +164,7 @@ export function singleMessages(frame: Uint8Array, isLost: (group: GroupId) => bo
   decodeBundle(bundle, ANY_NODE, ANY_NODE, (group, message) => {
     if (isLost(group)) return;
     const writer = new ByteWriter();
-    const mark = beginBundle(writer, bundle.flags, bundle.requestId);
+    const mark = beginBundle(writer, bundle.requestId);
     appendMessage(writer, group, message);
     endBundle(writer, mark);
     single.push(writer.copy());
