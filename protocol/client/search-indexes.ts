@@ -36,7 +36,9 @@ const searchIndex = {
   aliases: optional(list(text)),
   /** The arguments of FT.CREATE after the name. */
   args: list(text),
-  /** See `src/search/grammar.ts`. Missing for grammar 1. */
+  /**
+   * The system group sets it from feature level 9 on, because nodes of 0.9.0 read it. The parser ignores it.
+   */
   grammar: optional(whole(2, 2)),
 };
 export const indexesSchema = list(record<SearchIndex>(searchIndex));

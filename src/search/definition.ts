@@ -7,7 +7,6 @@ import { UNMETERED } from "../data/work-meter.ts";
 import { bytesOfName } from "../lib/bytes.ts";
 import { compileExpression, type Expression } from "./aggregate/expression.ts";
 import { SearchError, shown, unsupported } from "./errors.ts";
-import { type Grammar, NEWEST_GRAMMAR } from "./grammar.ts";
 import { ENGLISH, type Language, parseLanguage } from "./language.ts";
 import { Dictionary } from "./segment/dictionary.ts";
 import { DEFAULT_STOP_WORDS, folded } from "./text.ts";
@@ -17,8 +16,6 @@ import { Words } from "./words.ts";
 export const FIELDS_MAX = 1024;
 
 export interface Definition {
-  /** That of the definition, and of the commands that are parsed with it. */
-  readonly grammar: Grammar;
   readonly type: "hash" | "json";
   /** As the client gave them. */
   readonly prefixes: readonly string[];
@@ -97,12 +94,12 @@ const PARSED = new WeakMap<SearchIndex, Definition>();
 
 /** `parseDefinition` for a stored index. All users of the same object share the result. */
 export function definitionOf(index: SearchIndex): Definition {
-  if (!PARSED.has(index)) PARSED.set(index, parseDefinition(index.args, (index.grammar ?? 1) as Grammar));
+  if (!PARSED.has(index)) PARSED.set(index, parseDefinition(index.args));
   return PARSED.get(index)!;
 }
 
 /** `args` are the arguments after the name of the index. Throws `SearchError`. */
-export function parseDefinition(args: readonly string[], grammar = NEWEST_GRAMMAR): Definition {
+export function parseDefinition(args: readonly string[]): Definition {
   const words = new Words(args, "FT.CREATE");
   let type: Definition["type"] = "hash";
   let prefixes: readonly string[] = [];
@@ -121,9 +118,9 @@ export function parseDefinition(args: readonly string[], grammar = NEWEST_GRAMMA
     else if (option === "SCORE_FIELD") scoreField = words.next();
     else if (option === "FILTER") filter = words.next();
     else if (option === "STOPWORDS") givenStopWords = words.list().map(folded);
-    else if (option === "LANGUAGE") language = parseLanguage(words, grammar);
+    else if (option === "LANGUAGE") language = parseLanguage(words);
     // This only tunes Redis.
-    else if (option === "INDEXALL" && grammar > 1) words.oneOf(["ENABLE", "DISABLE"]);
+    else if (option === "INDEXALL") words.oneOf(["ENABLE", "DISABLE"]);
     else if (TUNING.includes(option)) tuning.push(option);
     else throw REFUSED_OPTIONS.includes(option) ? unsupported(`the option ${option}`) : words.unknownOption();
   }
@@ -134,51 +131,45 @@ export function parseDefinition(args: readonly string[], grammar = NEWEST_GRAMMA
   if (!(defaultScore >= 0 && defaultScore <= 1))
     throw new SearchError("Bad arguments for SCORE: it must be from 0 to 1");
   if (prefixes.length === 0) prefixes = [""];
-  const fieldsByName = parseFields(words, { type, language, grammar });
+  const fieldsByName = parseFields(words, { type, language });
   return {
-    grammar,
     type,
     prefixes,
     keyPrefixes: withoutNested(prefixes).map(bytesOfName),
     fields: [...fieldsByName.values()],
     fieldsByName,
     defaultScore,
-    scoreSource: scoreField === undefined ? undefined : sourceOf(scoreField, type, grammar),
+    scoreSource: scoreField === undefined ? undefined : sourceOf(scoreField, type),
     language,
     givenStopWords,
     stopWords: Dictionary.of(givenStopWords ?? DEFAULT_STOP_WORDS),
     tuning,
-    filter: filter === undefined ? undefined : parseFilter(filter, fieldsByName, type, grammar),
+    filter: filter === undefined ? undefined : parseFilter(filter, fieldsByName, type),
   };
 }
 
-/** A stored filter may have the syntax of grammar 1, but a new one may not. Throws `SearchError`. */
-export function parseNewDefinition(args: readonly string[], grammar: Grammar): Definition {
-  const definition = parseDefinition(args, grammar);
-  if (definition.filter !== undefined) compileExpression(definition.filter.text, { use() {}, grammar });
+/** Like `parseDefinition`, but the FILTER must have the strict syntax. Throws `SearchError`. */
+export function parseNewDefinition(args: readonly string[]): Definition {
+  const definition = parseDefinition(args);
+  if (definition.filter !== undefined) compileExpression(definition.filter.text, { use() {} });
   return definition;
 }
 
-function parseFilter(
-  text: string,
-  fields: ReadonlyMap<string, Field>,
-  type: Definition["type"],
-  grammar: Grammar,
-): Filter {
+function parseFilter(text: string, fields: ReadonlyMap<string, Field>, type: Definition["type"]): Filter {
   const sources = new Map<string, Source | Field>();
   const use = (name: string): void => {
     if (name === "__key") return;
-    const source = fields.get(name) ?? sourceOf(name, type, grammar);
-    sources.set(name, type === "json" && grammar > 1 ? { ...source, marksNumbers: true } : source);
+    const source = fields.get(name) ?? sourceOf(name, type);
+    sources.set(name, type === "json" ? { ...source, marksNumbers: true } : source);
   };
-  return { text, expression: compileExpression(text, { use, grammar, isOfIndex: true }), sources };
+  return { text, expression: compileExpression(text, { use, isOfIndex: true }), sources };
 }
 
 /** Throws `SearchError` for an invalid JSON path. */
-export function sourceOf(identifier: string, type: Definition["type"], grammar: Grammar): Source {
+export function sourceOf(identifier: string, type: Definition["type"]): Source {
   const bytes = bytesOfName(identifier);
   try {
-    return { identifier, bytes, path: type === "json" ? pathOf(identifier, grammar) : undefined };
+    return { identifier, bytes, path: type === "json" ? pathOf(identifier) : undefined };
   } catch (error) {
     if (!(error instanceof JsonError)) throw error;
     throw new SearchError(`Invalid JSONPath \`${shown(identifier)}\`: ${error.message}`);
@@ -186,11 +177,11 @@ export function sourceOf(identifier: string, type: Definition["type"], grammar: 
 }
 
 /**
- * As in Redis, `$name` is short for `$.name` here. In JSON.GET and in grammar 1, it is a name that begins
+ * As in Redis, `$name` is short for `$.name` here. In JSON.GET, it is a name that begins
  * with a dollar sign.
  */
-function pathOf(identifier: string, grammar: Grammar): Path {
-  if (grammar > 1 && /^\$[^.[]/.test(identifier))
+function pathOf(identifier: string): Path {
+  if (/^\$[^.[]/.test(identifier))
     try {
       return parsePath(bytesOfName(`$.${identifier.slice(1)}`), UNMETERED);
     } catch (error) {
@@ -200,7 +191,7 @@ function pathOf(identifier: string, grammar: Grammar): Path {
   return parsePath(bytesOfName(identifier), UNMETERED);
 }
 
-type FieldContext = Pick<Definition, "type" | "language" | "grammar">;
+type FieldContext = Pick<Definition, "type" | "language">;
 
 function parseFields(words: Words, context: FieldContext): ReadonlyMap<string, Field> {
   const fields = new Map<string, Field>();
@@ -215,8 +206,8 @@ function parseFields(words: Words, context: FieldContext): ReadonlyMap<string, F
   return fields;
 }
 
-function parseField(words: Words, { type: keyType, language, grammar }: FieldContext, number: number): Field {
-  const source = sourceOf(words.next(), keyType, grammar);
+function parseField(words: Words, { type: keyType, language }: FieldContext, number: number): Field {
+  const source = sourceOf(words.next(), keyType);
   const name = words.take("AS") ? words.next() : source.identifier;
   if (words.take("GEOSHAPE")) throw unsupported("the field type GEOSHAPE");
   const type = FIELD_TYPES.find((known) => words.take(known));

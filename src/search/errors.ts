@@ -6,12 +6,11 @@ export class SearchError extends Error {
 }
 
 /**
- * For a feature of Redis that Flotilla lacks, or has only from a higher feature level on. It is refused,
+ * For a feature of Redis that Flotilla lacks. It is refused,
  * because ignoring it would change results.
  */
-export function unsupported(feature: string, level?: number): SearchError {
-  const until = level === undefined ? "" : ` until the cluster has feature level ${level}`;
-  return new SearchError(`ERR search does not support ${feature}${until}`);
+export function unsupported(feature: string): SearchError {
+  return new SearchError(`ERR search does not support ${feature}`);
 }
 
 /** The beginning of a byte string, as text for a message. */

@@ -47,7 +47,6 @@ type Settings = ReadonlyMap<string, Words>;
 
 /** `args` follow the name of the index. Throws `SearchError`. */
 export function parseHybrid(args: readonly string[], definition: Definition): HybridCommand {
-  if (definition.grammar === 1) throw unsupported("FT.HYBRID", 9);
   const words = new Words(args, "FT.HYBRID");
   words.take("2");
   if (!words.take("SEARCH")) words.fail("SEARCH and a query must follow the name of the index");

@@ -9,7 +9,6 @@ import wasmFile from "../../node_modules/multilingual-stemmer/dist/browser/index
 };
 import { bytesOfName, fromUtf8, nameOfBytes, utf8 } from "../lib/bytes.ts";
 import { shown, unsupported } from "./errors.ts";
-import type { Grammar } from "./grammar.ts";
 import type { Words } from "./words.ts";
 
 export interface Language {
@@ -46,11 +45,10 @@ export const LANGUAGES: readonly Language[] = [
 ];
 
 /** Reads the argument of LANGUAGE. Throws `SearchError`. */
-export function parseLanguage(words: Words, grammar: Grammar): Language {
+export function parseLanguage(words: Words): Language {
   const name = words.next();
   const language = LANGUAGES.find((known) => known.name === name.toLowerCase());
   if (language === undefined) throw unsupported(`the language ${shown(name)}`);
-  if (language !== ENGLISH && grammar === 1) throw unsupported(`the language ${language.name}`, 9);
   return language;
 }
 

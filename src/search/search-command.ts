@@ -23,7 +23,7 @@ export interface SearchCommand extends Task {
 /** `args` begin with the query. Throws `SearchError`. */
 export function parseSearch(args: readonly string[], definition: Definition): SearchCommand {
   const words = new Words(args, "FT.SEARCH");
-  const { grammar, type, scoreSource } = definition;
+  const { type, scoreSource } = definition;
   const parser = new SelectionParser(definition, words.next());
   const details = new Set<string>();
   let [offset, limit, isDescending, hasContent] = [0, 10, false, true];
@@ -41,8 +41,7 @@ export function parseSearch(args: readonly string[], definition: Definition): Se
       returned = words.nested();
       hasContent &&= !returned.isDone;
     } else if (option === "SORTBY") {
-      if (sortName !== undefined && grammar > 1)
-        throw new SearchError("Multiple SORTBY steps are not allowed");
+      if (sortName !== undefined) throw new SearchError("Multiple SORTBY steps are not allowed");
       sortName = words.next().replace(/^@/, "");
       isDescending = !words.take("ASC") && words.take("DESC");
     } else if (option === "FILTER") {
@@ -70,13 +69,13 @@ export function parseSearch(args: readonly string[], definition: Definition): Se
     if (field.type === "TEXT" && definition.type === "hash") implied.push([field.identifier, field]);
   // Dialect 3 returns a whole JSON document as the array of the values at `$`.
   const returnsArrays = selection.dialect === 3 && definition.type === "json";
-  if (returnsArrays) implied.push(["$", sourceOf("$", "json", grammar)]);
+  if (returnsArrays) implied.push(["$", sourceOf("$", "json")]);
   const listed = returned
     ? parseOutputs(returned, definition, selection)
     : implied.map(([name, source]) => ({ identifier: name, name, source }));
   const outputs = new Map<string, Output>();
   for (const { identifier, name, source: found } of listed) {
-    const isKey = identifier === "__key" && grammar > 1 && !definition.fieldsByName.has(identifier);
+    const isKey = identifier === "__key" && !definition.fieldsByName.has(identifier);
     const source = isKey ? KEY_SOURCE : found && returnsArrays ? withAllValues(found) : found;
     if (hasContent && source !== undefined && !outputs.has(name)) outputs.set(name, { name, source });
   }
@@ -91,8 +90,8 @@ export function parseSearch(args: readonly string[], definition: Definition): Se
     outputs: [...outputs.values()],
     outputsAll: hasContent && returned === undefined,
     // As in Redis, the field with a document's score is not a part of its content.
-    hiddenName: grammar > 1 && type === "hash" ? scoreSource?.identifier : undefined,
-    showsShadowed: grammar > 1,
+    hiddenName: type === "hash" ? scoreSource?.identifier : undefined,
+    showsShadowed: true,
     highlight,
     offset,
     limit,

@@ -66,7 +66,7 @@ export class SelectionParser {
     const filters = this.#filters.map((build) => build());
     const query: Query =
       filters.length > 0 ? { kind: "and", children: [parsed.query, ...filters] } : parsed.query;
-    const scored = this.#definition.grammar > 1 && boostsTags(query) ? termsIn(query) : wordsIn(query);
+    const scored = boostsTags(query) ? termsIn(query) : wordsIn(query);
     return { ...parsed, query, scorer: this.#scorer, scored, dialect: this.#options.dialect };
   }
 
@@ -81,12 +81,11 @@ export class SelectionParser {
   #setDialect(dialect: number): void {
     if (dialect !== 1 && dialect !== 2 && dialect !== 3)
       throw unsupported(`dialect ${dialect}, only 1, 2 and 3`);
-    if (dialect === 3 && this.#definition.grammar === 1) throw unsupported("dialect 3", 9);
     this.#set({ dialect });
   }
 
   #setLanguage(words: Words): void {
-    const language = parseLanguage(words, this.#definition.grammar);
+    const language = parseLanguage(words);
     if (language.hasPairs && !this.#definition.language.hasPairs)
       throw unsupported("a query in Chinese on an index that was created without LANGUAGE chinese");
     this.#set({ language });

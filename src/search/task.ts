@@ -44,7 +44,7 @@ export interface Output {
  */
 export function* parseOutputs(
   words: Words,
-  { fieldsByName, type, grammar }: Definition,
+  { fieldsByName, type }: Definition,
   { distances }: Selection,
   normalize = (identifier: string): string => identifier,
 ): Iterable<{
@@ -60,7 +60,7 @@ export function* parseOutputs(
     yield {
       identifier,
       name,
-      source: known ?? (isReadable ? sourceOf(identifier, type, grammar) : undefined),
+      source: known ?? (isReadable ? sourceOf(identifier, type) : undefined),
     };
   }
 }

@@ -4,7 +4,6 @@ import { list, text } from "../../protocol/schema.ts";
 import { parseAggregate } from "./aggregate/aggregate-command.ts";
 import type { Definition, Field } from "./definition.ts";
 import { SearchError } from "./errors.ts";
-import type { Grammar } from "./grammar.ts";
 import { parseHybrid } from "./hybrid-command.ts";
 import { isSearchable } from "./query/conditions.ts";
 import { parseSearch } from "./search-command.ts";
@@ -16,16 +15,20 @@ import type { Task } from "./task.ts";
  */
 export type TaskKind = "search" | "aggregate" | "info" | "keys" | "tags" | "hybridText" | "hybridVector";
 
-/** A task is a list of words: its grammar unless that is 1, its kind, and its arguments. */
-export function encodeTask(grammar: Grammar, kind: TaskKind, args: readonly string[]): Uint8Array {
-  return new Uint8Array(encodeObject([...(grammar === 1 ? [] : [String(grammar)]), kind, ...args]));
+export type DecodedTask = Task & { readonly kind: TaskKind };
+
+/** The grammar of queries and expressions. The first word of each task names it. */
+const GRAMMAR = "2";
+
+/** A task is a list of words: the grammar, its kind, and its arguments. */
+export function encodeTask(kind: TaskKind, args: readonly string[]): Uint8Array {
+  return new Uint8Array(encodeObject([GRAMMAR, kind, ...args]));
 }
 
-export function decodeTask(bytes: Uint8Array, own: Definition): Task & { readonly kind: TaskKind } {
-  const words = list(text)(decodeObject(bytes), "task");
-  const grammar: Grammar = words[0] === "2" ? 2 : 1;
-  const definition = grammar === own.grammar ? own : { ...own, grammar };
-  const [kind, ...args] = words.slice(grammar === 1 ? 0 : 1) as [TaskKind, ...string[]];
+/** Returns `undefined` for a task of another grammar. */
+export function decodeTask(bytes: Uint8Array, definition: Definition): DecodedTask | undefined {
+  const [grammar, kind, ...args] = list(text)(decodeObject(bytes), "task") as [string, TaskKind, ...string[]];
+  if (grammar !== GRAMMAR) return undefined;
   if (kind === "aggregate") return { ...parseAggregate(args, definition), kind };
   if (kind === "search") return { ...parseSearch(args, definition), kind };
   if (kind === "hybridText" || kind === "hybridVector")

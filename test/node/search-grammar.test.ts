@@ -1,16 +1,13 @@
-/** The forms of queries that grammar 2 reads as Redis does, and what they mean below feature level 9. */
+/** The less common forms of queries, which Flotilla reads as Redis does. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { SearchClient } from "../support/search/search-client.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 
-const nodes = [
-  ...(await startMemoryNodes(1, { shards: 4, groups: 1 })),
-  ...(await startMemoryNodes(1, { shards: 4, groups: 1, program: { version: "0.8.0", featureLevel: 8 } })),
-];
-const [redis, old] = [await SearchClient.connect(nodes[0]!.port), await SearchClient.connect(nodes[1]!.port)];
+const [running] = await startMemoryNodes(1, { shards: 4, groups: 1 });
+const redis = await SearchClient.connect(running!.port);
 afterAll(async () => {
-  for (const client of [redis, old]) client[Symbol.dispose]();
-  await Promise.all(nodes.map(({ node }) => node.stop()));
+  redis[Symbol.dispose]();
+  await running!.node.stop();
 });
 
 const DOCUMENTS = {
@@ -19,23 +16,21 @@ const DOCUMENTS = {
   c: ["ΟΔΟΣ pi 3\\.14 \\-2\\.5 \\$price", "new york,C:\\temp,ΠΡΟΣΦΟΡΑ", "3", "c"],
   d: ["3 14 price 10.0.0.1", "5* hotel,$$,-x,50%,(a),rock 'n' roll", "4", "b"],
 };
-for (const client of [redis, old]) {
-  await client.run("FT.CREATE i PREFIX 1 d: SCHEMA t TEXT g TAG n NUMERIC team TAG u TEXT p GEO");
-  await client.runAll(
-    Object.entries(DOCUMENTS).map(([key, [t, g, n, team]]) => [
-      "HSET",
-      `d:${key}`,
-      "t",
-      t!,
-      "g",
-      g!,
-      "n",
-      n!,
-      "team",
-      team!,
-    ]),
-  );
-}
+await redis.run("FT.CREATE i PREFIX 1 d: SCHEMA t TEXT g TAG n NUMERIC team TAG u TEXT p GEO");
+await redis.runAll(
+  Object.entries(DOCUMENTS).map(([key, [t, g, n, team]]) => [
+    "HSET",
+    `d:${key}`,
+    "t",
+    t!,
+    "g",
+    g!,
+    "n",
+    n!,
+    "team",
+    team!,
+  ]),
+);
 
 const PARAMETERS = Object.entries({
   glob: "gar*",
@@ -51,8 +46,8 @@ const PARAMETERS = Object.entries({
 }).flat();
 
 /** The keys that a query finds, or the beginning of its error. */
-function outcome(client: SearchClient, query: string, dialect = 2): Promise<string> {
-  return client.ranked("i", query, `DIALECT ${dialect} PARAMS ${PARAMETERS.length}`, ...PARAMETERS).then(
+function outcome(query: string, dialect = 2): Promise<string> {
+  return redis.ranked("i", query, `DIALECT ${dialect} PARAMS ${PARAMETERS.length}`, ...PARAMETERS).then(
     (keys) => keys.split(" ").sort().join(" "),
     (error: Error) =>
       /Syntax error|Unknown field|Expected a \w+ field|No such parameter/.exec(error.message)![0],
@@ -60,73 +55,73 @@ function outcome(client: SearchClient, query: string, dialect = 2): Promise<stri
 }
 
 test.each([
-  ['@g:{*"@example.com"}', "a", ""],
-  ['-@g:{*"@example.com"}', "b c d", "a b c d"],
-  ['@g:{"ann@"*}', "a", ""],
-  ["@g:{ *'@example.'* | x}", "a b", ""],
-  ['"gard"*', "a", ""],
-  ['*"ools" | *"ric"*', "a c d", ""],
-  ["@t:w'$glob'", "a", ""],
-  ['w"g?rd*"', "a", ""],
-  ["@g:{w'$mail'}", "a", ""],
-  ['@g:{w"b?b*"}', "b", ""],
-  ["w'$none'", "No such parameter", ""],
-  ["@g:{$escaped}", "a", ""],
-  ["$number", "c", ""],
-  ["@g:{$path}", "c", "c"],
-  ['@g:{"C:\\temp"}', "c", ""],
-  ["@g:{$first $second}", "c", ""],
-  ['@g:{new  "york"}', "c", ""],
-  ["@g:{new $second}", "c", ""],
-  ["garden $stop", "", "a"],
-  ['"$price"', "c", "d"],
-  ["3.14", "c", "d"],
-  ["3.1*", "c", ""],
-  ["-2.5", "c", ""],
-  ["%3.15%", "c", "Syntax error"],
-  ["10.0.0.1", "d", "d"],
-  ["ΠΡΟΣ*", "b", ""],
-  ["*ΡΟΣ*", "b", ""],
-  ["οδοσ*", "c", ""],
-  ["w'ΠΡΟΣ?ΟΡΑ'", "b", ""],
-  ["w'*Σ'", "c", ""],
-  ["@g:{ΠΡΟΣ*}", "c", ""],
-  ["@n==1|@n==2", "a b", "Syntax error"],
-  ["@n:[-$all 1]", "a", "Syntax error"],
-  ["@n:[(1]", "Syntax error", ""],
-  ["-@n==(1", "Syntax error", "a b c d"],
-  ["garden\\tools", "a", ""],
-  ["@u | t:garden", "a", "Syntax error"],
+  ['@g:{*"@example.com"}', "a"],
+  ['-@g:{*"@example.com"}', "b c d"],
+  ['@g:{"ann@"*}', "a"],
+  ["@g:{ *'@example.'* | x}", "a b"],
+  ['"gard"*', "a"],
+  ['*"ools" | *"ric"*', "a c d"],
+  ["@t:w'$glob'", "a"],
+  ['w"g?rd*"', "a"],
+  ["@g:{w'$mail'}", "a"],
+  ['@g:{w"b?b*"}', "b"],
+  ["w'$none'", "No such parameter"],
+  ["@g:{$escaped}", "a"],
+  ["$number", "c"],
+  ["@g:{$path}", "c"],
+  ['@g:{"C:\\temp"}', "c"],
+  ["@g:{$first $second}", "c"],
+  ['@g:{new  "york"}', "c"],
+  ["@g:{new $second}", "c"],
+  ["garden $stop", ""],
+  ['"$price"', "c"],
+  ["3.14", "c"],
+  ["3.1*", "c"],
+  ["-2.5", "c"],
+  ["%3.15%", "c"],
+  ["10.0.0.1", "d"],
+  ["ΠΡΟΣ*", "b"],
+  ["*ΡΟΣ*", "b"],
+  ["οδοσ*", "c"],
+  ["w'ΠΡΟΣ?ΟΡΑ'", "b"],
+  ["w'*Σ'", "c"],
+  ["@g:{ΠΡΟΣ*}", "c"],
+  ["@n==1|@n==2", "a b"],
+  ["@n:[-$all 1]", "a"],
+  ["@n:[(1]", "Syntax error"],
+  ["-@n==(1", "Syntax error"],
+  ["garden\\tools", "a"],
+  ["@u | t:garden", "a"],
   // These tags need escapes in Redis, but can mean nothing else.
-  ["@g:{5* hotel}", "d", "d"],
-  ["@g:{$$}", "d", "d"],
-  ["@g:{-x | ann@example.com}", "a d", "a d"],
-  ["@g:{rock 'n' roll}", "d", "d"],
-  ["@g:{50%}", "d", "d"],
-  ["@g:{(a)|x}", "d", "d"],
-  ["@g:{%york%}", "Syntax error", ""],
-  ["@team:{(a|b)}", "Syntax error", ""],
-  ['@g:{"ann"@example.com}', "Syntax error", ""],
-  ["@g:{ann:$first}", "Syntax error", ""],
-  ["@g:{w'ann*}", "Syntax error", ""],
-  ["@t:(@u:garden)", "Syntax error", ""],
-  ["@t:(@t:garden)", "a", "a"],
-  ["-@Team:{a}", "Unknown field", "a b c d"],
-  ["@t|none:garden", "Unknown field", "a"],
-  ["@none!=1", "Unknown field", "a b c d"],
-  ["-@n:{a}", "Expected a TAG field", "a b c d"],
-  ["-@g:({a}|{b})  @n:({a})", "Expected a TAG field", ""],
-  ["-@team:b", "Expected a TEXT field", "a b c d"],
-  ["-@team:[1 2]", "Expected a NUMERIC field", "a b c d"],
-  ["-@n:[1 2 3 km]", "Expected a GEO field", "a b c d"],
-  ["*=>[KNN 1 @n $first]", "Expected a VECTOR field", "Syntax error"],
-])("%s gives %j, and %j at level 8", async (query, expected, before) => {
-  expect([await outcome(redis, query), await outcome(old, query)]).toEqual([expected, before]);
+  ["@g:{5* hotel}", "d"],
+  ["@g:{$$}", "d"],
+  ["@g:{-x | ann@example.com}", "a d"],
+  ["@g:{rock 'n' roll}", "d"],
+  ["@g:{50%}", "d"],
+  ["@g:{(a)|x}", "d"],
+  ["@g:{%york%}", "Syntax error"],
+  ["@team:{(a|b)}", "Syntax error"],
+  ['@g:{"ann"@example.com}', "Syntax error"],
+  ["@g:{ann:$first}", "Syntax error"],
+  ["@g:{w'ann*}", "Syntax error"],
+  ["@t:(@u:garden)", "Syntax error"],
+  ["@t:(@t:garden)", "a"],
+  ["-@Team:{a}", "Unknown field"],
+  ["@t|none:garden", "Unknown field"],
+  ["@none!=1", "Unknown field"],
+  ["-@n:{a}", "Expected a TAG field"],
+  ["-@g:({a}|{b})  @n:({a})", "Expected a TAG field"],
+  ["-@team:b", "Expected a TEXT field"],
+  ["-@team:[1 2]", "Expected a NUMERIC field"],
+  ["-@n:[1 2 3 km]", "Expected a GEO field"],
+  ["*=>[KNN 1 @n $first]", "Expected a VECTOR field"],
+])("%s gives %j", async (query, expected) => {
+  expect(await outcome(query)).toBe(expected);
 });
 
 test("dialect 1 ignores a wrong field, as in Redis", async () => {
-  expect(await outcome(redis, "-@Team:{a}", 1)).toBe("a b c d");
-  expect(await outcome(redis, "@t:pi 3.14", 1)).toBe("c");
+  expect(await outcome("-@Team:{a}", 1)).toBe("a b c d");
+  expect(await outcome("@t:pi 3.14", 1)).toBe("c");
   expect(await redis.found("i", "*", "FILTER none 0 9")).toBe("");
 });
 
@@ -141,15 +136,12 @@ test("an error names the field and its place", async () => {
 });
 
 test.each([
-  ["(@team:{a})=>{$weight:1} | (@team:{c})=>{$weight:10}", "c a", "a c"],
-  ["@team:{c} | (@team:{a})=>{$weight:0.01}", "c a", "a c"],
-  ["@n:[1 3] ~@team:{c}", "c a b", "a b c"],
-  ["@team:{a|b|c}", "a b c d", "a b c d"],
-])("%s ranks %j, and %j at level 8", async (query, expected, before) => {
-  expect([await redis.ranked("i", query, "DIALECT 2"), await old.ranked("i", query, "DIALECT 2")]).toEqual([
-    expected,
-    before,
-  ]);
+  ["(@team:{a})=>{$weight:1} | (@team:{c})=>{$weight:10}", "c a"],
+  ["@team:{c} | (@team:{a})=>{$weight:0.01}", "c a"],
+  ["@n:[1 3] ~@team:{c}", "c a b"],
+  ["@team:{a|b|c}", "a b c d"],
+])("%s ranks %j", async (query, expected) => {
+  expect(await redis.ranked("i", query, "DIALECT 2")).toBe(expected);
 });
 
 test("RETURN takes the key, and FT.CREATE takes INDEXALL", async () => {
@@ -251,14 +243,12 @@ describe("a JSON document", async () => {
 });
 
 test.each([
-  ["LIMIT 0 1 SORTBY 1 @n MAX 0", 4, 1],
-  ["LIMIT 0 1 SORTBY 1 @n MAX 2", 2, 2],
-  ["LIMIT 0 0 SORTBY 1 @n MAX 2", 0, 2],
-  ["SORTBY 1 @n MAX 0 LIMIT 0 1", 1, 1],
-])("%s gives %d rows, and %d at level 8", async (steps, count, oldCount) => {
-  const rows = async (client: SearchClient) =>
-    ((await client.run(`FT.AGGREGATE i * ${steps}`)) as unknown[]).length - 1;
-  expect([await rows(redis), await rows(old)]).toEqual([count, oldCount]);
+  ["LIMIT 0 1 SORTBY 1 @n MAX 0", 4],
+  ["LIMIT 0 1 SORTBY 1 @n MAX 2", 2],
+  ["LIMIT 0 0 SORTBY 1 @n MAX 2", 0],
+  ["SORTBY 1 @n MAX 0 LIMIT 0 1", 1],
+])("%s gives %d rows", async (steps, count) => {
+  expect(await redis.run(`FT.AGGREGATE i * ${steps}`)).toHaveLength(1 + count);
 });
 
 test("an empty text matches a short fuzzy word, and is highlighted", async () => {
@@ -280,14 +270,4 @@ test("SORTBY an alias returns a hash's own field of that name if the aliased fie
     "own:2",
     ["cost", "low"],
   ]);
-});
-
-test.each([
-  ["FT.SEARCH i * DIALECT 3", "dialect 3 until the cluster has feature level 9"],
-  ["FT.HYBRID i SEARCH * VSIM @v $v", "FT.HYBRID until the cluster has feature level 9"],
-  ["FT.SEARCH i * LANGUAGE german", "the language german until the cluster has feature level 9"],
-  ["FT.CREATE de LANGUAGE german SCHEMA t TEXT", "the language german until the cluster has feature level 9"],
-  ["FT.CREATE all INDEXALL ENABLE SCHEMA t TEXT", "Unknown argument `INDEXALL`"],
-])("at level 8, %s fails", async (line, message) => {
-  await expect(old.run(line)).rejects.toThrow(message);
 });

@@ -5,7 +5,6 @@ import { IndexView } from "../../src/replica/search/index-view.ts";
 import * as command from "../../src/search/aggregate/aggregate-command.ts";
 import { Groups } from "../../src/search/aggregate/groups.ts";
 import { MatchGroups } from "../../src/search/aggregate/match-groups.ts";
-import { ResultsWriter } from "../../src/search/results.ts";
 import { eventually } from "../support/eventually.ts";
 import { SearchClient } from "../support/search/search-client.ts";
 import { testSeed } from "../support/seed.ts";
@@ -244,24 +243,4 @@ describe("ten groups", async () => {
     );
     expect(flush.mock.calls.length).toBeGreaterThan(12);
   });
-});
-
-test("below feature level 9, leaders send all matches, and the steps keep their former meaning", async () => {
-  const [first] = await startMemoryNodes(1, { program: { version: "0.8.0", featureLevel: 8 } });
-  await using cleanup = new AsyncDisposableStack();
-  cleanup.defer(() => first!.node.stop());
-  using redis = await SearchClient.connect(first!.port);
-  await redis.run("FT.CREATE old SCHEMA n NUMERIC g TAG SORTABLE");
-  await redis.runAll(
-    Array.from({ length: 12 }, (_, n) => ["HSET", `k${n}`, ...(n ? ["g", "a"] : ["n", "1"])]),
-  );
-  const run = (steps: string) => redis.run(`FT.AGGREGATE old * ${steps}`);
-  using add = spyOn(ResultsWriter.prototype, "add");
-  expect(await run("GROUPBY 1 @g REDUCE SUM 1 @n AS sum SORTBY 1 @sum SORTBY 1 @g MAX 1")).toEqual([
-    "2",
-    ["g", "a", "sum", "0"],
-  ]);
-  expect(add).toHaveBeenCalledTimes(12);
-  expect(await run("SORTBY 0")).toHaveLength(11);
-  await expect(run("WITHCOUNT")).rejects.toThrow("Unknown argument");
 });

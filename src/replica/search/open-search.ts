@@ -8,7 +8,7 @@ import { DOCUMENT_US, InvalidDocument } from "../../search/document.ts";
 import type { Hit } from "../../search/hits.ts";
 import { PART_BYTES, ResultsWriter } from "../../search/results.ts";
 import { Search } from "../../search/search.ts";
-import { decodeTask } from "../../search/tasks.ts";
+import type { DecodedTask } from "../../search/tasks.ts";
 import { BLOCKED, type Job } from "../../time/background-work.ts";
 import { WORK } from "../../time/kinds.ts";
 import type { TimeBudget } from "../../time/time-budget.ts";
@@ -48,7 +48,7 @@ export class OpenSearch {
   readonly #time: TimeBudget;
   readonly #memory: SearchMemory;
   readonly #random: Random;
-  readonly #task: ReturnType<typeof decodeTask>;
+  readonly #task: DecodedTask;
   /** Unset once the search has found all hits. */
   #job: Job | undefined;
   #search: Search | undefined;
@@ -63,6 +63,7 @@ export class OpenSearch {
       readonly random: Random;
     },
     part: Part,
+    task: DecodedTask,
     request: SearchRequest,
     { checksClockExpiry, clockMs }: Readonly<ReadTime>,
     nowMs: number,
@@ -74,7 +75,7 @@ export class OpenSearch {
     this.part = part;
     this.generation = part.generation;
     this.askedMs = this.#startedMs = nowMs;
-    this.#task = decodeTask(request.task, part.index.documents.definition);
+    this.#task = task;
     this.#job = this.#run(request, checksClockExpiry ? clockMs : 0);
   }
 

@@ -9,11 +9,13 @@
  *    are still noted, takes an `IndexView`, and runs the query on that in slices.
  * 3. The response has the best hits. If they are many, the client's node asks for further parts.
  */
+
 import type { Search } from "../../../protocol/client/search-messages.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import type { MemoryAccount } from "../../memory/memory-account.ts";
 import { USE } from "../../memory/uses.ts";
 import { encodePart } from "../../search/results.ts";
+import { decodeTask } from "../../search/tasks.ts";
 import type { ReadTime } from "../read/read-transaction.ts";
 import type { GroupData } from "../state/group-data.ts";
 import { type IndexDependencies, NodeIndexes } from "./node-indexes.ts";
@@ -66,6 +68,9 @@ export class Searches {
       const part = this.indexes.find(data, request.index);
       if (part === undefined || part.stored.keyspace !== request.keyspace)
         return responseOf(encodePart({ state: "unknown" }));
+      const task = decodeTask(request.task, part.index.documents.definition);
+      // A node of 0.9.0 that replays its system log may still use another grammar. It will ask again.
+      if (task === undefined) return responseOf(encodePart({ state: "unknown" }));
       const { account, heldBytesMax, host } = this.#deps;
       const deps = {
         indexes: this.indexes,
@@ -73,7 +78,7 @@ export class Searches {
         random: this.#deps.env.random,
         memory: new SearchMemory(account, heldBytesMax),
       };
-      search = new OpenSearch(deps, part, request, time, nowMs);
+      search = new OpenSearch(deps, part, task, request, time, nowMs);
       this.#open.set(token, search);
       this.begun++;
     }

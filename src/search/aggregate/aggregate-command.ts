@@ -7,7 +7,7 @@
  * | LIMIT, or the query has KNN | its first hits, as for a search |
  * | any APPLY and FILTER, then SORTBY or LIMIT | the matches that could be within the limit: `BestMatches` |
  * | any APPLY and FILTER, then GROUPBY | partial groups: `MatchGroups` |
- * | something else, and always with grammar 1 | all matches |
+ * | something else | all matches |
  *
  * The last three give the same result, apart from the rounding of sums. Rows are in the order of their Raft
  * groups, then of their segments, and then of their last writes. That decides ties, the order of groups, and
@@ -40,7 +40,7 @@ export function parseAggregate(args: readonly string[], definition: Definition):
   while (!words.isDone) {
     const option = words.option();
     // The first number of the reply is always exact.
-    if (definition.grammar > 1 && /^WITH(OUT)?COUNT$/.test(option)) continue;
+    if (/^WITH(OUT)?COUNT$/.test(option)) continue;
     if (option === "ADDSCORES") needsScores = true;
     else if (/^(RETURN|HIGHLIGHT|SUMMARIZE)$/.test(option))
       throw new SearchError(`${option} is not supported on FT.AGGREGATE`);
@@ -61,7 +61,7 @@ export function parseAggregate(args: readonly string[], definition: Definition):
     order: undefined,
     isDescending: false,
     needsScores,
-    plan: count === undefined && definition.grammar > 1 ? planOf(parsed) : undefined,
+    plan: count === undefined ? planOf(parsed) : undefined,
     cursor,
   };
 }

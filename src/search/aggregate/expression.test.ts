@@ -2,7 +2,6 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { testSeed } from "../../../test/support/seed.ts";
 import { SearchError } from "../errors.ts";
-import type { Grammar } from "../grammar.ts";
 import { compileExpression } from "./expression.ts";
 import { isTrue, type Row, textOfNumber, type Value } from "./values.ts";
 
@@ -16,9 +15,9 @@ const ROW: Row = new Map<string, Value>([
 ]);
 const FAILS = "fails";
 
-function evaluate(text: string, grammar: Grammar, isOfIndex = false): Value {
+function evaluate(text: string, isOfIndex = false): Value {
   const parameters = new Map([["p", "5"]]);
-  return compileExpression(text, { use() {}, grammar, isOfIndex, parameters })(ROW, () => {});
+  return compileExpression(text, { use() {}, isOfIndex, parameters })(ROW, () => {});
 }
 
 function outcomeOf(...args: Parameters<typeof evaluate>): Value {
@@ -50,53 +49,48 @@ test.each<[string, Value]>([
   ["floor(@s)", Number.NaN],
   ["hour(-1)", null],
   ["format('%s', NULL)", "(null)"],
-])("%s is %p in both grammars", (text, value) => {
-  expect([outcomeOf(text, 1), outcomeOf(text, 2)]).toEqual([value, value]);
-});
-
-test.each<[string, Value, Value]>([
-  ["!@s == 'done'", 0, 1],
-  ["!1 - 1", -1, 1],
-  ["1 + !0 == 5", 0, 2],
-  ["!!@n", 1, 7],
-  ["1 < @n < 5", 1, FAILS],
-  ["1 == @n > 5", 1, FAILS],
-  ["substr('abc' 1 1)", "b", FAILS],
-  ['"C:\\temp\\data"', "C:\tempdata", "C:\\temp\\data"],
-  ['"C:\\temp\\"', FAILS, "C:\\temp\\"],
-  ["'a\\\\\\\\b\\\\.'", "a\\\\b\\.", "a\\b."],
-  ["@a\\-b", FAILS, 3],
-  ["@n / 0", Number.NaN, Number.POSITIVE_INFINITY],
-  ["-1 / 0", Number.NaN, Number.NEGATIVE_INFINITY],
-  ["@s > 5", 1, FAILS],
-  ["split('a') == 'a'", 1, 0],
-  ["'' == split('a')", 0, 1],
-  ["@tens < 9", 1, 0],
-  ["@tens > @nines", 0, 1],
-  ["exists(@none)", 0, 1],
-  ["exists(1 + 1)", FAILS, 1],
-  ["exists(case(1, @missing, 1))", FAILS, 0],
-  ["contains('aaa', 'aa')", 1, 2],
-  ["substr('abc', -5, 2)", "", "ab"],
-  ["substr('abc', -1.5, 2)", "bc", "c"],
-  ["upper('\xc3\xa9a')", "\xc3\x89A", "\xc3\xa9A"],
-  ["lower('\xc3\x89A')", "\xc3\xa9a", "\xc3\x89a"],
-  ["lower(1)", "1", null],
-  ["strlen(@n)", 1, FAILS],
-  ["strlen(NULL)", null, FAILS],
-  ["startswith(@n, '7')", 1, FAILS],
-  ["to_str(6384e14)", "6.384e+17", "638400000000000000"],
-  ["to_str(@nines)", "9,9", ""],
-  ["format('<%s>', @nines)", "<9,9>", "<>"],
-  ["geodistance('0', '0', '0', '1')", Number.NaN, 111226.3],
-  ["geodistance('0,88', 0, 89)", Number.NaN, 111226.3],
-  ["geodistance(3377699720527872, '0 0')", Number.NaN, 0.33],
-  ["year(1700000000000)", null, 55840],
-  ["timefmt(-1.5)", null, "1969-12-31T23:59:59Z"],
-  ["timefmt(0, '%L')", "000", FAILS],
-  ["parsetime('1970-01-02T10', '%F')", null, 86_400],
-])("%s is %p in grammar 1, and %p in grammar 2", (text, released, redis) => {
-  expect([outcomeOf(text, 1), outcomeOf(text, 2)]).toEqual([released, redis]);
+  ["!@s == 'done'", 1],
+  ["!1 - 1", 1],
+  ["1 + !0 == 5", 2],
+  ["!!@n", 7],
+  ["1 < @n < 5", FAILS],
+  ["1 == @n > 5", FAILS],
+  ["substr('abc' 1 1)", FAILS],
+  ['"C:\\temp\\data"', "C:\\temp\\data"],
+  ['"C:\\temp\\"', "C:\\temp\\"],
+  ["'a\\\\\\\\b\\\\.'", "a\\b."],
+  ["@a\\-b", 3],
+  ["@n / 0", Number.POSITIVE_INFINITY],
+  ["-1 / 0", Number.NEGATIVE_INFINITY],
+  ["@s > 5", FAILS],
+  ["split('a') == 'a'", 0],
+  ["'' == split('a')", 1],
+  ["@tens < 9", 0],
+  ["@tens > @nines", 1],
+  ["exists(@none)", 1],
+  ["exists(1 + 1)", 1],
+  ["exists(case(1, @missing, 1))", 0],
+  ["contains('aaa', 'aa')", 2],
+  ["substr('abc', -5, 2)", "ab"],
+  ["substr('abc', -1.5, 2)", "c"],
+  ["upper('\xc3\xa9a')", "\xc3\xa9A"],
+  ["lower('\xc3\x89A')", "\xc3\x89a"],
+  ["lower(1)", null],
+  ["strlen(@n)", FAILS],
+  ["strlen(NULL)", FAILS],
+  ["startswith(@n, '7')", FAILS],
+  ["to_str(6384e14)", "638400000000000000"],
+  ["to_str(@nines)", ""],
+  ["format('<%s>', @nines)", "<>"],
+  ["geodistance('0', '0', '0', '1')", 111226.3],
+  ["geodistance('0,88', 0, 89)", 111226.3],
+  ["geodistance(3377699720527872, '0 0')", 0.33],
+  ["year(1700000000000)", 55840],
+  ["timefmt(-1.5)", "1969-12-31T23:59:59Z"],
+  ["timefmt(0, '%L')", FAILS],
+  ["parsetime('1970-01-02T10', '%F')", 86_400],
+])("%s is %p", (text, value) => {
+  expect(outcomeOf(text)).toEqual(value);
 });
 
 test.each([
@@ -115,7 +109,7 @@ test.each([
   ["5 <= @s", "Error converting string `open`"],
   ["matched_terms()", "does not support the function matched_terms"],
 ])("%s fails with %s", (text, message) => {
-  expect(() => evaluate(text, 2)).toThrow(message);
+  expect(() => evaluate(text)).toThrow(message);
 });
 
 test.each([
@@ -132,41 +126,30 @@ test.each([
   ["@missing + 1 > 0 || 1", false],
   ["strlen(@missing) || 1", false],
 ])("the filter %s of an index passes a document without the field: %p", (text, passes) => {
-  const outcome = outcomeOf(text, 2, true);
+  const outcome = outcomeOf(text, true);
   expect(outcome !== FAILS && isTrue(outcome)).toBe(passes);
-  expect(outcomeOf(text, 1, true)).toBe(FAILS);
 });
 
 test.each([
   ...[";1,", "(,1;)", "1 ()", "(abs)(1)", "abs ?. (1)", "case(1 1 0)", "0 < 1 < 2", "+-+-1.", "!.e3 + 1"],
   ...["strlen(1)", "'\\\\' != '\n'", `${"(".repeat(2047)}1${")".repeat(2047)}`, `${"-".repeat(4094)}1`],
 ])("a stored filter with an oddity of 0.8.0 stays valid (%#)", (text) => {
-  expect(evaluate(text, 1, true)).toBe(1);
-  expect(evaluate(text, 2, true)).toBeNumber();
+  expect(evaluate(text, true)).toBeNumber();
 });
 
 test.each(["", "; ;1", "(1; )", "() 1", "1a", ".", "abs(1,)", "case(1, 1 0)", "split(@s .5)", "1\v"])(
-  "grammar 1 refuses %j, which nodes of 0.8.0 could not parse",
-  (text) => expect(() => evaluate(text, 1, true)).toThrow("Syntax error"),
+  "even the parser for stored filters refuses %j",
+  (text) => expect(() => evaluate(text, true)).toThrow("Syntax error"),
 );
 
-test("any text gives a value or a SearchError, and a filter of grammar 1 is valid in grammar 2", () => {
+test("any text gives a value or a SearchError", () => {
   const operand = fc.constantFrom(..."1 .5 @n @s @nines @missing NULL '%c' '\\\\' (1) abs(1)".split(" "));
   const glue = fc.constantFrom(..."+ ^ < == && || ==! *- +( )+ , ; ' \\ +split( +timefmt(1,".split(" "));
-  const parses = (text: string, grammar: Grammar): boolean => {
-    try {
-      return compileExpression(text, { use() {}, grammar, isOfIndex: true }) !== undefined;
-    } catch {
-      return false;
-    }
-  };
   let valid = 0;
   const holds = fc.property(operand, fc.array(fc.tuple(glue, operand), { maxLength: 5 }), (first, rest) => {
     const text = first + rest.flat().join("");
-    for (const grammar of [1, 2] as const) outcomeOf(text, grammar);
-    if (!parses(text, 1)) return;
-    valid++;
-    expect(parses(text, 2)).toBe(true);
+    outcomeOf(text);
+    if (outcomeOf(text, true) !== FAILS) valid++;
   });
   fc.assert(holds, { seed: testSeed("expressions"), numRuns: 2000 });
   expect(valid).toBeGreaterThan(300);

@@ -1,9 +1,7 @@
 /** Compiles the expressions of APPLY and FILTER into functions of a row. */
 import type { Charge } from "../../time/time-budget.ts";
 import { SearchError, shown, unsupported } from "../errors.ts";
-import type { Grammar } from "../grammar.ts";
 import { FUNCTIONS } from "./functions.ts";
-import { FUNCTIONS_1, orderOf1 } from "./functions-1.ts";
 import { isComparison, parseExpression, type Syntax } from "./syntax.ts";
 import {
   asNumber,
@@ -26,7 +24,6 @@ export type UseProperty = (name: string) => void;
 
 export interface ExpressionContext {
   readonly use: UseProperty;
-  readonly grammar: Grammar;
   /** The values of `$name`. */
   readonly parameters?: ReadonlyMap<string, string>;
   /** Set for the FILTER of FT.CREATE. */
@@ -53,12 +50,10 @@ const OPERATORS: Readonly<Record<string, (a: number, b: number) => number>> = {
 /** Throws `SearchError`, and so may the result. */
 export function compileExpression(
   text: string,
-  { use, grammar, parameters = new Map(), isOfIndex = false }: ExpressionContext,
+  { use, parameters = new Map(), isOfIndex = false }: ExpressionContext,
 ): Expression {
   // A stored filter must stay valid. It cannot report a wrong type either, so it converts the value.
-  const isStrict = grammar === 2 && !isOfIndex;
-  /** Whether a missing property makes a comparison or an operand of `&&` and `||` false. */
-  const isMissingFalse = grammar === 2 && isOfIndex;
+  const isStrict = !isOfIndex;
 
   const required = (node: Syntax): Expression => compile(node, false) as Expression;
 
@@ -82,7 +77,7 @@ export function compileExpression(
 
   function unary(operator: string, node: Syntax, mayBeMissing: boolean): Optional {
     // Redis removes a double negation, so the result need not be 0 or 1.
-    if (grammar === 2 && operator === "!" && node.kind === "unary" && node.operator === "!")
+    if (operator === "!" && node.kind === "unary" && node.operator === "!")
       return compile(node.operand, mayBeMissing);
     const operand = required(node);
     if (operator === "!") return (row, charge) => Number(!isTrue(operand(row, charge)));
@@ -90,26 +85,26 @@ export function compileExpression(
   }
 
   function binary(operator: string, leftNode: Syntax, rightNode: Syntax): Expression {
-    let run = OPERATORS[operator];
+    const run = OPERATORS[operator];
     if (run !== undefined && !isComparison(operator)) {
-      if (grammar === 1 && operator === "/") run = (a, b) => (b === 0 ? Number.NaN : a / b);
       const [left, right] = [required(leftNode), required(rightNode)];
       return (row, charge) =>
-        run!(
+        run(
           expectNumber(charged(left(row, charge), charge)),
           expectNumber(charged(right(row, charge), charge)),
         );
     }
-    const [left, right] = [compile(leftNode, isMissingFalse), compile(rightNode, isMissingFalse)];
+    // In the FILTER of an index, a missing property makes a comparison or an operand of `&&` and `||` false.
+    const [left, right] = [compile(leftNode, isOfIndex), compile(rightNode, isOfIndex)];
     if (operator === "&&")
       return (row, charge) => Number(isTrue(left(row, charge) ?? null) && isTrue(right(row, charge) ?? null));
     if (operator === "||")
       return (row, charge) => Number(isTrue(left(row, charge) ?? null) || isTrue(right(row, charge) ?? null));
-    const [compare, needsOrder] = [grammar === 2 ? orderOf : orderOf1, /[<>]/.test(operator)];
+    const needsOrder = /[<>]/.test(operator);
     return (row, charge) => {
       const a = left(row, charge);
       const b = a === undefined ? a : right(row, charge);
-      return b === undefined ? 0 : run!(compare(charged(a!, charge), charged(b, charge), needsOrder), 0);
+      return b === undefined ? 0 : run!(orderOf(charged(a!, charge), charged(b, charge), needsOrder), 0);
     };
   }
 
@@ -118,11 +113,9 @@ export function compileExpression(
     if (name === "matched_terms") throw unsupported("the function matched_terms");
     if (name === "exists") {
       expectArity(given, nodes.length, [1, 1]);
-      if (grammar === 1 && nodes[0]!.kind !== "property") throw unsupported("exists without a property");
       const operand = compile(nodes[0]!, true);
       // In Redis, a property with the value null exists.
-      if (grammar === 2) return (row, charge) => Number(operand(row, charge) !== undefined);
-      return (row, charge) => Number((operand(row, charge) ?? null) !== null);
+      return (row, charge) => Number(operand(row, charge) !== undefined);
     }
     if (name === "case") {
       expectArity(given, nodes.length, [3, 3]);
@@ -132,7 +125,7 @@ export function compileExpression(
         return value === undefined ? value : (isTrue(value) ? then : otherwise)!(row, charge);
       };
     }
-    const found = (grammar === 2 ? FUNCTIONS : FUNCTIONS_1).get(name);
+    const found = FUNCTIONS.get(name);
     if (found === undefined) throw new SearchError(`Unknown function name '${shown(given)}'`);
     const { arity, types = [], run } = found;
     expectArity(given, nodes.length, arity);
@@ -144,7 +137,7 @@ export function compileExpression(
     };
   }
 
-  return required(parseExpression(text, grammar, isStrict));
+  return required(parseExpression(text, isStrict));
 }
 
 function property(name: string): Expression {

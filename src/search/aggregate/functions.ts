@@ -14,7 +14,7 @@ const SHORT_PART_BYTES = 8;
 const TIME_FORMAT_BYTES_MAX = 256;
 const PLACE_BYTES_MAX = 128;
 
-export interface Function {
+interface Function {
   /** The fewest and the most arguments. */
   readonly arity: readonly [number, number];
   /** The types that Redis demands of the first arguments. `run` converts other values. */
@@ -50,7 +50,7 @@ function ofTime(run: (time: Time) => number): Function {
 }
 
 /** The functions that take a part of a time, or round it down. */
-export const TIME_PARTS: Readonly<Record<string, Function>> = {
+const TIME_PARTS: Readonly<Record<string, Function>> = {
   minute: ofTime(({ seconds }) => seconds - (seconds % 60)),
   hour: ofTime(({ seconds }) => seconds - (seconds % 3600)),
   day: ofTime(({ seconds }) => seconds - (seconds % DAY_SECONDS)),
@@ -77,7 +77,7 @@ export const FUNCTIONS: ReadonlyMap<string, Function> = new Map(
     upper: ofLetters(/[a-z]+/g, (text) => text.toUpperCase()),
     strlen: { arity: [1, 1], types: ["string"], run: (text) => (text === null ? null : textOf(text).length) },
     startswith: ofTexts(2, 2, (text, start) => Number(text.startsWith(start))),
-    contains: ofTexts(2, 2, (text, part) => occurrences(text, part, 1)),
+    contains: ofTexts(2, 2, occurrences),
     substr: { arity: [3, 3], types: ["string", "number", "number"], run: substring },
     format: {
       arity: [1, ITEMS_MAX],
@@ -105,8 +105,8 @@ function toNumber(value: Value): number {
   throw new SearchError(`to_number: cannot convert string '${shown(textOf(value))}'`);
 }
 
-/** Counts the occurrences of `part` that begin at least `step` bytes after the one before. */
-export function occurrences(text: string, part: string, step: number): number {
+/** Counts the occurrences of `part`, also those that overlap. */
+function occurrences(text: string, part: string): number {
   if (part === "") return text.length + 1;
   const bytes =
     part.length > SHORT_PART_BYTES ? ([Buffer.from(text, "latin1"), bytesOfName(part)] as const) : undefined;
@@ -117,7 +117,7 @@ export function occurrences(text: string, part: string, step: number): number {
     const period = at - before;
     const repeats = period < part.length && text.startsWith(part.slice(-period), at + part.length);
     before = at;
-    at = repeats ? at + period : find(at + step);
+    at = repeats ? at + period : find(at + 1);
   }
   return count;
 }
@@ -128,7 +128,7 @@ function substring(value: Value, offset: Value, count: Value): string {
   return rest.slice(0, expectNumber(count));
 }
 
-export function format(pattern: Value, ...args: Value[]): string {
+function format(pattern: Value, ...args: Value[]): string {
   let [next, bytes] = [0, textOf(pattern).length];
   return textOf(pattern).replace(/%[\s\S]?/g, (directive) => {
     if (directive === "%%") return "%";
@@ -164,7 +164,7 @@ function asTime(value: Value): Time | undefined {
   return Number.isSafeInteger(seconds) ? timeOf(seconds) : undefined;
 }
 
-export function timeFormatOf(pattern: Value): string {
+function timeFormatOf(pattern: Value): string {
   if (textOf(pattern).length <= TIME_FORMAT_BYTES_MAX) return textOf(pattern);
   throw new SearchError(`ERR a time format may have at most ${TIME_FORMAT_BYTES_MAX} bytes`);
 }
@@ -185,6 +185,6 @@ function placeIn(values: readonly Value[]): Coordinates {
   return { longitude, latitude };
 }
 
-export function metersBetween(from: Coordinates, to: Coordinates): number {
+function metersBetween(from: Coordinates, to: Coordinates): number {
   return Math.round(100 * distanceBetween(from, to)) / 100;
 }

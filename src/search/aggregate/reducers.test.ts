@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
 import { seededRandom } from "../../lib/prng.ts";
-import type { Grammar } from "../grammar.ts";
 import { Words } from "../words.ts";
 import { parseReducer } from "./reducers.ts";
 import type { Value } from "./values.ts";
@@ -8,9 +7,9 @@ import type { Value } from "./values.ts";
 const random = seededRandom(1);
 
 /** Reduces each part alone, as a leader does, and merges the states. */
-function reduce(text: string, parts: readonly (readonly Value[])[], grammar: Grammar = 2): Value {
+function reduce(text: string, parts: readonly (readonly Value[])[]): Value {
   const [name, ...args] = text.split(" ");
-  const reducer = parseReducer(name!, new Words(args, name!), () => "x", grammar);
+  const reducer = parseReducer(name!, new Words(args, name!), () => "x");
   const merged = reducer.create();
   for (const part of parts) {
     const state = reducer.create();
@@ -27,9 +26,8 @@ test.each([
   ["MAX", Number.NEGATIVE_INFINITY],
   ["QUANTILE 0.5", Number.NaN],
   ["STDDEV", 0],
-])("%s of no numbers is %d, and 0 with grammar 1", (text, result) => {
+])("%s of no numbers is %d", (text, result) => {
   expect(reduce(text, [["word"], [null]])).toBe(result);
-  expect(reduce(text, [["word"], [null]], 1)).toBe(0);
 });
 
 test("STDDEV and QUANTILE take the items of lists, and TOLIST keeps null", () => {

@@ -5,7 +5,6 @@
 import type { Random } from "../../lib/prng.ts";
 import type { Charge } from "../../time/time-budget.ts";
 import { SearchError, shown } from "../errors.ts";
-import type { Grammar } from "../grammar.ts";
 import type { Words } from "../words.ts";
 import {
   asNumber,
@@ -32,7 +31,7 @@ export interface Reducer<State = unknown, Exported extends Value = Value> {
 }
 
 /** `property` reads the name of a property from the arguments. Throws `SearchError`. */
-export function parseReducer(name: string, args: Words, property: () => string, grammar: Grammar): Reducer {
+export function parseReducer(name: string, args: Words, property: () => string): Reducer {
   switch (name) {
     case "COUNT":
       return COUNT;
@@ -41,17 +40,17 @@ export function parseReducer(name: string, args: Words, property: () => string, 
     case "MIN":
     case "MAX":
     case "STDDEV":
-      return statistic(name, property(), grammar);
+      return statistic(name, property());
     case "QUANTILE": {
       const [of, share] = [property(), args.number()];
       // Redis takes the resolution of its estimate here.
-      if (grammar > 1 && !args.isDone) args.integer(1, SAMPLE_MAX);
-      return share >= 0 && share <= 1 ? quantile(of, share, grammar) : args.fail("it must be from 0 to 1");
+      if (!args.isDone) args.integer(1, SAMPLE_MAX);
+      return share >= 0 && share <= 1 ? quantile(of, share) : args.fail("it must be from 0 to 1");
     }
     case "COUNT_DISTINCT":
     case "COUNT_DISTINCTISH":
     case "TOLIST":
-      return distinct(property(), name === "TOLIST", grammar);
+      return distinct(property(), name === "TOLIST");
     case "FIRST_VALUE": {
       const [of, by] = [property(), args.take("BY") ? property() : undefined];
       return first(of, by, by !== undefined && !args.take("ASC") && args.take("DESC"));
@@ -83,7 +82,6 @@ type ExportedMoments = readonly [count: number, sum: number, squares: number, mi
 function statistic(
   name: "SUM" | "AVG" | "MIN" | "MAX" | "STDDEV",
   property: string,
-  grammar: Grammar,
 ): Reducer<Moments, ExportedMoments> {
   const merge = (state: Moments, [count, sum, squares, min, max]: ExportedMoments): number => {
     // The method of Welford and Chan, which does not lose small differences between large numbers.
@@ -107,14 +105,13 @@ function statistic(
       max: Number.NEGATIVE_INFINITY,
     }),
     add(state, row, charge) {
-      for (const number of numbersIn(row.get(property), name === "STDDEV" && grammar > 1, charge))
+      for (const number of numbersIn(row.get(property), name === "STDDEV", charge))
         merge(state, [1, number, 0, number, number]);
       return 0;
     },
     export: ({ count, sum, squares, min, max }) => [count, sum, squares, min, max],
     merge,
     result({ count, sum, squares, min, max }) {
-      if (count === 0 && grammar === 1) return 0;
       const deviation = count < 2 ? 0 : Math.sqrt(squares / (count - 1));
       const total = count === 0 ? Number.NaN : sum;
       return { SUM: total, AVG: sum / count, MIN: min, MAX: max, STDDEV: deviation }[name];
@@ -129,7 +126,7 @@ function numbersIn(value: Value | undefined, takesLists: boolean, charge: Charge
   return number === undefined ? [] : [number];
 }
 
-function quantile(property: string, share: number, grammar: Grammar): Reducer<number[], readonly number[]> {
+function quantile(property: string, share: number): Reducer<number[], readonly number[]> {
   const merge = (numbers: number[], later: readonly number[]): number => {
     for (const number of later) numbers.push(number);
     return later.length * NUMBER_BYTES;
@@ -137,26 +134,20 @@ function quantile(property: string, share: number, grammar: Grammar): Reducer<nu
   return {
     bytes: 96,
     create: () => [],
-    add: (numbers, row, charge) => merge(numbers, numbersIn(row.get(property), grammar > 1, charge)),
+    add: (numbers, row, charge) => merge(numbers, numbersIn(row.get(property), true, charge)),
     export: (numbers) => numbers,
     merge,
     result: (numbers) =>
-      new Float64Array(numbers).sort()[Math.max(0, Math.ceil(share * numbers.length) - 1)] ??
-      (grammar === 1 ? 0 : Number.NaN),
+      new Float64Array(numbers).sort()[Math.max(0, Math.ceil(share * numbers.length) - 1)] ?? Number.NaN,
   };
 }
 
-function distinct(
-  property: string,
-  isList: boolean,
-  grammar: Grammar,
-): Reducer<Map<string, Value>, readonly Value[]> {
-  const keepsNull = isList && grammar > 1;
+function distinct(property: string, isList: boolean): Reducer<Map<string, Value>, readonly Value[]> {
   const merge = (values: Map<string, Value>, later: readonly Value[]): number => {
     let bytes = 0;
     for (const value of later) {
       const identity = identityOf(value);
-      if ((value === null && !keepsNull) || values.has(identity)) continue;
+      if ((value === null && !isList) || values.has(identity)) continue;
       values.set(identity, value);
       bytes += 2 * bytesOfValue(value);
     }

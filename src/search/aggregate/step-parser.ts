@@ -97,7 +97,7 @@ export class StepParser {
     for (const build of this.#builders) build(selection, parameters);
     for (const step of this.#steps) if (step.kind === "arrange" && step.limit < 0) step.limit = SORTED_ROWS;
     if (this.#arrayNames !== undefined) this.#steps.push({ kind: "showArrays", names: this.#arrayNames });
-    const marksNumbers = this.#definition.type === "json" && this.#definition.grammar > 1;
+    const marksNumbers = this.#definition.type === "json";
     const outputs = [...this.#outputs.values()].map(({ name, source }) => ({
       name,
       source: marksNumbers && !("vector" in source) ? { ...source, marksNumbers } : source,
@@ -137,7 +137,7 @@ export class StepParser {
       if (this.#isGrouped) throw new SearchError("LOAD cannot be applied after GROUPBY");
       this.#loadsAll ||= list === undefined;
       if (list === undefined && this.#arrayNames !== undefined)
-        this.#addOutput({ name: "$", source: sourceOf("$", "json", this.#definition.grammar) });
+        this.#addOutput({ name: "$", source: sourceOf("$", "json") });
       if (list === undefined) return;
       for (const { name, source, identifier } of parseOutputs(
         list,
@@ -184,7 +184,7 @@ export class StepParser {
       );
     this.#later((_selection, parameters) => {
       const use = (property: string): void => this.#use(property);
-      const expression = compileExpression(text, { use, grammar: this.#definition.grammar, parameters });
+      const expression = compileExpression(text, { use, parameters });
       this.#steps.push(
         option === "APPLY" ? { kind: "apply", name, expression } : { kind: "filter", expression },
       );
@@ -198,7 +198,6 @@ export class StepParser {
 
   #groupBy(): void {
     const words = this.#words;
-    const { grammar } = this.#definition;
     const properties = words.list().map(this.#property);
     const used = [...properties];
     const property = (args: Words): string => used[used.push(this.#property(args.next())) - 1]!;
@@ -208,13 +207,12 @@ export class StepParser {
     while (words.take("REDUCE") && reducers.size <= STEPS_MAX) {
       const [kind, list] = [words.option(), words.list()];
       const args = new Words(list, kind);
-      const reducer = parseReducer(kind, args, () => property(args), grammar);
+      const reducer = parseReducer(kind, args, () => property(args));
       if (!args.isDone) args.fail(`\`${shown(args.next())}\` is unexpected`);
       if (/^(TOLIST|FIRST_VALUE|RANDOM_SAMPLE)$/.test(kind)) collectors.set(withoutAt(list[0]!), kind);
       const alias = `__generated_alias${kind}${list.map(withoutAt).join(",")}`;
       // The bytes beyond ASCII are no letters of their own.
-      const letters = grammar === 1 ? /.+/g : /[A-Z]+/g;
-      const name = words.take("AS") ? words.next() : alias.replace(letters, (found) => found.toLowerCase());
+      const name = words.take("AS") ? words.next() : alias.replace(/[A-Z]+/g, (found) => found.toLowerCase());
       if (reducers.has(name) || properties.includes(name))
         throw new SearchError(`Property \`${shown(name)}\` specified more than once`);
       reducers.set(name, reducer);
@@ -246,29 +244,27 @@ export class StepParser {
       this.#use(hidden);
       reducers.set(
         hidden,
-        parseReducer("FIRST_VALUE", new Words([], "GROUPBY"), () => hidden, this.#definition.grammar),
+        parseReducer("FIRST_VALUE", new Words([], "GROUPBY"), () => hidden),
       );
     }
   }
 
   #sortBy(): void {
-    const isOld = this.#definition.grammar === 1;
     const list = this.#words.nested();
     const order: SortKey[] = [];
     while (!list.isDone) {
       const property = this.#property(list.next());
-      order.push({ property, isDescending: !list.take("ASC") && list.take("DESC"), isNullMissing: isOld });
+      order.push({ property, isDescending: !list.take("ASC") && list.take("DESC") });
     }
     const max = this.#words.take("MAX") ? this.#words.integer() : undefined;
     this.#words.take("WITHCOUNT");
     this.#later(() => {
-      if (!isOld && this.#arrangement?.order.length)
+      if (this.#arrangement?.order.length)
         throw new SearchError("Multiple SORTBY steps are not allowed. Sort multiple fields in a single step");
       for (const { property } of order) this.#use(property, true);
     }, order.length);
-    if (isOld) this.#arrange(max ? { order, limit: max } : { order });
-    else if (max || order.length > 0) this.#arrange({ order });
-    if (isOld || max === undefined) return;
+    if (max || order.length > 0) this.#arrange({ order });
+    if (max === undefined) return;
     // As in Redis, MAX replaces an earlier LIMIT, unless that asks for no rows. MAX 0 restores the default.
     this.#later(() => {
       if (this.#arrangement !== undefined && this.#arrangement.limit !== 0)

@@ -35,8 +35,6 @@ export interface Arrangement {
 export interface SortKey {
   readonly property: string;
   readonly isDescending: boolean;
-  /** Otherwise null is the lowest value, as in Redis. */
-  readonly isNullMissing: boolean;
 }
 
 export interface RowNames {
@@ -77,11 +75,11 @@ function showArrays(row: Row, names: ReadonlySet<string>): true {
   return true;
 }
 
-/** NaN counts as missing, because it has no place among numbers. */
+/** NaN counts as missing, because it has no place among numbers. As in Redis, null is the lowest value. */
 export function sortValuesOf(order: readonly SortKey[], row: Row): SortValues {
-  return order.map(({ property, isNullMissing }) => {
+  return order.map(({ property }) => {
     const value = row.get(property);
-    return Number.isNaN(value) || (value === null && isNullMissing) ? undefined : value;
+    return Number.isNaN(value) ? undefined : value;
   });
 }
 

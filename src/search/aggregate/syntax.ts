@@ -1,12 +1,11 @@
 /**
  * Parses an expression into a tree, in one pass.
  *
- * A FILTER is stored, and nodes of 0.8.0 parse it too. So grammar 1 accepts exactly the texts that 0.8.0
- * accepts, and grammar 2 accepts all of these unless it is strict. That includes oddities: stray separators
- * as in `(@a;)`, arguments without commas, and a call as in `(abs)?.(1)`.
+ * The FILTER of an index is stored, so every text that a release has ever accepted must still parse. Unless
+ * it is strict, the parser therefore accepts oddities: stray separators as in `(@a;)`, arguments without
+ * commas, and a call as in `(abs)?.(1)`.
  */
 import { SearchError, shown } from "../errors.ts";
-import type { Grammar } from "../grammar.ts";
 
 /** The parser and the compiler are recursive, so this also bounds their depth. */
 const EXPRESSION_BYTES_MAX = 4096;
@@ -29,13 +28,12 @@ const NUMBER = /(?:\d+\.?\d*|\.\d*)(?:e[+-]?\d+)?/iy;
 const CALL = /(?:\?\.[ \t\n\r]*)?\(/y;
 const NAME_PART = /[\w$@.\x80-\xff]/y;
 /** As in Redis, the backslashes in a property remain a part of its name. */
-const NAME = { 1: /[\w$@.\x80-\xff]+/y, 2: /(?:[\w$@.\x80-\xff]|\\[\t-\r -/:-@[-`{-~])+/y };
+const NAME = /(?:[\w$@.\x80-\xff]|\\[\t-\r -/:-@[-`{-~])+/y;
 /** In Redis, a quote after a backslash ends the string if no other quote does. */
-const STRING = { 1: /(["'])(?:\\.|(?!\1)[^\\])*\1/sy, 2: /(["'])(?:(?:\\.|(?!\1)[^\\])*|(?:(?!\1).)*)\1/sy };
-const CONTROLS: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", b: "\b", f: "\f", v: "\v" };
+const STRING = /(["'])(?:(?:\\.|(?!\1)[^\\])*|(?:(?!\1).)*)\1/sy;
 
 /** If `isStrict`, the forms that Redis refuses and that mislead are errors. Throws `SearchError`. */
-export function parseExpression(text: string, grammar: Grammar, isStrict: boolean): Syntax {
+export function parseExpression(text: string, isStrict: boolean): Syntax {
   if (text.length > EXPRESSION_BYTES_MAX)
     throw new SearchError(`ERR an expression may have at most ${EXPRESSION_BYTES_MAX} bytes`);
   let at = 0;
@@ -97,7 +95,7 @@ export function parseExpression(text: string, grammar: Grammar, isStrict: boolea
     take(SPACES);
     const operator = take(UNARY);
     if (operator !== undefined) {
-      const inner = required(operator === "!" && grammar === 2 ? expression(EQUALITY) : operand());
+      const inner = required(operator === "!" ? expression(EQUALITY) : operand());
       return { kind: "unary", operator, operand: inner };
     }
     const number = take(NUMBER);
@@ -113,11 +111,11 @@ export function parseExpression(text: string, grammar: Grammar, isStrict: boolea
   }
 
   function primary(): Syntax | undefined {
-    const name = take(NAME[grammar]);
+    const name = take(NAME);
     if (name !== undefined)
       return name.startsWith("@") ? { kind: "property", name: name.slice(1) } : { kind: "symbol", name };
-    const string = take(STRING[grammar]);
-    if (string !== undefined) return { kind: "literal", value: unescaped(string.slice(1, -1), grammar) };
+    const string = take(STRING);
+    if (string !== undefined) return { kind: "literal", value: unescaped(string.slice(1, -1)) };
     if (peek(/["']/y)) fail("the string has no end");
     if (!take(/\(/y)) return undefined;
     const node = content(")");
@@ -143,8 +141,6 @@ export function isComparison(operator: string): boolean {
 }
 
 /** Redis drops each backslash before punctuation or white space, even one that is escaped itself. */
-function unescaped(text: string, grammar: Grammar): string {
-  return grammar === 2
-    ? text.replace(/\\(?=[\t-\r -/:-@[-`{-~])/g, "")
-    : text.replace(/\\(.)/gs, (_, character) => CONTROLS[character] ?? character);
+function unescaped(text: string): string {
+  return text.replace(/\\(?=[\t-\r -/:-@[-`{-~])/g, "");
 }

@@ -5,6 +5,7 @@ import { SearchError, shown } from "../errors.ts";
 import { numberOf } from "../words.ts";
 import { NONE, type Query } from "./query.ts";
 import type { Scanner } from "./scanner.ts";
+import { BOUND } from "./tokens.ts";
 
 const METERS_PER_UNIT: ReadonlyMap<string, number> = new Map(
   Object.entries({ m: 1, km: 1000, mi: 1609.34, ft: 0.3048 }),
@@ -18,14 +19,14 @@ export type FindField = (type: FieldType) => Field | undefined;
  * nothing. `place` is for the message.
  */
 export function fieldFor(
-  { fieldsByName, grammar }: Definition,
+  { fieldsByName }: Definition,
   dialect: number,
   name: string,
   type: FieldType,
   place = "",
 ): Field | undefined {
   const field = fieldsByName.get(name);
-  if (field?.type === type || dialect === 1 || grammar === 1) return field;
+  if (field?.type === type || dialect === 1) return field;
   const problem = field === undefined ? "Unknown field" : `Expected a ${type} field`;
   throw new SearchError(`${problem}${place} near ${shown(name)}`);
 }
@@ -70,20 +71,15 @@ export function parseComparison(scanner: Scanner, field: Field | undefined, oper
 
 /** Only a range of two bounds can exclude one. */
 function expectIncluded(scanner: Scanner, bound: string): void {
-  if (bound.startsWith("(") && scanner.grammar > 1)
-    scanner.fail("a number without a parenthesis before this");
+  if (bound.startsWith("(")) scanner.fail("a number without a parenthesis before this");
 }
 
 function parseBound(scanner: Scanner): string {
   const [, parenthesis = "", sign = ""] = scanner.token(/(\(?)\s*([+-](?=\$))?/y)!;
-  const value = scanner.value(scanner.tokens.bound, "a number");
+  const value = scanner.value(BOUND, "a number");
   return (
     parenthesis +
-    (sign === "-"
-      ? value.startsWith("-")
-        ? value.slice(1)
-        : `-${value.replace(scanner.grammar > 1 ? /^\+/ : /^/, "")}`
-      : value)
+    (sign === "-" ? (value.startsWith("-") ? value.slice(1) : `-${value.replace(/^\+/, "")}`) : value)
   );
 }
 

@@ -1,5 +1,8 @@
 import { expect, test } from "bun:test";
 import { testSeed } from "../../../test/support/seed.ts";
+import { parsePath } from "../../data/json/path.ts";
+import { UNMETERED } from "../../data/work-meter.ts";
+import { bytesOfName } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { parseAggregate } from "../aggregate/aggregate-command.ts";
 import { Pipeline } from "../aggregate/pipeline.ts";
@@ -132,7 +135,7 @@ test("a large parameter cannot be repeated without end", () => {
   expect(() => repeated(5000)).toThrow("counting each use");
 });
 
-test("each path of a stored definition is valid in the next grammar", () => {
+test("a definition takes each path that JSON.GET takes, because a stored one may have it", () => {
   const random = seededRandom(testSeed("paths of definitions"));
   const pieces = [..."$ .*[]'a0", "..", "['a']"];
   let valid = 0;
@@ -140,12 +143,12 @@ test("each path of a stored definition is valid in the next grammar", () => {
     const path = `$${Array.from({ length: random.below(5) }, () => pieces[random.below(pieces.length)]).join("")}`;
     const args = ["ON", "JSON", "SCORE_FIELD", path, "SCHEMA", path, "TAG"];
     try {
-      parseDefinition(args, 1);
+      parsePath(bytesOfName(path), UNMETERED);
     } catch {
       continue;
     }
     valid++;
-    expect(() => parseDefinition(args, 2), path).not.toThrow();
+    expect(() => parseDefinition(args), path).not.toThrow();
   }
   expect(valid).toBeGreaterThan(100);
 });

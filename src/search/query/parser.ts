@@ -18,7 +18,7 @@ import { needsScan } from "./patterns.ts";
 import { ALL, type Nearness, NONE, type Query } from "./query.ts";
 import { Scanner, withoutEscapes } from "./scanner.ts";
 import { parseTags } from "./tags.ts";
-import { QUOTED, SINGLY_QUOTED } from "./tokens.ts";
+import { FIELD_NAMES, MARKED_WORD, NEGATIVE, PLAIN_WORD, QUOTED, SINGLY_QUOTED, STARRED } from "./tokens.ts";
 import { type Nearest, VectorClauses } from "./vector-clauses.ts";
 import { type Scope, type WordOptions, WordQueries } from "./word-queries.ts";
 
@@ -64,7 +64,7 @@ class Parser {
   #peekedAt = -1;
 
   constructor(text: string, definition: Definition, options: QueryOptions) {
-    this.#scanner = new Scanner(text, options.parameters, definition.grammar);
+    this.#scanner = new Scanner(text, options.parameters);
     this.#words = new WordQueries(definition, options, (query) => this.#counted(query));
     this.#definition = definition;
     this.#options = options;
@@ -115,10 +115,9 @@ class Parser {
     if (this.#depth++ > DEPTH_MAX)
       throw new SearchError(`ERR a query may be nested at most ${DEPTH_MAX} levels deep`);
     const scanner = this.#scanner;
-    const { starred, negative } = scanner.tokens;
     this.#peek();
-    const affix = starred && scanner.match(starred)?.slice(-5);
-    const number = affix ? undefined : scanner.match(negative)?.[0];
+    const affix = scanner.match(STARRED)?.slice(-5);
+    const number = affix ? undefined : scanner.match(NEGATIVE)?.[0];
     const operator = affix || number ? undefined : scanner.match(/[-~]/y)?.[0];
     let query: Query | undefined;
     if (affix !== undefined) {
@@ -145,18 +144,16 @@ class Parser {
       scanner.at++;
       return query;
     }
-    const { fieldNames, plainWord } = scanner.tokens;
-    const names = scanner.match(fieldNames);
+    const names = scanner.match(FIELD_NAMES);
     if (names !== undefined) return this.#counted(this.#condition(names[1]!, names.index, scope));
     if (scanner.match(/ismissing\s*\((?=\s*@)/iy)) return this.#counted(this.#missing());
     if (scanner.match(/\*(?![\w\x80-\xff\\$])/y)) return this.#counted(ALL);
     const words: (Query | undefined)[] = [];
     do {
-      const word = scanner.match(plainWord)?.[0];
+      const word = scanner.match(PLAIN_WORD)?.[0];
       if (word === undefined) break;
       // As in Redis, a backslash before a letter or a digit divides words.
-      const parts =
-        scanner.grammar > 1 && word.includes("\\") ? word.match(/(?:[^\\]|\\[^a-z\d])+/gi)! : [word];
+      const parts = word.includes("\\") ? word.match(/(?:[^\\]|\\[^a-z\d])+/gi)! : [word];
       for (const part of parts) words.push(this.#words.word(withoutEscapes(part), scope));
     } while (this.#options.dialect === 1 && this.#peek() !== "");
     return words.length === 0 ? this.#pattern(scope) : this.#all(words);
@@ -180,7 +177,7 @@ class Parser {
     const fields = scope.filter((field) => named.includes(field));
     if (this.#options.dialect === 1) return this.#union(() => this.#unary(fields));
     // Redis refuses a field within another. The words would have to be in both.
-    if (this.#fieldDepth++ > 0 && fields.length === 0 && scanner.grammar > 1)
+    if (this.#fieldDepth++ > 0 && fields.length === 0)
       throw new SearchError(
         `Syntax error at offset ${at} near ${shown(text)}: words cannot be in two different fields`,
       );
@@ -201,7 +198,7 @@ class Parser {
 
   #missing(): Query {
     const scanner = this.#scanner;
-    const { 1: text, index } = scanner.expect(scanner.tokens.fieldNames, "a field");
+    const { 1: text, index } = scanner.expect(FIELD_NAMES, "a field");
     scanner.expect(/\)/y, ")");
     const name = withoutEscapes(text!);
     const field = this.#definition.fieldsByName.get(name) ?? this.#field(name, "TEXT", index);
@@ -227,7 +224,7 @@ class Parser {
     const parameter = scanner.parameter();
     const word =
       parameter === undefined
-        ? withoutEscapes(scanner.expect(scanner.tokens.markedWord, "a word or a condition")[0])
+        ? withoutEscapes(scanner.expect(MARKED_WORD, "a word or a condition")[0])
         : scanner.unescaped(parameter);
     if (marks.startsWith("%")) {
       if (scanner.token(/%{1,3}/y)?.[0] !== marks) scanner.fail(`${marks} after a fuzzy word`);
@@ -236,9 +233,7 @@ class Parser {
     const hasStarAfter = scanner.match(/\*/y) !== undefined;
     if (marks === "*" || hasStarAfter) return words.affix(word, marks === "*", hasStarAfter, scope);
     // As in Redis, a parameter is never left out as a stop word.
-    return word === ""
-      ? words.phrase("", scope)
-      : words.word(word, scope, parameter !== undefined && scanner.grammar > 1);
+    return word === "" ? words.phrase("", scope) : words.word(word, scope, parameter !== undefined);
   }
 
   #counted<Part extends Query | undefined>(query: Part): Part {

@@ -1,6 +1,5 @@
 import { SearchError, shown } from "../errors.ts";
-import type { Grammar } from "../grammar.ts";
-import { TOKENS, type Tokens } from "./tokens.ts";
+import { WILDCARD } from "./tokens.ts";
 
 /** White space, and the punctuation without a meaning in queries. Both only separate words. */
 const SEPARATORS = /[^\w\x80-\xff\\"$%()*\-:;@[\]{|}~=']*/y;
@@ -13,17 +12,13 @@ const SUBSTITUTED_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Reads the text of a query. Tokens depend on their context, so the parser says which ones it expects. */
 export class Scanner {
-  readonly grammar: Grammar;
-  readonly tokens: Tokens;
   at = 0;
   #matches = 0;
   #substitutedBytes = 0;
   readonly #text: string;
   readonly #parameters: ReadonlyMap<string, string>;
 
-  constructor(text: string, parameters: ReadonlyMap<string, string>, grammar: Grammar) {
-    this.grammar = grammar;
-    this.tokens = TOKENS[grammar];
+  constructor(text: string, parameters: ReadonlyMap<string, string>) {
     this.#text = text;
     this.#parameters = parameters;
   }
@@ -84,9 +79,9 @@ export class Scanner {
 
   /** Reads `w'...'`, and returns its pattern with its escapes. The pattern may be a parameter. */
   wildcard(): string | undefined {
-    const found = this.token(this.tokens.wildcard);
+    const found = this.token(WILDCARD);
     const glob = found?.[1] ?? found?.[2];
-    return this.grammar > 1 && glob?.startsWith("$") ? this.#valueOf(glob.slice(1)) : glob;
+    return glob?.startsWith("$") ? this.#valueOf(glob.slice(1)) : glob;
   }
 
   /**
@@ -94,7 +89,7 @@ export class Scanner {
    * white space there.
    */
   unescaped(text: string): string {
-    return this.grammar > 1 && text.includes("\\") ? text.replace(/\\([\t-\r -/:-@[-`{-~])/g, "$1") : text;
+    return text.includes("\\") ? text.replace(/\\([\t-\r -/:-@[-`{-~])/g, "$1") : text;
   }
 
   /** Reads a parameter, or else text that matches `pattern`. */

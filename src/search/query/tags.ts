@@ -5,7 +5,7 @@ import { folded } from "../text.ts";
 import { expectEmpty, isSearchable } from "./conditions.ts";
 import { affix, exact, wildcard } from "./patterns.ts";
 import { NONE, type Pattern, type Query } from "./query.ts";
-import { type Scanner, withoutEscapes } from "./scanner.ts";
+import type { Scanner } from "./scanner.ts";
 import { QUOTED, SINGLY_QUOTED } from "./tokens.ts";
 
 const QUOTED_WORD = new RegExp(String.raw`(?:${QUOTED}|${SINGLY_QUOTED})(?=[\t-\r *|}])`, "y");
@@ -20,28 +20,20 @@ const END = /(\*?)[\t-\r ]*(?=[|}])/y;
 /** What looks like an operator of text queries, or like a quoted word or a wildcard with a mistake. */
 const MISPLACED_SYNTAX = /^(?:"|w["']|%+[^%]+%+$)/;
 
-/** The tags of grammar 1. */
-const OLD = {
-  quoted: new RegExp(String.raw`(?:${QUOTED}|${SINGLY_QUOTED})(?=\s*[|}])`, "y"),
-  plain: /(\*?)((?:[^|{}\\\t-\r *]|\\[\s\S]|[\t-\r *]+(?=[^|}\t-\r *]))+)(\*?)/y,
-  parameter: /(\*?)(?=\$\w+\*?\s*[|}])/y,
-};
-
 type Tag = readonly [hasStarBefore: boolean, text: string, hasStarAfter: boolean];
 
 /** Parses what follows the opening brace. */
 export function parseTags(scanner: Scanner, field: Field | undefined): Query {
   const isFolded = !field?.flags.has("CASESENSITIVE");
   const normalize = isFolded ? folded : (text: string): string => text;
-  const joinsSigmas = isFolded && scanner.grammar > 1;
   const patterns: Pattern[] = [];
   do {
     const glob = scanner.wildcard();
-    if (glob !== undefined) patterns.push(wildcard(normalize(glob), joinsSigmas));
+    if (glob !== undefined) patterns.push(wildcard(normalize(glob), isFolded));
     else {
-      const [before, text, after] = scanner.grammar === 1 ? parseOldTag(scanner) : parseTag(scanner);
+      const [before, text, after] = parseTag(scanner);
       const tag = normalize(text);
-      patterns.push(...(before || after ? affix(tag, before, after, joinsSigmas) : [exact(tag)]));
+      patterns.push(...(before || after ? affix(tag, before, after, isFolded) : [exact(tag)]));
     }
   } while (scanner.token(/\|/y));
   scanner.expect(/\}/y, "| or }");
@@ -85,13 +77,4 @@ function misplaced(scanner: Scanner, start: number): never {
   throw new SearchError(
     `Syntax error at offset ${start} near ${shown(scanner.textFrom(start))}: a tag cannot have this syntax; to find these characters, put a backslash before each punctuation mark`,
   );
-}
-
-function parseOldTag(scanner: Scanner): Tag {
-  const quoted = scanner.token(OLD.quoted);
-  if (quoted !== undefined) return [false, withoutEscapes(quoted[1] ?? quoted[2]!), false];
-  const starred = scanner.token(OLD.parameter);
-  if (starred !== undefined) return [starred[1] === "*", scanner.parameter()!, Boolean(scanner.match(/\*/y))];
-  const [, before, text, after] = scanner.expect(OLD.plain, "a tag");
-  return [before === "*", withoutEscapes(text!), after === "*"];
 }

@@ -57,7 +57,7 @@ export class WordQueries {
       return this.#terms(scope, [exact("")]);
     }
     // From dialect 2 on, Redis takes a dollar sign in a phrase for a letter, and not for a parameter.
-    const keepsDollars = this.#options.dialect > 1 && this.#definition.grammar > 1;
+    const keepsDollars = this.#options.dialect > 1;
     const escaped = keepsDollars
       ? text.replace(/\\[\s\S]|\$/g, (found) => (found === "$" ? "\\$" : found))
       : text;
@@ -66,18 +66,17 @@ export class WordQueries {
 
   affix(text: string, hasStarBefore: boolean, hasStarAfter: boolean, scope: Scope): Query | undefined {
     if (this.#needsDividing(text)) return this.#divided(text, scope, hasStarBefore, hasStarAfter);
-    return this.#terms(scope, affix(folded(text), hasStarBefore, hasStarAfter, this.#definition.grammar > 1));
+    return this.#terms(scope, affix(folded(text), hasStarBefore, hasStarAfter, true));
   }
 
   wildcard(text: string, scope: Scope): Query {
-    return this.#terms(scope, [wildcard(this.#undivided(text), this.#definition.grammar > 1)]);
+    return this.#terms(scope, [wildcard(this.#undivided(text), true)]);
   }
 
   fuzzy(text: string, edits: number, scope: Scope): Query {
     const patterns = [fuzzy(this.#undivided(text), edits)];
     // Only a field with INDEXEMPTY has the empty word.
-    if (this.#definition.grammar > 1 && this.#options.dialect > 1 && text.length <= edits)
-      patterns.push(exact(""));
+    if (this.#options.dialect > 1 && text.length <= edits) patterns.push(exact(""));
     return this.#terms(scope, patterns);
   }
 

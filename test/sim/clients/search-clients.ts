@@ -46,7 +46,7 @@ export function indexMemoryOf(seed: number): IndexMemory {
 }
 
 export class SearchClients {
-  readonly counts = { searches: 0, searchHits: 0, aggregations: 0, aggregationsOfGrammar1: 0 };
+  readonly counts = { searches: 0, searchHits: 0, aggregations: 0 };
   readonly #options: Options;
   readonly #loops: RedisLoops;
   readonly #prefix: string;
@@ -152,14 +152,12 @@ export class SearchClients {
 
   async #aggregate(connection: RedisConnection, { steps, passes, problemOf }: Aggregation): Promise<boolean> {
     const [query, matches] = this.#drawQuery();
-    const read = (words: string) => this.#read(connection, "FT.AGGREGATE", query, words.split(" "));
-    let counter: "aggregations" | "aggregationsOfGrammar1" = "aggregations";
-    // Only grammar 1 refuses WITHCOUNT.
-    const { reply, window } = await read(`WITHCOUNT ${steps}`).catch((error: Error) => {
-      if (!error.message.includes("Unknown argument `WITHCOUNT`")) throw error;
-      counter = "aggregationsOfGrammar1";
-      return read(steps);
-    });
+    const { reply, window } = await this.#read(
+      connection,
+      "FT.AGGREGATE",
+      query,
+      `WITHCOUNT ${steps}`.split(" "),
+    );
     if (reply === undefined) return false;
     const isMatch = (version: number) =>
       version !== MISSING && matches(version) && (passes?.(version) ?? true);
@@ -169,7 +167,7 @@ export class SearchClients {
     const problem = problemOf(Number(reply[0]), reply.slice(1).map(recordOf), keys);
     if (problem !== undefined)
       throw new Error(`the aggregation ${query} ${steps} ${problem}: ${JSON.stringify(reply)}`);
-    this.counts[counter]++;
+    this.counts.aggregations++;
     return true;
   }
 

@@ -1,6 +1,5 @@
 /** Readiness and leadership while restarted nodes build their search indexes. */
 import { expect, test } from "bun:test";
-import { featureLevel, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { testSeed } from "../../support/seed.ts";
@@ -59,11 +58,8 @@ async function start(choices: Partial<Choices> = {}) {
   };
 }
 
-const OLD = { program: { version: featureLevel(8).since, featureLevel: 8 } };
-
 test.each([
   ["restart", {}],
-  ["upgrade", OLD],
   [
     "restart with too little memory",
     { sizes: { indexMemory: { ownBytes: 512 * 1024, bytesMax: 512 * 1024 } } },
@@ -73,7 +69,6 @@ test.each([
   for (const machine of machines) {
     machine.stop();
     await until(() => machine.components === undefined);
-    machine.program = THIS_PROGRAM;
     restart(machine);
     await until(() => readinessOf(machine) === BUILDING);
     await until(() => isReady(machine) || (leads(machine) && isBuilding(machine)));

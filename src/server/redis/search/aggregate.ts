@@ -15,7 +15,6 @@ import {
 import { type Row, textOf, type Value } from "../../../search/aggregate/values.ts";
 import { definitionOf } from "../../../search/definition.ts";
 import { SearchError } from "../../../search/errors.ts";
-import type { Grammar } from "../../../search/grammar.ts";
 import { fieldsIn, type ResultRow } from "../../../search/results.ts";
 import { Words } from "../../../search/words.ts";
 import { BackgroundWork } from "../../../time/background-work.ts";
@@ -47,9 +46,7 @@ export function aggregate(
       const command = parseAggregate(args, definitionOf(index));
       const groups = open("aggregate", args);
       const { rows, arranged = rows.length } = await runSteps(context, memory, command, groups);
-      const total = isCountedByLeaders(command, definitionOf(index).grammar)
-        ? totalOf(groups, command)
-        : arranged;
+      const total = isCountedByLeaders(command) ? totalOf(groups, command) : arranged;
       if (command.cursor === undefined) writeRows(context, context.begin(position), total, rows);
       else
         writePage(
@@ -158,8 +155,8 @@ function groupsAheadOf({ plan }: AggregateCommand): number {
 }
 
 /** Whether only the leaders know how many rows have reached the last SORTBY or LIMIT. */
-function isCountedByLeaders({ steps, plan }: AggregateCommand, grammar: Grammar): boolean {
-  if (steps.some(({ kind }) => kind === "group") || (grammar === 1 && steps.length > 1)) return false;
+function isCountedByLeaders({ steps, plan }: AggregateCommand): boolean {
+  if (steps.some(({ kind }) => kind === "group")) return false;
   return plan !== undefined || steps[0]?.kind === "arrange";
 }
 

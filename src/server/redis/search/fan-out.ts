@@ -2,7 +2,6 @@
 import type { SearchIndex } from "../../../../protocol/client/search-indexes.ts";
 import { type ShardRange, shardRange } from "../../../../protocol/shard-range.ts";
 import { CommandError } from "../../../redis/errors.ts";
-import { definitionOf } from "../../../search/definition.ts";
 import { encodeTask, type TaskKind } from "../../../search/tasks.ts";
 import type { CommandContext } from "../context.ts";
 import { DatabaseScope } from "../databases/database-scope.ts";
@@ -38,7 +37,7 @@ export async function searchGroups<Result>(
     const memory = new ReplyMemory(context);
     const opened: GroupSearch[] = [];
     const open = (kind: TaskKind, args: readonly string[] = []): readonly GroupSearch[] => {
-      const task = encodeTask(definitionOf(index).grammar, kind, args);
+      const task = encodeTask(kind, args);
       const groups = ranges.map((range) => new GroupSearch(context, memory, index, range, task));
       opened.push(...groups);
       return groups;

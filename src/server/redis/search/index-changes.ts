@@ -32,8 +32,7 @@ export async function createIndex(
   context: CommandContext,
   [name, ...args]: readonly string[],
 ): Promise<void> {
-  const grammar = context.server.features.isActive("searchGrammar") ? 2 : 1;
-  expectAccess(context, parseNewDefinition(args, grammar), "read");
+  expectAccess(context, parseNewDefinition(args), "read");
   await change(context, context.database?.id, { action: "create", index: name!, args });
   await untilApplied(context);
 }
@@ -49,7 +48,7 @@ export async function alterIndex(context: CommandContext, [name, ...args]: reado
   if (!words.take("SCHEMA") || !words.take("ADD")) words.fail("SCHEMA ADD must follow the name of the index");
   await changeIndex(context, name!, "Unknown index name", (index) => {
     const altered = [...index.args, ADDED_FIELDS, ...args.slice(2)];
-    parseDefinition(altered, definitionOf(index).grammar);
+    parseDefinition(altered);
     return { action: "alter", args: altered };
   });
   await untilApplied(context);

@@ -1,6 +1,5 @@
 /** Finds the indexes that a connection may use. */
 import type { SearchIndex } from "../../../../protocol/client/search-indexes.ts";
-import { levelOf } from "../../../../protocol/features.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { CommandError } from "../../../redis/errors.ts";
 import { type Definition, definitionOf } from "../../../search/definition.ts";
@@ -12,10 +11,6 @@ import { authorizeDatabases } from "../databases/keyspace-access.ts";
 
 /** Throws `CommandError` or `SearchError` if the connection's database can have no index. */
 export function expectSearch({ server, database, identity }: CommandContext): void {
-  if (!server.features.isActive("search"))
-    throw new CommandError(
-      `ERR search needs feature level ${levelOf("search").level}, which not all nodes of the cluster support yet`,
-    );
   const denial = authorizeDatabases(server.access, identity, [database]);
   if (denial !== undefined) throw new CommandError(denial);
   if (database?.mode === "quorum") throw unsupported("leaderless keyspaces");
