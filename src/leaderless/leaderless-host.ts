@@ -54,13 +54,13 @@ import { StaleReplicas } from "./stale-replicas.ts";
 import { Timestamps } from "./timestamps.ts";
 
 export interface LeaderlessDependencies {
+  readonly features: Features;
   readonly self: NodeId;
   readonly actor: Actor;
   readonly clock: Clock;
   readonly time: TimeBudget;
   /** Whether the clock's `wallMs` can be relied on now. */
   readonly isTimeSettled: () => boolean;
-  readonly features: Features;
   readonly log: Log;
   readonly random: Random;
   readonly engine: Engine;
@@ -147,7 +147,6 @@ export class LeaderlessHost {
     this.#nextId = Math.floor(clock.wallMs() * IDS_PER_MS) % IDS;
     const takeId = () => this.#nextId++;
     this.#frames = new ReplicaFrames({
-      features: deps.features,
       send: deps.send,
       queuedBytes: deps.queuedBytes,
       receive: (from, message) => this.#receive(from, message),
@@ -416,9 +415,9 @@ export class LeaderlessHost {
   #stored(acknowledgements: readonly Acknowledgement[], isDurable: boolean): void {
     this.#schedule();
     for (const acknowledgement of acknowledgements) {
-      const { hintFor, id, later, node } = acknowledgement;
+      const { hintFor, id, node } = acknowledgement;
       if (hintFor !== undefined || node === undefined) this.#coordinator.stored(acknowledgement, isDurable);
-      else if (isDurable) this.#send(node, { kind: "written", id, later });
+      else if (isDurable) this.#send(node, { kind: "written", id });
       else this.#send(node, { kind: "refused", id, reason: "readOnly", version: NO_VERSION });
     }
   }
@@ -429,8 +428,7 @@ export class LeaderlessHost {
   }
 
   #sendIncomplete(node: NodeId, answer: ReplicaMessage): void {
-    if (this.#deps.features.isActive("rebuilds")) this.#send(node, { ...answer, isIncomplete: true });
-    else this.#send(node, { kind: "refused", id: answer.id, reason: "membership", version: NO_VERSION });
+    this.#send(node, { ...answer, isIncomplete: true });
   }
 
   #schedule(): void {

@@ -15,7 +15,6 @@ import { damageOf, unlessDamaged } from "../storage/storage-error.ts";
 import type { BackgroundWork } from "../time/background-work.ts";
 import type { HashTree } from "./core/hash-tree.ts";
 import { deadFromEncoded, mergeEncoded } from "./core/record-format.ts";
-import type { Timestamp } from "./core/version.ts";
 import {
   ALL_RECORDS,
   deadKey,
@@ -37,8 +36,6 @@ import { ShardTrees } from "./shard-trees.ts";
 export interface Acknowledgement {
   readonly node: NodeId | undefined;
   readonly id: number;
-  /** See `written` in `replica-messages.ts`. */
-  readonly later: Timestamp;
   /** What is durable is a hint for this node, and not the record. */
   readonly hintFor?: NodeId;
 }

@@ -9,7 +9,6 @@
  * Such a frame is sent in parts.
  */
 import { ByteWriter } from "../../protocol/cbor.ts";
-import type { Features } from "../../protocol/features.ts";
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import { PEER_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ReplicaStream } from "../../protocol/peer/peer-network.ts";
@@ -24,7 +23,6 @@ import {
 import { LARGE_RECORD_BYTES } from "./replica-reads.ts";
 
 export interface ReplicaFramesDependencies {
-  readonly features: Features;
   /** Sends the body of a frame, which is borrowed. It may get lost. */
   readonly send: (node: NodeId, body: Uint8Array, stream: ReplicaStream) => void;
   readonly queuedBytes: (node: NodeId, stream: ReplicaStream) => number;
@@ -116,17 +114,13 @@ export class ReplicaFrames {
     this.#incoming.delete(node);
   }
 
-  /**
-   * Until the cluster supports parts, an oversized frame is dropped, because its receiver would close the
-   * connection.
-   */
   #flush(stream: Stream, keys?: readonly string[]): void {
     const { name, node, queued, records, writer } = stream;
     if (writer.length === 0) return;
-    const { features, send } = this.#deps;
+    const { send } = this.#deps;
     const before = this.#queuedBytes(stream);
     if (writer.length <= BODY_BYTES_MAX) send(node, writer.view(), name);
-    else if (features.isActive("replicaFrameParts")) this.#sendParts(stream, writer.view());
+    else this.#sendParts(stream, writer.view());
     const addedBytes = this.#queuedBytes(stream) - before;
     if (addedBytes > 0) queued.add([...records.map(nameOfMessage), ...(keys ?? [])], addedBytes);
     records.length = 0;

@@ -44,11 +44,8 @@ export interface KeyHash {
 interface Fields {
   /** Merge this record into yours. */
   write: Place & { readonly version: LogIndex; readonly record: Uint8Array };
-  /**
-   * It is durable. `later`: the timestamp of the replica's own record where that is a later write, else 0.
-   * Only coordinators of version 0.2.0 use it.
-   */
-  written: { readonly later: Timestamp };
+  /** It is durable. */
+  written: Record<never, never>;
   /** Send your record, unless it has the hash `known`. */
   read: Place & { readonly version: LogIndex; readonly known: number };
   record: { readonly record: Uint8Array | "same" | undefined };
@@ -152,8 +149,12 @@ const CODECS: { readonly [Kind in keyof Fields]: Codec<Fields[Kind]> } = {
   written: {
     type: 2,
     items: 1,
-    encode: (writer, { later }) => writer.uint(later),
-    decode: (reader) => ({ later: reader.uint() as Timestamp }),
+    // The message has one number, which is unused.
+    encode: (writer) => writer.uint(0),
+    decode: (reader) => {
+      reader.uint();
+      return {};
+    },
   },
   read: {
     type: 3,

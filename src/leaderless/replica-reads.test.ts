@@ -8,7 +8,7 @@ import { TimeBudget } from "../time/time-budget.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import { LARGE_RECORD_BYTES, ReplicaReads } from "./replica-reads.ts";
 
-test("many waiting reads of one large record do not hold up the read of another", async () => {
+test("reads of large records wait for the connection, and are answered in order", async () => {
   const node = nodeId("n1");
   const cluster = new LeaderlessCluster(seededRandom(1));
   await cluster.answer(node, put("v".repeat(LARGE_RECORD_BYTES), { level: "all", context: undefined }));
@@ -30,7 +30,9 @@ test("many waiting reads of one large record do not hold up the read of another"
   });
   const read = { kind: "read", shard: SHARD, keyspace: KEYSPACE, version: logIndex(1), known: 0 } as const;
   for (const [id, key] of [..."aaaab"].entries()) reads.received(node, { ...read, id, key: utf8(key) });
+  await cluster.pass(10);
+  expect(answered).toEqual([]);
   queuedBytes = 0;
   await cluster.pass(10);
-  expect(answered).toEqual([0, 4, 1, 2, 3]);
+  expect(answered).toEqual([0, 1, 2, 3, 4]);
 });

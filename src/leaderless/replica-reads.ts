@@ -8,7 +8,6 @@
  */
 
 import type { NodeId } from "../../protocol/ids.ts";
-import { nameOfBytes } from "../lib/bytes.ts";
 import { WORK } from "../time/kinds.ts";
 import type { TimeBudget } from "../time/time-budget.ts";
 import { hashOfRecord } from "./core/record-format.ts";
@@ -45,13 +44,8 @@ type Queue = Map<number, WaitingRead>;
 interface Backlog {
   /** Reads that wait for a later turn to be looked up. */
   readonly unread: Queue;
-  /**
-   * Reads whose large records wait for the connection, by key. The keys take turns, because a node of version
-   * 0.3.0 withdraws no read and so may ask for one record hundreds of times.
-   */
-  readonly large: Map<string, Queue>;
-  /** The number of reads in `large`. */
-  largeCount: number;
+  /** Reads whose large records wait for the connection. */
+  readonly large: Queue;
 }
 
 export const LARGE_RECORD_BYTES = 64 * 1024;
@@ -76,12 +70,11 @@ export class ReplicaReads {
 
   received(from: NodeId, read: Read): void {
     const backlog = this.#backlogs.get(from);
-    const large = backlog?.large.get(nameOfBytes(read.key));
-    const waiting = backlog?.unread.get(read.id) ?? large?.get(read.id);
+    const waiting = backlog?.unread.get(read.id) ?? backlog?.large.get(read.id);
     if (waiting !== undefined) {
       if (waiting.read.known === read.known) return;
       backlog!.unread.delete(read.id);
-      if (large?.delete(read.id)) backlog!.largeCount--;
+      backlog!.large.delete(read.id);
       return;
     }
     const { context, time } = this.#deps;
@@ -129,17 +122,10 @@ export class ReplicaReads {
     const backlog: Backlog = this.#backlogs.get(from) ?? {
       unread: new Map(),
       large: new Map(),
-      largeCount: 0,
     };
-    if ((reason === "large" ? backlog.largeCount : backlog.unread.size) >= QUEUE_LENGTH_MAX) return;
+    const queue = backlog[reason];
+    if (queue.size >= QUEUE_LENGTH_MAX) return;
     this.#backlogs.set(from, backlog);
-    let queue = backlog.unread;
-    if (reason === "large") {
-      const name = nameOfBytes(read.key);
-      queue = backlog.large.get(name) ?? new Map();
-      backlog.large.set(name, queue);
-      backlog.largeCount++;
-    }
     // The key points into the received frame, so store a copy.
     const copy = { ...read, key: read.key.slice() };
     queue.set(read.id, { read: copy, arrivedMs: this.#deps.context.clock.nowMs(), awaited });
@@ -161,17 +147,9 @@ export class ReplicaReads {
     if (backlog === undefined) return;
     const { large, unread } = backlog;
     const expiredMs = this.#deps.context.clock.nowMs() - this.#deps.waitMsMax;
-    for (const [name, queue] of large) {
-      const [first] = queue.values();
-      if (first !== undefined) {
-        const { arrivedMs, read } = first;
-        if (arrivedMs > expiredMs && !(this.#hasRoom(node) && this.#answer(node, read, true))) break;
-        queue.delete(read.id);
-        backlog.largeCount--;
-      }
-      // To the end of the line, where this loop will find it.
-      large.delete(name);
-      if (queue.size > 0) large.set(name, queue);
+    for (const [id, { arrivedMs, read }] of large) {
+      if (arrivedMs > expiredMs && !(this.#hasRoom(node) && this.#answer(node, read, true))) break;
+      large.delete(id);
     }
     for (const [id, { arrivedMs, awaited, read }] of unread) {
       if (arrivedMs > expiredMs && awaited && this.#deps.context.store.pendingRecord(read) === awaited)

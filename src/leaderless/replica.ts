@@ -3,14 +3,7 @@
 import { type KeyspaceId, type LogIndex, logIndex, type NodeId, type ShardId } from "../../protocol/ids.ts";
 import { SCAN_BYTES_MAX } from "../../protocol/limits.ts";
 import { unlessDamaged } from "../storage/storage-error.ts";
-import {
-  hashOfRecord,
-  isRegister,
-  latestTimestampOf,
-  mergeEncoded,
-  timestampOfRegister,
-} from "./core/record-format.ts";
-import { NO_TIMESTAMP, type Timestamp } from "./core/version.ts";
+import { latestTimestampOf, mergeEncoded } from "./core/record-format.ts";
 import { placeOfRecord } from "./keys.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { RecordStore } from "./record-store.ts";
@@ -41,15 +34,12 @@ export class LeaderlessReplica {
       return;
     }
     const merged = before === undefined ? record : mergeEncoded(before, record);
-    let later: Timestamp = NO_TIMESTAMP;
     if (merged !== before) {
       // The record is a part of a frame, and so is the key.
       const place = { shard: message.shard, keyspace: message.keyspace, key: message.key };
       store.put(place, before, merged === record ? record.slice() : merged);
-    } else if (isRegister(record) && hashOfRecord(record) !== hashOfRecord(before!)) {
-      later = timestampOfRegister(before!);
     }
-    store.acknowledge({ node: from, id, later });
+    store.acknowledge({ node: from, id });
   }
 
   scan(from: NodeId, message: Message<"scan">): void {

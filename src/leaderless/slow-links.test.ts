@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { featuresAt } from "../../protocol/features.ts";
 import { logIndex, nodeId } from "../../protocol/ids.ts";
 import { KEYSPACE, LeaderlessCluster, SHARD } from "../../test/support/leaderless/leaderless-cluster.ts";
 import { GET, put } from "../../test/support/leaderless/requests.ts";
@@ -76,7 +75,6 @@ test("only comparisons and the messages about its own key wait behind a large re
   const queued = { replicaMessages: 0, largeRecords: 0 };
   const streams: string[] = [];
   const frames = new ReplicaFrames({
-    features: featuresAt(() => Number.POSITIVE_INFINITY),
     send: (_node, body, stream) => {
       queued[stream] += body.length;
       decodeReplicaMessages(body, ({ id }) => void streams.push(`${id} ${stream}`));

@@ -13,7 +13,6 @@ import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import type { QuorumLevel } from "../../protocol/messages.ts";
 import { isRegister, latestTimestampOf } from "./core/record-format.ts";
 import type { QuorumSets } from "./core/replica-sets.ts";
-import { NO_TIMESTAMP } from "./core/version.ts";
 import type { LeaderlessContext } from "./leaderless-context.ts";
 import type { Place, RefusalReason } from "./replica-messages.ts";
 
@@ -155,7 +154,7 @@ export class WriteCoordinator {
       observer,
     };
     this.#pending.set(id, write);
-    if (sets.bitOf(self) !== 0) store.acknowledge({ node: undefined, id, later: NO_TIMESTAMP });
+    if (sets.bitOf(self) !== 0) store.acknowledge({ node: undefined, id });
     if (!write.isHeldBack) this.#send(write);
   }
 
@@ -248,7 +247,7 @@ export class WriteCoordinator {
       if ((answered & before.bitOf(node)) !== 0) write.answered |= sets.bitOf(node);
     }
     if (sets.bitOf(self) !== 0 && before.bitOf(self) === 0) {
-      this.#context.store.acknowledge({ node: undefined, id: write.id, later: NO_TIMESTAMP });
+      this.#context.store.acknowledge({ node: undefined, id: write.id });
     }
     if (!write.isHeldBack) this.#send(write);
     this.#advance(write);
@@ -308,7 +307,7 @@ export class WriteCoordinator {
       hint(node, write.place);
       if (write.goal.countsHints) {
         write.hinted |= bit;
-        store.acknowledge({ node: undefined, id: write.id, later: NO_TIMESTAMP, hintFor: node });
+        store.acknowledge({ node: undefined, id: write.id, hintFor: node });
         return;
       }
     }

@@ -161,7 +161,7 @@ export function mergeEncoded(a: Uint8Array, b: Uint8Array): Uint8Array {
 }
 
 /** The timestamp of a register. */
-export function timestampOfRegister(register: Uint8Array): Timestamp {
+function timestampOfRegister(register: Uint8Array): Timestamp {
   const reader = new RecordDecoder(register);
   reader.u8();
   return reader.timestamp();
