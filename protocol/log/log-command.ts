@@ -11,7 +11,7 @@
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import { decodeKeyspaceId, decodeShard, expectItems } from "../client/request-fields.ts";
 import { kindOfType, REQUEST_KINDS } from "../client/request-kinds.ts";
-import { expectSupport, type FeatureLevel, levelOf, type Program, THIS_PROGRAM } from "../features.ts";
+import { expectSupport, type Program, THIS_PROGRAM } from "../features.ts";
 import type { KeyspaceId, ShardId } from "../ids.ts";
 import { KEYSPACES_MAX } from "../limits.ts";
 import type { Call, RestoreData, WriteRequest } from "../messages.ts";
@@ -112,26 +112,6 @@ export type LogCommand =
  * supports the level.
  */
 const REQUIRES = 10;
-
-/** Returns the feature level that a command needs, or `undefined` if level 1 is enough. */
-export function requirementOf(command: LogCommand): FeatureLevel | undefined {
-  if (command.kind === "keepKeyspaces") return undefined;
-  if (command.kind === "effects") return levelOf("effects");
-  if (command.kind === "pin" || command.kind === "split") return levelOf("groups");
-  if (command.kind === "restore") return levelOf("restore");
-  if (command.kind === "batchCommand") return levelOf("coordinator");
-  if (command.kind === "digest") return levelOf("digests");
-  const feature = command.kind === "legacyEffects" ? "calls" : REQUEST_KINDS[command.kind].feature;
-  return feature === undefined ? undefined : levelOf(feature);
-}
-
-/** Writes the requirement that a node must support `level` to read the following commands. */
-export function encodeRequirement(writer: ByteWriter, { level, since }: FeatureLevel): void {
-  writer.u8(REQUIRES);
-  writer.arrayHeader(2);
-  writer.uint(level);
-  writer.text(since);
-}
 
 /**
  * Throws `ProtocolError` (TOO_LARGE, BAD_REQUEST) if `command` exceeds a limit. In that case, `writer` may

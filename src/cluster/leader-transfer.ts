@@ -65,7 +65,7 @@ export class LeaderTransfer {
       transferred.every(({ leader }) => leader === to)
         ? ({ kind: "boolean", value: true } as const)
         : undefined;
-    pending.add(answer, this.#thenHold(to, transferred, sink), requestId);
+    pending.add(answer, sink, requestId);
   }
 
   /**
@@ -77,16 +77,6 @@ export class LeaderTransfer {
       const shard = shardOfGroup(group);
       this.#deps.network.forward(to, { kind: "transferLeader", to, shard, forwarded: true }, IGNORE, 0);
     }
-  }
-
-  /** Requests the hold again after the transfer: nodes up to version 0.2.0 accept it only as leaders. */
-  #thenHold(to: NodeId, transferred: readonly Replica[], sink: ReplySink): ReplySink {
-    return {
-      reply: (requestId, response) => {
-        sink.reply(requestId, response);
-        if (response.kind === "boolean") this.#requestHold(to, transferred);
-      },
-    };
   }
 
   #forward(request: TransferLeader, leader: NodeId | undefined, sink: ReplySink, requestId: number): void {

@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { featuresAt } from "../../protocol/features.ts";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import type { ShardPlace, Topology } from "../../protocol/messages.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
@@ -96,7 +95,7 @@ test("nodes have their state and their health", () => {
     metadata: {
       version: 3,
       clusterId: "aa",
-      featureLevel: { level: 1 },
+      featureLevel: { level: 10 },
       nodes: { n1: fact, n2: fact },
       shards: [],
     },
@@ -106,7 +105,7 @@ test("nodes have their state and their health", () => {
       { id: n2, address: "b:1", state: "draining" },
       { id: n3, address: "c:1", state: "member" },
     ],
-    features: featuresAt(() => 1),
+    smallest: { stepMib: 17 },
   } as unknown as Membership;
   const states = { n1: "suspect", n2: "dead", n3: undefined } as const;
   const heard = { stateOf: (node: NodeId) => states[node as "n1" | "n2" | "n3"] };
@@ -138,13 +137,13 @@ test("desired learners are listed before they have a replica", () => {
     metadata: {
       version: 3,
       clusterId: "aa",
-      featureLevel: { level: 1 },
+      featureLevel: { level: 10 },
       nodes: {},
       shards: [{ ...set, shards: shardRange(0) }],
     },
     replicaSets: [{ ...set, shards: shardRange(0) }],
     connected: [],
-    features: featuresAt(() => 1),
+    smallest: { stepMib: 17 },
   } as unknown as Membership;
   const leaders = { claimOf: () => undefined } as unknown as LeaderHints;
   const heard = { stateOf: () => undefined };
@@ -162,10 +161,10 @@ test("the topology has the new term of a leader that is elected again", () => {
     current: { voters: [n1], learners: [] },
   };
   const membership = {
-    metadata: { version: 3, clusterId: "aa", featureLevel: { level: 1 }, nodes: {} },
+    metadata: { version: 3, clusterId: "aa", featureLevel: { level: 10 }, nodes: {} },
     replicaSets: [set],
     connected: [],
-    features: featuresAt(() => 1),
+    smallest: { stepMib: 17 },
   } as unknown as Membership;
   let term = 4;
   const leaders = { claimOf: () => ({ leader: n1, term }) } as unknown as LeaderHints;

@@ -1,9 +1,3 @@
-/**
- * The topology for clients: the nodes, and the replicas and the leader of each shard. Clients poll for
- * changes, and the node checks for its subscribers several times a second. So the check is cheap: it compares
- * leaders and members with those of the last answer, and builds a new topology only if one differs.
- */
-import { levelOf } from "../../protocol/features.ts";
 import { type ShardId, shardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ShardPlace, Topology, TopologyRequest } from "../../protocol/messages.ts";
 import type { MemberState } from "../../protocol/peer/gossip-messages.ts";
@@ -36,7 +30,7 @@ export interface TopologySources {
 /** The topology of a running node: from the metadata, from gossip, and from its own replicas. */
 export function topologyOf(
   host: Pick<ReplicaHost, "replicaOf">,
-  membership: Pick<Membership, "metadata" | "connected" | "replicaSets" | "features" | "smallest">,
+  membership: Pick<Membership, "metadata" | "connected" | "replicaSets" | "smallest">,
   leaders: Pick<LeaderHints, "claimOf">,
   heard: Pick<GossipView, "stateOf">,
 ): TopologySource {
@@ -51,14 +45,12 @@ export function topologyOf(
         standing: state,
         isUp: isUp(heard.stateOf(id)),
       }));
-      // Older nodes omit the level, and all nodes must compute the same view.
-      const hasLevel = featureLevel.level >= levelOf("collections").level;
       return {
         version,
         clusterId,
         nodes: known,
-        ...(hasLevel && { featureLevel: featureLevel.level }),
-        ...(membership.features.isActive("largeValues") && { stepMib: membership.smallest.stepMib }),
+        featureLevel: featureLevel.level,
+        stepMib: membership.smallest.stepMib,
       };
     },
     keyspaces: () => membership.metadata.keyspaces,

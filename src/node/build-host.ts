@@ -25,7 +25,6 @@ export function buildHost(
     leaderPreference: (group) => membership.leaderPreference(group),
     leaderPriority: (node) => leaderPriorityOf(membership.metadata, node),
     mayTakePart: () => membership.mayTakePart,
-    supportsProbes: () => membership.features.isActive("termProbes"),
     isDamaged: () => damage.isDamaged("engine"),
     isWarmingUp: (replica) => later.searches().indexes.isWarmingUp(replica),
     lacksIndexes: () => later.searches().indexes.areMissing,

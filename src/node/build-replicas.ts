@@ -83,7 +83,6 @@ export function buildReplicas(
     limits: {
       limits: () => later.keyspaces().limits,
       areCurrent: () => services.isMetadataCurrent,
-      features: membership.features,
       random: env.random,
       refused: (keyspace) => later.keyspaceMeter().refused(keyspace),
       evicted: (keyspace) => later.keyspaceMeter().evicted(keyspace),
@@ -97,7 +96,6 @@ export function buildReplicas(
       record: damage,
       damagedNodes,
       lastCopies: new LastCopies({ env, dataDirectory, engine, damage, damagedNodes }),
-      features: membership.features,
       isMetadataCurrent: () => services.isMetadataCurrent,
       isRebuildGranted: () => later.rebuild().isGranted,
       hasSuccessor: (group) => host.handover.hasSuccessor(host.group(group)!),

@@ -8,7 +8,6 @@ import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/r
 import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import { shardId } from "../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Get } from "../../protocol/messages.ts";
-import { upgradeOf } from "../cluster/membership/feature-levels.ts";
 import { LOCK_FILE } from "../cluster/membership/identity.ts";
 import { currentSettings, groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { type Env, FileError, type Listener } from "../env/env.ts";
@@ -57,6 +56,21 @@ export function createNode(env: Env, config: NodeConfig, options: NodeOptions): 
 }
 
 const STOPPED = errorResponse("SHUTTING_DOWN", "this node has closed its connections, and is stopping");
+
+const RAISING_LEVEL = errorResponse(
+  "UNAVAILABLE",
+  "this node is starting, and waits for a majority of the cluster to raise the feature level; try again",
+);
+/** What an operator needs to bring up a cluster that cannot raise its level, because it lacks a majority. */
+const SERVED_BEFORE_LEVEL: ReadonlySet<ClientRequest["kind"]> = new Set<ClientRequest["kind"]>([
+  "ping",
+  "authenticate",
+  "status",
+  "topology",
+  "listKeyspaces",
+  "changeMember",
+  "recover",
+]);
 
 class Node implements FlotillaNode {
   readonly #services: Services;
@@ -107,7 +121,7 @@ class Node implements FlotillaNode {
     const isReady = () =>
       membership.appliedMetadata !== undefined &&
       membership.knowsUsers &&
-      upgradeOf(membership.metadata, membership.programs)?.waitsFor.length !== 0 &&
+      !membership.isLevelDue &&
       // Wait until this node has created a replica of every group in which it is a voter. In a new cluster,
       // it has none at first.
       membership.replicaSets.every(
@@ -186,13 +200,19 @@ class Node implements FlotillaNode {
   }
 
   execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
-    if (this.#services.components === undefined) sink.reply(requestId, STARTING);
+    const { components } = this.#services;
+    if (components === undefined) sink.reply(requestId, STARTING);
     else if (this.#isDisconnected) sink.reply(requestId, STOPPED);
-    else this.#services.components.router.execute(request, sink, requestId, routing);
+    else if (components.membership.awaitsLevel && !SERVED_BEFORE_LEVEL.has(request.kind))
+      sink.reply(requestId, RAISING_LEVEL);
+    else components.router.execute(request, sink, requestId, routing);
   }
 
   answerAtOnce(request: Get | DirectQuery): ClientResponse | undefined {
-    return this.#isDisconnected ? undefined : this.#services.components?.router.answerAtOnce(request);
+    const { components } = this.#services;
+    if (components === undefined || this.#isDisconnected || components.membership.awaitsLevel)
+      return undefined;
+    return components.router.answerAtOnce(request);
   }
 
   countError(error: ErrorName): void {

@@ -1,4 +1,3 @@
-import { featuresAt } from "../../protocol/features.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
 import { type ClusterMetadata, currentSettings, groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { leaderPriorityOf } from "../cluster/system/leader-priority.ts";
@@ -41,7 +40,6 @@ export function spreadOptions(node: SpreadingNode): SpreadOptions {
 }
 
 function spreadsClients({ metadata, appliedMetadata }: Membership): boolean {
-  if (!featuresAt(() => metadata.featureLevel.level).isActive("spreadClients")) return false;
   const members = Object.entries(metadata.nodes)
     .filter(([, { state }]) => state === "member")
     .map(([id, { replaces }]) => ({ id, replaces }));

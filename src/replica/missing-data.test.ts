@@ -10,7 +10,7 @@ test.each([
   const { core } = new Solo({ membership: foundedBy(...voters) });
   const state = { hasData: true, index: 0, loseData: mock() };
   const missing = new MissingData(
-    { self: n1, damage: { isSupported: () => true }, log: { warn() {} } } as never,
+    { self: n1, damage: {}, log: { warn() {} } } as never,
     { core, state, close() {}, wake() {} } as never,
   );
   expect(missing.tryLose()).toBe(givesUp);

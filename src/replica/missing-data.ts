@@ -77,7 +77,7 @@ export class MissingData {
     const { core, state } = this.#parts;
     // A new replica knows no voters until it has received a change of members.
     const voters = votersOf(core.membership.configuration);
-    if (!damage?.isSupported() || (voters.length === 1 && voters[0] === self)) return false;
+    if (damage === undefined || (voters.length === 1 && voters[0] === self)) return false;
     log.warn("cannot apply an entry to damaged data; the replica only votes and logs until it is rebuilt", {
       group,
       index: state.index + 1,
@@ -133,7 +133,7 @@ export class MissingData {
     // After a restart or a snapshot, the replica may apply entries that the base includes already.
     const isDue =
       base === undefined
-        ? damage?.isSupported() === true
+        ? damage !== undefined
         : index > base.index && (membership.index !== base.membership.index || width !== base.width);
     if (isDue) logStore.setBase(group, { index, width, membership });
   }

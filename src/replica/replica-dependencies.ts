@@ -71,15 +71,13 @@ export interface ReplicaDependencies {
   readonly send: (group: GroupId, message: GroupMessage) => void;
   readonly links: PeerLinks;
   /** Shared by all replicas. Without it, reads take rounds of heartbeats. */
-  readonly probes?: Pick<TermProbes, "ask" | "abandon" | "isSupported"> | undefined;
+  readonly probes?: Pick<TermProbes, "ask" | "abandon"> | undefined;
   /** Without it, a replica never gives up its data. */
   readonly damage?: DamagePolicy | undefined;
 }
 
 /** What replicas need to know about damaged disks (`docs/internals/decisions/damaged-tables.md`). */
 export interface DamagePolicy {
-  /** Whether the cluster's feature level allows a replica without data. */
-  readonly isSupported: () => boolean;
   /** Whether the tables of a node, which may be this one, are known to be damaged or incomplete. */
   readonly isDamaged: (node: NodeId) => boolean;
   /** Whether this node's data differs from that of the majority, so that no other node may copy it. */

@@ -79,8 +79,6 @@ export interface HostDependencies extends TurnDependencies {
   readonly leaderPriority: (node: NodeId) => number;
   /** Whether this node may vote, acknowledge entries and campaign. Once true, it stays true. */
   readonly mayTakePart: () => boolean;
-  /** Whether all nodes of the cluster answer probes. */
-  readonly supportsProbes?: () => boolean;
   /** Whether this node's tables are damaged or incomplete. */
   readonly isDamaged?: () => boolean;
   /** Whether this node has just started, and still builds its search indexes, or those of one replica. */
@@ -221,7 +219,6 @@ export class ReplicaHost implements Omit<PeerListener, "reported" | "heardTerms"
       self,
       clock: env.clock,
       network: deps.network,
-      isSupported: () => deps.supportsProbes?.() === true,
       hasTurn: () => this.turns.isScheduled,
     });
     this.turns = new TurnLoop(deps, {

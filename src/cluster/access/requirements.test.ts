@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { featureLevel } from "../../../protocol/features.ts";
 import { type ClusterMetadata, NO_METADATA } from "../system/cluster-metadata.ts";
 import { dumpMetadata, restoreMetadata, storedMetadataSchema } from "../system/system-encoding.ts";
 import { applied } from "../system/system-machine.ts";
@@ -9,13 +8,12 @@ const MEMBER = { address: "a:1", labels: {}, state: "member", successor: "" } as
 const BOTH = ["auth", "tls"];
 
 /** n1 enforces both requirements, and n3 was removed. */
-function setUp({ level = 3, n2 = BOTH as string[] | null, hasAdministrator = true } = {}) {
+function setUp({ n2 = BOTH as string[] | null, hasAdministrator = true } = {}) {
   const nodes = { n1: MEMBER, n2: MEMBER, n3: { ...MEMBER, state: "removed" } } as const;
   let metadata: ClusterMetadata = {
     ...NO_METADATA,
     clusterId: "c",
     nodes,
-    featureLevel: featureLevel(level),
   };
   const enforced: Record<string, string[] | null> = { n1: BOTH, n2, n3: [] };
   const requirements = new Requirements({
@@ -38,7 +36,6 @@ test.each([
   [{ n2: ["auth"] }, "required", "off"],
   [{ n2: null }, "off", "off"],
   [{ hasAdministrator: false }, "off", "required"],
-  [{ level: 2 }, "off", "off"],
 ])("with %j, authentication becomes %s and TLS %s", (options, auth, tls) => {
   expect<unknown>(setUp(options).apply()).toEqual({ auth, tls });
 });
@@ -46,7 +43,6 @@ test.each([
 test.each([
   [{}, BOTH],
   [{ n2: null }, BOTH],
-  [{ n2: null, level: 2 }, BOTH],
   [{ hasAdministrator: false }, BOTH],
   [{ n2: ["auth"] }, ["auth"]],
 ])("with %j and nothing recorded, a joining node inherits %j", (options, inherited) => {

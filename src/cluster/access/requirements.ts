@@ -5,7 +5,6 @@
  * the flag that turns it off.
  */
 import { errorResponse } from "../../../protocol/errors.ts";
-import { featuresAt } from "../../../protocol/features.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import type { ChangeRequirement, ClientResponse } from "../../../protocol/messages.ts";
 import { REQUIREMENTS, type Requirement, type RequirementState } from "../../../protocol/requirements.ts";
@@ -49,8 +48,7 @@ export class Requirements {
    * them.
    */
   commands(): readonly SystemCommand[] {
-    const { featureLevel, requirements } = this.#deps.metadata();
-    if (!featuresAt(() => featureLevel.level).isActive("requirements")) return [];
+    const { requirements } = this.#deps.metadata();
     return REQUIREMENTS.flatMap((name): SystemCommand[] => {
       const [from, to] = [requirements[name], this.#nextState(name)];
       return from === to ? [] : [{ kind: "changeRequirement", name, from, to }];

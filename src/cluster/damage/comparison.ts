@@ -18,7 +18,7 @@ export interface ComparisonDependencies {
   readonly self: NodeId;
   readonly env: Pick<Env, "clock" | "log" | "random">;
   readonly host: Pick<ReplicaHost, "replicaOf">;
-  readonly membership: Pick<Membership, "replicaSets" | "features">;
+  readonly membership: Pick<Membership, "replicaSets">;
   readonly network: Pick<PeerNetwork, "forward">;
   readonly isUp: (node: NodeId) => boolean;
   readonly digests: Pick<ShardDigests, "answer">;
@@ -47,7 +47,6 @@ export class Comparison implements ComparedShards {
 
   get shards(): readonly ShardId[] {
     const { membership, isUp, self } = this.#deps;
-    if (!membership.features.isActive("digests")) return [];
     return membership.replicaSets.flatMap(({ current: { voters, learners } }, shard) =>
       voters.length + learners.length > 1 && voters.find(isUp) === self ? shardId(shard) : [],
     );

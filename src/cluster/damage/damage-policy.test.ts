@@ -20,7 +20,6 @@ function setUp() {
     record,
     damagedNodes: { isDamaged: () => false, isOlderThanSalvage: () => world.isOlderThanSalvage },
     lastCopies: { prepareDeletion: () => true },
-    features: { isActive: () => true },
     isMetadataCurrent: () => world.isMetadataCurrent,
     isRebuildGranted: () => world.isRebuildGranted,
     hasSuccessor: () => true,

@@ -1,8 +1,3 @@
-/**
- * Decides what the replicas of a node may do with data that is damaged, or that may be the last copy
- * (`docs/internals/decisions/damaged-tables.md`).
- */
-import type { Features } from "../../../protocol/features.ts";
 import type { DamagePolicy } from "../../replica/replica-dependencies.ts";
 import type { DamageRecord } from "./damage-record.ts";
 import type { DamagedNodes } from "./damaged-nodes.ts";
@@ -12,16 +7,14 @@ export interface DamagePolicyDependencies extends Pick<DamagePolicy, "hasSuccess
   readonly record: DamageRecord;
   readonly damagedNodes: Pick<DamagedNodes, "isDamaged" | "isOlderThanSalvage">;
   readonly lastCopies: Pick<LastCopies, "prepareDeletion">;
-  readonly features: Pick<Features, "isActive">;
   readonly isMetadataCurrent: () => boolean;
   /** See `Rebuild.isGranted`. */
   readonly isRebuildGranted: () => boolean;
 }
 
 export function createDamagePolicy(deps: DamagePolicyDependencies): DamagePolicy {
-  const { record, damagedNodes, lastCopies, features } = deps;
+  const { record, damagedNodes, lastCopies } = deps;
   return {
-    isSupported: () => features.isActive("rebuilds"),
     isDamaged: damagedNodes.isDamaged,
     differs: () => record.differs,
     beforeSnapshot: (shards) => {

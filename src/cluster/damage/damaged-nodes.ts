@@ -12,12 +12,12 @@ import { afterDamageNote, type NoteDamage } from "../system/damage-commands.ts";
 
 export class DamagedNodes {
   readonly #self: NodeId;
-  readonly #membership: Pick<Membership, "metadata" | "features">;
+  readonly #membership: Pick<Membership, "metadata">;
   readonly #ownFlags: () => number;
   /** The flags of the last frame of each connected peer. */
   readonly #heard = new Map<NodeId, number>();
 
-  constructor(self: NodeId, membership: Pick<Membership, "metadata" | "features">, ownFlags: () => number) {
+  constructor(self: NodeId, membership: Pick<Membership, "metadata">, ownFlags: () => number) {
     this.#self = self;
     this.#membership = membership;
     this.#ownFlags = ownFlags;
@@ -54,8 +54,7 @@ export class DamagedNodes {
 
   /** The commands with which the leader of the system group brings the metadata up to date. */
   commands(): readonly NoteDamage[] {
-    const { metadata, features } = this.#membership;
-    if (!features.isActive("rebuilds")) return [];
+    const { metadata } = this.#membership;
     return [...this.#heard, [this.#self, this.#ownFlags()] as const]
       .map(([node, flags]): NoteDamage => {
         const [isDamaged, wantsRebuild] = [(flags & FLAG_DAMAGED) !== 0, (flags & FLAG_WANTS_REBUILD) !== 0];

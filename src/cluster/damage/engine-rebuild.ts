@@ -17,7 +17,7 @@ export interface EngineRebuildDependencies {
   readonly log: Log;
   readonly engine: DurableEngine;
   readonly host: Pick<ReplicaHost, "replicas" | "group" | "systemReplica">;
-  readonly membership: Pick<Membership, "metadata" | "features">;
+  readonly membership: Pick<Membership, "metadata">;
   readonly record: DamageRecord;
   readonly kept: KeptFiles;
   readonly isDamaged: (node: NodeId) => boolean;
@@ -70,7 +70,7 @@ export class EngineRebuild implements RebuiltStore {
   }
 
   step(isGranted: boolean): Promise<void> | undefined {
-    const { engine, record, membership, isOlderThanSalvage, isMetadataCurrent } = this.#deps;
+    const { engine, record, isOlderThanSalvage, isMetadataCurrent } = this.#deps;
     // A salvaged node counts as intact, but lacks data. An operator salvages one if a group has no source.
     if (isOlderThanSalvage() || this.#needy.some((replica) => this.#lacksSource(replica)))
       record.noteLastCopy();
@@ -78,7 +78,7 @@ export class EngineRebuild implements RebuiltStore {
     if (!record.hasFindings("engine"))
       return this.groupsLeft === 0 && isMetadataCurrent() ? this.#finish() : undefined;
     // An engine that accepts no more writes would keep the node from logging entries.
-    const isDue = isGranted || (engine.isBlockedByDamage && membership.features.isActive("rebuilds"));
+    const isDue = isGranted || engine.isBlockedByDamage;
     if (!isDue || this.obstacle !== undefined) {
       this.#isKept = false;
       return undefined;

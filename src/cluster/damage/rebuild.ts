@@ -47,7 +47,7 @@ export interface RebuildDependencies {
   readonly log: Log;
   readonly record: DamageRecord;
   readonly stores: readonly RebuiltStore[];
-  readonly membership: Pick<Membership, "metadata" | "features">;
+  readonly membership: Pick<Membership, "metadata">;
   readonly isMetadataCurrent: () => boolean;
   readonly isReachable: (node: NodeId) => boolean;
   readonly isAutomatic: boolean;
@@ -182,12 +182,7 @@ export class Rebuild {
   }
 
   get #settingsObstacle(): Obstacle | undefined {
-    const { membership, isAutomatic, self } = this.#deps;
-    if (!membership.features.isActive("rebuilds"))
-      return {
-        obstacle: `a rebuild needs feature level 8; upgrade all nodes, or replace ${self}`,
-        needsOperator: true,
-      };
+    const { isAutomatic, self } = this.#deps;
     if (isAutomatic || this.#isRequested) return undefined;
     return {
       obstacle: `--auto-rebuild is off; to start the rebuild, run: flotilla rebuild ${self}`,

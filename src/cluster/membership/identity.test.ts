@@ -1,9 +1,8 @@
 import { expect, test } from "bun:test";
-import { type FeatureLevel, FIRST_RELEASE, featureLevel, THIS_PROGRAM } from "../../../protocol/features.ts";
+import { type FeatureLevel, THIS_LEVEL, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
-import { xxh64 } from "../../lib/hash.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { memberAt, type NodeConfig } from "../../settings/config.ts";
 import { type Identity, knownNodeIn, readIdentity, writeIdentity } from "./identity.ts";
@@ -153,20 +152,6 @@ test("a directory says where its node was started, and with which labels", () =>
   });
 });
 
-test("the first release can read what it does not know", () => {
-  const env = directory();
-  const { identity } = readIdentity(env, config());
-  writeIdentity(env.fs, DIRECTORY, { ...identity, isRemoved: true });
-  // It takes the checksum over all fields in the order of the file.
-  const { checksum, ...rest } = JSON.parse(fromUtf8(env.fs.readFile(`${DIRECTORY}/identity.json`)));
-  expect(rest).toMatchObject({ format: 2, removed: true, lastStart: { port: 7001 } });
-  expect(checksum).toBe(
-    xxh64(utf8(JSON.stringify(rest)))
-      .toString(16)
-      .padStart(16, "0"),
-  );
-});
-
 test.each([
   ["garbage", "cannot read data/n1/identity.json: JSON Parse error"],
   ["", "cannot read data/n1/identity.json: JSON Parse error"],
@@ -267,7 +252,7 @@ const RELEASED = `{
 }
 `;
 
-test("an identity of the first release opens, and is written as the same bytes", () => {
+test("an identity of the first release opens, and is written in the current format", () => {
   const env = directory();
   const path = `${DIRECTORY}/identity.json`;
   const file = env.fs.open(path, "create");
@@ -290,10 +275,11 @@ test("an identity of the first release opens, and is written as the same bytes",
   });
   expect(knownNodeIn(env.fs, DIRECTORY)).toMatchObject({ id: "n1", host: "a", port: 1, isDerived: true });
   writeIdentity(env.fs, DIRECTORY, identity);
-  expect(fromUtf8(env.fs.readFile(path))).toBe(RELEASED);
+  expect(JSON.parse(fromUtf8(env.fs.readFile(path))).format).toBe(3);
+  expect(readIdentity(env, config({ members: [], shards: undefined })).identity).toEqual(identity);
 });
 
-test("above the first feature level, older versions refuse the file, and this one refuses later levels", () => {
+test("a version refuses the file of a later feature level", () => {
   const env = directory();
   const { identity } = readIdentity(env, config());
   const write = (level: FeatureLevel) =>
@@ -301,12 +287,10 @@ test("above the first feature level, older versions refuse the file, and this on
       ...identity,
       metadata: { ...identity.metadata, featureLevel: level },
     });
-  write(featureLevel(2));
-  expect(readIdentity(env, config()).identity.metadata.featureLevel).toEqual({ level: 2, since: "0.2.0" });
-  // The first release checks this number before all else.
-  expect(JSON.parse(fromUtf8(env.fs.readFile(`${DIRECTORY}/identity.json`))).format).toBe(3);
-  expect(() => readIdentity(env, config(), FIRST_RELEASE)).toThrow(
-    "its cluster uses feature level 2, but this is Flotilla 0.1.0 (feature level 1); start Flotilla 0.2.0 or later; nothing was changed",
+  write(THIS_LEVEL);
+  expect(readIdentity(env, config()).identity.metadata.featureLevel).toEqual(THIS_LEVEL);
+  expect(() => readIdentity(env, config(), { version: "0.9.0", featureLevel: 9 })).toThrow(
+    "its cluster uses feature level 10, but this is Flotilla 0.9.0 (feature level 9); start Flotilla 0.10.0 or later; nothing was changed",
   );
   write({ level: THIS_PROGRAM.featureLevel + 1, since: "3.1.0" });
   expect(() => readIdentity(env, config())).toThrow("start Flotilla 3.1.0 or later");

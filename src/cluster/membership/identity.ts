@@ -31,10 +31,7 @@ import { type BootstrapState, NOTHING_RECORDED } from "./bootstrap.ts";
 import { readJson, writeJson } from "./checked-json.ts";
 import type { SavedMetadata } from "./membership.ts";
 
-/**
- * The format while the cluster is at feature level 1, and above it. The first release reads only the first
- * one, so it refuses a data directory whose logs it can't read.
- */
+/** Format 2 is format 3 without a feature level. It is only read. */
 const FIRST_FORMAT = 2;
 const FORMAT = 3;
 const FILE = "identity.json";
@@ -107,7 +104,7 @@ interface StoredIdentity {
     readonly offers?: BootstrapState["offers"];
   };
   readonly promiseMs: number;
-  /** Missing if there are none, as in the first release. */
+  /** Missing if there are none. */
   readonly lost?: readonly NodeId[];
   readonly facts: Omit<SavedMetadata, "initialVoters" | "featureLevel" | "users" | "requirements"> & {
     readonly first: SavedMetadata["initialVoters"];
@@ -117,16 +114,14 @@ interface StoredIdentity {
     readonly users?: SavedMetadata["users"];
     readonly requirements?: SavedMetadata["requirements"];
   };
-  /** Earlier versions do not have these two. They accept them, and drop them when they write. */
   readonly lastStart?: LastStart;
   readonly removed?: true;
 }
 
 function toStored({ initialMembers, bootstrap, metadata, ...identity }: Identity): StoredIdentity {
   const { initialVoters, featureLevel, users, requirements, ...rest } = metadata;
-  const isFirst = featureLevel.level === FIRST_LEVEL.level;
   return {
-    format: isFirst ? FIRST_FORMAT : FORMAT,
+    format: FORMAT,
     node: identity.node,
     incarnation: identity.incarnation,
     founders: initialMembers,
@@ -142,7 +137,7 @@ function toStored({ initialMembers, bootstrap, metadata, ...identity }: Identity
     facts: {
       ...rest,
       first: initialVoters,
-      ...(isFirst ? {} : { featureLevel }),
+      featureLevel,
       ...(users.length === 0 ? {} : { users }),
       ...storedRequirements(requirements),
     },

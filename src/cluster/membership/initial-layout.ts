@@ -1,20 +1,21 @@
 /** How the initial members agree on the feature level and the Raft groups of a new cluster. */
-import { FIRST_RELEASE, featureLevel, levelOf, nameOf, type Program } from "../../../protocol/features.ts";
+import type { Program } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
 import type { ClusterSettings } from "../../settings/cluster-settings.ts";
 import type { SystemCommand } from "../system/cluster-metadata.ts";
+import { commonLevelOf } from "./feature-levels.ts";
 
 /** What an initial member runs, and which groups it asks for. */
 export interface Offer extends Pick<ClusterSettings, "groups">, Pick<PeerHello, "splitsOnRequest"> {
-  readonly program: Program;
+  readonly program: Program | undefined;
 }
 
-type Layout = Pick<Extract<SystemCommand, { kind: "bootstrap" }>, "settings" | "start">;
+type Layout = Required<Pick<Extract<SystemCommand, { kind: "bootstrap" }>, "settings" | "start">>;
 
 /**
- * `offers` has every initial member; `undefined` if an older version recorded it. A member that is too old
- * for groups, or that was started with `--shards` alone, gets what it expects: one group for each shard.
+ * `offers` has every initial member; `undefined` if the identity file lacks its offer. Such a member, or one
+ * that was started with `--shards` alone, gets what it expects: one group for each shard.
  * Groups never merge, so one member that asks for no automatic splits decides for all.
  */
 export function initialLayout(
@@ -22,24 +23,14 @@ export function initialLayout(
   offers: ReadonlyMap<NodeId, Offer | undefined>,
 ): Layout {
   const { groups, ...groupPerShard } = settings;
-  const programs = [...offers].map(([node, offer]) => [node, offer?.program ?? FIRST_RELEASE] as const);
-  const level = Math.min(...programs.map(([, program]) => program.featureLevel));
-  if (level < levelOf("groups").level) return { settings: groupPerShard };
-  const start = { featureLevel: featureLevel(level), programs: Object.fromEntries(programs) };
+  const start = commonLevelOf(new Map([...offers].map(([node, offer]) => [node, offer?.program])));
   const all = [...offers.values()];
   if (all.some((offer) => offer?.groups !== groups)) return { settings: groupPerShard, start };
-  const staysWhole =
-    groups === "auto" &&
-    level >= levelOf("initialAutoSplit").level &&
-    all.some((offer) => offer?.splitsOnRequest);
+  const staysWhole = groups === "auto" && all.some((offer) => offer?.splitsOnRequest);
   return { settings, start: staysWhole ? { ...start, autoSplit: false } : start };
 }
 
-export function offerIn({
-  program = FIRST_RELEASE,
-  settings: { groups },
-  splitsOnRequest,
-}: PeerHello): Offer {
+export function offerIn({ program, settings: { groups }, splitsOnRequest }: PeerHello): Offer {
   return { program, ...(groups !== undefined && { groups }), ...(splitsOnRequest && { splitsOnRequest }) };
 }
 
@@ -52,12 +43,8 @@ export function conflictOfGroups(own: PeerHello, other: PeerHello): string | und
   const [fixed, second] = typeof own.settings.groups === "number" ? [own, other] : [other, own];
   const { groups } = fixed.settings;
   if (typeof groups !== "number") return conflictOfPreset(own, other) ?? conflictOfPreset(other, own);
-  const offer = offerIn(second);
-  const { level, since } = levelOf("groups");
+  const offer = second.settings;
   const start = `${fixed.node} was started with --groups ${groups}`;
-  if (offer.program.featureLevel < level) {
-    return `${start}, but ${second.node} runs ${nameOf(offer.program)}: --groups needs Flotilla ${since} or later on all initial members`;
-  }
   if (offer.groups === groups) return undefined;
   return `${start}, ${second.node} ${typeof offer.groups === "number" ? `with --groups ${offer.groups}` : "without it"}`;
 }
@@ -70,12 +57,9 @@ function conflictOfPreset(whole: PeerHello, other: PeerHello): string | undefine
     other.members.length === 0
   )
     return undefined;
-  const { program, groups } = offerIn(other);
-  const { level, since } = levelOf("initialAutoSplit");
+
   const start = `${whole.node} was started with --preset redis`;
-  if (program.featureLevel < level)
-    return `${start}, but ${other.node} runs ${nameOf(program)}: a new cluster with the preset needs Flotilla ${since} or later on all initial members`;
-  return groups === "auto"
+  return other.settings.groups === "auto"
     ? undefined
     : `${start}, but ${other.node} expects a Raft group for each shard; give it the preset too`;
 }

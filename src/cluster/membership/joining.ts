@@ -1,8 +1,8 @@
 import { reasonInText } from "../../../protocol/error-reasons.ts";
 import type { ErrorName } from "../../../protocol/errors.ts";
-import { FIRST_LEVEL, featuresAt, levelOf } from "../../../protocol/features.ts";
+import { FIRST_LEVEL } from "../../../protocol/features.ts";
 import type { Join, JoinedCluster, Topology } from "../../../protocol/messages.ts";
-import { REQUIREMENTS, type Requirement } from "../../../protocol/requirements.ts";
+import type { Requirement } from "../../../protocol/requirements.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import { ConnectError, type ConnectionHandler, type Env, type Transport } from "../../env/env.ts";
@@ -143,56 +143,13 @@ async function ask(
   const login = token === undefined ? {} : { user: JOINING_USER, password: token };
   const client = await Client.open({ addresses, requestTimeoutMs: ATTEMPT_MS, ...login }, env);
   try {
-    const {
-      access,
-      clusterId,
-      featureLevel = FIRST_LEVEL.level,
-      tls,
-    } = await client.status({ scope: "node" });
-    const features = featuresAt(() => featureLevel);
-    if (node.replaces !== undefined && !features.isActive("replacements")) {
-      if (clusterId === "")
-        throw new FlotillaError("UNAVAILABLE", "the cluster is not bootstrapped yet", "notDone");
-      const { level, since } = levelOf("replacements");
-      const message = `--replaces needs feature level ${level}, but the cluster has level ${featureLevel}; upgrade all nodes to ${since} or later, or keep ${node.replaces} stopped and join without --replaces`;
-      throw new FlotillaError("UNSUPPORTED_VERSION", message, "notDone");
-    }
-    const { program, ...rest } = node;
-    // Nodes of the first release refuse a join that names a program.
-    if (program !== undefined && features.isActive("programs")) {
-      const cluster = await client.join({ ...rest, program });
-      if (!hasProof && access?.unproven !== undefined)
-        env.log.warn(`${node.node} ${UNPROVEN_CAUSE}. ${UNPROVEN_REMEDY}`);
-      if (cluster.requires !== undefined) return cluster;
-      // Version 0.2.0 does not announce its requirements.
-      const enforced = {
-        auth: token !== undefined && (await demandsLogin(env, addresses)),
-        tls: tls?.isRequired,
-      };
-      return { ...cluster, requires: REQUIREMENTS.filter((name) => enforced[name]) };
-    }
-    return await client.join(rest).catch((error: FlotillaError) => {
-      // The level has risen since the answer to `status`, or that node had not heard of it yet.
-      const isOver = error.code === "UNSUPPORTED_VERSION" && program !== undefined;
-      throw isOver ? new FlotillaError("UNAVAILABLE", error.message, error.outcome) : error;
-    });
+    const { access } = await client.status({ scope: "node" });
+    const cluster = await client.join(node);
+    if (!hasProof && access?.unproven !== undefined)
+      env.log.warn(`${node.node} ${UNPROVEN_CAUSE}. ${UNPROVEN_REMEDY}`);
+    return cluster;
   } finally {
     client.close();
-  }
-}
-
-/** A failed check counts as `true`: the token is used up by now, and the node must not start unprotected. */
-async function demandsLogin(
-  env: Pick<Env, "clock" | "random" | "transport">,
-  addresses: readonly string[],
-): Promise<boolean> {
-  try {
-    const client = await Client.open({ addresses, requestTimeoutMs: ATTEMPT_MS }, env);
-    await client.status({ scope: "node" }).finally(() => client.close());
-    return false;
-  } catch (error) {
-    if (!(error instanceof FlotillaError)) throw error;
-    return error.code !== "DENIED";
   }
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { FIRST_RELEASE, featureLevel, THIS_PROGRAM } from "../../../protocol/features.ts";
+import { FIRST_LEVEL, LOWEST_LEVEL, THIS_LEVEL, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { groupId, type NodeId, nodeId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { ChangeMember } from "../../../protocol/messages.ts";
 import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
@@ -12,6 +12,7 @@ import { firstVoters, Membership, type MembershipDependencies, type SavedMetadat
 const [n1, n2, n3, n4] = ["n1", "n2", "n3", "n4"].map(nodeId) as [NodeId, NodeId, NodeId, NodeId];
 const members = [n1, n2, n3];
 const settings = { shards: 8, replicas: 3, virtualNodes: 150 };
+const PREVIOUS = { version: "0.9.0", featureLevel: 9 };
 const NO_LEASES = { leaseMs: 0, promiseMs: 0 };
 const hello = (changes: Partial<PeerHello> = {}): PeerHello => ({
   node: n2,
@@ -21,6 +22,7 @@ const hello = (changes: Partial<PeerHello> = {}): PeerHello => ({
   settings,
   address: "n2:7001",
   labels: {},
+  program: THIS_PROGRAM,
   ...NO_LEASES,
   ...changes,
 });
@@ -285,6 +287,7 @@ test("a joining node is admitted once, and its name is bound to its data directo
   known.learn(bootstrapped({ incarnations: { n2: "two" }, nodes: { ...NODES, n3: fact("n3", "removed") } }));
   const join = {
     kind: "join",
+    program: THIS_PROGRAM,
     node: n4,
     incarnation: "four",
     address: "n4:7001",
@@ -404,6 +407,7 @@ test("a node that a recovery has shut out is no peer, no member of a group, and 
   expect([known.admit(back)?.error, known.refusalOf(back).error]).toEqual(["REMOVED", "REMOVED"]);
   const join = {
     kind: "join",
+    program: THIS_PROGRAM,
     node: n3,
     incarnation: "three",
     address: "n3:7001",
@@ -421,33 +425,39 @@ test("a node that a recovery has shut out is no peer, no member of a group, and 
 
 test("a node that does not support the cluster's feature level is refused, with both versions", () => {
   const old =
-    "n2 runs Flotilla 0.1.0 (feature level 1), but the cluster uses feature level 2: start n2 with Flotilla 0.2.0 or later";
-  const atSecond = membership({ clusterId: "aa", version: 1, featureLevel: featureLevel(2) });
-  expect(atSecond.admit(hello({ clusterId: "aa" }))).toEqual({ error: "WRONG_CLUSTER", message: old });
-  expect(atSecond.admit(hello({ clusterId: "aa", program: THIS_PROGRAM }))).toBeUndefined();
+    "n2 runs Flotilla 0.9.0 (feature level 9), but the cluster uses feature level 10: start n2 with Flotilla 0.10.0 or later";
+  const upgraded = membership({ clusterId: "aa", version: 1, featureLevel: THIS_LEVEL });
+  expect(upgraded.admit(hello({ clusterId: "aa", program: PREVIOUS }))).toEqual({
+    error: "WRONG_CLUSTER",
+    message: old,
+  });
+  expect(upgraded.admit(hello({ clusterId: "aa", program: THIS_PROGRAM }))).toBeUndefined();
   const join = {
     kind: "join",
+    program: THIS_PROGRAM,
     node: n2,
     incarnation: "two",
     address: "n2:7001",
     labels: {},
     forwarded: false,
   } as const;
-  expect(atSecond.admission(join)).toEqual({ error: "UNSUPPORTED_VERSION", message: old });
-  expect(atSecond.admission({ ...join, program: THIS_PROGRAM })).toMatchObject({ kind: "admit" });
+  expect(upgraded.admission({ ...join, program: PREVIOUS })).toEqual({
+    error: "UNSUPPORTED_VERSION",
+    message: old,
+  });
+  expect(upgraded.admission(join)).toMatchObject({ kind: "admit" });
 });
 
 test("while the level is being raised, no older node is admitted", () => {
   const leader = membership();
-  leader.learn(bootstrapped({ nodes: { n1: fact("n1"), n2: fact("n2") } }));
-  const old = hello({ clusterId: "aa" });
-  expect(leader.levelCommand()).toBeUndefined();
-  expect(leader.admit({ ...old, program: FIRST_RELEASE })).toBeUndefined();
-  expect(leader.levelCommand()).toBeUndefined();
+  leader.learn(bootstrapped({ nodes: { n1: fact("n1"), n2: fact("n2") }, featureLevel: LOWEST_LEVEL }));
+  const old = hello({ clusterId: "aa", program: PREVIOUS });
+  expect(leader.admit(old)).toBeUndefined();
+  expect(leader.levelCommand()?.kind).toBe("notePrograms");
   expect(leader.admit({ ...old, program: THIS_PROGRAM })).toBeUndefined();
   expect(leader.levelCommand()).toMatchObject({
     kind: "raiseLevel",
-    to: featureLevel(THIS_PROGRAM.featureLevel),
+    to: THIS_LEVEL,
   });
   expect(leader.admit(old)?.error).toBe("WRONG_CLUSTER");
   leader.forgetProposedLevel();
@@ -465,4 +475,13 @@ test("the level waits for a removed node that still holds shards, since it reads
   };
   expect(programs([n1, n4])).toEqual([n1, n2, n3, n4]);
   expect(programs([n1, n2])).toEqual([n1, n2, n3]);
+});
+
+test("a node of an old cluster awaits the rise of its level, and a node of a new cluster does not", () => {
+  const node = membership();
+  expect(node.awaitsLevel).toBe(false);
+  node.learn(bootstrapped({ featureLevel: FIRST_LEVEL }));
+  expect([node.awaitsLevel, node.isLevelDue]).toEqual([true, true]);
+  node.learn(bootstrapped({ version: 6, featureLevel: LOWEST_LEVEL }));
+  expect([node.awaitsLevel, node.isLevelDue]).toEqual([false, false]);
 });

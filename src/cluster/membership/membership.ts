@@ -2,9 +2,8 @@ import type { ErrorName } from "../../../protocol/errors.ts";
 import {
   type FeatureLevel,
   type Features,
-  FIRST_RELEASE,
   featuresAt,
-  nameOf,
+  LOWEST_LEVEL,
   type Program,
 } from "../../../protocol/features.ts";
 import {
@@ -36,7 +35,7 @@ import {
   type SystemCommand,
 } from "../system/cluster-metadata.ts";
 import type { Bootstrap } from "./bootstrap.ts";
-import { type KnownPrograms, levelCommand } from "./feature-levels.ts";
+import { commonLevelOf, faultOfProgram, type KnownPrograms, levelCommand } from "./feature-levels.ts";
 import { conflictOfGroups, initialLayout, offerIn } from "./initial-layout.ts";
 import { type SmallestMember, smallestMember } from "./smallest-member.ts";
 
@@ -109,7 +108,9 @@ export interface PlacedNode extends Pick<NodeFact, "address" | "labels"> {
 const ALTERNATIVES_MAX = 4;
 
 /** What a node has announced in its hello, the first message of a peer connection. */
-type Seen = Pick<PeerHello, "incarnation" | "address" | "labels"> & { readonly program: Program };
+type Seen = Pick<PeerHello, "incarnation" | "address" | "labels"> & {
+  readonly program: Program | undefined;
+};
 
 /**
  * Knows the nodes of the cluster, and decides which peer connections to admit. At first the command line
@@ -486,14 +487,22 @@ export class Membership {
     this.#proposedLevel = undefined;
   }
 
-  /** Returns an error message if the software of `node` is too old for the cluster's feature level. */
-  #faultOfProgram(node: NodeId, program = FIRST_RELEASE): string | undefined {
-    const { level, since } = this.#proposedLevel ?? this.#metadata.featureLevel;
-    if (program.featureLevel >= level) return undefined;
-    return (
-      `${node} runs ${nameOf(program)}, but the cluster uses feature level ${level}: ` +
-      `start ${node} with Flotilla ${since} or later`
-    );
+  /**
+   * Whether the cluster was last run by versions before `LOWEST_LEVEL`, and this node has not learned of the
+   * rise of its level yet.
+   */
+  get awaitsLevel(): boolean {
+    const { clusterId, featureLevel } = this.#metadata;
+    return featureLevel.level < LOWEST_LEVEL.level && clusterId !== "";
+  }
+
+  /** Whether the feature level is about to rise. */
+  get isLevelDue(): boolean {
+    return commonLevelOf(this.programs).featureLevel.level > this.#metadata.featureLevel.level;
+  }
+
+  #faultOfProgram(node: NodeId, program: Program | undefined): string | undefined {
+    return faultOfProgram(node, program, this.#proposedLevel ?? this.#metadata.featureLevel);
   }
 
   get #settings(): ClusterSettings {
@@ -509,9 +518,7 @@ export class Membership {
       return removed(hello.node);
     }
     const tooOld = this.#faultOfProgram(hello.node, hello.program);
-    // The error for outdated software must be WRONG_CLUSTER, because the peer may run Flotilla's first
-    // release. That release stops and prints the message on WRONG_CLUSTER, but would retry forever on any
-    // other error.
+    // On WRONG_CLUSTER, every release prints the message, and stops once half of the members refuse it.
     if (tooOld !== undefined) return wrongCluster(tooOld);
     const own = this.hello().members;
     const isBootstrapping = hello.members.length > 0 && own.length > 0 && nodes[hello.node] === undefined;
@@ -551,7 +558,7 @@ export class Membership {
         message: wipedMessage(hello.node, hello.incarnation, known),
       };
     }
-    const { incarnation, address, labels, program = FIRST_RELEASE } = hello;
+    const { incarnation, address, labels, program } = hello;
     // A new cluster has no metadata yet, so save the id of the peer's data directory on the local disk. This
     // node can then detect, even after a restart, that the peer has returned with an empty disk.
     if (clusterId === "" && !bootstrap.record(hello.node, incarnation, offerIn(hello))) {
@@ -652,7 +659,7 @@ export class Membership {
       ...layout,
       nodes: Object.fromEntries(nodes),
       incarnations,
-      sets: place(placed, { ...layout.settings, ...(layout.start?.autoSplit === false && { groups: 1 }) }),
+      sets: place(placed, { ...layout.settings, ...(layout.start.autoSplit === false && { groups: 1 }) }),
       systemVoters: firstVoters(initialMembers.map(({ id }) => id)),
     };
   }
@@ -714,7 +721,7 @@ export class Membership {
     if (request.action === "replace" && successor === "")
       return "replace needs the name of the node that takes over";
     // Swapped arguments would remove the new node. `faultOf` must not refuse them, because it also decides
-    // whether a log entry applies, and earlier versions apply this one.
+    // whether a log entry applies, and a stored log may hold such an entry.
     if (replacedBy(this.#metadata.nodes, node) === successor) return howToEndReplacement(successor, node);
     return faultOf(this.#metadata, command) ?? command;
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { featureLevel } from "../../../protocol/features.ts";
+import { THIS_LEVEL } from "../../../protocol/features.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import type { ConfigurationReport } from "../../../protocol/peer/peer-messages.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
@@ -147,7 +147,7 @@ test("maintenance repeats what can fail without a change of the metadata", () =>
 
 test("the leader raises the feature level only when it has applied its whole log", () => {
   const { lead, membership, proposed, reconciler, systemReplica } = setUp("c");
-  const command: SystemCommand = { kind: "raiseLevel", to: featureLevel(2), programs: {} };
+  const command: SystemCommand = { kind: "raiseLevel", to: THIS_LEVEL, programs: {} };
   membership.levelCommand = () => command;
   reconciler.maintain();
   lead();
@@ -161,7 +161,7 @@ test("the leader raises the feature level only when it has applied its whole log
 
 test("a new cluster's feature level is raised at once", () => {
   const { lead, membership, proposed, reconciler } = setUp("c");
-  const command: SystemCommand = { kind: "raiseLevel", to: featureLevel(2), programs: {} };
+  const command: SystemCommand = { kind: "raiseLevel", to: THIS_LEVEL, programs: {} };
   membership.levelCommand = () => command;
   lead();
   membership.appliedMetadata = membership.metadata;

@@ -1,4 +1,3 @@
-import { levelOf } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { ConfigurationReport } from "../../../protocol/peer/peer-messages.ts";
 import type { Env } from "../../env/env.ts";
@@ -139,9 +138,9 @@ export class Reconciler {
 
   #proposeMissingMetadata(): void {
     const { env, membership } = this.#deps;
-    const { featureLevel, lostNodes } = membership.metadata;
+    const { lostNodes } = membership.metadata;
     const lost = [...membership.lost].filter((node) => !lostNodes.includes(node));
-    if (lost.length > 0 && featureLevel.level >= levelOf("restore").level)
+    if (lost.length > 0)
       this.#propose({ kind: "noteRecovery", lost, timeMs: Math.round(env.clock.wallMs()) });
     for (const command of membership.missingMetadata(() => randomId(env.random))) this.#propose(command);
     for (const command of this.#deps.damagedNodes.commands()) this.#propose(command);

@@ -1,16 +1,9 @@
 import { expect, test } from "bun:test";
-import { featureLevel } from "../../../protocol/features.ts";
 import type { QuorumLevel } from "../../../protocol/messages.ts";
 import { oneGroup, reported } from "../../../test/support/group-metadata.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type ClusterMetadata, currentSettings } from "../system/cluster-metadata.ts";
-import {
-  decodeSystemCommand,
-  dumpMetadata,
-  encodeSystemCommand,
-  restoreMetadata,
-  storedMetadataSchema,
-} from "../system/system-encoding.ts";
+import { dumpMetadata, restoreMetadata, storedMetadataSchema } from "../system/system-encoding.ts";
 import { applied } from "../system/system-machine.ts";
 import { decideReplicaCount } from "./replica-count-request.ts";
 
@@ -26,8 +19,8 @@ const withKeyspace = (metadata: ClusterMetadata, read: QuorumLevel, write: Quoru
     quorum: { read, write, conflicts: "lww" },
   });
 
-const THREE = { ...oneGroup(3), featureLevel: featureLevel(4) };
-const FIVE = withReplicas({ ...oneGroup(5), featureLevel: featureLevel(4) }, 5);
+const THREE = oneGroup(3);
+const FIVE = withReplicas(oneGroup(5), 5);
 const PINNED = reported(FIVE, 0, 64, { isPinned: true });
 
 function dryRun(metadata: ClusterMetadata, replicas: number): string {
@@ -72,9 +65,4 @@ test("a change fails if a keyspace that needs more replicas is created first", (
 test("the number survives a snapshot, and the settings that nodes compare stay as they were", () => {
   const restored = restoreMetadata(storedMetadataSchema(dumpMetadata(FIVE), "metadata"));
   expect([currentSettings(restored).replicas, restored.settings.replicas]).toEqual([5, 3]);
-});
-
-test("a version below feature level 4 stops at the command", () => {
-  const bytes = encodeSystemCommand({ kind: "setReplicas", replicas: 5 });
-  expect(() => decodeSystemCommand(bytes, { version: "0.3.0", featureLevel: 3 })).toThrow("feature level 4");
 });

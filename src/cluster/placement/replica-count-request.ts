@@ -45,7 +45,7 @@ function warningsAbout(metadata: ClusterMetadata, replicas: number): string[] {
   // Nodes that are down count, because they may return.
   const { reason, targetGroups } = splitChoice({ ...metadata, replicas }, () => true);
   if (replicas < before && reason === "splitting") {
-    const cost = groupsOf(metadata.shards).length === 1 ? ` ${costOfSplit(metadata.featureLevel.level)}` : "";
+    const cost = groupsOf(metadata.shards).length === 1 ? ` ${costOfSplit()}` : "";
     warnings.push(`the cluster will split into ${targetGroups} Raft groups, and groups never merge.${cost}`);
   }
   if (replicas < before && failuresSurvivedBy(replicas) === 0) {

@@ -15,13 +15,13 @@ import {
 } from "../system/cluster-metadata.ts";
 
 export type SplitReason =
-  /** The cluster was created before 0.3.0, or with `--shards` alone. */
+  /** The cluster has a group for each shard, as `--shards` alone creates it. */
   | "groupPerShard"
   /** The cluster was created with `--groups N`. */
   | "fixed"
   /** There are enough groups for the nodes. */
   | "enoughGroups"
-  /** Clients use several shards atomically, which a split would slow down, or below feature level 4 break. */
+  /** Clients use several shards atomically, which a split would slow down. */
   | "pinned"
   /** An operator has turned automatic splits off. */
   | "turnedOff"

@@ -2,7 +2,7 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, SetAutoSplit, SplitGroup } from "../../../protocol/messages.ts";
 import { formatRange } from "../../../protocol/shard-range.ts";
-import { isAtomicAcrossGroups, WEAKER_ORDER } from "../../health/growth.ts";
+import { WEAKER_ORDER } from "../../health/growth.ts";
 import { isMoving } from "../../placement/plan.ts";
 import type { Membership } from "../membership/membership.ts";
 import { type ReplicaSet, replicaNodesOf } from "../system/cluster-metadata.ts";
@@ -30,11 +30,10 @@ export function decideSplit(
     const { shards, isPinned } = membership.metadata.shards[at]!;
     if (shards.first === at) return DONE;
     if (isForced || !isPinned) return undefined;
-    const effect = isAtomicAcrossGroups(membership.metadata.featureLevel.level) ? "is slower" : "fails";
     // Clients continue the message, so it has no final period.
     return errorResponse(
       "BAD_REQUEST",
-      `the group of ${formatRange(shards)} is pinned: clients use several of its shards atomically, which ${effect} after a split. ${WEAKER_ORDER.slice(0, -1)}`,
+      `the group of ${formatRange(shards)} is pinned: clients use several of its shards atomically, which is slower after a split. ${WEAKER_ORDER.slice(0, -1)}`,
     );
   };
   const fault = (): ErrorResponse | undefined =>

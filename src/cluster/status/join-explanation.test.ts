@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { featureLevel } from "../../../protocol/features.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import { oneGroup, reported } from "../../../test/support/group-metadata.ts";
 import { WEAKER_ORDER } from "../../health/growth.ts";
@@ -12,7 +11,7 @@ import { explainJoin } from "./join-explanation.ts";
 const pinned = (nodes: number) => reported(oneGroup(nodes), 0, 64, { isPinned: true });
 
 /** The last node joins. Gossip has not heard of it yet. */
-function explain(metadata: ClusterMetadata, { down = "", level = 4 } = {}): string {
+function explain(metadata: ClusterMetadata, { down = "" } = {}): string {
   const node = nodeId(Object.keys(metadata.nodes).at(-1)!);
   const heard = {
     stateOf: (id: string) => (id === node ? undefined : id === down ? ("dead" as const) : ("alive" as const)),
@@ -20,26 +19,23 @@ function explain(metadata: ClusterMetadata, { down = "", level = 4 } = {}): stri
     loadOf: () => undefined,
   };
   const view = placementInput(metadata, NO_MEMBERS, { heard, nowMs: 0, lostAfterMs: 1000 });
-  return explainJoin({ ...metadata, featureLevel: featureLevel(level) }, view, node);
+  return explainJoin(metadata, view, node);
 }
 
-test("a fourth node announces the split, and its cost at the cluster's feature level", () => {
+test("a fourth node announces the split, and its cost", () => {
   expect(explain(oneGroup(4))).toMatch(
     /^The cluster will split permanently into 4 Raft groups, because it has 4 nodes for 3 replicas\. .* is slower .* n4 will receive replicas\.$/,
   );
-  expect(explain(oneGroup(4), { level: 3 })).toContain("fails with CROSSSLOT");
 });
 
 test("a node beside a pinned group is a spare, and names more replicas only where they help", () => {
   expect(explain(pinned(4))).toMatch(/is pinned.* n4 is a spare .*"flotilla split"/);
   expect(explain(pinned(4))).not.toContain("flotilla replicas");
   expect(explain(pinned(5))).toContain('To survive 2 failures, run "flotilla replicas 5".');
-  expect(explain(pinned(5), { level: 3 })).not.toContain("flotilla replicas");
 });
 
 test("a node that announces or suggests the first split warns of the weaker order", () => {
   expect(explain(oneGroup(4))).toContain(WEAKER_ORDER);
-  expect(explain(oneGroup(4), { level: 3 })).toContain(WEAKER_ORDER);
   expect(explain(oneGroup(4), { down: "n2" })).toContain(WEAKER_ORDER);
   expect(explain(pinned(4))).toContain(WEAKER_ORDER);
 });

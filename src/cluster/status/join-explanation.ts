@@ -4,12 +4,7 @@
  */
 
 import type { NodeId } from "../../../protocol/ids.ts";
-import {
-  canChangeReplicas,
-  costOfSplit,
-  failuresSurvivedBy,
-  saferReplicaCount,
-} from "../../health/growth.ts";
+import { costOfSplit, failuresSurvivedBy, saferReplicaCount } from "../../health/growth.ts";
 import { counted } from "../../lib/counted.ts";
 import { neededMoves, type PlacementView } from "../../placement/plan.ts";
 import { type SplitChoice, splitChoice } from "../placement/split-policy.ts";
@@ -42,7 +37,7 @@ export function explainJoin(metadata: ClusterMetadata, placement: PlacementView,
 function splitSentences(metadata: ClusterMetadata, choice: SplitChoice, down: readonly NodeId[]): string[] {
   const { groups: setting, replicas } = currentSettings(metadata);
   const groups = groupsOf(metadata.shards).length;
-  const cost = groups === 1 ? [costOfSplit(metadata.featureLevel.level)] : [];
+  const cost = groups === 1 ? [costOfSplit()] : [];
   const waitsFor = (nodes: readonly NodeId[]) => [
     `The cluster will not split while ${nodes.join(", ")} ${nodes.length === 1 ? "is" : "are"} down, but will split permanently once all nodes are up.`,
     ...cost,
@@ -75,15 +70,15 @@ function splitSentences(metadata: ClusterMetadata, choice: SplitChoice, down: re
 }
 
 function usesOfSpare(metadata: ClusterMetadata, { nodes }: SplitChoice): string[] {
-  const { featureLevel, settings, shards } = metadata;
+  const { settings, shards } = metadata;
   const safer = saferReplicaCount(nodes, currentSettings(metadata).replicas);
   const groups = groupsOf(shards).length;
   const uses = ["It takes over when another node is lost."];
-  if (safer !== undefined && canChangeReplicas(featureLevel.level))
+  if (safer !== undefined)
     uses.push(
       `To survive ${counted(failuresSurvivedBy(safer), "failure")}, run "flotilla replicas ${safer}".`,
     );
   if (groups < settings.shards) uses.push('To spread the data over more nodes, run "flotilla split".');
-  if (groups === 1 && settings.shards > 1) uses.push(costOfSplit(featureLevel.level));
+  if (groups === 1 && settings.shards > 1) uses.push(costOfSplit());
   return uses;
 }

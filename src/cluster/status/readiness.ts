@@ -5,7 +5,6 @@ import { counted } from "../../lib/counted.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { ReplicaHost } from "../../replica/replica-host.ts";
 import type { NodeIndexes } from "../../replica/search/node-indexes.ts";
-import { upgradeOf } from "../membership/feature-levels.ts";
 import type { Membership } from "../membership/membership.ts";
 import { currentSettings, groupsOf } from "../system/cluster-metadata.ts";
 import { hasMajority } from "./redundancy.ts";
@@ -105,8 +104,7 @@ export class ReadinessCheck {
     if (this.#awaitsReplicas()) return "the node does not yet hold the replicas of the node that it replaces";
     if (this.#deps.isOpeningLeaderless() && !this.#wasReady)
       return "the node is opening its leaderless keyspaces";
-    const isLevelDue = !this.#wasReady && upgradeOf(metadata, membership.programs)?.waitsFor.length === 0;
-    return isLevelDue ? "the cluster is raising its feature level" : undefined;
+    return !this.#wasReady && membership.isLevelDue ? "the cluster is raising its feature level" : undefined;
   }
 
   /**

@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { featureLevel } from "../../../protocol/features.ts";
 import { logIndex, nodeId, term } from "../../../protocol/ids.ts";
 import { evenRangeOf } from "../../../protocol/shard-range.ts";
 import { WEAKER_ORDER_LINES } from "../../health/growth.ts";
@@ -13,7 +12,6 @@ function explanation({
   isFixed = false,
   isPinned = false,
   down = "",
-  level = 4,
   replicas = 3,
   autoSplit = true,
 }): string {
@@ -33,7 +31,6 @@ function explanation({
   const metadata = {
     replicas,
     autoSplit,
-    featureLevel: featureLevel(level),
     settings: { shards: 8, replicas: 3, virtualNodes: 1, groups: isFixed ? groups : ("auto" as const) },
     nodes: Object.fromEntries(ids.map((id) => [id, member])),
     shards: Array.from({ length: 8 }, (_, shard) => setOf(shard)),
@@ -45,10 +42,6 @@ const ORDER = WEAKER_ORDER_LINES.map((line) => `\n  ${line}`).join("");
 
 test.each([
   ["automatic and permanent, with more than 3 nodes", {}],
-  [
-    "to use all 4 nodes, give related keys a {hash tag}, then run: flotilla split",
-    { isPinned: true, nodes: 4, level: 3 },
-  ],
   ["to use all 4 nodes, run: flotilla split; steps across groups are slower", { isPinned: true, nodes: 4 }],
   ["automatic and permanent, with more than 5 nodes", { nodes: 5, replicas: 5 }],
   ["only on request (created with --groups 2)", { isFixed: true, groups: 2, nodes: 6 }],

@@ -1,21 +1,13 @@
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { SplittingStatus } from "../../../protocol/messages.ts";
-import {
-  failuresSurvivedBy,
-  isAtomicAcrossGroups,
-  saferReplicaCount,
-  WEAKER_ORDER_LINES,
-} from "../../health/growth.ts";
+import { failuresSurvivedBy, saferReplicaCount, WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { counted } from "../../lib/counted.ts";
 import { type SplitChoice, splitChoice } from "../placement/split-policy.ts";
 import { type ClusterMetadata, currentSettings, groupsOf } from "../system/cluster-metadata.ts";
 
 /** Explains the cluster's number of Raft groups to operators; `undefined` before the bootstrap. */
 export function splittingStatus(
-  metadata: Pick<
-    ClusterMetadata,
-    "settings" | "replicas" | "autoSplit" | "featureLevel" | "nodes" | "shards"
-  >,
+  metadata: Pick<ClusterMetadata, "settings" | "replicas" | "autoSplit" | "nodes" | "shards">,
   isUp: (node: NodeId) => boolean,
 ): SplittingStatus | undefined {
   const groups = groupsOf(metadata.shards).length;
@@ -28,7 +20,6 @@ export function splittingStatus(
     autoSplit,
     reason: choice.reason,
   };
-  const isSafe = isAtomicAcrossGroups(metadata.featureLevel.level);
   const settings = currentSettings(metadata);
   // The outlook of such a cluster neither announces a split nor suggests one.
   const staysWhole =
@@ -39,18 +30,17 @@ export function splittingStatus(
   return {
     ...facts,
     explanation: [
-      `groups: ${groups}, so ${consequence(groups, isSafe)}`,
-      ...outlook(facts, choice, settings, isSafe),
+      `groups: ${groups}, so ${consequence(groups)}`,
+      ...outlook(facts, choice, settings),
       ...(staysWhole ? [] : WEAKER_ORDER_LINES.map((line) => `  ${line}`)),
     ],
   };
 }
 
-function consequence(groups: number, isSafe: boolean): string {
-  if (groups === 1) return isSafe ? "every atomic step takes one commit" : "any keys can be used atomically";
-  return isSafe
-    ? "atomic steps are fastest on keys with the same {hash tag}"
-    : "keys need the same {hash tag} to be used atomically";
+function consequence(groups: number): string {
+  return groups === 1
+    ? "every atomic step takes one commit"
+    : "atomic steps are fastest on keys with the same {hash tag}";
 }
 
 const PINNED = "splits: none; the group is pinned, as clients use several shards atomically";
@@ -59,7 +49,6 @@ function outlook(
   { groups, isPinned, autoSplit }: Pick<SplittingStatus, "groups" | "isPinned" | "autoSplit">,
   { down, nodes, reason, targetGroups }: SplitChoice,
   settings: ClusterMetadata["settings"],
-  isSafe: boolean,
 ): string[] {
   if (reason === "groupPerShard" || groups === settings.shards)
     return ["splits: none; each shard has its own group"];
@@ -77,7 +66,7 @@ function outlook(
         : [`splits: automatic; none is needed for ${counted(nodes, "node")}`];
     case "turnedOff":
     case "pinned": {
-      const safer = isSafe ? saferReplicaCount(nodes, settings.replicas) : undefined;
+      const safer = saferReplicaCount(nodes, settings.replicas);
       return [
         autoSplit ? PINNED : off,
         ...(safer === undefined
@@ -85,9 +74,7 @@ function outlook(
           : [
               `  to survive ${counted(failuresSurvivedBy(safer), "failure")}, run: flotilla replicas ${safer}`,
             ]),
-        isSafe
-          ? `  to use all ${nodes} nodes, run: flotilla split; steps across groups are slower`
-          : `  to use all ${nodes} nodes, give related keys a {hash tag}, then run: flotilla split`,
+        `  to use all ${nodes} nodes, run: flotilla split; steps across groups are slower`,
       ];
     }
     case "memberDown":

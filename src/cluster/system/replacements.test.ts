@@ -1,14 +1,8 @@
 import { expect, test } from "bun:test";
-import { featureLevel } from "../../../protocol/features.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import { oneGroup } from "../../../test/support/group-metadata.ts";
 import { faultOf, replacedBy, type SystemCommand } from "./cluster-metadata.ts";
-import {
-  decodeSystemCommand,
-  dumpMetadata,
-  encodeSystemCommand,
-  storedMetadataSchema,
-} from "./system-encoding.ts";
+import { dumpMetadata, storedMetadataSchema } from "./system-encoding.ts";
 import { applied } from "./system-machine.ts";
 
 const join = (node: string, replaces: string): SystemCommand => ({
@@ -61,11 +55,6 @@ test("a snapshot has the replacement and the setting, and a restore of a backup 
     nodes: { n4: { replaces: "n3" } },
     restore: { isRunning: true },
   });
-});
-
-test.each([join("n4", "n3"), OFF])("an earlier version stops at the command $kind", (command) => {
-  const old = { version: featureLevel(4).since, featureLevel: 4 };
-  expect(() => decodeSystemCommand(encodeSystemCommand(command), old)).toThrow("needs feature level 5");
 });
 
 test("a log entry that swaps a node and its replacement still applies, as in earlier versions", () => {

@@ -27,9 +27,3 @@ test("a snapshot keeps the libraries, and still ignores a repeated change", () =
   const flushed = applied(restored, command({ token: "2", action: "flush", libraries: [] }));
   expect(applied(flushed, LOAD).functions.libraries).toEqual([]);
 });
-
-test("an earlier version stops at a change, and meets no functions in a snapshot before one", () => {
-  const old = { version: "0.2.0", featureLevel: 2 };
-  expect(() => decodeSystemCommand(encodeSystemCommand(LOAD), old)).toThrow("needs feature level 3");
-  expect(dumpMetadata(EMPTY)).not.toHaveProperty("functions");
-});

@@ -7,7 +7,7 @@ import {
   type SearchIndex,
   UNKNOWN_INDEX,
 } from "../../../protocol/client/search-indexes.ts";
-import { type FeatureLevel, levelOf } from "../../../protocol/features.ts";
+import type { FeatureLevel } from "../../../protocol/features.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { list, record, text } from "../../../protocol/schema.ts";
 import type { KeyspaceMetadata } from "../../replica/state/keyspaces.ts";
@@ -26,6 +26,8 @@ interface Metadata {
 
 const NO_INDEXES: StoredIndexes = { live: [], tokens: [] };
 const TOKENS_MAX = 1024;
+/** The entries of the system log below this feature level define indexes without a grammar. */
+const GRAMMAR_LEVEL = 9;
 
 export const storedIndexesSchema = record<StoredIndexes>({ live: indexesSchema, tokens: list(text) });
 
@@ -138,7 +140,7 @@ export function withGrammarOfLevel<Full extends Metadata>(metadata: Full): Full 
 
 /** The index with the grammar that a cluster uses at a feature level. */
 export function atLevel({ grammar: _, ...index }: SearchIndex, { level }: FeatureLevel): SearchIndex {
-  return level < levelOf("searchGrammar").level ? index : { ...index, grammar: 2 };
+  return level < GRAMMAR_LEVEL ? index : { ...index, grammar: 2 };
 }
 
 function withToken({ tokens }: StoredIndexes, live: readonly SearchIndex[], token: string): StoredIndexes {

@@ -1,6 +1,6 @@
 /**
  * The system group's commands and metadata as its log, its snapshots and the engine hold them: CBOR maps,
- * with the property names of the first release. These names are a format. A name in the code may change, and
+ * with fixed property names. These names are a format. A name in the code may change, and
  * the mapping here changes with it.
  */
 
@@ -8,10 +8,8 @@ import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
 import {
   expectSupport,
   type FeatureLevel,
-  type FeatureName,
   FIRST_LEVEL,
   featureLevelSchema,
-  levelOf,
   programSchema,
   THIS_PROGRAM,
 } from "../../../protocol/features.ts";
@@ -72,29 +70,6 @@ type StoredCommand =
   | UserCommand
   | KeyspaceCommand;
 
-/** The commands that came after the first release, with the feature that each belongs to. */
-const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
-  notePrograms: "programs",
-  changeKeyspace: "leaderless",
-  limitKeyspace: "sizeLimits",
-  setRedelivery: "receipts",
-  changeUser: "users",
-  addToken: "users",
-  requestSplit: "groups",
-  changeRequirement: "requirements",
-  changeFunctions: "functions",
-  noteRecovery: "restore",
-  beginRestore: "restore",
-  restoreKeyspaces: "restore",
-  finishRestore: "restore",
-  abandonRestore: "restore",
-  recordBackup: "backups",
-  setReplicas: "replicaCount",
-  setAutoSplit: "replacements",
-  noteDamage: "rebuilds",
-  changeIndexes: "search",
-};
-
 interface StoredChange {
   readonly shard: number;
   readonly version: number;
@@ -129,7 +104,7 @@ export interface StoredMetadata
   > {
   /** By group. */
   readonly shards: readonly StoredSet[];
-  /** Above level 1. */
+  /** These four are missing in a dump of feature level 1. */
   readonly featureLevel?: FeatureLevel;
   readonly programs?: ClusterMetadata["programs"];
   readonly users?: ClusterMetadata["users"];
@@ -161,16 +136,12 @@ export function decodeSystemCommand(bytes: Uint8Array, program = THIS_PROGRAM): 
   return fromStored(stored as StoredCommand);
 }
 
-/** The level that a command needs; `undefined`: the first one. */
+/**
+ * The level that a command gives to the cluster. A node that does not support it must not apply the command.
+ */
 function requirementOf(command: SystemCommand): FeatureLevel | undefined {
   if (command.kind === "raiseLevel") return command.to;
-  if (command.kind === "bootstrap") return command.start?.featureLevel;
-  if (command.kind === "admit" && command.replaces !== undefined) return levelOf("replacements");
-  if (command.kind === "createKeyspace" && command.redeliver) return levelOf("receipts");
-  if (command.kind === "finishRestore" && command.catalog.indexes !== undefined) return levelOf("search");
-  const usesToken = command.kind === "admit" && command.token !== undefined;
-  const feature = usesToken ? "users" : NEW_COMMANDS[command.kind];
-  return feature === undefined ? undefined : levelOf(feature);
+  return command.kind === "bootstrap" ? command.start?.featureLevel : undefined;
 }
 
 function toStored(command: SystemCommand): StoredCommand {
@@ -226,24 +197,19 @@ function fromStoredChange({ shard, version, wanted, copies, promoted }: StoredCh
 
 /** The metadata as plain data for a snapshot. */
 export function dumpMetadata({
-  featureLevel,
-  programs,
-  users,
-  tokens,
   requirements,
   functions,
   epoch,
   lostNodes,
   ...metadata
 }: ClusterMetadata): StoredMetadata {
-  const dump = {
+  return {
     ...metadata,
     shards: groupsOf(metadata.shards).map(toStoredSet),
     ...storedRequirements(requirements),
     ...(functions.tokens.length > 0 && { functions }),
     ...(epoch > 0 && { epoch, lostNodes }),
   };
-  return featureLevel.level === FIRST_LEVEL.level ? dump : { ...dump, featureLevel, programs, users, tokens };
 }
 
 export function restoreMetadata(dump: StoredMetadata): ClusterMetadata {

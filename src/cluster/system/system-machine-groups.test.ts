@@ -58,8 +58,7 @@ test("ranges, requests and pins survive a snapshot", () => {
   }
 });
 
-test("a split request needs feature level 3", () => {
+test("a split request survives its encoding", () => {
   const bytes = encodeSystemCommand(request(32)).slice();
   expect(decodeSystemCommand(bytes)).toEqual(request(32));
-  expect(() => decodeSystemCommand(bytes, { version: "0.2.0", featureLevel: 2 })).toThrow("feature level 3");
 });

@@ -1,5 +1,4 @@
 import { describe, expect, test } from "bun:test";
-import { featureLevel } from "../../../protocol/features.ts";
 import { keyspaceId, logIndex, type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
 import { CONFIGURATION_NODES_MAX } from "../../../protocol/peer/configuration-codec.ts";
@@ -321,7 +320,7 @@ test.each([
 test("the level never falls, and rises only if every member supports it", () => {
   const program = { version: "0.2.0", featureLevel: 2 };
   const programs = { n1: program, n2: program, n3: program };
-  const raise = { kind: "raiseLevel", to: featureLevel(2), programs } as const;
+  const raise = { kind: "raiseLevel", to: { level: 2, since: "0.2.0" }, programs } as const;
   const metadata = after(FOUND, raise);
   expect(metadata).toMatchObject({ featureLevel: { level: 2, since: "0.2.0" }, programs });
   expect(faultOf(metadata, raise)).toBe("the feature level is already 2");

@@ -5,7 +5,6 @@
  * revisions of the rows tell which entries the tables have.
  */
 import { COORDINATOR_SHARD } from "../../../protocol/client/coordinated.ts";
-import { levelOf } from "../../../protocol/features.ts";
 import {
   type GroupId,
   groupOfShard,
@@ -245,15 +244,12 @@ export class GroupPlans {
    * same.
    */
   #skipRevisions(plan: GroupPlan): void {
-    const { metadata, nowMs } = this.#input;
+    const { nowMs } = this.#input;
     const seen = plan.kept.entries.reduce((max, entry) => Math.max(max, revisionOf(entry)), plan.revision);
     if (seen === 0 || lastOf(plan.kept).index === 0) return;
     const revision = Math.max(seen + 1, revisionAt(nowMs));
     this.#append(plan, [{ kind: "effects", revision, completion: undefined, mutations: [] }]);
-    if (
-      plan.shards.first === COORDINATOR_SHARD &&
-      metadata.featureLevel.level >= levelOf("coordinator").level
-    )
+    if (plan.shards.first === COORDINATOR_SHARD)
       this.#append(plan, [{ kind: "batchCommand", command: { kind: "recover" } }]);
   }
 

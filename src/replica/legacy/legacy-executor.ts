@@ -10,7 +10,6 @@
  * `write/executor.ts`.
  */
 
-import { featureOf } from "../../../protocol/client/request-kinds.ts";
 import type { Features } from "../../../protocol/features.ts";
 import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import type { Effects, WriteResponse } from "../../../protocol/log/effects.ts";
@@ -168,5 +167,5 @@ export class LegacyExecutor implements EntryBuilder {
 }
 
 function needsEffects(request: GroupWrite): boolean {
-  return isCrossGroupWrite(request) || featureOf(request) === "effects" || request.kind === "restoreData";
+  return isCrossGroupWrite(request) || request.kind === "transaction" || request.kind === "restoreData";
 }

@@ -1,5 +1,4 @@
 import { expect, spyOn, test } from "bun:test";
-import { featuresAt } from "../../../protocol/features.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
@@ -46,7 +45,6 @@ async function openFull(keys: number, valueBytes: number) {
     {
       limits: () => sizeLimits,
       areCurrent: () => metadata.isCurrent,
-      features: featuresAt(() => Number.POSITIVE_INFINITY),
       random: seededRandom(1),
       refused: () => {},
       evicted: () => {},

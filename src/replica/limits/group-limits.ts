@@ -12,7 +12,6 @@
  */
 
 import type { SizeLimits } from "../../../protocol/client/keyspaces.ts";
-import type { Features } from "../../../protocol/features.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";
@@ -32,7 +31,6 @@ export interface LimitSettings {
    * may have raised or removed a limit.
    */
   readonly areCurrent: () => boolean;
-  readonly features: Features;
   readonly random: Random;
   /** These two callbacks count refused writes and evictions for the statistics. */
   readonly refused: (keyspace: KeyspaceId | undefined) => void;

@@ -25,12 +25,11 @@ export function foundKey(
   need: KeyNeed,
   entry: KeyEntry | undefined,
   unchanged: readonly boolean[],
-  hasDocumentHeads = false,
 ): Found {
   if (entry === undefined) return { kind: "key", entry, unchanged, pages: [] };
   const { value, expiresAt, revision, isCollection } = entry;
   if (need.kind === "head" && !isCollection) return { kind: "head", expiresAt, revision, unchanged };
-  if (need.kind === "head" && hasDocumentHeads && typeOf(entry) === "json")
+  if (need.kind === "head" && typeOf(entry) === "json")
     return { kind: "documentHead", expiresAt, revision, unchanged };
   if (need.kind === "head" || !isCollection) return { kind: "key", entry, unchanged, pages: [] };
   const copy = { value: new Uint8Array(value), expiresAt, revision, isCollection };

@@ -183,9 +183,7 @@ export class Participant {
     const limited = isKeyNeed(need) ? limits?.of(need.keyspace) : undefined;
     if (limited === undefined) return undefined;
     if (limited.isFull) {
-      const bytes = limits!.settings.features.isActive("overdrafts")
-        ? Math.floor(limited.overdraftBytes())
-        : 0;
+      const bytes = Math.floor(limited.overdraftBytes());
       return bytes > NO_ROOM_YET ? { kind: "overdraft", bytes } : { kind: "room", bytes: 0 };
     }
     const bytes = Math.max(NO_ROOM_YET, Math.floor(limited.coordinatorRoomBytes));
@@ -227,7 +225,7 @@ export class Participant {
       found = overlay.get(shard, keyspace, key);
     }
     if (found !== undefined && touches) this.#deps.machine.data.touch(shard, keyspace, key);
-    return foundKey(overlay, need, found, unchanged, this.#deps.features.isActive("documentHeads"));
+    return foundKey(overlay, need, found, unchanged);
   }
 
   #readLocked(id: BatchId, need: Need, logMs: number): Found | undefined {

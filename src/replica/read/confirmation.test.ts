@@ -25,7 +25,6 @@ class Leader {
         !this.disconnected.has(node) && this.sent.push(`${node} #${id} ${groups}`) > 0,
       roundTripMs: (node) => this.roundTripMs + Number(node.slice(1)) / 100,
     },
-    isSupported: () => true,
     hasTurn: () => false,
   });
 

@@ -87,7 +87,7 @@ export class Confirmation {
     const { probes, clock } = this.#deps;
     const core = this.#core;
     if (core.role !== "leader" || core.isSuspended || core.quiescent || !this.#isSettled) return false;
-    if (core.membership.configuration.voters.length === 1 || !probes?.isSupported) return false;
+    if (core.membership.configuration.voters.length === 1 || probes === undefined) return false;
     return this.#listeners !== undefined || clock.nowMs() >= this.#roundsUntilMs;
   }
 

@@ -31,8 +31,6 @@ export interface ProbeDependencies {
   readonly self: NodeId;
   readonly clock: Pick<Clock, "nowMs" | "endOfTurn" | "timer">;
   readonly network: Pick<PeerNetwork, "probe" | "roundTripMs">;
-  /** Whether all nodes of the cluster understand probes. */
-  readonly isSupported: () => boolean;
   /**
    * Whether the end of this turn may apply entries. A read that is resumed before that would have to wait.
    */
@@ -73,10 +71,6 @@ export class TermProbes {
 
   constructor(deps: ProbeDependencies) {
     this.#deps = deps;
-  }
-
-  get isSupported(): boolean {
-    return this.#deps.isSupported();
   }
 
   /** Adds a question to the next probe, which leaves at the end of this turn at the latest. */

@@ -14,9 +14,7 @@ import { PEER_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import {
   decodeLogCommand,
   encodeLogCommand,
-  encodeRequirement,
   type LogCommand,
-  requirementOf,
   type Split,
 } from "../../../protocol/log/log-command.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
@@ -50,8 +48,6 @@ export class EntryEncoder {
   readonly #buffers: BufferPool;
   /** Exists while the entry is not empty. */
   #writer: ByteWriter | undefined;
-  /** The highest feature level that the entry's commands require so far. */
-  #level = 1;
   #commands: LogCommand[] | undefined = [];
 
   constructor(buffers: BufferPool) {
@@ -81,10 +77,8 @@ export class EntryEncoder {
    */
   add(request: LogCommand, frameBytesMax = PEER_FRAME_BYTES_MAX): boolean {
     const writer = this.#begun();
-    const required = requirementOf(request);
     const { length } = writer;
     try {
-      if (required !== undefined && required.level > this.#level) encodeRequirement(writer, required);
       encodeLogCommand(writer, request);
     } catch (error) {
       writer.truncate(length);
@@ -94,7 +88,6 @@ export class EntryEncoder {
       writer.truncate(length);
       return false;
     }
-    this.#level = Math.max(this.#level, required?.level ?? 1);
     if (request.kind === "legacyEffects") this.#commands = undefined;
     else this.#commands?.push(request);
     return true;
@@ -119,7 +112,6 @@ export class EntryEncoder {
     if (this.#writer === undefined) return;
     this.#buffers.giveBack(this.#writer);
     this.#writer = undefined;
-    this.#level = 1;
     this.#commands = [];
   }
 

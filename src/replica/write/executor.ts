@@ -160,8 +160,8 @@ export class Executor implements EntryBuilder {
     );
     this.#transaction.pendingBytesOfNode = deps.pendingBytesOfNode;
     this.#transaction.waitsAt = (bytes) =>
-      bytes > (deps.largeSteps?.bytesMin ?? bytes) && this.#gate?.isOccupied === true;
-    this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore, deps.features);
+      bytes > (deps.largeSteps?.bytesMin ?? bytes) && deps.largeSteps?.isOccupied === true;
+    this.#restore = new RestoreExecutor(deps.machine, this.#overlay, deps.restore);
     const returns = { stats: deps.returnStats, log: deps.log, extensionMs: deps.extensionMs };
     this.#returns = new ReceiptReturns(returns, deps.machine.data.receipts, this.#overlay);
   }
@@ -181,11 +181,7 @@ export class Executor implements EntryBuilder {
 
   /** Returns whether a large step may be executed now. If not, the caller must ask again with each tick. */
   admitsLargeStep(): boolean {
-    return this.#gate?.admits(this) ?? true;
-  }
-
-  get #gate(): LargeStepGate | undefined {
-    return this.#deps.features.isActive("largeValues") ? this.#deps.largeSteps : undefined;
+    return this.#deps.largeSteps?.admits(this) ?? true;
   }
 
   /** Whether any entry of this executor is not applied yet. */
@@ -200,11 +196,6 @@ export class Executor implements EntryBuilder {
 
   get hasCoordinator(): boolean {
     return this.#deps.layout.hasCoordinator();
-  }
-
-  /** Whether all nodes keep the calls that this leader returns. */
-  get hasBacklog(): boolean {
-    return this.#deps.features.isActive("backlog");
   }
 
   beginEntry(nowMs: number, wallMs: number): boolean {

@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { featuresAt } from "../../../protocol/features.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { chargeWith } from "../../../test/support/keep-alive-charge.ts";
@@ -42,13 +41,7 @@ test.each([
   ["appends to a large value do not fill", (count: number) => VALUE_BYTES + count, false],
 ])("a hundred %s a request of a restore", (_what, offsetOf, isFull) => {
   const data = dataWithLargeValue();
-  const mutations = new RestoredMutations(
-    data,
-    new Overlay(data),
-    featuresAt(() => Number.POSITIVE_INFINITY),
-    1,
-    false,
-  );
+  const mutations = new RestoredMutations(data, new Overlay(data), 1, false);
   for (let count = 0; count < 100; count++) mutations.add(insertionAt(offsetOf(count)), 2);
   expect(mutations.isFull).toBe(isFull);
 });

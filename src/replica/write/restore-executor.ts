@@ -1,7 +1,6 @@
 /** Executes the requests of a restore (`RestoreData`) on a group's leader. */
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { errorResponse, ProtocolError } from "../../../protocol/errors.ts";
-import type { Features } from "../../../protocol/features.ts";
 import type { WriteResponse } from "../../../protocol/log/effects.ts";
 import { decodeMutation, encodeMutation } from "../../../protocol/log/mutations.ts";
 import type { RestoreData } from "../../../protocol/messages.ts";
@@ -40,15 +39,12 @@ export class RestoreExecutor {
   readonly #machine: Pick<KeyValueMachine, "data" | "activeRestore">;
   readonly #overlay: Overlay;
   readonly #cluster: () => ClusterRestore | undefined;
-  readonly #features: Features;
 
   constructor(
     machine: Pick<KeyValueMachine, "data" | "activeRestore">,
     overlay: Overlay,
     cluster: () => ClusterRestore | undefined,
-    features: Features,
   ) {
-    this.#features = features;
     this.#machine = machine;
     this.#overlay = overlay;
     this.#cluster = cluster;
@@ -108,13 +104,7 @@ export class RestoreExecutor {
 
   #write({ step, position, data }: RestoreData, revision: number): RestoreOutcome {
     const { baseRevision } = this.current!;
-    const mutations = new RestoredMutations(
-      this.#machine.data,
-      this.#overlay,
-      this.#features,
-      baseRevision,
-      step === "add",
-    );
+    const mutations = new RestoredMutations(this.#machine.data, this.#overlay, baseRevision, step === "add");
     let done = revision - baseRevision;
     const reader = new CborReader(data);
     // A request that has overtaken its predecessor does nothing, and a repeated one skips what the group has.

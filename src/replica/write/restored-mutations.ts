@@ -1,5 +1,4 @@
-import type { Features } from "../../../protocol/features.ts";
-import { KEY_TYPES, refusalOfType } from "../../../protocol/key-types.ts";
+import { KEY_TYPES } from "../../../protocol/key-types.ts";
 import { CALL_BYTES_MAX, LARGE_VALUE_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { revisionOfId } from "../../../protocol/log/batch-commands.ts";
 import {
@@ -9,7 +8,7 @@ import {
   type PageMutation,
 } from "../../../protocol/log/mutations.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
-import { headerBytesOf, typeOf, usageOf } from "../../data/collection-header.ts";
+import { headerBytesOf, usageOf } from "../../data/collection-header.ts";
 import { EditedEntry, lengthAfterSplice, plainEntry } from "../../data/edited-entry.ts";
 import { DataError } from "../../data/errors.ts";
 import { firstDeadlineOf } from "../../data/field-expiry.ts";
@@ -37,21 +36,13 @@ export class RestoredMutations {
   editedBytes = 0;
   readonly #data: GroupData;
   readonly #overlay: Overlay;
-  readonly #features: Features;
   readonly #baseRevision: number;
   readonly #areKeysNew: boolean;
   #loggedBytes = 0;
 
-  constructor(
-    data: GroupData,
-    overlay: Overlay,
-    features: Features,
-    baseRevision: number,
-    areKeysNew: boolean,
-  ) {
+  constructor(data: GroupData, overlay: Overlay, baseRevision: number, areKeysNew: boolean) {
     this.#data = data;
     this.#overlay = overlay;
-    this.#features = features;
     this.#baseRevision = baseRevision;
     this.#areKeysNew = areKeysNew;
   }
@@ -71,10 +62,6 @@ export class RestoredMutations {
     this.#loggedBytes += loggedBytesOf(logged);
   }
 
-  get #valueBytesMax(): number {
-    return this.#features.isActive("largeValues") ? LARGE_VALUE_BYTES_MAX : VALUE_BYTES_MAX;
-  }
-
   #onKey(mutation: KeyMutation): KeyMutation {
     const { kind, shard, keyspace, key } = mutation;
     if (mutation.event !== NO_EVENT) refuse(mutation, "has an event");
@@ -91,7 +78,7 @@ export class RestoredMutations {
     let { length } = entry.value;
     if (kind === "splice") {
       length = lengthAfterSplice(length, mutation.offset, mutation.length, mutation.value.length);
-      if (length > this.#valueBytesMax) refuse(mutation, "results in a value that is too long");
+      if (length > LARGE_VALUE_BYTES_MAX) refuse(mutation, "results in a value that is too long");
       if (length !== entry.value.length)
         this.editedBytes += Math.floor((length - mutation.offset) / MOVED_PER_EDITED_BYTE);
     }
@@ -102,12 +89,10 @@ export class RestoredMutations {
 
   #validateValue(put: Extract<Mutation, { kind: "put" }>): void {
     const { value } = put;
-    if (value.length > this.#valueBytesMax) refuse(put, "has a value that is too long");
+    if (value.length > LARGE_VALUE_BYTES_MAX) refuse(put, "has a value that is too long");
     if (!put.isCollection) return;
     const hasHeader = value[0]! > 0 && value[0]! < KEY_TYPES.length && value.length > headerBytesOf(value);
     if (!hasHeader || this.#isFutureId(usageOf(value).id)) refuse(put, "has an invalid collection");
-    const refusal = refusalOfType(typeOf(put), this.#features);
-    if (refusal !== undefined) throw new DataError("BAD_REQUEST", refusal);
   }
 
   /** Whether this group or the coordinator could give the id to a new collection. */
@@ -120,7 +105,7 @@ export class RestoredMutations {
       refuse(mutation, "names an invalid page");
     switch (mutation.kind) {
       case "putPage":
-        return mutation.value.length > this.#valueBytesMax + PAGE_MARGIN_BYTES
+        return mutation.value.length > LARGE_VALUE_BYTES_MAX + PAGE_MARGIN_BYTES
           ? refuse(mutation, "has a page that is too long")
           : mutation;
       case "editPage":

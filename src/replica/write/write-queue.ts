@@ -488,7 +488,7 @@ export class WriteQueue {
     for (const write of this.#parked.takeOlder(startedBeforeMs))
       this.#reply([write], this.#deps.executor!.lackingRoomFor(write.request) ? NO_ROOM : ON_DISK);
     // A call that is executed just before its timeout would have an unknown outcome.
-    if (this.#queue.length > 0 && this.#deps.executor!.hasBacklog) this.#returnLate(lockTimeouts.halfMs);
+    if (this.#queue.length > 0) this.#returnLate(lockTimeouts.halfMs);
     let count = 0;
     while (count < this.#queue.length && this.#queue[count]!.startedMs < startedBeforeMs) count++;
     if (count > 0) this.#refuse(count, this.#deps.pacer?.isHolding ? HELD_TOO_LONG : NOT_EXECUTED);
@@ -502,7 +502,7 @@ export class WriteQueue {
    */
   #renewWritesWithoutRoom(startedBeforeMs: number): void {
     const limited = this.#eviction?.takeProgress();
-    if (limited === undefined || !this.#deps.sizeLimits!.settings.features.isActive("returnedWrites")) return;
+    if (limited === undefined) return;
     const nowMs = this.#deps.clock.nowMs();
     const writes = this.#parked.takeOlder(
       startedBeforeMs,
