@@ -1,6 +1,5 @@
 /** The requests of `flotilla backup`. */
 
-import { errorResponse } from "../errors.ts";
 import type { NodeId, ShardId } from "../ids.ts";
 import { BOOL, KEY, KEYSPACE, NODE, orNil, SHARD, UINT } from "./body-items.ts";
 import { adminRequest, arrayBody, type Body, type RequestOf } from "./declare-request.ts";
@@ -8,25 +7,6 @@ import { adminRequest, arrayBody, type Body, type RequestOf } from "./declare-re
 export const BACKUP_LEASE_MS = 60_000;
 /** The most parts of a snapshot that a client may have requested and not received. */
 export const BACKUP_WINDOW = 8;
-
-/**
- * The response to a request for a snapshot or for all changes without `knowsBatches`, once the group has had
- * a strict batch (see the log command `commit`). Nodes of version 0.3.0 cannot decode that field, so a newer
- * program sends it only after this error.
- */
-export const OLD_BACKUP_PROGRAM = errorResponse(
-  "CROSS_SHARD",
-  "the cluster has transactions across Raft groups, of which this program could save only a part; take backups with version 0.4.0 or later",
-);
-
-/**
- * The response to a request for all changes without `knowsLargeRecords`, at a log entry that no cluster below
- * feature level 8 can have. Earlier programs would write an archive that they cannot read.
- */
-export const LARGE_RECORD = errorResponse(
-  "TOO_LARGE",
-  "a write of the cluster is too large for this program to archive; take backups with version 0.8.0 or later",
-);
 
 /**
  * Makes the leader of the group that begins at `shard` take a snapshot. The response is a CBOR map with the
@@ -39,16 +19,16 @@ export interface OpenBackup {
   /** A random number that names the snapshot. The same request, sent again, opens no second one. */
   readonly stream: number;
   readonly forwarded: boolean;
-  readonly knowsBatches?: true;
 }
 const OPEN_BACKUP_BODY: Body<OpenBackup> = {
   byteFields: {},
-  encode(writer, { shard, stream, forwarded, knowsBatches }) {
-    writer.arrayHeader(knowsBatches ? 4 : 3);
+  encode(writer, { shard, stream, forwarded }) {
+    writer.arrayHeader(4);
     writer.uint(shard);
     writer.uint(stream);
     writer.bool(forwarded);
-    if (knowsBatches) writer.bool(true);
+    // Nodes of 0.9.0 may refuse the request without this item.
+    writer.bool(true);
   },
   decode(reader) {
     const items = reader.arrayHeader();
@@ -59,13 +39,14 @@ const OPEN_BACKUP_BODY: Body<OpenBackup> = {
       stream: reader.uint(),
       forwarded: reader.bool(),
     } as const;
-    return items === 4 && reader.bool() ? { ...request, knowsBatches: true } : request;
+    // The backup program of 0.9.0 first tries without the fourth item.
+    if (items === 4) reader.bool();
+    return request;
   },
 };
 const openBackup = adminRequest({
   type: 80,
   feature: "backups",
-  featureFor: ({ knowsBatches }) => knowsBatches && "coordinator",
   needsShards: true,
   target: "backup",
   body: OPEN_BACKUP_BODY,

@@ -1,16 +1,11 @@
-/**
- * Encodes the Redis commands in `call` and `query` requests, and their results. `README.md` calls this
- * encoding the pipeline form. The older encoding of version 0.2.0 is in `single-step-codec.ts`.
- */
+/** Encodes the Redis commands in `call` and `query` requests, and their results. */
 
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";
 import { isNodeId, type NodeId, type ShardId, shardId } from "../ids.ts";
-import type { Call } from "./data-messages.ts";
 
 /** The name of a command, then its arguments. */
 type Arguments = readonly Uint8Array[];
-export type EncodedPipeline = Pick<Call, "commands" | "isTransaction" | "isPipeline">;
 
 /** A leader ends a pipeline when its replies reach this size, unless `Pipeline.replyBytes` asks for more. */
 export const PIPELINE_REPLY_BYTES = 256 * 1024;
@@ -33,28 +28,23 @@ export interface Pipeline {
   readonly ticket?: Ticket | undefined;
   /**
    * Set if the first step is a read whose reply may come in parts. 0 requests the first part. Further steps
-   * need feature level 7, and are not executed if the read pauses.
+   * are not executed if the read pauses.
    */
   readonly cursor?: number | undefined;
   /** Asks the leader to report which keys the scripts have read and written. CLIENT TRACKING needs them. */
   readonly wantsScriptKeys?: boolean | undefined;
   /**
-   * Versions 0.5.0 and 0.6.0 set this if they send a query again that has already run, so that statistics and
-   * MONITOR count it only once.
-   */
-  readonly isRepeat?: boolean | undefined;
-  /**
    * The step at index `i` derives its random choices from `seed + i`. A step that is sent again keeps that
-   * number, and so repeats its choices. Needs feature level 6.
+   * number, and so repeats its choices.
    */
   readonly seed?: number | undefined;
   /**
    * How long ago the first step reached the client's node. If this is set, the steps leave new elements to
    * the clients that were blocked by then. A step that the leader has undone always has it, and then keeps
-   * its place behind a large step. Needs `seed`, and feature level 8.
+   * its place behind a large step. Needs `seed`.
    */
   readonly ageMs?: number | undefined;
-  /** The size of the replies at which a leader on another node ends this query. Needs feature level 8. */
+  /** The size of the replies at which a leader on another node ends this query. */
   readonly replyBytes?: number | undefined;
 }
 
@@ -66,7 +56,7 @@ export interface Ticket {
    * The client's place in the queue of blocked clients, as assigned by the leader; 0 at the first attempt.
    */
   readonly order: number;
-  /** Set if a pop must store a receipt with this id. Needs feature level 6. */
+  /** Set if a pop must store a receipt with this id. */
   readonly receipt?: string | undefined;
 }
 
@@ -116,16 +106,15 @@ export interface CallResult {
    * Pub/Sub messages that the steps have published. The client's node delivers them when it gets this result,
    * so subscribers hear of a write only after it is committed.
    */
-  readonly messages: readonly PublishedMessage[];
+  readonly messages: readonly MessageOfStep[];
   readonly blocked?: Blocked | undefined;
   readonly part?: Part | undefined;
-  /** The leader has undone the first step, which may run long only after this time. Needs feature level 8. */
+  /** The leader has undone the first step, which may run long only after this time. */
   readonly restMs?: number | undefined;
   /** One item for each reply. Present only if the pipeline has set `wantsScriptKeys`. */
   readonly scriptKeys?: readonly ScriptKeys[] | undefined;
   /**
-   * Identifies the call's write. Set only if the pipeline has `wantsScriptKeys` and has changed keys. A
-   * leader of version 0.3.0 never sets it.
+   * Identifies the call's write. Set only if the pipeline has `wantsScriptKeys` and has changed keys.
    */
   readonly record?: WrittenRecord | undefined;
 }
@@ -151,8 +140,11 @@ export interface PublishedMessage {
   readonly topic: Channels;
   readonly channel: Uint8Array;
   readonly content: Uint8Array;
-  /** The index of the step that has published the message. A leader before version 0.7.0 omits it. */
-  readonly step?: number | undefined;
+}
+
+export interface MessageOfStep extends PublishedMessage {
+  /** The index of the step that has published the message. */
+  readonly step: number;
 }
 
 const PUBLISH = { channels: utf8("publish"), shardChannels: utf8("spublish") } as const;
@@ -177,19 +169,8 @@ function headerBytes(length: number): number {
 /** Encodes a pipeline, with `scratch` as the work buffer. `scratch` must be empty, and is left empty. */
 export function encodePipeline(
   scratch: ByteWriter,
-  {
-    database,
-    scripts,
-    steps,
-    ticket,
-    cursor,
-    wantsScriptKeys = false,
-    isRepeat,
-    seed,
-    ageMs,
-    replyBytes,
-  }: Pipeline,
-): EncodedPipeline {
+  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false, seed, ageMs, replyBytes }: Pipeline,
+): { readonly commands: Uint8Array } {
   scratch.text(database ?? "");
   if (ticket === undefined) scratch.nil();
   else {
@@ -201,7 +182,6 @@ export function encodePipeline(
   }
   if (cursor === undefined) scratch.nil();
   else scratch.uint(cursor);
-  if (isRepeat) scratch.nil();
   // The age is recognized by its place after the seed.
   if (seed !== undefined || ageMs !== undefined) scratch.uint(seed ?? 0);
   if (ageMs !== undefined) scratch.uint(ageMs);
@@ -222,8 +202,7 @@ export function encodePipeline(
       for (const args of step.commands) writeList(scratch, args);
     } else writeList(scratch, step);
   }
-  const commands = scratch.take();
-  return { commands, isTransaction: false, isPipeline: true };
+  return { commands: scratch.take() };
 }
 
 /** Long arguments are views of `commands`. Throws `ProtocolError` (BAD_REQUEST). */
@@ -232,7 +211,6 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
   const database = reader.text() || undefined;
   const ticket = reader.takeNil() ? undefined : readTicket(reader);
   const cursor = reader.takeNil() ? undefined : reader.uint();
-  const isRepeat = reader.takeNil() || undefined;
   const seed = reader.isUint() ? reader.uint() : undefined;
   const ageMs = reader.isUint() ? reader.uint() : undefined;
   const wantsScriptKeys = reader.bool() || undefined;
@@ -245,7 +223,7 @@ export function decodePipeline(commands: Uint8Array): Pipeline {
   }
   if (steps.length === 0 && (ticket !== undefined || cursor !== undefined))
     reader.refuse("a ticket or cursor without a step");
-  return { database, scripts, steps, ticket, cursor, wantsScriptKeys, isRepeat, seed, ageMs, replyBytes };
+  return { database, scripts, steps, ticket, cursor, wantsScriptKeys, seed, ageMs, replyBytes };
 }
 
 export function encodeResult(
@@ -275,7 +253,6 @@ export function encodeResult(
       writeList(writer, written);
     }
     if (record === undefined) return;
-    // These items come last so that version 0.3.0, which does not know them, can ignore them.
     writer.uint(record.revision);
     writer.arrayHeader(record.shards.length);
     for (const shard of record.shards) writer.uint(shard);
@@ -322,11 +299,11 @@ function readTicket(reader: CborReader): Ticket {
   };
 }
 
-export function watchList({ watched }: MultiBlock): Uint8Array[] {
+function watchList({ watched }: MultiBlock): Uint8Array[] {
   return watched.flatMap(({ key, token }) => [key, token]);
 }
 
-export function watchedIn(list: readonly Uint8Array[]): MultiBlock["watched"] {
+function watchedIn(list: readonly Uint8Array[]): MultiBlock["watched"] {
   const watched = [];
   for (let i = 1; i < list.length; i += 2) watched.push({ key: list[i - 1]!, token: list[i]! });
   return watched;
@@ -337,23 +314,22 @@ function readScript(reader: CborReader): Pipeline["scripts"][number] {
   return { sha: reader.text(), text: reader.bytesOrNil() };
 }
 
-export function writeMessage(writer: ByteWriter, { topic, channel, content, step }: PublishedMessage): void {
-  // Earlier versions ignore a fourth item, provided that it is a byte string.
-  writeList(writer, [PUBLISH[topic], channel, content, ...(step === undefined ? [] : [utf8(`${step}`)])]);
+function writeMessage(writer: ByteWriter, { topic, channel, content, step }: MessageOfStep): void {
+  writeList(writer, [PUBLISH[topic], channel, content, utf8(`${step}`)]);
 }
 
-export function readMessage(reader: CborReader): PublishedMessage {
+function readMessage(reader: CborReader): MessageOfStep {
   const [name, channel, content, step] = readList(reader);
   const topic = name!.length === PUBLISH.channels.length ? "channels" : "shardChannels";
-  return { topic, channel: channel!, content: content!, step: step && Number(fromUtf8(step)) };
+  return { topic, channel: channel!, content: content!, step: Number(fromUtf8(step!)) };
 }
 
-export function readCommand(reader: CborReader): Arguments {
+function readCommand(reader: CborReader): Arguments {
   const args = readList(reader);
   return args.length > 0 ? args : reader.refuse("a command without a name");
 }
 
-export function writeList(writer: ByteWriter, items: readonly Uint8Array[]): void {
+function writeList(writer: ByteWriter, items: readonly Uint8Array[]): void {
   writer.arrayHeader(items.length);
   for (const item of items) writer.bytes(item);
 }

@@ -168,10 +168,8 @@ export interface Call extends InKeyspace {
   readonly key: Uint8Array;
   /** Encoded by `call-codec.ts`. */
   readonly commands: Uint8Array;
-  /** In the single-step form: whether the commands are a MULTI block. */
-  readonly isTransaction: boolean;
-  /** The commands and the result have the pipeline form. */
-  readonly isPipeline?: true | undefined;
+  readonly isTransaction?: false;
+  readonly isPipeline?: true;
   /** The version of Redis' protocol in which to answer. */
   readonly protocolVersion: 2 | 3;
 }
@@ -262,8 +260,7 @@ export interface Query extends InKeyspace {
   readonly kind: "query";
   readonly key: Uint8Array;
   readonly commands: Uint8Array;
-  readonly isTransaction: boolean;
-  readonly isPipeline?: true | undefined;
+  readonly isTransaction?: false;
   readonly protocolVersion: 2 | 3;
   readonly consistency: Consistency;
 }

@@ -29,7 +29,7 @@ import type { RequestKind } from "./request-kind.ts";
 
 const FEED_READ = { access: "read", retry: "always", needsShards: true, feature: "changeFeed" } as const;
 const FLUSH = KEY_CHANGE_KINDS.length;
-/** Stands for the filters of a request with `knowsLargeRecords`. */
+/** Stands for the filters of a request for all records. Given null instead, nodes of 0.9.0 may refuse it. */
 const ALL_RECORDS = 0;
 
 export const FEED_REQUESTS = {
@@ -57,8 +57,6 @@ export const FEED_REQUESTS = {
   changes: {
     type: 91,
     ...FEED_READ,
-    featureFor: ({ knowsBatches, knowsLargeRecords }) =>
-      knowsLargeRecords ? "largeValues" : knowsBatches && "coordinator",
     target: "feed",
     byteFields: {},
     encode(writer, request) {
@@ -66,9 +64,7 @@ export const FEED_REQUESTS = {
       beginKeyBody(writer, 8, request);
       writer.text(request.history);
       encodePosition(writer, request.from);
-      if (request.knowsLargeRecords) writer.uint(ALL_RECORDS);
-      else if (request.knowsBatches) writer.bool(true);
-      else if (filters === undefined) writer.nil();
+      if (filters === undefined) writer.uint(ALL_RECORDS);
       else {
         validateFilterCount(filters.length);
         writer.arrayHeader(2 * filters.length);
@@ -82,17 +78,11 @@ export const FEED_REQUESTS = {
       const more = expectKeyBody(reader, 8);
       const history = reader.text();
       const from = decodePosition(reader);
-      const knowsLargeRecords = reader.isUint();
-      if (knowsLargeRecords && reader.uint() !== ALL_RECORDS)
-        reader.refuse("an unknown selection of records");
-      const knowsBatches = knowsLargeRecords || reader.takeTrue();
-      const filters = knowsBatches || reader.takeNil() ? undefined : decodeFilters(reader);
+      const filters = decodeFilters(reader);
       const waitMs = reader.uint();
       const isFallback = reader.bool();
       const keyspace = decodeKeyspace(reader, more);
-      const request = { kind: "changes", history, from, filters, waitMs, isFallback, keyspace } as const;
-      if (knowsLargeRecords) return { ...request, knowsBatches: true, knowsLargeRecords };
-      return knowsBatches ? { ...request, knowsBatches } : request;
+      return { kind: "changes", history, from, filters, waitMs, isFallback, keyspace };
     },
     describe: ({ from }) => `watch of ${formatRange(from.shards)}`,
   } satisfies RequestKind<Changes>,
@@ -172,7 +162,11 @@ function decodeFilter(reader: CborReader): KeyFilter {
   return { key: decodeKey(reader), isPrefix: reader.bool() };
 }
 
-function decodeFilters(reader: CborReader): readonly KeyFilter[] {
+function decodeFilters(reader: CborReader): readonly KeyFilter[] | undefined {
+  if (reader.isUint())
+    return reader.uint() === ALL_RECORDS ? undefined : reader.refuse("an unknown selection of records");
+  // The backup program of 0.9.0 may ask for all records with null or `true`.
+  if (reader.takeNil() || reader.takeTrue()) return undefined;
   const count = reader.arrayHeader() / 2;
   validateFilterCount(count);
   return Array.from({ length: count }, () => decodeFilter(reader));

@@ -42,10 +42,6 @@ export interface Changes extends InKeyspace {
   readonly from: FeedPosition;
   /** `undefined`: the mutations of all keyspaces instead of events, for a backup. */
   readonly filters: readonly KeyFilter[] | undefined;
-  /** Only without filters. See `OLD_BACKUP_PROGRAM`. */
-  readonly knowsBatches?: true;
-  /** Only with `knowsBatches`. See `LARGE_RECORD`. */
-  readonly knowsLargeRecords?: true;
   readonly waitMs: number;
   /** Any replica may respond. A leader that has compacted the position sends this to the others. */
   readonly isFallback: boolean;

@@ -25,7 +25,7 @@ export function pipelineOf(request: LocalCall): Pipeline {
 /** The ticket of a blocking command. A malformed call has none, and gets its error when it is executed. */
 export function ticketOf(request: LocalCall): Ticket | undefined {
   try {
-    return request.isPipeline ? pipelineOf(request).ticket : undefined;
+    return pipelineOf(request).ticket;
   } catch {
     return undefined;
   }

@@ -82,10 +82,10 @@ export const FOUND = unionOf("the result", {
   room: { bytes: UINT },
   /**
    * Takes the place of `room` if the group is full, but steps that free more elsewhere may still add `bytes`
-   * to it. It needs the feature `overdrafts`.
+   * to it.
    */
   overdraft: { bytes: UINT },
-  /** Like `head`, for a JSON document. It needs the feature `documentHeads`. */
+  /** Like `head`, for a JSON document. */
   documentHead: { expiresAt: UINT, revision: UINT, unchanged: UNCHANGED },
 });
 export type Room = Extract<Found, { kind: "room" | "overdraft" }>;
@@ -159,7 +159,7 @@ const finishBatch = adminRequest({
     shards: SHARD_LIST,
     /** The log time of the commit; 0: the batch was aborted. */
     commitMs: UINT,
-    /** See the log command `commit`. */
+    /** Unused. Send `true`. */
     isStrict: BOOL,
     /** See `encodeMutations`. */
     mutations: BYTES,

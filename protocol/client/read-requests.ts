@@ -187,8 +187,7 @@ export const READ_REQUESTS = {
   query: {
     type: 43,
     ...KEY_READ,
-    feature: "calls",
-    featureFor: ({ isPipeline }) => (isPipeline ? "effects" : undefined),
+    feature: "effects",
     byteFields: { key: true, commands: true },
     encode(writer, request) {
       beginKeyBody(writer, 5, request);
@@ -198,19 +197,10 @@ export const READ_REQUESTS = {
     },
     decode(reader) {
       const more = expectKeyBody(reader, 5);
-      const { key, commands, isTransaction, isPipeline, protocolVersion } = decodeCommands(reader);
+      const { key, commands, protocolVersion } = decodeCommands(reader);
       const consistency = decodeConsistency(reader);
       const keyspace = decodeKeyspace(reader, more);
-      return {
-        kind: "query",
-        key,
-        commands,
-        isTransaction,
-        isPipeline,
-        protocolVersion,
-        consistency,
-        keyspace,
-      };
+      return { kind: "query", key, commands, protocolVersion, consistency, keyspace };
     },
   },
   openSnapshot: {

@@ -135,23 +135,20 @@ export function encodeCommands(writer: ByteWriter, request: Call | Query): void 
   encodeKey(writer, request.key);
   const commands = encodedCommandsOf(request);
   writer.bytes(commands);
-  if (request.isPipeline) writer.nil();
-  else writer.bool(request.isTransaction);
+  // The format reserves this item.
+  writer.nil();
   writer.uint(request.protocolVersion);
 }
 
-export function decodeCommands(
-  reader: CborReader,
-): Pick<Call, "key" | "commands" | "isTransaction" | "isPipeline" | "protocolVersion"> {
+export function decodeCommands(reader: CborReader): Pick<Call, "key" | "commands" | "protocolVersion"> {
   const key = decodeKey(reader);
   const commands = reader.bytes();
-  const isPipeline = reader.takeNil() || undefined;
-  const isTransaction = !isPipeline && reader.bool();
+  if (!reader.takeNil()) reader.refuse("an item other than null after the commands");
   const protocolVersion = reader.uint();
   if (protocolVersion !== 2 && protocolVersion !== 3) {
     return reader.refuse(`the version ${protocolVersion} of Redis' protocol`);
   }
-  return { key, commands, isTransaction, isPipeline, protocolVersion };
+  return { key, commands, protocolVersion };
 }
 
 export function encodeStamp(writer: ByteWriter, stamp: SessionStamp): void {

@@ -228,7 +228,6 @@ export const WRITE_REQUESTS = {
     type: 42,
     ...KEY_WRITE,
     feature: "calls",
-    featureFor: ({ isPipeline }) => (isPipeline ? "effects" : undefined),
     byteFields: { key: true, commands: true },
     encode(writer, request) {
       beginKeyBody(writer, 7, request);

@@ -149,11 +149,7 @@ export class Coordinator {
    * locks, because the request that releases the locks also registers the waiting client with each group.
    */
   #mayBeUnlocked(request: AtomicRequest): request is Query {
-    return (
-      request.kind === "query" &&
-      this.#deps.features.isActive("unlockedReads") &&
-      !(request.isPipeline && pipelineOf(request).ticket !== undefined)
-    );
+    return request.kind === "query" && pipelineOf(request).ticket === undefined;
   }
 
   #unlockedReads(replica: Replica): UnlockedReads {

@@ -85,8 +85,8 @@ export class Fetcher {
   }
 
   async #fetchFromGroup(needs: readonly Need[], progressMs: number, isRetry: boolean): Promise<void> {
-    const { host, features } = this.#deps;
-    const sent = features.isActive("keyHeads") ? needs.map((need) => this.#keys.orHead(need)) : needs;
+    const { host } = this.#deps;
+    const sent = needs.map((need) => this.#keys.orHead(need));
     for (const { shard } of sent) this.shards.add(shard);
     const id = this.#id;
     const body = { shard: sent[0]!.shard, needs: sent };

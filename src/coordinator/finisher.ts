@@ -166,7 +166,7 @@ export class Finisher {
       id: record.id,
       shards,
       commitMs: record.timeMs,
-      isStrict: record.isStrict,
+      isStrict: true,
       mutations: parts.get(name)!,
       waits: record.waits.filter(({ shard }) => listed.has(shard)),
     });

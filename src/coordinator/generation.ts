@@ -185,7 +185,7 @@ export class Generation {
       id,
       shards,
       mutations: encodeMutations(scratch, runs.mutations),
-      isStrict: runs.list.some(({ steps }) => steps.isStrict),
+      isStrict: true,
     } as const;
     // Remember the clients that block in this batch, for example in BLPOP. A generation that has ended must
     // not call `add`, which could discard the blocked clients of a batch that the next generation is

@@ -139,10 +139,7 @@ export class RequestQueue {
     }
     const bytes = bytesOfRequest(received);
     // A request may run several times, so decode it once.
-    const request =
-      "isPipeline" in received && received.isPipeline
-        ? { ...received, pipeline: pipelineOf(received) }
-        : received;
+    const request = "commands" in received ? { ...received, pipeline: pipelineOf(received) } : received;
     const needs = this.#needsOf(request);
     const refusal = hasSeveralSteps({ request }) ? undefined : this.#refusalOf(needs);
     const declared = refusal === undefined ? needs : [];
@@ -203,8 +200,7 @@ export class RequestQueue {
   /** Notes that a batch has executed the request. */
   executed({ request, notBeforeMs }: PendingRequest): void {
     this.#executedMs = this.#deps.env.clock.nowMs();
-    if (notBeforeMs > 0 && this.#deps.features.isActive("returnedWrites"))
-      this.#roomFoundMs.set(request.keyspace, this.#deps.env.clock.nowMs());
+    if (notBeforeMs > 0) this.#roomFoundMs.set(request.keyspace, this.#deps.env.clock.nowMs());
   }
 
   /** Returns a request that was not executed, and lets the others go first. */
@@ -288,10 +284,9 @@ export class RequestQueue {
       // The node of a call or query sends it again if others have been executed meanwhile.
       const isBusy =
         behind === undefined &&
-        "isPipeline" in pending.request &&
+        "commands" in pending.request &&
         waitsOnlyForTurn(pending) &&
-        this.#executedMs > pending.startedMs &&
-        this.#deps.features.isActive("backlog");
+        this.#executedMs > pending.startedMs;
       const waitMs =
         behind === undefined && !isEvicting && !isBusy ? PATIENCE * timings.waitMs : timings.waitMs;
       const behindMs = behind === undefined ? 0 : host.runningMs - behind.sinceMs;
@@ -371,9 +366,8 @@ export class RequestQueue {
   }
 
   #needsOf(request: AtomicRequest): KeyNeed[] {
-    const { host, features, shards } = this.#deps;
+    const { host, shards } = this.#deps;
     const { keyspace } = request;
-    const blindKind = features.isActive("keyHeads") ? "head" : "key";
     const count = shards();
     const needs: KeyNeed[] = [];
     for (const { key, token, isBlind } of this.#keysOf(request)) {
@@ -381,7 +375,7 @@ export class RequestQueue {
       if (key.length > KEY_BYTES_MAX) continue;
       const shard = shardOfSlot(slotOf(key), count);
       needs.push({
-        kind: isBlind ? blindKind : "key",
+        kind: isBlind ? "head" : "key",
         shard,
         keyspace,
         key,

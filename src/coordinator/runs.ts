@@ -55,24 +55,12 @@ export interface Run {
   readonly repeatsFrom: number;
   /** How much of the batch's capacity this run uses. The batch is full when the shares add up to 1. */
   readonly share: number;
-  readonly steps: Readonly<Steps>;
+  readonly steps: { readonly count: number; readonly end: number };
   /**
    * The latest time that the command TIME has returned in this batch so far. The next run starts from it, so
    * that TIME never goes back.
    */
   readonly latestWallMs: number;
-}
-
-interface Steps {
-  count: number;
-  /**
-   * Whether a script, a MULTI block or a command such as RENAME has written to several shards. The backup
-   * program of version 0.3.0 could save half of those writes, so groups must refuse that program afterwards.
-   * MSET and DEL do not count, because that version never made them atomic across shards.
-   */
-  isStrict: boolean;
-  /** The index in `Runs.mutations` at which the next step's mutations will begin. */
-  end: number;
 }
 
 /** An upper bound on the bytes that encoding adds to a mutation's key and value. */
@@ -215,8 +203,7 @@ export class Runs {
     const index = this.list.length;
     const repeatsFrom = this.#firstInDoubt?.index ?? index;
     const misses = new Misses(guessesMax, roomBytes);
-    const steps = { count: 0, isStrict: false, end: start };
-    const stepEnded = (isDivisible: boolean): void => this.#addStep(steps, isDivisible);
+    let steps = 0;
     const clock = this.#clockOf(pending);
     const trial = {
       random: seededRandom(seed),
@@ -231,7 +218,7 @@ export class Runs {
       undoLater: (undo: () => boolean) => {
         this.#firstInDoubt ??= { undo, index, misses };
       },
-      stepEnded,
+      stepEnded: (): void => void steps++,
     };
     this.#keys.misses = misses;
     transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, this.#limits);
@@ -271,7 +258,7 @@ export class Runs {
       start,
       repeatsFrom,
       share,
-      steps,
+      steps: { count: steps, end: this.mutations.length },
       latestWallMs: clock.latestMs,
     });
     return true;
@@ -313,13 +300,6 @@ export class Runs {
     return clock;
   }
 
-  #addStep(steps: Steps, isDivisible: boolean): void {
-    const own = this.mutations.slice(steps.end);
-    steps.count++;
-    steps.isStrict ||= !isDivisible && own.some(({ shard }) => shard !== own[0]!.shard);
-    steps.end += own.length;
-  }
-
   #execute({ request }: PendingRequest, trial: Trial): WriteResponse | undefined {
     const { host, runner } = this.#deps;
     const transaction = this.#transaction;
@@ -330,7 +310,7 @@ export class Runs {
     if (mayAddData(request)) transaction.expectRoom();
     const response = host.work.measure(() => executeWrite(transaction, request));
     transaction.reserve(0);
-    trial.stepEnded(false);
+    trial.stepEnded();
     return response.kind === "value" ? withoutBatchRevisions(response.value, transaction.revision) : response;
   }
 

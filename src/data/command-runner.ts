@@ -80,11 +80,8 @@ export interface Trial {
    * run even if its guesses were right.
    */
   undoLater(undo: () => boolean): void;
-  /**
-   * Called after each step that gets a reply. `isDivisible`: the step is a single command such as MSET, which
-   * may also be sent in parts.
-   */
-  stepEnded(isDivisible: boolean): void;
+  /** Called after each step that gets a reply. */
+  stepEnded(): void;
 }
 
 export interface WriteListener {

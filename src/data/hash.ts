@@ -131,7 +131,6 @@ export class Hash {
 
   /**
    * Sets the deadline of an existing field. `deadline` must be in the future, or 0 to remove the deadline.
-   * The cluster must have the feature `fieldExpiry`.
    */
   setDeadline(field: Uint8Array, deadline: number): void {
     if (deadline === 0) {

@@ -92,8 +92,7 @@ function run(transaction: Transaction, operation: KeyOperation): OperationResult
 }
 
 /**
- * Only a missing key has the revision 0, even before the group has applied its first record of feature level
- * 3.
+ * Only a missing key has the revision 0, even before the group has applied its first record of effects.
  */
 function revisionOf(entry: KeyEntry | undefined): number {
   return entry === undefined ? 0 : Math.max(1, entry.revision);

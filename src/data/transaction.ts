@@ -256,8 +256,6 @@ export interface PageStore {
  *
  * A step with keys in several shards would need the slower coordinator if a split separated those shards. So
  * in a cluster with one group, such a step turns off automatic splits (it pins the group).
- *
- * Below feature level 4 there is no coordinator, so a cluster with several groups refuses such a step.
  */
 export interface ShardScope {
   /** The shard to which the request was sent, and whose session it uses. */
@@ -333,8 +331,8 @@ export interface KeyEntry {
   /** The deadline in log time, or 0 for none. */
   readonly expiresAt: number;
   /**
-   * The revision of the key's last write. It is 0 below feature level 3, which introduced revisions. After an
-   * upgrade to that level, the keys from before the upgrade have revision 1.
+   * The revision of the key's last write. A string that was stored without a revision has the revision 1,
+   * or 0 until its group has applied a record of effects.
    */
   readonly revision: number;
   /** Whether the value is the metadata of a collection instead of a string. */

@@ -92,7 +92,7 @@ export class ForwardedReads {
    * which cannot be read again, and for which the peer has reserved memory.
    */
   #discard(request: ClientRequest, execute: Execute, response: ClientResponse): boolean {
-    if (request.kind !== "query" || !request.isPipeline || response.kind !== "value") return true;
+    if (request.kind !== "query" || response.kind !== "value") return true;
     const { part } = decodeResult(response.value!);
     if (part?.isFirst) this.#clock.endOfTurn(() => execute(releaseOf(request, part.cursor), IGNORED));
     return part?.isFirst ?? true;

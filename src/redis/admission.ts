@@ -1,13 +1,13 @@
 /** The checks that every command passes: on a connection, in MULTI, in a pipeline and in a script. */
 
-import type { FeatureName, Features } from "../../protocol/features.ts";
+import type { Features } from "../../protocol/features.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { remedyFor } from "../../protocol/step-limits.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import type { Permissions } from "../security/permissions.ts";
 import { type Arguments, hasArity } from "./arguments.ts";
 import { type Command, commandIn, keysIn } from "./command.ts";
-import { CommandError, wrongArity } from "./errors.ts";
+import { wrongArity } from "./errors.ts";
 import { findKeys } from "./key-specs.ts";
 import { mayBeLarge } from "./large-arguments.ts";
 
@@ -39,20 +39,8 @@ export function isAllowedInMulti(
   { row, isTransactional }: Command,
   args: Arguments,
   database: string,
-  features: Features,
 ): boolean {
-  const needed = [row.feature, featureOfOptions(row, args)];
-  if (!isTransactional || needed.some((name) => name !== undefined && !features.isActive(name))) return false;
-  return row.allowsMulti?.(args, database) ?? true;
-}
-
-function featureOfOptions({ featureFor }: Command["row"], args: Arguments): FeatureName | undefined {
-  try {
-    return featureFor?.(args);
-  } catch (error) {
-    if (error instanceof CommandError) return undefined;
-    throw error;
-  }
+  return isTransactional && (row.allowsMulti?.(args, database) ?? true);
 }
 
 export interface MissingPermission {

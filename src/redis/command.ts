@@ -5,7 +5,6 @@
  * `docs/internals/adding-a-feature.md` explains how to add one.
  */
 
-import type { FeatureName } from "../../protocol/features.ts";
 import type { Transaction } from "../data/transaction.ts";
 import type { KeyUse } from "../security/permissions.ts";
 import { type Arguments, hasArity, optionName } from "./arguments.ts";
@@ -119,16 +118,6 @@ export interface CommandRow {
   /** Inside a MULTI block, the command runs at once instead of being queued. */
   readonly runsInTransaction?: true;
   /**
-   * MULTI refuses the command until the cluster has this feature, because an older leader could not execute
-   * it.
-   */
-  readonly feature?: FeatureName;
-  /**
-   * Returns the feature that an option in `args` needs, for options that were added later than their command,
-   * such as DIFF of BITOP. If the function throws `CommandError`, no feature is required.
-   */
-  readonly featureFor?: (args: Arguments) => FeatureName | undefined;
-  /**
    * Whether MULTI can queue the command with these arguments; by default it can. `database` is the name of
    * the connection's keyspace.
    */
@@ -137,9 +126,10 @@ export interface CommandRow {
 
 /**
  * A second implementation of a command, for certain options such as IFEQ of SET. If `matches` accepts the
- * arguments, the variant's `execute` runs instead of the command's `translate`, and needs `feature`.
+ * arguments, the variant's `execute` runs instead of the command's `translate`.
  */
-export interface Variant extends Required<Pick<CommandRow, "execute" | "feature">> {
+export interface Variant {
+  readonly execute: Execute;
   readonly matches: (args: Arguments) => boolean;
 }
 

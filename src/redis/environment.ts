@@ -17,10 +17,7 @@ export interface Environment extends Scope, Blocking {
     readonly memory: MemoryAccount;
     info(sections: Arguments, database: string | undefined): string;
   };
-  /**
-   * The name of the transaction's keyspace, "0" for the default one. `undefined`: unknown below feature level
-   * 3.
-   */
+  /** The name of the transaction's keyspace, "0" for the default one. `undefined`: the sender omitted it. */
   readonly database: string | undefined;
   /** The reply of a command that scripts cannot call. */
   readonly output: RespWriter;

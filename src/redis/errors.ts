@@ -45,7 +45,7 @@ export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot
  * again.
  */
 export const LOADING = "LOADING Redis is loading the dataset in memory";
-export const OTHER_SHARD = `${CROSS_SLOT}; keys of several shards need feature level 4 and --redirect forward. Give them a common {hash tag}, or use a database from 1 to 15 (redis://host:port/1)`;
+export const OTHER_SHARD = `${CROSS_SLOT}; keys of several shards need --redirect forward. Give them a common {hash tag}, or use a database from 1 to 15 (redis://host:port/1)`;
 export const WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value";
 export const NO_SUCH_KEY = "ERR no such key";
 export const OVERFLOW = "ERR increment or decrement would overflow";

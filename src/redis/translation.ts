@@ -3,7 +3,6 @@
  * a pipeline or a script, the same requests execute on the transaction.
  */
 import type { Count, KeyPlace } from "../../protocol/client/count-messages.ts";
-import type { Features } from "../../protocol/features.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
@@ -54,7 +53,6 @@ export interface Scope {
     readonly clock: Pick<Clock, "wallMs">;
     readonly random: Random;
     readonly cursors: ScanCursors;
-    readonly features: Features;
   };
   /** The meter of the node that runs the translation. */
   readonly work: Work;
@@ -71,7 +69,7 @@ export interface Scope {
    * The listed shards, in ranges within one group each, if their leaders can count keys. A transaction has to
    * scan.
    */
-  countedRanges?(): readonly ShardRange[] | undefined;
+  listedRanges?(): readonly ShardRange[] | undefined;
   /** See `Transaction.randomPlace`. A connection asks the leaders with `count` instead. */
   randomPlace?(random: Random): KeyPlace | undefined;
   shardOf(key: Uint8Array): ShardId;

@@ -58,7 +58,6 @@ const append = (key: string, text: string, stamp = NO_SESSION): Call => ({
   stamp,
   key: utf8(key),
   commands: utf8(text),
-  isTransaction: false,
   protocolVersion: 2,
 });
 

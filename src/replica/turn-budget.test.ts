@@ -4,7 +4,7 @@ import { type Call, NO_SESSION, type Query } from "../../protocol/messages.ts";
 import { GROUPS, Hosts } from "../../test/support/replica/hosts.ts";
 import { utf8 } from "../lib/bytes.ts";
 
-const COMMANDS = { key: utf8("k"), commands: utf8(""), isTransaction: false, protocolVersion: 2 } as const;
+const COMMANDS = { key: utf8("k"), commands: utf8(""), protocolVersion: 2 } as const;
 const WRITE: Call = { kind: "call", stamp: NO_SESSION, ...COMMANDS };
 const READ: Query = { kind: "query", consistency: "stale", ...COMMANDS };
 const IGNORED = { reply: () => {} };

@@ -27,10 +27,6 @@ export interface CoordinatorRouterDependencies {
   readonly forwarders: Readonly<Record<"groups" | "coordinator" | "participants", Forwarder>>;
 }
 
-const NO_COORDINATOR = errorResponse(
-  "CROSS_SHARD",
-  "atomic operations across groups need feature level 4; upgrade all nodes of the cluster, or give the keys the same {hash tag}",
-);
 const NOT_SHARDED = errorResponse(
   "BAD_REQUEST",
   "the coordinator serves neither colocated nor leaderless keyspaces",
@@ -45,11 +41,6 @@ export class CoordinatorRouter {
 
   constructor(deps: CoordinatorRouterDependencies) {
     this.#deps = deps;
-  }
-
-  /** The error for a client's request to the coordinator, if the cluster has none. */
-  get refusal(): ClientResponse | undefined {
-    return this.#deps.features.isActive("coordinator") ? undefined : NO_COORDINATOR;
   }
 
   toCoordinator(request: AtomicRequest, sink: ReplySink, requestId: number, routing: Routing): void {
@@ -75,10 +66,7 @@ export class CoordinatorRouter {
   ): void {
     const { clock, forwarders, mode, shards } = this.#deps;
     const mayReroute =
-      routing === "forward" &&
-      request.stamp.session === 0 &&
-      this.refusal === undefined &&
-      this.#isSharded(request.keyspace);
+      routing === "forward" && request.stamp.session === 0 && this.#isSharded(request.keyspace);
     const items = !mayReroute ? [] : request.kind === "batch" ? request.entries : itemsOf(request);
     const used = items.map(({ key }) => shardOfSlot(slotOf(key), shards()));
     if (used.every((shard) => shard === home)) {

@@ -718,7 +718,7 @@ test.each([
   const { sent, answers, silent, forward, elect, wait } = setUp();
   const steps = [new Array<Uint8Array>(argumentCount).fill(utf8("k"))];
   const pipeline = { database: undefined, scripts: [], steps, bytes: 1 };
-  const step = { kind: "query", key: utf8("k"), commands: new Uint8Array(0), isPipeline: true, pipeline };
+  const step = { kind: "query", key: utf8("k"), commands: new Uint8Array(0), pipeline };
   elect("n2");
   forward(1, coordinated(step as unknown as Query));
   wait(attemptMs);

@@ -128,11 +128,8 @@ export class RaftMode implements Mode {
 
   needsSession(shard: ShardId, request: ShardRequest): boolean {
     if (!("stamp" in request) || request.stamp.session !== 0) return false;
-    const { self, host, features } = this.#deps;
-    if (leadsAlone(host.replicaOf(shard), self)) return false;
-    // Below feature level 3, a write that returns the key's old value must go without a session, because
-    // earlier versions reject that combination.
-    return !("answersOld" in request && request.answersOld) || features.isActive("effects");
+    const { self, host } = this.#deps;
+    return !leadsAlone(host.replicaOf(shard), self);
   }
 
   /** Marks a read, so that the leader can count this node toward the majority that confirms the read. */
@@ -141,8 +138,7 @@ export class RaftMode implements Mode {
     // The other node may return newer data than this node has, and later reads must not go back in time.
     const series = request.series;
     if (series !== undefined) series.group = undefined;
-    const { host, features } = this.#deps;
-    const own = features.isActive("readMarks") ? host.replicaOf(shard) : undefined;
+    const own = this.#deps.host.replicaOf(shard);
     if (own !== undefined) setMark(request, own.group, own.term);
   }
 

@@ -1,11 +1,9 @@
 import { expect, test } from "bun:test";
 import type { RequestHandler } from "../../protocol/client/request-handler.ts";
-import { featuresAt } from "../../protocol/features.ts";
 import { keyspaceId } from "../../protocol/ids.ts";
-import type { ClientRequest, Query } from "../../protocol/messages.ts";
+import type { ClientRequest } from "../../protocol/messages.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { utf8 } from "../lib/bytes.ts";
-import { requestOf } from "../server/redis/connection/local-call.ts";
 import { Router, type RouterDependencies } from "./router.ts";
 
 test("requests that another node passes on wait for a keyspace that is new here, and keep their order", () => {
@@ -45,24 +43,3 @@ test("requests that another node passes on wait for a keyspace that is new here,
   expect(executed).toEqual([1, 2, 3].map((requestId) => [requestId, "redirect"]));
   expect(refused).toEqual([]);
 });
-
-test.each([
-  [3, undefined],
-  [4, true],
-] as const)(
-  "at feature level %d, a query whose reply must fit into one response has isPipeline %p",
-  (level, isPipeline) => {
-    const sent: unknown[] = [];
-    const router = new Router({
-      shards: () => 1,
-      access: { authorize: () => undefined },
-      clock: new VirtualClock(),
-      features: featuresAt(() => level),
-      forwarder: { execute: (_shard: number, request: Query) => sent.push(request.isPipeline) },
-      scanLimits: { gathers: {}, shardScans: {} },
-    } as unknown as RouterDependencies);
-    const key = utf8("k");
-    router.execute(requestOf(key, [utf8("MGET"), key, key], "linearizable"), { reply() {} }, 1, "forward");
-    expect(sent).toEqual([isPipeline]);
-  },
-);

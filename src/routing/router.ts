@@ -1,11 +1,10 @@
 /**
  * The router finds the part that serves a request: the group of its key, all groups, this node itself, or the
- * cluster's administration. Requests of all protocols pass the router, which refuses those that the cluster's
- * feature level does not allow yet.
+ * cluster's administration. Requests of all protocols pass the router.
  *
  * For example, a Redis client of node n2 sends `HSET user:1 name Ada`, which arrives here as a `call`:
  *
- * 1. The router checks the feature level, the keyspace and the user, and hashes `user:1` to a slot and so to
+ * 1. The router checks the keyspace and the user, and hashes `user:1` to a slot and so to
  *    a shard.
  * 2. `Forwarder` asks the keyspace's `Mode` for the node that executes the shard's requests. For `RaftMode`
  *    that is the leader, n1.
@@ -22,14 +21,14 @@
 import type { AtomicRequest } from "../../protocol/client/coordinated.ts";
 import type { CompareShard, MaintainDisk } from "../../protocol/client/damage-requests.ts";
 import type { DirectQuery } from "../../protocol/client/direct-query.ts";
-import { type LocalCall, withoutPop } from "../../protocol/client/local-pipeline.ts";
+import { withoutPop } from "../../protocol/client/local-pipeline.ts";
 import type { Caller } from "../../protocol/client/request-context.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
-import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/client/request-kinds.ts";
+import { REQUEST_KINDS, type RequestTo } from "../../protocol/client/request-kinds.ts";
 import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
 import { longestValueOf, refusalOfSize } from "../../protocol/client/request-size.ts";
 import { errorResponse } from "../../protocol/errors.ts";
-import { type FeatureName, type Features, levelOf } from "../../protocol/features.ts";
+import type { Features } from "../../protocol/features.ts";
 import { type KeyspaceId, type ShardId, shardId } from "../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type {
@@ -69,7 +68,6 @@ import type { Forwarder } from "./forwarder.ts";
 import { GatherScan } from "./gather-scan.ts";
 import { NewKeyspaces } from "./new-keyspaces.ts";
 import { ScanLimiter, type ScanLimits } from "./scan-limiter.ts";
-import { needsSingleStep, sendSingleStep } from "./single-step-sender.ts";
 
 export interface RouterDependencies {
   /** Returns the number of shards, or 0 while this node has no cluster metadata that lists them. */
@@ -125,22 +123,6 @@ const SCAN_OF_ONE_SHARD = errorResponse(
   "a scan of a snapshot or of a leaderless keyspace cannot name a range of shards",
 );
 
-const notYet = (kind: ClientRequest["kind"], feature: FeatureName): ClientResponse =>
-  errorResponse(
-    "UNAVAILABLE",
-    `"${kind}" needs feature level ${levelOf(feature).level}, which not all nodes of the cluster support yet; status says which to upgrade`,
-  );
-
-/**
- * Whether the request makes a session store a key's old value. That happens if a write with a session returns
- * the old value, because a retry must get the same response. Replicas of earlier versions may be unable to
- * store such a response.
- */
-function remembersOldValue(request: ClientRequest): boolean {
-  const { kind } = request;
-  return (kind === "putWith" || kind === "expire") && request.answersOld && request.stamp.session !== 0;
-}
-
 export class Router implements RequestHandler {
   readonly #deps: RouterDependencies;
 
@@ -177,23 +159,9 @@ export class Router implements RequestHandler {
   }
 
   execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
-    if (request.kind === "scan" && request.withTypes && !this.#deps.features.isActive("collections")) {
-      // A cluster that does not support collections yet has only strings, and its older nodes may not know
-      // `withTypes`. So drop the option.
-      this.execute({ ...request, withTypes: undefined }, sink, requestId, routing);
-      return;
-    }
-    const feature = remembersOldValue(request) ? "effects" : featureOf(request);
-    const isSupported = feature === undefined || this.#deps.features.isActive(feature);
-    const needsCoordinator = request.isCoordinated && !this.#isBootstrapping(request);
-    const refusal =
-      this.#refusalOfSize(request) ?? (needsCoordinator ? this.#deps.coordinator.refusal : undefined);
+    const refusal = this.#refusalOfSize(request);
     if (refusal !== undefined) sink.reply(requestId, refusal);
-    else if (needsSingleStep(request as LocalCall, this.#deps.features))
-      sendSingleStep(this, request as LocalCall, sink, requestId, routing);
-    else if (isSupported || this.#isBootstrapping(request))
-      this.#admit(request, sink, requestId, routing, routing === "forward");
-    else sink.reply(requestId, notYet(request.kind, feature));
+    else this.#admit(request, sink, requestId, routing, routing === "forward");
   }
 
   answerAtOnce(request: Get | DirectQuery): ClientResponse | undefined {
@@ -205,9 +173,7 @@ export class Router implements RequestHandler {
 
   /**
    * Executes a request that another node has forwarded. The sender may have newer cluster metadata than this
-   * node, so the feature level is not checked here.
-   *
-   * For the same reason, a request for an unknown keyspace waits until the keyspace is known. Refusing the
+   * node, so a request for an unknown keyspace waits until the keyspace is known. Refusing the
    * request would let later requests overtake its retry.
    */
   executeForPeer(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
@@ -218,9 +184,7 @@ export class Router implements RequestHandler {
 
   /** The leader cannot know that a pop has waited in this node's socket, while its client may have left. */
   #toRelay(request: ClientRequest): ClientRequest {
-    const { stalls, features } = this.#deps;
-    const mayBeOld = request.kind === "call" && stalls.isCatchingUp;
-    return mayBeOld && features.isActive("emptyPipelines") ? withoutPop(request) : request;
+    return request.kind === "call" && this.#deps.stalls.isCatchingUp ? withoutPop(request) : request;
   }
 
   /**
@@ -383,12 +347,12 @@ export class Router implements RequestHandler {
       return;
     }
     const { keyspace, entries } = request;
-    const { coordinator, features } = this.#deps;
+    const { coordinator } = this.#deps;
     const home = this.#shardOf(first.key, keyspace);
     // Only the leader may reject a batch whose keys are in several groups. The batch could be a retry, and a
     // split could have separated its keys since the first attempt. A retry must get the response that the
     // leader has stored.
-    const leaderChecks = features.isActive("groups") && !this.#isLeaderless(keyspace);
+    const leaderChecks = !this.#isLeaderless(keyspace);
     if (leaderChecks || entries.every(({ key }) => this.#shardOf(key, keyspace) === home)) {
       coordinator.toGroupOrCoordinator(home, request, sink, requestId, routing);
     } else sink.reply(requestId, BATCH_ACROSS_SHARDS);

@@ -1,5 +1,4 @@
 /** What a command sample replies and leaves in its keys, on Flotilla and on a Redis server. */
-import { levelOf } from "../../protocol/features.ts";
 import { eventually } from "../support/eventually.ts";
 import type { RespClient, Word } from "../support/server/resp-client.ts";
 import { commandPaths } from "./command-paths.ts";
@@ -48,9 +47,12 @@ const IN_REDIS: Readonly<Record<string, readonly string[]>> = {
  */
 const INEXACT = /^(p?ttl|dump|memory|object) /;
 
+const NEWER_COMMANDS =
+  /^((bf|json)\..*|hp?(expire(at|time)?|ttl)|hpersist|h[gs]etex|hgetdel|delex|delifeq|digest|increx|msetex|xdelex|xackdel|xnack)$/;
+
 /** Whether Redis 7.2 lacks the command or an option of the sample. */
-export function isNewer({ command: { row }, text }: CommandSample): boolean {
-  return (row.feature !== undefined && levelOf(row.feature).level > 3) || / IF(EQ|NE) /.test(text);
+export function isNewer({ command: { name }, text }: CommandSample): boolean {
+  return NEWER_COMMANDS.test(name) || / IF(EQ|NE) /.test(text);
 }
 
 export const usedKeys = ({ keys, sample }: CommandCase): string[] => keys.slice(0, sample.keyUses.length);

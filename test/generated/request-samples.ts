@@ -57,7 +57,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     consistency,
     shard: undefined,
   } as const;
-  const call = { commands: value, isTransaction: false, protocolVersion: 2 } as const;
+  const call = { commands: value, protocolVersion: 2 } as const;
   const absent = { kind: "revision", key, revisions: [0] } as const;
   const get = { kind: "get", key } as const;
   const set = { kind: "put", key, value, ...expiry } as const;

@@ -3,10 +3,9 @@
  * whether it pins the group.
  */
 import { expect, test } from "bun:test";
-import { keyPerShard, LEVEL_3, split } from "../support/server/groups.ts";
+import { keyPerShard, split } from "../support/server/groups.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
-import { isNewer } from "./command-outcomes.ts";
 import { commandPaths } from "./command-paths.ts";
 import { COMMAND_SAMPLES } from "./command-samples.ts";
 import { contentsOf, createKey, type KeyType } from "./key-types.ts";
@@ -29,7 +28,6 @@ const CASES = COMMAND_SAMPLES.filter(
     name: `${sample.text} (${path})`,
     path,
     type: sample.type,
-    needsNewerLevel: path === "multi" && isNewer(sample),
     hasKeys: sample.keyUses.length > 0,
     pins: path !== "alone" || !WORKS_ACROSS_GROUPS.test(sample.command.name),
     commands: commandsFor(sample.args({ keys: [A, B], prefix: "k", channel: "c" })),
@@ -59,18 +57,6 @@ test.each([
     // The order of the shards decides these replies.
     if (/^(scan|randomkey) /.test(name)) expect(found.reply, name).toMatch(new RegExp(`${A}|${B}`));
     else expect(found, name).toEqual(expected);
-  }
-});
-
-test("below feature level 4, an atomic step fails even on shards of one of several groups", async () => {
-  using client = await RespClient.connect(
-    (await start({}, { shards: SHARDS, groups: 2, program: LEVEL_3 })).port,
-  );
-  for (const { name, commands, pins, type } of CASES.filter(({ needsNewerLevel }) => !needsNewerLevel)) {
-    const { reply, before, values } = await run(client, commands, type);
-    if (pins)
-      expect([reply, values], name).toEqual([expect.stringMatching(/^-CROSSSLOT .*hash tag/m), before]);
-    else expect(reply, name).not.toMatch(/^-/m);
   }
 });
 

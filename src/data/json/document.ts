@@ -7,7 +7,7 @@
  *     const [age] = select(parsePath(path), document.root, work);
  *     editDocument(transaction, key, document, [replacing(age.start, age.end, value)], "json.set");
  *
- * Only this file uses a transaction. Before a write, its caller must check the feature with `expectType`.
+ * Only this file uses a transaction.
  */
 import type { Splice } from "../../../protocol/log/mutations.ts";
 import { emptyHeader, encodeMetadata, STATE_OFFSET, typeOf } from "../collection-header.ts";

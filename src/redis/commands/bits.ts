@@ -79,7 +79,6 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     arity: -4,
     flags: ["write", "denyoom"],
     keys: [keyAt(2, "OW", "update"), keysFrom(3, 1, "RO", "access")],
-    featureFor: (args) => (/^(DIFF1?|ANDOR|ONE)$/.test(optionName(args[1]!)) ? "redis8" : undefined),
     summary: "Combines values bit by bit, stores the result in a key, and returns its length.",
     syntax: "(AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE) destkey:key key ...",
     execute: combine,

@@ -17,7 +17,6 @@ import { type Arguments, optionName, parseCount, parseDouble } from "../argument
 import type { Execute, Resumable } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError, wrongArity } from "../errors.ts";
-import { expectType } from "../expect-type.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import { type CollectionRow, collectionCommands } from "./collection-parts.ts";
@@ -53,8 +52,7 @@ const ROWS: readonly CollectionRow[] = [
       "A key may be named `NONSCALING` or `EXPANSION`. Redis 8.8 also takes such a key for the option.",
     ],
     syntax: "key error_rate:double capacity:integer [EXPANSION expansion:integer] [NONSCALING]",
-    execute: (transaction, args, reply, environment) => {
-      expectType(environment, "bloom");
+    execute: (transaction, args, reply) => {
       const settings = parseReserve(args);
       if (BloomFilter.open(transaction, args[1]!) !== undefined) throw new CommandError("ERR item exists");
       create(transaction, args[1]!, settings).save("bf.reserve");
@@ -183,11 +181,7 @@ const ROWS: readonly CollectionRow[] = [
   },
 ];
 
-export const BLOOM_COMMANDS = collectionCommands(
-  "bloom",
-  "bloom",
-  ROWS.map((row) => ({ ...row, feature: "bloomFilters" })),
-);
+export const BLOOM_COMMANDS = collectionCommands("bloom", "bloom", ROWS);
 
 function create(transaction: Transaction, key: Uint8Array, settings: FilterSettings): BloomFilter {
   const layout = newLayout(settings);
@@ -237,7 +231,6 @@ function addItems(
   { first, settings }: Insertion,
   environment: Environment,
 ): AddResult[] {
-  expectType(environment, "bloom");
   const key = args[1]!;
   const filter =
     settings === undefined
@@ -341,8 +334,7 @@ function scanDump(transaction: Transaction, args: Arguments, reply: Reply): void
   reply.bulk(chunk?.data ?? new Uint8Array(0));
 }
 
-function loadChunk(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): void {
-  expectType(environment, "bloom");
+function loadChunk(transaction: Transaction, args: Arguments, reply: Reply): void {
   const iterator = parseCount(args[2]!) ?? fail("ERR Second argument must be numeric");
   const data = args[3]!;
   let filter = BloomFilter.open(transaction, args[1]!);

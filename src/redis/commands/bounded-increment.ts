@@ -29,7 +29,6 @@ export const INCREX: CommandRow = {
   arity: -2,
   flags: ["write", "denyoom", "fast"],
   keys: [keyAt(1, "RW", "access", "update")],
-  feature: "redis8",
   summary: "Adds to the number in a key within bounds, and returns the new number and the applied increment.",
   syntax:
     "key [BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound] [UBOUND upperbound] " +

@@ -37,7 +37,6 @@ export function collectionCommands(
     ...row,
     ...(howToDivide !== undefined && { execute: advising(row.execute!, howToDivide) }),
     group,
-    feature: row.feature ?? "collections",
     categories: [
       category,
       ...(row.flags.includes("blocking") ? (["blocking"] as const) : []),

@@ -21,7 +21,6 @@ export const CONDITIONAL_DELETE_COMMANDS: readonly CommandRow[] = [
     keys: [keyAt(1, "RW", "delete", "variable_flags")],
     // The reply to a condition tells the client something about the value.
     keyUse: (args) => (args.length > 2 ? "both" : "write"),
-    feature: "redis74",
     summary: "Deletes a key if its value or digest meets a condition; returns 1 if it did.",
     differences: [CONDITION_READS],
     syntax: `key [${CONDITION_SYNTAX}]`,
@@ -29,14 +28,13 @@ export const CONDITIONAL_DELETE_COMMANDS: readonly CommandRow[] = [
       request: { kind: "delete", stamp: NO_SESSION, key: args[1]! },
       shape: SHAPE.flag,
     }),
-    variant: { matches: (args) => args.length > 2, feature: "redis74", execute: deleteIf },
+    variant: { matches: (args) => args.length > 2, execute: deleteIf },
   },
   {
     name: "delifeq",
     arity: 3,
     flags: ["write", "fast"],
     keys: [keyAt(1, "RW", "access", "delete")],
-    feature: "redis74",
     summary: "Deletes a key if it has the given value; returns 1 if it did.",
     differences: ["The command needs the permission to read the key."],
     syntax: "key value",
@@ -47,7 +45,6 @@ export const CONDITIONAL_DELETE_COMMANDS: readonly CommandRow[] = [
     arity: 2,
     flags: ["readonly", "fast"],
     keys: [keyAt(1, "RO", "access")],
-    feature: "redis74",
     summary: "Returns the XXH3 hash of a value, for the conditions IFDEQ and IFDNE.",
     syntax: "key",
     execute: (transaction, args, reply) => {

@@ -28,12 +28,12 @@ const OUT = internalCommand({
 const IN = internalCommand({
   ...RESTORE,
   arity: 6,
-  execute: (transaction, args, reply, environment) => {
+  execute: (transaction, args, reply) => {
     const key = args[1]!;
     const copies = integer(args[2]!) === 1 || transaction.get(key) === undefined;
     if (copies) {
       const payload = concatBytes(args.slice(4));
-      store(transaction, environment, {
+      store(transaction, {
         key,
         payload,
         expiry: "at",

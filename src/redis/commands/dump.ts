@@ -3,16 +3,13 @@ import type { EventName } from "../../data/events.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
 import type { CommandRow, Resumable } from "../command.ts";
-import type { Environment } from "../environment.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
-import { expectType } from "../expect-type.ts";
 import { keyAt } from "../key-specs.ts";
 import { decodePayload, encodePayload } from "../rdb/dump-payload.ts";
 import { buildValue, loadValue, type NewValue } from "../rdb/stored-value.ts";
 import type { RdbValue } from "../rdb/value.ts";
 import type { RdbVersion } from "../rdb/value-writer.ts";
 import type { Reply } from "../reply.ts";
-import { expectFieldExpiry } from "./field-expiry.ts";
 
 export const DUMP: CommandRow = {
   name: "dump",
@@ -66,7 +63,7 @@ export function* dump(
   else reply.bulk(yield* encodePayload(value, version));
 }
 
-function restore(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): void {
+function restore(transaction: Transaction, args: Arguments, reply: Reply): void {
   let replaces = false;
   let isAbsolute = false;
   let evictionOption: string | undefined;
@@ -90,7 +87,7 @@ function restore(transaction: Transaction, args: Arguments, reply: Reply, enviro
     throw new CommandError("BUSYKEY Target key name already exists.");
   const ttl = integer(args[2]!);
   if (ttl < 0) throw new CommandError("ERR Invalid TTL value, must be >= 0");
-  store(transaction, environment, {
+  store(transaction, {
     key,
     payload: args[3]!,
     expiry: isAbsolute ? "at" : "after",
@@ -115,15 +112,11 @@ interface Restoration {
  */
 export function store(
   transaction: Transaction,
-  environment: Environment,
   { key, payload, expiry, expiryMs, event }: Restoration,
 ): void {
   const { nowMs, wallMs } = transaction;
   const deadline = expiryMs === 0 ? 0 : deadlineOf(expiry, expiryMs, nowMs, wallMs);
-  const build = (found: RdbValue): NewValue | undefined => {
-    expectType(environment, found.type);
-    return buildValue(transaction, key, found, deadline, () => expectFieldExpiry(environment));
-  };
+  const build = (found: RdbValue): NewValue | undefined => buildValue(transaction, key, found, deadline);
   const value = decodePayload(payload, build, transaction.work, transaction.limits.bulkBytesMax);
   if (value !== undefined && !hasExpired(deadline, nowMs)) value.save(event);
   else if (transaction.get(key) !== undefined) transaction.delete(key, "del");

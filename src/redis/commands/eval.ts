@@ -55,7 +55,6 @@ function fcallCommand(name: string, summary: string): CommandRow {
   const isRead = name.endsWith("_ro");
   return {
     ...scriptRow(name, "function", summary),
-    feature: "functions",
     execute: (_transaction, args, _reply, environment) => {
       const script = environment.findScript(args.at(-1)!);
       if (script === undefined) throw new CommandError(NO_FUNCTION);

@@ -1,13 +1,10 @@
 /** The commands on the deadlines of hash fields. */
 import { deadlineAllows, deadlineOf, deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
-import { NEEDS_FIELD_EXPIRY } from "../../data/errors.ts";
 import type { EventName } from "../../data/events.ts";
 import { createHash, type Hash, openHash, validateExpiringField } from "../../data/hash.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Arguments } from "../arguments.ts";
 import type { Execute, Resumable } from "../command.ts";
-import type { Environment } from "../environment.ts";
-import { CommandError } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import { type Reply, writeValue } from "../reply.ts";
 import { type CollectionRow, collectionCommands } from "./collection-parts.ts";
@@ -72,7 +69,6 @@ const ROWS: readonly CollectionRow[] = [
     arity: -6,
     flags: ["write", "denyoom", "fast"],
     keys: UPDATE,
-    featureFor: (args) => parseFieldOptions(args, "hsetex", 0).keyCondition && "redis8",
     summary: "Sets fields of a hash with their expiry time. Returns 0 if a condition prevents that.",
     syntax: `key [NX | XX] [FNX | FXX] [${TIMES} | KEEPTTL] FIELDS numfields:integer (field value) ...`,
     execute: setAndExpire,
@@ -91,22 +87,13 @@ const ROWS: readonly CollectionRow[] = [
   },
 ];
 
-export const FIELD_EXPIRY_COMMANDS = collectionCommands(
-  "hash",
-  "hash",
-  ROWS.map((row) => ({ ...row, feature: "fieldExpiry" })),
-);
-
-/** Throws `CommandError` while a replica may run a version that would misread a hash with deadlines. */
-export function expectFieldExpiry({ node }: Environment): void {
-  if (!node.features.isActive("fieldExpiry")) throw new CommandError(`ERR ${NEEDS_FIELD_EXPIRY}`);
-}
+export const FIELD_EXPIRY_COMMANDS = collectionCommands("hash", "hash", ROWS);
 
 function expiring(name: string, unit: Unit, time: string, summary: string): CollectionRow {
-  const execute: Execute = (transaction, args, reply, environment) => {
+  const execute: Execute = (transaction, args, reply) => {
     const hash = openHash(transaction, args[1]!);
     const { time, condition, fields } = parseExpire(args, unit, transaction.wallMs);
-    const deadline = newDeadline(transaction, time, fields, environment)!;
+    const deadline = newDeadline(transaction, time, fields)!;
     const isOver = hasExpired(deadline, transaction.nowMs);
     let isChanged = false;
     reply.arrayHeader(fields.length);
@@ -172,15 +159,10 @@ function persist(transaction: Transaction, args: Arguments, reply: Reply): void 
   if (isChanged) hash!.save("hpersist");
 }
 
-function getAndExpire(
-  transaction: Transaction,
-  args: Arguments,
-  reply: Reply,
-  environment: Environment,
-): Resumable {
+function getAndExpire(transaction: Transaction, args: Arguments, reply: Reply): Resumable {
   const hash = openHash(transaction, args[1]!);
   const { change, items } = parseFieldOptions(args, "hgetex", transaction.wallMs);
-  return getAndChange(transaction, hash, items, newDeadline(transaction, change, items, environment), reply);
+  return getAndChange(transaction, hash, items, newDeadline(transaction, change, items), reply);
 }
 
 /** `deadline`: as for `changeDeadline`; `undefined` changes nothing. */
@@ -202,16 +184,11 @@ function* getAndChange(
   if (isChanged) hash!.save(eventOf(transaction, deadline!));
 }
 
-function setAndExpire(
-  transaction: Transaction,
-  args: Arguments,
-  reply: Reply,
-  environment: Environment,
-): void {
+function setAndExpire(transaction: Transaction, args: Arguments, reply: Reply): void {
   const key = args[1]!;
   const { change, condition, keyCondition, items } = parseFieldOptions(args, "hsetex", transaction.wallMs);
   const fields = items.filter((_, index) => index % 2 === 0);
-  const deadline = newDeadline(transaction, change, fields, environment);
+  const deadline = newDeadline(transaction, change, fields);
   const existing = openHash(transaction, key);
   const hash = existing ?? createHash(transaction, key);
   if (
@@ -237,14 +214,10 @@ function newDeadline(
   { nowMs, wallMs }: Transaction,
   change: ExpiryChange | undefined,
   fields: Arguments,
-  environment: Environment,
 ): number | undefined {
   if (change === undefined || change.expiry === "keep") return undefined;
   const deadline = deadlineOf(change.expiry, change.expiryMs, nowMs, wallMs);
-  if (deadline > nowMs) {
-    expectFieldExpiry(environment);
-    for (const field of fields) validateExpiringField(field);
-  }
+  if (deadline > nowMs) for (const field of fields) validateExpiringField(field);
   return deadline;
 }
 

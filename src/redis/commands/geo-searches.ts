@@ -49,7 +49,7 @@ export const GEO_SEARCH_COMMANDS = collectionCommands("geo", "geo", [
     summary: "Returns the members within a circle, a box or a polygon.",
     differences: [POLYGON_LIMIT],
     syntax: `key ${AREA} ${SELECTION} ${DETAILS}`,
-    ...searchByOptions(false),
+    execute: search({ center: "option", mayStore: false }),
   },
   {
     name: "geosearchstore",
@@ -60,7 +60,7 @@ export const GEO_SEARCH_COMMANDS = collectionCommands("geo", "geo", [
     summary: "Stores the members within a circle, a box or a polygon, and returns their number.",
     differences: [POLYGON_LIMIT],
     syntax: `destination:key source:key ${AREA} ${SELECTION} [STOREDIST]`,
-    ...searchByOptions(true),
+    execute: search({ center: "option", mayStore: true }),
   },
   ...radiusCommands("georadius", "position", "longitude:double latitude:double"),
   ...radiusCommands("georadiusbymember", "member", "member"),
@@ -95,15 +95,6 @@ function radiusCommands(name: string, center: GeoForm["center"], centerSyntax: s
       execute: search({ center, mayStore: false }),
     },
   ];
-}
-
-function searchByOptions(mayStore: boolean): Pick<CollectionRow, "execute" | "featureFor"> {
-  const form: GeoForm = { center: "option", mayStore };
-  return {
-    featureFor: (args) =>
-      parseGeoQuery(args, form, undefined).shape?.kind === "polygon" ? "redis8" : undefined,
-    execute: search(form),
-  };
 }
 
 function search(form: GeoForm): Execute {

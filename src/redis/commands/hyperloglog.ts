@@ -10,7 +10,7 @@ import type { CommandRow, Execute } from "../command.ts";
 import { CommandError } from "../errors.ts";
 import { keyAt, keysFrom } from "../key-specs.ts";
 
-const COMMON = { arity: -2, feature: "effects" } as const;
+const COMMON = { arity: -2 } as const;
 
 export const HYPERLOGLOG_COMMANDS: readonly CommandRow[] = [
   {

@@ -28,7 +28,6 @@ export const IMPORT_MARK: CommandRow = {
   flags: ["write", "admin", "noscript"],
   keys: [keyAt(1, "RW", "access", "update")],
   revealsAllKeyspaces: true,
-  feature: "coordinator",
   group: "flotilla",
   summary: "Reads or changes the position of flotilla import --follow in the shard of a key.",
   differences: [

@@ -12,7 +12,6 @@ import { nameOfBytes } from "../../lib/bytes.ts";
 import type { Arguments } from "../arguments.ts";
 import type { CommandRow, Execute } from "../command.ts";
 import { CommandError } from "../errors.ts";
-import { expectType } from "../expect-type.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import { type CollectionRow, collectionCommands } from "./collection-parts.ts";
@@ -33,22 +32,17 @@ export const NO_PATH = "ERR Path does not exist";
 /** Redis sends this text without a code. */
 const WRONG_TYPE = "WRONGTYPE Existing key has wrong Redis type";
 
-/** Completes the rows. Each write checks the feature, and a `JsonError` becomes the command's reply. */
+/** Completes the rows. A `JsonError` becomes the command's reply. */
 export function jsonCommands(rows: readonly CollectionRow[]): readonly CommandRow[] {
   return collectionCommands(
     "json",
     "json",
-    rows.map((row) => ({
-      ...row,
-      feature: "documents",
-      execute: guarded(row.execute!, row.flags.includes("write")),
-    })),
+    rows.map((row) => ({ ...row, execute: guarded(row.execute!) })),
   );
 }
 
-function guarded(execute: Execute, isWrite: boolean): Execute {
+function guarded(execute: Execute): Execute {
   return (transaction, args, reply, environment) => {
-    if (isWrite) expectType(environment, "json");
     try {
       return execute(transaction, args, reply, environment);
     } catch (error) {

@@ -272,20 +272,3 @@ test.each([
   });
   expect(bytes).toBeWithin(1, 300);
 });
-
-test("below the feature level of documents, no command creates one", async () => {
-  const old = (await startMemoryNodes(1, { program: { version: "0.5.0", featureLevel: 5 } }))[0]!;
-  try {
-    using connection = await RespClient.connect(old.port);
-    for (const name of ["JSON.SET", "JSON.MSET", "JSON.MERGE"]) {
-      const command = [name, "k", "$", "{}"];
-      const script = ["EVAL", "return redis.call(unpack(ARGV))", "0", ...command];
-      for (const words of [command, script])
-        expect(await connection.call(...words)).toContain("feature level 6");
-      expect((await connection.pipeline([["MULTI"], command, ["EXEC"]]))[2]).toStartWith("-EXECABORT");
-    }
-    expect(await connection.call("EXISTS", "k")).toBe(":0");
-  } finally {
-    await old.node.stop();
-  }
-});

@@ -24,7 +24,7 @@ import {
   scanRange,
   scanSeries,
 } from "../scan/scan.ts";
-import type { PossiblePositions, ScanPosition } from "../scan/scan-cursors.ts";
+import type { HashedPosition, ScanPosition } from "../scan/scan-cursors.ts";
 import type { Scope, Translation, WriteReply } from "../translation.ts";
 import { NOVALUES_NEEDS_HSCAN, SCAN_COUNT } from "./collection-parts.ts";
 
@@ -132,7 +132,7 @@ function scan(args: Arguments, scope: Scope): Translation {
 }
 
 interface ScanOptions {
-  readonly position: ScanPosition | PossiblePositions;
+  readonly position: ScanPosition | HashedPosition;
   readonly limit: number;
   readonly pattern: Uint8Array | undefined;
   readonly wanted: KeyType | "none" | undefined;

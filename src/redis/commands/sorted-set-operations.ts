@@ -1,5 +1,4 @@
 /** Intersections, unions and differences of sorted sets. */
-import type { FeatureName } from "../../../protocol/features.ts";
 import { sharedOpener } from "../../data/shared-opener.ts";
 import { createSortedSet, type ScoredMember } from "../../data/sorted-set.ts";
 import {
@@ -77,7 +76,6 @@ function operation(
       arity: -3,
       flags: ["readonly", "movablekeys"],
       keys: [keysCountedAt(1, "RO", "access")],
-      featureFor: (args) => featureOfOptions(args, 1),
       summary: `Returns ${result}.`,
       syntax: `${syntax} [WITHSCORES]`,
       execute: function* (transaction, args, reply) {
@@ -101,7 +99,6 @@ function operation(
       keys: [keyAt(1, "OW", "update"), keysCountedAt(2, "RO", "access")],
       alsoReads: true,
       howToDivide: STORE_IN_PARTS,
-      featureFor: (args) => featureOfOptions(args, 2),
       summary: `Stores ${result}, and returns their number.`,
       syntax: `destination:key ${syntax}`,
       execute: function* (transaction, args, reply) {
@@ -114,12 +111,6 @@ function operation(
       },
     },
   ];
-}
-
-/** `at`: the index of the number of keys. */
-function featureOfOptions(args: Arguments, at: number): FeatureName | undefined {
-  const options = args.slice(at + 1 + integer(args[at]!));
-  return options.some((option) => optionName(option) === "COUNT") ? "redis8" : undefined;
 }
 
 function* drain(heap: Heap<NamedScore>): Generator<ScoredMember, void> {

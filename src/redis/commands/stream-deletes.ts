@@ -27,7 +27,6 @@ export const STREAM_DELETE_COMMANDS = collectionCommands("stream", "stream", [
     arity: -5,
     flags: ["write", "fast"],
     keys: [keyAt(1, "RW", "delete")],
-    feature: "redis8",
     summary:
       "Removes entries from a stream. Returns 1 for each, -1 if it is missing, or 2 if ACKED keeps it.",
     syntax: `key ${POLICY_SYNTAX} ${IDS_SYNTAX}`,
@@ -39,7 +38,6 @@ export const STREAM_DELETE_COMMANDS = collectionCommands("stream", "stream", [
     arity: -6,
     flags: ["write", "fast"],
     keys: [keyAt(1, "RW", "update", "delete")],
-    feature: "redis8",
     summary: "Acknowledges pending entries for a consumer group, and removes them like XDELEX.",
     syntax: `key group ${POLICY_SYNTAX} ${IDS_SYNTAX}`,
     execute: (transaction, args, reply) => {

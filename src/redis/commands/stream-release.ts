@@ -33,7 +33,6 @@ export const STREAM_RELEASE_COMMANDS = collectionCommands("stream", "stream", [
     arity: -7,
     flags: ["write", "fast"],
     keys: [keyAt(1, "RW", "update")],
-    feature: "redis8",
     summary: "Releases pending entries, so that any consumer can claim them at once. Returns their number.",
     differences: [
       "The released entries belong to a consumer with an empty name, which `XINFO` lists. `XGROUP DELCONSUMER` " +

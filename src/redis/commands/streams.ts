@@ -47,7 +47,6 @@ export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
     flags: ["write", "denyoom", "fast"],
     keys: [keyAt(1, "RW", "update")],
     tips: NONDETERMINISTIC,
-    featureFor: (args) => parseTrimming(args, true).policy && "redis8",
     howToDivide: TRIM_IN_STEPS,
     summary: "Appends an entry to a stream, and returns its id.",
     differences: [
@@ -63,7 +62,6 @@ export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
     flags: ["write"],
     keys: [keyAt(1, "RW", "delete")],
     tips: NONDETERMINISTIC,
-    featureFor: (args) => parseTrimming(args, false).policy && "redis8",
     howToDivide: TRIM_IN_STEPS,
     summary: "Removes the oldest entries of a stream, and returns their number.",
     differences: TRIM_DIFFERENCES,

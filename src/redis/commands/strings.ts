@@ -28,7 +28,7 @@ const SET_SYNTAX = `key value [NX | XX | ${CONDITION_SYNTAX}] [GET] [${UNITS_SYN
  * protocol, but no such request combines this condition with SET's other options. So this form runs as
  * `setIf`.
  */
-const SET_IF: Variant = { matches: hasValueCondition, feature: "redis74", execute: setIf };
+const SET_IF: Variant = { matches: hasValueCondition, execute: setIf };
 
 export const STRING_COMMANDS: readonly CommandRow[] = [
   {
@@ -116,7 +116,6 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     flags: ["write", "denyoom", "movablekeys"],
     keys: [{ ...keysCountedAt(1, "OW", "update"), step: 2 }],
     tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
-    feature: "redis8",
     summary: "Sets the values of keys with one expiry time. Returns 0 if NX or XX prevents that.",
     differences: [
       "The command reports the keyspace event `set` before `expire`, as Valkey does. Redis reports " +

@@ -1,6 +1,6 @@
 /** `newer-commands.slow.test.ts` compares the replies and events with those of Redis and Valkey. */
 import { expect, test } from "bun:test";
-import { keyPerShard, LEVEL_3 } from "../../../test/support/server/groups.ts";
+import { keyPerShard } from "../../../test/support/server/groups.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
 
@@ -29,12 +29,3 @@ test("conditions on values hold alone, in a pipeline and in a transaction across
     ["*10", ...expected].join("\r\n"),
   );
 });
-
-test.each(["SET k 2 IFEQ 1", "DELEX k IFEQ 1", "DELIFEQ k 1"])(
-  "MULTI refuses %s while an older node may lead",
-  async (command) => {
-    using client = await RespClient.connect((await start({}, { program: LEVEL_3 })).port);
-    const replies = await client.pipeline(commandsOf("MULTI", "SET k 1 NX", command, "EXEC"));
-    expect(replies).toEqual(["+OK", "+QUEUED", ...[/^-ERR/, /^-EXECABORT/].map(expect.stringMatching)]);
-  },
-);

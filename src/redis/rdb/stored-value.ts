@@ -72,14 +72,13 @@ export function loadValue(
 
 /**
  * Reads all of `value`. Throws `RdbError` if it is malformed, and `CommandError` beyond the limits.
- * `undefined`: all fields of a hash have expired. `expectFieldExpiry` throws if fields may not get deadlines.
+ * `undefined`: all fields of a hash have expired.
  */
 export function buildValue(
   transaction: Transaction,
   key: Uint8Array,
   value: RdbValue,
   deadline: number,
-  expectFieldExpiry: () => void,
 ): NewValue | undefined {
   const limit = new BuildLimit(transaction.work);
   switch (value.type) {
@@ -107,9 +106,7 @@ export function buildValue(
         if (hasExpired(fieldDeadline, expiredMs)) continue;
         if (!hash.set(checked(field), checked(content, transaction.limits)))
           malformed("a field occurs twice");
-        if (fieldDeadline === 0) continue;
-        expectFieldExpiry();
-        hash.setDeadline(field, fieldDeadline);
+        if (fieldDeadline !== 0) hash.setDeadline(field, fieldDeadline);
       }
       return hash.size === 0 ? undefined : hash;
     }

@@ -17,10 +17,7 @@ export interface PausedRead {
 const READS_MAX = 4096;
 /** A read that is not continued within this time releases its snapshot. */
 const IDLE_MS_MAX = 30_000;
-/**
- * The same at `READS_MAX`. Before version 0.6.0, a node did not release a read whose first part it dropped to
- * keep a pipeline in order.
- */
+/** The same at `READS_MAX`. A node that has failed does not release its reads. */
 const CROWDED_IDLE_MS_MAX = 5_000;
 
 /** A read may hold this much memory, whatever the others hold. */

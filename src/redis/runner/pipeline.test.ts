@@ -6,7 +6,6 @@ import {
   type Pipeline,
   type Step,
 } from "../../../protocol/client/call-codec.ts";
-import { encodeStep } from "../../../protocol/client/single-step-codec.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
@@ -28,8 +27,8 @@ interface Result {
 }
 
 async function send(steps: readonly Step[], scripts: Pipeline["scripts"] = []): Promise<Result> {
-  const encoded = encodePipeline(new ByteWriter(), { database: "0", scripts, steps });
-  const { value } = await server.handler.send({ ...CALL, ...encoded }, "value");
+  const { commands } = encodePipeline(new ByteWriter(), { database: "0", scripts, steps });
+  const { value } = await server.handler.send({ ...CALL, commands }, "value");
   const { replies, messages } = decodeResult(value!);
   return {
     replies: replies.map((reply) => fromUtf8(reply).trimEnd()),
@@ -98,12 +97,4 @@ test("the leader asks once for the text of a script, before it executes anything
   expect((await send([call], [{ sha, text }])).replies).toEqual([":1"]);
   expect((await send([call], [{ sha, text: undefined }])).replies).toEqual([":2"]);
   expect((await send([call])).replies[0]).toStartWith("-NOSCRIPT");
-});
-
-test.each([
-  [command("SCRIPT LOAD return"), "+OK\r\n"],
-  [command("PUBLISH c m"), "\x83\x47publish\x41c\x41m:0\r\n"],
-])("the single-step form has the results that version 0.2.0 expects", async (step, expected) => {
-  const { value } = await server.handler.send({ ...CALL, ...encodeStep(step) }, "value");
-  expect(Buffer.from(value!).toString("latin1")).toBe(expected);
 });

@@ -1,12 +1,12 @@
 /** Commands that the leader of a shard runs: those of transactions and scripts. */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../protocol/cbor.ts";
-import { appendCommand } from "../../../protocol/log/command-list.ts";
+import { decodeResult, encodePipeline } from "../../../protocol/client/call-codec.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
 import { sendCommands } from "../../../test/support/server/random/compare.ts";
 import { RawClient } from "../../../test/support/server/raw-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
-import { utf8 } from "../../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { NAMED_COMMANDS } from "../../server/redis/commands/command-table.ts";
 
 const start = serverPerTest();
@@ -33,17 +33,11 @@ test("every command can be sent in a transaction and from a script, or is refuse
 });
 
 test("a command of a later version is refused, and the others of its transaction do nothing", async () => {
-  const commands = new ByteWriter();
-  for (const name of ["incr", "notyet"]) appendCommand(commands, [utf8(name), utf8("k")]);
+  const block = { watched: [], commands: ["incr", "notyet"].map((name) => [utf8(name), utf8("k")]) };
+  const { commands } = encodePipeline(new ByteWriter(), { database: "0", scripts: [], steps: [block] });
   const { handler } = await start();
-  const call = {
-    kind: "call",
-    key: utf8("k"),
-    stamp: NO_SESSION,
-    isTransaction: true,
-    protocolVersion: 2,
-  } as const;
-  const response = await handler.send({ ...call, commands: commands.copy() }, "error");
-  expect(response).toMatchObject({ kind: "error", error: "UNSUPPORTED_VERSION" });
+  const call = { kind: "call", key: utf8("k"), stamp: NO_SESSION, commands, protocolVersion: 2 } as const;
+  const { value } = await handler.send(call, "value");
+  expect(fromUtf8(decodeResult(value!).replies[0]!)).toMatch(/^-.*does not know a command/);
   expect((await handler.keys()).length).toBe(0);
 });

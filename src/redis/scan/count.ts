@@ -21,7 +21,7 @@ export function countSeries(scope: Scope): RequestSeries {
   const add = (count: number): undefined => {
     keys += count;
   };
-  const unstarted: Counting[] = scope.countedRanges?.()?.map((range) => countRange(range, add)) ?? [
+  const unstarted: Counting[] = scope.listedRanges?.()?.map((range) => countRange(range, add)) ?? [
     scanListed(scope, ALL_KEYS, () => add(1)),
   ];
   const ready: (readonly [Counting, Count | Scan])[] = [];

@@ -17,8 +17,8 @@ const STEPS_MAX = 1000;
 const SHARD_KEYS_MAX = 500;
 
 export function* randomKey(scope: Scope): Generator<Scan | Count, WriteReply, never> {
-  const { random, features } = scope.node;
-  const ranges = features.isActive("randomPlaces") ? scope.countedRanges?.() : undefined;
+  const { random } = scope.node;
+  const ranges = scope.listedRanges?.();
   const place = ranges === undefined ? scope.randomPlace?.(random) : yield* randomPlace(ranges, random);
   // A leader chooses no place if the database is too small for its samples.
   const key =

@@ -69,7 +69,7 @@ test("any node can continue a scan, even after the key of its cursor was deleted
       const [next, keys] = await step(client, cursor, `count ${1 + random.below(9)}`);
       for (const key of keys) seen.add(key);
       if (round % 2 === 1) {
-        // The cursor names the key that follows the returned ones, or one of those below feature level 6.
+        // The cursor names the key that follows the returned ones.
         const [, [following]] = await step(client, next, "count 1");
         const victim = (random.below(2) === 0 ? following : keys.at(-1)) ?? `k${random.below(200)}`;
         await handler.delete(victim);
@@ -164,7 +164,7 @@ test("in moved mode each node returns the keys that it leads, all nodes together
 test("a cursor with an unknown shard ends the scan", async () => {
   const servers = await startNodes(1, "forward");
   const client = await RawClient.connect(servers[0]!.port);
-  expect(await step(client, String(1023n << 53n))).toEqual(["0", []]);
+  expect(await step(client, String(1023n << 36n))).toEqual(["0", []]);
 });
 
 test("a script can pass each cursor through tonumber and tostring", async () => {

@@ -10,7 +10,7 @@ import type { KeyValue, Scan } from "../../../protocol/messages.ts";
 import { PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { ScanPage } from "../../data/transaction.ts";
 import type { RequestSeries, Scope } from "../translation.ts";
-import { isKeyOf, type PossiblePositions, type ScanPosition, type ScanStop } from "./scan-cursors.ts";
+import { type HashedPosition, isKeyOf, type ScanPosition, type ScanStop } from "./scan-cursors.ts";
 
 export type Scanning<Result> = Generator<Scan, Result, ScanPage>;
 /** Copies borrowed bytes for the reply, and counts them against its size limit. */
@@ -116,7 +116,7 @@ export function* scanListed(
  * `undefined` at the end.
  */
 export function* scanFrom(
-  position: ScanPosition | PossiblePositions,
+  position: ScanPosition | HashedPosition,
   scope: Scope,
   range: KeyRange,
   limit: number,
@@ -126,7 +126,7 @@ export function* scanFrom(
   let shard: ShardId | undefined;
   /** `undefined`: the shard has no further key. */
   let start: Uint8Array | undefined = range.start;
-  if ("candidates" in position) ({ shard, start } = yield* findPosition(position, scope.shards(), range));
+  if ("hash" in position) ({ shard, start } = yield* findPosition(position, scope.shards(), range));
   else if (position.start !== undefined) {
     // A shard that was begun is finished, even if its leader has changed.
     const shards = scope.shards();
@@ -138,15 +138,14 @@ export function* scanFrom(
     shard = listed.find((id) => id >= position.shard);
   }
   let left = limit;
-  let last: Uint8Array | undefined;
   const count = (entry: KeyValue): "stop" | undefined => {
     if (left === 0) return "stop";
-    if (--left === 0) last = new Uint8Array(entry.key);
+    left--;
     return void visit(entry);
   };
   for (let scanned = 0; shard !== undefined && left > 0 && scanned < SCANNED_SHARDS_MAX; scanned++) {
     const next = start && (yield* scanRange({ start, end: range.end, shard, limit: left + 1 }, count));
-    if (next !== undefined) return { shard, keys: [last!, next] };
+    if (next !== undefined) return { shard, next };
     shard = listed.find((id) => id > shard!);
     start = range.start;
   }
@@ -155,24 +154,19 @@ export function* scanFrom(
 
 /**
  * Searches for the key of a cursor that this node does not remember, and returns where the scan starts. If
- * the key was deleted, the scan repeats the earliest shard that the cursor may stand for.
+ * the key was deleted, the scan repeats the shard.
  */
 function* findPosition(
-  { candidates }: PossiblePositions,
+  position: HashedPosition,
   shards: readonly ShardId[],
   range: KeyRange,
 ): Scanning<{ readonly shard: ShardId | undefined; readonly start: Uint8Array | undefined }> {
-  let earliest: ShardId | undefined;
-  for (const candidate of candidates) {
-    const shard = shards.find((id) => id === candidate.shard);
-    if (shard === undefined) continue;
-    const found = yield* scanRange({ ...range, shard }, ({ key }) =>
-      isKeyOf(candidate, key) ? "stop" : undefined,
-    );
-    if (found !== undefined) return { shard, start: candidate.isShort ? found : keyAfter(found) };
-    earliest ??= shard;
-  }
-  return { shard: earliest ?? shards[0], start: range.start };
+  const shard = shards.find((id) => id === position.shard);
+  if (shard === undefined) return { shard: shards[0], start: range.start };
+  const found = yield* scanRange({ ...range, shard }, ({ key }) =>
+    isKeyOf(position, key) ? "stop" : undefined,
+  );
+  return { shard, start: found ?? range.start };
 }
 
 /**

@@ -102,9 +102,7 @@ export function earliestTimeOf(write: CrossGroupWrite): number {
 /** A step that has grown large beside another one comes back with an age. It must not be undone again. */
 export function mayHaveBeenUndone(write: GroupWrite): boolean {
   try {
-    return (
-      write.kind === "call" && write.isPipeline === true && (pipelineOf(write).ageMs ?? 0) >= LARGE_STEP_MS
-    );
+    return write.kind === "call" && (pipelineOf(write).ageMs ?? 0) >= LARGE_STEP_MS;
   } catch {
     // The executor reports that the call is malformed.
     return false;

@@ -2,7 +2,6 @@
 
 import { decodeTransactionResult } from "../../../protocol/client/transaction-codec.ts";
 import { type KeyOperation, transactionRequest } from "../../../protocol/client/transaction-messages.ts";
-import { levelOf } from "../../../protocol/features.ts";
 import {
   type Delete,
   type Keyspace,
@@ -108,7 +107,7 @@ async function getKey(exchange: Exchange): Promise<HttpResponse> {
   const ifMatch = ifMatchOf(exchange, keyspace);
   const ifNoneMatch = parseTags(request.headers, "If-None-Match");
   const { consistency = "linearizable" } = query;
-  const kind = hasRevisions(exchange, keyspace) ? "getWithRevision" : "get";
+  const kind = keyspace?.mode === "quorum" ? "get" : "getWithRevision";
   const { value, revision = 0 } = await exchange.execute(
     { kind, key: query.key!, consistency, keyspace: keyspace?.id },
     "value",
@@ -194,19 +193,11 @@ async function writeIfMatch(
   return decodeTransactionResult(value).succeeded ? noContent() : preconditionFailed();
 }
 
-function hasRevisions({ node }: Exchange, keyspace: Keyspace | undefined): boolean {
-  return keyspace?.mode !== "quorum" && node.features.isActive("effects");
-}
-
 function ifMatchOf(exchange: Exchange, keyspace: Keyspace | undefined): Tags {
   const tags = parseTags(exchange.request.headers, "If-Match");
-  if (tags === undefined || hasRevisions(exchange, keyspace)) return tags;
-  if (keyspace?.mode === "quorum")
+  if (tags !== undefined && keyspace?.mode === "quorum")
     throw new Problem("BAD_REQUEST", "a leaderless keyspace has no revisions for If-Match");
-  throw new Problem(
-    "UNAVAILABLE",
-    `If-Match needs version ${levelOf("effects").since} on all nodes; status shows which to upgrade`,
-  );
+  return tags;
 }
 
 function conditionOf(exchange: Exchange, keyspace: Keyspace | undefined): Condition {

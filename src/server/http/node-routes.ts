@@ -1,8 +1,7 @@
 /** The logs of one node, which any node can fetch from it. */
-import { levelOf } from "../../../protocol/features.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import { refusalOf, refusalOfCommand, refusalOfKeyspace } from "../../security/request-rules.ts";
-import { contentHeaders, Problem } from "./problem.ts";
+import { contentHeaders } from "./problem.ts";
 import type { Route } from "./route.ts";
 import { outputOf } from "./status-routes.ts";
 
@@ -43,16 +42,11 @@ export const NODE_ROUTES: readonly Route[] = [
       },
     },
     async serve(exchange) {
-      const { self, features } = exchange.node;
-      const { node = self } = exchange.query;
+      const { node = exchange.node.self } = exchange.query;
       exchange.authorize((permissions) => {
         if (!permissions.mayRun(SLOWLOG_GET)) return refusalOfCommand(SLOWLOG_GET);
         return permissions.hasAllKeyspaces ? undefined : refusalOfKeyspace("*");
       });
-      if (node !== self && !features.isActive("clientLists")) {
-        const { since } = levelOf("clientLists");
-        throw new Problem("UNAVAILABLE", `the slow log of another node needs version ${since} on all nodes`);
-      }
       const { value } = await exchange.askNode(
         { kind: "redisClients", node, subject: "slowCommands", name: EMPTY, content: EMPTY },
         "value",

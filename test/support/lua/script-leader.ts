@@ -78,7 +78,7 @@ export function scriptLeader(compilation: ScriptCompilation, options: LeaderOpti
   /** Runs a pipeline in one log entry. Returns all that a client, a replica or an operator could notice. */
   const call = (texts: readonly TextStep[], { wantsScriptKeys = false } = {}) => {
     const pipeline = { database: "0", scripts: [], steps: texts.map(stepOf), bytes: 0, wantsScriptKeys };
-    const request = { kind: "call", isPipeline: true, protocolVersion: 2, pipeline, caller: { user: "u" } };
+    const request = { kind: "call", protocolVersion: 2, pipeline, caller: { user: "u" } };
     let editedBytes = 0;
     const response = leader.run((transaction) => {
       const result = runner.run(request as unknown as Call, transaction, work);

@@ -54,7 +54,6 @@ const putWith = {
 const commands = {
   key,
   commands: bytes,
-  isTransaction: fc.boolean(),
   protocolVersion: fc.constantFrom(2 as const, 3 as const),
 };
 
@@ -174,14 +173,7 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
       failure: fc.array(operation),
     })
     .map((fields) => transactionRequest(fields, fields.stamp, fields)),
-  fc.record({
-    kind: fc.constant("call" as const),
-    stamp,
-    keyspace,
-    ...commands,
-    isTransaction: fc.constant(false),
-    isPipeline: fc.constant(true as const),
-  }),
+  fc.record({ kind: fc.constant("call" as const), stamp, keyspace, ...commands }),
   fc.record({ kind: fc.constant("query" as const), keyspace, ...commands, consistency }),
   fc.record({
     kind: fc.constantFrom("get" as const, "getWithRevision" as const, "exists" as const, "explain" as const),
@@ -253,16 +245,6 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     history: fc.string(),
     from: feedPosition,
     filters: optional(fc.array(fc.record(keyFilter), { minLength: 1 })),
-    waitMs: wholeNumber,
-    isFallback: fc.boolean(),
-  }),
-  fc.record({
-    kind: fc.constant("changes" as const),
-    keyspace,
-    history: fc.string(),
-    from: feedPosition,
-    filters: fc.constant(undefined),
-    knowsBatches: fc.constant(true as const),
     waitMs: wholeNumber,
     isFallback: fc.boolean(),
   }),
@@ -449,13 +431,6 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     shard,
     stream: wholeNumber,
     forwarded: fc.boolean(),
-  }),
-  fc.record({
-    kind: fc.constant("openBackup" as const),
-    shard,
-    stream: wholeNumber,
-    forwarded: fc.boolean(),
-    knowsBatches: fc.constant(true as const),
   }),
   fc.record({
     kind: fc.constant("readBackup" as const),

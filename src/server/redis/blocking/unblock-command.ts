@@ -25,7 +25,7 @@ export const UNBLOCK: CommandRow = {
       context.begin(position).integer(Number(isFound));
       context.end(position);
     };
-    if (isFound || !server.features.isActive("collections")) reply();
+    if (isFound) reply();
     else server.rounds.gather({ subject: "unblock", name: args[2]!, content: utf8(reason) }, collect, reply);
   },
 };

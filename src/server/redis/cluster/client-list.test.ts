@@ -1,6 +1,5 @@
 import { expect, spyOn, test } from "bun:test";
 import { eventually } from "../../../../test/support/eventually.ts";
-import { LEVEL_3 } from "../../../../test/support/server/groups.ts";
 import { type MemoryNodeOptions, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { systemClock } from "../../../env/system-clock.ts";
@@ -74,11 +73,6 @@ test("CLIENT KILL MAXAGE closes the old clients of all nodes", () => {
     await Promise.all([second!.raw.end(), third!.raw.end()]);
   });
 });
-
-test("CLIENT KILL refuses MAXAGE while older nodes would ignore the command", () =>
-  withClients({ program: LEVEL_3 }, async ([first]) => {
-    expect(await first!.call("CLIENT", "KILL", "MAXAGE", "1")).toContain("needs feature level 4");
-  }));
 
 test("with redirects, they cover only the asked node", () =>
   withClients({ redirect: "moved" }, async ([first, second], ids) => {

@@ -19,11 +19,9 @@ interface Filter {
   readonly skipsCaller?: boolean;
   /** The users that the filter names. */
   readonly users?: readonly string[];
-  readonly hasMaxAge?: boolean;
 }
 
 const TYPES = ["NORMAL", "MASTER", "REPLICA", "SLAVE", "PUBSUB"];
-const NEEDS_LEVEL = "ERR CLIENT KILL MAXAGE needs feature level 4; upgrade all nodes of the cluster";
 const NOTHING = new Uint8Array(0);
 
 export function listClients(context: CommandContext, args: Arguments, position: number): void {
@@ -45,8 +43,6 @@ export function killClients(context: CommandContext, args: Arguments, position: 
   const options = args.slice(2);
   const filter = killFilter(options);
   if (typeof filter === "string") throw new CommandError(filter);
-  // An older node would keep its clients, and the reply would not say so.
-  if (filter.hasMaxAge && !server.features.isActive("redis74")) throw new CommandError(NEEDS_LEVEL);
   const unknown = filter.users?.find(
     (user) => user !== DEFAULT_USER_NAME && !server.access.users.some(({ name }) => name === user),
   );
@@ -93,7 +89,7 @@ function askOthers(
   done: () => void,
 ): void {
   // Cluster clients ask each node themselves.
-  if (server.redirect === "moved" || !server.features.isActive("clientLists")) {
+  if (server.redirect === "moved") {
     done();
     return;
   }
@@ -161,5 +157,5 @@ function killFilter(options: Arguments): Filter | string {
       skipsCaller = word === "YES";
     } else return SYNTAX_ERROR;
   }
-  return { tests: [...tests.values()], skipsCaller, users, hasMaxAge: tests.has("MAXAGE") };
+  return { tests: [...tests.values()], skipsCaller, users };
 }

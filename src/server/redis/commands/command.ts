@@ -12,7 +12,7 @@ import type { Reply } from "../../../redis/reply.ts";
 import { type Argument, parseSyntax } from "../../../redis/syntax.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
 import { keyCommands } from "./command-keys.ts";
-import { activeModules } from "./modules.ts";
+import { MODULES } from "./modules.ts";
 import type { CommandRow } from "./server-command.ts";
 
 /** `table`: all commands, this one included. */
@@ -80,19 +80,14 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
   };
 }
 
-function listNames(
-  reply: Reply,
-  args: Arguments,
-  table: readonly Command[],
-  { work, features }: ServerContext,
-): void {
+function listNames(reply: Reply, args: Arguments, table: readonly Command[], { work }: ServerContext): void {
   const [option, filter] = args.slice(2, 4).map(optionName);
   const isValid =
     args.length === 5 && option === "FILTERBY" && ["MODULE", "ACLCAT", "PATTERN"].includes(filter!);
   if (args.length > 2 && !isValid) throw new CommandError(SYNTAX_ERROR);
   const wanted = utf8(fromUtf8(args[4] ?? NOTHING).toLowerCase());
   const category = fromUtf8(wanted);
-  const module = activeModules(features).find(({ name }) => name.toLowerCase() === category);
+  const module = MODULES.find(({ name }) => name.toLowerCase() === category);
   const names = withSubcommands(table)
     .filter(({ name, categories, row }) => {
       if (filter === "PATTERN") return globMatches(wanted, utf8(name), work);

@@ -382,7 +382,7 @@ test("every error of the node has its code", async () => {
     UNAUTHENTICATED: "NOAUTH why",
     DENIED: "NOPERM why",
     CROSS_SHARD:
-      "CROSSSLOT Keys in request don't hash to the same slot; keys of several shards need feature level 4 and --redirect forward. " +
+      "CROSSSLOT Keys in request don't hash to the same slot; keys of several shards need --redirect forward. " +
       "Give them a common {hash tag}, or use a database from 1 to 15 (redis://host:port/1)",
     BLOCKED: "CLUSTERDOWN blocked: why",
     NOT_AN_INTEGER: "ERR value is not an integer or out of range",

@@ -6,7 +6,7 @@ import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import { CommandError, SYNTAX_ERROR, wrongArity } from "../../../redis/errors.ts";
 import type { Translation } from "../../../redis/translation.ts";
-import { announcedVersion } from "../../../redis/version.ts";
+import { REDIS_VERSION } from "../../../redis/version.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import type { CommandContext } from "../context.ts";
@@ -216,7 +216,7 @@ function writeHello(writer: RespWriter, context: CommandContext): void {
   writer.text("server");
   writer.text("redis");
   writer.text("version");
-  writer.text(announcedVersion(server.features));
+  writer.text(REDIS_VERSION);
   writer.text("proto");
   writer.integer(protocolVersion);
   writer.text("id");
@@ -226,7 +226,7 @@ function writeHello(writer: RespWriter, context: CommandContext): void {
   writer.text("role");
   writer.text("master");
   writer.text("modules");
-  writeModules(writer, server.features);
+  writeModules(writer);
   if (zone === undefined) return;
   writer.text("availability_zone");
   writer.text(zone);

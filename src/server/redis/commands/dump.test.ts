@@ -1,7 +1,6 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { FOREIGN_PAYLOADS } from "../../../../test/support/server/foreign-payloads.ts";
-import { LEVEL_3 } from "../../../../test/support/server/groups.ts";
 import { compressedRun, countPart, payloadOf } from "../../../../test/support/server/rdb-payloads.ts";
 import { REDIS_7, type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
 import { RespClient, type Word } from "../../../../test/support/server/resp-client.ts";
@@ -187,17 +186,6 @@ test("RESTORE, DUMP and COPY to another database keep the deadlines of fields, a
   ).toEqual(["+OK", ":0"]);
 });
 
-test("below feature level 4, RESTORE refuses a field that has yet to expire", async () => {
-  using client = await RespClient.connect((await start({}, { program: LEVEL_3 })).port);
-  expect(
-    await client.pipeline([
-      ["RESTORE", "k", "0", hashPayload(["past", 5], ["never"])],
-      ["RESTORE", "k", "0", hashPayload(["later", LATER_MS]), "REPLACE"],
-      ["HKEYS", "k"],
-    ]),
-  ).toEqual(["+OK", expect.stringMatching(/^-ERR .*feature level 4/), "*1\r\n$5\r\nnever"]);
-});
-
 test("COPY to another database keeps the expiry, and reports copy_to", async () => {
   const { port } = await start();
   using client = await RespClient.connect(port);
@@ -260,30 +248,4 @@ test("COPY to another database needs no other command, but access to that databa
     expect.stringMatching(/^-NOPERM .*keyspace 2/),
     expect.stringMatching(/^-NOPERM .*key/),
   ]);
-});
-
-test("below feature level 3, COPY to another database and RESTORE work for strings only", async () => {
-  const { port } = await start({}, { program: { version: "0.2.0", featureLevel: 2 } });
-  using client = await RespClient.connect(port);
-  const commands = [
-    "SET k 7 PXAT 4000000000000",
-    "COPY k k DB 1",
-    "COPY k k DB 1",
-    "SELECT 1",
-    "GET k",
-    "PEXPIRETIME k",
-  ];
-  expect(await client.pipeline(commands.map(words))).toEqual([
-    "+OK",
-    ":1",
-    ":0",
-    "+OK",
-    "$1\r\n7",
-    ":4000000000000",
-  ]);
-  expect(await client.call("RESTORE", "s", "0", payloadOf(RDB_TYPE.string, "a"))).toBe("+OK");
-  expect(await client.call("RESTORE", "k", "0", payloadOf(RDB_TYPE.set, 1, "a"), "REPLACE")).toMatch(
-    /need feature level 3/,
-  );
-  expect(await client.call("GET", "k")).toBe("$1\r\n7");
 });

@@ -6,12 +6,9 @@ import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 
 const start = serverPerTest();
 
-test.each([
-  [5, []],
-  [6, ["ReJSON", "bf"]],
-  [8, ["ReJSON", "bf", "search"]],
-])("at feature level %i, a node reports the modules %j", async (featureLevel, names) => {
-  const { port } = await start({}, { program: { version: `0.${featureLevel}.0`, featureLevel } });
+test("a node reports its modules", async () => {
+  const names = ["ReJSON", "bf", "search"];
+  const { port } = await start();
   using client = await RespClient.connect(port);
   const list = await client.call("MODULE", "LIST");
   expect<unknown>(list.match(/\w+(?=\r\n\$3\r\nver\r\n:80800\r)/g) ?? []).toEqual(names);

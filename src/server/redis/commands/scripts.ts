@@ -26,7 +26,6 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
         summary: "Keeps a script for EVALSHA, and returns its SHA-1 hash.",
         syntax: "script",
         run: load,
-        feature: "effects",
         execute: (_transaction, args, reply, environment) => {
           const script = scriptOf(args[2]!);
           const error = environment.validateScript(script);

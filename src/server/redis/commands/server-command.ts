@@ -103,7 +103,7 @@ function runAnswer(answer: Answer): RunCommand {
 }
 
 function variantRows({ variant, translate: _, ...row }: CommandRow): readonly CommandRow[] {
-  return variant === undefined ? [] : [{ ...row, execute: variant.execute, feature: variant.feature }];
+  return variant === undefined ? [] : [{ ...row, execute: variant.execute }];
 }
 
 /** Runs a command with subcommands whose arguments name none of them. */

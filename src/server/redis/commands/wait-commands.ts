@@ -22,7 +22,6 @@ export const WAIT_COMMANDS: readonly CommandRow[] = [
     ],
     syntax: "numreplicas:integer timeout:integer",
     run: wait,
-    feature: "effects",
     execute: (_transaction, args, reply) => {
       const error = validateWait(args);
       if (error !== undefined) throw new CommandError(error);

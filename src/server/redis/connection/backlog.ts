@@ -3,7 +3,6 @@
  * wait on their client's node, without a timeout, in one line for each group and kind of work. New batches of
  * that kind join the line, and all other requests pass it.
  */
-import type { Features } from "../../../../protocol/features.ts";
 import type { Clock } from "../../../env/env.ts";
 import type { Departures } from "../../../net/departures.ts";
 import type { TimeBudget } from "../../../time/time-budget.ts";
@@ -15,7 +14,6 @@ export interface BacklogDependencies {
   readonly clock: Pick<Clock, "nowMs" | "endOfTurn">;
   readonly time: Pick<TimeBudget, "recordWait">;
   readonly departures: Pick<Departures, "at" | "isRecent" | "prefersNewest">;
-  readonly features: Features;
 }
 
 /** Further kinds share one line, because the firm batch of each line delays the leader's other requests. */
@@ -85,8 +83,7 @@ export class Backlog {
     if (isReturned) line.shrink();
     else {
       this.#deps.time.recordWait(this.#deps.clock.nowMs() - batch.sinceMs);
-      // A coordinator of an earlier version returns nothing, so nothing would end the growth.
-      if (this.#deps.features.isActive("backlog")) line.grow();
+      line.grow();
     }
     this.#schedule();
   }

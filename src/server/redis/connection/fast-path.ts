@@ -64,7 +64,6 @@ const query: Reused<DirectQuery> = {
   kind: "query",
   args: NO_ARGUMENTS,
   commands: NO_KEY,
-  isTransaction: false,
   protocolVersion: 2,
 };
 
@@ -203,7 +202,6 @@ export class FastPath implements ReadSeries, ProbeWaiter {
     const { database, identity, isHttp, protocolVersion, server } = this.#client;
     const request = command === GET ? get : query;
     if (request === query) {
-      if (!server.features.isActive("collections")) return undefined;
       query.args = args;
       query.protocolVersion = protocolVersion;
     }

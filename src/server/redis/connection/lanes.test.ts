@@ -1,6 +1,5 @@
 /** The queue of a connection without a node, for situations that the simulator rarely reaches. */
 import { expect, test } from "bun:test";
-import { type FeatureName, levelOf, THIS_PROGRAM } from "../../../../protocol/features.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { seededRandom } from "../../../lib/prng.ts";
 import type { ReadWindow } from "../../../net/read-window.ts";
@@ -12,10 +11,9 @@ import { callOf, PLAIN_CALL } from "./requests.ts";
 import { Scheduler } from "./scheduler.ts";
 
 /** Of four shards, the key `b` is in shard 0, `c` in shard 1 and `a` in shard 3. */
-function connect(level: number = THIS_PROGRAM.featureLevel) {
+function connect() {
   const cluster = { groups: new GroupMap(4, [0, 2]), groupsOf: () => cluster.groups };
-  const features = { isActive: (feature: FeatureName) => levelOf(feature).level <= level };
-  const server = { cluster, features, access: { isOpen: true }, random: seededRandom(1) };
+  const server = { cluster, access: { isOpen: true }, random: seededRandom(1) };
   const client = { server } as unknown as Client;
   const window = { isFull: false, add() {}, remove() {} } as unknown as ReadWindow;
   const events: string[] = [];
@@ -75,13 +73,10 @@ test("a message behind a write that meets an outage is not published", () => {
   expect(events).toEqual(["publish skipped"]);
 });
 
-test.each([
-  [6, undefined],
-  [7, 0],
-])("a query of several steps may pause only from level 7: level %i", (level, cursor) => {
-  const { client, enqueue, take } = connect(level);
+test("a query of several steps may pause", () => {
+  const { client, enqueue, take } = connect();
   enqueue("get a");
   enqueue("get a");
   const { pipeline } = callOf(client, take(), PLAIN_CALL);
-  expect([pipeline?.steps.length, pipeline?.cursor]).toEqual([2, cursor]);
+  expect([pipeline?.steps.length, pipeline?.cursor]).toEqual([2, 0]);
 });

@@ -27,11 +27,9 @@ export function localCall(
   protocolVersion: 2 | 3,
   consistency: Consistency | undefined,
 ): LocalCall {
-  const isTransaction = false;
-  const isPipeline = true;
   return consistency === undefined
-    ? { kind: "call", stamp: NO_SESSION, key, commands, isTransaction, isPipeline, protocolVersion, pipeline }
-    : { kind: "query", consistency, key, commands, isTransaction, isPipeline, protocolVersion, pipeline };
+    ? { kind: "call", stamp: NO_SESSION, key, commands, protocolVersion, pipeline }
+    : { kind: "query", consistency, key, commands, protocolVersion, pipeline };
 }
 
 /** The outcome of a request that `requestOf` has built. */

@@ -22,7 +22,6 @@ import { Participant } from "../../../replica/locks/participant.ts";
 import { Scheduler } from "./scheduler.ts";
 
 const start = serverPerTest();
-const LEVEL_6 = { version: "0.6.0", featureLevel: 6 };
 const SKIPPED = "-CLUSTERDOWN an earlier command of this connection has failed; nothing was done";
 /** Writes its key, and publishes its argument. */
 const ANNOUNCE = "return{redis.call('incr',KEYS[1]),redis.call('publish','news',ARGV[1])}";
@@ -180,8 +179,8 @@ test("600 steps of 0.3 ms each take at most five commits, even if the first one 
 test.each([
   ["four groups", { shards: 4 }, ITEMS, ""],
   ["four groups in order", { shards: 4, pipelineOrder: "connection" }, ITEMS, ""],
-  ["one group at level 6", { program: LEVEL_6 }, ITEMS, ""],
-  ["a hash tag at level 6", { shards: 4, program: LEVEL_6 }, ITEMS, "{t}"],
+  ["one group", {}, ITEMS, ""],
+  ["a hash tag", { shards: 4 }, ITEMS, "{t}"],
 ] as const)("a connection's messages keep their order: %s", async (_name, options, items, tag) => {
   const { port } = await start({}, options);
   using client = await RespClient.connect(port);
@@ -213,24 +212,6 @@ test.each(["PUBLISH news 1", "MULTI; INCR b; PUBLISH news 1; EXEC", `EVAL ${ANNO
     expect(lastLine(await subscriber.next())).toBe("1");
   },
 );
-
-test.each([
-  "MULTI; INCR a; PUBLISH news 1; EXEC; MULTI; INCR b; PUBLISH news 2; EXEC",
-  `EVAL ${ANNOUNCE} 1 a 1; EVAL ${ANNOUNCE} 1 b 2`,
-  `EVAL ${ANNOUNCE} 1 a 1; PUBLISH news 2`,
-])("messages keep their order if the leader does not name their steps: %s", async (pipeline) => {
-  const { port } = await start({}, { shards: 2, program: LEVEL_6, clock: turnClock() });
-  using client = await RespClient.connect(port);
-  using subscriber = await subscribe(port);
-  const { publish } = Execution.prototype;
-  using _old = spyOn(Execution.prototype, "publish").mockImplementation(function (this: Execution, message) {
-    const receivers = publish.call(this, message);
-    this.messages[this.messages.length - 1] = message;
-    return receivers;
-  });
-  await client.pipeline(parse(`SCRIPT LOAD ${ANNOUNCE}; ${pipeline}; SET a 5; PUBLISH news end`));
-  expect(await messagesOf(subscriber)).toEqual(["1", "2"]);
-});
 
 test("INFO shows the setting", async () => {
   using client = await RespClient.connect((await start({}, { pipelineOrder: "connection" })).port);
@@ -298,7 +279,6 @@ describe.each([
   ["one group", {}],
   ["two groups", { shards: 2 }],
   ["two groups in order", { shards: 2, pipelineOrder: "connection" }],
-  ["level 6", { program: LEVEL_6 }],
 ] as const)("long replies with %s", (_name, options) => {
   test("they keep their place", async () => {
     using client = await RespClient.connect((await start({ replyBytesPause: 1024 }, options)).port);
@@ -331,20 +311,6 @@ describe.each([
       expect(release).toHaveBeenCalledTimes(1);
     },
   );
-});
-
-test("below level 7, a query of several steps has no cursor and only reads with short replies", async () => {
-  const node = await start({}, { program: LEVEL_6, clock: turnClock() });
-  using client = await RespClient.connect(node.port);
-  node.handler.answerAtOnce = () => undefined;
-  const requests = requestsOf(node);
-  await client.pipeline(parse("HGET a f; LLEN b; HMGET a f; LRANGE b 0 -1"));
-  const queries = requests().flatMap((request) => (request.kind === "query" ? [pipelineOf(request)] : []));
-  expect(queries.map(({ steps, cursor }) => [steps.length, cursor])).toEqual([
-    [2, undefined],
-    [1, 0],
-    [1, 0],
-  ]);
 });
 
 test.each(["group", "connection"] as const)(

@@ -1,7 +1,7 @@
 /** Commands at the limits of a call, on every node of a cluster. Two of the nodes have to forward them. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
-import { CALL_BYTES_MAX, STEP_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
+import { STEP_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { utf8 } from "../../../lib/bytes.ts";
@@ -52,22 +52,3 @@ test.each([0, 1, 2])(
     expect(await client.call("EXISTS", "m")).toBe(":0");
   },
 );
-
-test("below feature level 7, a transaction and its writes keep the limit that older nodes have", async () => {
-  const [{ node, port }] = (await startMemoryNodes(1, {
-    program: { version: "0.6.0", featureLevel: 6 },
-  })) as [MemoryNode];
-  using client = await RespClient.connect(port);
-  const set = ["SET", "m", "x".repeat(CALL_BYTES_MAX / 2)];
-  const script = "for _, key in ipairs(KEYS) do redis.call('SET', key, ARGV[1]) end";
-  const replies = await client.pipeline([
-    ["MULTI"],
-    set,
-    set,
-    ["EXEC"],
-    ["EVAL", script, "2", "a", "b", set[2]!],
-  ]);
-  await node.stop();
-  expect(replies[2]).toStartWith(`-ERR a transaction may have at most ${CALL_BYTES_MAX} bytes`);
-  expect(replies[4]).toContain(`at most ${CALL_BYTES_MAX} bytes; nothing was changed`);
-});

@@ -1,9 +1,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { pipelineOf } from "../../../../protocol/client/local-pipeline.ts";
-import { THIS_PROGRAM } from "../../../../protocol/features.ts";
 import { BATCH_KEYS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { testSeed } from "../../../../test/support/seed.ts";
-import { LEVEL_3 } from "../../../../test/support/server/groups.ts";
 import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
@@ -292,13 +290,15 @@ test("a command whose reply would be too large is answered with an error", async
   expect(await client.expect("*1\r\n$60000\r\n")).toBe("*1\r\n$60000\r\n");
 });
 
-test.each([LEVEL_3, THIS_PROGRAM])(
-  "pipelined MGETs across groups may exceed the limit of gathered bytes together, at level $featureLevel",
-  async (program) => {
-    const server = await start({ replyBytesPause: 30_000, gatherBytesMax: 100_000 }, { shards: 2, program });
+test.each(["READONLY", "READWRITE"])(
+  "pipelined MGETs across groups may exceed the limit of gathered bytes together, after %s",
+  async (mode) => {
+    const server = await start({ replyBytesPause: 30_000, gatherBytesMax: 100_000 }, { shards: 2 });
     const keys = ["{a}1", "{a}2", "{a}3"];
     for (const key of keys) await server.handler.put(key, utf8("x".repeat(60_000)));
     const client = await RawClient.connect(server.port);
+    client.write(`${mode}\r\n`);
+    await client.expect("+OK\r\n");
     client.write(keys.map((key) => `MGET ${key} {b}no${key}\r\n`).join(""));
     const expected = `*2\r\n$60000\r\n${"x".repeat(60_000)}\r\n$-1\r\n`.repeat(3);
     expect(await client.expect(expected)).toBe(expected);
@@ -306,14 +306,14 @@ test.each([LEVEL_3, THIS_PROGRAM])(
 );
 
 test("a long MGET that is refused has requested only a part of its values, even after missing keys", async () => {
-  const server = await start(
-    { replyBytesPause: 50_000, gatherBytesMax: 100_000 },
-    { shards: 2, program: LEVEL_3 },
-  );
+  const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 }, { shards: 2 });
   await server.handler.put("a", new Uint8Array(60_000));
   const held = hold(server);
   const client = await RawClient.connect(server.port);
   const other = await RawClient.connect(server.port);
+  // A stale MGET across groups reads each key separately.
+  client.write("READONLY\r\n");
+  await client.expect("+OK\r\n");
   client.write(`MGET ${"{b}none ".repeat(4)}${"a ".repeat(1000)}\r\n`);
   await waitFor(() => held.length >= 4);
   for (const missing of held.slice(0, 4)) server.handler.release(missing);

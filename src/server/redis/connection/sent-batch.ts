@@ -19,7 +19,7 @@ import { abandonReceipt, waitForElement } from "./blocking-attempts.ts";
 import type { Client } from "./client.ts";
 import { releaseParts, streamReply } from "./long-reads.ts";
 import type { ActiveBatch, PendingCommand } from "./pending-command.ts";
-import { hasCoordinator } from "./plan.ts";
+import { sendsPipelines } from "./plan.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import { type CallOptions, callOf, scoped } from "./requests.ts";
 
@@ -133,11 +133,10 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
     if (owner.cancels(commands)) return;
     try {
       const { client } = owner;
-      const { features, times } = client.server;
-      beginSeries(this, times.startMs());
+      beginSeries(this, client.server.times.startMs());
       const call = callOf(client, commands, this, 0, first.series && owner.replyBytes);
       const isFirm = this.isBlocking || this.backlogged?.isFirm === true;
-      call.mayReturn = !isFirm && features.isActive("backlog");
+      call.mayReturn = !isFirm;
       this.#request(scoped(client, call));
     } catch (error) {
       owner.fail(first.position, error, commands);
@@ -180,7 +179,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
       isStaleRead: this.#query?.consistency === "stale",
       isTranslatable: command.translate !== undefined,
       isDivisibleRead,
-      mayCoordinate: plan !== "coordinated" && hasCoordinator(client),
+      mayCoordinate: plan !== "coordinated" && sendsPipelines(client),
       hasSeveralGroups: (plannedGroups?.count ?? 1) > 1,
       isBlocking: this.isBlocking,
       isPatient: this.#owner.isPatient(position),

@@ -32,7 +32,6 @@ export const DATABASE_COMMANDS: readonly CommandRow[] = [
     ],
     syntax: "index:integer",
     run: select,
-    feature: "effects",
     allowsMulti: (args, database) => namesDatabase(args[1]!, database),
     execute: (_transaction, args, reply, { database }) => {
       if (!namesDatabase(args[1]!, database))

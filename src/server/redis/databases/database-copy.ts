@@ -39,7 +39,6 @@ interface DatabaseCopy {
 
 const LF = 0x0a;
 const ERROR = 0x2d;
-const DUMP = utf8("dump");
 const EXPIRY = utf8("pexpiretime");
 
 /** Without the option DB, COPY is an ordinary step. */
@@ -62,7 +61,7 @@ function copy(context: CommandContext, args: Arguments, position: number): void 
  */
 function copyToDatabase(context: CommandContext, position: number, copy: DatabaseCopy): void {
   const { from, to, database } = copy;
-  const { access, features } = context.server;
+  const { access } = context.server;
   const mayUse = (keyspace: Keyspace | undefined): boolean => {
     const denial = authorizeDatabases(access, context.identity, [keyspace]);
     if (denial !== undefined) context.error(position, denial);
@@ -74,9 +73,8 @@ function copyToDatabase(context: CommandContext, position: number, copy: Databas
     else if (found.database?.id === context.database?.id && equalBytes(from, to)) {
       context.error(position, SAME_OBJECTS);
     } else if (mayUse(found.database)) {
-      const hasSteps = features.isActive("collections");
       const commands = [
-        [hasSteps ? COPY_OUT : DUMP, from],
+        [COPY_OUT, from],
         [EXPIRY, from],
       ];
       const step = { watched: [], commands };
@@ -87,7 +85,7 @@ function copyToDatabase(context: CommandContext, position: number, copy: Databas
           context.begin(position).integer(0);
           context.end(position);
         } else if (typeof source === "string") context.error(position, source);
-        else if (hasSteps && found.database?.mode !== "quorum")
+        else if (found.database?.mode !== "quorum")
           writeAnyType(context, position, copy, found.database, source);
         else writeString(context, position, copy, found.database, source);
       });
@@ -109,7 +107,7 @@ function writeAnyType(
   });
 }
 
-/** For a leaderless keyspace, and for a cluster below feature level 3. Both hold only strings. */
+/** For a leaderless keyspace, which holds only strings. */
 function writeString(
   context: CommandContext,
   position: number,
@@ -141,15 +139,14 @@ function send(
   request: LocalCall,
   done: (reply: Uint8Array) => void,
 ): void {
-  const { access, clock, features, handler } = context.server;
+  const { access, clock, handler } = context.server;
   const startedMs = clock.nowMs();
   const sent = { ...withTouchMode(context, request), caller: access.isOpen ? undefined : SERVER };
   const execute = (attempt: ClientRequest): void =>
     handler.execute(attempt, { reply, ordersWrites: true }, 0, "forward");
   const repeat = (): void => {
     // The age gives a step that was undone its turn among the large steps.
-    const hasAge = request.kind === "call" && features.isActive("pipelineAges");
-    const ageMs = hasAge ? Math.floor(clock.nowMs() - startedMs) : undefined;
+    const ageMs = request.kind === "call" ? Math.floor(clock.nowMs() - startedMs) : undefined;
     execute({ ...sent, pipeline: { ...request.pipeline!, ageMs } } as LocalCall);
   };
   const reply = (_id: number, response: ClientResponse): void => {

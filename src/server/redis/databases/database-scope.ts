@@ -10,20 +10,16 @@ import type { CommandContext, ServerContext } from "../context.ts";
 import { shardOfDatabase } from "./databases.ts";
 
 /**
- * Returns an error if the keys of an atomic step span several shards and that is not allowed. It is not
- * allowed for a Redis Cluster client, nor in a database with several groups below feature level 4, which has
- * no coordinator.
- *
- * The leader checks again, because this node may not know of a split yet.
+ * Returns an error if the keys of an atomic step span several shards, and the client is a Redis Cluster
+ * client.
  */
 export function validateAtomicKeys(context: CommandContext, keys: readonly Uint8Array[]): string | undefined {
   const { database, redirects, server } = context;
   // A leaderless keyspace (`quorum`) refuses all atomic steps later, with a more helpful error.
   if (database?.colocated || database?.mode === "quorum" || keys.length < 2) return undefined;
-  const { shards, cluster } = server;
+  const { shards } = server;
   if (shards === 0) return LOADING;
-  if (!redirects && (cluster.groupsOf(database).count === 1 || server.features.isActive("coordinator")))
-    return undefined;
+  if (!redirects) return undefined;
   const first = shardOfSlot(slotOf(keys[0]!), shards);
   return keys.every((key) => shardOfSlot(slotOf(key), shards) === first) ? undefined : OTHER_SHARD;
 }
@@ -62,10 +58,6 @@ export class DatabaseScope implements Scope {
   prefersMergedScans(): boolean {
     if (this.#database?.mode === "quorum" || this.listedShards().length < 2) return false;
     return this.node.cluster.groupsOf(this.#database).count === 1;
-  }
-
-  countedRanges(): readonly ShardRange[] | undefined {
-    return this.node.features.isActive("keyCounters") ? this.listedRanges() : undefined;
   }
 
   /**

@@ -8,7 +8,7 @@ import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/error
 import { keyAt } from "../../../redis/key-specs.ts";
 import type { Reply } from "../../../redis/reply.ts";
 import { fanOut, type Translation } from "../../../redis/translation.ts";
-import { announcedVersion } from "../../../redis/version.ts";
+import { REDIS_VERSION } from "../../../redis/version.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
 import { MEMORY_STATS } from "./memory-stats.ts";
@@ -156,7 +156,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     flags: ["readonly", "fast"],
     summary: "Returns the version of Redis that the node follows.",
     syntax: "[VERSION version:integer]",
-    answer: ({ features }, _args, reply) => reply.verbatim(`Redis ver. ${announcedVersion(features)}\n`),
+    answer: (_server, _args, reply) => reply.verbatim(`Redis ver. ${REDIS_VERSION}\n`),
   },
 ];
 

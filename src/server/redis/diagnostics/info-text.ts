@@ -2,8 +2,8 @@ import { machine, release, totalmem, type } from "node:os";
 import { onePerGroup } from "../../../../protocol/client/shard-rows.ts";
 import type { NodeStatus } from "../../../../protocol/messages.ts";
 import { inWords } from "../../../health/figures.ts";
-import { announcedVersion } from "../../../redis/version.ts";
-import { activeModules, MODULE_VERSION } from "../commands/modules.ts";
+import { REDIS_VERSION } from "../../../redis/version.ts";
+import { MODULE_VERSION, MODULES } from "../commands/modules.ts";
 import type { ServerContext } from "../context.ts";
 import { type Asker, hidesCluster, serverMode } from "../sentinel/handshake.ts";
 import { replicaFields } from "../sentinel/replica-fields.ts";
@@ -70,7 +70,7 @@ function clusterSection(asker: InfoAsker): Section {
 function versionFields(asker: InfoAsker): readonly Field[] {
   const { server } = asker;
   return [
-    ["redis_version", announcedVersion(server.features)],
+    ["redis_version", REDIS_VERSION],
     ["redis_mode", serverMode(asker)],
     ["arch_bits", 64],
     ["process_id", server.info.processId],
@@ -257,7 +257,7 @@ function allSections(
     ],
     [
       "Modules",
-      activeModules(server.features).map(({ name }) => [
+      MODULES.map(({ name }) => [
         "module",
         `name=${name},ver=${MODULE_VERSION},api=1,filters=0,usedby=[],using=[],options=[]`,
       ]),

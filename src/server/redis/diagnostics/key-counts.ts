@@ -1,6 +1,5 @@
 import { decodeResult } from "../../../../protocol/client/call-codec.ts";
 import type { Counted } from "../../../../protocol/client/count-messages.ts";
-import type { Routing } from "../../../../protocol/client/request-handler.ts";
 import type { ShardId } from "../../../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Keyspace, KeyValue } from "../../../../protocol/messages.ts";
 import { type ShardRange, shardRange, shardsIn } from "../../../../protocol/shard-range.ts";
@@ -290,8 +289,6 @@ export class KeyCounts implements DatabaseCounts {
     ranges: readonly ShardRange[],
     keyspace: Keyspace | undefined,
   ): Promise<Estimate | undefined> {
-    // Other nodes may not know the request yet.
-    const routing = this.#server.features.isActive("keyCounters") ? "forward" : "redirect";
     const sum = { keys: 0, expiring: 0, bytes: 0 };
     for (const { first, end } of ranges) {
       for (let shard = first; shard < end; ) {
@@ -305,7 +302,6 @@ export class KeyCounts implements DatabaseCounts {
             keyspace: keyspace?.id,
           },
           (response) => response as Counted,
-          routing,
         ).catch(() => undefined);
         if (counted === undefined) return undefined;
         addEstimate(sum, counted);
@@ -342,10 +338,7 @@ export class KeyCounts implements DatabaseCounts {
     return 1;
   }
 
-  /**
-   * A replica on a node of an earlier version does not know the step. Its error must not cost the other
-   * counts.
-   */
+  /** An error must not cost the other counts. */
   #hasExpiringFields(key: Uint8Array, keyspace: Keyspace | undefined): Promise<boolean> {
     const request = { ...requestOf(key, [HAS_EXPIRING_FIELDS, key], "stale"), keyspace: keyspace?.id };
     return this.#ask(
@@ -359,18 +352,14 @@ export class KeyCounts implements DatabaseCounts {
    * Sends a request, and resolves with what `use` makes of the response, which it borrows. Rejects if that is
    * an error.
    */
-  #ask<T>(
-    request: ClientRequest,
-    use: (response: ClientResponse) => T,
-    routing: Routing = "forward",
-  ): Promise<T> {
+  #ask<T>(request: ClientRequest, use: (response: ClientResponse) => T): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const reply = (_requestId: number, response: ClientResponse): void => {
       if (response.kind === "error") reject(new Error(response.message));
       else resolve(use(response));
     };
     const { access, handler } = this.#server;
-    handler.execute(access.isOpen ? request : { ...request, caller: SERVER }, { reply }, 0, routing);
+    handler.execute(access.isOpen ? request : { ...request, caller: SERVER }, { reply }, 0, "forward");
     return promise;
   }
 }

@@ -49,7 +49,6 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
     ],
     syntax: "[section ...]",
     run: info,
-    feature: "effects",
     execute: (_transaction, args, reply, { node, database }) =>
       reply.verbatim(node.info(args.slice(1), database)),
   },
@@ -94,9 +93,8 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
         summary: "Returns the modules of Redis whose commands are built in: ReJSON, bf and search.",
         differences: [
           "Of the module `bf`, Flotilla has only the Bloom filters. The `path` of each module is empty.",
-          "During an upgrade, the list is empty until the cluster has feature level 6.",
         ],
-        answer: ({ features }, _args, reply) => writeModules(reply, features),
+        answer: (_server, _args, reply) => writeModules(reply),
       },
     ],
   },

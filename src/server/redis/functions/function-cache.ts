@@ -14,7 +14,7 @@ import type { Arguments } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import { errorText } from "../../../redis/errors.ts";
 import { type Script, scriptOf } from "../../../redis/lua/script.ts";
-import { askSystemGroup, type SystemClient, validateFeature } from "./system-client.ts";
+import { askSystemGroup, type SystemClient } from "./system-client.ts";
 
 /**
  * This node's copy of the libraries of FUNCTION LOAD, and of the definitions of search indexes. Each read
@@ -48,16 +48,16 @@ export class FunctionCache {
   isReadyFor(command: Arguments, resume: () => void): boolean {
     const leftMs = this.#leaseUntilMs - this.#server.clock.nowMs();
     if (leftMs <= 0) {
-      if (this.#served.has(command) || validateFeature(this.#server) !== undefined) return true;
+      if (this.#served.has(command)) return true;
       this.#waiting.set(command, resume);
     }
     if (leftMs < FUNCTION_LEASE_MS / 2 && !this.#isReading) this.#read();
     return leftMs > 0;
   }
 
-  /** The error reply if the libraries could not be read, or if the cluster cannot store functions yet. */
+  /** The error reply if the libraries could not be read. */
   get error(): string | undefined {
-    return validateFeature(this.#server) ?? this.#failure;
+    return this.#failure;
   }
 
   get libraries(): readonly FunctionLibrary[] {

@@ -14,7 +14,7 @@ import { errorText, wrongSubcommand } from "../../../redis/errors.ts";
 import { codesOfDump } from "../../../redis/rdb/function-dump.ts";
 import type { RunCommand } from "../commands/server-command.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
-import { askSystemGroup, validateFeature } from "./system-client.ts";
+import { askSystemGroup } from "./system-client.ts";
 
 /** A change, and the name to reply with instead of OK. A string is the error reply. */
 type Parsed = (Omit<FunctionChange, "token"> & { readonly loadedName?: string }) | string;
@@ -32,7 +32,7 @@ export function changeCommand(
   parse: (args: Arguments, server: ServerContext) => Parsed | Promise<Parsed>,
 ): RunCommand {
   return async (context, args, position) => {
-    const parsed = validateFeature(context.server) ?? (await parse(args, context.server));
+    const parsed = await parse(args, context.server);
     if (typeof parsed === "string") context.error(position, parsed);
     else submit(context, position, parsed);
   };

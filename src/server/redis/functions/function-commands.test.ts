@@ -215,14 +215,3 @@ test("with redirects, a change may be repeated as cluster clients do", async () 
     "+OK",
   ]);
 });
-
-test("below feature level 3, the commands are refused at once", async () => {
-  const { port } = await start({}, { program: { version: "0.2.0", featureLevel: 2 } });
-  using client = await RespClient.connect(port);
-  const replies = await client.pipeline([
-    load(library(register(""))),
-    words("FCALL f 0"),
-    words("FUNCTION LIST"),
-  ]);
-  for (const reply of replies) expect(reply).toContain("need feature level 3");
-});

@@ -2,7 +2,6 @@
 
 import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
 import { ERRORS, errorResponse } from "../../../../protocol/errors.ts";
-import { type Features, levelOf } from "../../../../protocol/features.ts";
 import type { ClientResponse, ErrorResponse } from "../../../../protocol/messages.ts";
 import type { Clock } from "../../../env/env.ts";
 import type { ServerLimits } from "../../../net/limits.ts";
@@ -13,18 +12,11 @@ export interface SystemClient {
   readonly clock: Clock;
   readonly time: { readonly pauses: Timeouts };
   readonly handler: RequestHandler;
-  readonly features: Features;
   readonly limits: Pick<ServerLimits, "forwardMsMax">;
   readonly info: NodeInfo;
 }
 
 const RETRY_DELAY_MS = 25;
-
-/** The error reply while the cluster cannot store functions. */
-export function validateFeature({ features }: Pick<SystemClient, "features">): string | undefined {
-  if (features.isActive("functions")) return undefined;
-  return `ERR functions need feature level ${levelOf("functions").level}, which not all nodes of the cluster support yet`;
-}
 
 /**
  * Calls `send` until the response is final or the time is over, because Redis clients do not retry. The

@@ -12,14 +12,7 @@ import type { GroupProgress, KeyEvent, KeyObserver } from "../../../data/key-eve
 import type { Clock } from "../../../env/env.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { OtherFeeds } from "../cluster/node-feeds.ts";
-import {
-  encodeLegacyEvents,
-  encodeSegments,
-  isWanted,
-  type NamedEvent,
-  type Segment,
-  type Wish,
-} from "./segments.ts";
+import { encodeSegments, isWanted, type NamedEvent, type Segment, type Wish } from "./segments.ts";
 
 /** The parts of the node that hold the keys. */
 export interface KeyStore {
@@ -54,7 +47,7 @@ export class EventSource implements KeyObserver {
   evictedKeys = 0;
   readonly #clock: Clock;
   readonly #local = new Set<LocalReader>();
-  readonly #remote: OtherFeeds<Wish & { readonly isLegacy: boolean }>;
+  readonly #remote: OtherFeeds<Wish>;
   /** What has happened in this turn. */
   #segments: Segment[] = [];
   #missedBytes = 0;
@@ -65,7 +58,6 @@ export class EventSource implements KeyObserver {
     this.#remote = new OtherFeeds(clock, ([scope, extras]) => ({
       isOnlyExpiry: scope !== undefined && fromUtf8(scope) === "expiry",
       extras: extras === undefined ? "" : fromUtf8(extras),
-      isLegacy: extras === undefined,
     }));
   }
 
@@ -85,7 +77,7 @@ export class EventSource implements KeyObserver {
   answer(request: RedisClients, sink: ReplySink, requestId: number): void {
     this.#remote.answer(request, sink, requestId, (wish) => {
       this.#update();
-      return encodeSegments(wish.isLegacy ? [] : this.#progress(), wish);
+      return encodeSegments(this.#progress(), wish);
     });
   }
 
@@ -132,10 +124,8 @@ export class EventSource implements KeyObserver {
     const encoded = new Map<string, Uint8Array>();
     this.#remote.forEach((feed) => {
       const wish = feed.filter;
-      const form = `${wish.isLegacy} ${wish.isOnlyExpiry} ${wish.extras}`;
-      const bytes =
-        encoded.get(form) ??
-        (wish.isLegacy ? encodeLegacyEvents(this.ownEvents(segments, wish)) : encodeSegments(segments, wish));
+      const form = `${wish.isOnlyExpiry} ${wish.extras}`;
+      const bytes = encoded.get(form) ?? encodeSegments(segments, wish);
       encoded.set(form, bytes);
       if (bytes.length > 0) feed.add(bytes);
     });

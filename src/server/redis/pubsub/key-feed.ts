@@ -3,16 +3,14 @@
  * node's replicas and from those of all other nodes. So it needs no change when a leader dies or a replica
  * moves, and the first copy of an event arrives without delay.
  */
-import type { Features } from "../../../../protocol/features.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { FeedPoller, type FeedServer } from "../cluster/node-feeds.ts";
 import { EventMerger, UNCONFIRMED_MS } from "./event-merger.ts";
 import type { EventSource, LocalReader } from "./event-source.ts";
-import { decodeLegacyEvents, decodeSegments, type NamedEvent, type Segment, type Wish } from "./segments.ts";
+import { decodeSegments, type NamedEvent, type Segment, type Wish } from "./segments.ts";
 
 export interface KeyFeedServer extends FeedServer {
   readonly keyEvents: EventSource;
-  readonly features: Features;
   /** Differs after each start of the node. */
   readonly runId: string;
   /** 0 while the node is loading. */
@@ -85,11 +83,8 @@ export class KeyFeed {
     const reader = new FeedPoller(this.#server, "keyEvents", id, options, (bytes, node) => {
       // Events without a revision would arrive through each reader.
       const isLast = reader === this.#readers.at(-1);
-      const legacy = decodeLegacyEvents(bytes);
-      if (legacy === undefined) {
-        const segments = decodeSegments(bytes).filter(({ to }) => isLast || to > 0);
-        this.#take(`${id} ${node}`, segments);
-      } else if (isLast && this.#merger!.isStarted) this.#consumer.deliver(legacy);
+      const segments = decodeSegments(bytes).filter(({ to }) => isLast || to > 0);
+      this.#take(`${id} ${node}`, segments);
     });
     this.#readers.push(reader);
     this.#answeredMs = undefined;
@@ -111,12 +106,12 @@ export class KeyFeed {
    * still applying.
    */
   #settle(): void {
-    const { clock, features } = this.#server;
+    const { clock } = this.#server;
     const merger = this.#merger;
     if (merger === undefined || this.#answeredMs === undefined) return;
     if (!merger.isStarted) {
       this.isCurrent = merger.isCurrent;
-      const mayWait = features.isActive("effects") && clock.nowMs() - this.#answeredMs < UNCONFIRMED_MS;
+      const mayWait = clock.nowMs() - this.#answeredMs < UNCONFIRMED_MS;
       if (!this.isCurrent && mayWait) return;
       merger.isStarted = true;
     }
@@ -142,8 +137,7 @@ export class KeyFeed {
         deliver: (events) => this.#consumer.deliver(events),
         missed: () => {
           this.#consumer.missed?.();
-          // Older nodes report no revisions, so a gap in the revisions proves nothing during an upgrade.
-          if (this.#server.features.isActive("effects")) this.#consumer.skipped?.();
+          this.#consumer.skipped?.();
         },
       });
       this.#read();

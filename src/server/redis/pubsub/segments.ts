@@ -1,11 +1,9 @@
 /** What a node tells another one about the keys of its replicas. `protocol/README.md` specifies the bytes. */
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
 import { decodeShard } from "../../../../protocol/client/request-fields.ts";
-import { keyspaceId, shardId } from "../../../../protocol/ids.ts";
-import { appendCommand, nextCommand } from "../../../../protocol/log/command-list.ts";
+import { keyspaceId } from "../../../../protocol/ids.ts";
 import { type ShardRange, shardRange } from "../../../../protocol/shard-range.ts";
 import type { KeyEvent } from "../../../data/key-events.ts";
-import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 
 /**
  * All wanted events of a group after the revision `from`, up to and including `to`. Both are 0 for events
@@ -33,8 +31,6 @@ export interface Wish {
 }
 
 const SEGMENT_ITEMS = 6;
-/** The header of an array of three items, with which an event of version 0.2.0 begins. */
-const LEGACY_EVENT = 0x83;
 
 export function isWanted({ isOnlyExpiry, extras }: Wish, { name }: KeyEvent): boolean {
   if (isOnlyExpiry) return name === "expired";
@@ -87,26 +83,4 @@ export function decodeSegments(bytes: Uint8Array): Segment[] {
     segments.push({ shards, from, to, ageMs, events });
   }
   return segments;
-}
-
-export function encodeLegacyEvents(events: readonly NamedEvent[]): Uint8Array {
-  const writer = new ByteWriter(256);
-  for (const { database, key, name } of events) appendCommand(writer, [utf8(database), key, utf8(name)]);
-  return writer.view();
-}
-
-/** `undefined`: the bytes hold segments. */
-export function decodeLegacyEvents(bytes: Uint8Array): NamedEvent[] | undefined {
-  if (bytes[0] !== LEGACY_EVENT) return undefined;
-  const reader = new CborReader(bytes);
-  const events: NamedEvent[] = [];
-  for (let items = nextCommand(reader); items !== undefined; items = nextCommand(reader))
-    events.push({
-      database: fromUtf8(items[0]!),
-      key: items[1]!,
-      name: fromUtf8(items[2]!),
-      revision: 0,
-      shard: shardId(0),
-    });
-  return events;
 }

@@ -1,6 +1,5 @@
 import { expect, spyOn, test } from "bun:test";
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
-import type { Features } from "../../../../protocol/features.ts";
 import { nodeId } from "../../../../protocol/ids.ts";
 import type { Topology } from "../../../../protocol/messages.ts";
 import { VirtualClock } from "../../../../test/support/virtual-clock.ts";
@@ -10,8 +9,8 @@ import { VacancyLeases } from "./vacancy-leases.ts";
 const [SELF, OTHER] = [nodeId("n1"), nodeId("n2")];
 const FROM_OTHER = { kind: "redisClients", node: SELF, name: utf8(OTHER), content: utf8("") } as const;
 
-/** The node has published a message, and has asked for a lease if it may. */
-function setUp(isActive = true) {
+/** The node has published a message, and has asked for a lease. */
+function setUp() {
   const clock = new VirtualClock();
   const requests: ReplySink[] = [];
   const topology = { nodes: [{ id: OTHER, isUp: true }] } as unknown as Topology;
@@ -21,7 +20,6 @@ function setUp(isActive = true) {
       cluster: { self: SELF, topology: () => topology },
       handler: { execute: (_request, sink) => void requests.push(sink) },
     },
-    { isActive: () => isActive } as unknown as Features,
     { isEmpty: true },
   );
   leases.needsMessage(OTHER);
@@ -46,8 +44,7 @@ test.each(["nowMs", "wallMs"] as const)("a lease ends a second after its request
   expect(leases.needsMessage(OTHER)).toBe(true);
 });
 
-test("a node asks for no lease below the feature level, or long after its last message", () => {
-  expect(setUp(false).requests).toEqual([]);
+test("a node asks for no lease long after its last message", () => {
   const { clock, leases, requests, grant } = setUp();
   grant();
   clock.advance(61_000);

@@ -6,7 +6,6 @@
  * holds a lease of n3, and sends it no messages. A client subscribes on n3. n3 revokes the lease, and replies
  * to the client after n1's response.
  */
-import type { Features } from "../../../../protocol/features.ts";
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { ClientResponse, ClientsSubject, RedisClients } from "../../../../protocol/messages.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
@@ -36,7 +35,6 @@ const NOTHING = new Uint8Array(0);
 
 export class VacancyLeases {
   readonly #deps: Dependencies;
-  readonly #features: Features;
   readonly #subscriptions: Pick<Subscriptions, "isEmpty">;
   readonly #held = new Map<NodeId, HeldLease>();
   /** When the lease of each holder expires. */
@@ -46,9 +44,8 @@ export class VacancyLeases {
   #publishedMs = Number.NEGATIVE_INFINITY;
   #subscribedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(deps: Dependencies, features: Features, subscriptions: Pick<Subscriptions, "isEmpty">) {
+  constructor(deps: Dependencies, subscriptions: Pick<Subscriptions, "isEmpty">) {
     this.#deps = deps;
-    this.#features = features;
     this.#subscriptions = subscriptions;
   }
 
@@ -102,8 +99,7 @@ export class VacancyLeases {
   /** Asks for the leases that are due. The server calls it several times a second. */
   sweep(): void {
     const { clock, cluster } = this.#deps;
-    if (clock.nowMs() - this.#publishedMs > PUBLISHING_MS || !this.#features.isActive("vacancyLeases"))
-      return;
+    if (clock.nowMs() - this.#publishedMs > PUBLISHING_MS) return;
     for (const { id, isUp } of cluster.topology()?.nodes ?? [])
       if (isUp && id !== cluster.self) this.#renew(id);
   }

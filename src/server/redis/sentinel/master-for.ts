@@ -7,7 +7,7 @@ import { xxh32 } from "../../../lib/hash.ts";
  * choice does not depend on the order of `masters`, and removing a node changes it only for that node's
  * clients. The port is ignored, because the connections of one program must share a node.
  *
- * Nodes of different versions must choose alike, so a change of the hash needs a feature level.
+ * Nodes of different versions must choose alike, so the hash must not change.
  */
 export function masterFor<Node extends { readonly id: NodeId }>(
   masters: readonly Node[],

@@ -27,7 +27,7 @@ export class CursorLookup {
     const { cursors, isActive } = this.#deps;
     const cursor = parseInt64(args[1]!) ?? -1n;
     const position = cursors.positionOf(cursor);
-    if (position === undefined || !("candidates" in position) || !isActive("sharedCursors")) return true;
+    if (position === undefined || !("hash" in position) || !isActive()) return true;
     const hasEnded = this.#hasEnded.get(args);
     if (hasEnded !== undefined) return hasEnded;
     this.#hasEnded.set(args, false);
@@ -49,7 +49,7 @@ export class CursorLookup {
   /** Answers the lookup of another node. */
   answer({ name }: RedisClients): ClientResponse {
     const position = this.#deps.cursors.positionOf(parseInt64(name) ?? -1n);
-    if (position === undefined || "candidates" in position || position.start === undefined)
+    if (position === undefined || "hash" in position || position.start === undefined)
       return { kind: "value", value: undefined, ageMs: 0 };
     const writer = new ByteWriter(64);
     writer.uint(position.shard);

@@ -29,7 +29,7 @@ export class MetadataWait {
   untilApplied(done: () => void): void {
     const { clock, cluster, isActive, waitMs } = this.#deps;
     const time = new RunningTime(clock.nowMs(), waitMs / 2);
-    if (isActive("metadataVersions"))
+    if (isActive())
       clock.endOfTurn(() => this.#poll([cluster.self, ...this.#rounds.liveNodes()], time, done));
     else done();
   }

@@ -35,7 +35,7 @@ export class ScriptCopies {
   /** Sends a cached script to all nodes. `done` waits only for the first, so no slow node delays it. */
   load(script: Script, done: () => void): void {
     const isNew = this.#deps.scripts.markLoaded(script, this.#deps.clock.wallMs());
-    if (isNew && this.#isActive) {
+    if (isNew && this.#deps.isActive()) {
       const collect = (response: ClientResponse, node: NodeId): boolean => {
         if (response.kind === "error") this.#supplied.delete(node);
         return response.kind !== "error";
@@ -57,7 +57,7 @@ export class ScriptCopies {
   /** Starts the offers that are due. The server calls it several times a second. */
   sweep(): void {
     const { scripts } = this.#deps;
-    if (scripts.size === 0 || !this.#isActive) return;
+    if (scripts.size === 0 || !this.#deps.isActive()) return;
     // A flush may have spared scripts that the other nodes have dropped.
     if (this.#clearings !== scripts.clearings) this.#supplied.clear();
     this.#clearings = scripts.clearings;
@@ -84,10 +84,6 @@ export class ScriptCopies {
       else scripts.markLoaded(script);
     }
     return { kind: "value", value: utf8(missing), ageMs: 0 };
-  }
-
-  get #isActive(): boolean {
-    return this.#deps.isActive("loadedScripts");
   }
 
   #offer(node: NodeId, offered: readonly string[], wanted: readonly string[]): void {

@@ -151,8 +151,7 @@ export class Tracker {
         this.#track(read, readKeys);
       },
       executed: (keys, record) => {
-        // Without a record, the prediction holds: the write has changed nothing, or the leader runs version
-        // 0.3.0.
+        // Without a record, the prediction holds: the write has changed nothing.
         if (record !== undefined) endWrite?.(record);
         if (!runsScript) return;
         areKeysUnknown = keys === undefined;

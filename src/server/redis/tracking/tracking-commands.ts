@@ -72,7 +72,6 @@ const PREFIXES_MAX = 1024;
 const PREFIX_BYTES_MAX = 1024;
 const NO_TARGET = "ERR The client ID you want redirect to does not exist";
 const OTHER_USER = `NOPERM REDIRECT to a connection of another user needs permission for the channel ${CHANNEL}`;
-const NEEDS_LEVEL = "ERR CLIENT TRACKING needs feature level 3; upgrade all nodes of the cluster";
 const BEFORE_SWITCH =
   "before disabling tracking for this client, and then re-enabling it with a different mode.";
 const OVERLAP_RULE = "Prefixes for a single client must not overlap.";
@@ -94,7 +93,6 @@ function setTracking(context: CommandContext, args: Arguments, position: number)
     }
     const error = mode === "ON" ? validate(options, context.tracker) : SYNTAX_ERROR;
     if (error !== undefined) context.error(position, error);
-    else if (!server.features.isActive("effects")) context.error(position, NEEDS_LEVEL);
     else {
       const prefixes = options.isBroadcast && options.prefixes.length === 0 ? [""] : options.prefixes;
       const bytes = prefixes.reduce(
@@ -108,8 +106,6 @@ function setTracking(context: CommandContext, args: Arguments, position: number)
   };
   const isLocal = server.connection(options.redirect) !== undefined;
   if (options.redirect === 0) apply();
-  // Nodes of earlier versions cannot decode the question.
-  else if (!isLocal && !server.features.isActive("effects")) context.error(position, NEEDS_LEVEL);
   else
     checkReceiver(context, options.redirect, (result) => {
       if (result === "sent" && (isLocal || server.connection(context.id) !== undefined)) apply();

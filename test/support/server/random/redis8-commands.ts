@@ -1,4 +1,4 @@
-/** Random commands and options of the feature `redis8`, mixed with those that prepare and read their keys. */
+/** Random commands and options of Redis 8, mixed with those that prepare and read their keys. */
 import { keyOf } from "./collections.ts";
 import { all, either, integer, maybe, one, type Part, type Shape, several, value, word } from "./parts.ts";
 
