@@ -1,98 +1,89 @@
 /**
- * The CPU time of ordinary requests, beside earlier releases and Redis. A second copy of this checkout is the
- * control: it shows how much two equal builds differ on this machine now.
+ * The CPU time of ordinary requests, beside the best release. Two processes of the same code can differ for
+ * as long as they run, because Bun compiles each in its own way. So every round starts new servers.
  */
 
-import { CONTROL, costTables, isSteady, REDIS, verdictOf } from "./cost/judgment.ts";
-import { type CostRow, rowNames, rowsOf } from "./cost/rows.ts";
+import { RELEASES } from "../test/compatibility/earlier-release.ts";
+import { costTable, REDIS } from "./cost/report.ts";
+import { type CostRow, type Setup, setupsOf } from "./cost/rows.ts";
 import { checkoutOf } from "./harness/baseline.ts";
 import { workloadCommand } from "./harness/command-line.ts";
-import { isSelected } from "./harness/harness.ts";
-import { type NodeOptions, Nodes, startFlotilla } from "./harness/nodes.ts";
+import { type Effort, isSelected } from "./harness/harness.ts";
+import type { Sample } from "./harness/meter.ts";
+import { startFlotilla } from "./harness/nodes.ts";
 import { listOf, pattern, positive, whole } from "./harness/options.ts";
-import { formatNumber, report, reportJson, tell } from "./harness/output.ts";
-import { type RedisOptions, startRedis, WAIT_AND_WAITAOF } from "./harness/peers.ts";
-import { isInstalled } from "./harness/programs.ts";
+import { formatNumber, report, tell } from "./harness/output.ts";
+import { startRedis } from "./harness/peers.ts";
 import type { Servers } from "./harness/servers.ts";
-import { type Measured, takeTurns } from "./harness/turns.ts";
+import { medians } from "./harness/statistics.ts";
+import { type Measured, orderOfTurns, takeTurns } from "./harness/turns.ts";
 import { startStealMeter } from "./harness/usage.ts";
 
-interface Options {
-  readonly baselines?: readonly string[];
-  readonly rows?: RegExp;
-  readonly rounds: number;
-  readonly roundsMax: number;
-  readonly scale: number;
-  readonly warmup: number;
+interface Options extends Effort {
+  readonly baselines: readonly string[];
   readonly keys: number;
-  readonly redis: boolean;
-  readonly verdicts?: boolean;
+  readonly redis?: true;
 }
 
+/** Two turns in opposite order cancel a steady drift of the machine's speed. */
+const TURNS = 2;
+/** Beside the newest release alone, small losses could add up unnoticed. */
+const BASELINES = RELEASES.map(({ version }) => version).filter((version) =>
+  Bun.semver.satisfies(version, ">=0.9.0"),
+);
+
 const options = workloadCommand("cost")
-  .option(
-    "--baselines <list>",
-    "also measure these releases, commits or checkouts, separated by commas",
-    listOf(String),
-  )
+  .option("--baselines <list>", "releases, commits or checkouts to compare with", listOf(String), BASELINES)
   .option("--rows <regex>", "measure only the rows that match, such as 'three nodes: GET, lone'", pattern)
-  .option("--rounds <n>", "least number of turns of each side", whole(1), 5)
-  .option("--rounds-max <n>", "most turns of a row whose control still differs", whole(1), 15)
-  .option("--scale <seconds>", "length of each turn", positive, 0.5)
-  .option("--warmup <seconds>", "how long each load runs before it is measured", positive, 4)
-  .option("--keys <n>", "number of keys", whole(1), 100_000)
-  .option("--no-redis", "do not measure Redis")
-  .option("--verdicts", "also print the verdict of each row as a line of JSON, as soon as it is known")
+  .option("--rounds <n>", "number of rounds, each with new servers", whole(1), 5)
+  .option("--scale <seconds>", "length of each of the two turns of a round", positive, 0.25)
+  .option("--warmup <seconds>", "how long each load runs before it is measured", positive, 0.8)
+  .option("--keys <n>", "number of keys", whole(1), 20_000)
+  .option("--redis", "also measure Redis")
   .parse()
   .opts<Options>();
 
-const checkouts: Record<string, string | undefined> = { ours: undefined, [CONTROL]: undefined };
-for (const baseline of options.baselines ?? []) checkouts[baseline] = await checkoutOf(baseline);
+const checkouts: Record<string, string | undefined> = { ours: undefined };
+for (const baseline of options.baselines) checkouts[baseline] = await checkoutOf(baseline);
 const stolenPercent = startStealMeter();
-const results = [
-  ...(await measure(1, {}, {})),
-  ...(await measure(
-    3,
-    { tls: true, users: true },
-    { replicas: 2, isSecured: true, afterWrites: WAIT_AND_WAITAOF },
-  )),
-];
-if (results.length === 0) throw new Error(`no row matches --rows; the rows are:\n${rowNames().join("\n")}`);
-report(...costTables(results), `Steal time: ${formatNumber(stolenPercent())}% of a core.`);
+const setups = setupsOf(options.keys);
+const results: Measured[] = [];
+for (const setup of setups) results.push(...(await measure(setup)));
+if (results.length === 0) {
+  const names = setups.flatMap(({ rows }) => rows.map(({ what }) => what));
+  throw new Error(`no row matches --rows; the rows are:\n${names.join("\n")}`);
+}
+report(costTable(results), `Steal time: ${formatNumber(stolenPercent())}% of a core.`);
 
-async function measure(count: 1 | 3, nodes: NodeOptions, redis: RedisOptions): Promise<Measured[]> {
-  const rows = rowsOf(count, options.keys).filter(({ what }) => isSelected(what, options));
-  if (rows.length === 0) return [];
-  await using stack = new AsyncDisposableStack();
-  const sides: Record<string, Servers> = {};
-  for (const [name, checkout] of Object.entries(checkouts))
-    sides[name] = stack.use(await startFlotilla(count, { ...nodes, checkout }));
-  if (options.redis && isInstalled("redis-server")) sides[REDIS] = stack.use(await startRedis(redis));
-  const measured: Measured[] = [];
-  for (const row of rows) {
-    const running = Object.entries(sides).filter(([name]) => !row.except?.includes(name));
-    const result = await measureRow(row, Object.fromEntries(running));
-    if (options.verdicts) reportJson({ row: row.what, verdict: verdictOf(result) });
-    measured.push(result);
+async function measure({ count, nodes, redis, rows }: Setup): Promise<Measured[]> {
+  const selected = rows.filter(({ what }) => isSelected(what, options));
+  if (selected.length === 0) return [];
+  const measured = selected.map(({ what }) => ({ what, samples: {} as Record<string, Sample[]> }));
+  for (let round = 0; round < options.rounds; round++) {
+    await using stack = new AsyncDisposableStack();
+    const sides: [string, Servers][] = [];
+    for (const [name, checkout] of orderOfTurns(Object.entries(checkouts), round))
+      sides.push([name, stack.use(await startFlotilla(count, { ...nodes, checkout }))]);
+    if (options.redis && redis) sides.push([REDIS, stack.use(await startRedis(redis))]);
+    for (const [i, row] of selected.entries()) {
+      const running = sides.filter(([name]) => !row.except?.includes(name));
+      const { samples } = await measureRow(row, running, round);
+      for (const [name, turns] of Object.entries(samples)) {
+        measured[i]!.samples[name] ??= [];
+        measured[i]!.samples[name].push(medians(turns));
+      }
+    }
   }
   return measured;
 }
 
-/** Adds rounds until the control agrees with this checkout. */
-async function measureRow(row: CostRow, sides: Readonly<Record<string, Servers>>): Promise<Measured> {
-  for (const [name, servers] of Object.entries(sides)) {
-    tell(`${row.what}: warming up ${name}`);
+async function measureRow(row: CostRow, sides: [string, Servers][], round: number): Promise<Measured> {
+  const what = `servers ${round + 1} of ${options.rounds}, ${row.what}`;
+  for (const [name, servers] of sides) {
+    tell(`${what}: warming up ${name}`);
     await row.prepare?.(servers);
-    if (servers instanceof Nodes) await (row.warmUp ?? row.measure)(servers, options.warmup);
+    await (row.warmUp ?? row.measure)(servers, options.warmup);
   }
-  const turn = (servers: Servers) => row.measure(servers, options.scale);
-  const { samples } = await takeTurns(row.what, sides, { rounds: options.rounds, warmUpRounds: 1 }, turn);
-  const result = { what: row.what, samples: { ...samples } };
-  // Two rounds at a time keep the order of the turns balanced.
-  while (!isSteady(result) && result.samples.ours!.length < options.roundsMax) {
-    const more = await takeTurns(`${row.what}, further rounds`, sides, { rounds: 2 }, turn);
-    for (const [name, added] of Object.entries(more.samples))
-      result.samples[name] = [...result.samples[name]!, ...added];
-  }
-  return result;
+  const turn = (servers: Servers): Promise<Sample> => row.measure(servers, options.scale);
+  return await takeTurns(what, Object.fromEntries(sides), { rounds: TURNS }, turn);
 }

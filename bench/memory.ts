@@ -8,7 +8,7 @@
  */
 
 import { Option } from "commander";
-import { FIXED_LIMITS, stepLimitsOf, stepMibFor } from "../protocol/step-limits.ts";
+import { stepLimitsOf, stepMibFor } from "../protocol/step-limits.ts";
 import { baselineOption, checkoutOf } from "./harness/baseline.ts";
 import { workloadCommand } from "./harness/command-line.ts";
 import { startFlotilla } from "./harness/nodes.ts";
@@ -74,13 +74,11 @@ report(tableOf(["load", "clients on", "peak MiB", "refused", "closed", "seconds"
 
 async function measure(load: Load, protocol: Protocol, place: Place): Promise<Result> {
   const { memoryMib } = options;
-  // An earlier release has no flag for its memory.
-  const size = checkout ? { machineMib: memoryMib } : { flags: [`--memory-mib=${memoryMib}`] };
   await using servers = await startFlotilla(place === "single" ? 1 : 3, {
     checkout,
     http: true,
     shards: load.groups,
-    ...size,
+    flags: [`--memory-mib=${memoryMib}`],
   });
   const nodes = servers.processes;
   using admin = await servers.connect();
@@ -95,7 +93,7 @@ async function measure(load: Load, protocol: Protocol, place: Place): Promise<Re
   const [other, prober] = [await open(PROTOCOLS.Redis), await open(PROTOCOLS.Redis)];
   const clients = await Array.fromAsync({ length: options.clients }, () => open(protocol));
   const startMs = performance.now();
-  const limits = checkout ? FIXED_LIMITS : stepLimitsOf(stepMibFor(memoryMib * MIB));
+  const limits = stepLimitsOf(stepMibFor(memoryMib * MIB));
   const running = load.run({
     admin,
     limits,

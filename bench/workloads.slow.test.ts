@@ -25,15 +25,11 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
     "Latency of three nodes[\\s|:\\w-]+`GET` latency, p50 . # ms . # ms",
   ],
   cost: [
-    `${SHORT} --rounds-max 1 --keys 100 --baselines 0.8.0 --rows one.*HGET,.lone|70%|SET,.pipelines,.through`,
-    "one node: HGET, lone #( # \\(#\\)){3} 1 (ok|worse|cannot judge)",
-    "three nodes: 70% GET of 1 KB, 1,000 a second #( # \\(#\\)){3}",
-    "three nodes: SET, pipelines, through a follower #( # \\(#\\)){2} -",
-  ],
-  cpu: [
-    `${SHORT} --baseline 0.7.0 --cases both`,
-    "GET.*\n0.7.0, both # 1 .*\nours, both # #",
-    "SET.*\n0.7.0, both #",
+    `${SHORT} --rounds 3 --keys 100 --redis --rows one.*HGET,.lone|database.*GET|70%|SET,.pipelines,.through`,
+    "one node: HGET, lone # # # \\S+ # # \\S+ to # #",
+    "in database 1: GET, pipelines # # # \\S+ # # \\S+ to # -",
+    "three nodes: 70% GET of 1 KB, 1,000 a second # # # \\S+ # # \\S+ to # #",
+    "three nodes: SET, pipelines, through a follower # # # \\S+ # # \\S+ to # -",
   ],
   compare: [
     `${SHORT} --kills 1 --rows transfers|MSET|absent|GET,.DEL|HTTP.*get`,
@@ -53,7 +49,6 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
   rebuild: ["--mib 40", "rebuilding #", "0 errors"],
   backup: ["--mib 1", "restore( #){4}", "during a backup # ms"],
   cache: ["--percent 0.2", "Flotilla # #\nRedis # #", "full and evicting #", "20 # #"],
-  client: ["--requests 100 --rounds 1", "flotilla # #\nioredis # #"],
   collections: [
     "--percent 1 --parts delay,queue,memory,uncached",
     "XRANGE # # #",
@@ -62,8 +57,6 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
     "ms: ours #",
   ],
   compaction: ["--flushes 100", "write #; space #"],
-  console: ["--keys 10 --shards 2 --visits 1 --settle-seconds 0.1", '"groups":2,.*"nodeViewMs":#'],
-  elastic: ["--mib 0.1 --shards 4 --seconds 0.1 --clients 1", '"movedReplicas":#', '"death".*"requests":#'],
   engine: ["--num 500 --ops fillbatch", "ratio to classic-level\nfillbatch # # #"],
   gossip: ["--seconds 2 --deaths 1 --sizes 3", "3( #){8}"],
   groups: ["--mib 1 --rounds 1 --clients 1", '"joinerPeakMib":#', '"split","medianPauseMs":#'],
@@ -118,7 +111,6 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
     `3 nodes: BRPOP.* without ${RATES}`,
   ],
   scale: ["--nodes 3 --loads spread-SET --clients 1", "spread-SET 3 # 1 #"],
-  scrape: ["--shards 2 --seconds 1 --settle-seconds 0.1", '"series":#.*"scrapeMs":."median":#'],
   scrub: [
     "--keys 4000 --mib-per-second 1 --rate 100 --rounds 1 --seconds 0.1",
     "files # # # # #",
@@ -176,19 +168,19 @@ test("SIGINT ends a run that never returns to the event loop", async () => {
 });
 
 test("the cleanup spares the children of the shell that the run has replaced", async () => {
-  const script = 'exec "$0" bench.ts cpu --help > >(sort)';
+  const script = 'exec "$0" bench.ts compare --help > >(sort)';
   const child = Bun.spawn(["bash", "-c", script, process.execPath], { cwd: import.meta.dir });
   expect(await child.stdout.text()).toContain("--baseline");
 });
 
 test.each([
   ["--help", 0, "headline the published tables"],
-  ["cpu --help", 0, "--baseline <version>"],
+  ["compare --help", 0, "--baseline <version>"],
   ["block:.lookup", 0, "/iter"],
   // As a filter, this also shows that no workload hides a microbenchmark.
   [WORKLOADS.map(({ name }) => name).join("|"), 2, "is not a workload"],
-  ["cpu --rounds 0", 2, "Expected a whole number"],
-  ["cpu --baseline 0.0.0", 2, "the baseline 0.0.0 is neither"],
+  ["compare --rounds 0", 2, "Expected a whole number"],
+  ["compare --baseline 0.0.0", 2, "the baseline 0.0.0 is neither"],
   ["headline --parts single", 1, "needs redis-server and kvrocks on the PATH"],
 ])("without other programs, bench %s exits with %d", async (args, expectedCode, text) => {
   using home = temporaryDirectory();

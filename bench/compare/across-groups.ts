@@ -39,8 +39,8 @@ export function compareAcrossGroups(effort: Effort): Promise<Measured[]> {
   ];
   const rows: Row[] = [
     ...commands.map((row) => ({ ...row, except: effort.checkout ? ["etcd", "one group"] : ["etcd"] })),
-    { ...BULLMQ_ROW, except: ["etcd", "baseline"] },
-    { what: `transfers, ${TRANSFER_CLIENTS} clients`, except: ["baseline"], measure: measureTransfers },
+    { ...BULLMQ_ROW, except: ["etcd"] },
+    { what: `transfers, ${TRANSFER_CLIENTS} clients`, measure: measureTransfers },
   ];
   return runSuite({ sides, rows, title: `${GROUPS} groups`, turnSeconds: CLUSTER_TURN_SECONDS }, effort);
 }

@@ -1,10 +1,21 @@
 /** The loads of the workload `cost`. */
 import type { Row } from "../harness/harness.ts";
 import { startMeter } from "../harness/meter.ts";
+import type { NodeOptions } from "../harness/nodes.ts";
+import { type RedisOptions, WAIT_AND_WAITAOF } from "../harness/peers.ts";
 import type { Servers } from "../harness/servers.ts";
 import { prepareClients } from "../latency/steady-load.ts";
 import { type RedisCase, redisRow } from "../load/redis-rows.ts";
-import { REDIS } from "./judgment.ts";
+import { REDIS } from "./report.ts";
+
+/** Servers, and the rows that run on them. */
+export interface Setup {
+  readonly count: number;
+  readonly nodes: NodeOptions;
+  /** Missing if Redis does not run these rows. */
+  readonly redis?: RedisOptions;
+  readonly rows: readonly CostRow[];
+}
 
 export interface CostRow extends Row {
   /** A heavier form of the load. At the rate of a lone client, Bun would take minutes to compile its code. */
@@ -23,44 +34,52 @@ const WARM_UP_RATE = 8000;
 /** With few clients, batches stay small, and the code for each turn gets hot too. */
 const WARM_UP_CLIENTS = 4;
 
-export function rowsOf(nodes: 1 | 3, keys: number): CostRow[] {
-  const title = nodes === 1 ? "one node" : "three nodes";
-  return untitledRowsOf(nodes, keys).map((row) => ({ ...row, what: `${title}: ${row.what}` }));
-}
-
-export function rowNames(): string[] {
-  return [...rowsOf(1, 1), ...rowsOf(3, 1)].map(({ what }) => what);
-}
-
-function untitledRowsOf(nodes: number, keys: number): CostRow[] {
+export function setupsOf(keys: number): Setup[] {
   const atLeader = COMMANDS.flatMap(([name, rate]) => loadsOf({ name, keys }, rate));
-  if (nodes === 1) return atLeader;
+  const ofStrings = COMMANDS.filter(([name]) => !name.startsWith("H"));
   // A replica of Redis takes no writes, and its reads may be stale.
-  const atFollower = COMMANDS.filter(([name]) => !name.startsWith("H")).flatMap(([name, rate]) =>
+  const atFollower = ofStrings.flatMap(([name, rate]) =>
     loadsOf({ name, keys, isOnFollower: true, except: [REDIS] }, rate),
   );
-  return [...atLeader, mixedRow(keys), ...atFollower];
+  const pipelines = ofStrings.map(([name, rate]) => loadsOf({ name, keys }, rate)[0]!);
+  const titled = (title: string, rows: readonly CostRow[]): CostRow[] =>
+    rows.map((row) => ({ ...row, what: `${title}: ${row.what}` }));
+  return [
+    { count: 1, nodes: {}, redis: {}, rows: titled("one node", atLeader) },
+    {
+      count: 1,
+      nodes: { users: true, database: 1 },
+      rows: titled("one node with a user, in database 1", pipelines),
+    },
+    {
+      count: 3,
+      nodes: { tls: true, users: true },
+      redis: { replicas: 2, isSecured: true, afterWrites: WAIT_AND_WAITAOF },
+      rows: titled("three nodes", [...atLeader, ...atFollower, mixedRow(keys)]),
+    },
+  ];
 }
 
+/** The heaviest load comes first, so that it also warms up the code for the others. */
 function loadsOf(given: RedisCase, perSecond: number): CostRow[] {
   const named = (load: string, row: Row): Row => ({
     ...row,
     what: `${given.name.split(" ")[0]}, ${load}${given.isOnFollower ? ", through a follower" : ""}`,
   });
   return [
+    named("pipelines", redisRow({ ...given, pipeline: 16 })),
+    named("50 clients", redisRow(given)),
     {
       ...named("lone", redisRow({ ...given, clients: 1, perSecond })),
       warmUp: redisRow({ ...given, clients: WARM_UP_CLIENTS }).measure,
     },
-    named("50 clients", redisRow(given)),
-    named("pipelines", redisRow({ ...given, pipeline: 16 })),
   ];
 }
 
 function mixedRow(keys: number): CostRow {
   const load = { keys, valueBytes: 1000, rate: MIXED_RATE, seconds: 0, warmup: 0 };
   // The connections close with their servers.
-  const clients = new Map<Servers, Awaited<ReturnType<typeof prepareClients>>>();
+  const clients = new WeakMap<Servers, Awaited<ReturnType<typeof prepareClients>>>();
   let seed = 0;
   const send = (servers: Servers, seconds: number, rate: number): Promise<unknown> => {
     seed += 2;

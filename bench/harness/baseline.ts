@@ -19,7 +19,7 @@ export function baselineOption(effect = "also measure"): Option {
  */
 export async function checkoutOf(baseline: string | undefined): Promise<string | undefined> {
   if (baseline === undefined) return undefined;
-  if (nodeFileIn(baseline) && existsSync(join(baseline, "node_modules"))) return resolve(baseline);
+  if ([nodeFileIn(baseline), join(baseline, "node_modules")].every(existsSync)) return resolve(baseline);
   const revision = `${RELEASES.find(({ version }) => version === baseline)?.commit ?? baseline}^{commit}`;
   const commit = (await Bun.$`git rev-parse --verify --short ${revision}`.cwd(ROOT).nothrow().text()).trim();
   if (commit !== "") return (await unpack({ commit } as Release))!.root;
@@ -33,6 +33,6 @@ export async function describeCommit(): Promise<string> {
   return (await Bun.$`git describe --always --dirty`.cwd(ROOT).nothrow().text()).trim();
 }
 
-export function nodeFileIn(checkout: string): string | undefined {
-  return RELEASES.map(({ nodeFile }) => join(checkout, nodeFile)).findLast(existsSync);
+export function nodeFileIn(checkout: string): string {
+  return join(checkout, "src/bin/node.ts");
 }

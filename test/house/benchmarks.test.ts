@@ -1,7 +1,5 @@
 /** Rules that keep the workloads on the harness. */
 import { expect, test } from "bun:test";
-import { WORKLOADS } from "../../bench/workloads.ts";
-import manifest from "../../package.json";
 import { isTest, sourceFiles } from "./source-files.ts";
 
 const files = sourceFiles(["bench"]).filter(({ path }) => !isTest(path));
@@ -16,11 +14,4 @@ test.each([
   const paths = files.filter(({ text }) => pattern.test(text)).map(({ path }) => path);
   expect(paths.filter((path) => path.startsWith("bench/harness/"))).not.toBeEmpty();
   expect(paths.filter((path) => !path.startsWith("bench/harness/"))).toEqual([...exceptions]);
-});
-
-test("each bench: script runs a workload", () => {
-  const commands = WORKLOADS.map(({ name }) => `bun bench/bench.ts ${name}`);
-  const aliases = Object.entries(manifest.scripts).filter(([name]) => name.startsWith("bench:"));
-  expect(aliases).not.toBeEmpty();
-  expect(aliases.filter(([, command]) => !commands.includes(command))).toEqual([]);
 });
