@@ -1,4 +1,4 @@
-# Installs everything that the tests need, and sets their environment. run, nightly and search source this file in the
+# Installs everything that the tests need, and sets their environment. The other scripts source this file in the
 # root of the repository. It needs root on Debian, micromamba, npm and the full Git history.
 
 # Runs an installation up to three times. If it never succeeds, prints its last output and ends the run.
@@ -15,7 +15,7 @@ retry() {
 
 # test/support/prerequisites.ts says which tests need each program.
 packages=(chromium curl iproute2 libfaketime prometheus python3-django-redis python3-redis redis-server ruby-sidekiq)
-# Only the nightly stage "components" runs the benchmarks. nightly sets this variable.
+# Only the stage "long" runs the benchmarks. nightly sets this variable.
 runs_benchmarks() { [ "${benchmarks-}" = yes ]; }
 if runs_benchmarks; then packages+=(etcd-server zstd); fi
 install_debian() {
@@ -25,13 +25,15 @@ install_debian() {
     DEBIAN_FRONTEND=noninteractive timeout 300 apt-get install -y --no-install-recommends "${packages[@]}"
 }
 if [ "$(dpkg-query -W -f '${db:Status-Status}\n' "${packages[@]}" 2>/dev/null | grep -cx installed)" != "${#packages[@]}" ]; then
-  # The tests start their own servers. This policy keeps the packages from starting theirs.
-  policy=/usr/sbin/policy-rc.d
-  if [ ! -e "$policy" ]; then
-    printf '#!/bin/sh\nexit 101\n' >"$policy" && chmod +x "$policy"
-    trap 'rm -f "$policy"' EXIT
-  fi
-  retry install_debian
+  (
+    # The tests start their own servers. This policy keeps the packages from starting theirs.
+    policy=/usr/sbin/policy-rc.d
+    if [ ! -e "$policy" ]; then
+      printf '#!/bin/sh\nexit 101\n' >"$policy" && chmod +x "$policy"
+      trap 'rm -f "$policy"' EXIT
+    fi
+    retry install_debian
+  )
 fi
 
 # Installs packages from conda-forge into the directory $1, unless that has the program $2 already.

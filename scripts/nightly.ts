@@ -2,30 +2,39 @@
 import { Argument, Command } from "commander";
 import { ROOT } from "../test/house/source-files.ts";
 import { testSeed } from "../test/support/seed.ts";
-import { LONG_STAGES, nightlyStages } from "./nightly/checks.ts";
-import { Progress } from "./nightly/progress.ts";
+import { requiredStages, tests } from "./nightly/checks.ts";
+import { type Checks, Progress } from "./nightly/progress.ts";
 import { Checkout } from "./nightly/records.ts";
 import { Seeds } from "./nightly/seeds.ts";
 
 const seed = testSeed("nightly");
-const stages = nightlyStages(seed);
-const all = Object.keys(stages);
+const required = requiredStages(seed);
+// With the same seed, the stage `seeded` would repeat the inputs of the others.
+const stages: Record<string, Checks> = { ...required, seeded: tests(["seeded"], seed + 1) };
 const command = new Command(".ci/nightly")
-  .description("Run the checks that this commit has not passed yet, and record their results.")
-  .addArgument(
-    new Argument("[stages...]", `default: all; long: ${LONG_STAGES.join(", ")}`).choices([...all, "long"]),
-  )
-  .option("--status [commit]", "print the record of a commit instead (default: HEAD)")
+  .description("Run the checks that have not passed with their present inputs, and record their results.")
+  .addArgument(new Argument("[stages...]", "default: all but seeded").choices(Object.keys(stages)))
+  .option("--only <text...>", "only the checks whose names contain one of these texts, such as test/e2e")
+  .option("--status", "print the valid records, and run nothing")
   .parse();
-const { status } = command.opts<{ status?: string | true }>();
-const chosen =
-  command.args.length === 0 ? all : command.args.flatMap((name) => (name === "long" ? LONG_STAGES : name));
+const { only, status } = command.opts<{ only?: string[]; status?: true }>();
+const chosen = Object.fromEntries(
+  (command.args.length === 0 ? Object.keys(required) : command.args).map((name) => [
+    name,
+    narrowed(stages[name]!),
+  ]),
+);
+if (Object.values(chosen).every(({ list }) => list().size === 0))
+  command.error("error: no check of these stages matches --only");
 
 const checkout = new Checkout(ROOT);
-const progress = new Progress(checkout.recordsDirectory, seed, console.log);
-process.exitCode = (status === undefined ? await runStages() : printRecord(status === true ? "HEAD" : status))
-  ? 0
-  : 1;
+const progress = new Progress(checkout, seed, console.log);
+process.exitCode = (status ? printRecords() : await runStages()) ? 0 : 1;
+
+function narrowed({ list, run }: Checks): Checks {
+  const isChosen = (name: string): boolean => only?.some((text) => name.includes(text)) ?? true;
+  return { list: () => new Map([...list()].filter(([name]) => isChosen(name))), run };
+}
 
 async function runStages(): Promise<boolean> {
   // With fewer rounds, a pass would mean less than the record says.
@@ -34,24 +43,19 @@ async function runStages(): Promise<boolean> {
   if (!checkout.isClean()) console.log(warning);
   // Every stage runs even if an earlier one has failed, because each finds other bugs.
   const failed: string[] = [];
-  for (const stage of chosen)
-    if (!(await progress.complete(stage, stages[stage]!, checkout))) failed.push(stage);
-  if (checkout.isClean()) progress.report(checkout.commit, all);
+  for (const [stage, checks] of Object.entries(chosen))
+    if (!(await progress.complete(stage, checks))) failed.push(stage);
+  if (checkout.isClean()) progress.report({ ...chosen, ...required });
   else console.log(warning);
   for (const stage of failed) console.log(`failed: SEED=${seed} .ci/nightly ${stage}`);
-  console.log(`stages: ${chosen.length - failed.length} passed, ${failed.length} failed`);
+  console.log(`stages: ${Object.keys(chosen).length - failed.length} passed, ${failed.length} failed`);
   return failed.length === 0;
 }
 
-function printRecord(revision: string): boolean {
-  let commit: string;
-  try {
-    commit = checkout.resolve(revision);
-  } catch {
-    return command.error(`error: "${revision}" is no commit`);
-  }
-  const hasPassed = progress.report(commit, chosen);
+function printRecords(): boolean {
+  if (!checkout.isClean()) command.error("error: the tree differs from its commit, so no record applies");
+  const hasPassed = progress.report(chosen);
   const seeds = new Seeds(checkout.recordsDirectory);
-  console.log(seeds.report(commit).join("\n"));
+  console.log(seeds.report(checkout.commit).join("\n"));
   return hasPassed && seeds.unexplained().length === 0;
 }

@@ -1,5 +1,6 @@
 /**
- * `npm run release`: builds the files of a release in `build/release`, if the commit has passed all stages.
+ * `npm run release`: builds the files of a release in `build/release`, if the commit has passed the required
+ * stages.
  */
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +8,7 @@ import { Command } from "commander";
 import { version } from "../package.json";
 import { ROOT } from "../test/house/source-files.ts";
 import { testSeed } from "../test/support/seed.ts";
-import { nightlyStages } from "./nightly/checks.ts";
+import { requiredStages } from "./nightly/checks.ts";
 import { Checkout } from "./nightly/records.ts";
 import { buildFiles } from "./release/files.ts";
 import { releaseNotes } from "./release/notes.ts";
@@ -16,7 +17,7 @@ import { requireTested } from "./release/tested.ts";
 const OUTPUT = join(ROOT, "build/release");
 
 const command = new Command("npm run release")
-  .description("Build the files of a release in build/release, if this commit has passed all stages.")
+  .description("Build the files of a release in build/release, if the required stages have passed.")
   .parse();
 
 try {
@@ -24,7 +25,7 @@ try {
   rmSync(OUTPUT, { recursive: true, force: true });
   const checkout = new Checkout(ROOT);
   const seed = testSeed("release");
-  requireTested(checkout, Object.keys(nightlyStages(seed)), seed, console.log);
+  requireTested(checkout, requiredStages(seed), seed, console.log);
   const notes = releaseNotes(readFileSync(join(ROOT, "docs/upgrade.md"), "utf8"), version);
   mkdirSync(OUTPUT, { recursive: true });
   await buildFiles(checkout.commit, version, notes, OUTPUT);

@@ -59,9 +59,9 @@ async function runTests(
   parts: readonly string[] | undefined,
   done: (trial: Trial, problem: string | undefined) => void,
 ): Promise<boolean> {
-  const { names, run } = tests("seeded", seed);
+  const { list, run } = tests(["seeded"], seed);
   let hasRun = false;
-  await run(parts ?? names(), (part, hasPassed) => {
+  await run(parts ?? [...list().keys()], (part, hasPassed) => {
     hasRun = true;
     done({ seed, part }, hasPassed ? undefined : "a test has failed");
   });

@@ -14,27 +14,27 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage:
-          [
-            quick,
-            smoke,
-            components,
-            e2e,
-            generated,
-            compatibility,
-            timing,
-            seeded,
-            balanced,
-            compiled,
-            simulator,
-            planted-bugs,
-            newest-bun,
-            cost,
-          ]
+        stage: [quick, long, simulator, planted-bugs]
     uses: ./.github/workflows/script.yml
     with:
       script: nightly
       arguments: ${{ matrix.stage }}
       name: ${{ matrix.stage }}
-      # A job that is started again resumes its stage. The next night begins anew, because Bun may have changed.
-      records: ${{ matrix.stage }}-${{ github.run_id }}
+      # A job runs only the checks that have no valid record from an earlier job.
+      records: ${{ matrix.stage }}
+
+  # A release does not wait for these.
+  optional:
+    if: github.ref_type != 'tag'
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { name: seeded, script: nightly, arguments: seeded }
+          - { name: newest-bun, script: newest-bun }
+          - { name: cost, script: cost }
+    uses: ./.github/workflows/script.yml
+    with:
+      script: ${{ matrix.script }}
+      arguments: ${{ matrix.arguments }}
+      name: ${{ matrix.name }}

@@ -4,6 +4,7 @@
  */
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { Inputs } from "./inputs.ts";
 
 export class RecordFile<Line> {
   readonly #path: string;
@@ -36,13 +37,16 @@ export class RecordFile<Line> {
 /** A working tree, and whether its files are still those of the commit that it had at first. */
 export class Checkout {
   readonly commit: string;
+  readonly inputs: Inputs;
   readonly #root: string;
   #isClean: boolean;
 
   constructor(root: string) {
     this.#root = root;
-    this.commit = this.resolve("HEAD");
+    this.commit = this.#git("rev-parse", "HEAD");
     this.#isClean = this.#git("status", "--porcelain", "--untracked-files=normal") === "";
+    const files = this.#git("ls-tree", "-rz", this.commit).matchAll(/([^\t]+)\t([^\0]+)\0/g);
+    this.inputs = new Inputs(root, new Map(files.map(([, modeAndHash, path]) => [path!, modeAndHash!])));
   }
 
   get recordsDirectory(): string {
@@ -55,25 +59,9 @@ export class Checkout {
    */
   isClean(): boolean {
     this.#isClean &&=
-      this.resolve("HEAD") === this.commit &&
+      this.#git("rev-parse", "HEAD") === this.commit &&
       this.#git("status", "--porcelain", "--untracked-files=no") === "";
     return this.#isClean;
-  }
-
-  /** Returns the full hash of a commit. Throws if there is none. */
-  resolve(revision: string): string {
-    return this.#git("rev-parse", "--verify", `${revision}^{commit}`);
-  }
-
-  parentsOf(commit: string): string[] {
-    return this.#git("rev-parse", `${commit}^@`).match(/\w+/g) ?? [];
-  }
-
-  /** The paths that differ between `commit` and this tree's commit. A renamed file has both its paths. */
-  changesSince(commit: string): string[] {
-    return this.#git("diff", "--name-only", "--no-renames", "-z", commit, this.commit)
-      .split("\0")
-      .slice(0, -1);
   }
 
   #git(...args: string[]): string {

@@ -5,20 +5,17 @@ import { Checkout } from "../nightly/records.ts";
 import { Seeds } from "../nightly/seeds.ts";
 import { requireTested } from "./tested.ts";
 
-const STAGES = ["e2e", "cost"];
-const UNTESTED = "has not passed all stages";
+const UNTESTED = "some checks have not passed";
 
-async function record(tree: Repository, stages: readonly string[], hasPassed = true): Promise<void> {
-  const checkout = new Checkout(tree.path);
-  const checks: Checks = { names: () => ["a"], run: async (_, done) => done("a", hasPassed) };
-  for (const stage of stages)
-    await new Progress(checkout.recordsDirectory, 1, () => {}).complete(stage, checks, checkout);
-}
+const stage = (entries: "all" | string[], hasPassed = true): Checks => ({
+  list: () => new Map([["a", entries]]),
+  run: async (_, done) => done("a", hasPassed),
+});
+const STAGES = { quick: stage("all"), long: stage(["a.test.ts"]) };
 
-function commit(tree: Repository, path: string): void {
-  tree.write(path, "changed");
-  tree.git("add", path);
-  tree.git("commit", "-m", path);
+async function record(tree: Repository, stages: Record<string, Checks>): Promise<void> {
+  for (const [name, checks] of Object.entries(stages))
+    await new Progress(new Checkout(tree.path), 1, () => {}).complete(name, checks);
 }
 
 function releaseOf(tree: Repository): () => void {
@@ -27,41 +24,22 @@ function releaseOf(tree: Repository): () => void {
 
 test("a commit is refused until it has passed every stage", async () => {
   using tree = repository();
-  await record(tree, ["e2e"]);
+  await record(tree, { long: STAGES.long });
   expect(releaseOf(tree)).toThrow(UNTESTED);
-  await record(tree, ["cost"], false);
+  await record(tree, { quick: stage("all", false) });
   expect(releaseOf(tree)).toThrow(UNTESTED);
-  await record(tree, ["cost"]);
+  await record(tree, { quick: STAGES.quick });
   expect(releaseOf(tree)).not.toThrow();
 });
 
-test("later commits may change documentation, and nothing else", async () => {
+test("after a change of another test, only the quick stage must run again", async () => {
   using tree = repository();
   await record(tree, STAGES);
-  commit(tree, "README.md");
-  commit(tree, "docs/images/größe.svg");
-  expect(releaseOf(tree)).not.toThrow();
-  commit(tree, "src/docs/code.ts");
-  commit(tree, "docs/tour.md");
+  tree.write("b.test.ts", "");
+  tree.git("add", ".");
+  tree.git("commit", "-m", "second");
   expect(releaseOf(tree)).toThrow(UNTESTED);
-});
-
-test("moving code into the documentation changes the code", async () => {
-  using tree = repository();
-  await record(tree, STAGES);
-  tree.git("mv", "tracked", "tracked.md");
-  tree.git("commit", "-m", "move");
-  expect(releaseOf(tree)).toThrow(UNTESTED);
-});
-
-test("a tested branch may be merged into one that has changed only documentation", async () => {
-  using tree = repository();
-  tree.git("switch", "-c", "code");
-  commit(tree, "code.ts");
-  await record(tree, STAGES);
-  tree.git("switch", "-");
-  commit(tree, "README.md");
-  tree.git("merge", "--no-edit", "code");
+  await record(tree, { quick: STAGES.quick });
   expect(releaseOf(tree)).not.toThrow();
 });
 

@@ -11,11 +11,11 @@ const FILES = [
 ];
 
 test("a slow file is a part of its own, and the quick files of a folder share one", () => {
-  expect(Object.fromEntries(partsOf(FILES, {}).map(({ name, selection }) => [name, selection]))).toEqual({
-    protocol: ["./protocol/frame.test.ts", "./protocol/resp/reader.test.ts"],
-    "src/raft": ["./src/raft/election.test.ts", "./src/raft/log/log.test.ts"],
-    "src/raft/random.slow.test.ts": ["./src/raft/random.slow.test.ts"],
-    "test/e2e/kill.slow.test.ts": ["./test/e2e/kill.slow.test.ts"],
+  expect(Object.fromEntries(partsOf(FILES, {}).map(({ name, files }) => [name, files]))).toEqual({
+    protocol: ["protocol/frame.test.ts", "protocol/resp/reader.test.ts"],
+    "src/raft": ["src/raft/election.test.ts", "src/raft/log/log.test.ts"],
+    "src/raft/random.slow.test.ts": ["src/raft/random.slow.test.ts"],
+    "test/e2e/kill.slow.test.ts": ["test/e2e/kill.slow.test.ts"],
   });
 });
 

@@ -6,8 +6,7 @@
 export interface Part {
   /** The path of the file or the folder. */
   readonly name: string;
-  /** The arguments of `bun test` that select the part's tests. */
-  readonly selection: readonly string[];
+  readonly files: readonly string[];
   /** The part's duration in an earlier run, or `undefined` if the part is new. */
   readonly usualSeconds: number | undefined;
 }
@@ -21,12 +20,7 @@ export const isSlow = (file: string): boolean => file.endsWith(".slow.test.ts");
 export function partsOf(files: readonly string[], usualSeconds: Readonly<Record<string, number>>): Part[] {
   const length = (part: Part): number => part.usualSeconds ?? Number.MAX_SAFE_INTEGER;
   return [...Map.groupBy(files.toSorted(), nameOfPart)]
-    .map(([name, members]) => ({
-      name,
-      // Without the prefix, `bun test` would take a path for a filter.
-      selection: members.map((file) => `./${file}`),
-      usualSeconds: usualSeconds[name],
-    }))
+    .map(([name, members]) => ({ name, files: members, usualSeconds: usualSeconds[name] }))
     .sort((a, b) => length(b) - length(a));
 }
 

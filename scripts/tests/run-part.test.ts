@@ -11,13 +11,13 @@ const PRELOAD = join(import.meta.dir, "../../test/support/preload.ts");
 async function run(texts: string[], { msMax = HANGING_WAIT_MS, hangMs = HANG_MS } = {}) {
   const root = mkdtempSync(join(tmpdir(), "flotilla-part-"));
   try {
-    const selection = texts.map((_, i) => `./${i}.test.ts`);
+    const files = texts.map((_, i) => `${i}.test.ts`);
     for (const [i, text] of texts.entries())
-      writeFileSync(join(root, selection[i]!), `import { beforeAll, test } from "bun:test";\n${text}`);
+      writeFileSync(join(root, files[i]!), `import { beforeAll, test } from "bun:test";\n${text}`);
     writeFileSync(join(root, "bunfig.toml"), `test.preload = ${JSON.stringify([PRELOAD])}`);
     const environment = { ...process.env, FLOTILLA_TEST_HANG_MS: String(hangMs) };
     const options = { root, results: root, environment, msMax };
-    const outcome = await runPart({ name: "a/part", selection, usualSeconds: undefined }, options);
+    const outcome = await runPart({ name: "a/part", files, usualSeconds: undefined }, options);
     return { ...outcome, output: readFileSync(outcome.log, "utf8") };
   } finally {
     rmSync(root, { recursive: true });

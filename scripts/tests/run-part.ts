@@ -24,10 +24,12 @@ export interface Outcome {
 }
 
 /** Runs a part in a process of its own. A process that fails outside of a test counts as one failed test. */
-export async function runPart({ name, selection }: Part, options: PartOptions): Promise<Outcome> {
+export async function runPart({ name, files }: Part, options: PartOptions): Promise<Outcome> {
   const stem = join(options.results, name.replaceAll(/[^\w.]+/g, "-"));
   const [log, xml] = [`${stem}.log`, `${stem}.xml`];
   const flags = ["--reporter=junit", `--reporter-outfile=${xml}`];
+  // Without the prefix, `bun test` would take a path for a filter.
+  const selection = files.map((file) => `./${file}`);
   const output = openSync(log, "w");
   const startedMs = performance.now();
   const child = Bun.spawn([process.execPath, "test", ...flags, ...selection], {

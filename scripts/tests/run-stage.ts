@@ -48,13 +48,11 @@ export async function runStage(
   mkdirSync(results, { recursive: true });
   const programs = mkdtempSync(join(tmpdir(), "flotilla-tests-"));
   for (const name of PROGRAMS) await compile(`src/bin/${name}.ts`, join(programs, name));
-  const { releases, variables } = STAGES[stage]!;
   const environment = {
     ...process.env,
-    ...variables,
+    ...STAGES[stage]!.variables,
     SEED: String(seed),
     FLOTILLA_TEST_PROGRAMS: programs,
-    FLOTILLA_TEST_RELEASES: releases?.map(({ version }) => version).join(),
     // Messages name commands as the user would type them. Expect the same ones under npm as under Bun.
     npm_config_user_agent: `bun/${Bun.version}`,
   };

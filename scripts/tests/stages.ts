@@ -1,10 +1,9 @@
 /**
  * Which test files run when. `.ci/run` runs the stages `quick` and `smoke` for every change. `.ci/nightly`
- * runs all stages (`scripts/nightly/checks.ts`).
+ * runs `quick`, and `long` with its variants `balanced` and `compiled` (`scripts/nightly/checks.ts`).
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { RELEASES, type Release } from "../../test/compatibility/earlier-release.ts";
 import { ROOT } from "../../test/house/source-files.ts";
 import { TIMING_LANE } from "../../test/support/lanes.ts";
 import { isSlow } from "./parts.ts";
@@ -42,17 +41,12 @@ const PROMISES = {
   "the example of the client library": "test/e2e/documentation.test.ts",
 };
 
-/** These files test the releases that their stage selects. */
-const UPGRADES = [
-  "test/compatibility/upgrade.slow.test.ts",
-  "test/compatibility/rolling-upgrade.slow.test.ts",
-];
-
 /** The files and folders whose long tests run for every change. */
 export const SMOKE = [
   "test/package/",
   "test/compatibility/stored-data.slow.test.ts",
-  ...UPGRADES,
+  "test/compatibility/upgrade.slow.test.ts",
+  "test/compatibility/rolling-upgrade.slow.test.ts",
   "test/e2e/overload.slow.test.ts",
   "test/e2e/verify.slow.test.ts",
   "test/sim/cluster/long-steps.slow.test.ts",
@@ -62,27 +56,11 @@ export const SMOKE = [
   ...Object.values(PROMISES),
 ];
 
-export interface Stage {
+interface Stage {
   readonly has: (file: string) => boolean;
-  /** The releases that the tests of upgrades start from. Default: all. */
-  readonly releases?: readonly Release[];
   /** Additions to the environment of the tests. */
   readonly variables?: Readonly<Record<string, string>>;
 }
-
-/** Between them, these stages run every test once. */
-export const COVERING_STAGES = {
-  quick: { has: (file) => !isSlow(file) },
-  smoke: { has: (file) => isSlow(file) && isIn(file, SMOKE), releases: RELEASES.slice(-1) },
-  components: { has: (file) => remainsIn(file, ["bench/", "src/", "test/node/", "test/sim/", "test/soak."]) },
-  e2e: { has: (file) => remainsIn(file, ["test/backup/", "test/console/", "test/e2e/", "test/transfer/"]) },
-  generated: { has: (file) => remainsIn(file, ["test/generated/"]) },
-  compatibility: {
-    has: (file) => remainsIn(file, ["test/compatibility/"]) || UPGRADES.includes(file),
-    releases: RELEASES.slice(0, -1),
-  },
-  timing: { has: (file) => TIMING_LANE.includes(file) && !isIn(file, SMOKE) },
-} satisfies Record<string, Stage>;
 
 /** Matches the text of tests whose inputs depend on the seed or on a number of rounds. */
 const SEEDED = /testSeed|fast-check|like-redis|rounds\.ts/;
@@ -92,7 +70,9 @@ const SCRIPTS = /"EVAL(SHA)?"|scriptHost|redis-cases\.ts/;
 const LIBRARIES = /\/entry-ports\.ts|from "bullmq"|\/libraries\.ts|redis-cases\.ts/;
 
 export const STAGES: Readonly<Record<string, Stage>> = {
-  ...COVERING_STAGES,
+  quick: { has: (file) => !isSlow(file) },
+  long: { has: isSlow },
+  smoke: { has: (file) => isSlow(file) && isIn(file, SMOKE) },
   // Many quick tests get the seed only through their nodes in memory.
   seeded: {
     has: (file) => !isSlow(file) || SEEDED.test(readFileSync(join(ROOT, file), "utf8")),
@@ -119,9 +99,4 @@ export function testFiles(): string[] {
 
 function isIn(file: string, paths: readonly string[]): boolean {
   return paths.some((path) => file.startsWith(path));
-}
-
-/** Whether `file` is a long test of function in one of `paths` that the stage `smoke` leaves to the night. */
-function remainsIn(file: string, paths: readonly string[]): boolean {
-  return isSlow(file) && isIn(file, paths) && !isIn(file, [...SMOKE, ...TIMING_LANE]);
 }
