@@ -68,7 +68,7 @@ async function main(): Promise<number> {
     if (!isScript)
       server = attempt("cannot open the console's port", () => serveDemo(demo, clock, consolePort));
     await demo.bootstrap();
-    // Scripts for earlier versions expect an empty store.
+    // A script expects an empty store.
     if (flags.sampleData ?? !isScript) {
       const client = await connect(demo.addresses);
       await loadSampleData(client).finally(() => client.close());

@@ -55,8 +55,7 @@ export async function runBench(
 }
 
 /**
- * Tries the options with the client library, which explains failures and finds the accepted reading of a
- * password file.
+ * Tries the options with the client library, which explains failures.
  */
 async function connectionOptions(
   { connection, protocol }: LoadOptions,
@@ -64,14 +63,8 @@ async function connectionOptions(
 ): Promise<ClientOptions> {
   const hasTerminal = process.stdin.isTTY === true && process.stderr.isTTY === true;
   const given = await clientOptions(connection, variables, hasTerminal ? askSecret : undefined);
-  if (protocol !== "binary") return given;
-  let accepted: ClientOptions = given;
-  const client = await logIn((attempt) => {
-    accepted = attempt;
-    return connect(attempt);
-  }, given);
-  client.close();
-  return accepted;
+  if (protocol === "binary") (await logIn(connect, given)).close();
+  return given;
 }
 
 function driverDependencies(options: LoadOptions, connection: ClientOptions): DriverDependencies {

@@ -14,7 +14,7 @@ import { COMMAND_EXIT_CODES } from "./exit-codes.ts";
 import { failureJson, failureText } from "./failure.ts";
 import { wrapped } from "./layout.ts";
 import type { Look } from "./look.ts";
-import { logIn, type Passwords } from "./password-file.ts";
+import { logIn } from "./password-file.ts";
 import { type Reply, shownText } from "./reply.ts";
 import { type JobHost, runJob } from "./run-job.ts";
 import { watch } from "./watch.ts";
@@ -70,7 +70,7 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
   };
   const { keyspace, json: asJson = false } = parsed.settings;
   // A command that needs no cluster, such as `backup --verify`, must not ask for a password.
-  let options: (ClientOptions & Passwords) | undefined;
+  let options: ClientOptions | undefined;
   const connect = async (): Promise<Client> => {
     options ??= await clientOptions(parsed.settings, variables, around.askSecret);
     return await logIn(around.connect, options);

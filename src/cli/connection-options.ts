@@ -10,8 +10,7 @@ import { readSmallFile, readTextFile } from "../env/text-file.ts";
 import type { PemTexts } from "../transfer/job.ts";
 import { addressesFrom, timeoutFrom } from "./addresses.ts";
 import { UsageError } from "./command.ts";
-import { type Passwords, passwordsInFile } from "./password-file.ts";
-import { readingCache } from "./reading-cache.ts";
+import { decodePassword } from "./password-file.ts";
 
 export interface ConnectionSettings {
   readonly addr?: string;
@@ -48,9 +47,9 @@ export async function clientOptions(
   settings: ConnectionSettings,
   variables: Variables,
   askSecret: AskSecret,
-): Promise<ClientOptions & Passwords> {
+): Promise<ClientOptions> {
   const user = settings.user ?? variables.FLOTILLA_USER;
-  const passwords = await passwordFrom(settings, variables, user, askSecret);
+  const password = await passwordFrom(settings, variables, user, askSecret);
   const timeoutMs = timeoutFrom(settings.timeout);
   const tls = tlsFrom(settings, variables);
   return {
@@ -58,23 +57,23 @@ export async function clientOptions(
     ...(timeoutMs === undefined ? {} : { requestTimeoutMs: timeoutMs }),
     ...(tls === undefined ? {} : { tls }),
     ...(user === undefined ? {} : { user }),
-    ...passwords,
+    ...(password === undefined ? {} : { password }),
   };
 }
 
 async function passwordFrom(
   { passwordFile }: ConnectionSettings,
-  { FLOTILLA_PASSWORD: variable, XDG_CACHE_HOME: cacheHome }: Variables,
+  { FLOTILLA_PASSWORD: variable }: Variables,
   user: string | undefined,
   askSecret: AskSecret,
-): Promise<Passwords> {
+): Promise<string | undefined> {
   if (passwordFile !== undefined) {
     const bytes = readOption("--password-file", passwordFile, readSmallFile);
-    return bytes === undefined ? {} : passwordsInFile(bytes, readingCache(cacheHome, user, passwordFile));
+    return bytes && decodePassword(bytes);
   }
-  if (variable !== undefined && variable !== "") return { password: variable };
-  if (user === undefined) return {};
-  if (askSecret !== undefined) return { password: await askSecret(`password of ${user}: `) };
+  if (variable !== undefined && variable !== "") return variable;
+  if (user === undefined) return undefined;
+  if (askSecret !== undefined) return askSecret(`password of ${user}: `);
   throw new UsageError("--user needs a password: put it into a --password-file, or into FLOTILLA_PASSWORD.");
 }
 

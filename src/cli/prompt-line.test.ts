@@ -81,7 +81,6 @@ test.each<[string, string[]]>([
   ["watch 'a\\\\b'", ["watch", "a\\\\b"]],
   ["subscribe a'b c'", ["subscribe", "ab c"]],
   ['set k {"a":1} nx', ["set", "k", '{"a":1}', "nx"]],
-  // Scripts for earlier versions have such lines.
   ["rpush k -- --x 'a\\\\b'", ["rpush", "k", "--x", "a\\b"]],
   ["flushdb --yes", ["flushdb"]],
 ])("%j is sent as %j", (line, words) => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type ClientOptions, connect } from "../client/client.ts";
 import { writeBlocking } from "./blocking-write.ts";
 import { COMMAND_EXIT_CODES } from "./exit-codes.ts";
-import { logIn, type Passwords } from "./password-file.ts";
+import { logIn } from "./password-file.ts";
 import type { PromptExtension } from "./prompt-commands.ts";
 import { Repl } from "./repl.ts";
 import { scriptLines } from "./script-lines.ts";
@@ -14,7 +14,7 @@ import { TerminalPrompt } from "./terminal-prompt.ts";
 
 /** Returns the exit code. */
 export async function runRepl(
-  options: ClientOptions & Passwords,
+  options: ClientOptions,
   asJson: boolean,
   keyspace?: string,
   extension?: PromptExtension,
@@ -41,7 +41,7 @@ export async function runRepl(
     connect: (login, address) => {
       const target = address === undefined ? options : { ...options, addresses: [address] };
       if (login === undefined) return logIn(connect, target);
-      const { ambiguity, password, user, ...anonymous } = target;
+      const { password, user, ...anonymous } = target;
       return connect({ ...anonymous, ...login });
     },
     nowMs: () => performance.now(),

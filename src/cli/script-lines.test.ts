@@ -10,7 +10,7 @@ async function* chunks(bytes: Buffer, size: number): AsyncGenerator<Uint8Array> 
 const linesOf = (bytes: Buffer, size = 100) => Array.fromAsync(scriptLines(chunks(bytes, size)));
 
 test.each([1, 2, 3, 100])("every encoding gives the same lines in chunks of size %i", async (size) => {
-  const lines = ["put a café", "", 'put b "🚢\u2028\ufffd"', "get a"];
+  const lines = ["put a café", "", 'put b "🚢\u2028"', "get a"];
   for (const form of savedForms(lines.join("\n"))) expect(await linesOf(form, size)).toEqual(lines);
 });
 

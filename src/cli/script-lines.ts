@@ -2,7 +2,6 @@
  * Splits a script into lines as it arrives. The encodings and line endings are those of `decodeText`, but
  * invalid bytes remain detectable.
  */
-import { isUtf8 } from "node:buffer";
 import { encodingOf } from "../lib/text-encoding.ts";
 
 /**
@@ -15,34 +14,32 @@ const INVALID = "\ud800";
 export const markInvalid = (text: string): string => text.replaceAll("\ufffd", INVALID);
 
 export async function* scriptLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  let encoding: ReturnType<typeof encodingOf> | undefined;
-  let bytes: Buffer = Buffer.alloc(0);
-  /** The code units of the incomplete line, one per character. */
   let line = "";
   let endsWithCr = false;
-  const decode = (units: string): string =>
-    (encoding === "utf-8" ? decodeUtf8(units) : units).replace(/^\ufeff+/, "");
-  for await (const chunk of input) {
-    bytes = Buffer.concat([bytes, chunk]);
-    if (encoding !== "utf-8" && bytes.length < 2) continue;
-    encoding ??= encodingOf(bytes);
-    const whole = encoding === "utf-8" ? bytes : bytes.subarray(0, bytes.length & ~1);
-    bytes = bytes.subarray(whole.length);
-    if (encoding === "utf-16be") whole.swap16();
-    const units = whole.toString(encoding === "utf-8" ? "latin1" : "utf16le");
-    const [first, ...others] = (endsWithCr ? units.replace(/^\n/, "") : units).split(/\r\n?|\n/);
-    endsWithCr = units.endsWith("\r");
+  const finished = (): string => markInvalid(line.replace(/^\ufeff+/, ""));
+  for await (const text of decoded(input)) {
+    if (text === "") continue;
+    const [first, ...others] = (endsWithCr ? text.replace(/^\n/, "") : text).split(/\r\n?|\n/);
+    endsWithCr = text.endsWith("\r");
     line += first;
     for (const next of others) {
-      yield decode(line);
+      yield finished();
       line = next;
     }
   }
-  if (bytes.length > 0) line += encoding === undefined ? markInvalid(bytes.toString()) : INVALID;
-  if (line !== "") yield decode(line);
+  if (line !== "") yield finished();
 }
 
-function decodeUtf8(units: string): string {
-  const bytes = Buffer.from(units, "latin1");
-  return isUtf8(bytes) ? bytes.toString() : markInvalid(bytes.toString());
+async function* decoded(input: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  let decoder: TextDecoder | undefined;
+  /** The encoding is known only after two bytes. */
+  let waiting = Buffer.alloc(0);
+  for await (const chunk of input) {
+    waiting = Buffer.concat([waiting, chunk]);
+    if (decoder === undefined && waiting.length < 2) continue;
+    decoder ??= new TextDecoder(encodingOf(waiting));
+    yield decoder.decode(waiting, { stream: true });
+    waiting = Buffer.alloc(0);
+  }
+  yield (decoder ?? new TextDecoder()).decode(waiting);
 }

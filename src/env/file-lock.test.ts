@@ -34,8 +34,8 @@ function lockElsewhere(path: string, first = ""): string {
   return stdout.toString().trim() || stderr.toString();
 }
 
-/** How versions before open file description locks took the lock. */
-function lockAsReleased(path: string): Database {
+/** Takes the lock as a system without open file description locks does. */
+function lockBySqlite(path: string): Database {
   const database = new Database(path, { create: true });
   database.run("PRAGMA locking_mode = EXCLUSIVE");
   database.run("PRAGMA journal_mode = MEMORY");
@@ -54,15 +54,15 @@ test.if(process.platform === "linux")("a lock survives that its own process copi
   expect(lockElsewhere(path)).toBe("locked");
 });
 
-test("a lock that an earlier version holds is seen, and the other way round", () => {
+test("a lock that SQLite holds is seen, and the other way round", () => {
   const path = join(newDirectory(), "LOCK");
-  const released = lockAsReleased(path);
+  const database = lockBySqlite(path);
   expect(lockElsewhere(path)).toBe("held");
-  released.close();
+  database.close();
   const lock = lockFile(path)!;
-  expect(() => lockAsReleased(path)).toThrow("database is locked");
+  expect(() => lockBySqlite(path)).toThrow("database is locked");
   lock.release();
-  lockAsReleased(path).close();
+  lockBySqlite(path).close();
 });
 
 const ways = [

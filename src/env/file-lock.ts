@@ -6,12 +6,12 @@
  * copied the directory. Elsewhere, and where the system has no such locks, SQLite takes a POSIX lock: an
  * exclusive transaction on the file.
  *
- * Both lock the bytes that SQLite locks, so each sees the other. Earlier versions of this program used SQLite
- * only.
+ * Both lock the bytes that SQLite locks, so each sees the other.
  */
 
 import { Database } from "bun:sqlite";
 import * as nodeFs from "node:fs";
+import { dirname } from "node:path";
 import { FileError, type FileLock } from "./env.ts";
 import { codeOf, fileError, refuseOtherNames } from "./file-errors.ts";
 import { type LockBytes, lockBytes } from "./system-calls.ts";
@@ -77,16 +77,20 @@ function lockWithSqlite(path: string): FileLock | undefined {
   return { release: () => held.close() };
 }
 
-/**
- * What earlier versions reported for a directory in which no file can be created. Programs may look for it.
- */
-const CANNOT_CREATE = "SQLITE_CANTOPEN";
-const CREATE_REFUSALS: readonly string[] = ["EACCES", "EPERM", "ENOENT", "ENOTDIR", "EROFS"];
+const CREATE_REFUSALS: readonly string[] = [
+  "EACCES",
+  "EPERM",
+  "ENOENT",
+  "ENOTDIR",
+  "EROFS",
+  "SQLITE_CANTOPEN",
+];
 
 function cannotLock(path: string, error: unknown): FileError {
   const { code, message } = fileError(`cannot lock ${path}`, error);
   if (!nodeFs.existsSync(path)) {
-    return new FileError(CREATE_REFUSALS.includes(code) ? CANNOT_CREATE : code, message, { cause: error });
+    const advice = `. ${dirname(path)} must be a directory in which this process can create files`;
+    return new FileError(code, CREATE_REFUSALS.includes(code) ? message + advice : message, { cause: error });
   }
   if (code !== "EACCES" && code !== "EPERM") return new FileError(code, message, { cause: error });
   return new FileError(

@@ -37,36 +37,19 @@ export class SecretFile {
   };
 }
 
-/**
- * Version 0.2.0 reads every secret file as UTF-8, even a binary or UTF-16 one. If that yields valid secrets,
- * a node still proves itself with the first of them, so that rolling upgrades work. A node accepts all forms
- * of a secret, so the encoding may differ between nodes.
- */
 function readSecrets(path: string): readonly string[] {
   const bytes = readSmallFile(path);
-  const decoded = linesOf(decodeText(bytes));
-  const secrets = [linesOf(bytes.toString()), decoded].find(
-    (lines) => lines.length > 0 && lines.every(isLongEnough),
-  );
-  if (secrets === undefined) {
+  const secrets = linesOf(decodeText(bytes));
+  if (secrets.length === 0) throw new FileError("EINVAL", `${path} has no secret`);
+  if (!secrets.every(isLongEnough)) {
     throw new FileError(
       "EINVAL",
-      decoded.length === 0
-        ? `${path} has no secret`
-        : `a secret in ${path} has less than ${SECRET_CHARACTERS_MIN} characters; make one with: openssl rand -hex 32`,
+      `a secret in ${path} has less than ${SECRET_CHARACTERS_MIN} characters; make one with: openssl rand -hex 32`,
     );
   }
-  // Only ASCII keeps all its entropy in the other forms.
-  const ascii = decoded.filter((line) => isLongEnough(line) && /^[ -~]+$/.test(line));
-  return [...new Set([...secrets, ...ascii, ...ascii.flatMap(utf16Forms)])];
-}
-
-/** The first lines of the UTF-16 files that contain `secret`, read as UTF-8. */
-function utf16Forms(secret: string): readonly string[] {
-  return [secret, `\ufeff${secret}`]
-    .flatMap((text) => [text, `${text}\n`, `${text}\r\n`, `${text}\r`])
-    .flatMap((text) => [Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()])
-    .map((bytes) => linesOf(bytes.toString())[0]!);
+  // A node of 0.9.0 may prove itself with the file's first line read as UTF-8, even if the file is UTF-16.
+  const undecoded = linesOf(bytes.toString()).slice(0, 1).filter(isLongEnough);
+  return [...new Set([...secrets, ...undecoded])];
 }
 
 const linesOf = (text: string): readonly string[] => text.split("\n").flatMap((line) => line.trim() || []);

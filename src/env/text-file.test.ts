@@ -29,15 +29,14 @@ test("a missing or endless file is refused", () => {
   expect(() => readTextFile("/dev/zero")).toThrow("larger than 16 MiB");
 });
 
-test("nodes accept each other's secret however its file was saved", () => {
-  const nodes = [SECRET, `${SECRET}\n`].flatMap(savedForms).map(secretsIn);
-  for (const accepted of nodes)
-    expect(nodes.map(([used]) => used!).filter((used) => !accepted.includes(used))).toEqual([]);
+test("a secret is the same however its file was saved", () => {
+  for (const form of [SECRET, `${SECRET}\n`].flatMap(savedForms)) expect(secretsIn(form)[0]).toBe(SECRET);
+  expect(secretsIn(Buffer.from(`${SECRET}\r\n\r\n${SECRET}2\r\n`))).toEqual([SECRET, `${SECRET}2`]);
 });
 
-test("secrets that version 0.2.0 accepted keep their value", () => {
-  expect(secretsIn(Buffer.from(`a\0\xff\r${SECRET}`, "latin1"))).toEqual([`a\0\ufffd\r${SECRET}`]);
-  expect(secretsIn(Buffer.from("x".repeat(32), "utf16le"))[0]).toBe("x\0".repeat(32));
+test("a node accepts the secret that 0.9.0 takes from the same UTF-16 file", () => {
+  const file = Buffer.from(`\ufeff${"x".repeat(32)}`, "utf16le");
+  expect(secretsIn(file)).toEqual(["x".repeat(32), `\ufffd\ufffd${"x\0".repeat(32)}`]);
 });
 
 test("a short secret is refused in every encoding", () => {

@@ -20,8 +20,7 @@ for (let at = 0; at < TABLES.length; at++) {
 
 /** The CRC-32 of `bytes[start, end)`, as in zlib, Ethernet and PNG. */
 export function crc32(bytes: Uint8Array, start = 0, end = bytes.length): number {
-  // Node.js before 20.15 has no `zlib.crc32`.
-  return end - start <= SHORT_BYTES || zlib.crc32 === undefined
+  return end - start <= SHORT_BYTES
     ? crc32ByTable(bytes, start, end)
     : zlib.crc32(bytes.subarray(start, end));
 }

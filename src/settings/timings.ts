@@ -15,7 +15,7 @@ const DRIFT_PERCENT_MAX = 40;
 const HEARTBEATS_PER_ELECTION = 3;
 /** The longest election timeout, which is twice the shortest, and another election after it. */
 const ELECTIONS_PER_REQUEST = 4;
-/** The default election timeout before 0.7.0. Some settings still need it; see `defaultElectionTimeoutMs`. */
+/** The default election timeout for some settings; see `defaultElectionTimeoutMs`. */
 const SHORT_ELECTION_TIMEOUT_MS = 500;
 
 /**
@@ -222,9 +222,9 @@ export function completeTimings(given: Partial<TimingOptions> = {}): TimingOptio
 }
 
 /**
- * Settings that worked before 0.7.0 must keep working. So the short timeout stays if a given timing is too
- * short for the usual one. It also stays with leases, because nodes with leases of different lengths refuse
- * each other, which would prevent a rolling upgrade.
+ * The short timeout applies if a given timing is too
+ * short for the usual one. It also applies with leases. That must not change, because nodes with leases of
+ * different lengths refuse each other.
  */
 function defaultElectionTimeoutMs(given: Partial<TimingOptions>): number {
   const usual = { ...DEFAULT_TIMING_OPTIONS, ...given };

@@ -119,7 +119,7 @@ test("a file in place of the directory is told apart from a full or failing disk
   const path = join(root, "file");
   writeFileSync(path, "");
   const { code, message } = await refusal(path);
-  expect(code).toBe("SQLITE_CANTOPEN");
+  expect(code).toBe(process.platform === "linux" ? "ENOTDIR" : "SQLITE_CANTOPEN");
   expect(message).toEndWith(`${path} must be a directory in which this process can create files`);
 });
 

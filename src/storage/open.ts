@@ -1,7 +1,6 @@
 import { bunBackground } from "../env/bun-background.ts";
 import { bunFileSystem } from "../env/bun-fs.ts";
 import { consoleLog } from "../env/console-log.ts";
-import { FileError } from "../env/env.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { systemLimits } from "../env/system-limits.ts";
 import { record } from "../lib/arguments.ts";
@@ -109,12 +108,8 @@ export async function open(directory: string, settings: OpenOptions = {}): Promi
   }
 }
 
-/** Adds what the user can do next about a damaged store or an unusable directory. */
+/** Adds what the user can do next about a damaged store. */
 function withAdvice(error: unknown, directory: string): unknown {
-  if (error instanceof FileError && error.code === "SQLITE_CANTOPEN") {
-    const advice = `${directory} must be a directory in which this process can create files`;
-    return new FileError(error.code, `${error.message}. ${advice}`, { cause: error });
-  }
   if (!(error instanceof StorageError) || error.code !== "CORRUPT") return error;
   const advice = `Nothing was changed. \`bunx flotilla engine verify ${directory}\` lists all damage, \`bunx flotilla engine repair ${directory}\` shows what can be saved`;
   return new StorageError("CORRUPT", `${error.message}. ${advice}`, { cause: error }, error.damage);

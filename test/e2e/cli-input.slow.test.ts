@@ -5,10 +5,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { clientOptions } from "../../src/cli/connection-options.ts";
 import { hintFor } from "../../src/cli/hints.ts";
-import { logIn } from "../../src/cli/password-file.ts";
 import { ALL_COMMANDS } from "../../src/cli/prompt-commands.ts";
 import { Repl } from "../../src/cli/repl.ts";
-import { connect } from "../../src/client/client.ts";
 import { ROOT } from "../house/source-files.ts";
 import { CLI } from "../support/cli.ts";
 import { savedForms } from "../support/saved-forms.ts";
@@ -204,23 +202,15 @@ test("password and PEM files are read in every encoding", async () => {
   }
 });
 
-test("a user logs in with a non-ASCII name and path, and a trailing space in the file", async () => {
+test("a user logs in with a non-ASCII name and path, and is told of a trailing space in the file", async () => {
   saved("new", Buffer.from("\ufeffpässword\r\n\r\n", "utf16le"));
-  saved("密码", "pässword \r\n");
+  saved("密码", "pässword\r\n");
+  saved("spaced", "pässword \r\n");
   expect(await shell("flotilla user set josé allkeys +@all --new-password < new")).toMatchObject({ code: 0 });
   expect(await shell("flotilla --user josé --password-file 密码 put j 1", { HOME: directory })).toMatchObject(
     { output: "OK\n" },
   );
-});
-
-test("a password that version 0.2.0 read from a file still logs in", async () => {
-  const content = Buffer.from("\ufeffsecret", "utf16le");
-  await (await cluster().connect()).setUser("old", ["on", `>${content}`, "allkeys", "+@all"]);
-  const open = async (file: Uint8Array) => {
-    const settings = { addr: cluster().addresses()[0]!, user: "old", passwordFile: saved("password", file) };
-    (await logIn(connect, await clientOptions(settings, { XDG_CACHE_HOME: directory }, undefined))).close();
-  };
-  // More logins than a node allows failures.
-  for (let login = 0; login < 25; login++) await open(content);
-  await expect(open(Buffer.from("\ufeffwrong"))).rejects.toMatchObject({ code: "UNAUTHENTICATED" });
+  expect(await shell("flotilla --user josé --password-file spaced put j 1 2>&1")).toMatchObject({
+    output: expect.stringContaining("the password begins or ends with white space"),
+  });
 });

@@ -4,11 +4,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "../../src/env/system-clock.ts";
-import { RELEASES, releasedSources } from "../compatibility/earlier-release.ts";
 import { cli, type Ran } from "../support/cli.ts";
-import { CommandProcess } from "../support/command-process.ts";
 import { HASHES, stateOfHashes, writeHashes } from "../support/field-deadlines.ts";
-import { LEVEL_3 } from "../support/server/groups.ts";
 import type { MemoryNodeOptions } from "../support/server/memory-node.ts";
 import { DEADLINE_MS, furtherPeers, run, startPeer } from "../support/server/redis-peers.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -118,7 +115,7 @@ test.each(["rdb", "jsonl"])(
   },
 );
 
-test("an export without deadlines keeps the earlier versions, and a user who may not read them is told", async () => {
+test("an export without deadlines has the lower format versions, and a user who may not read them is told", async () => {
   using node = await startNode();
   const startOf = async (name: string, ...options: string[]): Promise<string> => {
     const { errors } = await node.succeeds("export", join(directory, name), "--replace", ...options);
@@ -193,48 +190,3 @@ test("fields may expire while a large hash is written", async () => {
   await node.succeeds("import", path);
   expect(await run(node.client, [["DBSIZE"], ["HKEYS", "rest"]])).toEqual([":1", "*1\r\n$4\r\nkept"]);
 });
-
-test("below feature level 4, an import skips a hash with deadlines, and an export reads hashes in pages", async () => {
-  using node = await startNode({ program: LEVEL_3 });
-  const path = linesFile(
-    { key: "expiring", type: "hash", value: [["a", "1", DEADLINE_MS]] },
-    {
-      key: "plain",
-      type: "hash",
-      value: [
-        ["a", "1", 5],
-        ["b", "2"],
-      ],
-    },
-  );
-  for (const options of [["--dry-run"], []]) {
-    const { code, errors } = await node.command("import", path, ...options);
-    expect([code, errors]).toEqual([1, expect.stringMatching(/key "?expiring.*feature level 4/)]);
-  }
-  await node.limit("-dump");
-  await node.succeeds("export", path, "--replace", ...AS_LIMITED);
-  expect(readFileSync(path, "utf8").split("\n").slice(1, -2)).toEqual([
-    '{"key":"plain","type":"hash","value":[["b","2"]]}',
-  ]);
-});
-
-test.each(await releasedSources(RELEASES.filter(({ version }) => version === "0.3.0")))(
-  "the importer of $version refuses JSON Lines with deadlines before it writes a key",
-  async ({ root }) => {
-    const path = join(directory, "newer.jsonl");
-    using node = await startNode();
-    await run(node.client, [
-      ["SET", "a", "1"],
-      ["HSETEX", "h", "EX", "1000", "FIELDS", "1", "a", "1"],
-    ]);
-    await node.succeeds("export", path);
-    await run(node.client, [["FLUSHALL"]]);
-    const program = [process.execPath, join(root, "src/bin/cli.ts"), "--addr", node.address];
-    const importing = new CommandProcess([...program, "import", path], directory);
-    expect([await importing.exitCode(), importing.err]).toEqual([
-      1,
-      expect.stringContaining("newer Flotilla"),
-    ]);
-    expect(await node.client.call("DBSIZE")).toBe(":0");
-  },
-);

@@ -15,7 +15,7 @@ beforeAll(async () => {
   for (const node of ["n1", "n2"]) {
     using client = await connect(node);
     await eventually(
-      "the node has the feature level of scripts",
+      "the node runs scripts",
       async () => (await client.call("EVAL", "return 1", "0")) === ":1",
     );
   }

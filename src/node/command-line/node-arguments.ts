@@ -156,7 +156,10 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
   };
 }
 
-/** Up to 0.7.0, `leader-priority` could have any value, so an invalid one must not prevent a start. */
+/**
+ * A data directory may have stored any value for `leader-priority`, so an invalid one must not prevent a
+ * start.
+ */
 function labelWarnings({ labels = {} }: NodeConfig): readonly string[] {
   if (leaderPriorityIn(labels) !== undefined) return [];
   return [
