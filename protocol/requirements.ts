@@ -24,9 +24,7 @@ export function requiredIn(requirements: ClusterRequirements): readonly Requirem
   return REQUIREMENTS.filter((name) => requirements[name] === "required");
 }
 
-/**
- * The field for stored data, which omits the default so that its format stays that of earlier feature levels.
- */
+/** The field for stored data, which omits the default. */
 export function storedRequirements(requirements: ClusterRequirements): {
   readonly requirements?: ClusterRequirements;
 } {

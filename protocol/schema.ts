@@ -69,7 +69,7 @@ export function list<T>(schema: Schema<T>): Schema<readonly T[]> {
       : refuse(value, path, "an array");
 }
 
-/** A field that may be missing: nodes of earlier versions do not send it. */
+/** A field that may be missing. */
 export function optional<T>(schema: Schema<T>): Schema<T> & Optional {
   const check: Schema<T> = (value, path) => (value === undefined ? (undefined as T) : schema(value, path));
   return Object.assign(check, { isOptional: true } as const);

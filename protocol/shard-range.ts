@@ -29,7 +29,7 @@ export function singleShards(shards: number): ShardRange[] {
 
 /**
  * Returns the fields that select `range` in a scan request. `shardEnd` is omitted for a single shard, because
- * older nodes do not know that field.
+ * snapshots and leaderless keyspaces refuse a range.
  */
 export function scanFieldsOf(range: ShardRange): { shard: ShardId; shardEnd: ShardId | undefined } {
   return { shard: range.first, shardEnd: widthOf(range) > 1 ? range.end : undefined };

@@ -1,5 +1,5 @@
 /**
- * The limits on a step within one group. From feature level 8 on, they follow the memory of the cluster's
+ * The limits on a step within one group. They follow the memory of the cluster's
  * smallest member (`docs/internals/decisions/large-steps.md`). They decide only what is admitted: decoders
  * and replicas accept the fixed maximums of `limits.ts`.
  */
@@ -67,14 +67,14 @@ export function remedyFor(bytes: number, { remedy = "" }: RespLimits): string {
   return bytes <= LARGE_VALUE_BYTES_MAX ? remedy : "";
 }
 
-/** The limits at feature level 7. */
+/** The limits that every cluster allows. They hold until the smallest member is known. */
 export const FIXED_LIMITS: StepLimits = {
   ...stepLimitsOf(STEP_MIB_MIN),
   peerFrameBytesMax: PEER_FRAME_BYTES_MAX,
   remedy: "",
 };
 
-/** The limits below feature level 7, of steps across groups, and of the binary protocol's transactions. */
+/** The limits of steps across groups, and of the binary protocol's transactions. */
 export const LOWEST_LIMITS: StepLimits = { ...FIXED_LIMITS, stepBytesMax: CALL_BYTES_MAX };
 
 export const HIGHEST_LIMITS: StepLimits = stepLimitsOf(STEP_MIB_MAX);

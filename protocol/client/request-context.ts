@@ -15,11 +15,11 @@ export interface RequestContext {
   caller?: Caller | undefined;
   /** Sends the request to the coordinator (`coordinated.ts`). */
   readonly isCoordinated?: boolean;
-  /** After CLIENT NO-TOUCH ON, the keys read do not count as used for eviction. Needs feature level 6. */
+  /** After CLIENT NO-TOUCH ON, the keys read do not count as used for eviction. */
   readonly isNoTouch?: boolean;
   /**
    * A busy leader may return this call or query with `LEADER_BUSY` after a short wait, because its sender has
-   * a backlog for it. Needs feature level 8.
+   * a backlog for it.
    *
    * The leader returns a write without consulting its session. So the sender must clear this field before it
    * repeats a write whose outcome is unknown.

@@ -1,5 +1,5 @@
 /**
- * Status messages have one row per shard, as clients before 0.3.0 expect. The rows of one Raft group repeat
+ * Status messages have one row per shard. The rows of one Raft group repeat
  * its state.
  */
 

@@ -48,10 +48,7 @@ export function encodeSingleCommand(args: RespCommand, limits: RespLimits): Uint
   return encodeCommand(args);
 }
 
-/**
- * Throws `ProtocolError` unless the command fits. A node before 0.7.0 would close its connection, which the
- * sender cannot tell from a failure of the node.
- */
+/** Throws `ProtocolError` unless the command fits. */
 export function expectRespLimits(args: RespCommand, limits: RespLimits): void {
   if (fitsRespLimits(args, limits)) return;
   const { argumentsMax, bulkBytesMax, commandBytesMax, remedy = "" } = limits;

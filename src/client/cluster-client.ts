@@ -276,8 +276,7 @@ export class Client {
   }
 
   /**
-   * The sizes and limits of the keyspaces of the mode `raft`, beginning with `default`. The list is empty
-   * while all nodes are older than 0.5.0.
+   * The sizes and limits of the keyspaces of the mode `raft`, beginning with `default`.
    */
   keyspaceUsage(): Promise<readonly KeyspaceUsage[]> {
     return currentUsage(
@@ -495,7 +494,7 @@ export class Client {
    * an error, pass the last key as `after`.
    */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void> {
-    return scanShards(this.#keys, this.#runner.hasCollections ? options : { ...options, withTypes: false });
+    return scanShards(this.#keys, options);
   }
 
   /**

@@ -12,11 +12,11 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import { encodeRequest } from "../../protocol/client/request-codec.ts";
 import { decodeResponse } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, ProtocolError } from "../../protocol/errors.ts";
-import type { Features } from "../../protocol/features.ts";
 import { type Frame, FrameReader } from "../../protocol/frame.ts";
 import { LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Authenticate, ClientResponse } from "../../protocol/messages.ts";
 import { encodePreamble, PROTOCOL_VERSION, parsePreambleReply } from "../../protocol/preamble.ts";
+import type { StepLimits } from "../../protocol/step-limits.ts";
 import {
   type Clock,
   ConnectError,
@@ -30,7 +30,7 @@ import { concatBytes } from "../lib/bytes.ts";
 import type { PendingClientRequest } from "./pending-request.ts";
 
 export interface ConnectionOwner {
-  readonly features: Pick<Features, "limits">;
+  readonly limits: StepLimits;
   answered(pending: PendingClientRequest, response: ClientResponse): void;
   /** The connection failed. The node may have received the request only if `sent` is true. */
   undelivered(pending: PendingClientRequest, address: string, sent: boolean, error: Error): void;
@@ -356,7 +356,7 @@ export class NodeConnection implements ConnectionHandler {
   #encode(pending: PendingClientRequest): void {
     const requestId = this.#takeRequestId();
     try {
-      encodeRequest(this.#writer, pending.request, requestId, 0, this.#owner.features.limits.commandBytesMax);
+      encodeRequest(this.#writer, pending.request, requestId, 0, this.#owner.limits.commandBytesMax);
     } catch (error) {
       // Encoding can fail even for validated arguments, for example if the caller has since transferred their
       // buffer to a worker.

@@ -4,7 +4,7 @@
  * Redis clients.
  */
 export class ForwardingNodes {
-  /** Includes nodes before version 0.3.0, which reject the request, so that each connection is asked once. */
+  /** Each connection is asked once. */
   readonly #asked = new Set<string>();
   readonly #setForwarding: (address: string, forward: boolean) => void;
 

@@ -54,7 +54,6 @@ export async function createKeyspace(
       "notDone",
     );
   }
-  if (settings.redeliver) await runner.expectFeature("receipts", "redelivery");
   const token = runner.drawToken();
   const id = await runner.run(
     { kind: "createKeyspace", name, ...settings, token, forwarded: false },
@@ -75,13 +74,11 @@ export async function limitKeyspace(
   bytes: number,
   whenFull: SizeLimit["whenFull"],
 ): Promise<void> {
-  await runner.expectFeature("sizeLimits", "a size limit");
   const id = await idForChange(runner, name);
   await runner.run({ kind: "limitKeyspace", id, bytes, whenFull, forwarded: false }, BOOLEAN, "any");
 }
 
 export async function setRedelivery(runner: RequestRunner, name: string, isOn: boolean): Promise<void> {
-  await runner.expectFeature("receipts", "redelivery");
   const id = await idForChange(runner, name);
   await runner.run({ kind: "setRedelivery", id, isOn, forwarded: false }, BOOLEAN, "any");
 }

@@ -17,12 +17,12 @@ import { describeRequest } from "../../protocol/client/request-kinds.ts";
 import { refusalOfSize } from "../../protocol/client/request-size.ts";
 import { withoutSiblings } from "../../protocol/client/siblings.ts";
 import { ERRORS, type ErrorName, type ProtocolError } from "../../protocol/errors.ts";
-import { type FeatureName, type Features, levelOf } from "../../protocol/features.ts";
 import { shardId } from "../../protocol/ids.ts";
 import { SLOTS } from "../../protocol/limits.ts";
 import type { ClientResponse, ErrorResponse, Topology } from "../../protocol/messages.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
+import type { StepLimits } from "../../protocol/step-limits.ts";
 import type { Timer } from "../env/env.ts";
 import type { Random } from "../lib/prng.ts";
 import { SESSION, SHARDED_TOPOLOGY } from "./answers.ts";
@@ -172,26 +172,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return this.#topology.groups;
   }
 
-  get hasCollections(): boolean {
-    return this.#topology.hasCollections;
-  }
-
   /** As of the latest topology. */
-  get features(): Features {
-    return this.#topology;
-  }
-
-  get hasFieldExpiry(): boolean {
-    return this.#topology.hasFieldExpiry;
-  }
-
-  /** Throws `FlotillaError` (BAD_REQUEST) if the cluster's feature level is too low for `subject`. */
-  async expectFeature(feature: FeatureName, subject: string): Promise<void> {
-    if (!this.#topology.isActive(feature)) await this.refresh();
-    if (this.#topology.isActive(feature)) return;
-    const { level, since } = levelOf(feature);
-    const message = `${subject} needs feature level ${level}: upgrade all nodes to ${since} or later`;
-    throw new FlotillaError("BAD_REQUEST", message, "notDone");
+  get limits(): StepLimits {
+    return this.#topology.limits;
   }
 
   slotOf(key: Uint8Array): number {
@@ -311,7 +294,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   // The methods of `ConnectionOwner`, which connections call.
 
   answered(pending: PendingClientRequest, found: ClientResponse): void {
-    const response = asExpected(found, pending.answer.kind);
+    // The response to a get may hold all concurrent values (siblings), of which the caller expects one.
+    const response = pending.answer.kind === "value" ? withoutSiblings(found) : found;
     const clock = pending.isLeaderless ? found.clock : undefined;
     if (clock !== undefined) {
       this.#time.passed(clock);
@@ -484,7 +468,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #spansGroups({ span }: PendingClientRequest): boolean {
-    if (span === undefined || !this.#topology.hasCoordinator) return false;
+    if (span === undefined) return false;
     return this.#topology.areApart(shardOfSlot(span[0], this.shards), shardOfSlot(span[1], this.shards));
   }
 
@@ -628,11 +612,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     }
     if (error === "CROSS_SHARD" && pending.span !== undefined) {
       this.#refreshSoon();
-      if (this.#topology.hasCoordinator) {
-        pending.reroute();
-        this.#admit(pending);
-        return;
-      }
+      pending.reroute();
+      this.#admit(pending);
+      return;
     }
     if (error === "TOO_LATE") {
       // A write to a leaderless keyspace carries a time limit, and this write arrived after its limit. The
@@ -651,9 +633,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       else this.#retryLater(pending, this.#admitAgain);
       return;
     }
-    // UNAVAILABLE normally means that nothing was done. For an administrative change, the outcome is unknown:
-    // a node before version 0.4.0 also returns UNAVAILABLE when it has forwarded the change and got no
-    // response.
+    // UNAVAILABLE normally means that nothing was done. An administrative change may have several steps, and
+    // also gets this error if another change or an election interrupts it. So its outcome is unknown.
     if (facts.outcome === "unknown" || (error === "UNAVAILABLE" && !pending.isWrite)) this.#doubt(pending);
     if (!facts.retryable || !this.#mayRetry(pending)) {
       this.#fail(pending, error);
@@ -833,18 +814,6 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     const consequence = pending.isChange && !pending.problem.endsWith(words) ? `; ${words}` : "";
     return new FlotillaError(code, `${failureOf(pending, pending.problem)}${consequence}`, outcome);
   }
-}
-
-/**
- * The response to a get holds either one value or all concurrent values (siblings). Converts it to the form
- * that the caller expects.
- */
-function asExpected(response: ClientResponse, expected: ClientResponse["kind"]): ClientResponse {
-  if (expected === "value") return withoutSiblings(response);
-  // Nodes of version 0.2.0 report a key that was never written as a missing value, even in a keyspace with
-  // siblings.
-  const isMissing = expected === "siblings" && response.kind === "value" && response.value === undefined;
-  return isMissing ? { kind: "siblings", values: [], context: new Uint8Array() } : response;
 }
 
 /** Whether any replica can serve the request, as is true of stale reads and of leaderless keyspaces. */

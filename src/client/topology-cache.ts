@@ -1,5 +1,4 @@
 import { groupRanges } from "../../protocol/client/slot-location.ts";
-import { type FeatureName, levelOf } from "../../protocol/features.ts";
 import type { Topology } from "../../protocol/messages.ts";
 import { hasShard, type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
 import { FIXED_LIMITS, stepLimitsOf } from "../../protocol/step-limits.ts";
@@ -49,25 +48,6 @@ export class TopologyCache {
   /** Identifies this topology, so that a node can compare it with its own. */
   get view(): number | undefined {
     return this.#topology?.view;
-  }
-
-  /** Whether the cluster may hold collections. Only then do all nodes understand a scan with types. */
-  get hasCollections(): boolean {
-    return this.isActive("collections");
-  }
-
-  /** Whether the cluster runs atomic requests across groups. */
-  get hasCoordinator(): boolean {
-    return this.isActive("coordinator");
-  }
-
-  /** Whether the fields of hashes may have deadlines. */
-  get hasFieldExpiry(): boolean {
-    return this.isActive("fieldExpiry");
-  }
-
-  isActive(feature: FeatureName): boolean {
-    return (this.#topology?.featureLevel ?? 0) >= levelOf(feature).level;
   }
 
   get addresses(): readonly string[] {

@@ -48,7 +48,7 @@ export async function readIndexes(
   return items;
 }
 
-/** A server, a feature level or a keyspace without search has no indexes. */
+/** A server or a keyspace without search has no indexes. */
 export async function indexNames(ask: Ask): Promise<readonly string[]> {
   return listOf(await ask("FT._LIST").catch(ignoring(/^ERR (unknown|search )/))).map(String);
 }

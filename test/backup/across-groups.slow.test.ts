@@ -63,7 +63,7 @@ test.each([
   expect(backup.untilMs).toBe(backup.fromMs);
   expect(backup.archive!.untilMs).toBeGreaterThanOrEqual(backup.fromMs);
   const { location } = backup.files.store;
-  expect(JSON.parse(readFileSync(join(location, "manifest.json"), "utf8")).format).toBe(2);
+  expect(JSON.parse(readFileSync(join(location, "manifest.json"), "utf8")).format).toBe(4);
 
   await using restored = await startNode(2);
   await restore(store, restored.client, backupJob());

@@ -1,23 +1,17 @@
 /** The deadlines of hash fields in backups. */
 import { expect, test } from "bun:test";
-import { join } from "node:path";
 import { findBackup } from "../../src/backup/format/backups.ts";
-import { formatOf } from "../../src/backup/format/manifest.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
-import { RELEASES, releasedSources } from "../compatibility/earlier-release.ts";
 import { TestStore } from "../support/backups.ts";
 import { cli } from "../support/cli.ts";
-import { CommandProcess } from "../support/command-process.ts";
 import { stateOfHashes, writeHashes } from "../support/field-deadlines.ts";
 import { followBackup, untilCurrent } from "../support/followed-backup.ts";
-import { LEVEL_3 } from "../support/server/groups.ts";
 import type { MemoryNodeOptions } from "../support/server/memory-node.ts";
 import { run } from "../support/server/redis-peers.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
 
 const start = serverPerTest();
-const RELEASED = await releasedSources(RELEASES.filter(({ version }) => version === "0.3.0"));
 const HOUR_MS = 3_600_000;
 
 async function startNode(options: MemoryNodeOptions = {}) {
@@ -34,19 +28,6 @@ async function startNode(options: MemoryNodeOptions = {}) {
     },
     [Symbol.dispose]: () => client[Symbol.dispose](),
   };
-}
-
-/** Checks that neither a cluster nor a program without the expiry of fields takes the backup. */
-async function expectRefusals({ location }: TestStore): Promise<void> {
-  using old = await startNode({ program: LEVEL_3 });
-  const { code, errors } = await cli(old.addresses, "restore", location);
-  expect([code, errors]).toEqual([1, expect.stringContaining("feature level 4")]);
-  for (const { root } of RELEASED) {
-    const program = [process.execPath, join(root, "src/bin/cli.ts"), "--addr", old.addresses.join()];
-    const restoring = new CommandProcess([...program, "restore", location], location);
-    expect([await restoring.exitCode(), restoring.err]).toEqual([1, expect.stringContaining("has format 2")]);
-  }
-  expect(await run(old.client, [["DBSIZE"], ["SET", "open", "1"]])).toEqual([":0", "+OK"]);
 }
 
 test("a snapshot keeps the deadlines, and the restored fields expire without a read", async () => {
@@ -72,7 +53,6 @@ test("a snapshot keeps the deadlines, and the restored fields expire without a r
   aheadMs = 2 * HOUR_MS;
   expect(await subscriber.next()).toEndWith("\nhexpired");
   expect(await copy.client.call("HKEYS", "brief")).toBe("*1\r\n$4\r\nkept");
-  await expectRefusals(store);
 
   const expected = await stateOfHashes(source.client);
   await run(source.client, [["HPERSIST", "large", "FIELDS", "1", "f1"]]);
@@ -104,8 +84,6 @@ test("an archive keeps the deadlines of each time", async () => {
   {
     await using _following = followBackup(source.addresses, store);
     await untilCurrent(store);
-    const { manifest, archive } = await findBackup(store);
-    expect([formatOf(manifest), formatOf(archive!)]).toEqual([1, 1]);
     await writeHashes(source.client);
     earlier = await stateOfHashes(source.client);
     await untilCurrent(store);
@@ -124,5 +102,4 @@ test("an archive keeps the deadlines of each time", async () => {
     await copy.succeeds("restore", store.location, ...options);
     expect<unknown>(await stateOfHashes(copy.client)).toEqual(expected);
   }
-  await expectRefusals(store);
 });

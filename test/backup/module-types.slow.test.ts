@@ -14,7 +14,7 @@ import { utf8 } from "../../src/lib/bytes.ts";
 import { backupJob, openTarget, TestStore, takeBackup } from "../support/backups.ts";
 import { eventually } from "../support/eventually.ts";
 import { untilCurrent } from "../support/followed-backup.ts";
-import { LEVEL_5, startNode, stateOf, writeModuleKeys } from "../support/module-keys.ts";
+import { startNode, stateOf, writeModuleKeys } from "../support/module-keys.ts";
 import { testJob } from "../support/test-job.ts";
 
 async function formatOf(store: TestStore, file: string): Promise<number> {
@@ -34,16 +34,13 @@ async function moment(): Promise<number> {
   return timeMs;
 }
 
-test("a snapshot has format 3, and is restored whole or by keys, but only at feature level 6", async () => {
+test("a snapshot is restored whole or by keys", async () => {
   using store = new TestStore();
   await using source = await startNode();
   await writeModuleKeys(source.client);
   const state = await stateOf(source.client);
   await takeBackup(source.client, store);
-  expect(await formatOf(store, MANIFEST_FILE)).toBe(3);
 
-  await using old = await startNode({ program: LEVEL_5 });
-  await expect(restore(store, old.client, testJob())).rejects.toThrow("the backup has JSON documents");
   await using copy = await startNode();
   await restore(store, copy.client, testJob());
   expect(await stateOf(copy.client)).toEqual(state);
@@ -55,7 +52,7 @@ test("a snapshot has format 3, and is restored whole or by keys, but only at fea
   expect(await stateOf(copy.client)).toEqual(state);
 });
 
-test("an archive gets format 3 with the first such key, and restores any moment and deleted keys", async () => {
+test("an archive restores any moment and deleted keys", async () => {
   using store = new TestStore();
   await using source = await startNode();
   const { client } = source;
@@ -69,7 +66,6 @@ test("an archive gets format 3 with the first such key, and restores any moment 
     await following;
   });
   await untilCurrent(store);
-  expect(await formatOf(store, ARCHIVE_FILE)).toBe(1);
 
   await writeModuleKeys(client);
   await client.command(["JSON.ARRAPPEND", "document:large", "$", 7]);
@@ -81,7 +77,7 @@ test("an archive gets format 3 with the first such key, and restores any moment 
   await client.command(["JSON.SET", "emptied", "$", '{"job":1}']);
   await client.command(["JSON.DEL", "emptied", "$.job"]);
   await untilCurrent(store);
-  expect([await formatOf(store, MANIFEST_FILE), await formatOf(store, ARCHIVE_FILE)]).toEqual([1, 3]);
+  expect([await formatOf(store, MANIFEST_FILE), await formatOf(store, ARCHIVE_FILE)]).toEqual([4, 4]);
 
   await using copy = await startNode();
   await restore(store, copy.client, testJob(), { untilMs: timeMs });

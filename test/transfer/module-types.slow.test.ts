@@ -23,7 +23,7 @@ import { ClusterStore } from "../../src/transfer/mirror/cluster-store.ts";
 import { ClusterWriter } from "../../src/transfer/mirror/cluster-writer.ts";
 import { mirror } from "../../src/transfer/mirror/mirror.ts";
 import type { OpenSides } from "../../src/transfer/mirror/sides.ts";
-import { DOCUMENT, LEVEL_5, startNode, stateOf, writeModuleKeys } from "../support/module-keys.ts";
+import { DOCUMENT, startNode, stateOf, writeModuleKeys } from "../support/module-keys.ts";
 import { scriptedPrimary } from "../support/server/scripted-primary.ts";
 import { serverAt, testJob } from "../support/test-job.ts";
 
@@ -426,20 +426,6 @@ test("import --follow divides a short JSON.MSET whose documents are too large fo
   await copy.client.command(["FLUSHALL"]);
   await followed(copy.client, snapshot, [["JSON.MSET", ...keys.flatMap((key) => [key, "$.n", 2])]]);
   expect(await copy.client.command<string[]>(["JSON.MGET", ...keys, "n"])).toEqual(["2", "2", "2"]);
-});
-
-test("below feature level 6, RESTORE and imports refuse both types, and write nothing", async () => {
-  await using old = await startNode({ program: LEVEL_5 });
-  for (const key of ["document", "filter"]) {
-    const payload = await source.client.commandBytes<Uint8Array>(["DUMP", key]);
-    await expect(old.client.command(["RESTORE", key, 0, payload])).rejects.toThrow("need feature level 6");
-  }
-  const path = await exported(source.client, "refused.rdb");
-  const refusals = Object.keys(STATE).map(() => expect.stringContaining("need feature level 6"));
-  expect(await imported(old.client, path, { isDryRun: true })).toEqual(refusals);
-  expect(await imported(old.client, path)).toEqual(refusals);
-  await expect(followed(old.client, path, [])).rejects.toThrow("so nothing was written");
-  expect(await stateOf(old.client)).toEqual({});
 });
 
 test.each([

@@ -6,9 +6,10 @@ import { xxh64 } from "../../lib/hash.ts";
 import { JobError } from "../../transfer/job.ts";
 import { type BackupStore, damaged, writeFile } from "../store/store.ts";
 import { count } from "./catalog.ts";
-import { type Archive, formatOf, hexOf, type Manifest } from "./manifest.ts";
+import { type Archive, hexOf, type Manifest } from "./manifest.ts";
 
-const FORMAT_MAX = 4;
+/** The format that is written. The lower ones are subsets of it. */
+const FORMAT = 4;
 
 const envelopeSchema = record<{ format: number; checksum: string; content: unknown }>({
   format: count,
@@ -48,10 +49,10 @@ export async function readJson<T>(
   const json = Buffer.concat(await Array.fromAsync(pieces)).toString();
   try {
     const { format, checksum, content } = envelopeSchema(JSON.parse(json), name);
-    if (format < 1 || format > FORMAT_MAX) {
+    if (format < 1 || format > FORMAT) {
       throw new JobError(
         "NEWER_FORMAT",
-        `the backup ${store.location} has format ${format}, but this version of Flotilla reads formats 1 to ${FORMAT_MAX}; use a later version`,
+        `the backup ${store.location} has format ${format}, but this version of Flotilla reads formats 1 to ${FORMAT}; use a later version`,
       );
     }
     const found = checksumOf(content);
@@ -63,9 +64,7 @@ export async function readJson<T>(
 }
 
 function encodeJson(content: Manifest | Archive): Uint8Array {
-  return utf8(
-    `${JSON.stringify({ format: formatOf(content), checksum: checksumOf(content), content }, null, 1)}\n`,
-  );
+  return utf8(`${JSON.stringify({ format: FORMAT, checksum: checksumOf(content), content }, null, 1)}\n`);
 }
 
 function checksumOf(content: unknown): string {

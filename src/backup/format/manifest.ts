@@ -2,8 +2,7 @@
 
 import type { SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import { type KeyspaceId, type LogIndex, logIndex, shardId } from "../../../protocol/ids.ts";
-import { isModuleType } from "../../../protocol/key-types.ts";
-import { CALL_BYTES_MAX, SHARDS_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { CALL_BYTES_MAX, SHARDS_MAX } from "../../../protocol/limits.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import {
   boolean,
@@ -16,9 +15,6 @@ import {
   whole,
 } from "../../../protocol/schema.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
-import { typeOf } from "../../data/collection-header.ts";
-import { fieldExpiryOf } from "../../data/field-expiry.ts";
-import type { KeyEntry } from "../../data/transaction.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { xxh64 } from "../../lib/hash.ts";
 import { type Catalog, catalogSchema, count } from "./catalog.ts";
@@ -68,18 +64,6 @@ export interface GroupHead {
   readonly hasBatches?: boolean;
 }
 
-/** The kinds of values in a snapshot or an archive that some earlier versions cannot restore. */
-export interface Contents {
-  /** Set if a field of a hash has a deadline. */
-  hasFieldDeadlines?: boolean;
-  /** Set if a key is a JSON document or a Bloom filter. */
-  hasModuleTypes?: boolean;
-  /** Set if a value or a change is larger than feature level 7 allows. */
-  hasLargeData?: boolean;
-  /** Set if a catalog in the archive has a search index. */
-  hasIndexes?: boolean;
-}
-
 /**
  * The size that a cluster must allow for a value in order to hold this row or change. A page has some bytes
  * besides its element.
@@ -91,16 +75,7 @@ export function valueBytesOf(item: SnapshotRow | Mutation): number {
   return pageBytes > CALL_BYTES_MAX ? pageBytes - PAGE_MARGIN_BYTES : 0;
 }
 
-export function noteSize(contents: Contents, item: SnapshotRow | Mutation): void {
-  if (valueBytesOf(item) > VALUE_BYTES_MAX) contents.hasLargeData = true;
-}
-
-export function noteContents(contents: Contents, entry: Pick<KeyEntry, "isCollection" | "value">): void {
-  if (fieldExpiryOf(entry) !== undefined) contents.hasFieldDeadlines = true;
-  if (isModuleType(typeOf(entry))) contents.hasModuleTypes = true;
-}
-
-export interface SavedGroup extends GroupHead, Readonly<Contents> {
+export interface SavedGroup extends GroupHead {
   readonly file: FileSummary;
 }
 
@@ -118,7 +93,7 @@ export interface FileSummary {
 }
 
 /** How far the changes after the snapshots are archived. */
-export interface Archive extends Readonly<Contents> {
+export interface Archive {
   /** The id of the backup. */
   readonly id: string;
   /** A random number of the process that appends to it. */
@@ -155,22 +130,6 @@ export interface ArchivePosition {
  */
 export function needsArchive({ groups }: Pick<Manifest, "groups">): boolean {
   return groups.length > 1 && groups.some(({ hasBatches }) => hasBatches);
-}
-
-/**
- * The format of a JSON file. Version 0.3.0 reads only the first one, because it could restore a part of a
- * transaction across groups, and its nodes would misread a hash whose fields have deadlines. Versions before
- * 0.6.0 do not read the third, because they do not know documents and filters. Those before 0.8.0 would take
- * the large blocks of the fourth for damage, and would drop its search indexes.
- */
-export function formatOf(content: Manifest | Archive): number {
-  const parts = "groups" in content ? content.groups : [content];
-  const hasIndexes = "groups" in content ? content.catalog.indexes !== undefined : content.hasIndexes;
-  if (hasIndexes || parts.some((part) => part.hasLargeData)) return 4;
-  if (parts.some((part) => part.hasModuleTypes)) return 3;
-  if ("groups" in content)
-    return needsArchive(content) || content.groups.some((group) => group.hasFieldDeadlines) ? 2 : 1;
-  return content.commitMs !== undefined || content.hasFieldDeadlines ? 2 : 1;
 }
 
 /** The checksum of an archive after one more file. It is empty before the first one. */
@@ -221,10 +180,6 @@ export const manifestSchema: Schema<Manifest> = record<Manifest>({
     record<SavedGroup>({
       ...GROUP_HEAD_FIELDS,
       file,
-      hasFieldDeadlines: optional(boolean),
-      hasModuleTypes: optional(boolean),
-      hasLargeData: optional(boolean),
-      hasIndexes: optional(boolean),
     }),
   ),
   leaderless: list(record<SavedRecords>({ keyspace: keyspaceIdSchema, file })),
@@ -240,10 +195,6 @@ export const archiveSchema: Schema<Archive> = record<Archive>({
   checksum: text,
   untilMs: count,
   commitMs: optional(count),
-  hasFieldDeadlines: optional(boolean),
-  hasModuleTypes: optional(boolean),
-  hasLargeData: optional(boolean),
-  hasIndexes: optional(boolean),
   history: text,
   positions: list(record<ArchivePosition>({ shards: GROUP_HEAD_FIELDS.shards, index, timeMs: count })),
 });

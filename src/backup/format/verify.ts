@@ -3,11 +3,12 @@ import { revisionOfId } from "../../../protocol/log/batch-commands.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import { usageOf } from "../../data/collection-header.ts";
+import { fieldExpiryOf } from "../../data/field-expiry.ts";
 import { damaged } from "../store/store.ts";
 import { type Backup, wholeUntilMs } from "./backups.ts";
 import type { ArchivedEffects } from "./blocks.ts";
 import type { Catalog } from "./catalog.ts";
-import { type Contents, noteContents, valueBytesOf } from "./manifest.ts";
+import { valueBytesOf } from "./manifest.ts";
 import { PageCheck } from "./page-check.ts";
 import { archivedChanges, leaderlessRecords, type OnBytes, snapshotRows } from "./reader.ts";
 
@@ -21,8 +22,8 @@ export interface BackupReport {
    * restored cluster continues above it.
    */
   readonly revisionMax: number;
-  /** The JSON files lack these facts if an earlier version wrote them. */
-  readonly contents: Readonly<Contents>;
+  /** Whether a field of a hash has a deadline. */
+  readonly hasFieldDeadlines: boolean;
   /** The size of the longest value, as far as it matters for the limit of a cluster. */
   readonly valueBytes: number;
   /** The earliest first. */
@@ -101,7 +102,7 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
     keys,
     writes: history.writes,
     revisionMax: Math.max(history.revisionMax, ...groups.map(({ revision }) => revision)),
-    contents: history.contents,
+    hasFieldDeadlines: history.hasFieldDeadlines,
     valueBytes: history.valueBytes,
     events: [...history.flushEvents(), ...drops].sort((a, b) => a.timeMs - b.timeMs),
     flushes: history.flushes,
@@ -127,7 +128,7 @@ class History {
   revisionMax = 0;
   lastWriteMs = 0;
   valueBytes = 0;
-  readonly contents: Contents = {};
+  hasFieldDeadlines = false;
   readonly #lastFlushes = new Map<KeyspaceId | undefined, Flush>();
   readonly #firstWriteMs = new Map<KeyspaceId, number>();
 
@@ -155,7 +156,7 @@ class History {
    */
   addCollection(value: Uint8Array): void {
     this.revisionMax = Math.max(this.revisionMax, revisionOfId(usageOf(value).id));
-    noteContents(this.contents, { value, isCollection: true });
+    this.hasFieldDeadlines ||= fieldExpiryOf({ value, isCollection: true }) !== undefined;
   }
 
   keyspaces(): Keyspace[] {

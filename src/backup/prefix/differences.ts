@@ -88,7 +88,7 @@ async function fingerprintOf(
   let last: Collection | undefined;
   let index = 0;
   try {
-    for await (last of withLiveFields(value, nowMs, true)) {
+    for await (last of withLiveFields(value, nowMs)) {
       for (const element of last.elements) {
         if ("data" in element) sum[0]! += sumOfChunk(element);
         else add([last.type, last.type === "list" ? index++ : undefined, ...partsOfElement(element)]);

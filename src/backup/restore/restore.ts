@@ -1,11 +1,8 @@
 /** Fills an empty cluster from a backup. `docs/internals/decisions/restore.md` explains the steps. */
 import { FUNCTION_LEASE_MS } from "../../../protocol/client/function-libraries.ts";
-import { featuresAt } from "../../../protocol/features.ts";
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError, outcomeInWords } from "../../client/errors.ts";
-import { NEEDS_FIELD_EXPIRY } from "../../data/errors.ts";
-import { isAtomicAcrossGroups } from "../../health/growth.ts";
 import { DEFAULT_USER, DEFAULT_USER_NAME } from "../../security/user.ts";
 import { type Job, JobError, pause } from "../../transfer/job.ts";
 import { type Backup, formatTime, isFollowed } from "../format/backups.ts";
@@ -109,43 +106,20 @@ async function prepare(
   options: RestoreOptions,
 ): Promise<Verified & { readonly catalog: RestoreCatalog; readonly locksOut: boolean }> {
   const { untilMs = Number.POSITIVE_INFINITY, confirm } = options;
-  const { featureLevel = 1 } = await client.topology();
-  // Redelivery is no data, so it does not prevent a restore into an earlier version.
-  const supported = (catalog: Catalog): Catalog =>
-    featuresAt(() => featureLevel).isActive("receipts") ? catalog : withoutRedelivery(catalog);
   const { backup, report } = await findVerified(job, source, options.untilMs, (found) =>
-    target.check(catalogFor(found, supported(found.manifest.catalog), options)),
+    target.check(catalogFor(found, found.manifest.catalog, options)),
   );
   job.progress.end();
-  if (report.contents.hasFieldDeadlines && !Client.runnerOf(client).hasFieldExpiry)
-    throw new JobError(
-      "NEWER_FORMAT",
-      `the backup has hash fields that expire, and the ${NEEDS_FIELD_EXPIRY}`,
-    );
-  if (report.contents.hasModuleTypes && !featuresAt(() => featureLevel).isActive("documents"))
-    throw new JobError(
-      "NEWER_FORMAT",
-      "the backup has JSON documents or Bloom filters, which need feature level 6; upgrade all nodes of the cluster",
-    );
-  const { bulkBytesMax, remedy } = Client.runnerOf(client).features.limits;
+  const { bulkBytesMax } = Client.runnerOf(client).limits;
   if (report.valueBytes > bulkBytesMax) {
     const needed = 2 * Math.ceil(report.valueBytes / 2 ** 20) + 1;
-    const advice = remedy
-      ? `raise --step-mib to ${needed} on all nodes`
-      : "upgrade all nodes of the cluster to 0.8.0 or later";
     throw new JobError(
       "TOO_LARGE",
-      `the backup has a value of ${report.valueBytes} bytes, and the cluster allows ${bulkBytesMax}; ${advice}`,
+      `the backup has a value of ${report.valueBytes} bytes, and the cluster allows ${bulkBytesMax}; raise --step-mib to ${needed} on all nodes`,
     );
   }
-  const original = catalogUntil({ backup, report }, untilMs);
-  const saved = supported(original);
+  const saved = catalogUntil({ backup, report }, untilMs);
   const warnings = await warningsAbout(client, backup, report, saved, untilMs);
-  if (!Bun.deepEquals(saved.keyspaces, original.keyspaces)) {
-    warnings.push(
-      "the keyspaces lose the option --redeliver, which needs feature level 6; upgrade all nodes, and set it again with keyspace change",
-    );
-  }
   const closes = !options.skipsUsers && (await restrictsDefaultUser(client, saved));
   if (closes) {
     warnings.push(
@@ -199,14 +173,6 @@ function catalogFor({ manifest }: Backup, saved: Catalog, { skipsUsers }: Restor
   };
 }
 
-function withoutRedelivery(catalog: Catalog): Catalog {
-  const { defaultRedeliver: _, live, ...others } = catalog.keyspaces;
-  return {
-    ...catalog,
-    keyspaces: { ...others, live: live.map(({ redeliver: _, ...keyspace }) => keyspace) },
-  };
-}
-
 function isPinned({ groups }: Backup["manifest"], saved: Catalog): boolean {
   return saved.isPinned || groups.some((group) => group.isPinned);
 }
@@ -214,7 +180,7 @@ function isPinned({ groups }: Backup["manifest"], saved: Catalog): boolean {
 async function warningsAbout(
   client: Client,
   backup: Backup,
-  { events, contents }: BackupReport,
+  { events, hasFieldDeadlines }: BackupReport,
   saved: Catalog,
   untilMs: number,
 ): Promise<string[]> {
@@ -231,15 +197,13 @@ async function warningsAbout(
   const aheadSeconds = Math.floor(
     Math.max(...backup.manifest.groups.map(({ clockMs, wallMs }) => clockMs - wallMs)) / 1000,
   );
-  if (contents.hasFieldDeadlines && aheadSeconds > 0)
+  if (hasFieldDeadlines && aheadSeconds > 0)
     warnings.push(
       `the log time of the original was ${aheadSeconds} s ahead of its clock, so hash fields may expire up to that much too late`,
     );
   if (isPinned(backup.manifest, saved) && Client.runnerOf(client).scanRanges.length > 1) {
-    const { featureLevel } = await client.status({ scope: "node" });
-    const effect = isAtomicAcrossGroups(featureLevel) ? "is slower" : "fails";
     warnings.push(
-      `clients of the original used several shards atomically, which ${effect} in this cluster because it has several groups; to avoid that, restore into a cluster with --groups 1`,
+      `clients of the original used several shards atomically, which is slower in this cluster because it has several groups; to avoid that, restore into a cluster with --groups 1`,
     );
   }
   if (saved.requirements.auth === "required") {

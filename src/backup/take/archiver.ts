@@ -181,11 +181,10 @@ export class Archiver {
   #write(): Promise<void> {
     this.#writing = this.#writing.then(async () => {
       const { store } = this.#files;
-      const { lastMs, commitMs, contents } = this.#pending;
+      const { lastMs, commitMs } = this.#pending;
       const { blocks, positions } = this.#pending.take();
       let archive = { ...this.archive, history: this.#history, positions, untilMs: this.#untilMs };
       if (commitMs > (archive.commitMs ?? 0)) archive = { ...archive, commitMs };
-      archive = { ...archive, ...contents };
       if (blocks.length === 0 && archive.untilMs === this.archive.untilMs) return;
       const requireOwn = (stored: Archive | undefined): void => {
         if (stored?.writer !== archive.writer) throw replaced(this.#files);

@@ -3,7 +3,7 @@ import { logIndex } from "../../../protocol/ids.ts";
 import type { LoggedRecord } from "../../../protocol/log/logged-record.ts";
 import type { LogPage } from "../../watch/log-reader.ts";
 import { type Change, encodeChange } from "../format/blocks.ts";
-import { type ArchivePosition, type Contents, noteContents, noteSize } from "../format/manifest.ts";
+import type { ArchivePosition } from "../format/manifest.ts";
 
 interface Group {
   readonly position: ArchivePosition;
@@ -13,8 +13,6 @@ interface Group {
 }
 
 const BLOCK_BYTES = 1024 * 1024;
-/** The longest block of the formats 1 to 3. */
-const SMALL_BLOCK_BYTES_MAX = 63 * 1024 * 1024;
 
 /**
  * The changes that wait for the archive's next file. They are whole log entries, so a file never ends inside
@@ -25,8 +23,6 @@ export class PendingChanges {
   lastMs = 0;
   /** The latest commit time of a transaction across groups that was added. */
   commitMs = 0;
-  /** What was added. A new key, and the first deadline of a field, always come with a put. */
-  readonly contents: Contents = {};
   /** By first shard. */
   readonly #groups = new Map<number, Group>();
   readonly #writer = new ByteWriter();
@@ -65,10 +61,6 @@ export class PendingChanges {
         timeMs: record.commitMs ?? timeMs,
       });
       this.commitMs = Math.max(this.commitMs, record.commitMs ?? 0);
-      for (const mutation of record.mutations) {
-        if (mutation.kind === "put") noteContents(this.contents, mutation);
-        noteSize(this.contents, mutation);
-      }
     }
     const untilMs = Math.max(
       group.completeMs,
@@ -82,7 +74,6 @@ export class PendingChanges {
 
   add(change: Change): void {
     encodeChange(this.#writer, change);
-    if (change.kind === "catalog" && change.catalog.indexes !== undefined) this.contents.hasIndexes = true;
     this.lastMs = Math.max(this.lastMs, change.kind === "catalog" ? change.catalog.timeMs : change.timeMs);
     if (this.#writer.length >= BLOCK_BYTES) this.#endBlock();
   }
@@ -98,7 +89,6 @@ export class PendingChanges {
   }
 
   #endBlock(): void {
-    if (this.#writer.length > SMALL_BLOCK_BYTES_MAX) this.contents.hasLargeData = true;
     this.#blockBytes += this.#writer.length;
     this.#blocks.push(this.#writer.take());
   }

@@ -1,5 +1,5 @@
 /** Writes the snapshots and leaderless records of one backup. */
-import { decodeRows, firstShardOf } from "../../../protocol/client/backup-rows.ts";
+import { firstShardOf } from "../../../protocol/client/backup-rows.ts";
 import { type ShardId, shardId } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
@@ -8,14 +8,7 @@ import type { Job } from "../../transfer/job.ts";
 import type { BlockFiles } from "../format/block-file.ts";
 import { encodeRecords } from "../format/blocks.ts";
 import type { Catalog } from "../format/catalog.ts";
-import {
-  type Contents,
-  type Manifest,
-  noteContents,
-  noteSize,
-  type SavedGroup,
-  type SavedRecords,
-} from "../format/manifest.ts";
+import type { Manifest, SavedGroup, SavedRecords } from "../format/manifest.ts";
 import { type ClusterSource, isTransient } from "./cluster-source.ts";
 
 export type SavedData = Pick<Manifest, "catalog" | "groups" | "leaderless">;
@@ -84,15 +77,7 @@ class GroupSaver {
       if (head.shards.end === this.#source.shards) this.catalog = (await this.#source.current()).catalog;
       try {
         const name = `group-${String(first).padStart(4, "0")}`;
-        const contents: Contents = {};
-        const parts = this.#counted(snapshot.parts(), (part) => {
-          for (const row of decodeRows(part)) {
-            if (row.kind === "value") noteContents(contents, row);
-            noteSize(contents, row);
-          }
-        });
-        const file = await this.#files.write(name, parts);
-        return { ...head, file, ...contents };
+        return { ...head, file: await this.#files.write(name, this.#counted(snapshot.parts())) };
       } catch (error) {
         if (!isTransient(error)) throw error;
         if (attempt === ATTEMPTS_MAX) throw withAdvice(error, SLOW_LINK);
@@ -104,10 +89,7 @@ class GroupSaver {
   }
 
   /** Estimates the total from the shards that are done. */
-  async *#counted(
-    parts: AsyncIterable<Uint8Array>,
-    inspect: (part: Uint8Array) => void,
-  ): AsyncGenerator<Uint8Array> {
+  async *#counted(parts: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const { progress, signal } = this.#job;
     let shardsDone = 0;
     for await (const part of parts) {
@@ -117,7 +99,6 @@ class GroupSaver {
       shardsDone = shard;
       this.#bytes += part.length;
       progress.advance(part.length);
-      inspect(part);
       yield part;
     }
   }

@@ -73,7 +73,7 @@ export class CommandRunner {
    * `undefined` is the default one.
    */
   async run(args: RespCommand, keyspace: Keyspace | undefined, signal?: AbortSignal): Promise<BytesReply> {
-    const command = encodeSingleCommand(args, this.#runner.features.limits);
+    const command = encodeSingleCommand(args, this.#runner.limits);
     const connections = this.#connectionsOf(keyspace);
     const slot = homeSlotOf(keyspace);
     const deadlineMs = this.#runner.nowMs() + this.#options.requestTimeoutMs;
@@ -126,7 +126,7 @@ export class CommandRunner {
     keyspace: Keyspace | undefined,
     slot: number,
   ): Promise<(BytesReply | undefined)[]> {
-    for (const args of commands) expectRespLimits(args, this.#runner.features.limits);
+    for (const args of commands) expectRespLimits(args, this.#runner.limits);
     const replies: (BytesReply | undefined)[] = [];
     if (this.#isClosed || commands.length === 0) return Promise.resolve(commands.map(() => undefined));
     const connection = this.#connectionsOf(keyspace).shared(this.#runner.addressFor(slot, undefined));

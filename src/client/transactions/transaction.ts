@@ -233,7 +233,7 @@ class Attempt implements Transaction {
 }
 
 function unchanged(key: Uint8Array, { value, revision }: RevisedValue): KeyComparison {
-  // For a moment after an upgrade to feature level 3, the keys of a group have no revisions.
+  // A stored key has no revision until its group has applied its first record of effects.
   if (value !== undefined && revision === 0) return { kind: "value", key, value };
   return { kind: "revision", key, revisions: [revision] };
 }

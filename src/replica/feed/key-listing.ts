@@ -53,7 +53,7 @@ const LEASE_MS = 60_000;
 const LAST_LEASE_MS = 5_000;
 const NO_BYTES = new Uint8Array(0);
 
-const NO_REVISIONS = errorResponse("UNAVAILABLE", "the group is about to reach feature level 3; try again");
+const NO_REVISIONS = errorResponse("UNAVAILABLE", "the group has not started its revisions yet; try again");
 const GONE = errorResponse(
   "SNAPSHOT_GONE",
   `the snapshot of the current keys is gone: the group has another leader, or no page was read for ${LEASE_MS / 1000} seconds`,

@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
-import { Client } from "../../client/cluster-client.ts";
+import type { Client } from "../../client/cluster-client.ts";
 import type { KeyspaceOptions } from "../../client/options.ts";
 import { askerOf, describeIndex, readIndexes } from "../index-info.ts";
 import { checkpoints, type Job, JobError } from "../job.ts";
@@ -170,7 +170,7 @@ async function writeIndexes(
   output: Output,
   result: ExportResult,
 ): Promise<void> {
-  if (settings?.mode === "quorum" || !Client.runnerOf(client).features.isActive("search")) return;
+  if (settings?.mode === "quorum") return;
   for (const item of await readIndexes(askerOf(job, client), name)) {
     if (item.kind === "refused") result.refusals.add(item, item.reason);
     else if (output.writeIndex === undefined)

@@ -3,7 +3,7 @@
 import { type CollectionType, KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { CommandArgument } from "../../client/bytes.ts";
-import { Client } from "../../client/cluster-client.ts";
+import type { Client } from "../../client/cluster-client.ts";
 import { bytesOf, decodeLayout, type Layout } from "../../data/bloom/layout.ts";
 import { equalBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { parseDouble } from "../../redis/arguments.ts";
@@ -45,8 +45,7 @@ export async function readCollection(
   const inPages = (): Value => ({
     type: "parts",
     parts: {
-      [Symbol.asyncIterator]: () =>
-        pagesOf(job, client, key, type, bytes, Client.runnerOf(client).hasFieldExpiry),
+      [Symbol.asyncIterator]: () => pagesOf(job, client, key, type, bytes),
     },
   });
   if (bytes > DUMPED_BYTES_MAX) return inPages();
@@ -75,7 +74,6 @@ export async function* pagesOf(
   key: Uint8Array,
   type: CollectionType,
   bytes: number,
-  hasFieldExpiry: boolean,
 ): AsyncGenerator<Collection, void> {
   const run: Run = (...command) => {
     job.signal.throwIfAborted();
@@ -91,7 +89,7 @@ export async function* pagesOf(
     else {
       let isEmpty = true;
       let pages = type === "list" ? listPages(job, run, key, length, count) : scanned(run, key, type, count);
-      if (type === "hash" && hasFieldExpiry) pages = withDeadlines(job, run, key, pages);
+      if (type === "hash") pages = withDeadlines(job, run, key, pages);
       for await (const page of pages) {
         isEmpty &&= page.elements.length === 0;
         yield page;

@@ -1,7 +1,7 @@
 import { keyAfter } from "../../../protocol/key-after.ts";
 import type { Keyspace, KeyValue } from "../../../protocol/messages.ts";
 import { shardRange, shardsIn } from "../../../protocol/shard-range.ts";
-import { Client } from "../../client/cluster-client.ts";
+import type { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import { ShardScan } from "../../client/shard-scan.ts";
 import { prefixEnd } from "../../lib/bytes.ts";
@@ -30,7 +30,7 @@ export async function* scanPages(
   const request = {
     end: prefixEnd(prefix),
     keysOnly,
-    withTypes: Client.runnerOf(client).hasCollections || undefined,
+    withTypes: true,
     consistency: "linearizable",
     snapshot: undefined,
   } as const;

@@ -5,7 +5,6 @@
  */
 
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
-import { type KeyType, refusalOfType } from "../../../protocol/key-types.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { StepLimits } from "../../../protocol/step-limits.ts";
 import { Client } from "../../client/cluster-client.ts";
@@ -96,7 +95,7 @@ class Importer {
   }
 
   get #limits(): StepLimits {
-    return Client.runnerOf(this.#client).features.limits;
+    return Client.runnerOf(this.#client).limits;
   }
 
   #take(item: Item): Promise<unknown> | undefined {
@@ -155,13 +154,11 @@ class Importer {
   async #takeCollection(destination: Destination, item: KeyItem, value: Value): Promise<void> {
     if (destination.conflicts !== undefined) throw new Refusal("a leaderless keyspace holds only strings");
     if (value.type === "payload" && value.payload.length <= PAYLOAD_BYTES_MAX)
-      return this.#queue.add(destination, { item, type: this.#storable(typeOfPayload(value)), value });
-    const { hasFieldExpiry } = Client.runnerOf(this.#client);
-    const parts = withLiveFields(value, this.#job.env.clock.wallMs(), hasFieldExpiry);
+      return this.#queue.add(destination, { item, type: typeOfPayload(value), value });
+    const parts = withLiveFields(value, this.#job.env.clock.wallMs());
     const chunks = chunksOf({ type: "parts", parts }, this.#limits);
     try {
       const first = (await chunks.next()).value as Chunk;
-      this.#storable(first.type);
       const payload =
         first.isLast && first.bytes <= VALUE_BYTES_MAX && !isLargeFilter(first)
           ? resultOf(encodePayload(first, 11))
@@ -177,13 +174,6 @@ class Importer {
     } finally {
       await chunks.return();
     }
-  }
-
-  /** Throws `Refusal` if the cluster cannot store the type yet. */
-  #storable(type: KeyType): KeyType {
-    const refusal = refusalOfType(type, Client.runnerOf(this.#client).features);
-    if (refusal !== undefined) throw new Refusal(refusal);
-    return type;
   }
 
   async #takeLarge(

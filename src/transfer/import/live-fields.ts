@@ -1,6 +1,5 @@
 /** Leaves out the expired fields of a hash, and refuses deadlines that the cluster cannot store. */
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
-import { NEEDS_FIELD_EXPIRY } from "../../data/errors.ts";
 import type { RdbField } from "../../redis/rdb/value.ts";
 import { type Collection, Refusal, type Value } from "../items.ts";
 import { partsOf } from "../values.ts";
@@ -11,11 +10,7 @@ export class AllFieldsExpired extends Error {
 }
 
 /** Passes other collections on unchanged. The iteration throws `Refusal` and `AllFieldsExpired`. */
-export async function* withLiveFields(
-  value: Value,
-  nowMs: number,
-  hasFieldExpiry: boolean,
-): AsyncGenerator<Collection, void> {
+export async function* withLiveFields(value: Value, nowMs: number): AsyncGenerator<Collection, void> {
   let hasExpired = false;
   let hasLive = false;
   function* live(fields: Iterable<RdbField>): Generator<RdbField, void> {
@@ -25,7 +20,7 @@ export async function* withLiveFields(
         hasExpired = true;
         continue;
       }
-      if (deadlineMs !== undefined) expectStorable(name, hasFieldExpiry);
+      if (deadlineMs !== undefined) expectStorable(name);
       hasLive = true;
       yield field;
     }
@@ -35,8 +30,7 @@ export async function* withLiveFields(
   if (hasExpired && !hasLive) throw new AllFieldsExpired();
 }
 
-function expectStorable({ length }: Uint8Array, hasFieldExpiry: boolean): void {
-  if (!hasFieldExpiry) throw new Refusal(NEEDS_FIELD_EXPIRY);
+function expectStorable({ length }: Uint8Array): void {
   if (length > KEY_BYTES_MAX)
     throw new Refusal(
       `the name of a field that expires has ${length} bytes, and the limit is ${KEY_BYTES_MAX}`,

@@ -139,7 +139,7 @@ export class ClusterStore implements Store {
         return {
           deadlineMs,
           bytes,
-          pages: () => pagesOf(job, client, key, type, bytes, Client.runnerOf(client).hasFieldExpiry),
+          pages: () => pagesOf(job, client, key, type, bytes),
         };
       const value = await run<Uint8Array | null>("GET");
       return value === null ? undefined : { deadlineMs, bytes, open: () => ({ type, bytes: value }) };

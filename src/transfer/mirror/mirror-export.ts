@@ -25,7 +25,6 @@ export async function mirrorExport(
   options: MirrorOptions,
 ): Promise<MirrorResult> {
   const runner = Client.runnerOf(client);
-  await runner.expectFeature("largeValues", "export --follow");
   using cutOver = new CutOver(outer);
   const { job } = cutOver;
   const server = await options.openServer(job);

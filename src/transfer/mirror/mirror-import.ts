@@ -1,5 +1,5 @@
 /** `flotilla import --follow` from a server that refuses replication. */
-import { Client } from "../../client/cluster-client.ts";
+import type { Client } from "../../client/cluster-client.ts";
 import { counted } from "../../lib/counted.ts";
 import { CutOver, expectPermission } from "../cut-over.ts";
 import { createIndex } from "../import/create-index.ts";
@@ -33,10 +33,6 @@ export async function mirrorImport(
   start: Start,
   options: MirrorOptions,
 ): Promise<MirrorResult> {
-  await Client.runnerOf(client).expectFeature(
-    "readOnlyImports",
-    "--follow from a server that refuses replication",
-  );
   using cutOver = new CutOver(outer);
   const { job } = cutOver;
   const source = await options.openServer(job);

@@ -11,8 +11,7 @@
  * 4. If the import is killed, the next run reads the marks of all shards, asks for the stream from 650, and
  *    skips 700.
  */
-import type { Features } from "../../../../protocol/features.ts";
-import { Client } from "../../../client/cluster-client.ts";
+import type { Client } from "../../../client/cluster-client.ts";
 import type { FileHandle } from "../../../env/env.ts";
 import { formatAddress } from "../../../lib/address.ts";
 import { CutOver, expectPermission } from "../../cut-over.ts";
@@ -70,7 +69,6 @@ export async function followRedis(outer: Job, client: Client, options: FollowOpt
 
 /** Returns how a mirror must start if the source refuses replication. */
 async function replicate(outer: Job, client: Client, options: FollowOptions): Promise<FollowResult | Start> {
-  if (options.isReadOnly) await Client.runnerOf(client).expectFeature("readOnlyImports", "--read-only");
   const result = { keys: 0, writes: 0, mayDiffer: false };
   for (let loss: BacklogLost | undefined; ; ) {
     using run = new Run(outer, client, options, result);
@@ -105,7 +103,6 @@ class Run {
   readonly #options: FollowOptions;
   readonly #result: FollowResult;
   readonly #target: Target;
-  readonly #features: Features;
   readonly #replicas: RedisReplica[] = [];
   #haveDefaultsChanged = false;
   /** Whether the user has allowed the import to empty the cluster. Otherwise existing indexes stay. */
@@ -117,7 +114,6 @@ class Run {
     this.#options = options;
     this.#result = result;
     this.#target = new Target(this.#job, client);
-    this.#features = Client.runnerOf(client).features;
   }
 
   /** `loss`: why the previous run has ended. Returns how a mirror must start if the source needs one. */
@@ -243,7 +239,7 @@ class Run {
     }
     const files = await Promise.all(replicas.map(({ snapshot }) => snapshot!));
     for (const [primary, file] of files.entries())
-      await checkSnapshot(job, file, formatAddress(source.primaries[primary]!), this.#features);
+      await checkSnapshot(job, file, formatAddress(source.primaries[primary]!));
     return files;
   }
 

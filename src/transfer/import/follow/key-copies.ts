@@ -36,7 +36,7 @@ export async function* piecesOfCopy(
   const bytes = await reader.commandBytes<number>(["MEMORY", "USAGE", key]);
   for (const scale of SCALES) {
     try {
-      yield* piecesOfPages(to, pagesOf(job, reader, key, type, scale * bytes, true));
+      yield* piecesOfPages(to, pagesOf(job, reader, key, type, scale * bytes));
       break;
     } catch (error) {
       if (scale === SCALES.at(-1)) throw error;

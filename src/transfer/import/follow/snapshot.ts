@@ -3,8 +3,6 @@
  * extend their deadlines.
  */
 import { DATABASES } from "../../../../protocol/databases.ts";
-import type { Features } from "../../../../protocol/features.ts";
-import { refusalOfType } from "../../../../protocol/key-types.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { counted } from "../../../lib/counted.ts";
 import { checkFile } from "../../../redis/rdb/file-check.ts";
@@ -27,12 +25,7 @@ const EMPTY_ZIPLIST_BYTES = 11;
  * Throws if the snapshot is damaged, or has keys that Flotilla cannot store. A plain import leaves such keys
  * out, but here a later write would create a part of one, or derive a wrong value from it.
  */
-export async function checkSnapshot(
-  job: Job,
-  file: ReadableFile,
-  primary: string,
-  features: Features,
-): Promise<void> {
+export async function checkSnapshot(job: Job, file: ReadableFile, primary: string): Promise<void> {
   const checkpoint = checkpoints(job);
   const refusals = new Refusals(job);
   job.progress.begin("checking", "bytes", file.size());
@@ -46,7 +39,7 @@ export async function checkSnapshot(
       const waiting = checkpoint();
       if (waiting !== undefined) await waiting;
       if (record.kind === "library") continue;
-      const reason = record.kind === "key" ? refusalOfKey(record, features) : record.cause;
+      const reason = record.kind === "key" ? refusalOfKey(record) : record.cause;
       // The import asks the source for the definitions of its search indexes instead.
       if (reason === undefined || (record.database === undefined && reason.includes("ft_index0"))) continue;
       if (record.database === undefined) job.warn(`skipped: ${reason}`);
@@ -65,9 +58,8 @@ export async function checkSnapshot(
   );
 }
 
-function refusalOfKey({ database, value }: RdbKey, features: Features): string | undefined {
-  if (database >= DATABASES) return `the last database is ${DATABASES - 1}`;
-  return value.type === RDB_TYPE.module ? refusalOfType(openValue(value).type, features) : undefined;
+function refusalOfKey({ database }: RdbKey): string | undefined {
+  return database >= DATABASES ? `the last database is ${DATABASES - 1}` : undefined;
 }
 
 /** Returns the number of keys. The next round is read while the target applies the previous one. */

@@ -237,7 +237,7 @@ export class Target {
 
   /** Applies a block after the earlier ones of its shard. Throws if another run has taken over. */
   async apply(block: Block): Promise<Exclude<Outcome, { kind: "overtaken" }>> {
-    const at = block.commands.findIndex((args) => !fitsRespLimits(args, this.#runner.features.limits));
+    const at = block.commands.findIndex((args) => !fitsRespLimits(args, this.#runner.limits));
     if (at >= 0) return { kind: "refused", error: OVERSIZED, at };
     const mark = this.#marks[block.database.shardOf(block.key)]!;
     const result = mark.lastWrite.then(async () => {
@@ -410,11 +410,6 @@ function isTransient(reply: BytesReply | undefined): reply is Error {
 }
 
 function refusal(error: string): JobError {
-  if (/^ERR (unknown command|import marks need)/.test(error))
-    return new JobError(
-      "UNAVAILABLE",
-      "--follow needs feature level 4; upgrade all nodes of the cluster to 0.4.0 or later",
-    );
   const advice = error.startsWith("NOPERM")
     ? "; --follow needs a user with all commands, keys and keyspaces"
     : "";
