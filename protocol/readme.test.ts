@@ -3,6 +3,8 @@
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../src/lib/bytes.ts";
 import { frameOf, written } from "../test/support/protocol/frames.ts";
+import { ByteWriter } from "./cbor.ts";
+import { encodePipeline } from "./client/call-codec.ts";
 import { coordinated } from "./client/coordinated.ts";
 import { decodeRequest, encodeRequest } from "./client/request-codec.ts";
 import { REQUEST_TYPES } from "./client/request-kinds.ts";
@@ -12,7 +14,6 @@ import { ERRORS, errorWithReason } from "./errors.ts";
 import { FLAG_FORWARDED, type Frame } from "./frame.ts";
 import { groupId, keyspaceId, logIndex, nodeId, shardId, term } from "./ids.ts";
 import * as limits from "./limits.ts";
-import { appendCommand } from "./log/command-list.ts";
 import {
   ANY_DEADLINE,
   ASK_TOPOLOGY,
@@ -80,6 +81,11 @@ const N1 = nodeId("n1");
 const N2 = nodeId("n2");
 const ID = 7;
 
+function pipelineOf(...command: readonly string[]): Uint8Array {
+  const pipeline = { database: "0", scripts: [], ticket: undefined, cursor: undefined };
+  return encodePipeline(new ByteWriter(), { ...pipeline, steps: [command.map(utf8)] }).commands;
+}
+
 const requests: Record<string, ClientRequest> = {
   'put "color" = "blue"': {
     kind: "put",
@@ -141,15 +147,13 @@ const requests: Record<string, ClientRequest> = {
     kind: "call",
     stamp: NO_SESSION,
     key: utf8("k"),
-    commands: written((writer) => appendCommand(writer, ["APPEND", "k", "v"].map(utf8))),
-    isTransaction: false,
+    commands: pipelineOf("APPEND", "k", "v"),
     protocolVersion: 2,
   },
   "query of GETBIT k 0": {
     kind: "query",
     key: utf8("k"),
-    commands: written((writer) => appendCommand(writer, ["GETBIT", "k", "0"].map(utf8))),
-    isTransaction: false,
+    commands: pipelineOf("GETBIT", "k", "0"),
     protocolVersion: 3,
     consistency: "linearizable",
   },
@@ -302,6 +306,7 @@ const requests: Record<string, ClientRequest> = {
     address: "10.0.0.4:7001",
     labels: { zone: "a" },
     forwarded: false,
+    program: { version: "0.10.0", featureLevel: 10 },
   },
   "rebalance: what would be done": { kind: "rebalance", dryRun: true, forwarded: false },
   "transferLeader of shard 3 to n2": {
@@ -423,7 +428,7 @@ const requests: Record<string, ClientRequest> = {
     id: { generation: 9, number: 1 },
     shards: [shardId(3)],
     commitMs: 0,
-    isStrict: false,
+    isStrict: true,
     mutations: new Uint8Array(),
     waits: [],
   },
@@ -501,6 +506,7 @@ const hello = {
   labels: {},
   leaseMs: 0,
   promiseMs: 0,
+  program: { version: "0.10.0", featureLevel: 10, stepMib: 17 },
 };
 const reports = [{ shard: 2, term: 5, index: 40, voters: [N1, N2], outgoing: [], learners: [] }];
 const bundle: [number, GroupMessage][] = [

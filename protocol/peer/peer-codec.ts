@@ -93,7 +93,7 @@ export function decodeChallenge({ body }: Frame): PeerChallenge {
   return challengeSchema(decodeObject(body), "challenge");
 }
 
-// Bit 1 of a ping is reserved: nodes of 0.9.0 set it, and receivers ignore it.
+// The flag 1 is reserved: nodes of 0.9.0 set it, and receivers ignore it.
 /** A flag of pings: Sentinel may name the sender to clients. */
 export const FLAG_SERVING = 2;
 /** A flag of pings: the sender may fall silent for a while. */
