@@ -44,8 +44,7 @@ const shardStatus = {
   commitIndex: number,
   appliedIndex: number,
   /**
-   * The term of the last entry, and the latest time of an applied one in milliseconds since the epoch. The
-   * first release does not send them.
+   * The term of the last entry, and the latest time of an applied one in milliseconds since the epoch.
    */
   lastTerm: optional(number),
   logTimeMs: optional(number),
@@ -57,7 +56,7 @@ const shardStatus = {
   learners: list(node),
   /** On the leader: the progress of the other replicas. Empty on other nodes. */
   replicas: list(record({ node, matchIndex: number, active: boolean })),
-  /** On the leader, while it sends snapshots: how much of each it has sent. Missing before 0.9.0. */
+  /** On the leader, while it sends snapshots: how much of each it has sent. */
   snapshots: optional(list(record({ node, sentBytes: number, sentShards: number }))),
 };
 
@@ -89,13 +88,12 @@ const accessStatus = {
   isOpen: boolean,
   /** Other machines can reach the node. */
   isExposed: boolean,
-  /** The requirements that the node enforces: `auth`, `tls`. Missing before 0.3.0. */
+  /** The requirements that the node enforces: `auth`, `tls`. */
   requires: optional(list(text)),
-  /** Missing before 0.4.0. */
   risks: optional(list(record<AccessRisk>(accessRisk))),
   /**
    * The connected members that have not proven their identity. Missing if the node has neither a certificate
-   * nor a secret, and before 0.5.0.
+   * nor a secret.
    */
   unproven: optional(list(node)),
 };
@@ -172,8 +170,7 @@ const requestStatus = {
   /** Requests that were answered with NOT_LEADER. */
   redirected: number,
   /**
-   * The errors that this node's clients received, wherever they arose, except redirections. Missing before
-   * 0.3.0.
+   * The errors that this node's clients received, wherever they arose, except redirections.
    */
   clientErrors: optional(number),
   /** Requests a second over the last full second. */
@@ -230,7 +227,7 @@ const storageStatus = {
   tableBytes: number,
   cacheHitRate: nullable(number),
   logBytes: number,
-  /** The log has the changes of at least this long for watchers. Missing before 0.3.0. */
+  /** The log has the changes of at least this long for watchers. */
   historyMs: optional(number),
   compactions: number,
   /**
@@ -240,9 +237,8 @@ const storageStatus = {
   syncMs: nullable(record<LatencyStatus>(latencyStatus)),
   slowDisk: boolean,
   slowDiskSpells: number,
-  /** The file system of the data directory. Missing before 0.3.0, and if the system does not report it. */
+  /** The file system of the data directory. Missing if the system does not report it. */
   disk: optional(record({ freeBytes: number, totalBytes: number })),
-  /** Missing before 0.5.0. */
   diskLoad: optional(record<DiskLoad>(diskLoad)),
 };
 
@@ -278,7 +274,7 @@ const coordinatorStatus = {
   waiting: number,
   /** The steps that it has committed in the last one to two minutes. */
   recentSteps: number,
-  /** The part of the last minute, from 0 to 1, in which it had a backlog. Missing before 0.6.0. */
+  /** The part of the last minute, from 0 to 1, in which it had a backlog. */
   backlogShare: optional(number),
   /** The shards that have not acknowledged the end of a batch, and for how long. */
   awaited: list(record({ shard: number, ageMs: number })),
@@ -324,10 +320,7 @@ const nodeStatus = {
   id: node,
   address: text,
   version: text,
-  /**
-   * The cluster's feature level, as the node knows it. The first release does not send it, and knows only
-   * level 1.
-   */
+  /** The cluster's feature level, as the node knows it. */
   featureLevel: optional(number),
   clusterId: text,
   uptimeMs: number,
@@ -350,13 +343,11 @@ const nodeStatus = {
       idleMs: number,
     }),
   ),
-  /** Missing before 0.3.0. */
   readiness: optional(record<Readiness>(readiness)),
   peers: list(record<PeerStatus>(peerStatus)),
   /** The node's replicas: the system group (`shard` -1), then one row per shard. */
   shards: list(record<ShardStatus>(shardStatus)),
   requests: record<RequestStatus>(requestStatus),
-  /** Missing before 0.8.0. */
   eventLoop: optional(record<EventLoopLoad>(eventLoopLoad)),
   /** Missing if there are none. */
   failingSteps: optional(list(record<FailingStep>(failingStep))),
@@ -364,10 +355,8 @@ const nodeStatus = {
   search: optional(searchStatusSchema),
   /** Missing if the node knows of none. */
   damage: optional(damageStatusSchema),
-  /** Missing before 0.8.0. */
   scrub: optional(scrubStatusSchema),
   storage: record<StorageStatus>(storageStatus),
-  /** Missing before 0.3.0. */
   engines: optional(list(record<EngineStatus>(engineStatus))),
   memory: record({
     residentBytes: number,
@@ -377,7 +366,6 @@ const nodeStatus = {
     /** What clients hold, in bytes by use, and how many of their requests wait for memory. */
     account: optional(record({ maxBytes: number, uses: dictionary(text, number), waiting: number })),
   }),
-  /** Missing from nodes of earlier versions. */
   access: optional(record<AccessStatus>(accessStatus)),
   /** Missing from nodes without a certificate. */
   tls: optional(record<TlsStatus>(tlsStatus)),
@@ -385,15 +373,13 @@ const nodeStatus = {
   leaderless: optional(record<LeaderlessStatus>(leaderlessStatus)),
   /** Missing until a group of the node has heard of a coordinator. */
   transactions: optional(record<TransactionStatus>(transactionStatus)),
-  /** Missing from nodes of earlier versions. */
   clock: optional(record<ClockStatus>(clockStatus)),
-  /** Missing before 0.5.0. */
   keyspaces: optional(nodeKeyspacesSchema),
-  /** The settings that all nodes should agree on, by their flags without the dashes. Missing before 0.9.0. */
+  /** The settings that all nodes should agree on, by their flags without the dashes. */
   settings: optional(dictionary(text, text)),
   /** Whether a client has set `maxmemory` on the node. */
   ignoresMaxmemory: optional(boolean),
-  /** Only in the status of the cluster, and missing before 0.6.0. */
+  /** Only in the status of the cluster. */
   clients: optional(record<ClientLoad>(clientLoad)),
   /**
    * The commonest prefixes of the keys in the steps that the node has coordinated in the last minute. Only in
@@ -412,7 +398,7 @@ const splittingStatus = {
   groups: number,
   /** Whether a client has used several shards of the only group atomically. */
   isPinned: boolean,
-  /** `false` after `auto-split off`. Missing before 0.5.0. */
+  /** `false` after `auto-split off`. */
   autoSplit: optional(boolean),
   /**
    * `groupPerShard`, `fixed` (by `--groups`), `enoughGroups`, or for a split that is due: `pinned`,
@@ -521,20 +507,19 @@ const clusterStatus = {
     }),
   ),
   outlook: record<MoveOutlook>(moveOutlook),
-  /** Missing before 0.3.0, and until the cluster has bootstrapped. */
+  /** Missing until the cluster has bootstrapped. */
   splitting: optional(record<SplittingStatus>(splittingStatus)),
-  /** The first release does not send it. */
   redundancy: optional(record<Redundancy>(redundancy)),
-  /** The cluster's feature level. The first release does not send it. */
+  /** The cluster's feature level. */
   featureLevel: optional(number),
-  /** Whether the cluster requires authentication and TLS. Missing before 0.3.0. */
+  /** Whether the cluster requires authentication and TLS. */
   requirements: optional(requirementsSchema),
   /**
    * The latest time that a complete backup covers, in milliseconds since the epoch. Missing: none was
    * recorded.
    */
   backupMs: optional(number),
-  /** How many nodes were ever removed from the cluster. Missing if none were, and before 0.3.0. */
+  /** How many nodes were ever removed from the cluster. Missing if none were. */
   removedNodes: optional(number),
   /** The next feature level, and the nodes that do not support it yet; `null`: no upgrade is in progress. */
   upgrade: optional(nullable(record({ featureLevel: number, waitsFor: list(node) }))),
@@ -572,7 +557,7 @@ const placementStatus = {
   bytes: number,
   /** How long that takes at the configured limits, estimated. */
   seconds: number,
-  /** Present while groups are due to split, which further moves may follow. Missing before 0.9.0. */
+  /** Present while groups are due to split, which further moves may follow. */
   isSplitting: optional(boolean),
 };
 export const placementSchema = record<PlacementStatus>(placementStatus);

@@ -59,13 +59,13 @@ const topology = {
   clusterId: text,
   /** The cluster's time when a node sent this, in milliseconds since the Unix epoch. */
   timeMs: optional(number),
-  /** The feature level of the cluster. Missing below level 3. */
+  /** The feature level of the cluster. */
   featureLevel: optional(number),
-  /** The lowest `--step-mib` of the members. Missing below level 8. */
+  /** The lowest `--step-mib` of the members. */
   stepMib: optional(number),
   /**
-   * The size limit of the default keyspace, which is in no list of keyspaces. Missing if it has none, and
-   * before 0.6.0. Like the time, it is no part of `view`.
+   * The size limit of the default keyspace, which is in no list of keyspaces. Missing if it has none. Like
+   * the time, it is no part of `view`.
    */
   defaultLimit: optional<SizeLimit | undefined>(sizeLimitSchema),
   /** Likewise, whether the default keyspace has the option `redeliver`. */
@@ -92,11 +92,10 @@ const joinedCluster = {
   replicas: whole(1, 65_535),
   virtualNodes: whole(1, 65_535),
   nodes: list(record({ id: node, address: text })),
-  /** The requirements that the new member inherits. Missing before 0.3.0. */
+  /** The requirements that the new member inherits. */
   requires: optional(list(text)),
   /**
-   * For the operator: whether the cluster will split, and whether the new member gets replicas. Missing
-   * before 0.4.0.
+   * For the operator: whether the cluster will split, and whether the new member gets replicas.
    */
   explanation: optional(text),
 };
