@@ -1,7 +1,7 @@
 /**
  * Counts the work of common requests, so that no change makes them slower unnoticed. The node is real, but
  * its time stands still and one client sends one request at a time, so the counts are exact. If a change
- * lowers a count, update the table. If it raises one, measure with `bun run bench compare --baseline` first.
+ * lowers a count, update the table. If it raises one, measure with `bun run bench cost` first.
  */
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { Queue, Worker } from "bullmq";
@@ -109,13 +109,13 @@ const counts = (...[engineReads, parsedPages, logBytes, memtableBytes, syncs, so
 
 test.each<[string, (n: number) => string[], ReturnType<typeof counts>]>([
   // Engine reads, parsed pages, log bytes, memtable bytes, syncs, socket writes.
-  ["SET", (n) => ["SET", `key:${n}`, VALUE], counts(0, 0, 20_565, 13_400, 100, 100)],
+  ["SET", (n) => ["SET", `key:${n}`, VALUE], counts(0, 0, 19_665, 13_400, 100, 100)],
   ["GET", (n) => ["GET", `key:${n}`], counts(100, 0, 0, 0, 0, 100)],
-  ["HSET", (n) => ["HSET", "hash", `field:${n}`, VALUE], counts(99, 0, 26_536, 40_089, 100, 100)],
+  ["HSET", (n) => ["HSET", "hash", `field:${n}`, VALUE], counts(99, 0, 25_636, 40_089, 100, 100)],
   [
     "ZADD",
     (n) => ["ZADD", "zset", String((n * 7919) % 1000), `member:${n}`],
-    counts(8, 0, 35_038, 29_441, 100, 100),
+    counts(8, 0, 34_138, 29_441, 100, 100),
   ],
 ])("the work of 100 %s commands", async (_name, command, expected) => {
   using client = await RespClient.connect(port);
@@ -133,8 +133,27 @@ test("the work of 100 BullMQ jobs, each added, fetched and completed", async () 
     await job!.moveToCompleted("done", "token", false);
   };
   try {
-    expect(await countsOf(runJob)).toEqual(counts(2014, 0, 204_128, 360_225, 300, 300));
+    expect(await countsOf(runJob)).toEqual(counts(2014, 0, 201_428, 360_225, 300, 300));
   } finally {
     await Promise.all([worker.close(), queue.close()]);
   }
+});
+
+const field = (n: number): string[] => [`small-hash:${n % REQUESTS}`, "field"];
+
+// With the lone SET and GET above, these are the commands of `bun run bench cost`.
+test.each<[string, number, (n: number) => string[], ReturnType<typeof counts>]>([
+  ["HSET", 1, (n) => ["HSET", ...field(n), `${n}`], counts(0, 0, 12_357, 5690, 100, 100)],
+  ["HGET", 1, (n) => ["HGET", ...field(n)], counts(100, 100, 0, 0, 0, 100)],
+  ["SET", 16, (n) => ["SET", `piped:${n % REQUESTS}`, `${n}`], counts(1600, 0, 42_480, 45_840, 100, 100)],
+  ["GET", 16, (n) => ["GET", `piped:${n % REQUESTS}`], counts(1600, 0, 0, 0, 0, 100)],
+  ["HSET", 16, (n) => ["HSET", ...field(n), `${n}`], counts(0, 0, 79_312, 74_640, 100, 100)],
+  ["HGET", 16, (n) => ["HGET", ...field(n)], counts(1600, 1600, 0, 0, 0, 100)],
+])("the work of %s on small keys, in 100 pipelines of %d", async (_name, length, command, expected) => {
+  using client = await RespClient.connect(port);
+  const send = async (n: number) => {
+    const replies = await client.pipeline(Array.from({ length }, (_, i) => command(length * n + i)));
+    for (const reply of replies) expect(reply).not.toMatch(/^\$?-/);
+  };
+  expect(await countsOf(send)).toEqual(expected);
 });

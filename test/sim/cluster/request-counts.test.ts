@@ -17,6 +17,7 @@ test.each([
   ["HGET h f", "leader", { writes: 3, turns: 0, callbacks: 8, timers: 1 }],
   ["GET a", "follower", { writes: 3, turns: 0, callbacks: 12, timers: 1 }],
   ["SET a 1", "leader", { writes: 5, turns: 5, callbacks: 29, timers: 4 }],
+  ["SET a 1", "follower", { writes: 7, turns: 5, callbacks: 35, timers: 4 }],
   ["HSET h f 1", "leader", { writes: 5, turns: 5, callbacks: 29, timers: 4 }],
 ])("the counts of %s at the %s", async (command, role, expected) => {
   const cluster = await ReadCluster.start(3);
