@@ -64,6 +64,8 @@ export async function startBusy(name: string, { groups = 1, isRemote, ...variati
   const entry = machines[isRemote ? 1 : 0];
   const terms = () => machines.map((node) => [0, 1, 2, 3].map((i) => node.describe(shardId(i), 0)?.term));
   const firstTerms = terms();
+  const serverOf = ({ name }: SimulatedMachine) =>
+    cluster.network.listenerAt(`${name}:7001`) as unknown as Server;
 
   /** Advances the clock until `work` is done. Unlike `SeveralGroups.run`, it has no time limit. */
   const finish = async <Result>(work: Promise<Result>): Promise<Result> => {
@@ -79,7 +81,9 @@ export async function startBusy(name: string, { groups = 1, isRemote, ...variati
     finish,
     connect,
     expectNoElection: () => expect(terms()).toEqual(firstTerms),
-    backlog: () => (cluster.network.listenerAt(`${entry.name}:7001`) as unknown as Server).gates.backlog!,
+    backlog: () => serverOf(entry).gates.backlog!,
+    /** The leader's counts of compiled runs, and of those that the interpreter had to repeat. */
+    compilations: () => serverOf(machines[0]).commandRunner.compilations,
     counters: async (keys: Words) => (await cluster.ask(entry, ["MGET", ...keys])) as (string | undefined)[],
 
     /** Starts a client for each command, which repeats it. `stop` fails if one has waited too long. */

@@ -76,6 +76,28 @@ describe.each(LAYOUTS)("%s", (where, layout) => {
     busy.expectNoElection();
   });
 
+  test("scripts that the node compiles by default: all run once, and light commands pass", async () => {
+    const busy = await startBusy(`compiled scripts ${where}`, { ...layout, compileScripts: "hot" });
+    // A compiled loop takes no virtual time, but the commands in it do.
+    const text = "for i = 1, 1000 do redis.call('exists', KEYS[1]) end return redis.call('incr', KEYS[1])";
+    const load: Load = (client) => {
+      const key = counterOf(client);
+      return { keys: [key], commands: [["EVAL", text, "1", key]] };
+    };
+    // The first runs are interpreted, and take three times as long as `NEIGHBOUR_MS_MAX` allows for.
+    for (let i = 0; i < 30; i++) await busy.cluster.ask(busy.entry, load(-1).commands[0]!);
+    const stopNeighbours = await busy.startNeighbours(NEIGHBOURS);
+    const startMs = busy.clock.nowMs();
+    const outcomes = await busy.finish((await startLoad(busy, load)).outcomes);
+    expect(new Set(outcomes.flatMap(({ replies }) => replies))).toEqual(new Set(["1"]));
+    expect(busy.clock.nowMs() - startMs).toBeGreaterThan(REQUEST_TIMEOUT_MS);
+    expect(busy.compilations()).toMatchObject({ bailOuts: { error: 0, unsupported: 0, budget: 0 } });
+    expect(busy.compilations().runs).toBeGreaterThan(CLIENTS);
+    await stopNeighbours(NEIGHBOUR_MS_MAX);
+    expect(new Set(await busy.counters(outcomes.flatMap(({ keys }) => keys)))).toEqual(new Set(["1"]));
+    busy.expectNoElection();
+  });
+
   test("large reads all succeed, and light commands pass", async () => {
     const busy = await startBusy(`large reads ${where}`, layout);
     const key = keyIn(0, "large");
