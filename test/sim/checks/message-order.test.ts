@@ -5,12 +5,11 @@ import { assertMessageOrder } from "./message-order.ts";
 /** A PUBLISH by default. Its message is its position. */
 type Sample = Partial<ListTransaction>;
 
-function check(samples: readonly Sample[], received: string, early = ""): void {
+function check(samples: readonly Sample[], received: string): void {
   const common = { connection: "p", form: "PUBLISH", invokedAtMs: 0, returnedAtMs: 1, operations: [] };
   assertMessageOrder(
     samples.map((sample, at) => ({ ...common, outcome: "committed", message: String(at), ...sample })),
     [...received].map((message) => ({ subscriber: "s", message })),
-    new Set(early),
   );
 }
 
@@ -21,25 +20,24 @@ const SKIPPED: Sample = {
   error: "CLUSTERDOWN an earlier command of this connection has failed; nothing was done",
 };
 
-test.each<[string, RegExp, Sample[], string, string]>([
-  ["reversed messages", /reverse order/, [{}, {}], "10", ""],
-  ["reversed messages of two groups", /reverse order/, [script(0), script(1)], "10", ""],
-  ["reversed messages of one group below level 7", /reverse order/, [script(0), script(0)], "10", "01"],
-  ["a script that overtakes PUBLISH below level 7", /reverse order/, [{}, script(0)], "10", "01"],
-  ["a duplicate", /twice/, [{}], "00", ""],
-  ["an invented message", /never sent/, [{}], "1", ""],
-  ["a refused message", /refused/, [FAILED, SKIPPED], "1", ""],
-  ["a message behind a failed write", /behind a failed/, [FAILED, {}, SKIPPED], "1", ""],
-])("the check finds %s", (_name, problem, samples, received, early) => {
-  expect(() => check(samples, received, early)).toThrow(problem);
+test.each<[string, RegExp, Sample[], string]>([
+  ["reversed messages", /reverse order/, [{}, {}], "10"],
+  ["reversed messages of two groups", /reverse order/, [script(0), script(1)], "10"],
+  ["reversed messages of one group", /reverse order/, [script(0), script(0)], "10"],
+  ["a script that overtakes PUBLISH", /reverse order/, [{}, script(0)], "10"],
+  ["a duplicate", /twice/, [{}], "00"],
+  ["an invented message", /never sent/, [{}], "1"],
+  ["a refused message", /refused/, [FAILED, SKIPPED], "1"],
+  ["a message behind a failed write", /behind a failed/, [FAILED, {}, SKIPPED], "1"],
+])("the check finds %s", (_name, problem, samples, received) => {
+  expect(() => check(samples, received)).toThrow(problem);
 });
 
-test.each<[string, Sample[], string, string]>([
-  ["a missing message", [{}, {}, {}], "02", ""],
-  ["any order of two connections", [{}, { connection: "q" }], "10", ""],
-  ["any order of two groups below level 7", [script(0), script(1)], "10", "01"],
-  ["a message that the node may have read after a failure", [FAILED, {}, FAILED, SKIPPED], "1", ""],
-  ["a message that an overloaded node has missed", [{ outcome: "aborted", error: "TRYAGAIN" }], "0", ""],
-])("the check accepts %s", (_name, samples, received, early) => {
-  expect(() => check(samples, received, early)).not.toThrow();
+test.each<[string, Sample[], string]>([
+  ["a missing message", [{}, {}, {}], "02"],
+  ["any order of two connections", [{}, { connection: "q" }], "10"],
+  ["a message that the node may have read after a failure", [FAILED, {}, FAILED, SKIPPED], "1"],
+  ["a message that an overloaded node has missed", [{ outcome: "aborted", error: "TRYAGAIN" }], "0"],
+])("the check accepts %s", (_name, samples, received) => {
+  expect(() => check(samples, received)).not.toThrow();
 });

@@ -11,12 +11,11 @@ const SKIPPED = "an earlier command of this connection has failed";
 
 /**
  * Throws an `Anomaly` if a subscriber has received the messages of a connection twice or out of order, or a
- * message that must not be published. `early` has the messages that were sent below feature level 7.
+ * message that must not be published.
  */
 export function assertMessageOrder(
   history: readonly ListTransaction[],
   deliveries: readonly Delivery[],
-  early: ReadonlySet<string>,
 ): void {
   const dependents = dependentsIn(history);
   const positions = new Map(history.map(({ message }, at) => [message, at]));
@@ -31,7 +30,7 @@ export function assertMessageOrder(
     const name = `${subscriber} ${sent.connection}`;
     const before = received.get(name) ?? [];
     if (before.includes(at)) throw new Anomaly(`${subscriber} received a message twice`, sent);
-    const overtaker = before.find((other) => other > at && !areUnordered(sent, history[other]!, early));
+    const overtaker = before.find((other) => other > at);
     if (overtaker !== undefined)
       throw new Anomaly(`${subscriber} received messages in reverse order`, sent, history[overtaker]!);
     received.set(name, [...before, at]);
@@ -41,12 +40,6 @@ export function assertMessageOrder(
 /** PUBLISH gets TRYAGAIN if one node is overloaded, although the other nodes deliver the message. */
 function isRefused({ outcome, form, error }: ListTransaction): boolean {
   return outcome === "aborted" && !(form === "PUBLISH" && error!.startsWith("TRYAGAIN"));
-}
-
-/** Below level 7, the messages of scripts and transactions in different groups have no order. */
-function areUnordered(a: ListTransaction, b: ListTransaction, early: ReadonlySet<string>): boolean {
-  if (!early.has(a.message!) || a.form === "PUBLISH" || b.form === "PUBLISH") return false;
-  return a.order !== undefined && !b.order?.shards.some((shard) => a.order!.lane.includes(shard));
 }
 
 /**

@@ -23,7 +23,6 @@
  * the entry (figure 8 of the paper). The entry that starts a joint configuration must be on a majority of the
  * disks of both voter sets, since voters without it count votes by the old set alone (thesis §4.3).
  */
-import { levelOf } from "../../../protocol/features.ts";
 import { type GroupId, groupOfShard, type ShardId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { GroupLogStatus } from "../../../protocol/messages.ts";
 import type { ConfigurationReport, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
@@ -160,11 +159,9 @@ export class StateChecks {
   /**
    * Called when `machine` has just answered a stale read of `shard`, and reported `ageMs` for its data. It
    * must not lack an entry that was committed longer ago. Clocks may drift, and a machine does not notice
-   * short suspensions. A lagging node of the first release reports too little: it takes no ages, and the
-   * commit index that it is told for the newest.
+   * short suspensions.
    */
   answeredStaleRead(machine: SimulatedMachine, shard: ShardId, ageMs: number): void {
-    if (machine.program.featureLevel < levelOf("commitAges").level) return;
     const applied = machine.describe(shard, 0)?.appliedIndex;
     if (applied === undefined) return;
     const missedAtMs = this.#historyOf(shard).committedAtMs(applied + 1);
