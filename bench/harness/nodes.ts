@@ -1,7 +1,6 @@
 /** Flotilla's nodes as real processes, with default flags except for the given options. */
 
 import { join } from "node:path";
-import { THIS_PROGRAM } from "../../protocol/features.ts";
 import { type Client, type ClientOptions, connect } from "../../src/client/client.ts";
 import { CLI } from "../../test/support/cli.ts";
 import { eventually } from "../../test/support/eventually.ts";
@@ -99,8 +98,7 @@ export class Nodes implements Servers {
     });
     if (users) await this.#createUsers();
     await this.leader();
-    // A new cluster starts at a low feature level, which lacks some commands and formats.
-    if (this.options.checkout === undefined) await this.#untilNewestLevel();
+    await this.#untilNewestLevel();
   }
 
   /** Starts one more node, which joins the cluster. */
@@ -167,11 +165,13 @@ export class Nodes implements Servers {
     return node;
   }
 
+  /** A new cluster raises its feature level after the first election. */
   async #untilNewestLevel(): Promise<void> {
     using client = await this.connect();
-    await eventually("all nodes use the newest feature level", async () =>
-      (await client.status()).nodes.every(({ status }) => status?.featureLevel === THIS_PROGRAM.featureLevel),
-    );
+    await eventually("all nodes use the newest feature level", async () => {
+      const { upgrade, featureLevel, nodes } = await client.status();
+      return upgrade === null && nodes.every(({ status }) => status?.featureLevel === featureLevel);
+    });
   }
 
   async #createUsers(): Promise<void> {

@@ -3,7 +3,7 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import { encodeRequest } from "../../protocol/client/request-codec.ts";
 import { RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { ASK_TOPOLOGY, type ClientRequest, NO_SESSION } from "../../protocol/messages.ts";
-import { encodePreamble, PROTOCOL_VERSION, PROTOCOL_VERSION_MAX } from "../../protocol/preamble.ts";
+import { encodePreamble } from "../../protocol/preamble.ts";
 import { concatBytes, fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { LoadSocket, type ReplyReader } from "../load/load-socket.ts";
 import { pipelineOf } from "../load/redis-load.ts";
@@ -31,10 +31,7 @@ export const PROTOCOLS = {
   },
   binary: {
     greeting: {
-      bytes: concatBytes([
-        encodePreamble("client", PROTOCOL_VERSION, PROTOCOL_VERSION_MAX),
-        frame({ ...ASK_TOPOLOGY, forward: true }),
-      ]),
+      bytes: concatBytes([encodePreamble("client"), frame({ ...ASK_TOPOLOGY, forward: true })]),
       replyBytes: 9,
     },
     get: (key) => frame({ kind: "get", key: utf8(key), consistency: "linearizable" }),
