@@ -30,6 +30,11 @@ export interface ProgressChecksOptions {
 export const CHECK_MS = 250;
 const COMMIT_MS_MAX = 10 * RUN_TIMING_OPTIONS.electionTimeoutMs;
 /**
+ * A replica takes no entries while its engine flushes a snapshot, which has taken 4.5 s on a slow machine. It
+ * does not count as healthy for this much of that time, and its group then has `COMMIT_MS_MAX` more.
+ */
+const INSTALL_MS_MAX = 5000;
+/**
  * Leadership may still move this often once a group has settled: a disk may fill up late, a replica may be
  * replaced, and the balancer may find a better leader after each.
  */
@@ -60,6 +65,8 @@ interface Watch {
 export class ProgressChecks {
   readonly #options: ProgressChecksOptions;
   readonly #watches = new Map<GroupId, Watch>();
+  /** How long each replica has been installing its snapshot, on a healthy machine. */
+  #installingMs = new Map<Replica, number>();
   /** The sum of the last and the applied indexes of all replicas, and how long it has been the same. */
   #work = { sum: 0, idleMs: 0 };
 
@@ -70,12 +77,19 @@ export class ProgressChecks {
   /** A new fault gives every group its full time again. */
   restart(): void {
     this.#watches.clear();
+    this.#installingMs.clear();
     this.#work.idleMs = 0;
   }
 
   /** Also sends a write to each group that has a healthy majority. */
   checkGroups(): void {
-    for (const [group, held] of Map.groupBy(this.#replicas(), ({ replica }) => replica.group)) {
+    const replicas = this.#replicas();
+    this.#installingMs = new Map(
+      replicas
+        .filter(({ machine, replica }) => replica.isInstalling && this.#isHealthy(machine))
+        .map(({ replica }) => [replica, (this.#installingMs.get(replica) ?? 0) + CHECK_MS]),
+    );
+    for (const [group, held] of Map.groupBy(replicas, ({ replica }) => replica.group)) {
       const majority = this.#healthyMajority(group, held);
       if (majority === undefined) {
         this.#watches.delete(group);
@@ -145,9 +159,10 @@ export class ProgressChecks {
    */
   #healthyMajority(group: GroupId, held: readonly Held[]): readonly SimulatedMachine[] | undefined {
     const { faults } = this.#options;
-    // A replica takes no entries while its engine flushes a snapshot, which is slow on a slow machine.
     const healthy = held.filter(
-      ({ machine, replica }) => faults.spares(machine) && canWrite(machine) && !replica.isInstalling,
+      ({ machine, replica }) =>
+        this.#isHealthy(machine) &&
+        (!replica.isInstalling || this.#installingMs.get(replica)! > INSTALL_MS_MAX),
     );
     for (let chosen = 2 ** healthy.length - 1; chosen > 0; chosen--) {
       const some = healthy.filter((_, at) => chosen & (1 << at));
@@ -163,6 +178,10 @@ export class ProgressChecks {
         return machines;
     }
     return undefined;
+  }
+
+  #isHealthy(machine: SimulatedMachine): boolean {
+    return this.#options.faults.spares(machine) && canWrite(machine);
   }
 
   #isExcused(held: readonly Held[]): boolean {
