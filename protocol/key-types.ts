@@ -2,7 +2,6 @@
  * The data types of keys, with one row for each. `docs/internals/adding-a-feature.md` explains how to add a
  * type.
  */
-import type { FeatureName, Features } from "./features.ts";
 
 interface KeyTypeRow {
   /** Identifies the type in stored metadata and in messages. A new type takes the next number. */
@@ -17,8 +16,6 @@ interface KeyTypeRow {
   readonly unit: readonly [one: string, several: string];
   /** Whether the key stays when its value becomes empty. */
   readonly survivesEmpty: boolean;
-  /** What a cluster needs for this type besides `collections`, and the plural of the type for messages. */
-  readonly needs?: readonly [feature: FeatureName, plural: string];
 }
 
 export const KEY_TYPE_ROWS = {
@@ -77,7 +74,6 @@ export const KEY_TYPE_ROWS = {
     lengthCommand: undefined,
     unit: ["byte", "bytes"],
     survivesEmpty: true,
-    needs: ["documents", "JSON documents"],
   },
   bloom: {
     number: 7,
@@ -86,7 +82,6 @@ export const KEY_TYPE_ROWS = {
     lengthCommand: "BF.CARD",
     unit: ["item", "items"],
     survivesEmpty: true,
-    needs: ["bloomFilters", "Bloom filters"],
   },
 } as const satisfies Readonly<Record<string, KeyTypeRow>>;
 
@@ -104,13 +99,6 @@ export const KEY_TYPES: readonly KeyType[] = (Object.keys(KEY_TYPE_ROWS) as KeyT
 
 export function isModuleType(type: string | undefined): type is ModuleType {
   return type === "json" || type === "bloom";
-}
-
-/** Returns why a cluster with these features cannot store the type, or `undefined` if it can. */
-export function refusalOfType(type: KeyType, features: Features): string | undefined {
-  const { needs }: KeyTypeRow = KEY_TYPE_ROWS[type];
-  if (needs === undefined || features.isActive(needs[0])) return undefined;
-  return `${needs[1]} need feature level 6; upgrade all nodes of the cluster`;
 }
 
 /** The type with this `redisName`, ignoring case. Returns `undefined` for any other name, such as `none`. */

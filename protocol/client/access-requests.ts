@@ -29,7 +29,6 @@ export interface ChangeUser extends RequestOf<typeof changeUser> {}
 const changeUser = adminRequest({
   type: 57,
   changesCluster: () => true,
-  feature: "users",
   target: "administration",
   needsShards: false,
   body: arrayBody("changeUser", {
@@ -45,7 +44,6 @@ const changeUser = adminRequest({
 export interface ListUsers extends RequestOf<typeof listUsers> {}
 const listUsers = adminRequest({
   type: 58,
-  feature: "users",
   target: "administration",
   needsShards: false,
   body: arrayBody("listUsers", {}),
@@ -60,7 +58,6 @@ export interface CreateToken extends RequestOf<typeof createToken> {}
 const createToken = adminRequest({
   type: 59,
   changesCluster: () => true,
-  feature: "users",
   target: "administration",
   needsShards: false,
   body: arrayBody("createToken", { forwarded: BOOL }),
@@ -72,7 +69,6 @@ export interface ChangeRequirement extends RequestOf<typeof changeRequirement> {
 const changeRequirement = adminRequest({
   type: 60,
   changesCluster: () => true,
-  feature: "requirements",
   target: "administration",
   needsShards: false,
   body: arrayBody("changeRequirement", {

@@ -46,7 +46,6 @@ const OPEN_BACKUP_BODY: Body<OpenBackup> = {
 };
 const openBackup = adminRequest({
   type: 80,
-  feature: "backups",
   needsShards: true,
   target: "backup",
   body: OPEN_BACKUP_BODY,
@@ -93,8 +92,6 @@ const READ_BACKUP_BODY: Body<ReadBackup> = {
 };
 const readBackup = adminRequest({
   type: 81,
-  feature: "backups",
-  featureFor: ({ firstMissing }) => (firstMissing === undefined ? undefined : "backupWindows"),
   needsShards: true,
   target: "backup",
   body: READ_BACKUP_BODY,
@@ -108,7 +105,6 @@ const readBackup = adminRequest({
 export interface ReadRecords extends RequestOf<typeof readRecords> {}
 const readRecords = adminRequest({
   type: 82,
-  feature: "backups",
   needsShards: true,
   target: "backup",
   body: arrayBody("readRecords", {
@@ -126,7 +122,6 @@ const readRecords = adminRequest({
 export interface ReadCatalog extends RequestOf<typeof readCatalog> {}
 const readCatalog = adminRequest({
   type: 83,
-  feature: "backups",
   needsShards: true,
   target: "administration",
   body: arrayBody("readCatalog", {
@@ -141,7 +136,6 @@ const readCatalog = adminRequest({
 export interface RecordBackup extends RequestOf<typeof recordBackup> {}
 const recordBackup = adminRequest({
   type: 84,
-  feature: "backups",
   needsShards: true,
   changesCluster: () => true,
   target: "administration",

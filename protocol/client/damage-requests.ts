@@ -11,11 +11,9 @@ import { adminRequest, arrayBody, type RequestOf } from "./declare-request.ts";
 export interface MaintainDisk extends RequestOf<typeof maintainDisk> {}
 const maintainDisk = adminRequest({
   type: 85,
-  receiverFeature: "scrubs",
   target: "node",
   needsShards: false,
   changesCluster: () => true,
-  featureFor: ({ action }) => (action === "rebuild" ? "rebuilds" : undefined),
   body: arrayBody("maintainDisk", {
     node: NODE,
     action: choice("the action", ["scrub", "clearFailure", "rebuild"]),
@@ -36,7 +34,6 @@ const maintainDisk = adminRequest({
 export interface CompareShard extends RequestOf<typeof compareShard> {}
 const compareShard = adminRequest({
   type: 86,
-  feature: "digests",
   target: "node",
   needsShards: true,
   body: arrayBody("compareShard", {

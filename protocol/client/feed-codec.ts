@@ -27,7 +27,7 @@ import {
 } from "./request-fields.ts";
 import type { RequestKind } from "./request-kind.ts";
 
-const FEED_READ = { access: "read", retry: "always", needsShards: true, feature: "changeFeed" } as const;
+const FEED_READ = { access: "read", retry: "always", needsShards: true } as const;
 const FLUSH = KEY_CHANGE_KINDS.length;
 /** Stands for the filters of a request for all records. Given null instead, nodes of 0.9.0 may refuse it. */
 const ALL_RECORDS = 0;

@@ -10,7 +10,6 @@ export interface ChangeFunctions extends RequestOf<typeof changeFunctions> {}
 const changeFunctions = adminRequest({
   type: 62,
   changesCluster: () => true,
-  feature: "functions",
   target: "administration",
   needsShards: false,
   body: arrayBody("changeFunctions", {
@@ -27,7 +26,6 @@ const changeFunctions = adminRequest({
 export interface ReadFunctions extends RequestOf<typeof readFunctions> {}
 const readFunctions = adminRequest({
   type: 63,
-  feature: "functions",
   target: "administration",
   needsShards: false,
   body: arrayBody("readFunctions", { node: NODE, version: TEXT, forwarded: BOOL }),
@@ -39,7 +37,6 @@ export interface ChangeIndexes extends RequestOf<typeof changeIndexes> {}
 const changeIndexes = adminRequest({
   type: 96,
   changesCluster: () => true,
-  feature: "search",
   target: "administration",
   needsShards: false,
   body: arrayBody("changeIndexes", { change: encodedObject(indexChangeSchema, "change"), forwarded: BOOL }),

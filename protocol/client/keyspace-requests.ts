@@ -74,8 +74,6 @@ const createKeyspaceBody: Body<CreateKeyspace> = {
 const createKeyspace = adminRequest({
   type: 48,
   changesCluster: () => true,
-  featureFor: ({ mode, colocated, redeliver }) =>
-    mode === "quorum" ? "leaderless" : redeliver ? "receipts" : colocated ? "colocated" : undefined,
   target: "keyspaces",
   needsShards: true,
   body: createKeyspaceBody,
@@ -90,7 +88,6 @@ export interface ChangeKeyspace extends RequestOf<typeof changeKeyspace> {}
 const changeKeyspace = adminRequest({
   type: 53,
   changesCluster: () => true,
-  feature: "leaderless",
   target: "keyspaces",
   needsShards: true,
   body: arrayBody("changeKeyspace", {
@@ -110,7 +107,6 @@ export interface LimitKeyspace extends RequestOf<typeof limitKeyspace> {}
 const limitKeyspace = adminRequest({
   type: 55,
   changesCluster: () => true,
-  feature: "sizeLimits",
   target: "keyspaces",
   needsShards: true,
   body: arrayBody("limitKeyspace", {
@@ -127,7 +123,6 @@ export interface SetRedelivery extends RequestOf<typeof setRedelivery> {}
 const setRedelivery = adminRequest({
   type: 47,
   changesCluster: () => true,
-  feature: "receipts",
   target: "keyspaces",
   needsShards: true,
   body: arrayBody("setRedelivery", { id: orNil(KEYSPACE), isOn: BOOL, forwarded: BOOL }),
@@ -169,7 +164,6 @@ const listKeyspaces = adminRequest({
 export interface RepairRequest extends RequestOf<typeof repair> {}
 const repair = adminRequest({
   type: 54,
-  feature: "leaderless",
   target: "administration",
   needsShards: true,
   body: arrayBody("repair", { shard: SHARD, sinceMs: orNil(UINT) }),

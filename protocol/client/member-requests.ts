@@ -44,7 +44,7 @@ export interface Join {
   readonly address: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly forwarded: boolean;
-  /** Default: the first release. A cluster at feature level 1 does not read it. */
+  /** Missing if the node runs 0.1.0. The cluster refuses such a node. */
   readonly program?: Program;
   /** The member whose replicas a new node takes over. Is sent only together with `program`. */
   readonly replaces?: NodeId | undefined;
@@ -98,7 +98,6 @@ const joinBody: Body<Join> = {
 const join = adminRequest({
   type: 38,
   changesCluster: () => true,
-  featureFor: ({ replaces }) => (replaces === undefined ? undefined : "replacements"),
   target: "administration",
   needsShards: false,
   body: joinBody,
@@ -201,7 +200,6 @@ export interface SplitGroup extends RequestOf<typeof splitGroup> {}
 const splitGroup = adminRequest({
   type: 61,
   changesCluster: () => true,
-  feature: "groups",
   target: "administration",
   needsShards: true,
   body: arrayBody("splitGroup", {
@@ -222,7 +220,6 @@ export interface SetReplicas extends RequestOf<typeof setReplicas> {}
 const setReplicas = adminRequest({
   type: 44,
   changesCluster: ({ dryRun }) => !dryRun,
-  feature: "replicaCount",
   target: "administration",
   needsShards: true,
   body: arrayBody("setReplicas", { replicas: UINT, dryRun: BOOL, forwarded: BOOL }),
@@ -237,7 +234,6 @@ export interface SetAutoSplit extends RequestOf<typeof setAutoSplit> {}
 const setAutoSplit = adminRequest({
   type: 46,
   changesCluster: () => true,
-  feature: "replacements",
   target: "administration",
   needsShards: true,
   body: arrayBody("setAutoSplit", { isOn: BOOL, forwarded: BOOL }),

@@ -124,15 +124,14 @@ const CLIENTS_SUBJECTS = [
  * may wait for the repeated command, and is `false` if the client leaves meanwhile. `unblock` ends
  * that command; `content` is TIMEOUT or ERROR. `slowCommands` returns the newest entries of the slow log, as
  * JSON. `sharedState` exchanges the state in `name`, and `scripts` returns the scripts whose hashes are in
- * `content`; both need the feature `spreadClients`. `loadedScripts` offers and copies scripts, `cursor`
- * returns the position of the SCAN cursor `name`, and `metadataVersion` the version of the node's metadata;
- * these need feature level 8. So do `grantVacancy` and `revokeVacancy`, whose `name` is the sender, and
- * `searchCursor`, which returns the next page of an aggregation.
+ * `content`. `loadedScripts` offers and copies scripts, `cursor`
+ * returns the position of the SCAN cursor `name`, and `metadataVersion` the version of the node's metadata.
+ * The `name` of `grantVacancy` and `revokeVacancy` is the sender. `searchCursor` returns the next page of an
+ * aggregation.
  */
 export interface RedisClients extends RequestOf<typeof redisClients> {}
 const redisClients = adminRequest({
   type: 52,
-  receiverFeature: "redisClients",
   target: "node",
   needsShards: false,
   body: arrayBody("redisClients", {
@@ -151,7 +150,6 @@ const redisClients = adminRequest({
 export interface Activity extends RequestOf<typeof activity> {}
 const activity = adminRequest({
   type: 45,
-  receiverFeature: "activity",
   target: "node",
   needsShards: false,
   body: arrayBody("activity", { subject: choice("the subject", ["history", "busiest"]), user: orNil(TEXT) }),

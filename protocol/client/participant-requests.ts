@@ -103,7 +103,6 @@ export interface LockKeys extends RequestContext {
 // Inferred types would repeat the whole union of needs in the package's declarations, many times over.
 const lockKeys: AdminKind<LockKeys, 93, "participant"> = adminRequest({
   type: 93,
-  feature: "coordinator",
   needsShards: true,
   target: "participant",
   body: arrayBody("lockKeys", { shard: SHARD, id: BATCH_ID, needs: listOf(NEED, ITEMS_MAX, "needs") }),
@@ -120,7 +119,6 @@ export interface ReadKeys extends Pick<LockKeys, "shard" | "needs">, RequestCont
 const readKeys: Omit<AdminKind<ReadKeys, 95, "participant">, "access"> & { readonly access: "read" } = {
   ...adminRequest({
     type: 95,
-    feature: "unlockedReads",
     needsShards: true,
     target: "participant",
     body: arrayBody("readKeys", { shard: SHARD, needs: listOf(NEED, ITEMS_MAX, "needs") }),
@@ -150,7 +148,6 @@ const KEY_WAIT = tupleOf({
 export interface FinishBatch extends RequestOf<typeof finishBatch>, RequestContext {}
 const finishBatch = adminRequest({
   type: 94,
-  feature: "coordinator",
   needsShards: true,
   target: "participant",
   body: arrayBody("finishBatch", {

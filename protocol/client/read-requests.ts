@@ -55,7 +55,7 @@ function plainRead<Kind extends string>(
 
 export const READ_REQUESTS = {
   get: { type: 16, ...plainRead("get") },
-  getWithRevision: { type: 23, feature: "effects", ...plainRead("getWithRevision") },
+  getWithRevision: { type: 23, ...plainRead("getWithRevision") },
   exists: { type: 17, ...plainRead("exists") },
   scan: {
     type: 18,
@@ -63,8 +63,6 @@ export const READ_REQUESTS = {
     target: "scan",
     retry: "always",
     needsShards: true,
-    featureFor: ({ shardEnd, withTypes }) =>
-      withTypes ? "collections" : shardEnd === undefined ? undefined : "groups",
     byteFields: { start: true, end: true },
     encode(writer, request) {
       checkScanLimit(request.limit);
@@ -122,10 +120,6 @@ export const READ_REQUESTS = {
     target: "shard",
     retry: "always",
     needsShards: true,
-    // A node may ask its own replicas for an estimate at any level.
-    featureFor: ({ isExact, placeSeed }) =>
-      placeSeed !== undefined ? "randomPlaces" : isExact ? "keyCounters" : undefined,
-    receiverFeature: "keyCounters",
     byteFields: {},
     encode(writer, request) {
       beginKeyBody(writer, 4, request);
@@ -157,7 +151,6 @@ export const READ_REQUESTS = {
     target: "shard",
     retry: "always",
     needsShards: true,
-    feature: "search",
     byteFields: { task: true },
     encode: SEARCH_BODY.encode,
     decode: SEARCH_BODY.decode,
@@ -187,7 +180,6 @@ export const READ_REQUESTS = {
   query: {
     type: 43,
     ...KEY_READ,
-    feature: "effects",
     byteFields: { key: true, commands: true },
     encode(writer, request) {
       beginKeyBody(writer, 5, request);

@@ -1,7 +1,6 @@
 /** A row of the request tables that `request-kinds.ts` combines. */
 
 import type { ByteWriter, CborReader } from "../cbor.ts";
-import type { FeatureName } from "../features.ts";
 import type { SessionStamp } from "./data-messages.ts";
 
 export interface RequestKind<Request> {
@@ -34,15 +33,6 @@ export interface RequestKind<Request> {
   changesCluster?(request: Request): boolean;
   /** `false`: a node serves it before it knows of any shards. */
   readonly needsShards: boolean;
-  /**
-   * For kinds that came after the first release: nodes refuse the request until the cluster has this feature,
-   * so that no older node meets it.
-   */
-  readonly feature?: FeatureName;
-  /** Nodes that do not support this feature never get the request, whatever the level of the cluster. */
-  readonly receiverFeature?: FeatureName;
-  /** The same as `feature`, for a request of an older kind that says something new. */
-  featureFor?(request: Request): FeatureName | undefined;
   /**
    * The fields that hold bytes: they are what a waiting request keeps in memory. A batch has them in its
    * entries.

@@ -3,7 +3,6 @@
  * clients have to know about it. `docs/internals/adding-a-feature.md` explains how to add a kind.
  */
 
-import type { FeatureName } from "../features.ts";
 import type { ClientRequest, ReadRequest, WriteRequest } from "../messages.ts";
 import { quoteKey } from "../quote-key.ts";
 import { ADMIN_REQUESTS } from "./admin-requests.ts";
@@ -43,12 +42,6 @@ for (const kind of Object.values(REQUEST_KINDS)) BY_TYPE[kind.type] = kind;
 
 export function kindOfType(type: number): RequestKind<ClientRequest> | undefined {
   return BY_TYPE[type];
-}
-
-/** Returns the feature that a request needs, or `undefined` if every release supports the request. */
-export function featureOf(request: ClientRequest): FeatureName | undefined {
-  const kind = REQUEST_KINDS[request.kind];
-  return kind.featureFor?.(request) ?? kind.feature;
 }
 
 export function isWrite(request: ClientRequest): request is WriteRequest {

@@ -28,12 +28,6 @@ export const CHANGE_RESTORE = {
   retry: "always",
   changesCluster: ({ action }) => action !== "check",
   needsShards: true,
-  feature: "restore",
-  featureFor({ catalog }) {
-    if (catalog?.indexes !== undefined) return "search";
-    if (catalog?.defaultRedeliver || catalog?.keyspaces.some(({ redeliver }) => redeliver)) return "receipts";
-    return catalog?.defaultLimit || catalog?.keyspaces.some(({ limit }) => limit) ? "sizeLimits" : undefined;
-  },
   byteFields: {},
   encode(writer, { action, token, catalog, forwarded }) {
     writer.arrayHeader(4);
@@ -59,7 +53,6 @@ export const RESTORE_DATA = {
   target: "shard",
   retry: "withSession",
   needsShards: true,
-  feature: "restore",
   byteFields: { data: true },
   encode(writer, request) {
     beginKeyBody(writer, 8, request);

@@ -141,7 +141,6 @@ export const WRITE_REQUESTS = {
   transaction: {
     type: 14,
     ...KEY_WRITE,
-    feature: "effects",
     byteFields: { key: true },
     encode: encodeTransaction,
     decode: decodeTransaction,
@@ -207,7 +206,6 @@ export const WRITE_REQUESTS = {
     target: "shard",
     retry: "withSession",
     needsShards: true,
-    feature: "clear",
     byteFields: {},
     encode(writer, request) {
       beginKeyBody(writer, 4, request);
@@ -227,7 +225,6 @@ export const WRITE_REQUESTS = {
   call: {
     type: 42,
     ...KEY_WRITE,
-    feature: "calls",
     byteFields: { key: true, commands: true },
     encode(writer, request) {
       beginKeyBody(writer, 7, request);

@@ -3,8 +3,6 @@ import type { ErrorResponse } from "../../protocol/messages.ts";
 import type { StepLimits } from "../../protocol/step-limits.ts";
 
 export const NEEDS_COLLECTIONS = "collections need feature level 3; upgrade all nodes of the cluster";
-export const NEEDS_FIELD_EXPIRY =
-  "expiry of hash fields needs feature level 4; upgrade all nodes of the cluster";
 
 /** Fails one command. The other commands of its transaction still take effect, as in Redis. */
 export class DataError extends Error {

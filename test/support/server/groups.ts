@@ -16,6 +16,3 @@ export function keyPerShard(shards: number, prefix = "k"): string[] {
 export async function split({ handler }: MemoryNode, at: number, isForced = false): Promise<void> {
   await handler.send({ kind: "splitGroup", at: shardId(at), isForced, forwarded: false }, "boolean");
 }
-
-/** A program without a coordinator. */
-export const LEVEL_3 = { version: "0.3.0", featureLevel: 3 };

@@ -9,7 +9,7 @@ import { highest } from "../../../lib/highest.ts";
 import { type NodeHealth, type SentinelView, sentinelView } from "./sentinel-view.ts";
 
 export interface SpreadOptions {
-  /** Whether the settings, feature level and size of the cluster call for spreading. */
+  /** Whether the settings and size of the cluster call for spreading. */
   readonly applies: () => boolean;
   /** Whether a node, which may be this one, has announced that it is ready for clients. */
   readonly isServing: (node: NodeId) => boolean;
