@@ -10,7 +10,7 @@ export interface Position extends StreamPosition {
 export interface CopyState {
   /** Identifies the copy. Each snapshot begins a new one. */
   readonly copy: number;
-  /** `mirroring`: the copy follows keyspace notifications. It has no positions. From version 0.9.0 on. */
+  /** `mirroring`: the copy follows keyspace notifications. It has no positions. */
   readonly phase: "loading" | "following" | "mirroring" | "complete";
   /** The address of a mirror's source. */
   readonly source?: string;
