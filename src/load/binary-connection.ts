@@ -2,7 +2,7 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import { encodeRequest } from "../../protocol/client/request-codec.ts";
 import { decodeResponse } from "../../protocol/client/response-codec.ts";
 import { FrameReader } from "../../protocol/frame.ts";
-import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
+import { LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
 import type { Clock, Connection, ConnectionHandler, Transport } from "../env/env.ts";
@@ -29,7 +29,7 @@ export class BinaryConnection implements ConnectionHandler {
   readonly #address: Address;
   readonly #owner: BinaryConnectionOwner;
   readonly #writer = new ByteWriter(64 * 1024);
-  #reader = new FrameReader(CLIENT_FRAME_BYTES_MAX);
+  #reader = new FrameReader(LARGE_FRAME_BYTES_MAX);
   #connection: Connection | undefined;
   #state: "connecting" | "authenticating" | "open" = "connecting";
   /** The node's reply to the preamble so far. */
@@ -80,7 +80,7 @@ export class BinaryConnection implements ConnectionHandler {
 
   opened(connection: Connection): void {
     this.#handshake = new Uint8Array(0);
-    this.#reader = new FrameReader(CLIENT_FRAME_BYTES_MAX);
+    this.#reader = new FrameReader(LARGE_FRAME_BYTES_MAX);
     connection.send(encodePreamble("client"));
   }
 

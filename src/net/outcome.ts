@@ -1,5 +1,5 @@
 /**
- * What a response means for the node that has sent the request on behalf of a client. Released versions say
+ * What a response means for the node that has sent the request on behalf of a client. Nodes say
  * "send it again" with error codes, numeric reasons and special results. This file turns all of them into one
  * union, and `retry-policy.ts` decides what follows.
  */
