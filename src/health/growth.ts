@@ -3,24 +3,12 @@
  * give this advice.
  */
 
-import { levelOf } from "../../protocol/features.ts";
 
 /**
  * The system group has at most five voters, so the cluster as a whole survives no more failures, however many
  * replicas it has.
  */
 const FAILURES_MAX = 2;
-
-/**
- * Whether atomic steps may use keys of several Raft groups. An undefined level is that of the first release.
- */
-export function isAtomicAcrossGroups(featureLevel = 1): boolean {
-  return featureLevel >= levelOf("coordinator").level;
-}
-
-export function canChangeReplicas(featureLevel = 1): boolean {
-  return featureLevel >= levelOf("coordinator").level;
-}
 
 /** `WEAKER_ORDER` in lines that fit a terminal. */
 export const WEAKER_ORDER_LINES: readonly string[] = [
@@ -32,7 +20,7 @@ export const WEAKER_ORDER_LINES: readonly string[] = [
 export const WEAKER_ORDER: string = WEAKER_ORDER_LINES.join(" ");
 
 /** What changes for clients when the only group splits, as sentences. */
-export function costOfSplit(_featureLevel?: number): string {
+export function costOfSplit(): string {
   return `After the split, a transaction, script or atomic batch is slower unless its keys share a {hash tag} or are in a database from 1 to 15. ${WEAKER_ORDER}`;
 }
 
