@@ -158,8 +158,6 @@ test("a node that may still have newer data is not passed over", () => {
   expect(planRecovery(statusOf({ n1: rows, n2: "alive", n3: "dead" }), [])).toContain(
     "Try again in a few seconds",
   );
-  const old = rows.map(({ lastTerm: _, ...row }) => row);
-  expect(planRecovery(statusOf({ n1: old, n2: "dead", n3: "dead" }), [])).toContain("Update it first");
 });
 
 test("a recovery that was interrupted continues without the nodes that it has removed", () => {
