@@ -49,6 +49,11 @@ test.each([
   expect<unknown>(setUp(options).requirements.inherited).toEqual(inherited);
 });
 
+test("nothing is recorded before the bootstrap, when no member can enforce anything", () => {
+  const deps = { metadata: () => NO_METADATA, enforcedBy: () => [], hasAdministrator: () => true };
+  expect(new Requirements(deps).commands()).toEqual([]);
+});
+
 test("a joining node inherits a lifted requirement until a member has dropped it", () => {
   const { apply, enforced, requirements } = setUp();
   apply([{ kind: "changeRequirement", name: "auth", from: "off", to: "lifted" }]);

@@ -48,6 +48,7 @@ export class Requirements {
    * them.
    */
   commands(): readonly SystemCommand[] {
+    if (this.#members.length === 0) return [];
     const { requirements } = this.#deps.metadata();
     return REQUIREMENTS.flatMap((name): SystemCommand[] => {
       const [from, to] = [requirements[name], this.#nextState(name)];
