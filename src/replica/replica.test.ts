@@ -84,7 +84,6 @@ function setUp(
   const awake = { count: 0 };
   const keys = new EngineKeys();
   const machine = KeyValueMachine.create(shardRange(SHARD), buffer, keys);
-  const cluster = { level: 3 };
   const failures: Error[] = [];
   const turnEnds: (() => void)[] = [];
   const parts: HostedReplicaDependencies = {
@@ -94,7 +93,7 @@ function setUp(
     time: timeBudget({ nowMs: () => time.nowMs, endOfTurn: (callback) => void turnEnds.push(callback) }),
     suspensions: { check: () => time.suspensions },
     logStore,
-    ...dataPathOf(machine, { level: () => cluster.level }),
+    ...dataPathOf(machine),
     space: new GroupSpace({ shards: shardRange(SHARD), writeBack() {} }, engine, keys),
     streams: plentiful(1),
     links: FAST_LINKS,
@@ -142,7 +141,6 @@ function setUp(
     disk,
     machine,
     awake,
-    cluster,
     built: built!,
     /** Drives the shard as the host does at the end of a turn. */
     turn: () => {
@@ -395,29 +393,6 @@ describe("transactions", () => {
     expect(commit()).toEqual([[1, "NO_KEYSPACE"]]);
   });
 
-  test("get revisions from level 3 on, also on a leader that has not learned of the level", () => {
-    const { cluster, machine, turn, write, commit } = leader();
-    const revisions = () =>
-      ["a", "b"].map((key) => machine.data.get(shardId(0), undefined, utf8(key))?.revision);
-    cluster.level = 2;
-    write(1, put("a", "1"));
-    write(2, put("b", "1"));
-    turn();
-    cluster.level = 3;
-    write(3, append("a", "2"));
-    turn();
-    expect(commit()).toHaveLength(2);
-    expect(revisions()).toEqual([0, 0]);
-    turn();
-    expect(commit()).toEqual([[3, "12"]]);
-    expect(revisions()).toEqual([2, 1]);
-    cluster.level = 2;
-    write(4, put("b", "2"));
-    turn();
-    commit();
-    expect(revisions()).toEqual([2, 3]);
-  });
-
   test("that rewrite long values are applied over several turns", () => {
     const { shard, core, turn } = setUp();
     const target = { shard: SHARD, keyspace: undefined, key: utf8("a"), event: "" };
@@ -435,9 +410,8 @@ describe("transactions", () => {
     expect(shard.appliedIndex).toBe(logIndex(9));
   });
 
-  test("of a session take effect once below level 3, and a retry gets the same reply", () => {
-    const { turn, write, commit, cluster } = leader();
-    cluster.level = 2;
+  test("of a session take effect once, and a retry gets the same reply", () => {
+    const { turn, write, commit } = leader();
     write(1, OPEN_SESSION);
     turn();
     const [[, session] = []] = commit();
@@ -448,7 +422,7 @@ describe("transactions", () => {
     write(3, append("a", "1", stamp));
     turn();
     expect(commit()).toEqual([[3, "1"]]);
-    // Both copies wait for the log. The leader expects to execute both, and the second one is not.
+    // Both copies wait for the log, and only the first one is executed.
     write(4, append("b", "1"));
     write(5, append("a", "2", { ...stamp, sequence: 2 }));
     write(6, append("a", "2", { ...stamp, sequence: 2 }));
@@ -458,11 +432,8 @@ describe("transactions", () => {
       [4, "1"],
       [5, "12"],
       [6, "12"],
-      [7, "UNAVAILABLE"],
+      [7, "123"],
     ]);
-    write(8, append("a", "3"));
-    turn();
-    expect(commit()).toEqual([[8, "123"]]);
   });
 
   test("are refused when leadership is lost, and when they have waited too long", () => {
@@ -634,9 +605,10 @@ test("a former leader does not answer with a key that has expired by the clock",
 
 test("an idle leader moves the log time, more often while keys wait to expire", () => {
   const stampedAt = (command: LoggedWrite, ...wallMs: number[]) => {
-    const { shard, core, turn, time, cluster } = setUp();
-    cluster.level = 2;
-    core.script({ committed: entriesFrom(1, 1, [dataOf(5000, 0, command)]) });
+    const { shard, core, turn, time } = setUp();
+    // A group at revision 0 would log such a record at once.
+    const record = { kind: "effects", revision: 2, completion: undefined, mutations: [] } as const;
+    core.script({ committed: entriesFrom(1, 1, [dataOf(5000, 0, command), dataOf(5000, 0, record)]) });
     turn();
     core.lead(2);
     return wallMs.map((now) => {
