@@ -26,7 +26,7 @@ try {
   const checkout = new Checkout(ROOT);
   const seed = testSeed("release");
   requireTested(checkout, requiredStages(seed), seed, console.log);
-  const notes = releaseNotes(readFileSync(join(ROOT, "docs/upgrade.md"), "utf8"), version);
+  const notes = releaseNotes((page) => readFileSync(join(ROOT, page), "utf8"), version);
   mkdirSync(OUTPUT, { recursive: true });
   await buildFiles(checkout.commit, version, notes, OUTPUT);
   console.log(`made ${version} from ${checkout.commit} in ${OUTPUT}`);

@@ -1,29 +1,36 @@
 import { posix } from "node:path";
 
+const CHANGELOG = "CHANGELOG.md";
+const UPGRADE = "docs/upgrade.md";
+
 /**
- * Makes the release notes of `version` from `page`, the text of `docs/upgrade.md`: the version's urgency, the
- * urgent notes on all versions, and then the version's other notes. Links start at the repository's root.
+ * Makes the release notes of `version`: its urgency, the urgent notes on all versions, and then the rest of
+ * its section in the changelog. `read` returns a page by its path from the repository's root, where links
+ * also start.
  */
-export function releaseNotes(page: string, version: string): string {
-  const heading = `Upgrading to ${version}`;
-  const [urgency, ...others] = sectionOf(page, heading).split("\n\n");
+export function releaseNotes(read: (page: string) => string, version: string): string {
+  const [urgency, ...others] = sectionOf(read, CHANGELOG, version).split("\n\n");
   if (!urgency!.startsWith("**Urgency: "))
-    throw new Error(`the section "${heading}" of docs/upgrade.md does not begin with "**Urgency: "`);
+    throw new Error(`the section "${version}" of ${CHANGELOG} does not begin with "**Urgency: "`);
   const parts = [
     urgency,
     "## Urgent notes",
-    sectionOf(page, "Urgent notes"),
-    `## ${heading}`,
-    "Follow [the upgrade procedure](#upgrade-a-cluster).",
+    sectionOf(read, UPGRADE, "Urgent notes"),
+    `## Upgrading to ${version}`,
+    `Follow [the upgrade procedure](${UPGRADE}#upgrade-a-cluster).`,
     ...others,
   ];
-  return `${parts.join("\n\n")}\n`.replaceAll(/(?<=\]\()(?![a-z]+:)[^)\s]+(?=\))/g, (link) =>
-    posix.join("docs", link.startsWith("#") ? `upgrade.md${link}` : link),
-  );
+  return `${parts.join("\n\n")}\n`;
 }
 
-function sectionOf(page: string, heading: string): string {
-  const section = page.split(/^## /m).find((text) => text.startsWith(`${heading}\n`));
-  if (section === undefined) throw new Error(`docs/upgrade.md has no section "${heading}"`);
-  return section.slice(heading.length).trim();
+function sectionOf(read: (page: string) => string, page: string, heading: string): string {
+  const sections = read(page).split(/^## /m);
+  const section = sections.find((text) => text.startsWith(`${heading}\n`));
+  if (section === undefined) throw new Error(`${page} has no section "${heading}"`);
+  const fromRoot = (link: string): string =>
+    link.startsWith("#") ? page + link : posix.join(posix.dirname(page), link);
+  return section
+    .slice(heading.length)
+    .trim()
+    .replaceAll(/(?<=\]\()(?![a-z]+:)[^)\s]+(?=\))/g, fromRoot);
 }

@@ -27,11 +27,15 @@ test("every page and heading that code, messages and deployment files mention ex
   expect(mentions.filter(({ target }) => !exists(target))).toEqual([]);
 });
 
-test("only the page on upgrades names versions", () => {
-  const pages = filesMatching("docs/*.md");
-  const namesVersions = (page: string): boolean =>
-    /(?<![\d.])0\.\d\.\d(?![\d.]\d)|level \d/.test(withoutCodeBlocks(textOf(page)));
-  expect(["README.md", ...pages].filter(namesVersions)).toEqual(["docs/upgrade.md"]);
+test("only the changelog and the page on upgrades name versions", () => {
+  const pages = filesMatching("*.md", "docs/*.md", "docs/reference/*.md");
+  const namesVersions = (page: string): boolean => {
+    // The reference also names the levels of the storage engine.
+    const level = page.startsWith("docs/reference/") ? /feature level \d/ : /level \d/;
+    const prose = withoutCodeBlocks(textOf(page));
+    return /(?<![\d.])0\.1?\d\.\d(?![\d.]\d)/.test(prose) || level.test(prose);
+  };
+  expect(pages.filter(namesVersions)).toEqual(["CHANGELOG.md", "docs/upgrade.md"]);
 });
 
 /**
