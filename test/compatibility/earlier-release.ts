@@ -108,6 +108,7 @@ export async function unpack(release: Release): Promise<ReleasedSource | undefin
   const directory = await sharedDirectory(`source-${commit}`, async (root) => {
     const archive = await Bun.$`git archive ${commit} ${UNUSED_FILES}`.cwd(ROOT).arrayBuffer();
     await new Bun.Archive(archive).extract(root);
+    // So package.json keeps the libraries that only a release imports: d3-time-format.
     symlinkSync(join(ROOT, "node_modules"), join(root, "node_modules"));
     // Programs import the client library from the source, which saves a build.
     const manifest = join(root, "package.json");

@@ -135,6 +135,7 @@ test("the package has neither data nor dependencies", () => {
   expect(packagesOf(project)).toEqual(["flotilla"]);
   const installed = join(project, "node_modules/flotilla");
   expect(readdirSync(installed).sort()).toEqual([
+    "CHANGELOG.md",
     "CONTRIBUTING.md",
     "LICENSE",
     "README.md",

@@ -1,7 +1,7 @@
 /** The ports through which the tests of real libraries reach a cluster. */
 import { TcpProxy } from "./tcp-proxy.ts";
 
-/** The nightly stage `balanced` sets this variable, and runs the tests that import this file. */
+/** The variant `balanced` of the long tests sets this variable, and runs the tests that import this file. */
 const IS_BALANCED = process.env.FLOTILLA_TEST_BALANCED === "1";
 
 export interface Entry extends AsyncDisposable {
@@ -10,7 +10,7 @@ export interface Entry extends AsyncDisposable {
 }
 
 /**
- * Returns the nodes' own ports. In the stage `balanced`, all ports are instead that of one proxy, which gives
+ * Returns the nodes' own ports. In that variant, all ports are instead that of one proxy, which gives
  * each connection to the next node.
  */
 export async function entryTo(nodes: readonly { readonly port: number }[]): Promise<Entry> {
