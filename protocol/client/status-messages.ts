@@ -46,8 +46,8 @@ const shardStatus = {
   /**
    * The term of the last entry, and the latest time of an applied one in milliseconds since the epoch.
    */
-  lastTerm: optional(number),
-  logTimeMs: optional(number),
+  lastTerm: number,
+  logTimeMs: number,
   /** Present while the replica has its log, but has lost its data. */
   lacksData: optional(boolean),
   /** The members, according to the replica's log. `outgoing`: the voters that are being replaced. */
@@ -89,8 +89,8 @@ const accessStatus = {
   /** Other machines can reach the node. */
   isExposed: boolean,
   /** The requirements that the node enforces: `auth`, `tls`. */
-  requires: optional(list(text)),
-  risks: optional(list(record<AccessRisk>(accessRisk))),
+  requires: list(text),
+  risks: list(record<AccessRisk>(accessRisk)),
   /**
    * The connected members that have not proven their identity. Missing if the node has neither a certificate
    * nor a secret.
@@ -154,8 +154,8 @@ const peerStatus = {
   /**
    * The bytes on both connections, without TLS and IP headers, since this node learned the peer's address.
    */
-  sentBytes: optional(number),
-  receivedBytes: optional(number),
+  sentBytes: number,
+  receivedBytes: number,
 };
 
 export interface LatencyStatus extends RecordOf<typeof latencyStatus> {}
@@ -172,7 +172,7 @@ const requestStatus = {
   /**
    * The errors that this node's clients received, wherever they arose, except redirections.
    */
-  clientErrors: optional(number),
+  clientErrors: number,
   /** Requests a second over the last full second. */
   perSecond: number,
   /** From decoding to reply, over about the last minute; `null`: there were none. */
@@ -228,7 +228,7 @@ const storageStatus = {
   cacheHitRate: nullable(number),
   logBytes: number,
   /** The log has the changes of at least this long for watchers. */
-  historyMs: optional(number),
+  historyMs: number,
   compactions: number,
   /**
    * How long syncs of the log took, whether the disk is too slow for the node to lead, and how often it
@@ -239,7 +239,7 @@ const storageStatus = {
   slowDiskSpells: number,
   /** The file system of the data directory. Missing if the system does not report it. */
   disk: optional(record({ freeBytes: number, totalBytes: number })),
-  diskLoad: optional(record<DiskLoad>(diskLoad)),
+  diskLoad: record<DiskLoad>(diskLoad),
 };
 
 /** An LSM tree of a node. The counts are those since the node started. */
@@ -275,7 +275,7 @@ const coordinatorStatus = {
   /** The steps that it has committed in the last one to two minutes. */
   recentSteps: number,
   /** The part of the last minute, from 0 to 1, in which it had a backlog. */
-  backlogShare: optional(number),
+  backlogShare: number,
   /** The shards that have not acknowledged the end of a batch, and for how long. */
   awaited: list(record({ shard: number, ageMs: number })),
 };
@@ -321,7 +321,7 @@ const nodeStatus = {
   address: text,
   version: text,
   /** The cluster's feature level, as the node knows it. */
-  featureLevel: optional(number),
+  featureLevel: number,
   clusterId: text,
   uptimeMs: number,
   readOnly: boolean,
@@ -343,40 +343,40 @@ const nodeStatus = {
       idleMs: number,
     }),
   ),
-  readiness: optional(record<Readiness>(readiness)),
+  readiness: record<Readiness>(readiness),
   peers: list(record<PeerStatus>(peerStatus)),
   /** The node's replicas: the system group (`shard` -1), then one row per shard. */
   shards: list(record<ShardStatus>(shardStatus)),
   requests: record<RequestStatus>(requestStatus),
-  eventLoop: optional(record<EventLoopLoad>(eventLoopLoad)),
+  eventLoop: record<EventLoopLoad>(eventLoopLoad),
   /** Missing if there are none. */
   failingSteps: optional(list(record<FailingStep>(failingStep))),
   /** Missing if the cluster has no search index. */
   search: optional(searchStatusSchema),
   /** Missing if the node knows of none. */
   damage: optional(damageStatusSchema),
-  scrub: optional(scrubStatusSchema),
+  scrub: scrubStatusSchema,
   storage: record<StorageStatus>(storageStatus),
-  engines: optional(list(record<EngineStatus>(engineStatus))),
+  engines: list(record<EngineStatus>(engineStatus)),
   memory: record({
     residentBytes: number,
     heapBytes: number,
     /** How the node divides its memory, in bytes. The sum is at most `--memory-mib`. */
     shares: optional(dictionary(text, number)),
     /** What clients hold, in bytes by use, and how many of their requests wait for memory. */
-    account: optional(record({ maxBytes: number, uses: dictionary(text, number), waiting: number })),
+    account: record({ maxBytes: number, uses: dictionary(text, number), waiting: number }),
   }),
-  access: optional(record<AccessStatus>(accessStatus)),
+  access: record<AccessStatus>(accessStatus),
   /** Missing from nodes without a certificate. */
   tls: optional(record<TlsStatus>(tlsStatus)),
   /** Missing from nodes without leaderless keyspaces. */
   leaderless: optional(record<LeaderlessStatus>(leaderlessStatus)),
   /** Missing until a group of the node has heard of a coordinator. */
   transactions: optional(record<TransactionStatus>(transactionStatus)),
-  clock: optional(record<ClockStatus>(clockStatus)),
-  keyspaces: optional(nodeKeyspacesSchema),
+  clock: record<ClockStatus>(clockStatus),
+  keyspaces: nodeKeyspacesSchema,
   /** The settings that all nodes should agree on, by their flags without the dashes. */
-  settings: optional(dictionary(text, text)),
+  settings: dictionary(text, text),
   /** Whether a client has set `maxmemory` on the node. */
   ignoresMaxmemory: optional(boolean),
   /** Only in the status of the cluster. */
@@ -399,7 +399,7 @@ const splittingStatus = {
   /** Whether a client has used several shards of the only group atomically. */
   isPinned: boolean,
   /** `false` after `auto-split off`. */
-  autoSplit: optional(boolean),
+  autoSplit: boolean,
   /**
    * `groupPerShard`, `fixed` (by `--groups`), `enoughGroups`, or for a split that is due: `pinned`,
    * `turnedOff`, `memberDown`, `splitting`.
@@ -509,11 +509,11 @@ const clusterStatus = {
   outlook: record<MoveOutlook>(moveOutlook),
   /** Missing until the cluster has bootstrapped. */
   splitting: optional(record<SplittingStatus>(splittingStatus)),
-  redundancy: optional(record<Redundancy>(redundancy)),
+  redundancy: record<Redundancy>(redundancy),
   /** The cluster's feature level. */
-  featureLevel: optional(number),
+  featureLevel: number,
   /** Whether the cluster requires authentication and TLS. */
-  requirements: optional(requirementsSchema),
+  requirements: requirementsSchema,
   /**
    * The latest time that a complete backup covers, in milliseconds since the epoch. Missing: none was
    * recorded.
@@ -522,7 +522,7 @@ const clusterStatus = {
   /** How many nodes were ever removed from the cluster. Missing if none were. */
   removedNodes: optional(number),
   /** The next feature level, and the nodes that do not support it yet; `null`: no upgrade is in progress. */
-  upgrade: optional(nullable(record({ featureLevel: number, waitsFor: list(node) }))),
+  upgrade: nullable(record({ featureLevel: number, waitsFor: list(node) })),
   /** The fraction of the key space (0 to 1) whose shard has a leader that can reach a majority. */
   available: number,
 };

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import type { ClusterStatus } from "../../protocol/messages.ts";
 import { errorResponse, FakeCluster } from "../../test/support/client/fake-cluster.ts";
 import { FakeWorld } from "../../test/support/client/fake-world.ts";
+import { EMPTY_STATUS } from "../../test/support/empty-status.ts";
 import { Client } from "../client/cluster-client.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import { runOnce } from "./cli.ts";
@@ -253,11 +254,7 @@ describe("addresses", () => {
 });
 
 const statusWith = (available: number): ClusterStatus => ({
-  clusterId: "c1",
-  nodes: [],
-  shards: [],
-  moves: [],
-  outlook: { underWay: 0, toCome: 0, bytes: 0, seconds: 0 },
+  ...EMPTY_STATUS,
   available,
 });
 

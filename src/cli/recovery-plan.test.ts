@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import type { ClusterStatus, NodeStatus, ShardStatus } from "../../protocol/messages.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
+import { EMPTY_STATUS } from "../../test/support/empty-status.ts";
 import { planRecovery } from "./recovery-plan.ts";
 import { recoveryText } from "./views/recovery.ts";
 
@@ -39,7 +40,7 @@ function statusOf(
   shards = 1,
 ): ClusterStatus {
   return {
-    clusterId: "c",
+    ...EMPTY_STATUS,
     nodes: Object.entries(held).map(([id, rows]) => ({
       id: nodeId(id),
       address: `${id}:1`,
@@ -53,8 +54,6 @@ function statusOf(
     shards: Array.from({ length: shards }, (_, shard) => {
       return { shard, leader: null, term: 0, commitIndex: 0, appliedIndex: 0, lag: [], copies: [] };
     }),
-    moves: [],
-    outlook: { underWay: 0, toCome: 0, bytes: 0, seconds: 0 },
     available: 0,
   };
 }

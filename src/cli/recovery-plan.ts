@@ -101,7 +101,7 @@ export function planRecovery(
           ...shardRow(rangeOf(newest.replica), shard),
           from: newest.id,
           address: newest.address,
-          completeUntilMs: isEmpty(newest) ? 0 : (newest.replica.logTimeMs ?? 0),
+          completeUntilMs: isEmpty(newest) ? 0 : newest.replica.logTimeMs,
           isComplete: false,
         });
       continue;
@@ -141,7 +141,7 @@ export function planRecovery(
       ...(replica.group && { group: replica.group }),
       from,
       address,
-      completeUntilMs: replica.logTimeMs ?? 0,
+      completeUntilMs: replica.logTimeMs,
       isComplete,
     });
   }
@@ -224,7 +224,7 @@ function isMajority(some: readonly NodeId[], voters: readonly NodeId[]): boolean
 function byLog(a: Survivor, b: Survivor): number {
   const [one, other] = [a.replica, b.replica];
   return (
-    other.lastTerm! - one.lastTerm! ||
+    other.lastTerm - one.lastTerm ||
     other.lastIndex - one.lastIndex ||
     Number(one.lacksData === true) - Number(other.lacksData === true) ||
     (a.id < b.id ? -1 : 1)

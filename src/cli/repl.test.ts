@@ -7,6 +7,7 @@ import type { ClusterStatus } from "../../protocol/messages.ts";
 import { FakeCluster } from "../../test/support/client/fake-cluster.ts";
 import { FakeWorld } from "../../test/support/client/fake-world.ts";
 import { kinds } from "../../test/support/client/test-client.ts";
+import { EMPTY_STATUS } from "../../test/support/empty-status.ts";
 import { Client } from "../client/cluster-client.ts";
 import { readHistory, writeHistory } from "./history.ts";
 import { Repl } from "./repl.ts";
@@ -54,15 +55,10 @@ test("asks before a change that costs redundancy", async () => {
   });
   const node = { address: "", state: "alive", standing: "member", lastSeenMs: 0 } as const;
   const status: ClusterStatus = {
-    clusterId: "c1",
+    ...EMPTY_STATUS,
     nodes: ["n1", "n2", "n3"].map((id) => {
       return { ...node, id: nodeId(id), load: null, status: null, error: null };
     }),
-    shards: [],
-    moves: [],
-    outlook: { underWay: 0, toCome: 0, bytes: 0, seconds: 0 },
-    redundancy: { replicas: 3, missing: 0, toleratedFailures: 1, toleratedLosses: 1 },
-    available: 1,
   };
   for (const fake of cluster.nodes) {
     fake.behave((request) => (request.kind === "status" ? { kind: "clusterStatus", status } : "serve"));

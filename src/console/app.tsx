@@ -51,7 +51,7 @@ export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
   const hasUsers =
     lacksPermission ||
     value?.status.nodes.some(
-      ({ status }) => status?.access && (!status.access.isOpen || status.access.users > 1),
+      ({ status }) => status !== null && (!status.access.isOpen || status.access.users > 1),
     );
   const health = isOffline ? "Offline" : value && HEALTH_WORDS[value.health];
   useEffect(() => {

@@ -41,7 +41,7 @@ export async function followRepair(
   let isFound = false;
   for (; ; await pause(clock, POLL_MS)) {
     const status = await client.status({ scope: "node", address });
-    const { last, running } = status.scrub!;
+    const { last, running } = status.scrub;
     const isDamaged = [...checkFiles(status)].length > 0;
     if (!isFound && (isDamaged || (running === undefined && last?.damagedFiles))) {
       isFound = true;

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { nodeId } from "../../protocol/ids.ts";
 import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
+import { EMPTY_STATUS } from "../../test/support/empty-status.ts";
 import { CHECKS } from "./checks.ts";
 
 /** The remedies for a cluster whose only group is on its first nodes. */
@@ -10,15 +11,12 @@ function remedies({ nodes = 5, replicas = 3, toCome = 0, draining = "", learner 
   const lag = [...ids.slice(0, replicas), ...copies].map((node) => ({ node, entries: 0 }));
   const status = { shards: [{ shard: -1, role: "leader" }] } as unknown as NodeStatus;
   const cluster: ClusterStatus = {
-    clusterId: "c",
-    featureLevel: 10,
-    available: 1,
+    ...EMPTY_STATUS,
     nodes: ids.map((id) => {
       const standing = id === draining ? "draining" : "member";
       return { id, address: "", state: "alive", standing, lastSeenMs: 0, load: null, status, error: null };
     }),
     shards: [{ shard: 0, leader: ids[0]!, term: 1, commitIndex: 1, appliedIndex: 1, lag, copies }],
-    moves: [],
     outlook: { underWay: 0, toCome, bytes: 0, seconds: 0 },
     redundancy: { replicas, missing: 0, toleratedFailures: (replicas - 1) >> 1, toleratedLosses: 0 },
   };

@@ -1,6 +1,5 @@
 /**
- * The checks of `flotilla doctor`. Each one reads the cluster's status, in which older nodes leave some
- * fields out.
+ * The checks of `flotilla doctor`. Each one reads the cluster's status.
  */
 
 import { onePerGroup } from "../../protocol/client/shard-rows.ts";
@@ -80,15 +79,6 @@ function onEachNode(check: (status: NodeStatus, nowMs: number) => Iterable<Findi
     nodes.flatMap(({ status }) => (status === null ? [] : [...check(status, nowMs)]));
 }
 
-function unreported({ id, version }: NodeStatus, subject: string): Finding {
-  return finding(
-    "note",
-    id,
-    `does not report ${subject} (version ${version})`,
-    "Check it on the node's machine.",
-  );
-}
-
 function* checkNodes({ available, nodes }: ClusterStatus): Iterable<Finding> {
   const responding = new Set(
     nodes.filter(({ status, standing }) => status !== null && standing !== "removed").map(({ id }) => id),
@@ -128,7 +118,7 @@ function* checkNodes({ available, nodes }: ClusterStatus): Iterable<Finding> {
         `Check firewalls, name resolution and the log of ${id}.`,
       );
     }
-    if (status.readiness?.isReady === false && !status.readOnly) {
+    if (!status.readiness.isReady && !status.readOnly) {
       yield finding(
         "warning",
         id,
@@ -178,13 +168,6 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
     );
   } else if (!hasSystemLeader(cluster)) {
     yield finding("critical", null, NO_SYSTEM_LEADER, restoreMajority);
-  } else if (redundancy === undefined) {
-    yield finding(
-      "note",
-      null,
-      "the node that was asked is too old to report redundancy",
-      "Ask a newer node with --addr.",
-    );
   } else if (members.length === 1) {
     const remedy = `To survive a failure, add two nodes with: ${JOIN}`;
     // One node is a valid setup, but not as the remainder of a replicated cluster.
@@ -248,7 +231,6 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
  * spare while moves are planned.
  */
 function* checkSpares({ nodes, outlook, redundancy, shards }: ClusterStatus): Iterable<Finding> {
-  if (redundancy === undefined) return;
   if (redundancy.replicas < 3 || redundancy.missing > 0 || outlook.underWay + outlook.toCome > 0) return;
   const running = withoutReplaced(
     nodes.filter(({ standing, status }) => standing === "member" && status !== null),
@@ -298,8 +280,9 @@ function* checkDisk(status: NodeStatus): Iterable<Finding> {
       "refuses writes: out of disk space or file descriptors; its log says which",
       MAKE_SPACE,
     );
-  } else if (disk === undefined) yield unreported(status, "its free space");
-  else if (disk.freeBytes < FREE_SPACE_MIN * disk.totalBytes) {
+  } else if (disk === undefined) {
+    yield finding("note", id, "does not report its free space", "Check it on the node's machine.");
+  } else if (disk.freeBytes < FREE_SPACE_MIN * disk.totalBytes) {
     yield finding(
       "warning",
       id,
@@ -320,8 +303,7 @@ function* checkDisk(status: NodeStatus): Iterable<Finding> {
 
 function* checkClock(status: NodeStatus): Iterable<Finding> {
   const { clock, id } = status;
-  if (clock === undefined) yield unreported(status, "its clock");
-  else if (clock.isWrong)
+  if (clock.isWrong)
     yield finding("warning", id, `its clock is ${clockError(clock)}`, "Synchronize the clock with NTP.");
 }
 
@@ -354,7 +336,7 @@ function* checkCertificate({ id, tls }: NodeStatus, nowMs: number): Iterable<Fin
 
 /** Such rules may be intended, so they do not affect the exit code. */
 function checkUsers({ nodes }: ClusterStatus): Iterable<Finding> {
-  const risks = nodes.flatMap(({ status }) => status?.access?.risks ?? []);
+  const risks = nodes.flatMap(({ status }) => status?.access.risks ?? []);
   const remedies = new Map(risks.map(({ cause, remedy }) => [cause, remedy]));
   return Array.from(remedies, ([cause, remedy]) =>
     finding("note", null, cause, `The log of each node names the user. ${remedy}`),
@@ -363,9 +345,8 @@ function checkUsers({ nodes }: ClusterStatus): Iterable<Finding> {
 
 function* checkAccess(status: NodeStatus): Iterable<Finding> {
   const { access, id, tls } = status;
-  if (access === undefined) yield unreported(status, "its access control");
   // An open node counts the user `default` too.
-  else if (access.isOpen && access.users > 1) {
+  if (access.isOpen && access.users > 1) {
     const clients = access.isExposed ? "open to the network: clients" : "clients on this machine";
     yield finding(
       "warning",
@@ -380,7 +361,7 @@ function* checkAccess(status: NodeStatus): Iterable<Finding> {
       "open to the network: clients have full access without a password",
       "Create an administrator (flotilla user --help), then restart the node with --require-auth.",
     );
-  } else if (access.users === 0 && access.requires?.includes("auth") === true) {
+  } else if (access.users === 0 && access.requires.includes("auth")) {
     yield finding(
       "warning",
       id,

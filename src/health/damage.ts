@@ -67,7 +67,7 @@ export function* checkFiles({ id, damage }: NodeStatus): Iterable<Finding> {
 
 /** The shards whose replicas differed in the last scrub of a node, without a majority for any of them. */
 export function* checkDisputes({ nodes }: ClusterStatus): Iterable<Finding> {
-  const shards = new Set(nodes.flatMap(({ status }) => status?.scrub?.last?.disputedShards ?? []));
+  const shards = new Set(nodes.flatMap(({ status }) => status?.scrub.last?.disputedShards ?? []));
   if (shards.size === 0) return;
   const cause = `the replicas of ${shardsText([...shards])} differ, and no majority agrees`;
   yield finding(
@@ -102,7 +102,7 @@ export function* checkScrubs({ nodes }: ClusterStatus, nowMs: number): Iterable<
   if (oldest !== undefined)
     yield finding("note", null, oldest, "To check all files now, run: flotilla verify");
   for (const { id, status } of nodes) {
-    const { damagedFiles = 0, uncheckedFiles = 0 } = status?.scrub?.last ?? {};
+    const { damagedFiles = 0, uncheckedFiles = 0 } = status?.scrub.last ?? {};
     if (uncheckedFiles > 0) {
       const cause = `its last scrub could not read ${counted(uncheckedFiles, "file")}`;
       yield finding("warning", id, cause, `Fix the error in the log of ${id}, and run: flotilla verify`);
@@ -117,9 +117,9 @@ export function* checkScrubs({ nodes }: ClusterStatus, nowMs: number): Iterable<
 /** When every node that responds was last checked. `undefined` until one of them has completed a pass. */
 export function oldestScrubText(nodes: ClusterStatus["nodes"], nowMs: number): string | undefined {
   const responding = nodes.filter(({ status }) => status !== null);
-  const times = responding.flatMap(({ status }) => status!.scrub?.last?.endedMs ?? []);
+  const times = responding.flatMap(({ status }) => status!.scrub.last?.endedMs ?? []);
   if (times.length === 0) return undefined;
-  const never = responding.filter(({ status }) => status!.scrub?.last === undefined).map(({ id }) => id);
+  const never = responding.filter(({ status }) => status!.scrub.last === undefined).map(({ id }) => id);
   const text = `the oldest scrub of a node ended ${ago(nowMs - Math.min(...times))}`;
   return never.length === 0 ? text : `${text}; never scrubbed: ${never.join(", ")}`;
 }

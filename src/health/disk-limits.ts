@@ -11,7 +11,6 @@ export const isLimiting = (share: number): boolean => share >= SHARE_MIN;
 
 /** Warns if the disk has limited the reads or writes of a node for much of the last minute. */
 export function* checkDiskLimits({ id, storage: { diskLoad } }: NodeStatus): Iterable<Finding> {
-  if (diskLoad === undefined) return;
   const { alwaysBlocks, blockedShare, busyShare, heldShare } = diskLoad;
   const warning = (cause: string, share: number, remedy: string): Finding =>
     finding("warning", id, `${cause} for ${percent(share)} of the last minute`, remedy);

@@ -23,7 +23,7 @@ export function remedyIfStuck(status: ClusterStatus, node: string): string | und
     ({ id, standing, status }) => id !== node && standing === "member" && status !== null,
   );
   const isStuck = shards.some(({ lag }) => lag.some((replica) => replica.node === node))
-    ? withoutReplaced(running).length < (redundancy?.replicas ?? 0)
+    ? withoutReplaced(running).length < redundancy.replicas
     : systemVotersOf(status)?.includes(node);
   return isStuck ? howToRelieve(status, node) : undefined;
 }

@@ -37,7 +37,7 @@ export function waitText({ waitMs }: EventLoopLoad): string {
 }
 
 export function* checkSaturation({ id, eventLoop }: NodeStatus): Iterable<Finding> {
-  if (eventLoop === undefined || !isSaturated(eventLoop)) return;
+  if (!isSaturated(eventLoop)) return;
   const [kind, share] = workByShare(eventLoop)[0] ?? ["other", 0];
   const waits = eventLoop.waitMs === null ? "" : `; waits: ${waitText(eventLoop)}`;
   yield finding(

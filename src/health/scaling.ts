@@ -32,7 +32,7 @@ export function isSmallCluster(members: number, replicas: number, groups: number
 function* checkClientSpread(cluster: ClusterStatus): Iterable<Finding> {
   const members = cluster.nodes.filter(({ standing }) => standing === "member");
   const { redundancy, shards } = cluster;
-  if (isSmallCluster(members.length, redundancy?.replicas ?? 0, onePerGroup(shards).length)) return;
+  if (isSmallCluster(members.length, redundancy.replicas, onePerGroup(shards).length)) return;
   const running = cluster.nodes.flatMap(({ status }) => status ?? []);
   const total = running.reduce((sum, { clients }) => sum + (clients?.perSecond ?? 0), 0);
   for (const { id, clients } of running) {

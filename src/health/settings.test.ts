@@ -5,16 +5,14 @@ import { sharedSettings } from "../settings/shared-settings.ts";
 import { completeTimings, type TimingOptions } from "../settings/timings.ts";
 import { checkSettings } from "./settings.ts";
 
-type Node = (GivenSettings & { readonly timings?: Partial<TimingOptions> }) | "older" | "down";
+type Node = (GivenSettings & { readonly timings?: Partial<TimingOptions> }) | "down";
 
 /** `keys`: by the name of the keyspace. */
 function causesFor(nodes: readonly Node[], keys: Readonly<Record<string, number>> = {}): string[] {
   const usage = Object.entries(keys).map(([name, keys]) => ({ name, keys }));
   const statusOf = (node: Exclude<Node, "down">) => ({
     keyspaces: { usage },
-    ...(node !== "older" && {
-      settings: sharedSettings({ ...withDefaults(node), ...completeTimings(node.timings) }),
-    }),
+    settings: sharedSettings({ ...withDefaults(node), ...completeTimings(node.timings) }),
   });
   const cluster = {
     shards: [],
@@ -47,13 +45,13 @@ test.each<[string, Node[], string[]]>([
     [],
   ],
   ["settings differ that may differ", [{ memoryMib: 512, logLevel: "debug" }, {}], []],
-  ["the other nodes report no settings", [REDIS, "older", "down"], []],
+  ["the other node is down", [REDIS, "down"], []],
 ])("the disagreements if %s", (_, nodes, expected) => {
   expect(causesFor(nodes)).toEqual(expected.map((text) => `the nodes disagree on ${text}`));
 });
 
 test("a node that reports a Redis Cluster is named with the other databases that have keys", () => {
-  expect(causesFor([{}, "older"], { default: 5, 1: 0, 3: 2, sessions: 1 })).toEqual([
+  expect(causesFor([{}, "down"], { default: 5, 1: 0, 3: 2, sessions: 1 })).toEqual([
     expect.stringContaining("n1 reports a Redis Cluster although database 3 has keys"),
   ]);
   expect(causesFor([{}], { default: 5, 1: 0, sessions: 1 })).toEqual([]);

@@ -1,4 +1,4 @@
-/** Settings that differ between the nodes, or that do not suit the data. Older nodes report no settings. */
+/** Settings that differ between the nodes, or that do not suit the data. */
 import { sumUsage } from "../../protocol/client/usage-sums.ts";
 import { isDatabase } from "../../protocol/databases.ts";
 import type { ClusterStatus } from "../../protocol/messages.ts";

@@ -24,6 +24,6 @@ export function isSystemGroupAtRisk({
   redundancy,
   moves,
 }: Pick<ClusterStatus, "redundancy" | "moves">): boolean {
-  if (redundancy === undefined || moves.length > 0) return false;
+  if (moves.length > 0) return false;
   return redundancy.toleratedFailures === 0 && redundancy.missing === 0 && redundancy.replicas >= 3;
 }

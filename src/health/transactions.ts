@@ -60,7 +60,7 @@ export function* checkTransactions(cluster: ClusterStatus): Iterable<Finding> {
 
 export function* checkCoordinatorLimit(cluster: ClusterStatus): Iterable<Finding> {
   if (!isCoordinatorTheLimit(cluster)) return;
-  const share = percent(coordinatorOf(cluster)!.backlogShare!);
+  const share = percent(coordinatorOf(cluster)!.backlogShare);
   yield finding(
     "note",
     cluster.shards[COORDINATOR_SHARD]!.leader,

@@ -14,10 +14,10 @@ export const UNPROVEN_REMEDY =
 export function* checkProofs({ nodes }: ClusterStatus): Iterable<Finding> {
   const responding = nodes.flatMap(({ status }) => status ?? []);
   for (const { id, access } of responding) {
-    const reports = responding.filter((other) => other.access?.unproven?.includes(id)).length;
+    const reports = responding.filter((other) => other.access.unproven?.includes(id)).length;
     // A node with a wrong secret reports all others, so a minority of reports does not count against a node
     // that has a secret.
-    const isUnproven = access?.unproven === undefined ? reports > 0 : 2 * reports >= responding.length;
+    const isUnproven = access.unproven === undefined ? reports > 0 : 2 * reports >= responding.length;
     if (isUnproven) yield finding("warning", id, UNPROVEN_CAUSE, UNPROVEN_REMEDY);
   }
 }

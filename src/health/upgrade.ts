@@ -2,9 +2,6 @@
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ClusterStatus } from "../../protocol/messages.ts";
 
-/** Nodes of the first release do not send the level, because they know only that one. */
-export const levelOf = ({ featureLevel }: ClusterStatus): number => featureLevel ?? 1;
-
 /**
  * A line if the nodes do not all run the newest version of them, or keep the cluster below a feature level.
  */
@@ -22,7 +19,8 @@ export function upgradeText(status: ClusterStatus): readonly string[] {
   );
   if (late.length === 0) return [];
   const names = late.map(({ id, version }) => `${id} (${version ?? "unknown version"})`).join(", ");
-  const level = upgrade == null ? "" : `; the cluster stays at feature level ${levelOf(status)} until then`;
+  const level =
+    upgrade === null ? "" : `; the cluster stays at feature level ${status.featureLevel} until then`;
   return [`upgrade incomplete: waits for ${names} to run ${newest ?? "a newer version"}${level}`];
 }
 

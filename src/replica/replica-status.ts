@@ -10,7 +10,7 @@ export function shardStatus(
   shards: ShardRange | undefined,
   status: RaftStatus,
   appliedIndex: LogIndex,
-): ShardStatus {
+): Omit<ShardStatus, "lastTerm" | "logTimeMs"> {
   return {
     ...status.membership.configuration,
     ...(shards === undefined ? { shard: SYSTEM_SHARD } : shardRow(shards)),

@@ -14,6 +14,7 @@ import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { IDLE_DISK } from "../support/idle-disk.ts";
+import { IDLE_NODE } from "../support/idle-node.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 import { Monitor } from "../support/monitored-cluster.ts";
 import { SATURATED_LOAD } from "../support/saturated-load.ts";
@@ -192,12 +193,32 @@ describe("doctor", () => {
     ["Reduce the load", 1, { eventLoop: { ...SATURATED_LOAD, work: { future: 0.9 } } }, {}],
     ["refuses writes", 2, { readOnly: true }, {}],
     ["30.0 s behind", 1, { clock: { aheadMs: -30_000, isWrong: true, jumps: 0 } }, {}],
-    ["open to the network", 1, { access: { users: 0, isOpen: true, isExposed: true } }, {}],
-    ["access: ok", 0, { access: { users: 1, isOpen: true, isExposed: false } }, {}],
-    ["the cluster has users", 1, { access: { users: 2, isOpen: true, isExposed: false } }, {}],
-    ["the cluster has users", 1, { access: { users: 2, isOpen: true, isExposed: true } }, {}],
-    ["has no users", 1, { access: { users: 0, isOpen: false, isExposed: true, requires: ["auth"] } }, {}],
-    ["unencrypted", 0, { access: { users: 1, isOpen: false, isExposed: true } }, {}],
+    [
+      "open to the network",
+      1,
+      { access: { ...IDLE_NODE.access, users: 0, isOpen: true, isExposed: true } },
+      {},
+    ],
+    ["access: ok", 0, { access: { ...IDLE_NODE.access, users: 1, isOpen: true, isExposed: false } }, {}],
+    [
+      "the cluster has users",
+      1,
+      { access: { ...IDLE_NODE.access, users: 2, isOpen: true, isExposed: false } },
+      {},
+    ],
+    [
+      "the cluster has users",
+      1,
+      { access: { ...IDLE_NODE.access, users: 2, isOpen: true, isExposed: true } },
+      {},
+    ],
+    [
+      "has no users",
+      1,
+      { access: { ...IDLE_NODE.access, users: 0, isOpen: false, isExposed: true, requires: ["auth"] } },
+      {},
+    ],
+    ["unencrypted", 0, { access: { ...IDLE_NODE.access, users: 1, isOpen: false, isExposed: true } }, {}],
     ["has damaged data: quorum/7: \\u001b", 1, damage("quorum", { isRunning: false, groupsLeft: 0 }), {}],
     ["from the other nodes, 2 groups left", 1, damage("engine", { isRunning: true, groupsLeft: 2 }), {}],
     ["The rebuild waits: no room", 2, damage("engine", NO_ROOM), {}],

@@ -208,7 +208,7 @@ async function warningsAbout(
   }
   if (saved.requirements.auth === "required") {
     const { access } = await client.status({ scope: "node" });
-    if (access?.requires?.includes("auth") !== true)
+    if (!access.requires.includes("auth"))
       warnings.push(
         "the original required authentication, and this cluster does not; start its nodes with --require-auth",
       );

@@ -61,6 +61,6 @@ function planAutoSplit([argument]: readonly Uint8Array[], { yes }: Options): Act
 function wouldSplit({ nodes, redundancy, splitting }: ClusterStatus): boolean {
   if (splitting?.reason !== "enoughGroups") return splitting?.reason === "turnedOff";
   const members = withoutReplaced(nodes.filter(({ standing }) => standing === "member"));
-  if (splitting.isPinned || members.length <= (redundancy?.replicas ?? 0)) return false;
+  if (splitting.isPinned || members.length <= redundancy.replicas) return false;
   return splitting.groups === 1 || members.some(({ state, status }) => state !== "alive" || status === null);
 }

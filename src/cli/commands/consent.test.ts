@@ -3,6 +3,7 @@ import { nodeId } from "../../../protocol/ids.ts";
 import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
 import { FakeCluster } from "../../../test/support/client/fake-cluster.ts";
 import { FakeWorld } from "../../../test/support/client/fake-world.ts";
+import { EMPTY_STATUS } from "../../../test/support/empty-status.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { runOnce } from "../cli.ts";
@@ -17,7 +18,7 @@ function statusOf(
   toleratedFailures = 1,
 ): ClusterStatus {
   return {
-    clusterId: "c1",
+    ...EMPTY_STATUS,
     nodes: Object.entries(nodes).map(([id, word]) => ({
       id: nodeId(id),
       address: "",
@@ -28,11 +29,7 @@ function statusOf(
       status: null,
       error: null,
     })),
-    shards: [],
-    moves: [],
-    outlook: { underWay: 0, toCome: 0, bytes: 0, seconds: 0 },
     redundancy: { replicas: 3, missing: 0, toleratedFailures, toleratedLosses: 1 },
-    available: 1,
   };
 }
 

@@ -75,8 +75,7 @@ export async function isConfirmed(
 export function costOfLeaving(status: ClusterStatus, node: string): string | undefined {
   const { nodes, shards, redundancy } = status;
   const leaving = nodes.find(({ id, standing }) => id === node && standing !== "removed");
-  // A node of the first release does not send the redundancy.
-  if (redundancy === undefined || leaving === undefined) return undefined;
+  if (leaving === undefined) return undefined;
   const { replicas, toleratedFailures } = redundancy;
   const present = nodes.filter(({ standing }) => standing !== "removed");
   const down = present
@@ -133,7 +132,6 @@ export function costOfLearners(
   node: string,
   shard: number | undefined,
 ): string | undefined {
-  if (redundancy === undefined) return undefined;
   const { replicas } = redundancy;
   const short = shards.filter((each) => {
     const { copies, lag } = each;

@@ -50,7 +50,6 @@ function planReplicas([argument]: readonly Uint8Array[], options: Options): Acti
   return async (context) => {
     const status = await settledStatus(context.client);
     if (status.clusterId === "") return refused("the cluster has not bootstrapped yet");
-    if (status.redundancy === undefined) return refused("this node is too old to report its replicas");
     const { replicas } = status.redundancy;
     if (wanted === undefined) return countReply(status, replicas, false);
     const refusal = await askAbout(context, wanted, options.yes !== undefined);
@@ -72,7 +71,6 @@ export async function offerFewerReplicas(
   const { ask, client, warn } = context;
   try {
     const { nodes, redundancy } = await client.status();
-    if (redundancy === undefined) return;
     // Draining nodes count, because they may hold replicas again.
     const left = withoutReplaced(
       nodes.filter(({ id, standing }) => id !== node && standing !== "removed"),
@@ -110,9 +108,9 @@ async function askAbout(
 function untilReplicated(context: CommandContext, wanted: number): Promise<ClusterStatus> {
   let stalePolls = 0;
   const remaining = ({ outlook, redundancy }: ClusterStatus): string | undefined => {
-    if (redundancy?.replicas !== wanted) {
+    if (redundancy.replicas !== wanted) {
       if (++stalePolls < STALE_POLLS_MAX) return "the nodes to hear of the change";
-      const found = `the cluster now reports ${redundancy?.replicas} replicas, not ${wanted}`;
+      const found = `the cluster now reports ${redundancy.replicas} replicas, not ${wanted}`;
       throw new FlotillaError("BAD_REQUEST", `${found}; another command may have changed them`, "unknown");
     }
     stalePolls = 0;

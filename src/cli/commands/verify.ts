@@ -52,7 +52,7 @@ function progressOf({ id, state, status }: Member, attempt: Attempt | undefined)
   if (attempt?.pass === undefined) return undefined;
   // A busy node may miss a single request for its status.
   if (status === null) return state === "dead" || state === "left" ? undefined : id;
-  const { last, running } = status.scrub ?? {};
+  const { last, running } = status.scrub;
   if (running === undefined || (last?.number ?? 0) >= attempt.pass) return undefined;
   return `${id} (${progressText(running)})`;
 }

@@ -7,9 +7,9 @@ import { counted } from "../../lib/counted.ts";
 import type { Look } from "../look.ts";
 import { plainTable } from "../table.ts";
 
-/** Returns no table if all nodes are too old to report their load. */
+/** Returns no table if no node responds. */
 export function eventLoopText({ nodes }: ClusterStatus, look: Look): readonly string[] {
-  if (nodes.every(({ status }) => status?.eventLoop === undefined)) return [];
+  if (nodes.every(({ status }) => status === null)) return [];
   const head = ["node", "busy", "saturated", "wait p99", "backlog", "main work"];
   const table = plainTable(head, look, { right: [1, 2, 3, 4], optional: [4] });
   for (const { id, status } of nodes) {
@@ -28,7 +28,6 @@ export function eventLoopText({ nodes }: ClusterStatus, look: Look): readonly st
 }
 
 export function eventLoopFacts({ eventLoop: load }: NodeStatus): [string, string][] {
-  if (load === undefined) return [];
   const { backlog, backlogAgeMs, busyShare, saturatedShare } = load;
   const oldest = backlog === 0 ? "" : `, the oldest for ${duration(backlogAgeMs)}`;
   return [

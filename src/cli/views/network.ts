@@ -7,17 +7,15 @@ import { plainTable } from "../table.ts";
 /** Of more peers, only the nearest and the farthest are listed. */
 const PEERS_SHOWN_MAX = 4;
 
-/** Returns no table for a single node, or if all nodes are too old to report their traffic. */
+/** Returns no table for a single node. */
 export function networkText({ nodes }: ClusterStatus, look: Look): readonly string[] {
-  const reporting = nodes
-    .flatMap(({ status }) => status ?? [])
-    .filter(({ peers }) => peers.some(({ sentBytes }) => sentBytes !== undefined));
+  const reporting = nodes.flatMap(({ status }) => status ?? []).filter(({ peers }) => peers.length > 0);
   if (reporting.length === 0) return [];
   const head = ["node", "priority", "to peers", "from peers", "round trips"];
   const table = plainTable(head, look, { right: [1, 2, 3], optional: [3, 2] });
   for (const { id, leaderPriority = 0, peers } of reporting) {
     const total = (field: "sentBytes" | "receivedBytes"): string =>
-      bytes(peers.reduce((sum, peer) => sum + (peer[field] ?? 0), 0));
+      bytes(peers.reduce((sum, peer) => sum + peer[field], 0));
     table.push([
       id,
       String(leaderPriority),

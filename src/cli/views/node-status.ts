@@ -43,7 +43,7 @@ function facts(status: NodeStatus): string {
   const { requests, storage, memory } = status;
   const lines: [string, string][] = [
     ["node", `${status.id} at ${status.address}, version ${status.version}`],
-    ["cluster", `${status.clusterId}, feature level ${status.featureLevel ?? 1}`],
+    ["cluster", `${status.clusterId}, feature level ${status.featureLevel}`],
     ["up for", duration(status.uptimeMs)],
     ["serves", serviceText(status)],
     [
@@ -63,9 +63,7 @@ function facts(status: NodeStatus): string {
       `${counted(storage.tables, "table")} of ${bytes(storage.tableBytes)}, memtable ${bytes(storage.memtableBytes)}, ` +
         `log ${bytes(storage.logBytes)}, ${counted(storage.compactions, "compaction")}`,
     ],
-    ...(storage.historyMs === undefined
-      ? []
-      : [["history", `${duration(storage.historyMs)} of changes, for watchers`] as [string, string]]),
+    ["history", `${duration(storage.historyMs)} of changes, for watchers`],
     ["cache", storage.cacheHitRate === null ? NONE : `${percent(storage.cacheHitRate)} hits`],
     ["syncs", fullLatency(storage.syncMs)],
     [
@@ -85,7 +83,6 @@ function facts(status: NodeStatus): string {
 }
 
 function diskLoadFacts({ storage: { diskLoad } }: NodeStatus): [string, string][] {
-  if (diskLoad === undefined) return [];
   const { blockedShare, heldShare, readMs, readsInFlight } = diskLoad;
   const mean = readMs === null ? "" : `, mean ${readMs.toFixed(2)} ms`;
   const shares = `reads blocked ${percent(blockedShare)} and writes were held back ${percent(heldShare)} of the last minute`;
@@ -97,16 +94,14 @@ function damageFacts(status: NodeStatus, nowMs: number): [string, string][] {
     "damage",
     escapeControls(cause),
   ]);
-  return status.scrub === undefined ? damage : [["scrub", scrubText(status.scrub, nowMs)], ...damage];
+  return [["scrub", scrubText(status.scrub, nowMs)], ...damage];
 }
 
 function clockFacts({ clock }: NodeStatus): [string, string][] {
-  if (clock === undefined) return [];
   return [["clock", `${clockError(clock)}; jumped ${counted(clock.jumps, "time")} since the start`]];
 }
 
 function accessFacts({ access }: NodeStatus): [string, string][] {
-  if (access === undefined) return [];
   const { isExposed, isOpen, users } = access;
   const reach = isExposed ? "every client that reaches it" : "every client on this machine";
   return [["clients", isOpen ? `${reach} may do everything` : `must log in (${counted(users, "user")})`]];

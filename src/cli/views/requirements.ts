@@ -12,11 +12,9 @@ export function requirementsText(
 ): readonly string[] {
   const { yellow } = pc.createColors(look.colors);
   return REQUIREMENTS.flatMap((name) => {
-    if (requirements?.[name] === "required") return `${LABELS[name]}: required by the cluster`;
+    if (requirements[name] === "required") return `${LABELS[name]}: required by the cluster`;
     const nodesWith = (isEnforced: boolean | undefined) =>
-      nodes
-        .filter(({ status }) => status?.access?.requires?.includes(name) === isEnforced)
-        .map(({ id }) => id);
+      nodes.filter(({ status }) => status?.access.requires.includes(name) === isEnforced).map(({ id }) => id);
     const [enforcing, open] = [nodesWith(true).join(", "), nodesWith(false).join(", ")];
     if (enforcing === "") return [];
     const unknown = nodesWith(undefined).join(", ");

@@ -1,7 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { ClusterStatus, NodeStatus, Topology } from "../../../protocol/messages.ts";
+import { EMPTY_STATUS } from "../../../test/support/empty-status.ts";
 import { IDLE_DISK } from "../../../test/support/idle-disk.ts";
+import { IDLE_NODE } from "../../../test/support/idle-node.ts";
 import { SATURATED_LOAD } from "../../../test/support/saturated-load.ts";
 import { topologyNode } from "../../../test/support/topology-node.ts";
 import { WEAKER_ORDER_LINES } from "../../health/growth.ts";
@@ -12,16 +14,20 @@ import { topologyReply } from "./topology.ts";
 const PLAIN = { tables: true, colors: false };
 const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")] as const;
 
+const TRAFFIC = { sentBytes: 0, receivedBytes: 0 };
+
 const nodeStatus: NodeStatus = {
+  ...IDLE_NODE,
   id: n1,
   address: "127.0.0.1:7001",
   version: "0.1.0",
+  featureLevel: 10,
   clusterId: "c0ffee",
   uptimeMs: 3_725_000,
   readOnly: false,
   peers: [
-    { id: n2, address: "127.0.0.1:7002", state: "alive", connected: true, lastHeardMs: 12.4 },
-    { id: n3, address: "127.0.0.1:7003", state: "dead", connected: false, lastHeardMs: null },
+    { id: n2, address: "127.0.0.1:7002", state: "alive", connected: true, lastHeardMs: 12.4, ...TRAFFIC },
+    { id: n3, address: "127.0.0.1:7003", state: "dead", connected: false, lastHeardMs: null, ...TRAFFIC },
   ],
   shards: [
     {
@@ -32,6 +38,8 @@ const nodeStatus: NodeStatus = {
       lastIndex: 9,
       commitIndex: 9,
       appliedIndex: 9,
+      lastTerm: 2,
+      logTimeMs: 0,
       voters: [],
       outgoing: [],
       learners: [],
@@ -45,6 +53,8 @@ const nodeStatus: NodeStatus = {
       lastIndex: 120,
       commitIndex: 118,
       appliedIndex: 117,
+      lastTerm: 2,
+      logTimeMs: 0,
       voters: [],
       outgoing: [],
       learners: [],
@@ -58,6 +68,7 @@ const nodeStatus: NodeStatus = {
     reads: 10,
     writes: 20,
     errors: 1,
+    clientErrors: 1,
     redirected: 2,
     connections: 3,
     perSecond: 1234.4,
@@ -70,13 +81,14 @@ const nodeStatus: NodeStatus = {
     tableBytes: 3 * 1024 * 1024,
     cacheHitRate: 0.9876,
     logBytes: 500,
+    historyMs: 60_000,
     compactions: 2,
     syncMs: { p50: 0.8, p99: 12, max: 30 },
     slowDisk: true,
     slowDiskSpells: 2,
     diskLoad: { ...IDLE_DISK, readsInFlight: 3, readMs: 1.5, heldShare: 0.25 },
   },
-  memory: { residentBytes: 120 * 1024 * 1024, heapBytes: 30 * 1024 * 1024 },
+  memory: { ...IDLE_NODE.memory, residentBytes: 120 * 1024 * 1024, heapBytes: 30 * 1024 * 1024 },
   queues: [
     { name: "unsyncedLog", unit: "bytes", used: 3 * 1024 * 1024, max: 64 * 1024 * 1024 },
     { name: "waitingReads", unit: "requests", used: 0, max: 65_536 },
@@ -85,6 +97,7 @@ const nodeStatus: NodeStatus = {
 };
 
 const clusterStatus: ClusterStatus = {
+  ...EMPTY_STATUS,
   clusterId: "c0ffee",
   nodes: [
     {
@@ -136,6 +149,7 @@ const clusterStatus: ClusterStatus = {
     { shard: 0, joining: [], leaving: [n2], entriesBehind: null, bytes: 0 },
   ],
   outlook: { underWay: 2, toCome: 5, bytes: 24_576, seconds: 6.2 },
+  redundancy: { replicas: 3, missing: 4, toleratedFailures: 0, toleratedLosses: 0 },
   available: 0.99996,
 };
 
@@ -173,7 +187,8 @@ describe("status", () => {
   test("shows nodes, shards and what is available, rounded down", () => {
     expect(`\n${statusReply(clusterStatus).text(PLAIN)}\n`).toMatchInlineSnapshot(`
       "
-      cluster c0ffee (feature level 1): 1 of 2 nodes alive, 1 of 2 shards led, 99.9% available, 2 moving
+      cluster c0ffee (feature level 10): 1 of 2 nodes alive, 1 of 2 shards led, 99.9% available, 2 moving
+      redundancy: 4 of 6 replicas missing; start n3 again, or see recover --help if the disks are lost
 
       node  address         state     seen   up for     replicas  leads  version
       n1    127.0.0.1:7001  draining  now    1 h 2 min   1 (50%)      1  0.1.0
@@ -184,6 +199,12 @@ describe("status", () => {
 
       node  req/s  read p50/p99  write p50/p99  cache     data    log   memory
       n1     1234  0.21/1.50 ms              -  98.7%  3.0 MiB  500 B  120 MiB
+
+      node  busy  saturated  wait p99  backlog  main work
+      n1      0%         0%         -        0  -
+
+      node  priority  to peers  from peers  round trips
+      n1           0       0 B         0 B  -
 
       moving shard  to  from  entries behind     size
                  1  n3  n1              1200  4.0 KiB
@@ -213,7 +234,7 @@ describe("status", () => {
     "reason %s, node %s and %s: the text warns about pipelines: %p",
     (reason, state, standing, warns) => {
       const explanation = ["splits: outlook", ...WEAKER_ORDER_LINES.map((line) => `  ${line}`)];
-      const splitting = { groups: 1, isPinned: false, reason, explanation };
+      const splitting = { groups: 1, isPinned: false, autoSplit: true, reason, explanation };
       const reply = statusReply({
         ...clusterStatus,
         splitting,
@@ -338,24 +359,31 @@ test("info shows one node in full", () => {
   expect(`\n${nodeStatusReply(nodeStatus).text(PLAIN)}\n`).toMatchInlineSnapshot(`
     "
     node      n1 at 127.0.0.1:7001, version 0.1.0
-    cluster   c0ffee, feature level 1
+    cluster   c0ffee, feature level 10
     up for    1 h 2 min
     serves    reads and writes
     requests  10 reads, 20 writes, 1 error, 2 redirected
     load      1234 requests a second on 3 connections
+    busy      0% of the last minute, saturated 0%
+    work      -
+    waits     none; 0 batches in the backlog
     reads     p50 0.21, p99 1.50, max 4.00 ms
     writes    -
     storage   4 tables of 3.0 MiB, memtable 1.5 KiB, log 500 B, 2 compactions
+    history   1 min 0 s of changes, for watchers
     cache     98.7% hits
     syncs     p50 0.80, p99 12.00, max 30.00 ms
     disk      slow: the node gives up its leaderships; slow 2 times since the start
     disk load 3 reads in flight, mean 1.50 ms; reads blocked 0% and writes were held back 25% of the last minute
+    scrub     none completed yet; runs only on request
     memory    120 MiB resident, 30.0 MiB heap
+    clock     0 ms ahead of the other nodes' clocks; jumped 0 times since the start
+    clients   must log in (1 user)
     queues    unsynced log 3.0 MiB of 64.0 MiB, waiting writes 12 of 65536
 
     peer  address         state  connected  last heard  round trip  sent  received
-    n2    127.0.0.1:7002  alive  yes        12 ms ago            -     -         -
-    n3    127.0.0.1:7003  dead   no         never                -     -         -
+    n2    127.0.0.1:7002  alive  yes        12 ms ago            -   0 B       0 B
+    n3    127.0.0.1:7003  dead   no         never                -   0 B       0 B
 
      shard  role      leader  term  last  commit  applied  replicas
     system  follower  none       3     9       9        9
@@ -364,10 +392,10 @@ test("info shows one node in full", () => {
   `);
 });
 
-test("status and info show a clock that is wrong, but not one of a node that does not say", () => {
+test("status and info show a clock that is wrong", () => {
   const [first] = clusterStatus.nodes;
   const textWith = (clock: NodeStatus["clock"]) => {
-    const status = { ...nodeStatus, ...(clock && { clock }) };
+    const status = { ...nodeStatus, clock };
     const rows = statusReply({ ...clusterStatus, nodes: [{ ...first!, status }] }).text(PLAIN);
     return `${rows}\n${nodeStatusReply(status).text(PLAIN)}`;
   };
@@ -381,7 +409,6 @@ test("status and info show a clock that is wrong, but not one of a node that doe
   expect(right).toContain("clock     3 ms ahead of the other nodes' clocks; jumped 0 times since the start");
   const alone = textWith({ aheadMs: null, isWrong: false, jumps: 2 });
   expect(alone).toContain("clock     not compared with another node's; jumped 2 times since the start");
-  expect(textWith(undefined)).not.toContain("clock");
 });
 
 test("topology shows the shards that each node leads, as ranges, and those without a leader", () => {

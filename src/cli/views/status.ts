@@ -34,7 +34,7 @@ import {
   SYSTEM_GROUP_AT_RISK,
 } from "../../health/system-group.ts";
 import { coordinatorText } from "../../health/transactions.ts";
-import { levelOf, upgradeText } from "../../health/upgrade.ts";
+import { upgradeText } from "../../health/upgrade.ts";
 import { counted } from "../../lib/counted.ts";
 import { escapeControls } from "../../lib/printable-text.ts";
 import type { Look } from "../look.ts";
@@ -93,7 +93,7 @@ function summary(status: ClusterStatus, look: Look): string {
   const whole =
     alive === nodes.length && led === status.shards.length && status.available === 1 && full + damaged === 0;
   const paint = whole ? colors.green : status.available === 1 ? colors.yellow : colors.red;
-  const name = `${clusterName(status.clusterId)} (feature level ${levelOf(status)}):`;
+  const name = `${clusterName(status.clusterId)} (feature level ${status.featureLevel}):`;
   const service = isRestoring(status)
     ? colors.red("closed for a restore")
     : paint(`${percent(status.available)} available`);
@@ -130,7 +130,6 @@ function splittingText({ nodes, splitting }: ClusterStatus): readonly string[] {
 /** How many replicas are missing, and what may still fail. */
 function redundancyText(status: ClusterStatus, look: Look): readonly string[] {
   const { nodes, redundancy, shards } = status;
-  if (redundancy === undefined) return [];
   const { replicas, toleratedFailures, toleratedLosses } = redundancy;
   const missing = redundancy.missingInGroups ?? redundancy.missing;
   const colors = pc.createColors(look.colors);
@@ -251,8 +250,8 @@ function troubleOf(status: NodeStatus | null, lackOfSpace: string | undefined): 
   if (status?.readOnly === true) troubles.push("read-only: disk full");
   else if (status?.storage.slowDisk === true) troubles.push("slow disk, gives up its leaderships");
   if (lackOfSpace !== undefined) troubles.push(lackOfSpace);
-  if (status?.clock?.isWrong === true) troubles.push(`its clock is ${clockError(status.clock)}`);
-  if (status?.access?.isOpen === true && status.access.isExposed)
+  if (status?.clock.isWrong === true) troubles.push(`its clock is ${clockError(status.clock)}`);
+  if (status?.access.isOpen === true && status.access.isExposed)
     troubles.push("open to the network: clients need no password");
   const expiry = status?.tls === undefined ? undefined : expiryWarning(status.tls, Date.now());
   if (expiry !== undefined) troubles.push(expiry);

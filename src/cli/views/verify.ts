@@ -55,9 +55,9 @@ function comparisonProblems(
 ): string[] {
   const nodes = cluster.nodes.filter(
     ({ id, status }) =>
-      (status?.scrub?.last?.number ?? 0) >= (attempts.get(id)?.pass ?? Number.POSITIVE_INFINITY),
+      (status?.scrub.last?.number ?? 0) >= (attempts.get(id)?.pass ?? Number.POSITIVE_INFINITY),
   );
-  const passes = nodes.map(({ status }) => status!.scrub!.last!);
+  const passes = nodes.map(({ status }) => status!.scrub.last!);
   const covered = passes.reduce((sum, pass) => sum + pass.comparedShards + pass.disputedShards.length, 0);
   const left = cluster.shards.filter(({ lag }) => lag.length > 1).length - covered;
   return [
@@ -85,7 +85,7 @@ function verdictOf(status: NodeStatus | null, { pass, obstacle }: Attempt): Verd
   if (findings.length > 0)
     return { result: "damaged", details: findings.flatMap(({ cause, remedy }) => [cause, remedy]) };
   if (pass === undefined) return unchecked(obstacle);
-  if (scrub?.last === undefined || scrub.last.number < pass)
+  if (scrub.last === undefined || scrub.last.number < pass)
     return unchecked("a restart interrupted its scrub");
   const { damagedFiles, uncheckedFiles } = scrub.last;
   if (damagedFiles > 0)

@@ -1,7 +1,7 @@
 /** The reply to `version`. */
 import { nameOf, THIS_PROGRAM } from "../../../protocol/features.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
-import { levelOf, upgradeText, versionsOf } from "../../health/upgrade.ts";
+import { upgradeText, versionsOf } from "../../health/upgrade.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 
@@ -18,12 +18,12 @@ export function versionReply(status: ClusterStatus): Reply {
       for (const node of nodes) table.push([node.id, node.version ?? UNKNOWN]);
       return [
         `client: ${nameOf(THIS_PROGRAM)}`,
-        `cluster: feature level ${levelOf(status)}`,
+        `cluster: feature level ${status.featureLevel}`,
         ...upgradeText(status),
         "",
         table.toString(),
       ].join("\n");
     },
-    json: () => ({ client, featureLevel: levelOf(status), upgrade: status.upgrade ?? null, nodes }),
+    json: () => ({ client, featureLevel: status.featureLevel, upgrade: status.upgrade, nodes }),
   };
 }

@@ -18,7 +18,15 @@ function setUp() {
   let connected = true;
   const clock = new VirtualClock();
   const status = (): PeerStatus[] => [
-    { id: n2, address: "n2:7001", connected, lastHeardMs: null, state: "alive" },
+    {
+      id: n2,
+      address: "n2:7001",
+      connected,
+      lastHeardMs: null,
+      sentBytes: 0,
+      receivedBytes: 0,
+      state: "alive",
+    },
   ];
   const discovery = new Discovery({
     env: {

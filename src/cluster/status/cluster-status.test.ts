@@ -4,6 +4,8 @@ import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
 import { NO_REQUIREMENTS } from "../../../protocol/requirements.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
+import { IDLE_DISK } from "../../../test/support/idle-disk.ts";
+import { IDLE_NODE } from "../../../test/support/idle-node.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { NO_METADATA } from "../system/cluster-metadata.ts";
 import { clusterStatus, type GroupPlacement, listedMembers, StatusCollector } from "./cluster-status.ts";
@@ -42,6 +44,8 @@ function shardView(
     lastIndex: 10,
     commitIndex: 9,
     appliedIndex: 8,
+    lastTerm: 1,
+    logTimeMs: 0,
     voters: members.map(({ id }) => id),
     outgoing: [],
     learners: [],
@@ -51,9 +55,11 @@ function shardView(
 
 function node(id: string, shard: ShardStatus, heardMs: Record<string, number> = {}): NodeStatus {
   return {
+    ...IDLE_NODE,
     id: nodeId(id),
     address: `${id}:7001`,
     version: "0",
+    featureLevel: 10,
     clusterId: "c",
     uptimeMs: 1,
     readOnly: false,
@@ -63,12 +69,15 @@ function node(id: string, shard: ShardStatus, heardMs: Record<string, number> = 
       state: "alive",
       connected: false,
       lastHeardMs,
+      sentBytes: 0,
+      receivedBytes: 0,
     })),
     shards: [{ ...shard, shard: -1 }, shard],
     requests: {
       reads: 0,
       writes: 0,
       errors: 0,
+      clientErrors: 0,
       redirected: 0,
       connections: 0,
       perSecond: 0,
@@ -85,8 +94,9 @@ function node(id: string, shard: ShardStatus, heardMs: Record<string, number> = 
       syncMs: null,
       slowDisk: false,
       slowDiskSpells: 0,
+      historyMs: 0,
+      diskLoad: IDLE_DISK,
     },
-    memory: { residentBytes: 0, heapBytes: 0 },
     queues: [],
   };
 }
@@ -240,7 +250,9 @@ test.each([
   "a node that gossip lists as %s (connected: %p, heard %d ms ago) is asked only if it is back",
   (state, connected, lastHeardMs, expected) => {
     const responses: unknown[] = [];
-    const peers = [{ id: nodeId("n2"), address: "n2:7001", state, connected, lastHeardMs }];
+    const peers = [
+      { id: nodeId("n2"), address: "n2:7001", state, connected, lastHeardMs, sentBytes: 0, receivedBytes: 0 },
+    ];
     new StatusCollector({
       clock: new VirtualClock(),
       network: {

@@ -56,7 +56,7 @@ export class StatusCollector implements ReplySink {
   readonly #members: readonly ClusterMember[];
   readonly #sets: readonly GroupPlacement[];
   readonly #replicas: number;
-  readonly #levels: Required<Pick<ClusterStatus, "featureLevel" | "upgrade">>;
+  readonly #levels: Pick<ClusterStatus, "featureLevel" | "upgrade">;
   readonly #requirements: ClusterRequirements;
   readonly #backupMs: number | undefined;
   readonly #removedNodes: number;
@@ -83,7 +83,7 @@ export class StatusCollector implements ReplySink {
     readonly outlook: (heldOf: (node: NodeId) => Held | undefined) => MoveOutlook;
     readonly own: NodeStatus;
     readonly isRemoved: boolean;
-    readonly levels: Required<Pick<ClusterStatus, "featureLevel" | "upgrade">>;
+    readonly levels: Pick<ClusterStatus, "featureLevel" | "upgrade">;
     readonly requirements: ClusterRequirements;
     readonly backupMs?: number | undefined;
     readonly removedNodes?: number;
@@ -184,7 +184,7 @@ export function clusterStatus(
   sets: readonly GroupPlacement[],
   replicas: number,
   outlook: MoveOutlook,
-): ClusterStatus {
+): Omit<ClusterStatus, "featureLevel" | "upgrade" | "requirements"> {
   const answered = statuses.filter((status) => status !== undefined);
   const rows = new Map(
     answered.map(({ id, shards }) => [id, new Map(shards.map((row) => [row.shard, row]))]),

@@ -38,7 +38,7 @@ function after(...phases: readonly (readonly [seconds: number, load: Load])[]): 
   return monitor.status(nowMs);
 }
 
-function advice(diskLoad: DiskLoad | undefined): string[] {
+function advice(diskLoad: DiskLoad): string[] {
   const status = { id: "n1", storage: { diskLoad } } as NodeStatus;
   return Array.from(checkDiskLimits(status), ({ cause, remedy }) => `${cause}. ${remedy}`);
 }
@@ -67,8 +67,7 @@ test.each<[string, Load, RegExp]>([
   expect(advice(after([15, load]))).toEqual([]);
 });
 
-test("doctor is silent about light reads, also where they always block, and about a node of an earlier version", () => {
+test("doctor is silent about light reads, also where they always block", () => {
   expect(advice(after([120, { inFlight: 3, fetchMs: 1, heldMs: 2 }]))).toEqual([]);
   expect(advice(after([120, { unsupportedReads: 1000, blockedMs: 2 }]))).toEqual([]);
-  expect(advice(undefined)).toEqual([]);
 });

@@ -3,6 +3,7 @@ import { groupId, logIndex, nodeId, term } from "../../../protocol/ids.ts";
 import type { ShardStatus } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { IDLE_DISK } from "../../../test/support/idle-disk.ts";
+import { IDLE_NODE } from "../../../test/support/idle-node.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import type { LogStore } from "../../replica/log/log-store.ts";
 import type { Replica } from "../../replica/replica.ts";
@@ -22,6 +23,8 @@ function shard(group: number, leader: typeof n1 | undefined): Replica {
     lastIndex: logIndex(9),
     commitIndex: logIndex(8),
     appliedIndex: logIndex(7),
+    lastTerm: 1,
+    logTimeMs: 0,
     voters: [],
     outgoing: [],
     learners: [],
@@ -51,6 +54,7 @@ function sources(engine: CountingEngine, readOnlyReason?: string) {
   stats.write(4);
   stats.errors = 6;
   return {
+    ...IDLE_NODE,
     self: { id: n1, address: "127.0.0.1:7001" },
     version: "1.2.3",
     featureLevel: () => 1,
@@ -65,14 +69,13 @@ function sources(engine: CountingEngine, readOnlyReason?: string) {
     logStore: { byteLength: 77 } as unknown as LogStore,
     certificate: () => undefined,
     requiresTls: false,
-    access: () => ({ users: 1, isOpen: true, isExposed: false }),
+    access: () => IDLE_NODE.access,
     clock: { status: { aheadMs: 4, isWrong: false, jumps: 0 } },
     leaderless: () => undefined,
     isRestoring: false,
-    readiness: { isReady: true, reason: "ready" },
     disk: undefined,
     diskLoad: IDLE_DISK,
-    memoryUse: () => ({ residentBytes: 8, heapBytes: 4 }),
+    memoryUse: () => IDLE_NODE.memory,
   };
 }
 

@@ -46,13 +46,13 @@ export interface StatusSources {
   readonly import?: NodeStatus["import"];
   readonly disk: StorageStatus["disk"];
   readonly diskLoad: DiskLoad;
-  readonly eventLoop?: NodeStatus["eventLoop"];
+  readonly eventLoop: NodeStatus["eventLoop"];
   readonly search?: NodeStatus["search"];
   readonly failingSteps?: NodeStatus["failingSteps"];
   readonly damage?: NodeStatus["damage"];
-  readonly scrub?: NodeStatus["scrub"];
-  readonly keyspaces?: NodeStatus["keyspaces"];
-  readonly settings?: NodeStatus["settings"];
+  readonly scrub: NodeStatus["scrub"];
+  readonly keyspaces: NodeStatus["keyspaces"];
+  readonly settings: NodeStatus["settings"];
   readonly ignoresMaxmemory?: boolean;
   /** One row per replica, if the caller has read it already. */
   readonly shards?: NodeStatus["shards"] | undefined;
@@ -102,11 +102,11 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
       readMs: stats.readMs,
       writeMs: stats.writeMs,
     },
-    ...(sources.eventLoop && { eventLoop: sources.eventLoop }),
+    eventLoop: sources.eventLoop,
     ...(sources.search && { search: sources.search }),
     ...(sources.failingSteps?.[0] && { failingSteps: sources.failingSteps }),
     ...(sources.damage && { damage: sources.damage }),
-    ...(sources.scrub && { scrub: sources.scrub }),
+    scrub: sources.scrub,
     storage: {
       memtableBytes: engine.memtableBytes,
       tables: engine.tables,
@@ -129,8 +129,8 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     ...(certificate === undefined ? {} : { tls: tlsStatus(certificate, sources.requiresTls) }),
     ...(leaderless === undefined ? {} : { leaderless }),
     ...(transactions && { transactions }),
-    ...(sources.keyspaces && { keyspaces: sources.keyspaces }),
-    ...(sources.settings && { settings: sources.settings }),
+    keyspaces: sources.keyspaces,
+    settings: sources.settings,
     ...(sources.ignoresMaxmemory && { ignoresMaxmemory: true }),
     memory: sources.memoryUse(),
     clock: sources.clock.status,

@@ -17,6 +17,8 @@ function group(voters: number, behind: readonly (number | undefined)[], outgoing
     lastIndex: 10_000,
     commitIndex: 10_000,
     appliedIndex: 10_000,
+    lastTerm: 1,
+    logTimeMs: 0,
     voters: ids,
     outgoing: outgoing.map(nodeId),
     learners: [],

@@ -50,13 +50,8 @@ export function ClusterView(props: {
 function Totals({ status }: { readonly status: ClusterStatus }): JSX.Element {
   const { available, nodes, redundancy, shards } = status;
   const live = nodes.flatMap((node) => node.status ?? []);
-  const trees = live.flatMap(({ engines, storage }) =>
-    engines === undefined
-      ? [storage.memtableBytes, storage.tableBytes]
-      : engines.flatMap(({ memtableBytes, levels }) => [
-          memtableBytes,
-          ...levels.map((level) => level.bytes),
-        ]),
+  const trees = live.flatMap(({ engines }) =>
+    engines.flatMap(({ memtableBytes, levels }) => [memtableBytes, ...levels.map((level) => level.bytes)]),
   );
   const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
   return (
@@ -75,11 +70,9 @@ function Totals({ status }: { readonly status: ClusterStatus }): JSX.Element {
       >
         {percent(available)}
       </Stat>
-      {redundancy && (
-        <Stat label="Tolerated failures" note={`${counted(redundancy.replicas, "replica")} per shard`}>
-          {counted(redundancy.toleratedFailures, "node")}
-        </Stat>
-      )}
+      <Stat label="Tolerated failures" note={`${counted(redundancy.replicas, "replica")} per shard`}>
+        {counted(redundancy.toleratedFailures, "node")}
+      </Stat>
       <Stat label="Requests" note="per second">
         {count(sum(live.map(({ requests }) => requests.perSecond)))}
       </Stat>

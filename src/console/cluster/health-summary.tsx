@@ -54,7 +54,7 @@ function summaryOf({ health, self, status }: Overview, problems: number): string
     return `All keys are available, but ${names} ${down.length === 1 ? "is" : "are"} down.`;
   if (health === "warning")
     return `All keys are available, but the cluster has ${counted(problems, "warning")}.`;
-  const spare = redundancy?.toleratedFailures ?? 0;
+  const spare = redundancy.toleratedFailures;
   return spare === 0
     ? "All keys are available, but the cluster cannot survive the failure of a node."
     : `All keys are available, and stay so if any ${spare === 1 ? "one node fails" : `${spare} nodes fail`}.`;

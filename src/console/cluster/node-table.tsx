@@ -63,6 +63,6 @@ export function NodeState({ node: { standing, state, status } }: { readonly node
   if (isDamaged(status)) return <Badge tone="critical">damaged</Badge>;
   if (status.readOnly) return <Badge tone="critical">read-only</Badge>;
   if (standing === "draining") return <Badge tone="warning">draining</Badge>;
-  if (status.readiness?.isReady === false) return <Badge tone="warning">not ready</Badge>;
+  if (!status.readiness.isReady) return <Badge tone="warning">not ready</Badge>;
   return <Badge tone="ok">up</Badge>;
 }

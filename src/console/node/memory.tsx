@@ -6,11 +6,9 @@ import { count } from "../format.ts";
 
 const COLUMNS = [{ name: "Use" }, { name: "", class: "grow" }, { name: "Size", class: "number" }];
 
-/** What the clients of a node hold. A node of an earlier release does not report it. */
-export function Memory({ status }: { readonly status: NodeStatus }): JSX.Element | null {
-  const { account } = status.memory;
-  if (account === undefined) return null;
-  const { maxBytes, uses, waiting } = account;
+/** What the clients of a node hold. */
+export function Memory({ status }: { readonly status: NodeStatus }): JSX.Element {
+  const { maxBytes, uses, waiting } = status.memory.account;
   const rows = Object.entries(uses)
     .filter(([, used]) => used > 0)
     .map(([name, used]) => ({

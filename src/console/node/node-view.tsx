@@ -58,10 +58,10 @@ export function NodeView(props: {
       ) : (
         <>
           <Vitals status={status} />
-          {status.eventLoop && <EventLoop load={status.eventLoop} />}
-          {status.storage.diskLoad && <Disk load={status.storage.diskLoad} />}
-          {status.scrub && <Damage status={status} scrub={status.scrub} />}
-          {status.engines?.map((engine) => (
+          <EventLoop load={status.eventLoop} />
+          <Disk load={status.storage.diskLoad} />
+          <Damage status={status} scrub={status.scrub} />
+          {status.engines.map((engine) => (
             <Engine key={engine.name} engine={engine} />
           ))}
           <div class="columns">

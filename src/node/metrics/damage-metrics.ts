@@ -18,7 +18,7 @@ export const DAMAGE_METRICS: readonly Metric[] = [
     "1 if the node has damage that it cannot repair by itself, or has found replicas that differ without a majority.",
     ({ status }) =>
       [...checkFiles(status)].some(({ severity }) => severity === "critical") ||
-      (status.scrub?.last?.disputedShards.length ?? 0) > 0,
+      (status.scrub.last?.disputedShards.length ?? 0) > 0,
   ),
   gauge(
     "flotilla_rebuilding",
@@ -33,25 +33,25 @@ export const DAMAGE_METRICS: readonly Metric[] = [
   gauge(
     "flotilla_scrub_time_seconds",
     "When the last scrub of the node ended, in Unix time, or 0 if none has ended.",
-    ({ status }) => seconds(status.scrub?.last?.endedMs ?? 0),
+    ({ status }) => seconds(status.scrub.last?.endedMs ?? 0),
   ),
   gauge(
     "flotilla_scrub_overdue_seconds",
     "How long ago the next scrub of the node was due. The value is 0 before that time, before the first " +
       "scrub has ended, and if scrubs are off.",
     ({ services, status: { scrub } }) =>
-      scrub?.last === undefined || scrub.intervalMs === 0
+      scrub.last === undefined || scrub.intervalMs === 0
         ? 0
         : seconds(Math.max(0, services.env.clock.wallMs() - scrub.last.endedMs - scrub.intervalMs)),
   ),
   gauge(
     "flotilla_scrub_damaged_files",
     "Damaged files that the last scrub found, including those that the node has replaced since.",
-    ({ status }) => status.scrub?.last?.damagedFiles ?? 0,
+    ({ status }) => status.scrub.last?.damagedFiles ?? 0,
   ),
   gauge(
     "flotilla_scrub_unchecked_files",
     "Files that the last scrub could not read, for a reason other than damage.",
-    ({ status }) => status.scrub?.last?.uncheckedFiles ?? 0,
+    ({ status }) => status.scrub.last?.uncheckedFiles ?? 0,
   ),
 ];

@@ -29,12 +29,12 @@ export const LOAD_METRICS: readonly Metric[] = [
   gauge(
     "flotilla_backlog_batches",
     "Batches of Redis commands that wait on this node for a busy leader. Each is from one connection.",
-    ({ status }) => status.eventLoop?.backlog,
+    ({ status }) => status.eventLoop.backlog,
   ),
   gauge(
     "flotilla_backlog_age_seconds",
     "How long the oldest batch in the backlog has waited, or 0 if there is none.",
-    ({ status }) => seconds(status.eventLoop?.backlogAgeMs),
+    ({ status }) => seconds(status.eventLoop.backlogAgeMs),
   ),
   counter(
     "flotilla_cancellations_total",

@@ -11,7 +11,7 @@ export const PROCESS_METRICS: readonly Metric[] = [
   gauge(
     "flotilla_ready",
     "1 if /readyz reports the node as ready.",
-    ({ status }) => status.readiness?.isReady,
+    ({ status }) => status.readiness.isReady,
   ),
   gauge("flotilla_start_time_seconds", "When the node started, in Unix time.", ({ services }) =>
     seconds(services.startedAtMs),
@@ -64,12 +64,12 @@ export const PROCESS_METRICS: readonly Metric[] = [
     "flotilla_clock_offset_seconds",
     "How far this node's wall clock is ahead of the cluster's time. The value is negative if the clock " +
       "is behind.",
-    ({ status }) => seconds(status.clock?.aheadMs),
+    ({ status }) => seconds(status.clock.aheadMs),
   ),
   gauge(
     "flotilla_clock_wrong",
     "1 if this node's clock is so far off that the node uses the time of the other nodes instead.",
-    ({ status }) => status.clock?.isWrong,
+    ({ status }) => status.clock.isWrong,
   ),
   gauge(
     "flotilla_certificate_expiry_time_seconds",

@@ -11,6 +11,9 @@ import { encodeConfiguration } from "../../../protocol/peer/configuration-codec.
 import { DISK_STATES, MEMBER_STATES } from "../../../protocol/peer/gossip-messages.ts";
 import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
+import { EMPTY_STATUS } from "../empty-status.ts";
+import { IDLE_DISK } from "../idle-disk.ts";
+import { IDLE_NODE } from "../idle-node.ts";
 
 const bytes = fc.uint8Array({ maxLength: 300 });
 const key = fc.uint8Array({ maxLength: 40 });
@@ -511,6 +514,8 @@ const shardStatus = {
   lastIndex: wholeNumber,
   commitIndex: wholeNumber,
   appliedIndex: wholeNumber,
+  lastTerm: wholeNumber,
+  logTimeMs: wholeNumber,
   ...memberLists,
   replicas: fc.array(fc.record({ node, matchIndex: wholeNumber, active: fc.boolean() }), {
     maxLength: 2,
@@ -539,6 +544,8 @@ const nodeStatus = fc.record({
       state: fc.constantFrom(...MEMBER_STATES),
       connected: fc.boolean(),
       lastHeardMs: fc.option(wholeNumber),
+      sentBytes: wholeNumber,
+      receivedBytes: wholeNumber,
     }),
     { maxLength: 3 },
   ),
@@ -547,6 +554,7 @@ const nodeStatus = fc.record({
     reads: wholeNumber,
     writes: wholeNumber,
     errors: wholeNumber,
+    clientErrors: wholeNumber,
     connections: wholeNumber,
     redirected: wholeNumber,
     perSecond: anyDouble,
@@ -563,8 +571,22 @@ const nodeStatus = fc.record({
     syncMs: latency,
     slowDisk: fc.boolean(),
     slowDiskSpells: wholeNumber,
+    historyMs: wholeNumber,
+    diskLoad: fc.constant(IDLE_DISK),
   }),
-  memory: fc.record({ residentBytes: wholeNumber, heapBytes: wholeNumber }),
+  memory: fc.record({
+    residentBytes: wholeNumber,
+    heapBytes: wholeNumber,
+    account: fc.constant(IDLE_NODE.memory.account),
+  }),
+  featureLevel: wholeNumber,
+  readiness: fc.constant(IDLE_NODE.readiness),
+  eventLoop: fc.constant(IDLE_NODE.eventLoop),
+  scrub: fc.constant(IDLE_NODE.scrub),
+  engines: fc.constant(IDLE_NODE.engines),
+  access: fc.constant(IDLE_NODE.access),
+  keyspaces: fc.constant(IDLE_NODE.keyspaces),
+  settings: fc.constant(IDLE_NODE.settings),
   clock: fc.record({ aheadMs: fc.option(wholeNumber), isWrong: fc.boolean(), jumps: wholeNumber }),
   queues: fc.array(
     fc.record({
@@ -756,6 +778,10 @@ export const anyResponse: fc.Arbitrary<ClientResponse> = fc.oneof(
         seconds: wholeNumber,
       }),
       available: fraction,
+      featureLevel: wholeNumber,
+      redundancy: fc.constant(EMPTY_STATUS.redundancy),
+      requirements: fc.constant(EMPTY_STATUS.requirements),
+      upgrade: fc.constant(EMPTY_STATUS.upgrade),
     }),
   }),
   fc.record({

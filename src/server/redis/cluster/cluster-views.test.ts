@@ -6,7 +6,7 @@ import { healthOf, nodeLine } from "./cluster-views.ts";
 
 const [N1, N2] = [nodeId("n1"), nodeId("n2")];
 
-const PEER = { id: N2, address: "n2:7002", lastHeardMs: 5 };
+const PEER = { id: N2, address: "n2:7002", lastHeardMs: 5, sentBytes: 0, receivedBytes: 0 };
 
 /** The flags and the link state of `node` in n1's CLUSTER NODES. */
 function flagsOf(peer: Pick<PeerStatus, "state" | "connected"> | undefined, node = N2): string[] {
