@@ -1,6 +1,5 @@
-import { decodeText } from "../lib/text-encoding.ts";
 import { FileError, type Log } from "./env.ts";
-import { readSmallFile } from "./text-file.ts";
+import { readTextFile } from "./text-file.ts";
 
 const SECRET_CHARACTERS_MIN = 32;
 
@@ -38,20 +37,15 @@ export class SecretFile {
 }
 
 function readSecrets(path: string): readonly string[] {
-  const bytes = readSmallFile(path);
-  const secrets = linesOf(decodeText(bytes));
+  const secrets = readTextFile(path)
+    .split("\n")
+    .flatMap((line) => line.trim() || []);
   if (secrets.length === 0) throw new FileError("EINVAL", `${path} has no secret`);
-  if (!secrets.every(isLongEnough)) {
+  if (secrets.some(({ length }) => length < SECRET_CHARACTERS_MIN)) {
     throw new FileError(
       "EINVAL",
       `a secret in ${path} has less than ${SECRET_CHARACTERS_MIN} characters; make one with: openssl rand -hex 32`,
     );
   }
-  // A node of 0.9.0 may prove itself with the file's first line read as UTF-8, even if the file is UTF-16.
-  const undecoded = linesOf(bytes.toString()).slice(0, 1).filter(isLongEnough);
-  return [...new Set([...secrets, ...undecoded])];
+  return secrets;
 }
-
-const linesOf = (text: string): readonly string[] => text.split("\n").flatMap((line) => line.trim() || []);
-
-const isLongEnough = (secret: string): boolean => secret.length >= SECRET_CHARACTERS_MIN;

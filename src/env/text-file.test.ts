@@ -30,13 +30,8 @@ test("a missing or endless file is refused", () => {
 });
 
 test("a secret is the same however its file was saved", () => {
-  for (const form of [SECRET, `${SECRET}\n`].flatMap(savedForms)) expect(secretsIn(form)[0]).toBe(SECRET);
+  for (const form of [SECRET, `${SECRET}\n`].flatMap(savedForms)) expect(secretsIn(form)).toEqual([SECRET]);
   expect(secretsIn(Buffer.from(`${SECRET}\r\n\r\n${SECRET}2\r\n`))).toEqual([SECRET, `${SECRET}2`]);
-});
-
-test("a node accepts the secret that 0.9.0 takes from the same UTF-16 file", () => {
-  const file = Buffer.from(`\ufeff${"x".repeat(32)}`, "utf16le");
-  expect(secretsIn(file)).toEqual(["x".repeat(32), `\ufffd\ufffd${"x\0".repeat(32)}`]);
 });
 
 test("a short secret is refused in every encoding", () => {
