@@ -25,11 +25,11 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
     "Latency of three nodes[\\s|:\\w-]+`GET` latency, p50 . # ms . # ms",
   ],
   cost: [
-    `${SHORT} --rounds 3 --keys 100 --redis --rows one.*HGET,.lone|database.*GET|70%|SET,.pipelines,.through`,
-    "one node: HGET, lone # # # \\S+ # # \\S+ to # #",
-    "in database 1: GET, pipelines # # # \\S+ # # \\S+ to # -",
-    "three nodes: 70% GET of 1 KB, 1,000 a second # # # \\S+ # # \\S+ to # #",
-    "three nodes: SET, pipelines, through a follower # # # \\S+ # # \\S+ to # -",
+    `${SHORT} --keys 100 --redis --rows one.*HGET,.lone|database.*GET|70%|SET,.pipelines,.through`,
+    "one node: HGET, lone # # # \\S+ # # - #",
+    "in database 1: GET, pipelines # # # \\S+ # # - -",
+    "three nodes: 70% GET of 1 KB, 1,000 a second # # # \\S+ # # - #",
+    "three nodes: SET, pipelines, through a follower # # # \\S+ # # - -",
   ],
   compare: [
     `${SHORT} --kills 1 --rows transfers|MSET|absent|GET,.DEL|HTTP.*get`,
