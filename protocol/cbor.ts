@@ -316,6 +316,12 @@ export class CborReader {
     return this.#end - this.#at;
   }
 
+  /** Skips all remaining items, and returns a view of the bytes from the position `start` on. */
+  takeRest(start: number): Uint8Array {
+    this.#at = this.#end;
+    return this.#buffer.subarray(start, this.#end);
+  }
+
   /**
    * Reads the header of an array, and returns the number of items. Returns -1 for an array of indefinite
    * length, whose end `atBreak` detects.

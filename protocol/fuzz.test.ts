@@ -7,6 +7,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { concatBytes, utf8 } from "../src/lib/bytes.ts";
 import { type Random, seededRandom } from "../src/lib/prng.ts";
+import { decodeOldCommands } from "../src/replica/old-formats/old-commands.ts";
 import {
   anyGroup,
   anyGroupMessage,
@@ -17,6 +18,7 @@ import {
 import { anyEffects } from "../test/support/protocol/effects.ts";
 import { frameOf, written } from "../test/support/protocol/frames.ts";
 import { anyGossip } from "../test/support/protocol/gossip.ts";
+import { oldCommands } from "../test/support/replica/old-commands.ts";
 import { testSeed } from "../test/support/seed.ts";
 import { CborReader } from "./cbor.ts";
 import { decodeObject } from "./cbor-object.ts";
@@ -83,10 +85,8 @@ const helloFrame = written((writer) =>
     promiseMs: 0,
   }),
 );
-const writeSequences = sample(fc.array(anyWrite, { minLength: 1, maxLength: 4 })).map((writes) =>
-  written((writer) => {
-    for (const write of writes) encodeLogCommand(writer, write);
-  }),
+const writeSequences = sample(fc.array(anyWrite, { minLength: 1, maxLength: 4 })).map(
+  (writes) => oldCommands(...writes).bytes,
 );
 const respStreams = [
   "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5\r\nvalue\r\n*2\r\n$3\r\nGET\r\n$1\r\nk\r\n",
@@ -213,7 +213,10 @@ describe("random and damaged input", () => {
     );
     fuzz([...writeSequences, ...records], (input) => {
       const reader = new CborReader(input);
-      while (reader.remaining > 0) decodeLogCommand(reader);
+      while (reader.remaining > 0) {
+        const command = decodeLogCommand(reader);
+        if (command.kind === "oldCommands") Array.from(decodeOldCommands(command.bytes));
+      }
     });
   });
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { utf8 } from "../../src/lib/bytes.ts";
-import { anyRequest, anyResponse, anyWrite } from "../../test/support/protocol/arbitraries.ts";
+import { anyRequest, anyResponse } from "../../test/support/protocol/arbitraries.ts";
 import { frameOf } from "../../test/support/protocol/frames.ts";
-import { ByteWriter, CborReader } from "../cbor.ts";
+import { ByteWriter } from "../cbor.ts";
 import { decodeObject, encodeObject } from "../cbor-object.ts";
 import { ProtocolError } from "../errors.ts";
 import { FLAG_CLOCK, FLAG_FORWARDED, type Frame } from "../frame.ts";
@@ -14,7 +14,6 @@ import {
   LARGE_VALUE_BYTES_MAX,
   VALUE_BYTES_MAX,
 } from "../limits.ts";
-import { decodeLogCommand, encodeLogCommand } from "../log/log-command.ts";
 import { type ClientRequest, NO_SESSION } from "../messages.ts";
 import { PEER_TYPES } from "../peer/peer-codec.ts";
 import { number } from "../schema.ts";
@@ -80,19 +79,6 @@ test("every response arrives as it was sent", () => {
       const frame = frameOf(writer.copy());
       expect(frame.requestId).toBe(requestId);
       expect(decodeResponse(frame)).toEqual(response);
-    }),
-  );
-});
-
-test("log commands back to back are a sequence of CBOR items", () => {
-  fc.assert(
-    fc.property(fc.array(anyWrite, { maxLength: 20 }), (writes) => {
-      const writer = new ByteWriter();
-      for (const write of writes) encodeLogCommand(writer, write);
-      const reader = new CborReader(writer.view());
-      const walked: unknown[] = [];
-      while (reader.remaining > 0) walked.push(decodeLogCommand(reader));
-      expect(walked).toEqual(writes);
     }),
   );
 });

@@ -1,6 +1,6 @@
 /**
  * The log record that holds what one request did on the leader: its mutations and its response. Replicas
- * apply the record without running the request again, and never refuse it. It needs feature level 3.
+ * apply the record without running the request again, and never refuse it.
  * `docs/internals/formats/raft-log.md` describes the bytes.
  */
 import type { ByteWriter, CborReader } from "../cbor.ts";

@@ -1,6 +1,5 @@
 /**
- * The commands in a group's log. Most are records of effects (`effects.ts`). Below feature level 3, the log
- * instead holds writes as clients sent them, and the records of `legacy-effects.ts`.
+ * The commands in a group's log. Most are records of effects (`effects.ts`).
  *
  * A command is encoded as one type byte and a body. All types are below 24, so that byte is also a CBOR
  * integer, and consecutive commands form a CBOR sequence (RFC 8742).
@@ -10,14 +9,12 @@
  */
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import { decodeKeyspaceId, decodeShard, expectItems } from "../client/request-fields.ts";
-import { kindOfType, REQUEST_KINDS } from "../client/request-kinds.ts";
 import { expectSupport, type Program, THIS_PROGRAM } from "../features.ts";
 import type { KeyspaceId, ShardId } from "../ids.ts";
 import { KEYSPACES_MAX } from "../limits.ts";
-import type { Call, RestoreData, WriteRequest } from "../messages.ts";
+import type { OpenSession } from "../messages.ts";
 import { type BatchLogCommand, decodeBatchCommand, encodeBatchCommand } from "./batch-commands.ts";
 import { decodeEffects, type Effects, encodeEffects } from "./effects.ts";
-import { decodeLegacyEffects, encodeLegacyEffects, type LegacyEffects } from "./legacy-effects.ts";
 
 /**
  * Makes a group delete the keys of dropped keyspaces: those whose id is below `next` and not in `live`.
@@ -78,14 +75,18 @@ export interface Digest {
   readonly token: number;
 }
 
+/** The rest of an entry, from its first old command on. Only `src/replica/old-formats` can read it. */
+export interface OldCommands {
+  readonly kind: "oldCommands";
+  readonly bytes: Uint8Array;
+}
+
 const RESTORE_PHASES = ["begin", "finish", "abandon"] as const;
 
-/**
- * The type bytes of the commands that are not client writes. A logged client write uses its type from the
- * binary protocol, so these numbers must not collide with the type of any write request.
- */
+/** The type bytes. */
+const OLD_COMMANDS: readonly number[] = [1, 2, 3, 4, 5, 7, 8, 11, 12];
+const OPEN_SESSION = 6;
 const KEEP_KEYSPACES = 9;
-const LEGACY_EFFECTS = 12;
 const EFFECTS = 13;
 const PIN = 15;
 const SPLIT = 16;
@@ -93,19 +94,16 @@ const RESTORE = 17;
 const BATCH_COMMAND = 18;
 const DIGEST = 19;
 
-/** The writes that can appear in the log as clients sent them, rather than as their effects. */
-export type LoggedWrite = Exclude<WriteRequest, Call | RestoreData>;
-
 export type LogCommand =
-  | LoggedWrite
+  | OpenSession
   | KeepKeyspaces
   | Effects
-  | LegacyEffects
   | Pin
   | Split
   | RestoreMark
   | Digest
-  | BatchLogCommand;
+  | BatchLogCommand
+  | OldCommands;
 
 /**
  * The type byte of a feature level requirement. Its body is an array of the level and the first version that
@@ -127,9 +125,10 @@ export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void 
     encodeEffects(writer, command);
     return;
   }
-  if (command.kind === "legacyEffects") {
-    writer.u8(LEGACY_EFFECTS);
-    encodeLegacyEffects(writer, command);
+  if (command.kind === "openSession") {
+    writer.u8(OPEN_SESSION);
+    writer.arrayHeader(1);
+    writer.uint(command.shard);
     return;
   }
   if (command.kind === "pin") {
@@ -163,9 +162,7 @@ export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void 
     writer.uint(command.token);
     return;
   }
-  const kind = REQUEST_KINDS[command.kind];
-  writer.u8(kind.type);
-  kind.encode(writer, command);
+  writer.append(command.bytes);
 }
 
 /**
@@ -182,7 +179,10 @@ export function decodeLogCommand(reader: CborReader, program: Program = THIS_PRO
   }
   if (type === KEEP_KEYSPACES) return decodeKeepKeyspaces(reader);
   if (type === EFFECTS) return decodeEffects(reader);
-  if (type === LEGACY_EFFECTS) return decodeLegacyEffects(reader);
+  if (type === OPEN_SESSION) {
+    expectItems(reader, 1);
+    return { kind: "openSession", shard: decodeShard(reader) };
+  }
   if (type === PIN) return { kind: "pin", width: reader.uint() };
   if (type === SPLIT) {
     expectItems(reader, 2);
@@ -198,10 +198,8 @@ export function decodeLogCommand(reader: CborReader, program: Program = THIS_PRO
     expectItems(reader, 2);
     return { kind: "digest", shard: decodeShard(reader), token: reader.uint() };
   }
-  const kind = kindOfType(type);
-  if (kind?.access !== "write") return reader.refuse(`type ${type}, which is not a write,`);
-  // `LoggedWrite` excludes `call`. The cast is safe, because a `call` is logged only as its effects.
-  return kind.decode(reader) as LoggedWrite;
+  if (!OLD_COMMANDS.includes(type)) reader.refuse(`type ${type}, which is not a command,`);
+  return { kind: "oldCommands", bytes: reader.takeRest(reader.position - 1) };
 }
 
 function encodeKeepKeyspaces(writer: ByteWriter, { drops, next, live }: KeepKeyspaces): void {

@@ -13,10 +13,7 @@ export interface LoggedRecord {
   readonly commitMs?: number | undefined;
 }
 
-/**
- * A record with this revision holds the commit time of the next one. It has no mutations, so version 0.3.0
- * skips it.
- */
+/** A record with this revision holds the commit time of the next one, and has no mutations. */
 const COMMIT_TIME = 0;
 
 export function encodeLoggedRecord(writer: ByteWriter, record: LoggedRecord): void {

@@ -129,11 +129,7 @@ export class Runs {
     this.#transaction = new WriteTransaction(keys, this.#overlay, deps.host.work);
     // A larger value must undo its whole step, and not fail as one command of a transaction.
     this.#limits = { ...LOWEST_LIMITS, bulkBytesMax: deps.features.limits.bulkBytesMax, remedy: ONE_GROUP };
-    this.#layout = {
-      shards: widthOf(keys.shards),
-      slotOfKeyspace: () => undefined,
-      hasCoordinator: () => true,
-    };
+    this.#layout = { shards: widthOf(keys.shards), slotOfKeyspace: () => undefined };
     this.#revision = BATCH_REVISIONS + machine.data.revision;
   }
 

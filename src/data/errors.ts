@@ -2,8 +2,6 @@ import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import type { ErrorResponse } from "../../protocol/messages.ts";
 import type { StepLimits } from "../../protocol/step-limits.ts";
 
-export const NEEDS_COLLECTIONS = "collections need feature level 3; upgrade all nodes of the cluster";
-
 /** Fails one command. The other commands of its transaction still take effect, as in Redis. */
 export class DataError extends Error {
   override readonly name = "DataError";

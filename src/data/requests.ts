@@ -1,10 +1,4 @@
-/**
- * Executes the data requests of the binary protocol on a transaction, in the transaction's keyspace.
- *
- * Logs written below feature level 3 hold the write requests themselves, and replicas replay them through
- * `executeWrite`. So the effect of a write request on a string must never change, or a replay would give
- * different data.
- */
+/** Executes the data requests of the binary protocol on a transaction, in the transaction's keyspace. */
 
 import { isLockKey } from "../../protocol/lock-keys.ts";
 import type { WriteResponse } from "../../protocol/log/effects.ts";

@@ -16,8 +16,6 @@ export interface KeyLayout {
   readonly shards: number;
   /** The slot of all keys of a colocated keyspace; `undefined` for others. */
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
-  /** Whether the cluster is at the feature level from which a coordinator runs the steps that span groups. */
-  readonly hasCoordinator: () => boolean;
   /** See `Handover.hasSuccessor`. */
   readonly hasSuccessor?: () => boolean;
   /** Whether this node has found damage in its tables. */
@@ -50,11 +48,7 @@ export const TRY_SUCCESSOR = errorResponse(
 
 const SEVERAL_GROUPS = errorResponse(
   "CROSS_SHARD",
-  "the keys belong to several groups, so the request must go to the coordinator; the client library does that from version 0.4.0",
-);
-const SEVERAL_SHARDS = errorResponse(
-  "CROSS_SHARD",
-  "the cluster has several groups and is below feature level 4, so the keys of an atomic operation must belong to one shard; upgrade all nodes, or give the keys the same {hash tag}",
+  "the keys belong to several groups, so the request must go to the coordinator",
 );
 /**
  * A script that meets an obstacle, such as a locked key, gets an ordinary error, and could catch that error
@@ -185,14 +179,14 @@ export class GroupScope implements ShardScope {
   }
 
   use(shard: ShardId): ShardId {
-    if (!this.holds(shard)) throw this.#crossShard();
+    if (!this.holds(shard)) throw this.#meet(SEVERAL_GROUPS);
     if (shard !== this.#stepShard && this.#stepShard !== undefined) this.#span();
     return shard;
   }
 
   useAll(): readonly ShardId[] {
     if (this.#onlyShard !== undefined) return [this.#onlyShard];
-    if (!this.holdsAll) throw this.#crossShard();
+    if (!this.holdsAll) throw this.#meet(SEVERAL_GROUPS);
     this.#span();
     return shardsIn(this.#group.shards);
   }
@@ -219,11 +213,6 @@ export class GroupScope implements ShardScope {
    * Returns `shard`, or throws `DataError`.
    */
   useMark(shard: ShardId): ShardId {
-    if (!this.#layout?.hasCoordinator())
-      throw new DataError(
-        "BAD_REQUEST",
-        "import marks need feature level 4; upgrade all nodes of the cluster",
-      );
     this.use(shard);
     if (this.#locks?.hasKey(shard, MARK_KEYSPACE, MARK_KEY)) throw this.#meet(LOCKED);
     return shard;
@@ -235,13 +224,6 @@ export class GroupScope implements ShardScope {
 
   #span(): void {
     if (this.holdsAll) this.needsPin ||= this.#stepShard !== undefined;
-    else if (!this.#layout?.hasCoordinator()) throw this.#crossShard();
-  }
-
-  #crossShard(): Error {
-    return this.#layout?.hasCoordinator()
-      ? this.#meet(SEVERAL_GROUPS)
-      : new DataError(SEVERAL_SHARDS.error, SEVERAL_SHARDS.message);
   }
 
   #meet(obstacle: ErrorResponse): Error {

@@ -9,7 +9,7 @@ import type { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
 import type { Splitter } from "./split/splitter.ts";
 import type { WriteQueue } from "./write/write-queue.ts";
 
-type Dependencies = Pick<ReplicaDependencies, "group" | "logStore" | "legacy" | "flushEngine" | "fail">;
+type Dependencies = Pick<ReplicaDependencies, "group" | "logStore" | "executor" | "flushEngine" | "fail">;
 
 interface Parts {
   readonly core: Pick<RaftCore, "role" | "lastIndex" | "status">;
@@ -79,7 +79,7 @@ export class LogCompactor {
   /**
    * Proposes an entry without writes if an idle group needs one:
    * - to advance the log time;
-   * - to switch to the record format of feature level 3;
+   * - to give the group its first revision;
    * - to tell the members how far all of them have the log, so that they can delete old segments.
    */
   #advanceIdleLog(replicas: RaftStatus["replicas"], flushedIndex: LogIndex, oldestSegmentMax: number): void {
@@ -92,10 +92,10 @@ export class LogCompactor {
     const known = state.replicatedIndex;
     const canCompact = replicatedIndex > known && flushedIndex > known;
     const holdsOldSegment = oldest !== undefined && oldest.number < oldestSegmentMax;
-    const upgrade = this.#deps.legacy?.upgradeRecord;
-    const isDue = upgrade !== undefined || (canCompact && holdsOldSegment) || writes.isTimeDue;
+    const first = this.#deps.executor?.firstRecord;
+    const isDue = first !== undefined || (canCompact && holdsOldSegment) || writes.isTimeDue;
     if (isDue && !writes.hasQueued) {
-      writes.proposeAlone(upgrade);
+      writes.proposeAlone(first);
       wake();
     }
   }

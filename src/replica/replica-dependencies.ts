@@ -9,7 +9,6 @@ import type { Clock, Log } from "../env/env.ts";
 import type { BacklogLimits } from "../memory/memory-shares.ts";
 import type { DiskReads } from "../storage/table/disk-reads.ts";
 import type { TimeBudget } from "../time/time-budget.ts";
-import type { LegacyExecutor } from "./legacy/legacy-executor.ts";
 import type { GroupLimits } from "./limits/group-limits.ts";
 import type { EntryBuffers } from "./log/entry-buffers.ts";
 import type { LogStore } from "./log/log-store.ts";
@@ -40,8 +39,6 @@ export interface ReplicaDependencies {
   readonly machine: StateMachine;
   /** Executes writes while this node leads; `undefined` for the system group, which takes none. */
   readonly executor: Executor | undefined;
-  /** Takes the executor's place below feature level 3. A group of several shards has none. */
-  readonly legacy?: LegacyExecutor | undefined;
   /** Shared by all replicas. */
   readonly time: TimeBudget;
   readonly work: WorkMeter;

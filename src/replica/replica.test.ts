@@ -1,7 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
 import { groupId, keyspaceId, logIndex, nodeId, shardId, term } from "../../protocol/ids.ts";
-import type { LogCommand, LoggedWrite } from "../../protocol/log/log-command.ts";
+import type { LogCommand } from "../../protocol/log/log-command.ts";
 import {
   type Call,
   type ClientResponse,
@@ -15,6 +16,7 @@ import { shardRange } from "../../protocol/shard-range.ts";
 import { inlineBackground } from "../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
 import { dataPathOf } from "../../test/support/replica/data-path.ts";
+import { type LoggedWrite, oldCommands } from "../../test/support/replica/old-commands.ts";
 import { FAST_LINKS, plentiful } from "../../test/support/replica/plentiful.ts";
 import { entriesFrom, ScriptedCore } from "../../test/support/replica/scripted-core.ts";
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
@@ -61,10 +63,16 @@ const append = (key: string, text: string, stamp = NO_SESSION): Call => ({
   protocolVersion: 2,
 });
 
+const isWrite = (command: LogCommand | LoggedWrite): command is LoggedWrite => command.kind in REQUEST_KINDS;
+
 /** The data of an entry with these commands. */
-function dataOf(timeMs: number, replicatedIndex: number, ...commands: LogCommand[]): Uint8Array {
+function dataOf(
+  timeMs: number,
+  replicatedIndex: number,
+  ...commands: (LogCommand | LoggedWrite)[]
+): Uint8Array {
   const batch = new EntryEncoder(new EntryBuffers(1024));
-  for (const command of commands) batch.add(command);
+  for (const command of commands) batch.add(isWrite(command) ? oldCommands(command) : command);
   return batch.take(timeMs, logIndex(replicatedIndex));
 }
 

@@ -36,20 +36,6 @@ test("the coordinator's guesses cause no bail-outs", async () => {
   expect(node!.server.commandRunner.compilations.bailOuts).toEqual({ error: 0, unsupported: 0, budget: 0 });
 });
 
-test("a key is not known as missing while writes in the format of earlier versions may create it", () => {
-  const leader = laggingLeader(2);
-  const key = utf8("k");
-  const seen: unknown[] = [];
-  const open = () =>
-    leader.run((transaction) => seen.push(hotKeysOf(transaction)!.open("k")), { isPipeline: true });
-  open();
-  leader.apply();
-  leader.run((transaction) => transaction.put(key, key, 0, "set"), { key });
-  leader.apply();
-  open();
-  expect(seen).toEqual([undefined, undefined]);
-});
-
 test("a hot key cannot be opened while a transaction across groups has locked it", () => {
   const leader = laggingLeader();
   leader.run((transaction) => transaction.put(utf8("k"), utf8("v"), 0, "set"));

@@ -51,7 +51,7 @@ export class ShardHash {
         this.digest = xxh64(this.#chunk.view(), this.#hash);
         break;
       }
-      // Such a value predates feature level 3. It expires without a log entry, at a time that differs by
+      // Such a value comes from an old command. It expires without a log entry, at a time that differs by
       // node.
       if (rows.revision !== 0 || rows.expiresAt === 0) this.#add(rows);
       const rowBytes = ROW_BYTES + rows.keyEnd - rows.keyStart + rows.valueEnd - rows.valueStart;

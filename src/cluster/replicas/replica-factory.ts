@@ -19,14 +19,13 @@ import { createRaft } from "../../raft/raft.ts";
 import type { LogFloor } from "../../raft/types.ts";
 import type { ChangeFeed } from "../../replica/feed/change-feed.ts";
 import { keyEventReader } from "../../replica/feed/effects-reader.ts";
-import { ExpiringKeys } from "../../replica/feed/expiring-keys.ts";
 import type { FeedSizes } from "../../replica/feed/feed-sizes.ts";
 import type { GroupMeta } from "../../replica/group-meta.ts";
-import { LegacyExecutor } from "../../replica/legacy/legacy-executor.ts";
 import { GroupLimits, type LimitSettings } from "../../replica/limits/group-limits.ts";
 import { RecentReads } from "../../replica/limits/recent-reads.ts";
 import { EntryBuffers } from "../../replica/log/entry-buffers.ts";
 import type { LogStore } from "../../replica/log/log-store.ts";
+import { ExpiringKeys } from "../../replica/old-formats/expiring-keys.ts";
 import { GroupReader, type GroupReaderDependencies } from "../../replica/read/group-reader.ts";
 import { ScanSnapshots } from "../../replica/read/scan-snapshots.ts";
 import type { SuspensionDetector } from "../../replica/read/suspension-detector.ts";
@@ -236,17 +235,12 @@ export class ReplicaFactory {
 
   #dataPathOf(
     machine: KeyValueMachine,
-  ): Pick<
-    HostedReplicaDependencies,
-    "machine" | "reader" | "executor" | "legacy" | "space" | "splits" | "sizeLimits"
-  > {
+  ): Pick<HostedReplicaDependencies, "machine" | "reader" | "executor" | "space" | "splits" | "sizeLimits"> {
     const { engine, host, env, membership, slotOfKeyspace } = this.#deps;
     const { features } = membership;
-    const hasCoordinator = (): boolean => features.isActive("coordinator");
     const layout = {
       shards: membership.savedMetadata.settings.shards,
       slotOfKeyspace,
-      hasCoordinator,
       isDamaged: (): boolean => this.#deps.damage.isDamaged(this.#deps.self),
       hasSuccessor: (): boolean => this.#deps.damage.hasSuccessor(groupOfShard(machine.data.shards.first)),
     };
@@ -277,7 +271,6 @@ export class ReplicaFactory {
       }),
       sizeLimits,
       executor: new Executor(writes),
-      legacy: machine.data.revision === 0 ? new LegacyExecutor(writes, features) : undefined,
       space: new GroupSpace(machine.data, engine, this.#keys),
       splits: {
         recordedShards: () => membership.replicaSets[first]!.shards,

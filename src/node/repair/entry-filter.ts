@@ -31,7 +31,7 @@ export class EntryFilter {
   readonly #lostCollections: Set<string>;
   readonly #newPages = new Set<string>();
   #revision = 0;
-  /** A command of earlier versions may have written any key. */
+  /** An old command may have written any key. */
   #hasUnknownKeys = false;
 
   constructor(data: DataSurvey) {
@@ -65,7 +65,7 @@ export class EntryFilter {
 
   #adaptCommand(command: LogCommand): LogCommand {
     if (command.kind === "restore") this.#revision = 0;
-    if (command.kind === "legacyEffects" || "stamp" in command) this.#hasUnknownKeys = true;
+    if (command.kind === "oldCommands") this.#hasUnknownKeys = true;
     if (command.kind !== "effects") return command;
     const mutations = command.mutations.flatMap((mutation) => this.#adaptMutation(mutation) ?? []);
     const isSame = command.mutations.every((mutation, at) => mutation === mutations[at]);

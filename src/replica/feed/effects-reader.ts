@@ -4,9 +4,9 @@ import { endOf } from "../../data/field-expiry.ts";
 import { EVICTED, FLUSH_EVENT, type KeyEvent, type KeyObserver } from "../../data/key-events.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { unlessDamaged } from "../../storage/storage-error.ts";
+import type { ExpiringKeys } from "../old-formats/expiring-keys.ts";
 import type { GroupData } from "../state/group-data.ts";
 import { isHidden } from "../state/hidden-keyspaces.ts";
-import type { ExpiringKeys } from "./expiring-keys.ts";
 
 /**
  * A callback that every replica calls with the mutations of each committed record, in log order. It runs just
@@ -25,7 +25,7 @@ const NO_KEY = new Uint8Array(0);
 
 /**
  * Turns committed mutations into Redis keyspace events. The mutations also go to `expiring`, because a key
- * that was written before feature level 3 expires without a mutation, and `expiring` sends its `expired`
+ * without a revision expires without a mutation, and `expiring` sends its `expired`
  * event.
  */
 export function keyEventReader(
@@ -52,11 +52,8 @@ export function keyEventReader(
       } else if (mutation.kind === "clear")
         events.push({ shard, keyspace, key: NO_KEY, name: FLUSH_EVENT, revision, isOwn });
     }
-    // Every replica reports the events, and subscribers recognize duplicates by their revision. Before
-    // feature level 3, all records have revision 0, so duplicates cannot be recognized. Only the proposer
-    // reports those.
-    if (revision === 0 ? isOwn : revision > data.revision)
-      observer.applied(data.shards, data.revision, revision, events);
+    // Every replica reports the events, and subscribers recognize duplicates by their revision.
+    if (revision > data.revision) observer.applied(data.shards, data.revision, revision, events);
   };
 }
 

@@ -41,7 +41,7 @@ async function openFull(keys: number, valueBytes: number) {
   const metadata = { isCurrent: true };
   const limits = new GroupLimits(
     data,
-    { shards: 1, slotOfKeyspace: () => undefined, hasCoordinator: () => true },
+    { shards: 1, slotOfKeyspace: () => undefined },
     {
       limits: () => sizeLimits,
       areCurrent: () => metadata.isCurrent,

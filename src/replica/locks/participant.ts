@@ -23,7 +23,6 @@ import {
   NO_ROOM_YET,
   type Room,
 } from "../../../protocol/client/participant-requests.ts";
-import type { Features } from "../../../protocol/features.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import {
   type BatchCommand,
@@ -54,7 +53,6 @@ import { respond, responseOf } from "./participant-responses.ts";
 
 export interface ParticipantDependencies {
   readonly machine: Pick<KeyValueMachine, "data" | "gate" | "locks">;
-  readonly features: Features;
   readonly overlay: Overlay;
   readonly waiters: WriteListener;
   readonly log: Pick<Log, "error">;
@@ -217,8 +215,8 @@ export class Participant {
       // its value before the deadline.
       if (isExpired && !this.locks.hasKey(shard, keyspace, key) && !hasImportMark(overlay, shard))
         entry.write(shard, keyspace, (transaction) => transaction.removeExpired(key, budget));
-      // A value with the first revision may have the old format (before feature level 3), which the engine
-      // drops at the deadline even if the key is locked. Setting the same deadline again converts the value
+      // A value with the first revision may come from an old command. The engine drops such a
+      // value at the deadline even if the key is locked. Setting the same deadline again converts the value
       // to the current format, which only the leader deletes.
       else if (!isExpired && revision <= FIRST_REVISION)
         entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));

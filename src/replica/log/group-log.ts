@@ -48,7 +48,7 @@ export class GroupLog implements LogReader {
   floor: LogFloor = NO_FLOOR;
   /** Whether the engine may still hold the data of a removed replica of this group. */
   mustClear = false;
-  /** Missing below feature level 8. */
+  /** Missing until the replica has stored its first base. */
   base: LogBase | undefined;
   #locations: EntryLocation[] = [];
   /**

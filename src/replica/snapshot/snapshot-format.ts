@@ -70,10 +70,7 @@ export class EntriesPart {
     this.#writer.uint(offset);
   }
 
-  /**
-   * Only values of feature level 3 have a revision, so earlier versions never receive the two items before
-   * the key.
-   */
+  /** A value without a revision has no items before its key. */
   add(key: Uint8Array, { value, expiresAt, revision, isCollection }: StoredEntry): void {
     if (revision !== 0) {
       this.#writer.uint(revision);

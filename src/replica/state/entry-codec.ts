@@ -48,7 +48,7 @@ export class EntryEncoder {
   readonly #buffers: BufferPool;
   /** Exists while the entry is not empty. */
   #writer: ByteWriter | undefined;
-  #commands: LogCommand[] | undefined = [];
+  #commands: LogCommand[] = [];
 
   constructor(buffers: BufferPool) {
     this.#buffers = buffers;
@@ -58,11 +58,8 @@ export class EntryEncoder {
     return this.#writer?.length ?? HEADER_BYTES;
   }
 
-  /**
-   * The commands of the entry, kept so that the leader need not decode its own entry. It is `undefined` if
-   * the entry has a `legacyEffects` command, whose bytes are only borrowed.
-   */
-  get commands(): readonly LogCommand[] | undefined {
+  /** The commands of the entry, kept so that the leader need not decode its own entry. */
+  get commands(): readonly LogCommand[] {
     return this.#commands;
   }
 
@@ -88,8 +85,7 @@ export class EntryEncoder {
       writer.truncate(length);
       return false;
     }
-    if (request.kind === "legacyEffects") this.#commands = undefined;
-    else this.#commands?.push(request);
+    this.#commands.push(request);
     return true;
   }
 

@@ -39,8 +39,8 @@ import type { ResidentValue } from "./resident-values.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
 /**
- * A group's first revision. Keys that were written before feature level 3 have no stored revision, and report
- * this value.
+ * A group's first revision. Keys that old commands wrote (`../old-formats`) have no stored revision, and
+ * report this value.
  */
 export const FIRST_REVISION = 1;
 /**
@@ -88,8 +88,7 @@ export class GroupData {
   /** The cached result of `importKind`, or `undefined` if it must be read again. */
   #importKind: ImportKind | undefined;
   /**
-   * The revision of the last applied write. It is 0 while the group uses the log format of earlier versions
-   * (below feature level 3), which has no revisions.
+   * The revision of the last applied write. It is 0 until the group has applied a record of effects.
    */
   revision = 0;
   /** The latest deadline that any key or field was ever given, or 0 if there was none. */
@@ -121,8 +120,7 @@ export class GroupData {
     this.expiry = new ExpiryIndex(keys, buffer);
     this.counters = new KeyCounters(keys, buffer);
     this.receipts = new OpenReceipts(keys, buffer);
-    // Revision 0 means that the group still writes the log format of earlier versions. That format cannot say
-    // which shard a write is for, so a group of several shards must start at revision 1.
+    // The log of a group with one shard may begin with old commands, which need revision 0.
     if (widthOf(shards) > 1) this.revision = FIRST_REVISION;
   }
 
@@ -679,8 +677,7 @@ export class GroupData {
   #moveDeadline(mutation: KeyMutation, indexed: number, keyDeadline: number, fields?: FieldExpiry): void {
     this.#noteDeadline(Math.max(keyDeadline, fields?.last ?? 0));
     const deadline = firstDeadlineOfKey(keyDeadline, fields);
-    // Revision 0 means that the group still uses the format of earlier versions, which has no expiry index.
-    // The engine then expires values by itself.
+    // The values of old commands are not in the expiry index. The engine expires them by itself.
     if (indexed === deadline || this.revision === 0) return;
     this.withDependents.add(keyspaceShardOf(mutation.shard, mutation.keyspace));
     this.expiry.update(mutation, indexed, deadline);

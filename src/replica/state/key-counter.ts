@@ -188,7 +188,7 @@ export class KeyCounter {
   }
 }
 
-/** The engine drops such a value from before feature level 3 by itself, so no counter includes it. */
+/** The engine drops such a value of an old command by itself, so no counter includes it. */
 function expiresUnlogged({ revision, expiresAt }: StoredEntry): boolean {
   return revision === 0 && expiresAt !== 0;
 }

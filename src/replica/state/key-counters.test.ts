@@ -60,7 +60,7 @@ function mutate(random: Random, transaction: Transaction): void {
 
 test("counters match a scan, while writes and expiry interleave with their steps", () => {
   const random = seededRandom(SEED);
-  const { machine, run, apply, expire, clock } = laggingLeader(4);
+  const { machine, run, apply, expire, clock } = laggingLeader();
   const { data } = machine;
   let compared = 0;
   for (let step = 0; step < 1500; step++) {

@@ -3,8 +3,8 @@
  *
  * An entry holds a list of records (`entry-codec.ts`) and its log time. The leader has executed the commands
  * already (`write/executor.ts`), so a record holds their effects: mutations of keys, and the response for the
- * client's session. The machine stores both and decides nothing. Entries from below feature level 3 hold
- * commands, which `../legacy` turns into the same mutations.
+ * client's session. The machine stores both and decides nothing. A stored log may also hold old commands,
+ * which `../old-formats` turns into the same mutations.
  *
  * For example, the record of an `HSET` on a large hash has an `editPage` for a leaf and a `splice` for the
  * root. The machine edits the leaf in memory (`resident-pages.ts`), and writes the root, which is the key's
@@ -32,11 +32,11 @@ import type { WriteListener } from "../../data/command-runner.ts";
 import { broken } from "../../lib/assert.ts";
 import type { Charge } from "../../time/time-budget.ts";
 import type { EffectsReader } from "../feed/effects-reader.ts";
-import { LegacyReplay } from "../legacy/legacy-replay.ts";
 import type { RecentReads } from "../limits/recent-reads.ts";
 import { CommitRecords } from "../locks/commit-records.ts";
 import { LockTable } from "../locks/lock-table.ts";
 import { type LocksDump, NO_LOCKS } from "../locks/locks-dump.ts";
+import { replayOldCommands } from "../old-formats/old-formats.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import type { EngineKeys } from "./engine-keys.ts";
 import type { EntryReader } from "./entry-codec.ts";
@@ -133,7 +133,6 @@ export class KeyValueMachine implements StateMachine {
     const { timeMs } = commands;
     const { data } = this;
     const isOwn = receiver !== undefined;
-    let legacy: LegacyReplay | undefined;
     data.counters.dropUnused(timeMs);
     for (let command = commands.next(); command !== undefined; command = commands.next()) {
       if (command.kind === "effects") this.#applyEffects(command, timeMs, isOwn);
@@ -157,18 +156,9 @@ export class KeyValueMachine implements StateMachine {
         const session = this.sessions.open(command.shard, timeMs);
         receiver?.resolve({ kind: "integer", value: BigInt(session) });
       } else {
-        if (data.revision > 0)
-          broken(
-            `${formatRange(data.shards)}: the legacy command ${command.kind} follows a record of effects`,
-          );
-        // Discard the key counts, because they cannot be kept correct: a key written by a legacy command can
-        // expire without a mutation, so nothing would decrement the count.
-        data.counters.restore();
-        legacy ??= new LegacyReplay(data, this.sessions.of(data.shards.first), this.gate, timeMs);
-        const { response, mutations } = legacy.replay(command);
-        this.#applyMutations(mutations, 0, timeMs, isOwn);
-        data.flushEdits();
-        receiver?.resolve(response);
+        replayOldCommands(command.bytes, this, timeMs, (changes) =>
+          this.#applyMutations(changes, 0, timeMs, false),
+        );
       }
     }
     data.flushEdits(this.#options.charge);

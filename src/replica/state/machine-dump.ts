@@ -39,8 +39,8 @@ const additionsSchema = record({
 });
 
 /**
- * Versions below feature level 3 expect three items, those below level 4 no locks, those below level 5 no
- * counters, and those below level 6 no receipts.
+ * A group at revision 0 has the short form of three items. `decodeDump` refuses that revision in a longer
+ * one.
  */
 export function encodeDump({
   sessions,
@@ -54,12 +54,12 @@ export function encodeDump({
   counters = [],
   receipts = [],
 }: MachineDump): unknown {
-  const legacy = [sessions[0], latestDeadlineMs, keyspaces];
+  const short = [sessions[0], latestDeadlineMs, keyspaces];
   const restore = activeRestore === undefined ? [] : [activeRestore.epoch, activeRestore.baseRevision];
   return revision === 0
-    ? legacy
+    ? short
     : [
-        ...legacy,
+        ...short,
         revision,
         sessions.slice(1),
         isPinned,

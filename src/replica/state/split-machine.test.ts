@@ -59,13 +59,14 @@ test("a step over several shards pins the only group, and a snapshot keeps the p
   expect(copy.isPinned).toBe(true);
 });
 
-test("after a split, two shards of one group fail together, and a late pin has no effect", () => {
+test("after a split, a write to shards of both groups fails as a whole, and a late pin has no effect", () => {
   const { machine } = setUp();
   const pin: LogCommand = machine.pinCommand;
   machine.splitOff(S2);
   apply(machine, (batch) => batch.add(pin));
-  expect(write(machine, [[0, 1]])).toMatchObject([{ error: "CROSS_SHARD" }]);
+  expect(write(machine, [[0, 2]])).toMatchObject([{ error: "CROSS_SHARD" }]);
   expect(machine.data.get(S0, undefined, keyIn(0))).toBeUndefined();
+  expect(write(machine, [[0, 1]])).toMatchObject([{ kind: "boolean" }]);
   expect(machine.isPinned).toBe(false);
 });
 

@@ -2,10 +2,7 @@ import type { ClientResponse } from "../../../protocol/messages.ts";
 import type { LockTable } from "../locks/lock-table.ts";
 import type { EntryReader } from "./entry-codec.ts";
 
-/**
- * Receives, in order, the responses that only apply can compute: the id of a new session, and the results of
- * legacy commands.
- */
+/** Receives, in order, the responses that only apply can compute: the ids of new sessions. */
 export interface ResponseReceiver {
   resolve(response: ClientResponse): void;
 }

@@ -2,8 +2,7 @@ import { expect, test } from "bun:test";
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
 import { keyspaceId, shardId } from "../../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
-import { type Call, NO_SESSION } from "../../../protocol/messages.ts";
-import { dataPathOf, NO_WAITERS } from "../../../test/support/replica/data-path.ts";
+import { NO_SESSION } from "../../../protocol/messages.ts";
 import { laggingLeader } from "../../../test/support/replica/lagging-leader.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { workMeter } from "../../../test/support/work-meters.ts";
@@ -63,15 +62,14 @@ function contentOf(transaction: Transaction, limit: number): [string, unknown][]
 }
 
 test.each([
-  [2, "no", undefined],
-  [3, "no", undefined],
-  [3, "some", 25],
-  [3, "all", 500],
+  ["no", undefined],
+  ["some", 25],
+  ["all", 500],
 ])(
-  "at level %d with %s resident values, transactions match a model while apply lags and some roll back",
-  (level, _, cacheBytes) => {
+  "with %s resident values, transactions match a model while apply lags and some roll back",
+  (_, cacheBytes) => {
     const random = seededRandom(SEED);
-    const { run, apply, clock } = laggingLeader(level, workMeter(), cacheBytes);
+    const { run, apply, clock } = laggingLeader(workMeter(), cacheBytes);
     const models: Model[] = [new Map(), new Map()];
     for (let step = 0; step < 4000; step++) {
       clock.nowMs += random.below(2);
@@ -232,28 +230,9 @@ test("the retry of a put logs nothing", () => {
   expect(batch.byteLength).toBe(byteLength);
 });
 
-test("at level 2, a command sees a native write that precedes it in its entry", () => {
-  let found: string | undefined;
-  const run = (_request: unknown, transaction: Transaction) => {
-    found = fromUtf8(transaction.get(KEY)?.value ?? EMPTY);
-    return EMPTY;
-  };
-  const runner = { waiters: NO_WAITERS, declaredKeys: () => [], beginsByAdding: () => true, run };
-  const { legacy } = dataPathOf(laggingLeader(2).machine, { runner, level: () => 2 });
-  const requests = [PUT, { kind: "call", stamp: NO_SESSION } as Call];
-  const batch = new EntryEncoder(new EntryBuffers(1024));
-  expect(legacy.takes(requests.map((request) => ({ request })))).toBe(true);
-  legacy.beginEntry(1, 1);
-  for (const request of requests) legacy.execute(shardId(1), request, NO_SESSION, batch);
-  expect(found).toBe("k");
-});
-
-test.each([
-  [2, 0],
-  [3, 2],
-])("at level %d, the first write gets the revision %d", (level, revision) => {
-  const { run, apply, machine } = laggingLeader(level);
+test("the first write gets the revision 2", () => {
+  const { run, apply, machine } = laggingLeader();
   run((transaction) => transaction.put(KEY, KEY, 0, "set"));
   apply();
-  expect(machine.data.revision).toBe(revision);
+  expect(machine.data.revision).toBe(2);
 });

@@ -23,7 +23,7 @@ import type { LockKeys } from "../../../protocol/client/participant-requests.ts"
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import type { Features } from "../../../protocol/features.ts";
 import type { KeyspaceId, LogIndex, ShardId } from "../../../protocol/ids.ts";
-import type { Completion, WriteResponse } from "../../../protocol/log/effects.ts";
+import type { Completion, Effects, WriteResponse } from "../../../protocol/log/effects.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { type Call, NO_SESSION, type RestoreData, type SessionStamp } from "../../../protocol/messages.ts";
 import type { CommandRunner, Hold } from "../../data/command-runner.ts";
@@ -91,34 +91,6 @@ export interface ExecutorDependencies {
   readonly log: Pick<Log, "error" | "warn">;
 }
 
-/** Turns writes into the next log entry. */
-export interface EntryBuilder {
-  /** Whether further writes must wait until pending ones are applied. */
-  readonly isFull: boolean;
-  /** Starts an entry at the log time `nowMs`. Returns `false` if pending entries must be applied first. */
-  beginEntry(nowMs: number, wallMs: number): boolean;
-  /**
-   * Executes a write whose session is in the shard `home`, and returns one of:
-   * - A response. Even an error may depend on pending writes, so send it only once the entry is committed.
-   * - `undefined` for `openSession` and legacy commands: the response is computed when the entry is applied.
-   * - `LOCKED`: the write was rolled back. Run it again after locks are released.
-   * - `ON_DISK` (only with `mayMiss`): the write was rolled back. Run it again once its data is loaded.
-   * A successful write may also start disk reads, for the rest of its pipeline.
-   */
-  execute(
-    home: ShardId,
-    request: GroupWrite,
-    stamp: SessionStamp,
-    encoder: EntryEncoder,
-    mayMiss?: boolean,
-  ): WriteResponse | undefined;
-  /**
-   * Ends the entry, which was proposed at `index`. Pass `undefined` if the entry was dropped, for example
-   * because all its writes must run again.
-   */
-  endEntry(index: LogIndex | undefined): void;
-}
-
 /** An entry that is being built, or is proposed and not yet applied. */
 interface PendingEntry {
   index: number;
@@ -131,7 +103,7 @@ interface PendingEntry {
 /** An entry of this size takes no further returns of receipts. */
 const RETURNS_ENTRY_BYTES = 512 * 1024;
 
-export class Executor implements EntryBuilder {
+export class Executor {
   readonly #deps: ExecutorDependencies;
   readonly #overlay: Overlay;
   readonly #transaction: WriteTransaction;
@@ -170,6 +142,7 @@ export class Executor implements EntryBuilder {
     return this.#pendingBytes;
   }
 
+  /** Whether further writes must wait until pending ones are applied. */
   get isFull(): boolean {
     return this.#pendingBytes >= this.#deps.pendingBytesMax;
   }
@@ -184,9 +157,13 @@ export class Executor implements EntryBuilder {
     return this.#deps.largeSteps?.admits(this) ?? true;
   }
 
-  /** Whether any entry of this executor is not applied yet. */
-  get hasPending(): boolean {
-    return this.#entries.length > 0;
+  /**
+   * The empty record that moves a group from revision 0 to its first revision, or `undefined` if the group
+   * has one. Watches and locks need revisions.
+   */
+  get firstRecord(): Effects | undefined {
+    if (this.#deps.machine.data.revision > 0) return undefined;
+    return { kind: "effects", revision: FIRST_REVISION, completion: undefined, mutations: [] };
   }
 
   /** The lock table as it will be once the pending entries are applied. */
@@ -194,13 +171,10 @@ export class Executor implements EntryBuilder {
     return this.#participant?.locks ?? this.#deps.machine.locks;
   }
 
-  get hasCoordinator(): boolean {
-    return this.#deps.layout.hasCoordinator();
-  }
-
+  /** Starts an entry at the log time `nowMs`. Returns `false` if pending entries must be applied first. */
   beginEntry(nowMs: number, wallMs: number): boolean {
     if (this.isFull) return false;
-    if (!this.hasPending) {
+    if (this.#entries.length === 0) {
       this.#revision = Math.max(FIRST_REVISION, this.#deps.machine.data.revision);
       this.#restore.current = this.#deps.machine.activeRestore;
     }
@@ -209,6 +183,14 @@ export class Executor implements EntryBuilder {
     return true;
   }
 
+  /**
+   * Executes a write whose session is in the shard `home`, and returns one of:
+   * - A response. Even an error may depend on pending writes, so send it only once the entry is committed.
+   * - `undefined` for `openSession`: the response is computed when the entry is applied.
+   * - `LOCKED`: the write was rolled back. Run it again after locks are released.
+   * - `ON_DISK` (only with `mayMiss`): the write was rolled back. Run it again once its data is loaded.
+   * A successful write may also start disk reads, for the rest of its pipeline.
+   */
   execute(
     home: ShardId,
     request: GroupWrite,
@@ -419,6 +401,10 @@ export class Executor implements EntryBuilder {
     return unlessDamaged(() => this.#overlay.get(shard, keyspace, key) ?? "missing") === undefined;
   }
 
+  /**
+   * Ends the entry, which was proposed at `index`. Pass `undefined` if the entry was dropped, for example
+   * because all its writes must run again.
+   */
   endEntry(index: LogIndex | undefined): void {
     if (index === undefined) this.#pendingBytes -= this.#entries.pop()!.bytes;
     else this.#entries.at(-1)!.index = index;
@@ -486,17 +472,15 @@ export class Executor implements EntryBuilder {
   }
 
   #executeCrossGroup(request: CrossGroupWrite, encoder: EntryEncoder): WriteResponse {
-    const { features, machine, runner, log, limits } = this.#deps;
+    const { machine, runner, log, limits } = this.#deps;
     // A restore tracks its progress by the group's revision, so nothing else may change keys meanwhile.
     const changesKeys =
       request.kind === "coordinatorWrite" ? request.commit !== undefined : request.kind === "lockKeys";
     if (changesKeys && this.#restore.current !== undefined) return RESTORING;
-    // A group keeps the revision 0 while it uses the storage format of earlier versions, which cannot hold
-    // locks. Log an empty record, which switches the group to the current format.
+    // The dump of a group at revision 0 cannot hold locks, so log an empty record first.
     if (machine.data.revision === 0) this.#add(encoder, this.#revision, undefined);
     if (request.kind === "coordinatorWrite") return this.#executeForCoordinator(request, encoder);
     this.#participant ??= new Participant({
-      features,
       machine,
       overlay: this.#overlay,
       waiters: runner.waiters,

@@ -158,7 +158,7 @@ test.each([1, 4096])(
   "with caches of %d pages, expiring fields match a model while apply and removal lag, and leave nothing behind",
   (pages) => {
     const random = seededRandom(testSeed(`field expiry ${pages}`));
-    const leader = laggingLeader(4, workMeter(), pages * 2048);
+    const leader = laggingLeader(workMeter(), pages * 2048);
     const { run, apply, expire, clock } = leader;
     const model: Model = new Map();
     // The executor would turn a failed expectation into an error response.
@@ -198,7 +198,7 @@ test.each([1, 4096])(
 );
 
 test("many fields with one deadline are removed in several entries, and the hash gets its plain format back", () => {
-  const leader = laggingLeader(4);
+  const leader = laggingLeader();
   fill(leader, KEY, [0, ...Array(2000).fill(1001)]);
   leader.clock.nowMs = 1001;
   expect(expireAll(leader)).toBeGreaterThan(4);
@@ -207,7 +207,7 @@ test("many fields with one deadline are removed in several entries, and the hash
 });
 
 test("the limit on removals holds for all hashes together, and none is forgotten", () => {
-  const leader = laggingLeader(4);
+  const leader = laggingLeader();
   const keys = Array.from({ length: 40 }, (_, index) => utf8(`k${index}`));
   for (const key of keys) fill(leader, key, [0, ...Array(50).fill(1001)]);
   leader.clock.nowMs = 1001;
@@ -216,14 +216,14 @@ test("the limit on removals holds for all hashes together, and none is forgotten
 });
 
 test("a hash whose fields have all expired is deleted in one entry", () => {
-  const leader = laggingLeader(4);
+  const leader = laggingLeader();
   fill(leader, KEY, Array(2000).fill(1001));
   leader.clock.nowMs = 1001;
   expect([expireAll(leader), leader.events, storedKeys(leader)]).toEqual([1, ["hset", "hexpired", "del"], 0]);
 });
 
 test("an expiry is reported also if a write replaces the field or the key first", () => {
-  const leader = laggingLeader(4);
+  const leader = laggingLeader();
   fill(leader, KEY, [1001, 1002]);
   leader.clock.nowMs = 1001;
   fill(leader, KEY, [1002]);
@@ -237,7 +237,7 @@ test("an expiry is reported also if a write replaces the field or the key first"
 });
 
 test("a read waits for the log if a field has expired only by the leader's clock", () => {
-  const leader = laggingLeader(4);
+  const leader = laggingLeader();
   fill(leader, KEY, [0, 1010]);
   const isOverdue = (logMs: number, clockMs: number) => {
     const transaction = reader(leader, logMs, clockMs);
@@ -249,14 +249,14 @@ test("a read waits for the log if a field has expired only by the leader's clock
 });
 
 test("the group knows its latest deadline also when the change of a field is logged as an edit", () => {
-  const leader = laggingLeader(4);
+  const leader = laggingLeader();
   fill(leader, KEY, Array(400).fill(1010));
   fill(leader, KEY, [5000]);
   expect(leader.machine.data.latestDeadlineMs).toBe(5000);
 });
 
 test("WATCH sees the expiry of a field before its removal", () => {
-  const leader = laggingLeader(4);
+  const leader = laggingLeader();
   fill(leader, KEY, [0, 1010]);
   const token = reader(leader, 1000).watch(KEY);
   const found = [1009, 1010].flatMap((nowMs) => {

@@ -9,7 +9,7 @@ function proposalAt(index: number, atTerm: number, startedMs = 0) {
   const answers: [number, ClientResponse][] = [];
   const sink = { reply: (id: number, response: ClientResponse) => void answers.push([id, response]) };
   const writes = [0, 1].map((n) => ({ sink, requestId: index * 10 + n, startedMs, response: undefined }));
-  const proposal = new Proposal(new RequestStats(), logIndex(index), term(atTerm), startedMs, writes);
+  const proposal = new Proposal(new RequestStats(), logIndex(index), term(atTerm), startedMs, writes, []);
   return { proposal, answers };
 }
 

@@ -35,11 +35,8 @@ export class Proposal implements ResponseReceiver {
   readonly term: Term;
   /** When the first request arrived. */
   readonly startedMs: number;
-  /**
-   * The entry's log commands, kept so that the leader need not decode its own entry. It is `undefined` if a
-   * command refers to borrowed bytes, and so cannot be kept.
-   */
-  readonly commands: readonly LogCommand[] | undefined;
+  /** The entry's log commands, kept so that the leader need not decode its own entry. */
+  readonly commands: readonly LogCommand[];
   readonly #stats: RequestStats;
   readonly #writes: readonly WaitingWrite[];
   /** All writes, except those that `failImpatient` has answered. */
@@ -52,7 +49,7 @@ export class Proposal implements ResponseReceiver {
     term: Term,
     startedMs: number,
     writes: readonly WaitingWrite[],
-    commands?: readonly LogCommand[],
+    commands: readonly LogCommand[],
   ) {
     this.commands = commands;
     this.#stats = stats;
@@ -73,7 +70,7 @@ export class Proposal implements ResponseReceiver {
 
   /**
    * Gives `response` to the first request of the entry that has no response yet. The state machine calls this
-   * for responses that the leader cannot compute in advance, such as the id of a new session.
+   * with the id of a new session, which the leader cannot compute in advance.
    */
   resolve(response: ClientResponse): void {
     while (this.#writes[this.#resolved]!.response !== undefined) this.#resolved++;

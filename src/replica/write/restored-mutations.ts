@@ -69,7 +69,7 @@ export class RestoredMutations {
     if (kind === "put" || kind === "delete") {
       if (kind === "put") this.#validateValue(mutation);
       const isBlind = this.#areKeysNew || !this.#overlay.mayHaveDependents(shard, keyspace);
-      // Unlike the original, this group also indexes the deadlines from before feature level 3.
+      // Unlike the original, this group also indexes the deadlines of values without a stored revision.
       const replaced = isBlind ? undefined : this.#overlay.get(shard, keyspace, key);
       const indexedDeadline = replaced === undefined ? 0 : firstDeadlineOf(replaced);
       return indexedDeadline === mutation.indexedDeadline ? mutation : { ...mutation, indexedDeadline };

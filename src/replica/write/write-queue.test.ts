@@ -11,7 +11,7 @@ import { WORK } from "../../time/kinds.ts";
 import { LATE_MS } from "../../time/time-budget.ts";
 import { ON_DISK } from "../disk/parked.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";
-import type { EntryBuilder } from "./executor.ts";
+import type { Executor } from "./executor.ts";
 import type { GroupWrite } from "./group-write.ts";
 import { WriteQueue } from "./write-queue.ts";
 
@@ -19,7 +19,7 @@ const SHARD = shardId(0);
 const IGNORED = { reply() {} };
 
 function leaderQueue(
-  execute: EntryBuilder["execute"],
+  execute: Executor["execute"],
   disk?: Pick<DiskReads, "takeWait">,
   time = timeBudget(),
 ): WriteQueue {

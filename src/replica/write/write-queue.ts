@@ -35,7 +35,7 @@ import { dropStalePops, WaitingWrites } from "../locks/waiting-writes.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { EntryEncoder } from "../state/entry-codec.ts";
 import { EntryClock } from "./entry-clock.ts";
-import { type EntryBuilder, mustRunAgain } from "./executor.ts";
+import { mustRunAgain } from "./executor.ts";
 import {
   earliestTimeOf,
   type GroupWrite,
@@ -48,17 +48,7 @@ import { StalePops } from "./stale-pops.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
-  | "clock"
-  | "buffers"
-  | "stats"
-  | "limits"
-  | "executor"
-  | "legacy"
-  | "time"
-  | "work"
-  | "disk"
-  | "pacer"
-  | "sizeLimits"
+  "clock" | "buffers" | "stats" | "limits" | "executor" | "time" | "work" | "disk" | "pacer" | "sizeLimits"
 >;
 type State = Pick<AppliedState, "index" | "logTimeMs" | "mayExpire">;
 
@@ -298,13 +288,13 @@ export class WriteQueue {
     this.#isBlocked = false;
     while (this.#mayRun(this.#first())) {
       const { timeMs, wallMs } = this;
-      const executor = this.#nextExecutor();
+      const executor = this.#deps.executor ?? broken("the system group takes no writes");
       this.#isBlocked = this.#state.index < this.#barrier || !executor.beginEntry(timeMs, wallMs);
       if (this.#isBlocked) return;
-      const writes = withoutWaiting(this.#take(this.#executeQueued(executor)));
+      const writes = withoutWaiting(this.#take(this.#executeQueued()));
       if (writes.length === 0) executor.endEntry(undefined);
       else {
-        this.#proposeEntry(executor, timeMs, writes[0]!.startedMs, writes);
+        this.#proposeEntry(timeMs, writes[0]!.startedMs, writes);
         // A blocking command releases the next one in line, which must not wait for a sync of its own.
         this.#unpark(this.#parked.takeReady());
       }
@@ -360,7 +350,7 @@ export class WriteQueue {
     if (executor.hasDueReceipts(timeMs)) {
       executor.beginEntry(timeMs, wallMs);
       if (executor.returnReceipts(this.#encoder)) {
-        this.#expiryIndex = this.#proposeEntry(executor, timeMs, startedMs, []);
+        this.#expiryIndex = this.#proposeEntry(timeMs, startedMs, []);
         return true;
       }
       executor.endEntry(undefined);
@@ -374,7 +364,7 @@ export class WriteQueue {
     }
     executor.beginEntry(timeMs, wallMs);
     executor.expire(due, this.#encoder);
-    this.#expiryIndex = this.#proposeEntry(executor, timeMs, startedMs, []);
+    this.#expiryIndex = this.#proposeEntry(timeMs, startedMs, []);
     return executor.nextDeadline <= timeMs;
   }
 
@@ -400,7 +390,7 @@ export class WriteQueue {
     const startedMs = this.#queue[0]?.startedMs ?? this.#deps.clock.nowMs();
     this.#eviction!.proposed(
       choice,
-      bytes === undefined ? undefined : this.#proposeEntry(executor, timeMs, startedMs, []),
+      bytes === undefined ? undefined : this.#proposeEntry(timeMs, startedMs, []),
       bytes ?? 0,
     );
   }
@@ -469,7 +459,6 @@ export class WriteQueue {
     if (this.#term === undefined) return;
     this.#followTerm();
     this.#deps.executor?.applied(this.#state.index);
-    this.#deps.legacy?.applied(this.#state.index);
     this.#eviction?.applied(this.#state.index);
   }
 
@@ -557,22 +546,11 @@ export class WriteQueue {
     this.#resumeLocked(0);
     this.#deps.executor?.reset(this.timeMs);
     this.#eviction?.reset();
-    this.#deps.legacy?.applied(Number.POSITIVE_INFINITY);
-  }
-
-  /**
-   * Returns the builder of the next entry: normally `executor`, or `legacy` for the log format of earlier
-   * versions. The switch to `legacy` must wait until all entries that `executor` has built are applied.
-   */
-  #nextExecutor(): EntryBuilder {
-    const { executor, legacy } = this.#deps;
-    if (executor === undefined) broken("the system group takes no writes");
-    return !executor.hasPending && legacy?.takes(this.#queue) ? legacy : executor;
   }
 
   /** Executes queued writes for one entry. Returns how many writes it has processed. */
-  #executeQueued(executor: EntryBuilder): number {
-    const { clock, limits } = this.#deps;
+  #executeQueued(): number {
+    const { clock, executor, limits } = this.#deps;
     // A long write uses up the budget, so no call follows it in the same entry.
     const nowMs = clock.nowMs();
     let count = 0;
@@ -580,10 +558,10 @@ export class WriteQueue {
       this.#executed = ++count;
       if (write.request.kind === "call")
         write.request = this.#stalePops.review(write.request, write.startedMs, nowMs);
-      this.#executeOne(executor, write, count);
+      this.#executeOne(write, count);
       if (
         this.#encoder.byteLength >= limits.entryBytesMax ||
-        executor.isFull ||
+        executor!.isFull ||
         !this.#mayRun(this.#queue[count])
       )
         break;
@@ -593,7 +571,7 @@ export class WriteQueue {
   }
 
   /** `next` is the index of the write that follows `write` in the queue. */
-  #executeOne(executor: EntryBuilder, write: QueuedWrite, next: number): void {
+  #executeOne(write: QueuedWrite, next: number): void {
     const { home, request, stamp, missedRuns } = write;
     const { work, time } = this.#deps;
     time.charge(WRITE_US);
@@ -607,7 +585,7 @@ export class WriteQueue {
       time.pauses.expect(write.bytes);
       const { disk } = this.#deps;
       const mayMiss = disk !== undefined && missedRuns < MISSED_RUNS_MAX;
-      write.response = executor.execute(home, request, stamp, this.#encoder, mayMiss);
+      write.response = this.#deps.executor!.execute(home, request, stamp, this.#encoder, mayMiss);
       wait = disk?.takeWait();
     }
     if (write.response === ON_DISK)
@@ -690,15 +668,10 @@ export class WriteQueue {
     return !mayBeLarge || this.#deps.executor!.admitsLargeStep();
   }
 
-  #proposeEntry(
-    executor: EntryBuilder,
-    timeMs: number,
-    startedMs: number,
-    writes: readonly WaitingWrite[],
-  ): LogIndex {
+  #proposeEntry(timeMs: number, startedMs: number, writes: readonly WaitingWrite[]): LogIndex {
     const { commands } = this.#encoder;
     const index = this.#proposeEncoded(timeMs);
-    executor.endEntry(index);
+    this.#deps.executor!.endEntry(index);
     this.#proposals.push(new Proposal(this.#deps.stats, index, this.#core.term, startedMs, writes, commands));
     return index;
   }

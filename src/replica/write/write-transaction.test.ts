@@ -75,7 +75,7 @@ test.each([1, 8, 4096])(
   "with caches of %d pages, collections match a model while apply lags, and leave no page or index row behind",
   (pages) => {
     const random = seededRandom(testSeed("write-transaction.test.ts"));
-    const leader = laggingLeader(3, workMeter(), 2 * pages * 3500);
+    const leader = laggingLeader(workMeter(), 2 * pages * 3500);
     const { run, apply, expire, clock, log } = leader;
     let model: Model = new Map();
     for (let step = 0; step < 2000; step++) {
@@ -114,7 +114,7 @@ function editList(transaction: Transaction, length: number): void {
 }
 
 test("an entry writes a page at most once, even if it edits more pages than may be resident", () => {
-  const { run, apply, machine } = laggingLeader(3, workMeter(), 8 * 3500);
+  const { run, apply, machine } = laggingLeader(workMeter(), 8 * 3500);
   run((transaction) => {
     const list = createList(transaction, KEY);
     for (let i = 0; i < 1000; i++) pushElement(list, "right", new Uint8Array(400));
@@ -127,7 +127,7 @@ test("an entry writes a page at most once, even if it edits more pages than may 
 });
 
 test("the deletion of a long collection leaves no page, whether it is resident or in the engine", () => {
-  const leader = laggingLeader(3, workMeter(), 200 * 3500);
+  const leader = laggingLeader(workMeter(), 200 * 3500);
   leader.run((transaction) => {
     const list = createList(transaction, KEY);
     for (let i = 0; i < 1000; i++) pushElement(list, "right", new Uint8Array(400));
@@ -157,7 +157,7 @@ test("a snapshot has the pages that were resident, and keeps them", () => {
 });
 
 test("an edited page is read correctly after its eviction, and after it was replaced", () => {
-  const { run, apply, machine, buffer } = laggingLeader(3, workMeter(), 2 * 3500);
+  const { run, apply, machine, buffer } = laggingLeader(workMeter(), 2 * 3500);
   const shard = shardId(1);
   const pages = [0, 1, 2];
   const texts = () => pages.map((page) => fromUtf8(machine.data.getPage(shard, undefined, 1, page)));
@@ -259,7 +259,7 @@ test("a transaction that overwrites a key until it is compacted replaces the rig
   expect(storedKeys(leader)).toBe(0);
 });
 
-test("a value from before feature level 3 enters the expiry index with its first edit", () => {
+test("a value without a revision enters the expiry index with its first edit", () => {
   const leader = laggingLeader();
   const { run, apply, expire, clock, events, machine, buffer } = leader;
   buffer.put(machine.data.engineKey(shardId(1), undefined, KEY), KEY, clock.nowMs + 5);
@@ -273,10 +273,7 @@ test("a value from before feature level 3 enters the expiry index with its first
 
 test("the node sends heartbeats during a long change of a collection", () => {
   let heartbeats = 0;
-  const { run } = laggingLeader(
-    3,
-    workMeter({ nowMs: () => heartbeats }, () => heartbeats++),
-  );
+  const { run } = laggingLeader(workMeter({ nowMs: () => heartbeats }, () => heartbeats++));
   run((transaction) => {
     const list = createList(transaction, KEY);
     for (let i = 0; i < 10_000; i++) pushElement(list, "right", KEY);

@@ -330,13 +330,10 @@ export class WriteTransaction implements HotKeyStore {
   }
 
   peek({ shard, key, name }: HotKey): KeyEntry | undefined | typeof OTHER {
-    // A group without revisions may still take writes in the format of earlier versions, which bypass this
-    // object.
-    if (this.#data.revision === 0) return OTHER;
     this.#overlay.knowName(key, name);
     const entry = this.#overlay.get(shard, this.keyspace, key);
     this.work.chargeBytes(bytesOf(entry));
-    // A value from before feature level 3 is missing from the expiry index.
+    // A value without a stored revision is missing from the expiry index.
     return entry !== undefined && entry.revision <= FIRST_REVISION ? OTHER : entry;
   }
 
@@ -400,7 +397,7 @@ export class WriteTransaction implements HotKeyStore {
     // Write an empty value first if the key is missing. An expired key counts as missing but may still be
     // stored, and replicas would otherwise apply the splice to the expired value.
     if (entry === undefined) this.put(key, NO_BYTES, 0, NO_EVENT);
-    // A value written before feature level 3 is missing from the expiry index. After the splice, the value
+    // A value without a stored revision is missing from the expiry index. After the splice, the value
     // counts as newly written, and so as indexed. Add it to the index first.
     else if (entry.expiresAt !== indexedDeadlineOf(entry))
       this.#setDeadline(shard, key, entry, entry.expiresAt, NO_EVENT);
@@ -735,7 +732,7 @@ export class WriteTransaction implements HotKeyStore {
 
 /**
  * Returns the deadline under which the expiry index lists the key, or 0 if the key is not listed. A value
- * from before feature level 3 is never listed.
+ * without a stored revision is never listed.
  */
 function indexedDeadlineOf(entry: KeyEntry): number {
   return entry.revision > FIRST_REVISION ? firstDeadlineOf(entry) : 0;

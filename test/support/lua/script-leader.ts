@@ -37,7 +37,7 @@ const FIRST = bytesOfName("first");
 export function scriptLeader(compilation: ScriptCompilation, options: LeaderOptions = {}) {
   const { pageCacheBytes, isMonitored = false, wantsMisses = false, rules } = options;
   const work = workMeter(options.clock);
-  const leader = laggingLeader(THIS_PROGRAM.featureLevel, work, pageCacheBytes);
+  const leader = laggingLeader(work, pageCacheBytes);
   const reports: string[] = [];
   const report = (...words: unknown[]): void => void reports.push(words.join(" "));
   const user = rules?.split(" ").reduce((before, rule) => withRule(before, rule) as User, newUser("u"));

@@ -5,7 +5,6 @@ import { transactionRequest } from "../../../protocol/client/transaction-message
 import { ERRORS, type ErrorName } from "../../../protocol/errors.ts";
 import { groupId, indexPlus, keyspaceId, logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
 import { SNAPSHOT_LEASE_MS_MAX } from "../../../protocol/limits.ts";
-import type { LoggedWrite } from "../../../protocol/log/log-command.ts";
 import type { ClientRequest, ClientResponse } from "../../../protocol/messages.ts";
 import { encodeConfiguration } from "../../../protocol/peer/configuration-codec.ts";
 import { DISK_STATES, MEMBER_STATES } from "../../../protocol/peer/gossip-messages.ts";
@@ -14,6 +13,7 @@ import { shardRange } from "../../../protocol/shard-range.ts";
 import { EMPTY_STATUS } from "../empty-status.ts";
 import { IDLE_DISK } from "../idle-disk.ts";
 import { IDLE_NODE } from "../idle-node.ts";
+import type { LoggedWrite } from "../replica/old-commands.ts";
 
 const bytes = fc.uint8Array({ maxLength: 300 });
 const key = fc.uint8Array({ maxLength: 40 });
@@ -60,7 +60,7 @@ const commands = {
   protocolVersion: fc.constantFrom(2 as const, 3 as const),
 };
 
-/** A write that the log holds as it is. */
+/** A write that an old log holds as it is. */
 export const anyWrite: fc.Arbitrary<LoggedWrite> = fc.oneof(
   fc.record({
     kind: fc.constant("put" as const),

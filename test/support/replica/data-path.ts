@@ -1,13 +1,12 @@
-import { featuresAt } from "../../../protocol/features.ts";
 import type { CommandRunner } from "../../../src/data/command-runner.ts";
 import { NO_EVENT } from "../../../src/data/transaction.ts";
 import { DEFAULT_BACKLOG } from "../../../src/memory/memory-shares.ts";
 import { DEFAULT_FEED_SIZES } from "../../../src/replica/feed/feed-sizes.ts";
-import { LegacyExecutor } from "../../../src/replica/legacy/legacy-executor.ts";
 import { GroupReader } from "../../../src/replica/read/group-reader.ts";
 import type { KeyValueMachine } from "../../../src/replica/state/key-value-machine.ts";
 import { Executor } from "../../../src/replica/write/executor.ts";
 import { ReturnStats } from "../../../src/replica/write/receipt-returns.ts";
+import { FEATURES } from "../features.ts";
 import { MemoryLog } from "../server/memory-log.ts";
 import { workMeter } from "../work-meters.ts";
 import { NO_SNAPSHOTS } from "./no-snapshots.ts";
@@ -36,17 +35,17 @@ const APPENDING: CommandRunner = {
 /** The real reader and executor of a state machine. */
 export function dataPathOf(
   machine: KeyValueMachine,
-  { shards = 1, level = (): number => 3, runner = APPENDING, work = workMeter() } = {},
+  { shards = 1, runner = APPENDING, work = workMeter() } = {},
 ) {
   const commands = {
     runner,
     work,
-    layout: { shards, slotOfKeyspace: () => undefined, hasCoordinator: () => level() >= 4 },
+    layout: { shards, slotOfKeyspace: () => undefined },
   };
   const writes = {
     ...commands,
     machine,
-    features: featuresAt(level),
+    features: FEATURES,
     log: new MemoryLog(),
     restore: () => undefined,
     pendingBytesMax: DEFAULT_BACKLOG.pendingBytesMax,
@@ -65,6 +64,5 @@ export function dataPathOf(
       feedSizes: DEFAULT_FEED_SIZES,
     }),
     executor: new Executor(writes),
-    legacy: new LegacyExecutor(writes, writes.features),
   };
 }

@@ -7,13 +7,12 @@ import { ApplyBuffer } from "../../../src/replica/state/apply-buffer.ts";
 import { EngineKeys } from "../../../src/replica/state/engine-keys.ts";
 import { EntryEncoder, EntryReader } from "../../../src/replica/state/entry-codec.ts";
 import { KeyValueMachine } from "../../../src/replica/state/key-value-machine.ts";
-import type { EntryBuilder } from "../../../src/replica/write/executor.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { workMeter } from "../work-meters.ts";
 import { dataPathOf, NO_WAITERS } from "./data-path.ts";
 
 /** A leader whose entries wait in `log` until the test applies them. */
-export function laggingLeader(level = 3, work = workMeter(), pageCacheBytes?: number) {
+export function laggingLeader(work = workMeter(), pageCacheBytes?: number) {
   const engine = new MemoryEngine();
   const buffer = new ApplyBuffer(engine, pageCacheBytes);
   const events: string[] = [];
@@ -32,7 +31,7 @@ export function laggingLeader(level = 3, work = workMeter(), pageCacheBytes?: nu
       return reply;
     },
   };
-  const { executor, legacy } = dataPathOf(machine, { runner, work, level: () => level });
+  const { executor } = dataPathOf(machine, { runner, work });
   const batch = new EntryEncoder(new EntryBuffers(1024));
   const log: Uint8Array[] = [];
   const clock = { nowMs: 1000 };
@@ -43,28 +42,26 @@ export function laggingLeader(level = 3, work = workMeter(), pageCacheBytes?: nu
       reader.open(data);
       machine.apply(reader, { resolve: () => {} });
       executor.applied(++applied);
-      legacy.applied(applied);
     }
   };
-  const endEntry = (builder: EntryBuilder) => {
+  const endEntry = () => {
     log.push(batch.take(clock.nowMs, logIndex(0)));
-    builder.endEntry(logIndex(applied + log.length));
+    executor.endEntry(logIndex(applied + log.length));
   };
   /** Executes a transaction in an entry of its own. */
   const run = (work: typeof current, fields: Partial<Call> = {}) => {
     const request = { kind: "call", stamp: NO_SESSION, ...fields } as Call;
-    const builder = legacy.takes([{ request }]) ? legacy : executor;
-    while (!builder.beginEntry(clock.nowMs, clock.nowMs)) apply(1);
+    while (!executor.beginEntry(clock.nowMs, clock.nowMs)) apply(1);
     current = work;
-    const response = builder.execute(shardId(1), request, request.stamp, batch);
-    endEntry(builder);
+    const response = executor.execute(shardId(1), request, request.stamp, batch);
+    endEntry();
     return response;
   };
   /** Logs the deletion of some expired keys. */
   const expire = () => {
     executor.beginEntry(clock.nowMs, clock.nowMs);
     executor.expire(executor.takeDueKeys(clock.nowMs), batch);
-    endEntry(executor);
+    endEntry();
   };
   return { expire, machine, engine, buffer, events, executor, log, clock, apply, run };
 }

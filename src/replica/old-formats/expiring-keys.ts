@@ -54,14 +54,14 @@ export class ExpiringKeys {
     this.#look();
   }
 
-  /** `isLegacy`: the mutation gives its key no revision. */
-  committed(mutation: Mutation, isLegacy: boolean): void {
+  /** `isOld`: the mutation gives its key no revision. */
+  committed(mutation: Mutation, isOld: boolean): void {
     const { keys } = this.#deps;
     const { shard, keyspace } = mutation;
     const expiring = this.#shards.get(shard);
     if (mutation.kind === "clear") expiring?.cleared(keys.keyspaceSpan(shard, keyspace)[0]);
     else if (isKeyMutation(mutation) && mutation.kind !== "notify") {
-      const deadline = isLegacy && "deadline" in mutation ? mutation.deadline : 0;
+      const deadline = isOld && "deadline" in mutation ? mutation.deadline : 0;
       expiring?.changed(keys.of(shard, keyspace, mutation.key), deadline);
     }
   }

@@ -1,12 +1,11 @@
 /**
- * Compares expiring keys with a model, which is a map. Several shards with very different log times share an
- * engine, and one of them is added later. Flushes and compactions drop expired keys, and after a crash the
- * entries that were not in tables are applied again. Every reply must be the model's, also the second time.
- * `RUNS` and `SEED` work as in the other random tests.
+ * Compares the expiring keys of old commands with a model, which is a map. Several shards with very different
+ * log times share an engine, and one of them is added later. Flushes and compactions drop expired keys, and
+ * after a crash the entries that were not in tables are applied again. Every reply must be the model's, also
+ * the second time. `RUNS` and `SEED` work as in the other random tests.
  */
 import { expect, test } from "bun:test";
 import { groupOfShard, logIndex, type ShardId, shardId } from "../../../protocol/ids.ts";
-import type { LoggedWrite } from "../../../protocol/log/log-command.ts";
 import {
   ANY_DEADLINE,
   type ClientResponse,
@@ -17,6 +16,7 @@ import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { dataPathOf } from "../../../test/support/replica/data-path.ts";
+import { type LoggedWrite, replay } from "../../../test/support/replica/old-commands.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { consoleLog } from "../../env/console-log.ts";
 import { systemClock } from "../../env/system-clock.ts";
@@ -24,14 +24,12 @@ import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../lib/prng.ts";
 import type { DurableEngine } from "../../storage/engine.ts";
 import { openLsm } from "../../storage/lsm.ts";
-import { EntryBuffers } from "../log/entry-buffers.ts";
 import type { GroupReader } from "../read/group-reader.ts";
 import type { Replica as HostedReplica } from "../replica.ts";
 import { SealTracker } from "../seal-tracker.ts";
-import { ApplyBuffer } from "./apply-buffer.ts";
-import { ENGINE_LIMITS, EngineKeys } from "./engine-keys.ts";
-import { EntryEncoder, EntryReader } from "./entry-codec.ts";
-import { KeyValueMachine } from "./key-value-machine.ts";
+import { ApplyBuffer } from "../state/apply-buffer.ts";
+import { ENGINE_LIMITS, EngineKeys } from "../state/engine-keys.ts";
+import { KeyValueMachine } from "../state/key-value-machine.ts";
 
 const SEED = testSeed("expiry.test.ts");
 const RUNS = Number(process.env.RUNS ?? 6);
@@ -56,7 +54,7 @@ class Oracle {
   }
 
   apply(request: LoggedWrite): unknown {
-    if (!("key" in request) || request.kind === "transaction") throw new Error("not asked here");
+    if (!("key" in request)) throw new Error("not asked here");
     const key = fromUtf8(request.key);
     const found = this.#find(key);
     switch (request.kind) {
@@ -187,14 +185,8 @@ class Replica {
   }
 
   #apply({ timeMs, requests }: Omit<LogEntry, "answers">): unknown[] {
-    const batch = new EntryEncoder(new EntryBuffers(4096));
-    for (const request of requests) batch.add(request);
-    const reader = new EntryReader();
-    reader.open(batch.take(timeMs, logIndex(0)));
     this.logTimeMs = Math.max(this.logTimeMs, timeMs);
-    reader.timeMs = this.logTimeMs;
-    const answers: unknown[] = [];
-    this.#machine.apply(reader, { resolve: (response) => void answers.push(outcome(response)) });
+    const answers = replay(this.#machine, this.logTimeMs, requests).map(outcome);
     this.#buffer.commit();
     this.applied++;
     return answers;
