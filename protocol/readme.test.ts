@@ -83,7 +83,7 @@ const ID = 7;
 
 function pipelineOf(...command: readonly string[]): Uint8Array {
   const pipeline = { database: "0", scripts: [], ticket: undefined, cursor: undefined };
-  return encodePipeline(new ByteWriter(), { ...pipeline, steps: [command.map(utf8)] }).commands;
+  return encodePipeline(new ByteWriter(), { ...pipeline, steps: [command.map(utf8)] });
 }
 
 const requests: Record<string, ClientRequest> = {

@@ -6,9 +6,7 @@
 
 import {
   CALL_BYTES_MAX,
-  LARGE_FRAME_BYTES_MAX,
   LARGE_VALUE_BYTES_MAX,
-  PEER_FRAME_BYTES_MAX,
   RESP_ARGUMENTS_MAX,
   RESP_INLINE_BYTES_MAX,
   STEP_BYTES_MAX,
@@ -33,8 +31,6 @@ export interface StepLimits extends RespLimits {
   readonly luaBytesMax: number;
   /** The number of mutations of a step that runs long. */
   readonly mutationsMax: number;
-  /** The longest frame that all nodes accept from each other. */
-  readonly peerFrameBytesMax: number;
   /** The end of an error message about one of these limits. It is empty if no setting helps. */
   readonly remedy: string;
 }
@@ -57,7 +53,6 @@ export function stepLimitsOf(stepMib: number, smallest = "the smallest nodes"): 
     stepBytesMax: stepMib * MIB,
     luaBytesMax: Math.min(2 * bytes, LUA_BYTES_MAX),
     mutationsMax: bytes / BYTES_PER_MUTATION,
-    peerFrameBytesMax: LARGE_FRAME_BYTES_MAX,
     remedy,
   };
 }
@@ -70,7 +65,6 @@ export function remedyFor(bytes: number, { remedy = "" }: RespLimits): string {
 /** The limits that every cluster allows. They hold until the smallest member is known. */
 export const FIXED_LIMITS: StepLimits = {
   ...stepLimitsOf(STEP_MIB_MIN),
-  peerFrameBytesMax: PEER_FRAME_BYTES_MAX,
   remedy: "",
 };
 

@@ -98,7 +98,6 @@ export class Nodes implements Servers {
     });
     if (users) await this.#createUsers();
     await this.leader();
-    await this.#untilNewestLevel();
   }
 
   /** Starts one more node, which joins the cluster. */
@@ -163,15 +162,6 @@ export class Nodes implements Servers {
     if (machineMib && !node.lines.join().includes(`memoryMiB=${machineMib} `))
       throw new Error(`${id} did not size itself for ${machineMib} MiB:\n${node.lines.join("\n")}`);
     return node;
-  }
-
-  /** A new cluster raises its feature level after the first election. */
-  async #untilNewestLevel(): Promise<void> {
-    using client = await this.connect();
-    await eventually("all nodes use the newest feature level", async () => {
-      const { upgrade, featureLevel, nodes } = await client.status();
-      return upgrade === null && nodes.every(({ status }) => status?.featureLevel === featureLevel);
-    });
   }
 
   async #createUsers(): Promise<void> {

@@ -6,7 +6,7 @@ import { decodeCommands } from "./request-fields.ts";
 
 function roundTrip(fields: Partial<Pipeline>): Pipeline {
   const pipeline = { database: undefined, scripts: [], steps: [], ...fields };
-  return decodePipeline(encodePipeline(new ByteWriter(), pipeline).commands);
+  return decodePipeline(encodePipeline(new ByteWriter(), pipeline));
 }
 
 test("a pipeline keeps its age without a seed", () => {

@@ -170,7 +170,7 @@ function headerBytes(length: number): number {
 export function encodePipeline(
   scratch: ByteWriter,
   { database, scripts, steps, ticket, cursor, wantsScriptKeys = false, seed, ageMs, replyBytes }: Pipeline,
-): { readonly commands: Uint8Array } {
+): Uint8Array {
   scratch.text(database ?? "");
   if (ticket === undefined) scratch.nil();
   else {
@@ -202,7 +202,7 @@ export function encodePipeline(
       for (const args of step.commands) writeList(scratch, args);
     } else writeList(scratch, step);
   }
-  return { commands: scratch.take() };
+  return scratch.take();
 }
 
 /** Long arguments are views of `commands`. Throws `ProtocolError` (BAD_REQUEST). */

@@ -168,8 +168,6 @@ export interface Call extends InKeyspace {
   readonly key: Uint8Array;
   /** Encoded by `call-codec.ts`. */
   readonly commands: Uint8Array;
-  readonly isTransaction?: false;
-  readonly isPipeline?: true;
   /** The version of Redis' protocol in which to answer. */
   readonly protocolVersion: 2 | 3;
 }
@@ -260,7 +258,6 @@ export interface Query extends InKeyspace {
   readonly kind: "query";
   readonly key: Uint8Array;
   readonly commands: Uint8Array;
-  readonly isTransaction?: false;
   readonly protocolVersion: 2 | 3;
   readonly consistency: Consistency;
 }

@@ -40,7 +40,7 @@ export function withoutPop<Call extends LocalCall>(call: Call): Call {
 export function encodedCommandsOf({ pipeline, commands }: LocalCall): Uint8Array {
   if (pipeline === undefined) return commands;
   scratch.reserve(pipeline.bytes);
-  return encodePipeline(scratch, pipeline).commands;
+  return encodePipeline(scratch, pipeline);
 }
 
 /**

@@ -93,10 +93,10 @@ const joinedCluster = {
   virtualNodes: whole(1, 65_535),
   nodes: list(record({ id: node, address: text })),
   /** The requirements that the new member inherits. */
-  requires: optional(list(text)),
+  requires: list(text),
   /**
    * For the operator: whether the cluster will split, and whether the new member gets replicas.
    */
-  explanation: optional(text),
+  explanation: text,
 };
 export const joinedSchema = record<JoinedCluster>(joinedCluster);

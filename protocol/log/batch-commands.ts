@@ -55,6 +55,7 @@ const KEYSPACE_LOCKS = tupleOf({
 });
 
 export type BatchCommand = ValueOf<typeof BATCH_COMMAND>;
+/** `isStrict` is unused, and is written as `true`. */
 const BATCH_COMMAND = unionOf("the command of a batch", {
   // In the log of each participant.
   lock: { id: BATCH_ID, locks: listOf(KEYSPACE_LOCKS, ITEMS_MAX, "locked keyspaces") },
@@ -71,11 +72,7 @@ const BATCH_COMMAND = unionOf("the command of a batch", {
   recover: {},
   /** Begins a generation. */
   start: {},
-  /**
-   * Decides a batch. `shards`: those that it may have locked. `mutations`: see `encodeMutations`. `isStrict`:
-   * a step has written to several shards, and version 0.3.0 would have refused it instead of dividing it, as
-   * it does with MSET.
-   */
+  /** Decides a batch. `shards`: those that it may have locked. `mutations`: see `encodeMutations`. */
   commit: { id: BATCH_ID, shards: SHARD_LIST, mutations: BYTES, isStrict: BOOL },
   /** All participants have finished these batches. */
   forget: { ids: listOf(BATCH_ID, ITEMS_MAX, "batches") },

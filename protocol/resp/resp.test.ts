@@ -17,7 +17,7 @@ function all(reader: RespReader): RespCommand[] {
 }
 
 function read(text: string, limits?: RespLimits): string[][] {
-  const reader = new RespReader(limits && { limits });
+  const reader = new RespReader(limits && (() => limits));
   reader.push(Buffer.from(text, "latin1"));
   return all(reader).map((command) => command.map((part) => Buffer.from(part).toString("latin1")));
 }
@@ -146,7 +146,7 @@ describe("RespReader", () => {
     fc.assert(
       fc.property(commands, fc.integer({ min: 1, max: 300 }), (sent, chunkBytes) => {
         const stream = concatBytes(sent.map(multibulk));
-        const reader = new RespReader({ limits });
+        const reader = new RespReader(() => limits);
         const received: RespCommand[] = [];
         for (let at = 0; at < stream.length; at += chunkBytes) {
           reader.push(stream.slice(at, at + chunkBytes));

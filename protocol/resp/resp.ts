@@ -62,7 +62,7 @@ const ARRIVED_PART = 1 / 20;
 
 /** Splits a byte stream into commands. */
 export class RespReader {
-  readonly #source: { readonly limits: RespLimits };
+  readonly #currentLimits: () => RespLimits;
   /** The limits of the current command. */
   #limits: RespLimits = FIXED_LIMITS;
   #buffer: Uint8Array = NOTHING;
@@ -87,8 +87,8 @@ export class RespReader {
   /** Set while the rest of the current command is discarded. */
   #skipped: SkippedCommand | undefined;
 
-  constructor(source: { readonly limits: RespLimits } = { limits: FIXED_LIMITS }) {
-    this.#source = source;
+  constructor(currentLimits: () => RespLimits = () => FIXED_LIMITS) {
+    this.#currentLimits = currentLimits;
   }
 
   /** Received bytes that were not returned in commands yet. */
@@ -206,7 +206,7 @@ export class RespReader {
       if (this.#missing === 0) {
         this.#start = this.#at;
         if (this.#at === this.#end) return undefined;
-        this.#limits = this.#source.limits;
+        this.#limits = this.#currentLimits();
         if (this.#buffer[this.#at] !== STAR) {
           const line = this.#readInline();
           if (line === undefined) return undefined;

@@ -239,12 +239,8 @@ function handlers(deps: AdministrationDependencies, pending: PendingAnswers): Ha
     changeReplica: { decide: (request) => changeReplica(membership, placement, request) },
     join: {
       answerLocally: (request) => {
-        if (hasUsedToken(membership, request)) {
-          // A leader of an earlier release would not refuse it. But only the node that authenticated the
-          // token can tell it from one that it has not learned yet.
-          const isForLeader = request.forwarded || membership.joined(request) !== undefined;
-          return isForLeader ? undefined : errorResponse("DENIED", USED_TOKEN);
-        }
+        // This node may not have learned of the token yet, so only the leader can tell whether it is used.
+        if (hasUsedToken(membership, request)) return undefined;
         const admission = membership.admission(request);
         const isFinal = "error" in admission && FINAL_REFUSALS.has(admission.error);
         return isFinal ? errorResponse(admission.error, admission.message) : undefined;

@@ -179,15 +179,6 @@ test("without answers the time is settled after a second", () => {
   expect(world.clock.aheadMs).toBeUndefined();
 });
 
-test("nodes of earlier versions answer without a time, and the node uses its own clock", () => {
-  const world = new World("b", "c");
-  world.clock.start();
-  world.clock.answered(nodeId("b"), undefined, world.clock.nowMs());
-  expect(world.clock.isSettled).toBe(true);
-  expect(world.errorMs).toBe(0);
-  expect(world.clock.aheadMs).toBeUndefined();
-});
-
 test("a node without others reports jumps, and follows its clock", () => {
   const world = new World();
   expect(world.clock.isSettled).toBe(true);

@@ -145,17 +145,13 @@ export class ClusterClock implements Clock {
 
   /**
    * Records the response of `node` to a ping that was sent at the monotonic time `askedMs`. `wallMs` is that
-   * node's wall clock, or `undefined` if its version does not send one.
+   * node's wall clock.
    */
-  answered(node: NodeId, wallMs: number | undefined, askedMs: number): void {
+  answered(node: NodeId, wallMs: number, askedMs: number): void {
     this.check();
     const nowMs = this.nowMs();
     if (!this.#deps.others.has(node) || askedMs < this.#doubtedMs || nowMs - askedMs > ROUND_TRIP_MS_MAX)
       return;
-    if (wallMs === undefined) {
-      this.#isConfirmed = true;
-      return;
-    }
     this.#offsetsMs.set(node, wallMs - (askedMs + nowMs) / 2);
     this.#agree();
     this.#report();

@@ -18,7 +18,6 @@ import {
   faultOfRestore,
   type RestoreCommand,
 } from "./system/restore-commands.ts";
-import { atLevel } from "./system/stored-indexes.ts";
 import type { Proposal } from "./system/system-requests.ts";
 
 export interface RestoresDependencies {
@@ -125,7 +124,7 @@ export class Restores {
   #validated({ catalog }: ChangeRestore): Catalog | ErrorResponse {
     for (const index of catalog!.indexes ?? []) {
       try {
-        definitionOf(atLevel(index, this.#deps.metadata().featureLevel));
+        definitionOf(index);
       } catch (error) {
         if (!(error instanceof SearchError)) throw error;
         return errorResponse(

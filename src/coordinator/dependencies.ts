@@ -1,8 +1,8 @@
 import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
-import type { Features } from "../../protocol/features.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
+import type { StepLimits } from "../../protocol/step-limits.ts";
 import type { CommandRunner } from "../data/command-runner.ts";
 import type { Env } from "../env/env.ts";
 import type { BacklogLimits } from "../memory/memory-shares.ts";
@@ -22,7 +22,7 @@ export interface CoordinatorDependencies {
   /** Sends a request to the leader of its shard, and retries it for a while if the leader changes. */
   readonly send: (request: ParticipantRequest, sink: ReplySink) => void;
   readonly runner: CommandRunner;
-  readonly features: Features;
+  readonly stepLimits: () => StepLimits;
   readonly timings: {
     /** After this long without a response from a group, the requests that do not need it go ahead. */
     readonly silentMs: number;

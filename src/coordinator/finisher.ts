@@ -43,7 +43,7 @@ const scratch = new ByteWriter();
  * logged, because a new coordinator aborts every batch that has no commit record (presumed abort).
  */
 export function abortOf(id: BatchId, shards: readonly ShardId[]): Outcome {
-  return { id, shards, mutations: NO_BYTES, isStrict: false, timeMs: 0, waits: [] };
+  return { id, shards, mutations: NO_BYTES, timeMs: 0, waits: [] };
 }
 
 /**

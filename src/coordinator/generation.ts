@@ -222,7 +222,7 @@ export class Generation {
     const { list } = batch.runs;
     let count = 0;
     for (const { pending, steps } of list) {
-      count += steps.count;
+      count += steps;
       if (sampler.isDue()) sampler.record(pending.request.keyspace, batch.keysOf(pending));
     }
     stats.batches++;

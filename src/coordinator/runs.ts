@@ -55,7 +55,7 @@ export interface Run {
   readonly repeatsFrom: number;
   /** How much of the batch's capacity this run uses. The batch is full when the shares add up to 1. */
   readonly share: number;
-  readonly steps: { readonly count: number; readonly end: number };
+  readonly steps: number;
   /**
    * The latest time that the command TIME has returned in this batch so far. The next run starts from it, so
    * that TIME never goes back.
@@ -128,7 +128,7 @@ export class Runs {
     this.#overlay = new Overlay(keys, deps.host.time.charge);
     this.#transaction = new WriteTransaction(keys, this.#overlay, deps.host.work);
     // A larger value must undo its whole step, and not fail as one command of a transaction.
-    this.#limits = { ...LOWEST_LIMITS, bulkBytesMax: deps.features.limits.bulkBytesMax, remedy: ONE_GROUP };
+    this.#limits = { ...LOWEST_LIMITS, bulkBytesMax: deps.stepLimits().bulkBytesMax, remedy: ONE_GROUP };
     this.#layout = { shards: widthOf(keys.shards), slotOfKeyspace: () => undefined };
     this.#revision = BATCH_REVISIONS + machine.data.revision;
   }
@@ -254,7 +254,7 @@ export class Runs {
       start,
       repeatsFrom,
       share,
-      steps: { count: steps, end: this.mutations.length },
+      steps,
       latestWallMs: clock.latestMs,
     });
     return true;

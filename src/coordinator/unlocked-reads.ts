@@ -104,7 +104,7 @@ export class UnlockedReads {
     await new Fetcher(deps, view, checked, deps.timings.waitMs).fetch(checks);
     const run = checks.every((need) => checked.has(need)) ? batch.runs.confirm() : undefined;
     if (run === undefined) return false;
-    stats.steps += run.steps.count;
+    stats.steps += run.steps;
     for (const report of run.trial.reports) report();
     pending.sink.reply(pending.requestId, run.response);
     return true;

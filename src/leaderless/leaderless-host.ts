@@ -21,7 +21,6 @@
 
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isRead } from "../../protocol/client/request-kinds.ts";
-import type { Features } from "../../protocol/features.ts";
 import { type KeyspaceId, type LogIndex, logIndex, type NodeId, type ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, LeaderlessStatus, QuorumSettings } from "../../protocol/messages.ts";
 import type { ReplicaStream } from "../../protocol/peer/peer-network.ts";
@@ -54,7 +53,6 @@ import { StaleReplicas } from "./stale-replicas.ts";
 import { Timestamps } from "./timestamps.ts";
 
 export interface LeaderlessDependencies {
-  readonly features: Features;
   readonly self: NodeId;
   readonly actor: Actor;
   readonly clock: Clock;

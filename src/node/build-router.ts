@@ -42,10 +42,9 @@ export function buildRouter(
     isConnected: (node) => services.peers.isConnected(node),
     heardOf: (shard) => view.leaderHintOf(shard),
   });
-  const { features } = membership;
+  const { stepLimits } = membership;
   const raftMode: RaftMode = new RaftMode({
     self: id,
-    features,
     clock,
     host,
     leaders,
@@ -84,7 +83,6 @@ export function buildRouter(
   const shards = (): number => membership.replicaSets.length;
   const coordinatorRouter = new CoordinatorRouter({
     clock,
-    features,
     keyspaces,
     shards,
     mode: raftMode,
@@ -103,7 +101,7 @@ export function buildRouter(
     groupOf: (shard) => raftMode.groupOf(shard),
     send: (request, sink) => coordinatorRouter.toParticipant(request, sink, 0, "forward"),
     runner: services.server.commandRunner,
-    features,
+    stepLimits,
     timings: { silentMs: services.timings.silentGroupMs, waitMs: services.timings.forwardWaitMs },
     waitingRequestsMax: services.waiting.requestsMax,
     backlog: services.backlog,
@@ -136,7 +134,6 @@ export function buildRouter(
     leaderless,
     membership,
     network: services.peers,
-    features,
     memory: services.memory,
     time: services.time,
   });
@@ -193,7 +190,7 @@ export function buildRouter(
     },
     compareShard: (request) => services.components!.digests.answer(request),
     maintainDisk: (request, sink, requestId) => maintainDisk(services, request, sink, requestId),
-    features,
+    stepLimits,
     activity: (request) => answerActivity(services, keyspaces, request),
     nodeStatus: () => ({ kind: "nodeStatus", status: status() }),
     memberStatus: () => ({ kind: "nodeStatus", status: memberStatus() }),

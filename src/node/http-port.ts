@@ -1,6 +1,4 @@
 import type { RequestHandler } from "../../protocol/client/request-handler.ts";
-import { featuresAt } from "../../protocol/features.ts";
-import { FIXED_LIMITS } from "../../protocol/step-limits.ts";
 import { ListenError, type Listener } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
 import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";
@@ -46,11 +44,7 @@ export async function openHttpPort(
     limits,
     memory: services.memory,
     writes: server.writes,
-    // A node that has not recovered its data yet answers every request with a retryable error.
-    features: featuresAt(
-      () => services.components?.membership.metadata.featureLevel.level ?? program.featureLevel,
-      () => services.components?.membership.features.limits ?? FIXED_LIMITS,
-    ),
+    stepLimits: services.stepLimits,
     version: program.version,
     hostNames: [...http.hostNames, ...advertised, http.host],
     redirects: config.redirect === "moved",

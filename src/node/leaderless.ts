@@ -1,7 +1,6 @@
 /** Puts the leaderless mode of a node together. */
 
 import { decodeObject } from "../../protocol/cbor-object.ts";
-import type { Features } from "../../protocol/features.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { Configuration } from "../../protocol/peer/peer-messages.ts";
 import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
@@ -38,7 +37,6 @@ interface LeaderlessDependencies {
   readonly record: DamageRecord;
   readonly onOpening: (engine: Promise<DurableEngine | undefined>) => void;
   readonly repair: RepairSettings;
-  readonly features: Features;
   readonly host: ReplicaHost;
   readonly keyspaces: () => Keyspaces;
   readonly network: PeerNetwork;
@@ -59,7 +57,7 @@ export function buildLeaderless(
   parts: Pick<Parts, "disk" | "engineOptions" | "damage" | "scrubber" | "membership" | "host">,
   later: Later<"keyspaces">,
 ): Pick<Parts, "leaderlessFiles" | "leaderless"> {
-  const { disk, engineOptions, damage, scrubber, membership, host } = parts;
+  const { disk, engineOptions, damage, scrubber, host } = parts;
   const { env } = services;
   const { id, dataDirectory } = services.config;
   const { onFatal } = services.options;
@@ -80,7 +78,6 @@ export function buildLeaderless(
     onOpening: (opening) => scrubber.addLeaderless(opening),
     stats: services.stats,
     repair: services.options.repair ?? DEFAULT_REPAIR,
-    features: membership.features,
     host,
     keyspaces: later.keyspaces,
     network: services.peers,
@@ -127,7 +124,6 @@ function createLeaderlessService(deps: LeaderlessDependencies): LeaderlessServic
         clock,
         time: host.time,
         isTimeSettled: () => clock.isSettled,
-        features: deps.features,
         log: env.log,
         failureResponse: (error) => failureResponse(error, env.log),
         random: env.random,

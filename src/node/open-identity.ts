@@ -103,12 +103,9 @@ async function join(services: Services, identity: Identity, isStopping: () => bo
   services.options.onJoining?.();
   const cluster = await joinCluster(services.env, seeds, request, isStopping, credentials);
   if (cluster === undefined) throw new StartError(`${node} was stopped before it could join`);
-  services.inherit(cluster.requires ?? []);
+  services.inherit(cluster.requires);
   const joined = { ...identity, metadata: metadataOfJoined(cluster, request), lastStart: services.lastStart };
   writeIdentity(services.env.fs, services.config.dataDirectory, joined);
-  // A system group that an earlier version leads explains nothing.
-  services.options.onJoined?.(
-    cluster.explanation ?? `"flotilla status" shows whether it will split. ${WEAKER_ORDER}`,
-  );
+  services.options.onJoined?.(cluster.explanation);
   return joined;
 }

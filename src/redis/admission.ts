@@ -1,8 +1,7 @@
 /** The checks that every command passes: on a connection, in MULTI, in a pipeline and in a script. */
 
-import type { Features } from "../../protocol/features.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
-import { remedyFor } from "../../protocol/step-limits.ts";
+import { remedyFor, type StepLimits } from "../../protocol/step-limits.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import type { Permissions } from "../security/permissions.ts";
 import { type Arguments, hasArity } from "./arguments.ts";
@@ -12,7 +11,11 @@ import { findKeys } from "./key-specs.ts";
 import { mayBeLarge } from "./large-arguments.ts";
 
 /** Returns the error reply if the number of arguments is wrong, or if an argument is too long. */
-export function validate(command: Command, args: Arguments, features: Features): string | undefined {
+export function validate(
+  command: Command,
+  args: Arguments,
+  stepLimits: () => StepLimits,
+): string | undefined {
   if (!hasArity(args, command.arity)) return wrongArity(command.name);
   let longest = 0;
   for (let i = 1; i < args.length; i++) longest = Math.max(longest, args[i]!.length);
@@ -20,7 +23,7 @@ export function validate(command: Command, args: Arguments, features: Features):
   const key = keysIn(commandIn(command, args), args).find(({ length }) => length > KEY_BYTES_MAX);
   if (key !== undefined) return `ERR a key has ${key.length} bytes, at most ${KEY_BYTES_MAX} are allowed`;
   if (longest <= VALUE_BYTES_MAX) return undefined;
-  const { limits } = features;
+  const limits = stepLimits();
   for (const [index, { length }] of args.entries()) {
     if (length <= VALUE_BYTES_MAX) continue;
     if (!mayBeLarge(command.name, index, args.length))

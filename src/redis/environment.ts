@@ -1,7 +1,7 @@
 import type { PublishedMessage } from "../../protocol/client/call-codec.ts";
-import type { Features } from "../../protocol/features.ts";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import type { RespWriter } from "../../protocol/resp/resp.ts";
+import type { StepLimits } from "../../protocol/step-limits.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import type { MemoryAccount } from "../memory/memory-account.ts";
 import type { Arguments } from "./arguments.ts";
@@ -13,7 +13,7 @@ import type { Scope } from "./translation.ts";
 /** What a command can use besides its transaction. Few commands need it. */
 export interface Environment extends Scope, Blocking {
   readonly node: Scope["node"] & {
-    readonly features: Features;
+    readonly stepLimits: () => StepLimits;
     readonly memory: MemoryAccount;
     info(sections: Arguments, database: string | undefined): string;
   };

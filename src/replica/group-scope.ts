@@ -31,10 +31,7 @@ interface Group {
   onMiss?: { missed(): Error } | undefined;
 }
 
-/**
- * The response if a split has moved the shard since the request was routed. The code is UNAVAILABLE because
- * released clients retry that code safely, and would not retry an unknown one.
- */
+/** The response if a split has moved the shard since the request was routed. */
 export const SHARD_MOVED = errorResponse(
   "UNAVAILABLE",
   "the shard has just moved to another group; nothing was done, try again",

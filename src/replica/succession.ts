@@ -94,10 +94,7 @@ export class Succession {
     return this.#connectedSinceMs.has(node) && isAble(this.#reasonOf(node));
   }
 
-  /**
-   * Whether another voter serves, and has built its search indexes. An older node does not say why it
-   * declines to lead. It counts, because it is ready for clients even during its build.
-   */
+  /** Whether another voter serves, and has built its search indexes. */
   hasVoterWithIndexes({ members, leader }: Replica): boolean {
     return members.voters.some((node) => {
       // The leader's messages may arrive before this node has connected to it.
@@ -169,7 +166,7 @@ export class Succession {
 
   #candidate(replica: Replica, node: NodeId, log: Candidate["log"]): Candidate {
     const { self, priorityOf } = this.#deps;
-    // An older node does not say whom it reaches, so assume that it has the links of this node.
+    // Until the candidate has said whom it reaches, assume that it has the links of this node.
     const claimed = this.#candidacies.get(node)?.reaches ?? [self, ...this.#reaches];
     // This node may hear of a failed disk before the candidate's next report says so.
     const reaches = claimed.filter(

@@ -3,7 +3,6 @@ import type { ParticipantRequest } from "../../protocol/client/participant-reque
 import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
 import { itemsOf, type TransactionRequest } from "../../protocol/client/transaction-messages.ts";
 import { errorResponse } from "../../protocol/errors.ts";
-import type { Features } from "../../protocol/features.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { Batch, ClientResponse } from "../../protocol/messages.ts";
 import { hasShard } from "../../protocol/shard-range.ts";
@@ -15,7 +14,6 @@ import type { Mode } from "./mode.ts";
 
 export interface CoordinatorRouterDependencies {
   readonly clock: Pick<Clock, "endOfTurn">;
-  readonly features: Features;
   readonly keyspaces: Pick<Keyspaces, "slotOf" | "quorumSettings">;
   readonly shards: () => number;
   readonly mode: Pick<Mode, "groupOf">;

@@ -2,7 +2,6 @@
 
 import { expect, test } from "bun:test";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
-import { featuresAt } from "../../protocol/features.ts";
 import { groupOfShard, type NodeId, shardId } from "../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION } from "../../protocol/messages.ts";
 import { GROUPS, Hosts } from "../../test/support/replica/hosts.ts";
@@ -50,7 +49,6 @@ function forwardersOf(hosts: Hosts, random: Random): Map<NodeId, Forwarder> {
       self: id,
       clock,
       host,
-      features: featuresAt(() => Number.POSITIVE_INFINITY),
       stats: { redirected: 0 },
       leaders: {
         leaderOf: (shard) => host.group(groupOfShard(shard))!.leader,

@@ -10,7 +10,6 @@ import { setMark } from "../../protocol/client/read-mark.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isRead } from "../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../protocol/errors.ts";
-import type { Features } from "../../protocol/features.ts";
 import { type NodeId, type ShardId, shardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, SessionStamp, WriteRequest } from "../../protocol/messages.ts";
 import { type ShardRange, shardRange, widthOf } from "../../protocol/shard-range.ts";
@@ -37,7 +36,6 @@ export interface RaftModeDependencies {
   readonly self: NodeId;
   readonly clock: Pick<Clock, "nowMs" | "endOfTurn">;
   readonly host: ReplicaHost;
-  readonly features: Features;
   readonly leaders: LeaderSource;
   /** Passes a request to the coordinator on this node. */
   readonly coordinate: (request: AtomicRequest, sink: ReplySink, requestId: number) => void;

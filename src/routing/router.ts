@@ -28,7 +28,6 @@ import { REQUEST_KINDS, type RequestTo } from "../../protocol/client/request-kin
 import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
 import { longestValueOf, refusalOfSize } from "../../protocol/client/request-size.ts";
 import { errorResponse } from "../../protocol/errors.ts";
-import type { Features } from "../../protocol/features.ts";
 import { type KeyspaceId, type ShardId, shardId } from "../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type {
@@ -51,6 +50,7 @@ import {
   widthOf,
 } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
+import type { StepLimits } from "../../protocol/step-limits.ts";
 import { FIXED_LIMITS } from "../../protocol/step-limits.ts";
 import type { AccessControl } from "../cluster/access/access-control.ts";
 import type { Administration } from "../cluster/administration.ts";
@@ -93,7 +93,7 @@ export interface RouterDependencies {
   readonly backups: Pick<BackupService, "execute">;
   readonly snapshots: Pick<ScanSnapshots, "scan" | "close">;
   readonly keyspaces: Pick<Keyspaces, "refusal" | "slotOf" | "quorumSettings">;
-  readonly features: Features;
+  readonly stepLimits: () => StepLimits;
   readonly access: Pick<AccessControl, "authorize">;
   readonly redisClients: (request: RedisClients, sink: ReplySink, requestId: number) => void;
   readonly compareShard: (request: CompareShard) => Promise<ClientResponse>;
@@ -212,7 +212,7 @@ export class Router implements RequestHandler {
   #refusalOfSize(request: ClientRequest): ClientResponse | undefined {
     if (request.kind !== "batch" && longestValueOf(request) <= VALUE_BYTES_MAX) return undefined;
     const isLeaderless = this.#isLeaderless((request as InKeyspace).keyspace);
-    const limits = isLeaderless ? FIXED_LIMITS : this.#deps.features.limits;
+    const limits = isLeaderless ? FIXED_LIMITS : this.#deps.stepLimits();
     const refusal = refusalOfSize(request, limits);
     if (refusal !== undefined || bytesOfRequest(request) <= limits.commandBytesMax + BATCH_MARGIN_BYTES)
       return refusal;

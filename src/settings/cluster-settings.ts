@@ -90,7 +90,8 @@ export function weightOf({ weight = "1" }: Readonly<Record<string, string>>): nu
 
 /**
  * The node's label `leader-priority`, by default 0. `undefined` if the label is invalid. `faultOfLabels` must
- * accept such a label, because it also decides whether a log entry applies, and earlier versions accept it.
+ * accept such a label, because it also decides whether a log entry applies, and a stored log may hold such an
+ * entry.
  */
 export function leaderPriorityIn(labels: Readonly<Record<string, string>>): number | undefined {
   const text = labels[PRIORITY_LABEL] ?? "0";

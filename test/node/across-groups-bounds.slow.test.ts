@@ -179,7 +179,7 @@ test("a step with a long search for its keys lets others pass, and fails alone",
   spyOn(Runs.prototype, "add").mockImplementation(function (this: Runs, ...args) {
     const isAdded = add.apply(this, args);
     if (this.list.at(-1)!.misses.guesses.size > 0) slowRuns++;
-    else if (this.list.at(-1)!.steps.end === 2) slowRunsBeforeWrite = slowRuns;
+    else if (this.mutations.length === 2) slowRunsBeforeWrite = slowRuns;
     // Like a real script, the run keeps the node alive. A jump of the clock alone would count as a stall.
     while (workedMs < (slowRuns * TIMINGS.requestTimeoutMs) / 20) {
       workedMs += 100;

@@ -183,8 +183,8 @@ async function ask(node: Booted, request: ClientRequest): Promise<ClientResponse
 
 function callOf(key: string, words: readonly string[]): ClientRequest {
   const pipeline = { database: "0", scripts: [], steps: [words.map(utf8)] };
-  const encoded = encodePipeline(new ByteWriter(), pipeline);
-  return { kind: "call", stamp: NO_SESSION, key: utf8(key), ...encoded, protocolVersion: 2 };
+  const commands = encodePipeline(new ByteWriter(), pipeline);
+  return { kind: "call", stamp: NO_SESSION, key: utf8(key), commands, protocolVersion: 2 };
 }
 
 /** The allowed results of reads: the possible values of each register, and the bounds of each counter. */

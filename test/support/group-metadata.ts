@@ -1,5 +1,5 @@
 /** Cluster metadata with groups of several shards, built by the real state machine. */
-import { featureLevel, THIS_PROGRAM } from "../../protocol/features.ts";
+import { THIS_LEVEL } from "../../protocol/features.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import type { ConfigurationReport } from "../../protocol/peer/peer-messages.ts";
 import { type ClusterMetadata, groupsOf, NO_METADATA } from "../../src/cluster/system/cluster-metadata.ts";
@@ -14,7 +14,7 @@ export function oneGroup(nodes: number, groups: 1 | "auto" = "auto"): ClusterMet
     kind: "bootstrap",
     clusterId: "c",
     settings: { shards: 64, groups, replicas: 3, virtualNodes: 10 },
-    start: { featureLevel: featureLevel(THIS_PROGRAM.featureLevel), programs: {} },
+    start: { featureLevel: THIS_LEVEL, programs: {} },
     nodes: Object.fromEntries(
       ids.map((id) => [id, { address: `${id}:1`, labels: {}, state: "member", successor: "" }]),
     ),

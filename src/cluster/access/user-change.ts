@@ -53,7 +53,7 @@ export async function prepareUserChange(
 
 /**
  * By password: the user's hashes of it, or else a new hash. Hashes are salted, so a password can have
- * several: version 0.2.0 stored one each time it was added, and two nodes may add it concurrently.
+ * several: two nodes may add it concurrently.
  * `undefined`: too many checks are waiting.
  */
 async function findHashes(

@@ -33,7 +33,6 @@ import { BackupStreams, type BackupStreamsDependencies } from "./backup-streams.
 export interface BackupServiceDependencies extends BackupStreamsDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer" | "endOfTurn">;
   readonly self: NodeId;
-  readonly features?: unknown;
   readonly host: Pick<ReplicaHost, "replicaOf" | "handover">;
   readonly leaders: Pick<LeaderHints, "leaderOf" | "refused">;
   readonly membership: Pick<Membership, "metadata">;

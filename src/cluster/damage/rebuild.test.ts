@@ -29,7 +29,7 @@ test("a rebuild waits for room on the disk, but only before it begins", () => {
       isRebuilding: () => world.hasBegun,
     },
     stores: [store],
-    membership: { metadata: world, features: { isActive: () => true } },
+    membership: { metadata: world },
     isMetadataCurrent: () => true,
     isAutomatic: true,
     freeDiskBytes: () => world.freeBytes,

@@ -173,7 +173,7 @@ export async function resolveSeeds(
 
 /** The metadata of a node that has just joined, until it receives that of the system group. */
 export function metadataOfJoined(
-  { clusterId, nodes, shards, replicas, virtualNodes, requires = [] }: JoinedCluster,
+  { clusterId, nodes, shards, replicas, virtualNodes, requires }: JoinedCluster,
   { node, replaces }: Pick<Join, "node" | "replaces">,
 ): SavedMetadata {
   const stateOf = (name: Requirement) => (requires.includes(name) ? "required" : "off");

@@ -1,11 +1,5 @@
 import type { ErrorName } from "../../../protocol/errors.ts";
-import {
-  type FeatureLevel,
-  type Features,
-  featuresAt,
-  LOWEST_LEVEL,
-  type Program,
-} from "../../../protocol/features.ts";
+import { type FeatureLevel, LOWEST_LEVEL, type Program } from "../../../protocol/features.ts";
 import {
   type GroupId,
   type NodeId,
@@ -17,6 +11,7 @@ import {
 import type { ChangeMember, Join, JoinedCluster } from "../../../protocol/messages.ts";
 import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
+import type { StepLimits } from "../../../protocol/step-limits.ts";
 import { howToEndReplacement } from "../../health/replacements.ts";
 import { SYSTEM_VOTERS_MAX } from "../../placement/system-voters.ts";
 import type { Members } from "../../raft/configuration.ts";
@@ -119,10 +114,8 @@ type Seen = Pick<PeerHello, "incarnation" | "address" | "labels"> & {
  * return under its old name.
  */
 export class Membership {
-  readonly features: Features = featuresAt(
-    () => this.#metadata.featureLevel.level,
-    () => this.smallest.limits,
-  );
+  /** The limits on steps, which follow the smallest member. */
+  readonly stepLimits = (): StepLimits => this.smallest.limits;
   #smallest: (SmallestMember & { readonly metadata: ClusterMetadata }) | undefined;
   readonly #deps: MembershipDependencies;
   readonly #firstSets: readonly ReplicaSet[];
@@ -698,7 +691,7 @@ export class Membership {
   }
 
   /** Returns the response to a join request, or `undefined` until the node is in the metadata. */
-  joined({ node, incarnation, address }: Join): JoinedCluster | undefined {
+  joined({ node, incarnation, address }: Join): Omit<JoinedCluster, "requires" | "explanation"> | undefined {
     const { clusterId, settings, nodes, incarnations } = this.#metadata;
     const fact = nodes[node];
     if (incarnations[node] !== incarnation || fact?.address !== address || fact.state === "removed") {

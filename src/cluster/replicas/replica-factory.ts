@@ -237,7 +237,7 @@ export class ReplicaFactory {
     machine: KeyValueMachine,
   ): Pick<HostedReplicaDependencies, "machine" | "reader" | "executor" | "space" | "splits" | "sizeLimits"> {
     const { engine, host, env, membership, slotOfKeyspace } = this.#deps;
-    const { features } = membership;
+    const { stepLimits } = membership;
     const layout = {
       shards: membership.savedMetadata.settings.shards,
       slotOfKeyspace,
@@ -248,7 +248,7 @@ export class ReplicaFactory {
     const sizeLimits = new GroupLimits(machine.data, layout, this.#deps.limits);
     const writes = {
       ...commands,
-      features,
+      stepLimits,
       limits: sizeLimits,
       pendingBytesMax: this.#deps.backlog.pendingBytesMax,
       pendingBytesOfNode: (): number =>

@@ -139,7 +139,7 @@ export function withGrammarOfLevel<Full extends Metadata>(metadata: Full): Full 
 }
 
 /** The index with the grammar that a cluster uses at a feature level. */
-export function atLevel({ grammar: _, ...index }: SearchIndex, { level }: FeatureLevel): SearchIndex {
+function atLevel({ grammar: _, ...index }: SearchIndex, { level }: FeatureLevel): SearchIndex {
   return level < GRAMMAR_LEVEL ? index : { ...index, grammar: 2 };
 }
 

@@ -5,7 +5,7 @@ import { by, counter, gauge, type Metric, seconds } from "./metric.ts";
 export const CLUSTER_METRICS: readonly Metric[] = [
   gauge(
     "flotilla_feature_level",
-    "The cluster's feature level, which decides which newer features are in use.",
+    "The cluster's feature level, which rises when all nodes run a newer version.",
     ({ status }) => status.featureLevel,
   ),
   gauge("flotilla_nodes", "Members of the cluster.", ({ components }) => components.membership.nodes.length),

@@ -146,7 +146,7 @@ export class DataSurvey {
     );
     if (keyspace !== undefined && !isHidden(keyspace) && this.areColocated.get(keyspace) !== true)
       this.areColocated.set(keyspace, shardOfSlot(slotOf(key), this.#input.shardCount) !== shard);
-    // The index does not list a value of earlier versions, which has no revision.
+    // The index does not list the value of an old command, which has no revision.
     const deadline = entry.revision === 0 ? 0 : firstDeadlineOf(entry);
     if (deadline !== 0) {
       facts.withDependents.add(keyspaceShardOf(shard, keyspace));

@@ -221,8 +221,8 @@ export class GroupPlans {
       );
     return encodeDump({
       ...dump,
-      // A session could confirm a lost write to a retry, or need a stored reply that is lost. But the
-      // commands that earlier versions log take effect only within their sessions.
+      // A session could confirm a lost write to a retry, or need a stored reply that is lost. But old
+      // commands take effect only within their sessions.
       sessions:
         dump.revision === 0
           ? dump.sessions

@@ -36,14 +36,14 @@ export function adaptCommits(plans: readonly GroupPlan[], filter: EntryFilter): 
     commits.apply(logged.command, 0, 0);
   }
   const { records } = commits;
-  const adapted = records.map(({ id, shards, mutations, isStrict }) => {
+  const adapted = records.map(({ id, shards, mutations }) => {
     const kept = decodeMutations(mutations).flatMap((mutation) => {
       // A shard without the locks ignores its part.
       if (!locks.isHeldBy(mutation.shard, id)) return mutation;
       const { revision } = plans.findLast((plan) => plan.shards.first <= mutation.shard)!;
       return filter.adaptCommitted(mutation, revision) ?? [];
     });
-    return { id, shards, isStrict, mutations: encodeMutations(new ByteWriter(), kept) };
+    return { id, shards, isStrict: true, mutations: encodeMutations(new ByteWriter(), kept) };
   });
   if (adapted.every(({ mutations }, at) => equalBytes(mutations, records[at]!.mutations))) return [];
   // Replacing all commits keeps their order.

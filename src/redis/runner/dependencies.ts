@@ -1,6 +1,6 @@
 import type { PublishedMessage } from "../../../protocol/client/call-codec.ts";
-import type { Features } from "../../../protocol/features.ts";
 import type { ErrorResponse } from "../../../protocol/messages.ts";
+import type { StepLimits } from "../../../protocol/step-limits.ts";
 import type { KeyObserver } from "../../data/key-events.ts";
 import type { Clock, Log, Random } from "../../env/env.ts";
 import type { MemoryAccount } from "../../memory/memory-account.ts";
@@ -23,7 +23,7 @@ export interface RunnerDependencies extends WaitersDependencies {
   readonly idleClock: Pick<Clock, "nowMs" | "timer">;
   readonly log: Pick<Log, "warn">;
   readonly time: Pick<TimeBudget, "pauses" | "shareMs">;
-  readonly features: Features;
+  readonly stepLimits: () => StepLimits;
   readonly cursors: ScanCursors;
   readonly scriptLimits: ScriptLimits;
   readonly replyBytesMax: () => number;

@@ -27,7 +27,7 @@ interface Result {
 }
 
 async function send(steps: readonly Step[], scripts: Pipeline["scripts"] = []): Promise<Result> {
-  const { commands } = encodePipeline(new ByteWriter(), { database: "0", scripts, steps });
+  const commands = encodePipeline(new ByteWriter(), { database: "0", scripts, steps });
   const { value } = await server.handler.send({ ...CALL, commands }, "value");
   const { replies, messages } = decodeResult(value!);
   return {

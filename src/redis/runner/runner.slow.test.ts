@@ -34,7 +34,7 @@ test("every command can be sent in a transaction and from a script, or is refuse
 
 test("a command of a later version is refused, and the others of its transaction do nothing", async () => {
   const block = { watched: [], commands: ["incr", "notyet"].map((name) => [utf8(name), utf8("k")]) };
-  const { commands } = encodePipeline(new ByteWriter(), { database: "0", scripts: [], steps: [block] });
+  const commands = encodePipeline(new ByteWriter(), { database: "0", scripts: [], steps: [block] });
   const { handler } = await start();
   const call = { kind: "call", key: utf8("k"), stamp: NO_SESSION, commands, protocolVersion: 2 } as const;
   const { value } = await handler.send(call, "value");

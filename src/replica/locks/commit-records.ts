@@ -8,8 +8,6 @@ export interface CommitRecord {
   readonly shards: readonly ShardId[];
   /** See `encodeMutations`. */
   readonly mutations: Uint8Array;
-  /** See the log command `commit`. */
-  readonly isStrict: boolean;
   /** The log time of the commit. */
   readonly timeMs: number;
 }
@@ -22,7 +20,7 @@ export type PlainCommits = readonly [
     shards: readonly number[],
     mutations: Uint8Array,
     timeMs: number,
-    isStrict: boolean,
+    unused: boolean,
   ])[],
 ];
 
@@ -47,11 +45,8 @@ export class CommitRecords {
       this.generation = Math.max(this.generation + 1, revision);
     } else if (command.kind === "commit") {
       // The command points into a log entry, so store a copy.
-      const { id, shards, mutations, isStrict } = command;
-      this.records = [
-        ...this.records,
-        { id, shards, mutations: new Uint8Array(mutations), isStrict, timeMs },
-      ];
+      const { id, shards, mutations } = command;
+      this.records = [...this.records, { id, shards, mutations: new Uint8Array(mutations), timeMs }];
     } else if (command.kind === "forget") {
       this.records = this.records.filter(({ id }) =>
         command.ids.every((other) => compareBatchIds(id, other) !== 0),
@@ -62,25 +57,24 @@ export class CommitRecords {
   dump(): PlainCommits {
     return [
       this.generation,
-      this.records.map(({ id, shards, mutations, timeMs, isStrict }) => [
+      this.records.map(({ id, shards, mutations, timeMs }) => [
         id.generation,
         id.number,
         shards,
         mutations,
         timeMs,
-        isStrict,
+        true,
       ]),
     ];
   }
 
   restore([latest, records]: PlainCommits): void {
     this.generation = latest;
-    this.records = records.map(([generation, number, shards, mutations, timeMs, isStrict]) => ({
+    this.records = records.map(([generation, number, shards, mutations, timeMs]) => ({
       id: { generation, number },
       shards: shards.map(shardId),
       mutations: new Uint8Array(mutations),
       timeMs,
-      isStrict,
     }));
   }
 }

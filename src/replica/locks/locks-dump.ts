@@ -6,9 +6,9 @@ import { boolean, list, type Schema, whole } from "../../../protocol/schema.ts";
 import type { PlainCommits } from "./commit-records.ts";
 import type { PlainLocks } from "./lock-table.ts";
 
-export type LocksDump = readonly [locks: PlainLocks, commits: PlainCommits, hadStrictBatch: boolean];
+export type LocksDump = readonly [locks: PlainLocks, commits: PlainCommits, unused: boolean];
 
-export const NO_LOCKS: LocksDump = [[], [0, []], false];
+export const NO_LOCKS: LocksDump = [[], [0, []], true];
 
 const count = whole(0, Number.MAX_SAFE_INTEGER);
 const shard = whole(0, SHARDS_MAX - 1);

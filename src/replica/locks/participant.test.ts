@@ -23,7 +23,6 @@ test("without an entry, a leader that may be deposed returns only the pages of k
   const participant = new Participant({
     machine,
     overlay,
-    features: { isActive: () => true },
   } as unknown as ParticipantDependencies);
   const returnsPage = (lockHash: number) => {
     const needs: Need[] = [{ kind: "page", shard, keyspace: undefined, lockHash, id: 5, page: 1 }];

@@ -145,7 +145,7 @@ export class Participant {
    * Logs the batch's writes and the release of its locks in one entry, so that no request sees a key unlocked
    * with its old value. A repeated request is acknowledged again, but changes nothing.
    */
-  finish({ id, shards, commitMs, isStrict, mutations, waits }: FinishBatch, entry: OpenEntry): WriteResponse {
+  finish({ id, shards, commitMs, mutations, waits }: FinishBatch, entry: OpenEntry): WriteResponse {
     const served = shards.filter((shard) => this.#serves(shard));
     const due = new Set(served.filter((shard) => this.locks.accepts(shard, id)));
     const own = this.#withoutLostLocks(
@@ -162,7 +162,7 @@ export class Participant {
     for (const [keyspace, first] of firsts) {
       if (this.#deps.machine.gate.validate(keyspace) !== undefined) continue;
       const changes = own.filter((mutation) => ownerOf(mutation.keyspace) === keyspace);
-      if (changes.length > 0) entry.add({ kind: "commitTime", timeMs: commitMs, isStrict });
+      if (changes.length > 0) entry.add({ kind: "commitTime", timeMs: commitMs, isStrict: true });
       entry.write(first.shard, keyspace, (transaction) => {
         for (const wait of ownWaits) if (wait.keyspace === keyspace) this.#deps.waiters.follow(wait);
         for (const mutation of changes) {

@@ -71,11 +71,6 @@ export class KeyValueMachine implements StateMachine {
   readonly locks = new LockTable();
   readonly commits = new CommitRecords();
   /**
-   * Whether the group has applied a coordinator's batch in which one atomic step wrote to several shards. The
-   * backup program of version 0.3.0 could save only half of such a step, so the group refuses that program.
-   */
-  hadStrictBatch = false;
-  /**
    * The restore in progress, if any. During a restore, the group serves no clients, does not split, and keeps
    * expired keys.
    */
@@ -177,7 +172,6 @@ export class KeyValueMachine implements StateMachine {
     const child = new KeyValueMachine(this.data.splitOff(at), this.sessions.splitOff(at), this.#options);
     child.gate.restore(this.gate.dump());
     child.locks.restore(this.locks.splitOff(at));
-    child.hadStrictBatch = this.hadStrictBatch;
     this.#isPinned = false;
     return child;
   }
@@ -188,9 +182,9 @@ export class KeyValueMachine implements StateMachine {
 
   dump(): unknown {
     const { latestDeadlineMs, revision, withDependents } = this.data;
-    const locks: LocksDump = [this.locks.dump(), this.commits.dump(), this.hadStrictBatch];
+    const locks: LocksDump = [this.locks.dump(), this.commits.dump(), true];
     return encodeDump({
-      locks: locks[0].length > 0 || this.commits.generation > 0 || this.hadStrictBatch ? locks : undefined,
+      locks: locks[0].length > 0 || this.commits.generation > 0 ? locks : undefined,
       sessions: this.sessions.dump(),
       latestDeadlineMs,
       keyspaces: this.gate.dump(),
@@ -246,7 +240,6 @@ export class KeyValueMachine implements StateMachine {
     this.gate.restore(keyspaces);
     this.locks.restore(locks[0]);
     this.commits.restore(locks[1]);
-    this.hadStrictBatch = locks[2];
     this.#isPinned = isPinned;
     this.activeRestore = activeRestore;
     data.latestDeadlineMs = latestDeadlineMs;
@@ -259,7 +252,6 @@ export class KeyValueMachine implements StateMachine {
     const { data, locks } = this;
     const { releases } = locks;
     locks.apply(command, timeMs);
-    if (command.kind === "commitTime") this.hadStrictBatch ||= command.isStrict;
     if (locks.releases !== releases) data.expiry.retrySkipped();
     if (data.shards.first === COORDINATOR_SHARD) this.commits.apply(command, timeMs, data.revision);
   }

@@ -21,11 +21,12 @@
 import { UNCOPIED_BYTES } from "../../../protocol/cbor.ts";
 import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
-import type { Features } from "../../../protocol/features.ts";
 import type { KeyspaceId, LogIndex, ShardId } from "../../../protocol/ids.ts";
+import { LARGE_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Completion, Effects, WriteResponse } from "../../../protocol/log/effects.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { type Call, NO_SESSION, type RestoreData, type SessionStamp } from "../../../protocol/messages.ts";
+import type { StepLimits } from "../../../protocol/step-limits.ts";
 import type { CommandRunner, Hold } from "../../data/command-runner.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { firstDeadlineOf } from "../../data/field-expiry.ts";
@@ -77,7 +78,7 @@ export interface ExecutorDependencies {
   >;
   /** The latest restore in the cluster metadata. */
   readonly restore: () => ClusterRestore | undefined;
-  readonly features: Features;
+  readonly stepLimits: () => StepLimits;
   readonly runner: CommandRunner;
   readonly layout: KeyLayout;
   readonly work: WorkMeter;
@@ -210,8 +211,8 @@ export class Executor {
       return response;
     }
     const transaction = this.#transaction;
-    const { layout, features } = this.#deps;
-    transaction.beginRequest(home, request, this.#revision + 1, layout, features.limits);
+    const { layout, stepLimits } = this.#deps;
+    transaction.beginRequest(home, request, this.#revision + 1, layout, stepLimits());
     transaction.scope.respect(this.locks);
     transaction.scope.mayMiss = mayMiss;
     const limited = this.#deps.limits?.of(request.keyspace);
@@ -579,10 +580,9 @@ export class Executor {
     completion: Completion | undefined,
     mutations: readonly Mutation[] = [],
   ): void {
-    const { limits } = this.#deps.features;
     const before = encoder.byteLength;
-    if (!encoder.add({ kind: "effects", revision, completion, mutations }, limits.peerFrameBytesMax))
-      throw transactionTooLarge(limits);
+    if (!encoder.add({ kind: "effects", revision, completion, mutations }, LARGE_FRAME_BYTES_MAX))
+      throw transactionTooLarge(this.#deps.stepLimits());
     const entry = this.#entries.at(-1)!;
     entry.loggedBytes = Math.max(entry.loggedBytes, encoder.byteLength - before);
     this.#revision = revision;

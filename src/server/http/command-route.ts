@@ -71,7 +71,7 @@ async function runCommand(exchange: Exchange): Promise<HttpResponse> {
     throw new Problem("BAD_REQUEST", "the consistency of a command must be linearizable or stale");
   }
   const database = await exchange.keyspace();
-  const { limits } = node.features;
+  const limits = node.stepLimits();
   const args = parseCommand(await bodies.receive(limits.commandBytesMax, limits.remedy));
   const command = encodeOrRefuse(args, limits);
   const replyBytesMax = Math.max(REPLY_BYTES_MAX, limits.stepBytesMax);

@@ -1,7 +1,7 @@
 import type { ReplySink, RequestHandler } from "../../../protocol/client/request-handler.ts";
-import type { Features } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { ClientRequest } from "../../../protocol/messages.ts";
+import type { StepLimits } from "../../../protocol/step-limits.ts";
 import type { Clock, Connection, Log } from "../../env/env.ts";
 import type { MemoryAccount } from "../../memory/memory-account.ts";
 import type { Access } from "../../net/access.ts";
@@ -29,7 +29,7 @@ export interface HttpDependencies {
   readonly limits: ServerLimits;
   readonly memory: MemoryAccount;
   readonly writes: WriteGate;
-  readonly features: Features;
+  readonly stepLimits: () => StepLimits;
   readonly version: string;
   /** The names that the `Host` header may have, besides `localhost` and IP addresses. */
   readonly hostNames: readonly string[];

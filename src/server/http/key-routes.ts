@@ -136,7 +136,7 @@ async function putKey(exchange: Exchange): Promise<HttpResponse> {
   const keyspace = await exchange.keyspace();
   const condition = conditionOf(exchange, keyspace);
   const target = targetOf(query, keyspace);
-  const { limits } = exchange.node.features;
+  const limits = exchange.node.stepLimits();
   const value = await bodies.receive(limits.bulkBytesMax, remedyFor(limits.bulkBytesMax + 1, limits));
   const ttlMs = query.ttl ?? 0;
   const expiry = ttlMs === 0 ? "clear" : "after";

@@ -1,7 +1,6 @@
 /**
  * No log file names the newest one, so its loss would look like an earlier end of the log. The empty file
- * `NNNNNN.wal.tmp`, its *anchor*, says that it must exist. Older versions remove the anchor like any
- * temporary file, before they remove a log file.
+ * `NNNNNN.wal.tmp`, its *anchor*, says that it must exist.
  */
 import type { FileSystem } from "../../env/env.ts";
 import { fileName, TEMPORARY_SUFFIX } from "../files/file-names.ts";

@@ -27,7 +27,6 @@ import type { Random } from "../../../src/lib/prng.ts";
 import { DEFAULT_SERVER_LIMITS } from "../../../src/net/limits.ts";
 import { failureResponse } from "../../../src/net/request-failure.ts";
 import { TimeBudget } from "../../../src/time/time-budget.ts";
-import { FEATURES } from "../features.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { VirtualClock } from "../virtual-clock.ts";
 
@@ -104,7 +103,6 @@ export class LeaderlessCluster {
       clock,
       time: new TimeBudget(clock, () => {}),
       isTimeSettled: () => true,
-      features: FEATURES,
       log: SILENT,
       failureResponse: (error) => failureResponse(error, SILENT),
       random: this.#random,

@@ -1,8 +1,8 @@
 /** The real runner and executor of one group, with a clock that the test moves and a log that it can read. */
 import { decodeResult, type Step } from "../../../protocol/client/call-codec.ts";
-import { featuresAt, THIS_PROGRAM } from "../../../protocol/features.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import type { Call } from "../../../protocol/messages.ts";
+import { FIXED_LIMITS } from "../../../protocol/step-limits.ts";
 import { bytesOfName, nameOfBytes } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { failureResponse } from "../../../src/net/request-failure.ts";
@@ -50,7 +50,7 @@ export function scriptLeader(compilation: ScriptCompilation, options: LeaderOpti
     time: { shareMs: Number.POSITIVE_INFINITY },
     log,
     random: seededRandom(1),
-    features: featuresAt(() => THIS_PROGRAM.featureLevel),
+    stepLimits: () => FIXED_LIMITS,
     scriptLimits: { ...SCRIPT_LIMITS, compilation },
     replyBytesMax: () => 2 ** 26,
     memory: memoryAccount(),

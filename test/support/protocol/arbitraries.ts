@@ -695,6 +695,8 @@ export const anyResponse: fc.Arbitrary<ClientResponse> = fc.oneof(
   fc.record({
     kind: fc.constant("joined" as const),
     cluster: fc.record({
+      requires: fc.subarray(["auth", "tls"]),
+      explanation: fc.string(),
       clusterId: text,
       shards: fc.integer({ min: 1, max: 1024 }),
       replicas: fc.integer({ min: 1, max: 16 }),

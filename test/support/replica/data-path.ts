@@ -1,3 +1,4 @@
+import { FIXED_LIMITS } from "../../../protocol/step-limits.ts";
 import type { CommandRunner } from "../../../src/data/command-runner.ts";
 import { NO_EVENT } from "../../../src/data/transaction.ts";
 import { DEFAULT_BACKLOG } from "../../../src/memory/memory-shares.ts";
@@ -6,7 +7,6 @@ import { GroupReader } from "../../../src/replica/read/group-reader.ts";
 import type { KeyValueMachine } from "../../../src/replica/state/key-value-machine.ts";
 import { Executor } from "../../../src/replica/write/executor.ts";
 import { ReturnStats } from "../../../src/replica/write/receipt-returns.ts";
-import { FEATURES } from "../features.ts";
 import { MemoryLog } from "../server/memory-log.ts";
 import { workMeter } from "../work-meters.ts";
 import { NO_SNAPSHOTS } from "./no-snapshots.ts";
@@ -45,7 +45,7 @@ export function dataPathOf(
   const writes = {
     ...commands,
     machine,
-    features: FEATURES,
+    stepLimits: () => FIXED_LIMITS,
     log: new MemoryLog(),
     restore: () => undefined,
     pendingBytesMax: DEFAULT_BACKLOG.pendingBytesMax,

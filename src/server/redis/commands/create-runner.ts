@@ -43,20 +43,20 @@ export function createRunner(server: ServerContext, log: Log, settings: ScriptSe
     log,
     time: server.time,
     cursors,
-    features: server.features,
+    stepLimits: server.stepLimits,
     scriptLimits: {
       ...SCRIPT_LIMITS,
       resetsVariables: settings.resetFunctionVariables,
       compilation: settings.compileScripts,
       compiledBytesMax: Math.min(SCRIPT_LIMITS.compiledBytesMax, COMPILED_SHARE * server.memory.maxBytes),
-      memory: () => server.features.limits,
+      memory: () => server.stepLimits(),
     },
     random: server.random,
     // The reply may go to the cluster's smallest node.
     replyBytesMax: () =>
       Math.min(
         server.limits.gatherBytesMax,
-        Math.max(DEFAULT_SERVER_LIMITS.gatherBytesMax, server.features.limits.stepBytesMax),
+        Math.max(DEFAULT_SERVER_LIMITS.gatherBytesMax, server.stepLimits().stepBytesMax),
       ),
     memory: server.memory,
     partBytes: server.limits.replyBytesPause / 4,

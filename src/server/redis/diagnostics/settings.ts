@@ -4,7 +4,7 @@
  * can't be changed.
  */
 
-import type { Features } from "../../../../protocol/features.ts";
+import type { StepLimits } from "../../../../protocol/step-limits.ts";
 import type { Log } from "../../../env/env.ts";
 import { SIZE_UNITS } from "../../../lib/size-units.ts";
 import type { ServerLimits } from "../../../net/limits.ts";
@@ -22,7 +22,7 @@ interface Setting {
 }
 
 export interface SettingsDependencies {
-  readonly features: Features;
+  readonly stepLimits: () => StepLimits;
   readonly info: Pick<NodeInfo, "zone">;
   readonly limits: ServerLimits;
   readonly log: Pick<Log, "warn">;
@@ -125,7 +125,7 @@ export class RedisSettings {
   }
 
   #settings(): ReadonlyMap<string, Setting> {
-    const { features, info, limits, port, redirect } = this.#server;
+    const { stepLimits, info, limits, port, redirect } = this.#server;
     const fixed = (value: string | number): Setting => ({
       form: "text",
       value: String(value),
@@ -142,7 +142,7 @@ export class RedisSettings {
       // Redis does not show `n` beside `A`, although it applies.
       ["notify-keyspace-events", { form: "events", value: this.keyEvents.replace("An", "A") }],
       ["port", fixed(port)],
-      ["proto-max-bulk-len", fixed(features.limits.bulkBytesMax)],
+      ["proto-max-bulk-len", fixed(stepLimits().bulkBytesMax)],
       ["requirepass", fixed("")],
       ["slowlog-log-slower-than", integer(this.slowerThanUs)],
       ["slowlog-max-len", integer(this.slowCommandsMax)],
