@@ -34,7 +34,10 @@ test("the first metadata of a new node says which node it replaces", () => {
   const [n1, n2] = [nodeId("n1"), nodeId("n2")];
   const nodes = [n1, n2].map((id) => ({ id, address: `${id}:7001` }));
   const cluster = { clusterId: "aa", nodes, shards: 4, replicas: 3, virtualNodes: 20 };
-  const facts = metadataOfJoined(cluster, { node: n2, replaces: n1 }).nodes;
+  const facts = metadataOfJoined(
+    { ...cluster, requires: [], explanation: "" },
+    { node: n2, replaces: n1 },
+  ).nodes;
   expect([facts[n1]!.replaces, facts[n2]!.replaces]).toEqual([undefined, n1]);
 });
 
