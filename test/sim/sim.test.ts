@@ -34,16 +34,6 @@ test("the flags of a run give the same options again", () => {
   expect(() => parseFaults("crash,hail")).toThrow('there is no fault "hail"');
 });
 
-test("former names of flags, scenarios and faults still work", () => {
-  const { options } = parseSimArguments(["--seed", "9", "--course", "founding", "--faults", "crash,wipe"]);
-  expect(options).toEqual({
-    ...DEFAULT_OPTIONS,
-    seed: 9,
-    scenario: "bootstrap",
-    faults: ["crash", "diskloss"],
-  });
-});
-
 test("invalid flags and combinations of flags are rejected", () => {
   const said: string[] = [];
   const refuse = (...flags: string[]) => {

@@ -115,13 +115,6 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "term-is-deleted-with-the-replica",
     "uncommitted-configuration-is-reported",
   ],
-  "--scenario upgrade --faults none --no-leaderless --nodes 3 --clients 3": [
-    "new-command-is-used-too-early",
-    "level-rises-with-the-first-upgraded-node",
-  ],
-  "--scenario upgrade --documents --operations 0 --faults none --no-leaderless --nodes 3": [
-    "new-type-is-logged-below-its-level",
-  ],
   "--scenario snapshots --no-leaderless": ["last-part-is-acknowledged-before-the-import"],
   "--scenario snapshots --search --operations 0 --no-leaderless --nodes 3": [
     "search-skips-the-keys-beyond-the-frontier",

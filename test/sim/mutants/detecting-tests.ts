@@ -23,6 +23,9 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "src/client/topology-cache.test.ts": {
     "client-fails-on-an-unlisted-leader": "a leader that is not among the nodes of the topology is ignored",
   },
+  "src/cluster/membership/feature-levels.test.ts": {
+    "level-rises-with-the-first-upgraded-node": "the level waits for a node that runs",
+  },
   "src/cluster/membership/bootstrap.test.ts": {
     "founders-vote-before-all-have-met": "once every other one has admitted it",
   },
@@ -188,7 +191,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "read-overtakes-a-double-read": "a read waits for a read across groups",
     "lanes-change-with-batches-in-flight": "after a split",
     "publish-follows-a-failed-write": "a message behind a write",
-    "older-leader-gets-several-steps-with-a-cursor": "may pause only from level 7",
   },
   "src/server/server.test.ts": {
     "stopping-node-reports-too-many-clients":
@@ -278,16 +280,12 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "draft-keeps-rolled-back-edits": "a new draft equals the applied value",
   },
   "src/replica/write/executor.test.ts": {
-    "effects-are-logged-below-level-3": "the first write gets the revision",
     "resident-value-survives-a-put": "all resident values, transactions match a model",
     "scan-lacks-resident-values": "all resident values, transactions match a model",
     "evicted-value-is-not-written": "some resident values, transactions match a model",
     "splice-edits-an-expired-value": "transactions match a model",
     "watch-ignores-applied-splices": "an applied splice invalidates a watch token",
     "watched-keys-never-change": "an applied splice invalidates",
-    "legacy-commands-run-before-the-log-is-applied":
-      "at level 2 with no resident values, transactions match a model",
-    "legacy-commands-miss-native-writes": "at level 2, a command sees a native write that precedes it in its",
     "retry-causes-an-event": "the retry of a put logs nothing",
   },
   "src/replica/write/proposals.test.ts": {
@@ -566,7 +564,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "mark-has-the-term-of-the-parent": "after a split, a mark has the term of the child",
     "child-accepts-a-mark-of-its-parent": "a child ignores the mark of a follower that has missed the split",
     "new-leader-accepts-a-mark": "a new leader ignores marks until it has committed an entry",
-    "mark-is-sent-before-its-level": "at feature level 7, a read through a follower",
   },
   "test/sim/cluster/read-probes.test.ts": {
     "deposed-leader-accepts-a-probe": "a deposed leader does not answer",
@@ -606,9 +603,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "return-ignores-locks": "a return waits for the transaction",
     "batch-returns-no-receipts": "the coordinator locks all the time",
     "flush-keeps-receipts": "a flush deletes receipts",
-  },
-  "test/node/redelivery-option.slow.test.ts": {
-    "redelivery-is-allowed-at-level-5": "feature level 5 refuses",
   },
   "test/sim/cluster/split-deadline.test.ts": {
     "expired-request-causes-a-split": "cannot be withdrawn",

@@ -3,12 +3,6 @@ import { type Mutant, mutant } from "./mutant.ts";
 
 export const DOCUMENT_MUTANTS: readonly Mutant[] = [
   mutant(
-    "new-type-is-logged-below-its-level",
-    "src/redis/expect-type.ts",
-    "if (refusal !== undefined) throw",
-    "if (refusal === null) throw",
-  ),
-  mutant(
     "splices-of-a-document-are-logged-in-the-wrong-order",
     "src/data/json/document.ts",
     "logged.reverse()",

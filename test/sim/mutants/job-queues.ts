@@ -85,12 +85,6 @@ const SETTLEMENTS: readonly Mutant[] = [
     "const isSettled = settlements.isIdle ||",
     "const isSettled = true ||",
   ),
-  mutant(
-    "redelivery-is-allowed-at-level-5",
-    "protocol/client/keyspace-requests.ts",
-    'feature: "receipts",',
-    'feature: "sizeLimits",',
-  ),
 ];
 
 const RETURNED: readonly Mutant[] = [

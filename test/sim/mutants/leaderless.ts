@@ -51,8 +51,8 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   mutant(
     "replica-answers-before-the-record-is-durable",
     REPLICA,
-    "    store.acknowledge({ node: from, id, later });",
-    '    send(from, { kind: "written", id, later });',
+    "    store.acknowledge({ node: from, id });",
+    '    send(from, { kind: "written", id });',
   ),
   mutant(
     "replica-serves-outdated-coordinators",

@@ -67,10 +67,4 @@ export const PIPELINE_MUTANTS: readonly Mutant[] = [
     "if (pending === this.#barrier) this.publish(pending);",
     "for (const step of pipeline) {\nthis.publish(step);\nstep.messages = undefined;\n}",
   ),
-  mutant(
-    "older-leader-gets-several-steps-with-a-cursor",
-    "src/server/redis/connection/requests.ts",
-    '(queued.length === 1 || server.features.isActive("orderedPipelines"))',
-    "true",
-  ),
 ];

@@ -26,7 +26,6 @@ export const READ_MUTANTS: readonly Mutant[] = [
   mutant("mark-has-the-term-of-the-parent", MODE, "own.term", "host.replicaOf(shardId(0))!.term"),
   mutant("child-accepts-a-mark-of-its-parent", MARK, "senderGroup === group && ", ""),
   mutant("new-leader-accepts-a-mark", CONFIRMATION, "this.#parts.termOf(commitIndex) !== term", "false"),
-  mutant("mark-is-sent-before-its-level", MODE, 'features.isActive("readMarks")', "true"),
   mutant(
     "later-read-joins-a-series",
     "src/server/redis/connection/batch-series.ts",

@@ -70,8 +70,8 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   mutant(
     "pipelined-reads-go-back-in-time",
     "src/server/redis/connection/batches.ts",
-    "if (pending.stage === undefined) continue;",
-    'if (pending.stage === undefined || (pending.stage === "sent" && !pending.writes)) continue;',
+    "stage !== undefined && !isPublish)",
+    'stage !== undefined && !isPublish).filter(({ stage, writes }) => stage !== "sent" || writes)',
   ),
   mutant(
     "client-fails-on-an-unlisted-leader",

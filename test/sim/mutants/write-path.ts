@@ -3,32 +3,12 @@ import { type Mutant, mutant } from "./mutant.ts";
 
 const QUEUE = "src/replica/write/write-queue.ts";
 const EXECUTOR = "src/replica/write/executor.ts";
-const LEGACY = "src/replica/legacy/legacy-executor.ts";
 const OVERLAY = "src/replica/write/overlay.ts";
 const TRANSACTION = "src/replica/write/write-transaction.ts";
 const DATA = "src/replica/state/group-data.ts";
 const SENDER = "src/replica/snapshot/snapshot-sender.ts";
 
-const UPGRADE_MUTANTS: readonly Mutant[] = [
-  mutant(
-    "effects-are-logged-below-level-3",
-    LEGACY,
-    '!this.#features.isActive("effects")',
-    '!this.#features.isActive("calls")',
-  ),
-  mutant(
-    "legacy-commands-run-before-the-log-is-applied",
-    LEGACY,
-    'this.#format === "writes" && !this.isFull',
-    "!this.isFull",
-  ),
-  mutant(
-    "legacy-commands-miss-native-writes",
-    LEGACY,
-    "if (isMixed) executeWrite(transaction, request);",
-    "",
-  ),
-];
+const UPGRADE_MUTANTS: readonly Mutant[] = [];
 
 export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
   mutant("overlay-survives-a-step-down", QUEUE, "this.#deps.executor?.reset(this.timeMs);", ""),
@@ -41,8 +21,8 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
   mutant(
     "reply-is-sent-before-its-commit",
     QUEUE,
-    "executor.endEntry(index);",
-    `executor.endEntry(index);
+    "this.#deps.executor!.endEntry(index);",
+    `this.#deps.executor!.endEntry(index);
     for (const write of writes.filter(({ response }) => response?.kind === "value")) {
       const { sink, requestId, response } = write;
       write.sink = { reply() {} };

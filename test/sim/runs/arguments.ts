@@ -2,7 +2,6 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import { FAULT_KINDS } from "../faults/fault-kinds.ts";
 import { SCENARIOS } from "../scenarios/scenarios.ts";
-import { withCurrentNames } from "./former-names.ts";
 import { DEFAULT_OPTIONS, NODES_MAX, parseFaults, type SimulationOptions } from "./options.ts";
 
 export interface SimArguments {
@@ -66,7 +65,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     .option("--shrink", "after a failure, search for a smaller run that fails in the same way", false)
     .option("--bail", "start no more runs after a failure", false);
   command.exitOverride();
-  command.parse(withCurrentNames(argv), { from: "user" });
+  command.parse(argv, { from: "user" });
   const given = command.opts();
   const options: SimulationOptions = {
     seed: given.seed ?? Math.floor(Math.random() * 2 ** 31),
