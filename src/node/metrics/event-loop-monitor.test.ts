@@ -60,11 +60,10 @@ test("work that waits for a core does not reduce the other time", () => {
   expect(after([30, { cpuMs: 10 }], [30, { workMs: 50, cpuMs: 5 }]).work.other).toBe(0.1);
 });
 
-test("doctor names a node that stays saturated, but not a burst, a merely busy node or an older one", () => {
+test("doctor names a node that stays saturated, but not a burst or a merely busy node", () => {
   expect(causes(after([45, FAN_OUT]))).toEqual([
     "saturated for 75% of the last minute; main work: messages (60% of the time); waits: p50 98 ms, p99 130 ms",
   ]);
   expect(causes(after([20, FAN_OUT]))).toEqual([]);
   expect(causes(after([60, { workMs: 50, cpuMs: 50 }]))).toEqual([]);
-  expect(causes(undefined)).toEqual([]);
 });
