@@ -6,69 +6,15 @@ import { ROOT } from "../house/source-files.ts";
 import { sharedDirectory } from "../support/shared-directory.ts";
 
 export const RELEASES = [
-  {
-    version: "0.1.0",
-    commit: "6f59d9b",
-    featureLevel: 1,
-    nodeFile: "src/main.ts",
-    redisCasesFile: "src/server/text-cases.ts",
-  },
-  {
-    version: "0.2.0",
-    commit: "1c71804",
-    featureLevel: 2,
-    nodeFile: "src/bin/node.ts",
-    redisCasesFile: "test/support/server/redis-cases.ts",
-  },
-  {
-    version: "0.3.0",
-    commit: "f69d13a",
-    featureLevel: 3,
-    nodeFile: "src/bin/node.ts",
-    redisCasesFile: "test/support/server/redis-cases.ts",
-  },
-  {
-    version: "0.4.0",
-    commit: "3286e11",
-    featureLevel: 4,
-    nodeFile: "src/bin/node.ts",
-    redisCasesFile: "test/support/server/redis-cases.ts",
-  },
-  {
-    version: "0.5.0",
-    commit: "6c03f0f",
-    featureLevel: 5,
-    nodeFile: "src/bin/node.ts",
-    redisCasesFile: "test/support/server/redis-cases.ts",
-  },
-  {
-    version: "0.6.0",
-    commit: "2d57251",
-    featureLevel: 6,
-    nodeFile: "src/bin/node.ts",
-    redisCasesFile: "test/support/server/redis-cases.ts",
-  },
-  {
-    version: "0.7.0",
-    commit: "b986592",
-    featureLevel: 7,
-    nodeFile: "src/bin/node.ts",
-    redisCasesFile: "test/support/server/redis-cases.ts",
-  },
-  {
-    version: "0.8.0",
-    commit: "921160f",
-    featureLevel: 8,
-    nodeFile: "src/bin/node.ts",
-    redisCasesFile: "test/support/server/redis-cases.ts",
-  },
-  {
-    version: "0.9.0",
-    commit: "c6df5bf",
-    featureLevel: 9,
-    nodeFile: "src/bin/node.ts",
-    redisCasesFile: "test/support/server/redis-cases.ts",
-  },
+  { version: "0.1.0", commit: "6f59d9b", featureLevel: 1 },
+  { version: "0.2.0", commit: "1c71804", featureLevel: 2 },
+  { version: "0.3.0", commit: "f69d13a", featureLevel: 3 },
+  { version: "0.4.0", commit: "3286e11", featureLevel: 4 },
+  { version: "0.5.0", commit: "6c03f0f", featureLevel: 5 },
+  { version: "0.6.0", commit: "2d57251", featureLevel: 6 },
+  { version: "0.7.0", commit: "b986592", featureLevel: 7 },
+  { version: "0.8.0", commit: "921160f", featureLevel: 8 },
+  { version: "0.9.0", commit: "c6df5bf", featureLevel: 9 },
 ] as const;
 
 export type Release = (typeof RELEASES)[number];
@@ -86,17 +32,13 @@ export type ReleasedSource = Release &
 const UNUSED_FILES = [":!*.test.ts", ":!bench", ":!docs", ":!test/sim"];
 
 /**
- * Unpacks the source of releases, with today's dependencies, for the tests of the calling file. Leaves out
- * releases that the history lacks, as in a shallow clone, and says so.
+ * Unpacks the source of the previous release, with today's dependencies, for the tests of the calling file.
+ * The list is empty if the history lacks the commit, as in a shallow clone.
  */
-export async function releasedSources(
-  releases: readonly Release[] = [PREVIOUS_RELEASE],
-): Promise<ReleasedSource[]> {
-  const sources = (await Promise.all(releases.map(unpack))).filter((source) => source !== undefined);
-  afterAll(() => {
-    for (const source of sources) source[Symbol.dispose]();
-  });
-  return sources;
+export async function releasedSources(): Promise<ReleasedSource[]> {
+  const source = await unpack(PREVIOUS_RELEASE);
+  afterAll(() => source?.[Symbol.dispose]());
+  return source === undefined ? [] : [source];
 }
 
 export async function unpack(release: Release): Promise<ReleasedSource | undefined> {

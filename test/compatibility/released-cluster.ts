@@ -1,43 +1,77 @@
-/** The released nodes as processes, at free ports, on the code of today or of an earlier release. */
+/** The released nodes as processes, at free ports, on the code of today or of the previous release. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { NodeStatus } from "../../protocol/messages.ts";
 import { Client } from "../../src/client/cluster-client.ts";
 import { bunTransport } from "../../src/env/bun-transport.ts";
 import type { Transport } from "../../src/env/env.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { systemRandom } from "../../src/env/system-random.ts";
+import { assert } from "../../src/lib/assert.ts";
+import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { laneTimeouts } from "../support/lanes.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { preloading } from "../support/programs.ts";
+import { askNode } from "../support/raw-connection.ts";
+import type { Unpacked } from "./released-data.ts";
 
 /** Preloaded into a process, it maps ports as its environment variable `PORTS` says. */
 export const MAP_PORTS = join(import.meta.dir, "map-ports.ts");
 
+export interface ClusterOptions {
+  /** The first of the ports that the nodes remember. */
+  readonly basePort?: number;
+  readonly hasSecret?: boolean;
+  readonly nodes?: number;
+}
+
+export interface StartOptions {
+  /** The program of the node. Default: today's. */
+  readonly main?: string | undefined;
+  readonly flags?: readonly string[];
+}
+
+/** Methods name a node by its index: 0 stands for `n1`. */
 export class ReleasedCluster implements AsyncDisposable {
-  /** The ports that the nodes remember. */
-  readonly #remembered: readonly number[];
+  /** Holds the directories `n1`, `n2` and so on. */
+  readonly directory: string;
+  readonly #data: Unpacked;
+  /** The port that each node remembers. */
+  readonly #remembered: number[];
   readonly #ports: ReadonlyMap<number, number>;
   readonly #flags: readonly string[];
-  readonly #directory: string;
-  #nodes: NodeProcess[] = [];
-  /** The program of each node that does not run today's code. */
-  readonly #mains = new WeakMap<NodeProcess, string | undefined>();
+  readonly #nodes = new Map<number, NodeProcess>();
   readonly #clients: Client[] = [];
 
-  /** `directory` holds the directories `n1`, `n2` and so on, which remember the ports from `basePort` on. */
-  constructor(directory: string, { basePort = 17411, hasSecret = false, nodes = 3 } = {}) {
-    this.#directory = directory;
+  /** The cluster disposes of `data`. */
+  constructor(data: Unpacked, { basePort = 17411, hasSecret = false, nodes = 3 }: ClusterOptions = {}) {
+    this.#data = data;
+    this.directory = data.path;
     this.#ports = new Map(freePorts(nodes).map((port, index) => [basePort + index, port]));
     this.#remembered = [...this.#ports.keys()];
-    const secret = join(directory, "secret");
+    const secret = join(data.path, "secret");
     if (hasSecret) writeFileSync(secret, "example".repeat(10));
     this.#flags = hasSecret ? ["--cluster-secret-file", secret] : [];
   }
 
+  get all(): number[] {
+    return [...this.#remembered.keys()];
+  }
+
+  get running(): number[] {
+    return this.all.filter((index) => this.#nodes.get(index)?.isRunning);
+  }
+
+  /** The address that the cluster knows a node by. */
+  addressOf(index: number): string {
+    return `127.0.0.1:${this.#remembered[index]}`;
+  }
+
   /** The port on which a node really listens. */
   portOf(index: number): number {
-    return this.#ports.get(this.#remembered[index]!)!;
+    const remembered = this.#remembered[index]!;
+    return this.#ports.get(remembered) ?? remembered;
   }
 
   /** The value of `PORTS` for processes that talk with the nodes. */
@@ -45,37 +79,38 @@ export class ReleasedCluster implements AsyncDisposable {
     return [...this.#ports].map((pair) => pair.join("=")).join();
   }
 
-  /** Starts all nodes. `main` is their program, by default today's. */
-  async start(main?: string): Promise<void> {
-    this.#nodes = this.#remembered.map((_, index) => this.#process(index));
-    await Promise.all(this.#nodes.map((node) => this.#start(node, main)));
+  /** The output of a node since its last start. */
+  linesOf(index: number): readonly string[] {
+    return this.#nodes.get(index)!.lines;
   }
 
-  /** Stops all nodes gracefully. */
-  async stop(): Promise<void> {
-    await Promise.all(this.#nodes.map((node) => node.kill("SIGTERM")));
+  async start(indexes: readonly number[] = this.all, { main, flags = [] }: StartOptions = {}): Promise<void> {
+    const wrapper = ["env", `PORTS=${this.ports}`, ...preloading(MAP_PORTS)];
+    await Promise.all(
+      indexes.map((index) => {
+        const id = `n${index + 1}`;
+        const args = ["--data", join(this.directory, id), ...this.#flags, ...flags];
+        const node = new NodeProcess(id, this.#remembered[index]!, args, wrapper);
+        this.#nodes.set(index, node);
+        return node.start(main);
+      }),
+    );
   }
 
-  /** Restarts one node with today's code. */
-  async upgrade(index: number): Promise<void> {
-    await this.#nodes[index]!.kill("SIGTERM");
-    this.#nodes[index] = this.#process(index);
-    await this.#nodes[index]!.start();
+  /** Stops nodes gracefully. */
+  async stop(indexes: readonly number[] = this.all): Promise<void> {
+    await Promise.all(indexes.map((index) => this.#nodes.get(index)?.kill("SIGTERM")));
   }
 
-  /** Kills a node, and starts it again with the same code. */
-  async crash(index: number): Promise<void> {
-    const node = this.#nodes[index]!;
-    await node.kill();
-    await node.start(this.#mains.get(node));
+  async kill(indexes: readonly number[] = this.all): Promise<void> {
+    await Promise.all(indexes.map((index) => this.#nodes.get(index)?.kill()));
   }
 
-  /** Starts another node, which joins the cluster. `main` is its program, by default today's. */
-  async join(main?: string): Promise<void> {
-    const [port] = freePorts(1) as [number];
-    const node = this.#process(this.#nodes.length, port, ["--join", `127.0.0.1:${this.#remembered[0]}`]);
-    this.#nodes.push(node);
-    await this.#start(node, main);
+  /** Starts another node, which joins the cluster. */
+  async join({ main, flags = [] }: StartOptions = {}): Promise<void> {
+    const seed = this.addressOf(this.running[0]!);
+    const index = this.#remembered.push(...freePorts(1)) - 1;
+    await this.start([index], { main, flags: ["--join", seed, ...flags] });
   }
 
   /** `library` is the client class, by default today's. */
@@ -85,32 +120,50 @@ export class ReleasedCluster implements AsyncDisposable {
       ...network,
       connect: (host, port, handler) => network.connect(host, this.#ports.get(port) ?? port, handler),
     };
-    const addresses = this.#remembered.map((port) => `127.0.0.1:${port}`);
     const client = await library.open(
-      { addresses, ...laneTimeouts().client },
+      { addresses: this.running.map((index) => this.addressOf(index)), ...laneTimeouts().client },
       { clock: systemClock(), transport, random: systemRandom() },
     );
     this.#clients.push(client);
     return client;
   }
 
+  async statusOf(index: number): Promise<NodeStatus> {
+    const response = await askNode(this.portOf(index), { kind: "status", scope: "node" });
+    assert(response.kind === "nodeStatus", "a node answers with its status");
+    return response.status;
+  }
+
+  /** Waits until all running nodes know that the cluster has this feature level. */
+  async untilLevel(level: number): Promise<void> {
+    for (const index of this.running)
+      await eventually(
+        `n${index + 1} has feature level ${level}`,
+        async () => (await this.statusOf(index)).featureLevel === level,
+      );
+  }
+
+  /**
+   * Waits until each group has a leader, and its replicas on the running nodes have applied its present log.
+   */
+  async untilCaughtUp(): Promise<void> {
+    const replicas = async () =>
+      (await Promise.all(this.running.map((index) => this.statusOf(index)))).flatMap(({ shards }) => shards);
+    const goals = await eventually("every group has a leader", async () => {
+      const all = await replicas();
+      const ends = new Map(
+        all.filter(({ role }) => role === "leader").map(({ shard, lastIndex }) => [shard, lastIndex]),
+      );
+      return all.every(({ shard }) => ends.has(shard)) && ends;
+    });
+    await eventually("the replicas have caught up", async () =>
+      (await replicas()).every(({ shard, appliedIndex }) => appliedIndex >= goals.get(shard)!),
+    );
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     for (const client of this.#clients) client.close();
-    await Promise.all(this.#nodes.map((node) => node.kill()));
-  }
-
-  #start(node: NodeProcess, main?: string): Promise<void> {
-    this.#mains.set(node, main);
-    return node.start(main);
-  }
-
-  #process(
-    index: number,
-    port: number = this.#remembered[index]!,
-    more: readonly string[] = [],
-  ): NodeProcess {
-    const id = `n${index + 1}`;
-    const args = ["--data", join(this.#directory, id), ...this.#flags, ...more];
-    return new NodeProcess(id, port, args, ["env", `PORTS=${this.ports}`, ...preloading(MAP_PORTS)]);
+    await this.kill();
+    this.#data[Symbol.dispose]();
   }
 }

@@ -13,11 +13,13 @@ import { sharedDirectory } from "../support/shared-directory.ts";
 /** When the keys named `later` expire. */
 export const LATER_MS = Date.UTC(2100, 0, 1);
 
-/** Copies one folder or file from the data of a release to a temporary place, which `using` removes. */
-export async function unpackReleased(
-  release: string,
-  item: string,
-): Promise<Disposable & { readonly path: string }> {
+/** A temporary copy, which `using` removes. */
+export interface Unpacked extends Disposable {
+  readonly path: string;
+}
+
+/** Copies one folder or file from the archive `data-${release}.tar.zst`. */
+export async function unpackReleased(release: string, item: string): Promise<Unpacked> {
   using all = await sharedDirectory(`data-${release}`, (directory) => {
     const archive = readFileSync(join(import.meta.dir, "released", `data-${release}.tar.zst`));
     return new Bun.Archive(Bun.zstdDecompressSync(archive)).extract(directory);

@@ -34,3 +34,17 @@ export async function checkSearchData(client: Client): Promise<void> {
   expect(await keysOf("users", "@roles:{editor}")).toEqual(["user:1"]);
   expect(await keysOf("users", "@roles:{guest}")).toEqual([]);
 }
+
+/** Waits until the index is built, and checks the keys that a query finds. */
+export async function expectFound(
+  client: Client,
+  index: string,
+  query: string,
+  keys: readonly string[],
+): Promise<void> {
+  await eventually(`${index} finds ${keys} for ${query}`, async () => {
+    const { results } = await client.command<SearchReply>(["FT.SEARCH", index, query, "NOCONTENT"]);
+    expect(results.map(({ id }) => id).sort()).toEqual([...keys]);
+    return true;
+  });
+}

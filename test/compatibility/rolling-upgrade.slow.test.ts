@@ -1,139 +1,262 @@
 /**
- * A cluster of each release is upgraded node by node while clients write and read. `SEED` selects the order
- * and the node that is killed; `ORDERS=all` tries every order.
+ * A cluster of the previous release is upgraded node by node under load, and downgraded before its last node.
+ * Leader priorities make each version lead the other, so an accidental change of a message fails here.
+ * `SEED` selects the order of the nodes, and the one that is killed.
  */
 import { describe, expect, test } from "bun:test";
-import { THIS_PROGRAM } from "../../protocol/features.ts";
+import { join } from "node:path";
+import { THIS_LEVEL } from "../../protocol/features.ts";
 import type { Client } from "../../src/client/cluster-client.ts";
+import { diagnose } from "../../src/health/health.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
-import { commandPaths } from "../generated/command-paths.ts";
-import { COLLECTION_TYPES, createKey } from "../generated/key-types.ts";
+import { Project } from "../package/runtimes.ts";
+import { TestStore, takeBackup } from "../support/backups.ts";
+import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
 import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { startWorkload } from "../support/workload.ts";
-import { ReleasedCluster } from "./released-cluster.ts";
+import { exerciseRedis } from "./redis-exercise.ts";
+import { ACCOUNTS, checkedBalances } from "./released-accounts.ts";
+import { MAP_PORTS, ReleasedCluster, type StartOptions } from "./released-cluster.ts";
 import { checkClusterData, unpackReleased } from "./released-data.ts";
-import { checkDeadlines, writeDeadlines } from "./released-deadlines.ts";
 import { releasedNodes } from "./released-nodes.ts";
+import { restoredNode } from "./restored-node.ts";
+import { runProgram } from "./run-program.ts";
+import { expectEqualReplicas } from "./stored-clusters.ts";
 
-const CLIENTS = 6;
-/** Keeps the clients from using all processor time while a node restarts. */
+const SHARDS = 64;
+/** Keeps the clients from using all CPU time while a node restarts. */
 const PAUSE_MS_MAX = 60;
 /** Acknowledged writes between two steps. */
 const WRITES = rounds(30, 100);
+const PROGRAMS = [
+  "client.ts",
+  "leaderless.ts",
+  "commands.ts",
+  "locks.ts",
+  "limits.ts",
+  "documents.ts",
+  "large-steps.ts",
+  "search.ts",
+];
+const TRANSFER = "redis.call('decr', KEYS[1]) redis.call('incr', KEYS[2])";
 
-const ORDERS = [
-  [0, 1, 2],
-  [0, 2, 1],
-  [1, 0, 2],
-  [1, 2, 0],
-  [2, 0, 1],
-  [2, 1, 0],
-] as const;
 const random = seededRandom(testSeed("rolling upgrade"));
-const chosen = process.env.ORDERS === "all" ? ORDERS : [ORDERS[random.below(ORDERS.length)]!];
-const idOf = (index: number) => `n${index + 1}`;
+const idOf = (index: number): string => `n${index + 1}`;
 
-/** Waits until the whole cluster has today's feature level. */
-const untilRaised = (client: Client) =>
-  eventually("the feature level rises", async () => {
-    const { nodes, upgrade } = await client.status();
-    const levels = nodes.map(({ status }) => status?.featureLevel);
-    return upgrade === null && levels.every((level) => level === THIS_PROGRAM.featureLevel);
-  });
+function withPriority(priority: number, main?: string): StartOptions {
+  return { main, flags: ["--label", `leader-priority=${priority}`] };
+}
 
-/**
- * Tries to create a key of each type in each way, and expects that all attempts succeed or all are refused.
- */
-async function checkCollections(port: number, areAvailable: boolean): Promise<void> {
-  using redis = await RespClient.connect(port);
-  for (const type of COLLECTION_TYPES) {
-    for (const path of ["alone", "multi", "script"] as const) {
-      const key = `${type} ${path}`;
-      const [, add] = createKey(type, key, "7");
-      const replies = (await redis.pipeline(commandPaths(key)[path](add!))).join("\n");
-      // A script may run on an old leader, which does not know the command.
-      if (!areAvailable)
-        expect(replies, key).toMatch(
-          path === "script" ? /^-.*(feature level|Unknown Redis command)/ : /^-ERR .*feature level 3/m,
-        );
-      expect(await redis.call("TYPE", key), `${key}: ${replies}`).toBe(areAvailable ? `+${type}` : "+none");
-    }
+/** Waits until the node leads all groups, and all nodes are connected with each other. */
+async function untilLedBy(cluster: ReleasedCluster, leader: number): Promise<void> {
+  const client = await cluster.connect();
+  for (const index of cluster.running) {
+    await eventually(`${idOf(index)} knows that ${idOf(leader)} leads`, async () => {
+      const { nodes } = await client.status({ address: cluster.addressOf(index) });
+      return nodes.every(({ status }) => status?.shards.every((group) => group.leader === idOf(leader)));
+    });
   }
 }
 
-const RELEASED = await releasedNodes();
-
-describe.each(RELEASED)("$version", ({ commit, main, version, featureLevel }) => {
-  test.each(chosen.map((order) => ({ order, names: order.map(idOf).join(", ") })))(
-    "is upgraded under load in the order $names, and a node is killed in between",
-    async ({ order }) => {
-      using data = await unpackReleased(commit, "three");
-      await using nodes = new ReleasedCluster(data.path);
-      await nodes.start(main);
-      const clients = await Promise.all(Array.from({ length: CLIENTS }, () => nodes.connect()));
-      const workload = startWorkload(clients, {
-        seed: random.below(2 ** 31),
-        prefix: "load",
-        pauseMsMax: PAUSE_MS_MAX,
-      });
-      const progress = () => {
-        const goal = workload.acknowledged + WRITES;
-        return eventually("writes are acknowledged", () => workload.acknowledged >= goal);
-      };
-      await progress();
-      // Early releases close a connection that sends nothing for ten seconds.
-      using first = await RespClient.connect(nodes.portOf(0));
-      const deadlinesFromMs = await writeDeadlines(first);
-      const killedAfter = random.below(2);
-      const killed = random.below(3);
-      for (const [step, node] of order.entries()) {
-        await progress();
-        await nodes.upgrade(node);
-        await progress();
-        if (step < 2) {
-          const late = order
-            .slice(step + 1)
-            .map(idOf)
-            .sort()
-            .join();
-          await eventually(`${idOf(node)} says that the upgrade waits for ${late}`, async () => {
-            const { upgrade } = await clients[0]!.status({ address: `127.0.0.1:${17411 + node}` });
-            return upgrade?.waitsFor.toSorted().join() === late;
-          });
-          await checkCollections(nodes.portOf(node), featureLevel >= 3);
-        }
-        if (step === killedAfter) await nodes.crash(killed);
-      }
-      await untilRaised(clients[0]!);
-      await progress();
-      await workload.stop();
-      await workload.readAll(clients[0]!);
-      const { counts } = workload;
-      console.log(`${idOf(killed)} was killed after step ${killedAfter + 1}; ${counts.done} requests done`);
-      expect(counts).toMatchObject({ failed: 0, unknown: 0 });
-      assertLinearizable(workload.history);
-      await checkClusterData(clients[0]!);
-      await checkCollections(nodes.portOf(killed), true);
-      using upgraded = await RespClient.connect(nodes.portOf(0));
-      await checkDeadlines(upgraded, deadlinesFromMs);
+/** Moves money between accounts in different groups until it is disposed of. */
+function startTransfers(client: Client): AsyncDisposable {
+  let isStopped = false;
+  const done = (async () => {
+    for (let at = 0; !isStopped; at++) {
+      await client.command(["EVAL", TRANSFER, 2, ACCOUNTS[at % 100]!, ACCOUNTS[(7 * at + 1) % 100]!]);
+      await checkedBalances(client);
+      await Bun.sleep(PAUSE_MS_MAX);
+    }
+  })();
+  done.catch(() => {});
+  return {
+    [Symbol.asyncDispose]: () => {
+      isStopped = true;
+      return done;
     },
-  );
+  };
+}
 
-  test("a new node joins its cluster, and once all are upgraded, no old one can", async () => {
-    using data = await unpackReleased(commit, "three");
-    await using nodes = new ReleasedCluster(data.path);
-    await nodes.start(main);
-    await nodes.join();
-    const client = await nodes.connect();
-    for (const node of [0, 1, 2]) await nodes.upgrade(node);
-    await untilRaised(client);
-    await checkClusterData(client);
-    await expect(nodes.join(main)).rejects.toThrow(
-      `n5 runs Flotilla ${version} (feature level ${featureLevel}), but the cluster uses feature level 9: start n5 with Flotilla 0.9.0 or later`,
+/** A scan of the released keys, whose calls may go to any node. */
+class Scan {
+  readonly keys = new Set<string>();
+  #cursor: string | undefined;
+
+  get isDone(): boolean {
+    return this.#cursor === "0";
+  }
+
+  async advance(port: number): Promise<void> {
+    using redis = await RespClient.connect(port);
+    const reply = await redis.call("SCAN", this.#cursor ?? "0", "MATCH", "k:*", "COUNT", "50");
+    this.#cursor = reply.split("\r\n")[2]!;
+    for (const [key] of reply.matchAll(/k:\d+/g)) this.keys.add(key);
+  }
+}
+
+describe.each(await releasedNodes())("$version", ({ commit, root, main, version, featureLevel }) => {
+  const openCluster = async (): Promise<ReleasedCluster> =>
+    new ReleasedCluster(await unpackReleased(commit, "three"), { hasSecret: true });
+
+  async function runReleasedCli(cluster: ReleasedCluster, ...args: string[]): Promise<void> {
+    const program = [
+      "env",
+      `PORTS=${cluster.ports}`,
+      process.execPath,
+      "--preload",
+      MAP_PORTS,
+      join(root, "src/bin/cli.ts"),
+    ];
+    const running = new CommandProcess(
+      [...program, "--addr", cluster.addressOf(0), ...args],
+      cluster.directory,
     );
+    expect(await running.exitCode(), running.err).toBe(0);
+  }
+
+  test("is upgraded under load, and downgraded until its last node is upgraded", async () => {
+    await using cluster = await openCluster();
+    using project = new Project();
+    using oldBackup = new TestStore();
+    using newBackup = new TestStore();
+    const first = random.below(3);
+    const [a, b, c] = [first, (first + 1) % 3, (first + 2) % 3];
+    await Promise.all([cluster.start([a, b], { main }), cluster.start([c], withPriority(1, main))]);
+    const released: { Client: typeof Client } = await import(join(root, "src/client/cluster-client.ts"));
+    const [oldClient, client] = [await cluster.connect(released.Client), await cluster.connect()];
+    await oldClient.splitGroup(SHARDS / 2, { force: true });
+    await oldClient.putMany(ACCOUNTS.map((account) => [account, "1000"]));
+    await oldClient.command([
+      "FT.CREATE",
+      "notes",
+      "PREFIX",
+      1,
+      "note:",
+      "SCHEMA",
+      "text",
+      "TEXT",
+      "n",
+      "NUMERIC",
+    ]);
+
+    const clients = await Promise.all(
+      [0, 1, 2].flatMap(() => [cluster.connect(released.Client), cluster.connect()]),
+    );
+    const workload = startWorkload(clients, {
+      seed: random.below(2 ** 31),
+      prefix: "load",
+      pauseMsMax: PAUSE_MS_MAX,
+    });
+    await using load = new AsyncDisposableStack();
+    load.defer(() => workload.stop());
+    load.use(startTransfers(oldClient));
+    const scan = new Scan();
+
+    const restart = async (
+      index: number,
+      options: StartOptions = {},
+      end: "stop" | "kill" = "stop",
+    ): Promise<void> => {
+      await cluster[end]([index]);
+      await cluster.start([index], options);
+      const goal = workload.acknowledged + WRITES;
+      await eventually("writes are acknowledged", () => workload.acknowledged >= goal);
+    };
+    const exercise = async (name: string, leader: number): Promise<void> => {
+      await untilLedBy(cluster, leader);
+      const ports = cluster.all.map((index) => cluster.portOf(index));
+      await exerciseRedis(ports, SHARDS, name);
+      for (const port of ports) await scan.advance(port);
+    };
+    const runPrograms = async (library: string, prefix: string): Promise<void> => {
+      expect(await runProgram(library, PROGRAMS, [cluster.addressOf(0), prefix], cluster.ports)).toEqual({
+        code: 0,
+        errors: "",
+      });
+    };
+
+    // The old version leads, and the new version follows.
+    await restart(a);
+    await exercise("oldleads", c);
+    await expectEqualReplicas(cluster);
+    await takeBackup(client, newBackup);
+
+    // The new version leads, and the old version follows.
+    await restart(b, withPriority(2));
+    await untilLedBy(cluster, b);
+    await oldClient.splitGroup(SHARDS / 4, { force: true });
+    await exercise("newleads", b);
+    await expectEqualReplicas(cluster);
+    await runReleasedCli(cluster, "backup", oldBackup.location);
+    await runPrograms(root, "old-");
+    for (const index of cluster.all) {
+      const status = await client.status({ address: cluster.addressOf(index) });
+      expect(status).toMatchObject({ featureLevel, upgrade: { waitsFor: [idOf(c)] } });
+      expect(diagnose(status, Date.now()).checks).toContainEqual(
+        expect.objectContaining({ name: "versions", health: "warning" }),
+      );
+    }
+
+    // The old version reads the tables of the new version after a stop, and its log after a kill.
+    const isKilledLast = random.below(2) === 0;
+    await restart(a, withPriority(3, main), isKilledLast ? "stop" : "kill");
+    await untilLedBy(cluster, a);
+    await runPrograms(project.packageDirectory, "new-");
+    await restart(b, { main }, isKilledLast ? "kill" : "stop");
+    await exercise("downgraded", a);
+    await checkClusterData(oldClient);
+
+    await restart(c);
+    await restart(a, withPriority(3));
+    await restart(b);
+    await cluster.untilLevel(THIS_LEVEL.level);
+    await exercise("upgraded", a);
+    await load.disposeAsync();
+    await expectEqualReplicas(cluster);
+    await workload.readAll(oldClient);
+    expect(workload.counts).toMatchObject({ failed: 0, unknown: 0 });
+    assertLinearizable(workload.history);
+    await checkClusterData(oldClient);
+    while (!scan.isDone) await scan.advance(cluster.portOf(a));
+    expect(scan.keys.size).toBe(1999);
+
+    await cluster.stop([c]);
+    await expect(cluster.start([c], { main })).rejects.toThrow(
+      /its cluster uses feature level .*nothing was changed/,
+    );
+    await expect(cluster.join({ main })).rejects.toThrow(
+      `n4 runs Flotilla ${version} (feature level ${featureLevel}), but the cluster uses feature level ${THIS_LEVEL.level}: start n4 with Flotilla ${THIS_LEVEL.since} or later`,
+    );
+
+    await runReleasedCli(cluster, "backup", newBackup.location, "--verify");
+    for (const store of [oldBackup, newBackup]) {
+      await using copy = await restoredNode(store);
+      await checkClusterData(copy.client);
+      await checkedBalances(copy.client);
+    }
+  });
+
+  test("each version admits a node of the other, and sends it a snapshot", async () => {
+    await using cluster = await openCluster();
+    await cluster.start(cluster.all, { main });
+    const client = await cluster.connect();
+    for (const options of [withPriority(1), { main }]) {
+      await cluster.join(options);
+      const nodes = cluster.all.length;
+      await client.setReplicas(nodes);
+      await eventually("the new node has all data", async () =>
+        (await cluster.statusOf(0)).shards.every(
+          ({ shard, voters, outgoing }) => shard < 0 || (voters.length === nodes && outgoing.length === 0),
+        ),
+      );
+      await untilLedBy(cluster, 3);
+      expect(cluster.linesOf(nodes - 1).join("\n")).toContain("installed a snapshot");
+    }
+    await checkClusterData(client);
+    await expectEqualReplicas(cluster);
   });
 });

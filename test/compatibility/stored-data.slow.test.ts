@@ -9,30 +9,24 @@ import { open, type Store } from "../../src/storage/open.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";
-import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
-import { IS_NIGHTLY } from "../support/rounds.ts";
-import { RespClient } from "../support/server/resp-client.ts";
 import { runEngine } from "../support/stopped-node.ts";
 import { testJob } from "../support/test-job.ts";
 import { RELEASES } from "./earlier-release.ts";
-import { ACROSS_CLUSTER, checkAcrossData } from "./released-accounts.ts";
-import { ReleasedCluster } from "./released-cluster.ts";
-import { checkCollectionData, TYPES_PORT } from "./released-collections.ts";
+import { checkAcrossData } from "./released-accounts.ts";
+import { checkCollectionData } from "./released-collections.ts";
+import { checkCompiledData } from "./released-compiled.ts";
 import { checkClusterData, engineEntries, LATER_MS, unpackReleased } from "./released-data.ts";
-import { checkDocumentData, DOCUMENTS_PORT } from "./released-documents.ts";
-import { checkLimitedData, LIMITS_PORT } from "./released-limits.ts";
-import { checkSearchData, SEARCH_PORT } from "./released-search.ts";
-import { checkStepData, STEPS_PORT } from "./released-steps.ts";
+import { checkDocumentData } from "./released-documents.ts";
+import { checkFilterData } from "./released-filters.ts";
+import { checkLimitedData } from "./released-limits.ts";
+import { checkSearchData } from "./released-search.ts";
+import { checkStepData } from "./released-steps.ts";
 import { restoredNode } from "./restored-node.ts";
+import { expectToOpen, STORED_CLUSTERS } from "./stored-clusters.ts";
 
 const COMMITS = RELEASES.map(({ commit }) => commit);
-
-/** One item for each start of a cluster. Only the nightly run restarts the clusters of all releases. */
-function startsOf(release: string, items: readonly [number, number]): readonly number[] {
-  return IS_NIGHTLY || release === COMMITS.at(-1) ? items : items.slice(0, 1);
-}
 
 function entriesOf(store: Store, now: number): [string, string][] {
   return [...store.scanSync({ now })].map(([key, value]) => [fromUtf8(key), fromUtf8(value)]);
@@ -71,6 +65,12 @@ test.each(COMMITS)("a single node of %s, at another port", async (release) => {
   }
 });
 
+// `intermediate-releases.slow.test.ts` opens the other clusters.
+test.each(STORED_CLUSTERS.filter(({ isIntermediate }) => !isIntermediate))(
+  "the cluster $name opens with equal replicas, and takes writes",
+  expectToOpen,
+);
+
 test("a backup of what 0.2.0 stored can be restored", async () => {
   using data = await unpackReleased("1c71804", "one/n1");
   using store = new TestStore();
@@ -79,7 +79,7 @@ test("a backup of what 0.2.0 stored can be restored", async () => {
   cleanup.defer(async () => void (await original.kill()));
   await original.start();
   const client = cleanup.adopt(await connect(original.address), (each) => each.close());
-  await eventually("the feature level allows a backup", () => takeBackup(client, store));
+  await takeBackup(client, store);
 
   await using copy = await restoredNode(store);
   await checkClusterData(copy.client);
@@ -107,93 +107,6 @@ test.each(COMMITS.slice(2))(
   },
 );
 
-test.each(COMMITS)("a cluster of %s", async (release) => {
-  using data = await unpackReleased(release, "three");
-  await using cluster = new ReleasedCluster(data.path);
-  for (const start of startsOf(release, [0, 1])) {
-    await cluster.start();
-    const client = await cluster.connect();
-    await checkClusterData(client);
-    expect(await client.increment("starts")).toBe(BigInt(start + 1));
-    await cluster.stop();
-  }
-});
-
-test.each(COMMITS.slice(1))(
-  "a killed cluster of %s with leaderless keyspaces, databases and a user",
-  async (release) => {
-    using data = await unpackReleased(release, "killed");
-    await using cluster = new ReleasedCluster(data.path, {
-      basePort: 17431,
-      hasSecret: true,
-    });
-    for (const hits of startsOf(release, [42, 43])) {
-      await cluster.start();
-      const client = await cluster.connect();
-      const bytes = Array.from({ length: 256 }, (_, byte) => byte);
-      expect(await client.getMany(bytes.map((byte) => Uint8Array.of(byte, 1)))).toEqual(
-        bytes.map((byte) => Uint8Array.of(byte, 0, byte)),
-      );
-      expect(await (await client.keyspace("lww")).getMany(bytes.map((n) => `q:${n}`))).toEqual(
-        bytes.map((n) => (n === 7 ? undefined : utf8(`v${n}`))),
-      );
-      const { values } = await (await client.keyspace("siblings")).getSiblings("cart");
-      expect(values.map(fromUtf8).sort()).toEqual(["apple", "pear"]);
-      const counter = await client.keyspace("counter");
-      expect(await counter.getText("hits")).toBe(String(hits));
-      await counter.increment("hits");
-
-      using redis = await RespClient.connect(cluster.portOf(0));
-      for (const [command, reply] of Object.entries({
-        "SELECT 1": "+OK",
-        "MGET a b": "*2\r\n$2\r\nxy\r\n$3\r\nlua",
-        "PEXPIRETIME b": `:${LATER_MS}`,
-        "SELECT 2": "+OK",
-        DBSIZE: ":0",
-        "AUTH shop wrong": "-WRONGPASS",
-        "AUTH shop example": "+OK",
-        "GET shop:1": "$-1",
-        "GET a": "-NOPERM",
-      })) {
-        expect(await redis.call(...command.split(" ")), command).toStartWith(reply);
-      }
-      await cluster.stop();
-    }
-  },
-);
-
-test.each(COMMITS.slice(2))(
-  "a killed cluster of %s with collections, a function and two groups",
-  async (release) => {
-    using data = await unpackReleased(release, "types");
-    await using cluster = new ReleasedCluster(data.path, { basePort: TYPES_PORT });
-    for (const start of startsOf(release, [1, 2])) {
-      await cluster.start();
-      const client = await cluster.connect();
-      await checkCollectionData(client);
-      expect((await client.topology()).groups).toHaveLength(2);
-      expect(await client.command<number>(["RPUSH", "starts", start])).toBe(start);
-      await cluster.stop();
-    }
-  },
-);
-
-test.each(COMMITS.slice(3))(
-  "a cluster of %s with four groups and four replicas, killed during transfers across groups",
-  async (release) => {
-    using data = await unpackReleased(release, "across");
-    await using cluster = new ReleasedCluster(data.path, ACROSS_CLUSTER);
-    for (const start of startsOf(release, [1, 2])) {
-      await cluster.start();
-      const client = await cluster.connect();
-      await checkAcrossData(client);
-      expect((await client.topology()).groups).toHaveLength(4);
-      expect(await client.command<number>(["RPUSH", "starts", start])).toBe(start);
-      await cluster.stop();
-    }
-  },
-);
-
 test.each(COMMITS.slice(3))(
   "a backup of %s with archived transfers across groups can be restored",
   async (release) => {
@@ -213,39 +126,11 @@ test.each(COMMITS.slice(3))("an export of %s with deadlines of fields can be imp
   });
 });
 
-test.each(COMMITS.slice(4))(
-  "a cluster of %s that was killed while it evicted keeps its limits and their counters",
-  async (release) => {
-    using data = await unpackReleased(release, "limits");
-    await using cluster = new ReleasedCluster(data.path, { basePort: LIMITS_PORT });
-    for (const _ of startsOf(release, [1, 2])) {
-      await cluster.start();
-      const client = await cluster.connect();
-      await checkLimitedData(client);
-      expect((await client.status()).splitting?.autoSplit).toBe(false);
-      await cluster.stop();
-    }
-  },
-);
-
 test.each(COMMITS.slice(4))("a backup of %s with size limits can be restored", async (release) => {
   using data = await unpackReleased(release, "backup-limits");
   await using copy = await restoredNode(new DirectoryStore(data.path));
   await checkLimitedData(copy.client);
 });
-
-test.each(COMMITS.slice(5))(
-  "a killed cluster of %s with documents and filters returns the element of its open receipt",
-  async (release) => {
-    using data = await unpackReleased(release, "documents");
-    await using cluster = new ReleasedCluster(data.path, { basePort: DOCUMENTS_PORT });
-    for (const _ of startsOf(release, [1, 2])) {
-      await cluster.start();
-      await checkDocumentData(await cluster.connect());
-      await cluster.stop();
-    }
-  },
-);
 
 test.each(COMMITS.slice(5))(
   "a backup of %s with documents, filters and redelivery can be restored",
@@ -266,20 +151,6 @@ test.each(COMMITS.slice(5))("an export of %s with documents and filters can be i
 });
 
 test.each(COMMITS.slice(6))(
-  "a killed cluster of %s keeps a large step, an edited bitmap and the writes of scripts that publish",
-  async (release) => {
-    using data = await unpackReleased(release, "steps");
-    await using cluster = new ReleasedCluster(data.path, { basePort: STEPS_PORT });
-    for (const _ of startsOf(release, [1, 2])) {
-      await cluster.start();
-      await checkStepData(await cluster.connect());
-      await cluster.stop();
-    }
-  },
-  90_000,
-);
-
-test.each(COMMITS.slice(6))(
   "a backup of %s with a large step can be restored",
   async (release) => {
     using data = await unpackReleased(release, "backup-steps");
@@ -287,19 +158,6 @@ test.each(COMMITS.slice(6))(
     await checkStepData(copy.client);
   },
   90_000,
-);
-
-test.each(COMMITS.slice(7))(
-  "a killed cluster of %s keeps a large value and its search indexes",
-  async (release) => {
-    using data = await unpackReleased(release, "search");
-    await using cluster = new ReleasedCluster(data.path, { basePort: SEARCH_PORT });
-    for (const _ of startsOf(release, [1, 2])) {
-      await cluster.start();
-      await checkSearchData(await cluster.connect());
-      await cluster.stop();
-    }
-  },
 );
 
 test.each(COMMITS.slice(7))(
@@ -321,6 +179,32 @@ test.each(COMMITS.slice(7))(
     await withCluster({ nodes: 1 }, async (cluster) => {
       expect(await cli(cluster.addresses(), "import", data.path)).toMatchObject({ code: 0 });
       await checkSearchData(await cluster.connect());
+    });
+  },
+);
+
+test("a backup of 0.8.0 with indexes that have a FILTER or the path $name can be restored", async () => {
+  using data = await unpackReleased("upgrades", "backup-filters");
+  await using copy = await restoredNode(new DirectoryStore(data.path));
+  await checkFilterData(copy.client);
+});
+
+test.each(COMMITS.slice(8))(
+  "a backup of %s with the writes of a compiled script can be restored",
+  async (release) => {
+    using data = await unpackReleased(release, "backup-compiled");
+    await using copy = await restoredNode(new DirectoryStore(data.path));
+    await checkCompiledData(copy.client);
+  },
+);
+
+test.each(COMMITS.slice(8))(
+  "an export of %s with indexes of two languages can be imported",
+  async (release) => {
+    using data = await unpackReleased(release, "export-compiled.jsonl");
+    await withCluster({ nodes: 1 }, async (cluster) => {
+      expect(await cli(cluster.addresses(), "import", data.path)).toMatchObject({ code: 0 });
+      await checkCompiledData(await cluster.connect());
     });
   },
 );

@@ -1,135 +1,226 @@
 /**
- * The code of earlier releases together with today's: their nodes, client library, engine and Redis replies.
+ * The upgrade with a full stop: today's nodes start on the directories of an older cluster, and raise its
+ * feature level before they serve. `SEED` selects the nodes that start first.
  */
 import { describe, expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { THIS_PROGRAM } from "../../protocol/features.ts";
-import { open } from "../../src/storage/open.ts";
-import { Project } from "../package/runtimes.ts";
+import { ByteWriter } from "../../protocol/cbor.ts";
+import { LOWEST_LEVEL, type Program, THIS_LEVEL } from "../../protocol/features.ts";
+import { decodeHello, encodeHello } from "../../protocol/peer/peer-codec.ts";
+import { encodePreamble } from "../../protocol/preamble.ts";
+import { RECOVER_COMMAND } from "../../src/cli/commands/recover.ts";
+import { utf8 } from "../../src/lib/bytes.ts";
+import { seededRandom } from "../../src/lib/prng.ts";
 import { eventually } from "../support/eventually.ts";
+import { frameOf } from "../support/protocol/frames.ts";
+import { askNode, RawConnection } from "../support/raw-connection.ts";
 import { IS_NIGHTLY } from "../support/rounds.ts";
-import { endOfReply } from "../support/server/random/replies.ts";
+import { testSeed } from "../support/seed.ts";
 import { RespClient } from "../support/server/resp-client.ts";
-import { serverPerTest } from "../support/server/test-server.ts";
-import { RELEASES } from "./earlier-release.ts";
-import { ReleasedCluster } from "./released-cluster.ts";
-import { checkClusterData, engineEntries, unpackReleased } from "./released-data.ts";
-import { releasedNodes } from "./released-nodes.ts";
-import { runProgram } from "./run-program.ts";
+import type { ReleasedCluster } from "./released-cluster.ts";
+import {
+  checkAndWrite,
+  expectEqualReplicas,
+  STORED_CLUSTERS,
+  type StoredCluster,
+  storedCluster,
+  unpackCluster,
+} from "./stored-clusters.ts";
 
-const SUCCESS = { code: 0, errors: "" };
-/** One for each release. */
-const CLIENT_PROGRAMS = ["client.ts", ...RELEASES.slice(1).map(({ version }) => `client-${version}.ts`)];
+const SEED = testSeed("upgrade");
+const TAILS = ["tail-0.1.0", "tail-0.2.0", "mixed", "raised"].map(storedCluster);
+const STALE_READ = { kind: "get", key: utf8("k"), consistency: "stale" } as const;
 
-const startServer = serverPerTest();
+/** What `n3` of `tail-0.1.0` sends to a peer after its preamble, when it runs 0.1.0. */
+const FIRST_HELLO = Buffer.from(
+  "000000bc400000000000a9646e6f6465626e3369636c757374657249647039343039363662633832383466656462" +
+    "6b696e6361726e6174696f6e7062386361663133633365316238373631676d656d6265727383626e31626e32626e33" +
+    "6873657474696e6773a36673686172647304687265706c69636173036c7669727475616c4e6f646573189667616464" +
+    "726573736f3132372e302e302e313a3137353333666c6162656c73a0676c656173654d73006970726f6d6973654d73" +
+    "0072df9734",
+  "hex",
+);
 
-/** Commands that 0.1.0 refused, and that work today. */
-const ADDED = new Set(["select 1", "config set save x"]);
-/** The announced version and modules, and a function that scripts lacked. */
-const EXTENDED = /^lolwut|^module list$|os\.clock/;
-
-/** Replies in which 0.2.0 formatted numbers unlike Redis 7.2. */
-const CORRECTED = new Map([
-  ["$19\r\n3.10000000000000001\r\n", "$3\r\n3.1\r\n"],
-  ["$18\r\n3.1400000000000001\r\n", "$4\r\n3.14\r\n"],
-]);
-
-/** Of an error, only the code is a promise. */
-function withoutErrorText(reply: string): string {
-  return reply.startsWith("-") ? reply.split(" ")[0]! : reply;
+/** The nightly run tests all clusters, and other runs test the one at `usual`. */
+function selection(clusters: readonly StoredCluster[], usual: string): StoredCluster[] {
+  return IS_NIGHTLY ? [...clusters] : [storedCluster(usual)];
 }
 
-const RELEASED = await releasedNodes();
+/** Whether the node has written a higher level than the released one to its directory. */
+function hasStoredRise(cluster: ReleasedCluster, index: number, { featureLevel }: StoredCluster): boolean {
+  const identity = readFileSync(join(cluster.directory, `n${index + 1}`, "identity.json"), "utf8");
+  return Number(/"level": *(\d+)/.exec(identity)?.[1]) > featureLevel;
+}
 
-describe.each(RELEASED)("$version", ({ commit, root, main, redisCasesFile, featureLevel }) => {
-  test("it opens an embedded store that today's code has changed", async () => {
-    using data = await unpackReleased(commit, "engine");
-    const directory = data.path;
-    const store = await open(directory);
-    await store.put(Buffer.from("z"), Buffer.from("new"));
-    await store.compact();
-    await store.close();
-    const earlier: { open: typeof open } = await import(join(root, "src/storage/open.ts"));
-    const again = await earlier.open(directory);
-    const entries = [...again.scanSync()].map(([key, value]) => [
-      String(Buffer.from(key)),
-      String(Buffer.from(value)),
-    ]);
-    expect(entries).toEqual([...engineEntries(), ["z", "new"]]);
-    await again.close();
-  });
+test.each(selection(STORED_CLUSTERS, "tail-0.2.0"))(
+  "$name survives SIGKILL before, during and after the rise of its level",
+  async (stored) => {
+    await using cluster = await unpackCluster(stored);
+    const { all } = cluster;
+    const first = seededRandom(SEED + STORED_CLUSTERS.indexOf(stored)).below(all.length);
+    const order = [...all.slice(first), ...all.slice(0, first)];
+    const majority = Math.floor(all.length / 2) + 1;
 
-  test.each(["REDIS_CASES", "OWN_CASES"] as const)(
-    "today's server has its Redis replies: %s",
-    async (list) => {
-      const released: typeof import("../support/server/redis-cases.ts") = await import(
-        join(root, redisCasesFile)
-      );
-      expect(released[list].length).toBeGreaterThan(30);
-      using client = await RespClient.connect((await startServer()).port);
-      // The cases expect an empty slow log, but on a busy machine SLOWLOG RESET itself may be slow.
-      await client.call("CONFIG", "SET", "slowlog-log-slower-than", "-1");
-      for (const [command, reply] of released[list]) {
-        if ((featureLevel === 1 && ADDED.has(command)) || EXTENDED.test(command)) continue;
-        client.raw.write(`${command}\r\n`);
-        // A command such as SUBSCRIBE has several replies.
-        const expected = Buffer.from(reply);
-        let found = "";
-        for (let at = 0; at < expected.length; at = endOfReply(expected, at)!) {
-          found += `${Buffer.from(await client.next(), "latin1")}\r\n`;
-        }
-        expect([command, withoutErrorText(found)]).toEqual([
-          command,
-          withoutErrorText(CORRECTED.get(reply) ?? reply),
-        ]);
-      }
-    },
-  );
+    await cluster.start([first]);
+    expect((await cluster.statusOf(first)).featureLevel).toBeLessThanOrEqual(stored.featureLevel);
+    await cluster.kill();
 
-  test("a cluster is upgraded node by node while clients use it, and downgraded until all nodes are new", async () => {
-    using data = await unpackReleased(commit, "three");
-    await using nodes = new ReleasedCluster(data.path, { hasSecret: featureLevel > 1 });
-    // In a mixed cluster, only the nightly run tries all programs with every release.
-    const inMixedCluster = IS_NIGHTLY || featureLevel === RELEASES.length ? featureLevel : 1;
-    const runClient = async (library: string, prefix: string, count: number = featureLevel) => {
-      const programs = CLIENT_PROGRAMS.slice(0, count);
-      expect(await runProgram(library, programs, ["127.0.0.1:17411", prefix], nodes.ports)).toEqual(SUCCESS);
-    };
-    await nodes.start(main);
-    using project = new Project();
-    await runClient(project.packageDirectory, "before-");
-    const client = await nodes.connect();
-    await nodes.upgrade(0);
-    await runClient(root, "mixed-", inMixedCluster);
-    await nodes.upgrade(1);
-    await runClient(project.packageDirectory, "new-", inMixedCluster);
-    await client.put("mixed", "yes");
-
-    await nodes.stop();
-    await nodes.start(main);
-    await checkClusterData(client);
-    expect(await client.getText("mixed")).toBe("yes");
-    expect(await client.getText("mixed-user")).toBe("Ada Lovelace");
-
-    for (const node of [2, 0, 1]) await nodes.upgrade(node);
-    await runClient(root, "after-");
-    await checkClusterData(client);
-
+    // The rise to today's level needs all nodes, but the rise to the lowest level only a majority.
+    const rising = stored.featureLevel < LOWEST_LEVEL.level ? order.slice(0, majority) : order;
+    await cluster.start(rising);
     await eventually(
-      "the feature level rises",
-      async () => (await client.status()).featureLevel === THIS_PROGRAM.featureLevel,
+      "a node stores the new level",
+      () => rising.some((index) => hasStoredRise(cluster, index, stored)),
+      { intervalMs: 1 },
     );
-    await nodes.stop();
-    await expect(nodes.start(main)).rejects.toThrow(
-      /(it has format|its cluster uses feature level) .*nothing was changed/,
-    );
-    await nodes.stop();
-    await nodes.start();
-    await checkClusterData(client);
-    expect(await client.getText("after-user")).toBe("Ada Lovelace");
-    // The groups are unchanged: one for each shard before 0.3.0, and one for all since.
-    const { shards, groups } = await client.topology();
-    expect(shards.length).toBeGreaterThan(1);
-    expect(groups).toEqual(featureLevel < 3 ? undefined : [0]);
+    await cluster.kill();
+
+    await cluster.start(order.slice(-majority));
+    await checkAndWrite(stored, cluster, 0);
+    await cluster.start(order.slice(0, -majority));
+    await cluster.untilLevel(THIS_LEVEL.level);
+    await cluster.kill();
+
+    await cluster.start();
+    await checkAndWrite(stored, cluster, 1);
+    await expectEqualReplicas(cluster);
+  },
+);
+
+test("a node without a majority refuses clients and older programs, but reports its status", async () => {
+  await using cluster = await unpackCluster(storedCluster("tail-0.1.0"));
+  await cluster.start([0]);
+  const port = cluster.portOf(0);
+  const waits = /starting, and waits for a majority .* feature level/;
+  expect(await askNode(port, STALE_READ)).toMatchObject({
+    error: "UNAVAILABLE",
+    message: expect.stringMatching(waits),
   });
+  const client = await cluster.connect();
+  expect((await client.status()).nodes.map(({ id }) => String(id))).toEqual(["n1", "n2", "n3"]);
+
+  const helloOf = (program: Program): Uint8Array => {
+    const writer = new ByteWriter();
+    encodeHello(writer, { ...decodeHello(frameOf(FIRST_HELLO)), program });
+    return writer.copy();
+  };
+  for (const [version, hello] of [
+    ["0.1.0", FIRST_HELLO],
+    ["0.8.0", helloOf({ version: "0.8.0", featureLevel: 8 })],
+  ] as const) {
+    const peer = await RawConnection.open(port);
+    await peer.handshake(encodePreamble("peer"));
+    peer.send(hello);
+    expect(await peer.response()).toMatchObject({
+      error: "WRONG_CLUSTER",
+      message: expect.stringMatching(
+        new RegExp(`n3 runs Flotilla ${version} .*: stop every node that is older, and start it with`),
+      ),
+    });
+    await peer.untilClosed();
+  }
+
+  const oldClient = await RawConnection.open(port);
+  await oldClient.handshake(encodePreamble("client", 1, 3));
+  expect(await oldClient.request({ kind: "ping" })).toMatchObject({
+    error: "UNSUPPORTED_VERSION",
+    message: expect.stringContaining("upgrade the client library"),
+  });
+  await oldClient.untilClosed();
+});
+
+describe.each(selection(TAILS, "tail-0.1.0"))("$name", (stored) => {
+  test("opens without a lost node, serves a watch, and reaches the next level with a replacement", async () => {
+    await using cluster = await unpackCluster(stored);
+    // The node that lags behind gets the old log commands from the other one.
+    await cluster.start([1, 2]);
+    const client = await cluster.connect();
+    // No write has reached the group of this key.
+    using watcher = client.watch({ key: "{a}idle" });
+    await watcher.ready;
+    for (const value of ["watched", "v"]) await client.put("{a}idle", value);
+    expect((await watcher[Symbol.asyncIterator]().next()).value).toMatchObject({
+      kind: "put",
+      valueText: "watched",
+    });
+    watcher.close();
+    await checkAndWrite(stored, cluster, 0);
+    expect(await client.status()).toMatchObject({
+      featureLevel: LOWEST_LEVEL.level,
+      upgrade: { waitsFor: ["n1"] },
+    });
+
+    // A node that has stored the level serves stale reads without a majority.
+    await cluster.stop();
+    await cluster.start([1]);
+    expect(await askNode(cluster.portOf(1), STALE_READ)).toMatchObject({ kind: "value" });
+    await cluster.start([2]);
+    await cluster.join({ flags: ["--replaces", "n1"] });
+    await client.replaceNode("n1", "n4");
+    await cluster.untilLevel(THIS_LEVEL.level);
+    await eventually("n4 has replaced n1", async () =>
+      (await client.status()).nodes.every(({ id, standing }) => id !== "n1" || standing === "removed"),
+    );
+    await checkAndWrite(stored, cluster, 1);
+    await expectEqualReplicas(cluster);
+  });
+
+  test("is recovered from one node", async () => {
+    await using cluster = await unpackCluster(stored);
+    await cluster.start([0]);
+    const client = await cluster.connect();
+    const recover = RECOVER_COMMAND.plan([], { yes: true });
+    await eventually(
+      "the recovery succeeds",
+      async () => {
+        const reply = await recover({ client, warn: () => {}, ask: undefined, readInput: undefined });
+        if (!reply.ok) throw new Error(reply.text({ tables: false, colors: false }));
+        return true;
+      },
+      { intervalMs: 200 },
+    );
+    await checkAndWrite(stored, cluster, 0);
+    await cluster.untilLevel(THIS_LEVEL.level);
+    await cluster.kill();
+    await cluster.start([0]);
+    await checkAndWrite(stored, cluster, 1);
+  });
+});
+
+test("a user that is created as soon as a cluster of 0.1.0 opens survives a restart", async () => {
+  await using cluster = await unpackCluster({
+    ...storedCluster("three of 0.1.0"),
+    options: { hasSecret: true },
+  });
+  await cluster.start();
+  const client = await cluster.connect();
+  // The cluster refuses users until all nodes are connected.
+  await eventually("the user is created", () =>
+    client.setUser("shop", ["on", ">example", "+@all"]).then(() => true),
+  );
+  await cluster.stop();
+  await cluster.start();
+  for (const index of cluster.all) {
+    using redis = await RespClient.connect(cluster.portOf(index));
+    await eventually(
+      `n${index + 1} knows the user`,
+      async () => (await redis.call("AUTH", "shop", "example")) === "+OK",
+    );
+  }
+});
+
+test("an index of 0.8.0 that is dropped after the upgrade stays dropped when the nodes replay their logs", async () => {
+  await using cluster = await unpackCluster(storedCluster("filters"));
+  await cluster.start([0, 1]);
+  const client = await cluster.connect();
+  for (const index of ["paid", "named"]) await client.command(["FT.DROPINDEX", index]);
+  await cluster.kill();
+  await cluster.start();
+  for (const index of cluster.all) {
+    using redis = await RespClient.connect(cluster.portOf(index));
+    await eventually(`n${index + 1} has four indexes`, async () =>
+      (await redis.call("FT._LIST")).startsWith("*4\r\n"),
+    );
+  }
 });

@@ -3,7 +3,6 @@ import { type Client, type CommandArgument, connect } from "../../src/client/cli
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { type MemoryNodeOptions, startMemoryNodes } from "./server/memory-node.ts";
 
-export const LEVEL_5 = { version: "0.5.0", featureLevel: 5 };
 /** `JSON.parse` would change its numbers and the order of its members. */
 export const DOCUMENT = '{"z":1.0,"2":18446744073709551615,"a":[-0.0,1e308,"é\\n\u2028😀"],"more":true}';
 

@@ -1,4 +1,4 @@
-/** A program for the additions of 0.4.0 to the client library. Its arguments are an address and a prefix for names. */
+/** A program of users, with locks and deadlines of fields. Its arguments are an address and a prefix for names. */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { connect } from "flotilla";
 

@@ -1,7 +1,4 @@
-/**
- * A program for the additions of 0.7.0 to the client library. Its arguments are an address and a prefix for
- * names.
- */
+/** A program of users, with a large step. Its arguments are an address and a prefix for names. */
 import { equal, ok } from "node:assert/strict";
 import { connect } from "flotilla";
 
