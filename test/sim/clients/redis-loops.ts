@@ -78,7 +78,5 @@ export function outcomeOf(reply: Reply | typeof NO_REPLY): Outcome {
   if (reply === NO_REPLY) return "unknown";
   if (!(reply instanceof ErrorReply)) return "committed";
   if (reply.code !== "INTERNAL") return reply.code === "TIMEOUT" ? "unknown" : "aborted";
-  // A new cluster, too, begins at the first feature level.
-  if (/needs? feature level/.test(reply.message)) return "aborted";
   throw reply;
 }

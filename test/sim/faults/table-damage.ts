@@ -80,7 +80,7 @@ export function damageTables({ clock, random, victims, leaderlessVictim, untilMs
     if (clock.nowMs() >= untilMs) return;
     clock.timer(50 + random.below(random.below(2) === 0 ? 300 : 3000), harmNext);
     const victim = victims[random.below(victims.length)]!;
-    // Below the newest feature level, a node that cannot open its engine must exit.
+    // Without log bases, a node that cannot open its engine must exit.
     if (!victim.hasLogBases) return;
     const leaderless = victim === leaderlessVictim ? victim.filesIn(LEADERLESS) : [];
     const files = leaderless.length > 0 && random.below(2) === 0 ? leaderless : victim.filesIn(ENGINE);

@@ -193,9 +193,7 @@ export class RestoredCluster implements Disposable {
   }
 }
 
-/**
- * The start of a watch is a linearizable read of every group, and needs the same feature level as a restore.
- */
+/** The start of a watch is a linearizable read of every group. */
 async function readAllGroups(client: Client): Promise<void> {
   using watcher = client.watch();
   await watcher.ready;

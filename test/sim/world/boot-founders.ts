@@ -18,8 +18,7 @@ export type Choices = Pick<
       | "repairsLeaderless"
       | "compileScripts"
     >
-  > &
-  Partial<Pick<SimulatedMachine, "program">>;
+  >;
 
 /** Boots machines with these names. All of them are founders. */
 export function bootFounders(names: readonly string[], choices: Choices): readonly SimulatedMachine[] {
@@ -28,9 +27,6 @@ export function bootFounders(names: readonly string[], choices: Choices): readon
     (member) =>
       new SimulatedMachine({ sizes: {}, ...choices, member, members, joins: false, trace: () => {} }),
   );
-  for (const machine of machines) {
-    machine.program = choices.program ?? machine.program;
-    machine.boot();
-  }
+  for (const machine of machines) machine.boot();
   return machines;
 }
