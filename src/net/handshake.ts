@@ -10,6 +10,7 @@ import {
 import type { Connection, Env, Log } from "../env/env.ts";
 import { concatBytes, utf8 } from "../lib/bytes.ts";
 import { OutdatedClient, UPGRADE_CLIENT } from "./outdated-client.ts";
+import type { RefusalLog } from "./refusal-log.ts";
 import type { ServerConnection } from "./server-connection.ts";
 import { isHttpRequest, WRONG_PORT_RESPONSE } from "./wrong-port.ts";
 
@@ -34,6 +35,7 @@ export class Handshake implements ServerConnection {
   readonly enforcesTls = true;
   readonly #connection: Connection;
   readonly #log: Log;
+  readonly #refusals: RefusalLog;
   readonly #clock: Env["clock"];
   readonly #handshakeMsMax: number;
   #deadlineMs = Number.POSITIVE_INFINITY;
@@ -45,12 +47,14 @@ export class Handshake implements ServerConnection {
   constructor(
     connection: Connection,
     { clock, log }: Pick<Env, "clock" | "log">,
+    refusals: RefusalLog,
     handshakeMsMax: number,
     acceptor: ProtocolAcceptor,
     requiresTls: boolean,
   ) {
     this.#connection = connection;
     this.#log = log;
+    this.#refusals = refusals;
     this.#clock = clock;
     this.#handshakeMsMax = handshakeMsMax;
     this.#acceptor = acceptor;
@@ -139,7 +143,7 @@ export class Handshake implements ServerConnection {
   }
 
   #logRefusal(error: ErrorName, reason: string): void {
-    this.#log.warn("refused a connection", { remote: this.#connection.remote, error, reason });
+    this.#refusals.warn("refused a connection", { remote: this.#connection.remote, error, reason });
   }
 
   #refuse(error: ErrorName, message: string): void {

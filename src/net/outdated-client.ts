@@ -2,11 +2,12 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import { REQUEST_TYPES } from "../../protocol/client/request-kinds.ts";
 import { encodeResponse } from "../../protocol/client/response-codec.ts";
 import { errorResponse, ProtocolError } from "../../protocol/errors.ts";
+import { THIS_PROGRAM } from "../../protocol/features.ts";
 import { FrameReader } from "../../protocol/frame.ts";
 import { PROTOCOL_VERSION } from "../../protocol/preamble.ts";
 import type { Connection } from "../env/env.ts";
 
-export const UPGRADE_CLIENT = `this client is too old: upgrade the client library or program to Flotilla 0.9.0 or later, or make it offer protocol version ${PROTOCOL_VERSION}`;
+export const UPGRADE_CLIENT = `this client is too old: upgrade the client library or program to Flotilla ${THIS_PROGRAM.version}, or make it offer protocol version ${PROTOCOL_VERSION}`;
 
 /** The client has not logged in, so it gets little memory. Its first request is normally short. */
 const FRAME_BYTES_MAX = 64 * 1024;

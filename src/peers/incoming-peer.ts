@@ -30,6 +30,7 @@ import { decodeProbe, encodeTerms } from "../../protocol/peer/probe-codec.ts";
 import type { Connection } from "../env/env.ts";
 import { RunningTime } from "../lib/running-time.ts";
 import type { Flushable, FlushQueue } from "../net/flush-queue.ts";
+import type { RefusalLog } from "../net/refusal-log.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import type { ServerConnection } from "../net/server-connection.ts";
 import { WORK } from "../time/kinds.ts";
@@ -68,6 +69,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   isServing = false;
   readonly #connection: Connection;
   readonly #deps: PeersDependencies;
+  readonly #refusals: RefusalLog;
   readonly #flushQueue: FlushQueue;
   readonly #events: IncomingPeerEvents;
   readonly #reads: ForwardedReads;
@@ -106,11 +108,13 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     connection: Connection,
     deps: PeersDependencies,
     flushQueue: FlushQueue,
+    refusals: RefusalLog,
     events: IncomingPeerEvents,
   ) {
     this.#connection = connection;
     this.#deps = deps;
     this.#flushQueue = flushQueue;
+    this.#refusals = refusals;
     this.#events = events;
     this.#output = new PeerOutput(deps.time.pauses.largeBytes, (bytes) => {
       if (this.#node !== undefined) events.sent(this.#node, bytes);
@@ -448,7 +452,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     const facts = { node: this.#node, remote: this.#connection.remote, error, reason: message };
     // A starting node briefly refuses all peers with UNAVAILABLE, which deserves no warning.
     if (error === "UNAVAILABLE") this.#deps.env.log.debug("refused a peer for now", facts);
-    else this.#deps.env.log.warn("refused a peer", facts);
+    else this.#refusals.warn("refused a peer", facts);
     encodeResponse(this.#writer, { kind: "error", error, message, leader: undefined }, 0);
     this.#send();
     this.#finish();

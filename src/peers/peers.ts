@@ -22,6 +22,7 @@ import type { Connection, Timer } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
 import { FlushQueue } from "../net/flush-queue.ts";
 import { assertServerLimits } from "../net/limits.ts";
+import { RefusalLog } from "../net/refusal-log.ts";
 import type { PeerAcceptor, ServerConnection } from "../net/server-connection.ts";
 import { Duplicates } from "./duplicates.ts";
 import { IncomingPeer } from "./incoming-peer.ts";
@@ -69,6 +70,7 @@ export function createPeers(deps: PeersDependencies): Peers {
 
 class PeerSet implements Peers {
   readonly #deps: PeersDependencies;
+  readonly #refusals: RefusalLog;
   readonly #flushQueue: FlushQueue;
   readonly #outgoing = new Map<NodeId, OutgoingPeer>();
   #droppedByClosed = 0;
@@ -85,6 +87,7 @@ class PeerSet implements Peers {
       return duplicates.validate(hello, { incoming, outgoing }) ?? deps.admit(hello);
     };
     this.#deps = { ...deps, admit };
+    this.#refusals = new RefusalLog(deps.env);
     this.#flushQueue = new FlushQueue(deps.env.clock, deps.time);
     this.membersChanged();
   }
@@ -252,7 +255,7 @@ class PeerSet implements Peers {
 
   accept(connection: Connection): ServerConnection {
     let hasLateMessages = false;
-    return new IncomingPeer(connection, this.#deps, this.#flushQueue, {
+    return new IncomingPeer(connection, this.#deps, this.#flushQueue, this.#refusals, {
       admitted: (incoming, node) => {
         // A peer opens only one connection to this node. If it connects again, its previous connection is
         // dead.
