@@ -37,8 +37,10 @@ function narrowed({ list, run }: Checks): Checks {
 }
 
 async function runStages(): Promise<boolean> {
-  // With fewer rounds, a pass would mean less than the record says.
-  delete process.env.RUNS;
+  // With these variables, a pass would mean something else than the record says.
+  for (const name of Object.keys(process.env))
+    if (/^(RUNS$|RAFT_SEED$|UPDATE_|FLOTILLA_NODE_|FLOTILLA_TEST_(BALANCED|NIGHTLY)$)/.test(name))
+      delete process.env[name];
   const warning = "the tree differs from its commit, so results are not recorded";
   if (!checkout.isClean()) console.log(warning);
   // Every stage runs even if an earlier one has failed, because each finds other bugs.

@@ -44,6 +44,7 @@ export async function releasedSources(): Promise<ReleasedSource[]> {
 export async function unpack(release: Release): Promise<ReleasedSource | undefined> {
   const { commit } = release;
   if (!Bun.spawnSync(["sh", "-c", 'git cat-file -e "$0"', commit], { cwd: ROOT }).success) {
+    if (process.env.FLOTILLA_TEST_NO_SKIPS) throw new Error(`this clone does not have the commit ${commit}`);
     console.log(`skips tests with the code of ${commit}: this clone does not have the commit`);
     return undefined;
   }
