@@ -40,7 +40,11 @@ test("a cluster that is created with the preset splits only when the operator sa
     await eventually("all nodes report", async () =>
       (await cluster.status()).nodes.every(({ status }) => status),
     );
-    const { health, findings } = await settingsCheck(cluster);
+    // Only a leader counts the keys, so a change of leader during the check hides the note about them.
+    const { health, findings } = await eventually("the check knows the keys", async () => {
+      const check = await settingsCheck(cluster);
+      return check.findings.length > 1 && check;
+    });
     expect([health, ...findings.map(({ cause }) => cause)]).toEqual([
       "warning",
       "the nodes disagree on --redis-outage: errors on n1, n2, n3; reconnect on n4",

@@ -46,7 +46,7 @@ export const LEADERLESS_MUTANTS: readonly Mutant[] = [
     "replica-takes-older-records",
     REPLICA,
     "const merged = before === undefined ? record : mergeEncoded(before, record);",
-    "const merged = isRegister(record) || before === undefined ? record : mergeEncoded(before, record);",
+    'const { isRegister } = require("./core/record-format.ts");\nconst merged = isRegister(record) || before === undefined ? record : mergeEncoded(before, record);',
   ),
   mutant(
     "replica-answers-before-the-record-is-durable",
