@@ -9,7 +9,7 @@
  */
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import { decodeKeyspaceId, decodeShard, expectItems } from "../client/request-fields.ts";
-import { expectSupport, type Program, THIS_PROGRAM } from "../features.ts";
+import { expectSupport } from "../features.ts";
 import type { KeyspaceId, ShardId } from "../ids.ts";
 import { KEYSPACES_MAX } from "../limits.ts";
 import type { OpenSession } from "../messages.ts";
@@ -167,14 +167,15 @@ export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void 
 
 /**
  * Reads the next command. Its byte strings may be views of the reader's buffer. Throws `NewerVersionError` if
- * the command needs a feature level that `program` does not support, and `ProtocolError` if it is malformed.
+ * the command needs a feature level that this version does not support, and `ProtocolError` if it is
+ * malformed.
  */
-export function decodeLogCommand(reader: CborReader, program: Program = THIS_PROGRAM): LogCommand {
+export function decodeLogCommand(reader: CborReader): LogCommand {
   let type = reader.uint();
   while (type === REQUIRES) {
     expectItems(reader, 2);
     const level = reader.uint();
-    expectSupport(program, "a command in the log of a shard", { level, since: reader.text() });
+    expectSupport("a command in the log of a shard", { level, since: reader.text() });
     type = reader.uint();
   }
   if (type === KEEP_KEYSPACES) return decodeKeepKeyspaces(reader);

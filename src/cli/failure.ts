@@ -44,8 +44,8 @@ const isJobFailure = (error: unknown): error is JobError | FileError =>
   error instanceof JobError || error instanceof FileError;
 
 function adviceOn(error: FlotillaError): string {
-  // This error of a Redis command has its own advice.
-  if (error.message.startsWith("CROSSSLOT")) return "";
+  // These errors have their own advice.
+  if (error.message.startsWith("CROSSSLOT") || error.code === "UNSUPPORTED_VERSION") return "";
   if (error.outcome === "unknown") {
     if (error.code === "UNAVAILABLE") return `${ADVICE.UNAVAILABLE} ${CHECK_FIRST}`;
     if (error.code === "UNAUTHENTICATED") return `${LOG_IN} ${CHECK_FIRST}`;

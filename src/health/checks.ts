@@ -309,7 +309,12 @@ function* checkClock(status: NodeStatus): Iterable<Finding> {
 
 function checkVersions(status: ClusterStatus): Iterable<Finding> {
   return upgradeText(status).map((cause) =>
-    finding("warning", null, cause, "Upgrade the remaining nodes, one at a time."),
+    finding(
+      "warning",
+      null,
+      cause,
+      "Start the remaining nodes with the new version. Restart only one running node at a time.",
+    ),
   );
 }
 

@@ -89,7 +89,6 @@ export function buildReplicas(
     },
     leaderless,
     isMetadataSaved: () => identityFile.metadata === membership.savedMetadata,
-    program: services.program,
     send: (group, message) => services.peers.send(group, message),
     links: services.peers,
     damage: createDamagePolicy({

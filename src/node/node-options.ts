@@ -1,4 +1,3 @@
-import type { Program } from "../../protocol/features.ts";
 import type { RepairSettings } from "../leaderless/repair.ts";
 import type { IndexMemory, MemoryShares } from "../memory/memory-shares.ts";
 import type { ServerLimits } from "../net/limits.ts";
@@ -41,6 +40,4 @@ export interface NodeOptions {
   readonly secrets?: (() => readonly string[]) | undefined;
   /** How often leaderless keyspaces are repaired, and how long they keep deletions. */
   readonly repair?: RepairSettings;
-  /** The version that the node says it is, and the feature level up to which it works. Default: this one. */
-  readonly program?: Program;
 }

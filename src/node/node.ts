@@ -57,10 +57,9 @@ export function createNode(env: Env, config: NodeConfig, options: NodeOptions): 
 
 const STOPPED = errorResponse("SHUTTING_DOWN", "this node has closed its connections, and is stopping");
 
-const RAISING_LEVEL = errorResponse(
-  "UNAVAILABLE",
-  "this node is starting, and waits for a majority of the cluster to raise the feature level; try again",
-);
+const AWAITS_LEVEL =
+  "waits for a majority of the nodes, including the leader of the system group, to run the new version";
+const RAISING_LEVEL = errorResponse("UNAVAILABLE", `this node is starting, and ${AWAITS_LEVEL}; try again`);
 /** What an operator needs to bring up a cluster that cannot raise its level, because it lacks a majority. */
 const SERVED_BEFORE_LEVEL: ReadonlySet<ClientRequest["kind"]> = new Set<ClientRequest["kind"]>([
   "ping",
@@ -118,6 +117,8 @@ class Node implements FlotillaNode {
 
   async ready(): Promise<void> {
     const { host, membership, starts } = this.#services.components!;
+    if (membership.awaitsLevel && membership.knowsUsers)
+      this.#services.env.log.info(`the cluster has an old feature level, so this node ${AWAITS_LEVEL}`);
     const isReady = () =>
       membership.appliedMetadata !== undefined &&
       membership.knowsUsers &&

@@ -15,7 +15,7 @@ import type { Services } from "./services.ts";
 export async function openIdentity(services: Services, isStopping: () => boolean): Promise<Identity> {
   const { fs } = services.env;
   const directory = services.config.dataDirectory;
-  const { identity: known, isNew, newSeeds } = readIdentity(services.env, services.config, services.program);
+  const { identity: known, isNew, newSeeds } = readIdentity(services.env, services.config);
   requireLog(fs, directory, known);
   const { promiseMs } = services.timings;
   // The port is open already, so the saved protection must apply before the first `await`.

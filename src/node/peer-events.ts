@@ -42,7 +42,7 @@ export class PeerEvents implements PeerListener {
     this.#node = node;
   }
 
-  /** Why the cluster has permanently rejected this node, if it has. */
+  /** Why this node cannot take part in its cluster, if it has learned of a reason. */
   get rejection(): StartError | undefined {
     return this.#rejection;
   }
@@ -109,7 +109,11 @@ export class PeerEvents implements PeerListener {
     if (this.#node.components === undefined) return STARTING;
     const { host, membership, starts } = this.#node.components;
     const error = starts.validate(hello) ?? membership.admit(hello);
-    if (error !== undefined) return error;
+    if (error !== undefined) {
+      if (membership.isUnupgradedMember(hello))
+        this.#rejection = new StartError(error.message, { refusal: error.error });
+      return error;
+    }
     if (starts.missingStart(hello) !== undefined) {
       for (const replica of host.replicas) replica.forgetProgress(hello.node);
     }

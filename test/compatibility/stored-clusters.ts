@@ -1,11 +1,15 @@
 /** Every cluster in `released/`, and the checks that it has opened whole. */
 import { expect } from "bun:test";
-import { THIS_LEVEL } from "../../protocol/features.ts";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { LOWEST_LEVEL, THIS_LEVEL } from "../../protocol/features.ts";
 import { VERIFY_COMMAND } from "../../src/cli/commands/verify.ts";
 import type { Client } from "../../src/client/client.ts";
+import { seededRandom } from "../../src/lib/prng.ts";
+import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
-import { IS_NIGHTLY } from "../support/rounds.ts";
-import { PREVIOUS_RELEASE, RELEASES } from "./earlier-release.ts";
+import { testSeed } from "../support/seed.ts";
+import { RELEASES } from "./earlier-release.ts";
 import { ACROSS_CLUSTER, checkAcrossData } from "./released-accounts.ts";
 import { type ClusterOptions, ReleasedCluster } from "./released-cluster.ts";
 import { checkCollectionData, TYPES_PORT } from "./released-collections.ts";
@@ -18,6 +22,8 @@ import { checkLimitedData, LIMITS_PORT } from "./released-limits.ts";
 import { checkSearchData, SEARCH_PORT } from "./released-search.ts";
 import { checkStepData, STEPS_PORT } from "./released-steps.ts";
 import { checkAnswers, TAILS_PORT } from "./released-tails.ts";
+
+const SEED = testSeed("stored clusters");
 
 /** One folder of an archive. `released/README.md` describes them. */
 interface Item {
@@ -135,15 +141,51 @@ export async function expectEqualReplicas(cluster: ReleasedCluster): Promise<voi
   expect(reply.ok, reply.text({ tables: false, colors: false })).toBe(true);
 }
 
-/** Only the nightly run also restarts the clusters of older releases. */
 export async function expectToOpen(stored: StoredCluster): Promise<void> {
   await using cluster = await unpackCluster(stored);
   await cluster.start();
   await checkAndWrite(stored, cluster, 0);
   await cluster.untilLevel(THIS_LEVEL.level);
   await expectEqualReplicas(cluster);
-  if (!IS_NIGHTLY && stored.archive !== PREVIOUS_RELEASE.commit) return;
-  await cluster.stop();
+}
+
+/** Whether the node has written a higher level than the released one to its directory. */
+function hasStoredRise(cluster: ReleasedCluster, index: number, { featureLevel }: StoredCluster): boolean {
+  const identity = readFileSync(join(cluster.directory, `n${index + 1}`, "identity.json"), "utf8");
+  return Number(/"level": *(\d+)/.exec(identity)?.[1]) > featureLevel;
+}
+
+/**
+ * Kills all nodes before, during and after the rise of the level. `SEED` selects the nodes that start first.
+ */
+export async function expectToSurviveKills(stored: StoredCluster): Promise<void> {
+  await using cluster = await unpackCluster(stored);
+  const { all } = cluster;
+  const first = seededRandom(SEED + STORED_CLUSTERS.indexOf(stored)).below(all.length);
+  const order = [...all.slice(first), ...all.slice(0, first)];
+  const majority = Math.floor(all.length / 2) + 1;
+
+  await cluster.start([first]);
+  expect((await cluster.statusOf(first)).featureLevel).toBeLessThanOrEqual(stored.featureLevel);
+  await cluster.kill();
+
+  // The rise to today's level needs all nodes, but the rise to the lowest level only a majority.
+  const rising = stored.featureLevel < LOWEST_LEVEL.level ? order.slice(0, majority) : order;
+  await cluster.start(rising);
+  await eventually(
+    "a node stores the new level",
+    () => rising.some((index) => hasStoredRise(cluster, index, stored)),
+    { intervalMs: 1 },
+  );
+  await cluster.kill();
+
+  await cluster.start(order.slice(-majority));
+  await checkAndWrite(stored, cluster, 0);
+  await cluster.start(order.slice(0, -majority));
+  await cluster.untilLevel(THIS_LEVEL.level);
+  await cluster.kill();
+
   await cluster.start();
   await checkAndWrite(stored, cluster, 1);
+  await expectEqualReplicas(cluster);
 }

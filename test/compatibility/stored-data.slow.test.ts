@@ -65,7 +65,7 @@ test.each(COMMITS)("a single node of %s, at another port", async (release) => {
   }
 });
 
-// `intermediate-releases.slow.test.ts` opens the other clusters.
+// `every-cluster.slow.test.ts` opens the other clusters.
 test.each(STORED_CLUSTERS.filter(({ isIntermediate }) => !isIntermediate))(
   "the cluster $name opens with equal replicas, and takes writes",
   expectToOpen,

@@ -1,34 +1,28 @@
 /**
  * The upgrade with a full stop: today's nodes start on the directories of an older cluster, and raise its
- * feature level before they serve. `SEED` selects the nodes that start first.
+ * feature level before they serve.
  */
 import { describe, expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { LOWEST_LEVEL, type Program, THIS_LEVEL } from "../../protocol/features.ts";
 import { decodeHello, encodeHello } from "../../protocol/peer/peer-codec.ts";
 import { encodePreamble } from "../../protocol/preamble.ts";
 import { RECOVER_COMMAND } from "../../src/cli/commands/recover.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
-import { seededRandom } from "../../src/lib/prng.ts";
 import { eventually } from "../support/eventually.ts";
 import { frameOf } from "../support/protocol/frames.ts";
 import { askNode, RawConnection } from "../support/raw-connection.ts";
 import { IS_NIGHTLY } from "../support/rounds.ts";
-import { testSeed } from "../support/seed.ts";
 import { RespClient } from "../support/server/resp-client.ts";
-import type { ReleasedCluster } from "./released-cluster.ts";
 import {
   checkAndWrite,
   expectEqualReplicas,
-  STORED_CLUSTERS,
+  expectToSurviveKills,
   type StoredCluster,
   storedCluster,
   unpackCluster,
 } from "./stored-clusters.ts";
 
-const SEED = testSeed("upgrade");
 const TAILS = ["tail-0.1.0", "tail-0.2.0", "mixed", "raised"].map(storedCluster);
 const STALE_READ = { kind: "get", key: utf8("k"), consistency: "stale" } as const;
 
@@ -47,79 +41,21 @@ function selection(clusters: readonly StoredCluster[], usual: string): StoredClu
   return IS_NIGHTLY ? [...clusters] : [storedCluster(usual)];
 }
 
-/** Whether the node has written a higher level than the released one to its directory. */
-function hasStoredRise(cluster: ReleasedCluster, index: number, { featureLevel }: StoredCluster): boolean {
-  const identity = readFileSync(join(cluster.directory, `n${index + 1}`, "identity.json"), "utf8");
-  return Number(/"level": *(\d+)/.exec(identity)?.[1]) > featureLevel;
-}
+// `every-cluster.slow.test.ts` does the same with the other clusters.
+test("a cluster survives SIGKILL before, during and after the rise of its level", () =>
+  expectToSurviveKills(storedCluster("tail-0.2.0")));
 
-test.each(selection(STORED_CLUSTERS, "tail-0.2.0"))(
-  "$name survives SIGKILL before, during and after the rise of its level",
-  async (stored) => {
-    await using cluster = await unpackCluster(stored);
-    const { all } = cluster;
-    const first = seededRandom(SEED + STORED_CLUSTERS.indexOf(stored)).below(all.length);
-    const order = [...all.slice(first), ...all.slice(0, first)];
-    const majority = Math.floor(all.length / 2) + 1;
-
-    await cluster.start([first]);
-    expect((await cluster.statusOf(first)).featureLevel).toBeLessThanOrEqual(stored.featureLevel);
-    await cluster.kill();
-
-    // The rise to today's level needs all nodes, but the rise to the lowest level only a majority.
-    const rising = stored.featureLevel < LOWEST_LEVEL.level ? order.slice(0, majority) : order;
-    await cluster.start(rising);
-    await eventually(
-      "a node stores the new level",
-      () => rising.some((index) => hasStoredRise(cluster, index, stored)),
-      { intervalMs: 1 },
-    );
-    await cluster.kill();
-
-    await cluster.start(order.slice(-majority));
-    await checkAndWrite(stored, cluster, 0);
-    await cluster.start(order.slice(0, -majority));
-    await cluster.untilLevel(THIS_LEVEL.level);
-    await cluster.kill();
-
-    await cluster.start();
-    await checkAndWrite(stored, cluster, 1);
-    await expectEqualReplicas(cluster);
-  },
-);
-
-test("a node without a majority refuses clients and older programs, but reports its status", async () => {
+test("a node without a majority refuses clients, but reports its status", async () => {
   await using cluster = await unpackCluster(storedCluster("tail-0.1.0"));
   await cluster.start([0]);
   const port = cluster.portOf(0);
-  const waits = /starting, and waits for a majority .* feature level/;
+  const waits = /starting, and waits for a majority .* new version/;
   expect(await askNode(port, STALE_READ)).toMatchObject({
     error: "UNAVAILABLE",
     message: expect.stringMatching(waits),
   });
   const client = await cluster.connect();
   expect((await client.status()).nodes.map(({ id }) => String(id))).toEqual(["n1", "n2", "n3"]);
-
-  const helloOf = (program: Program): Uint8Array => {
-    const writer = new ByteWriter();
-    encodeHello(writer, { ...decodeHello(frameOf(FIRST_HELLO)), program });
-    return writer.copy();
-  };
-  for (const [version, hello] of [
-    ["0.1.0", FIRST_HELLO],
-    ["0.8.0", helloOf({ version: "0.8.0", featureLevel: 8 })],
-  ] as const) {
-    const peer = await RawConnection.open(port);
-    await peer.handshake(encodePreamble("peer"));
-    peer.send(hello);
-    expect(await peer.response()).toMatchObject({
-      error: "WRONG_CLUSTER",
-      message: expect.stringMatching(
-        new RegExp(`n3 runs Flotilla ${version} .*: stop every node that is older, and start it with`),
-      ),
-    });
-    await peer.untilClosed();
-  }
 
   const oldClient = await RawConnection.open(port);
   await oldClient.handshake(encodePreamble("client", 1, 3));
@@ -128,6 +64,51 @@ test("a node without a majority refuses clients and older programs, but reports 
     message: expect.stringContaining("upgrade the client library"),
   });
   await oldClient.untilClosed();
+});
+
+function helloOf(program: Program): Uint8Array {
+  const writer = new ByteWriter();
+  encodeHello(writer, { ...decodeHello(frameOf(FIRST_HELLO)), program });
+  return writer.copy();
+}
+
+describe.each([
+  ["0.1.0", FIRST_HELLO],
+  ["0.8.0", helloOf({ version: "0.8.0", featureLevel: 8 })],
+])("a member that still runs %s", (version, hello) => {
+  const refusal = new RegExp(
+    `n3 runs Flotilla ${version} .*: stop every node that is older, and start it with`,
+  );
+  const expectRefusal = async (port: number) => {
+    const peer = await RawConnection.open(port);
+    await peer.handshake(encodePreamble("peer"));
+    peer.send(hello);
+    expect(await peer.response()).toMatchObject({
+      error: "WRONG_CLUSTER",
+      message: expect.stringMatching(refusal),
+    });
+    await peer.untilClosed();
+  };
+
+  test("is refused, and stops a node that awaits the rise of the level", async () => {
+    await using cluster = await unpackCluster(storedCluster("tail-0.1.0"));
+    await cluster.start([0]);
+    await expectRefusal(cluster.portOf(0));
+    await eventually("n1 exits", () => cluster.running.length === 0);
+    await eventually("n1 names the step", () =>
+      cluster.linesOf(0).some((line) => line.startsWith("n3 runs") && refusal.test(line)),
+    );
+  });
+
+  test("is refused and logged once by a cluster that has risen, which keeps serving", async () => {
+    const stored = storedCluster("tail-0.1.0");
+    await using cluster = await unpackCluster(stored);
+    await cluster.start([0, 1]);
+    await cluster.untilLevel(LOWEST_LEVEL.level);
+    for (let attempt = 0; attempt < 3; attempt++) await expectRefusal(cluster.portOf(0));
+    await checkAndWrite(stored, cluster, 0);
+    expect(cluster.linesOf(0).filter((line) => refusal.test(line))).toHaveLength(1);
+  });
 });
 
 describe.each(selection(TAILS, "tail-0.1.0"))("$name", (stored) => {

@@ -13,7 +13,7 @@ import type { Proposal } from "../system/system-requests.ts";
 
 export interface RequirementsDependencies {
   readonly metadata: () => ClusterMetadata;
-  /** What a member enforces; `undefined`: it is not connected, or its version does not say. */
+  /** What a member enforces; `undefined`: it is not connected. */
   readonly enforcedBy: (node: NodeId) => readonly string[] | undefined;
   readonly hasAdministrator: () => boolean;
 }

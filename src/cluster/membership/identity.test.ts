@@ -289,11 +289,10 @@ test("a version refuses the file of a later feature level", () => {
     });
   write(THIS_LEVEL);
   expect(readIdentity(env, config()).identity.metadata.featureLevel).toEqual(THIS_LEVEL);
-  expect(() => readIdentity(env, config(), { version: "0.9.0", featureLevel: 9 })).toThrow(
-    "its cluster uses feature level 10, but this is Flotilla 0.9.0 (feature level 9); start Flotilla 0.10.0 or later; nothing was changed",
-  );
   write({ level: THIS_PROGRAM.featureLevel + 1, since: "3.1.0" });
-  expect(() => readIdentity(env, config())).toThrow("start Flotilla 3.1.0 or later");
+  expect(() => readIdentity(env, config())).toThrow(
+    "its cluster uses feature level 11, but this is Flotilla 0.10.0 (feature level 10); start Flotilla 3.1.0 or later; nothing was changed",
+  );
 });
 
 test.each<[Partial<NodeConfig>, NodeConfig["groups"]]>([

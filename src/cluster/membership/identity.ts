@@ -5,13 +5,7 @@
  */
 
 import { resolve } from "node:path";
-import {
-  type FeatureLevel,
-  FIRST_LEVEL,
-  nameOf,
-  type Program,
-  THIS_PROGRAM,
-} from "../../../protocol/features.ts";
+import { type FeatureLevel, FIRST_LEVEL, nameOf, THIS_PROGRAM } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { NO_REQUIREMENTS, type Requirement, storedRequirements } from "../../../protocol/requirements.ts";
 import type { Env, FileSystem } from "../../env/env.ts";
@@ -190,7 +184,7 @@ const MADE_BY_SYSTEMS: readonly string[] = [
 /** The identity in a data directory; `undefined` if it has none. Throws `StartError` if it can't be read. */
 export function identityIn(fs: FileSystem, directory: string): Identity | undefined {
   const path = `${directory}/${FILE}`;
-  return fs.exists(path) ? parseIdentity(fs, path, THIS_PROGRAM) : undefined;
+  return fs.exists(path) ? parseIdentity(fs, path) : undefined;
 }
 
 export interface FoundIdentity {
@@ -221,11 +215,7 @@ export function knownNodeIn(fs: FileSystem, directory: string): KnownNode | unde
  * Reads the identity and checks it against the configuration. Returns a new one for a new directory. Writes
  * nothing.
  */
-export function readIdentity(
-  env: Pick<Env, "fs" | "random">,
-  config: NodeConfig,
-  program: Program = THIS_PROGRAM,
-): FoundIdentity {
+export function readIdentity(env: Pick<Env, "fs" | "random">, config: NodeConfig): FoundIdentity {
   const { dataDirectory: directory } = config;
   const path = `${directory}/${FILE}`;
   if (!env.fs.exists(path)) {
@@ -244,7 +234,7 @@ export function readIdentity(
     }
     return { identity: newIdentity(env, config), isNew: true, newSeeds: [] };
   }
-  const identity = parseIdentity(env.fs, path, program);
+  const identity = parseIdentity(env.fs, path);
   check(identity, config);
   const { seeds = identity.seeds } = config;
   const newSeeds = seeds.filter((seed) => !identity.seeds.includes(seed));
@@ -377,12 +367,12 @@ export const SECRET_FILE = "cluster-secret";
 /** The process that uses the directory holds a lock on this file. */
 export const LOCK_FILE = "LOCK";
 
-function parseIdentity(fs: FileSystem, path: string, program: Program): Identity {
-  return fromStored(readJson<StoredIdentity>(fs, path, (found) => validate(found, program)));
+function parseIdentity(fs: FileSystem, path: string): Identity {
+  return fromStored(readJson<StoredIdentity>(fs, path, validate));
 }
 
 /** Checks every field, because people open this file in editors. */
-function validate(found: Partial<StoredIdentity>, program: Program): void {
+function validate(found: Partial<StoredIdentity>): void {
   const {
     format,
     node,
@@ -397,9 +387,9 @@ function validate(found: Partial<StoredIdentity>, program: Program): void {
   } = found;
   // Read before all else, because a later version may change the rest.
   const { level, since } = metadata?.featureLevel ?? FIRST_LEVEL;
-  if (level > program.featureLevel) {
+  if (level > THIS_PROGRAM.featureLevel) {
     throw new Error(
-      `its cluster uses feature level ${level}, but this is ${nameOf(program)}; start Flotilla ${since} or later`,
+      `its cluster uses feature level ${level}, but this is ${nameOf(THIS_PROGRAM)}; start Flotilla ${since} or later`,
     );
   }
   if (typeof format === "number" && format !== FIRST_FORMAT && format !== FORMAT) {

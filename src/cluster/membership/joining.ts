@@ -145,7 +145,7 @@ async function ask(
   try {
     const { access } = await client.status({ scope: "node" });
     const cluster = await client.join(node);
-    if (!hasProof && access?.unproven !== undefined)
+    if (!hasProof && access.unproven !== undefined)
       env.log.warn(`${node.node} ${UNPROVEN_CAUSE}. ${UNPROVEN_REMEDY}`);
     return cluster;
   } finally {

@@ -489,6 +489,19 @@ export class Membership {
     return featureLevel.level < LOWEST_LEVEL.level && clusterId !== "";
   }
 
+  /**
+   * Whether the peer is a member that still runs a version before `LOWEST_LEVEL`, while this node awaits that
+   * level. The old nodes may then be serving, and this node must stop. It would report them as down, and a
+   * recovery on that report would lose their writes.
+   */
+  isUnupgradedMember({ node, clusterId, program }: PeerHello): boolean {
+    const isMember =
+      clusterId === this.#metadata.clusterId &&
+      !this.#lost.has(node) &&
+      this.nodes.some(({ id }) => id === node);
+    return this.awaitsLevel && isMember && faultOfProgram(node, program, LOWEST_LEVEL) !== undefined;
+  }
+
   /** Whether the feature level is about to rise. */
   get isLevelDue(): boolean {
     return commonLevelOf(this.programs).featureLevel.level > this.#metadata.featureLevel.level;

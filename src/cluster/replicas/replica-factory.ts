@@ -1,5 +1,4 @@
 import { historyOf } from "../../../protocol/client/feed-history.ts";
-import type { Program } from "../../../protocol/features.ts";
 import {
   type GroupId,
   groupOfShard,
@@ -92,7 +91,6 @@ export interface ReplicasDependencies {
    * restarted node needs the metadata to reopen them.
    */
   readonly isMetadataSaved: () => boolean;
-  readonly program: Program;
   readonly send: (group: GroupId, message: GroupMessage) => void;
   readonly links: PeerLinks;
   readonly damage: DamagePolicy;
@@ -133,7 +131,7 @@ export class ReplicaFactory {
       expired: (keyspace, key) => keyEvents.happened(keyspace, key, "expired"),
     });
     const { buffer, env, self, address, sendBytesPerSecond, timings } = deps;
-    this.#buffers = new EntryBuffers(SLAB_BYTES, deps.program);
+    this.#buffers = new EntryBuffers(SLAB_BYTES);
     const sending = { bytesPerSecond: sendBytesPerSecond, burstMs: BURST_TICKS * timings.tickMs };
     this.#streams = new StreamBudget({ streams: DEFAULT_LIMITS.snapshotStreamsMax, ...sending }, env.clock);
     this.readings = new ScanSnapshots({

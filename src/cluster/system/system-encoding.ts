@@ -11,7 +11,6 @@ import {
   FIRST_LEVEL,
   featureLevelSchema,
   programSchema,
-  THIS_PROGRAM,
 } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { shardId } from "../../../protocol/ids.ts";
@@ -125,13 +124,13 @@ export function encodeSystemCommand(command: SystemCommand): Uint8Array {
 }
 
 /**
- * Reads a command from the group's own log, which is trusted. Throws `NewerVersionError` if `program`, which
- * runs on this node, does not support it.
+ * Reads a command from the group's own log, which is trusted. Throws `NewerVersionError` if this version
+ * does not support it.
  */
-export function decodeSystemCommand(bytes: Uint8Array, program = THIS_PROGRAM): SystemCommand {
+export function decodeSystemCommand(bytes: Uint8Array): SystemCommand {
   const { requires, ...stored } = decodeObject(bytes) as StoredCommand & { readonly requires?: FeatureLevel };
   if (requires !== undefined) {
-    expectSupport(program, `the command "${stored.kind}" in the log of the system group`, requires);
+    expectSupport(`the command "${stored.kind}" in the log of the system group`, requires);
   }
   return fromStored(stored as StoredCommand);
 }

@@ -52,7 +52,7 @@ export class SystemMachine implements StateMachine {
   apply(commands: EntryReader, _receiver: ResponseReceiver | undefined): void {
     const bytes = commands.rest();
     if (bytes.length === 0) return;
-    const next = applied(this.#metadata, decodeSystemCommand(bytes, commands.program));
+    const next = applied(this.#metadata, decodeSystemCommand(bytes));
     if (next !== this.#metadata) this.#set({ ...next, version: this.#metadata.version + 1 });
   }
 

@@ -1,7 +1,7 @@
 import type { KeyspaceUsage } from "../../../protocol/client/keyspace-usage.ts";
 import { by, counter, gauge, type Metric, type Sources } from "./metric.ts";
 
-const all = ({ status }: Sources): readonly KeyspaceUsage[] => status.keyspaces?.usage ?? [];
+const all = ({ status }: Sources): readonly KeyspaceUsage[] => status.keyspaces.usage;
 const limited = (sources: Sources): readonly KeyspaceUsage[] =>
   all(sources).filter(({ limit }) => limit !== undefined);
 const byKeyspace = (usages: typeof all, read: (usage: KeyspaceUsage) => number | boolean) =>

@@ -1,5 +1,4 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
-import { type Program, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import { Slab } from "../../lib/slab.ts";
 import { EntryReader } from "../state/entry-codec.ts";
@@ -13,14 +12,13 @@ const SPARE_MAX = 2 * SHARDS_MAX;
  */
 export class EntryBuffers {
   /** One reader serves all groups, because a node applies only one entry at a time. */
-  readonly reader: EntryReader;
+  readonly reader = new EntryReader();
   readonly #slab: Slab;
   readonly #spare: ByteWriter[] = [];
 
   /** `slabBytes` is the size of the shared buffers into which `copy` packs entries. */
-  constructor(slabBytes: number, program: Program = THIS_PROGRAM) {
+  constructor(slabBytes: number) {
     this.#slab = new Slab(slabBytes);
-    this.reader = new EntryReader(program);
   }
 
   /** An empty writer. Return it with `giveBack`. */

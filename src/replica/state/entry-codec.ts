@@ -8,7 +8,6 @@
  */
 
 import { type ByteWriter, CborReader, UNCOPIED_BYTES } from "../../../protocol/cbor.ts";
-import { type Program, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { INDEX_ZERO, type LogIndex, logIndex } from "../../../protocol/ids.ts";
 import { PEER_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import {
@@ -122,8 +121,6 @@ export class EntryEncoder {
 
 /** Reads the data of a `commands` entry. Reusable. */
 export class EntryReader {
-  /** The running version of Flotilla. `next` throws if a log command needs a newer version. */
-  readonly program: Program;
   readonly #reader = new CborReader(new Uint8Array(0));
   #data: Uint8Array = new Uint8Array(0);
   #decoded: readonly LogCommand[] | undefined;
@@ -135,10 +132,6 @@ export class EntryReader {
   timeMs = 0;
   /** Every member has the log up to this index. */
   replicatedIndex: LogIndex = INDEX_ZERO;
-
-  constructor(program = THIS_PROGRAM) {
-    this.program = program;
-  }
 
   /** Starts to read an entry. A caller that already has the entry's commands passes them as `decoded`. */
   open(data: Uint8Array, decoded?: readonly LogCommand[]): void {
@@ -164,8 +157,7 @@ export class EntryReader {
    */
   next(): LogCommand | undefined {
     if (this.#position < (this.#decoded?.length ?? 0)) return this.#decoded![this.#position++];
-    if (this.#decoded === undefined && this.#reader.remaining > 0)
-      return decodeLogCommand(this.#reader, this.program);
+    if (this.#decoded === undefined && this.#reader.remaining > 0) return decodeLogCommand(this.#reader);
     // The reader must not keep a large entry in memory.
     if (this.#data.length > UNCOPIED_BYTES) this.open(this.#data.slice(0, HEADER_BYTES));
     return undefined;
