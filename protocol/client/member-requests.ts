@@ -1,6 +1,6 @@
 /** Requests that change the members of a cluster, and the replicas and leaders of its groups. */
 
-import type { Program } from "../features.ts";
+import type { Program } from "../feature-level.ts";
 import { type GroupId, groupId, isNodeId, type NodeId } from "../ids.ts";
 import { SHARDS_MAX } from "../limits.ts";
 import { BOOL, choice, type Item, listOf, NODE, orNil, SHARD, TEXT, UINT } from "./body-items.ts";

@@ -9,7 +9,7 @@
  */
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import { decodeKeyspaceId, decodeShard, expectItems } from "../client/request-fields.ts";
-import { expectSupport } from "../features.ts";
+import { expectSupport } from "../feature-level.ts";
 import type { KeyspaceId, ShardId } from "../ids.ts";
 import { KEYSPACES_MAX } from "../limits.ts";
 import type { OpenSession } from "../messages.ts";

@@ -2,7 +2,7 @@
  * Messages between the replicas of a Raft group, and between nodes. `peer-codec.ts` turns them into frames
  * and back.
  */
-import { programSchema } from "../features.ts";
+import { programSchema } from "../feature-level.ts";
 import type { LogIndex, NodeId, Term } from "../ids.ts";
 import { SHARDS_MAX } from "../limits.ts";
 import {

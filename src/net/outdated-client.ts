@@ -2,7 +2,7 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import { REQUEST_TYPES } from "../../protocol/client/request-kinds.ts";
 import { encodeResponse } from "../../protocol/client/response-codec.ts";
 import { errorResponse, ProtocolError } from "../../protocol/errors.ts";
-import { THIS_PROGRAM } from "../../protocol/features.ts";
+import { THIS_PROGRAM } from "../../protocol/feature-level.ts";
 import { FrameReader } from "../../protocol/frame.ts";
 import { PROTOCOL_VERSION } from "../../protocol/preamble.ts";
 import type { Connection } from "../env/env.ts";

@@ -5,7 +5,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { THIS_LEVEL } from "../../protocol/features.ts";
+import { THIS_LEVEL } from "../../protocol/feature-level.ts";
 import type { Client } from "../../src/client/cluster-client.ts";
 import { diagnose } from "../../src/health/health.ts";
 import { seededRandom } from "../../src/lib/prng.ts";

@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { LOWEST_LEVEL, THIS_LEVEL } from "../../protocol/features.ts";
+import { LOWEST_LEVEL, THIS_LEVEL } from "../../protocol/feature-level.ts";
 import { VERIFY_COMMAND } from "../../src/cli/commands/verify.ts";
 import type { Client } from "../../src/client/client.ts";
 import { seededRandom } from "../../src/lib/prng.ts";

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../protocol/cbor.ts";
-import { LOWEST_LEVEL, type Program, THIS_LEVEL } from "../../protocol/features.ts";
+import { LOWEST_LEVEL, type Program, THIS_LEVEL } from "../../protocol/feature-level.ts";
 import { decodeHello, encodeHello } from "../../protocol/peer/peer-codec.ts";
 import { encodePreamble } from "../../protocol/preamble.ts";
 import { RECOVER_COMMAND } from "../../src/cli/commands/recover.ts";

@@ -3,7 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { THIS_PROGRAM } from "../../protocol/features.ts";
+import { THIS_PROGRAM } from "../../protocol/feature-level.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import { joinCluster } from "../../src/cluster/membership/joining.ts";
 import { bunTransport } from "../../src/env/bun-transport.ts";

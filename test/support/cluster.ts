@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { THIS_PROGRAM } from "../../protocol/features.ts";
+import { THIS_PROGRAM } from "../../protocol/feature-level.ts";
 import type { ClusterStatus } from "../../protocol/messages.ts";
 import { parsePreamble } from "../../protocol/preamble.ts";
 import { type Client, type ClientOptions, type ClientTls, connect } from "../../src/client/client.ts";

@@ -1,5 +1,5 @@
 /** Cluster metadata with groups of several shards, built by the real state machine. */
-import { THIS_LEVEL } from "../../protocol/features.ts";
+import { THIS_LEVEL } from "../../protocol/feature-level.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import type { ConfigurationReport } from "../../protocol/peer/peer-messages.ts";
 import { type ClusterMetadata, groupsOf, NO_METADATA } from "../../src/cluster/system/cluster-metadata.ts";

@@ -1,4 +1,4 @@
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
+import { THIS_PROGRAM } from "../../../protocol/feature-level.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import { type Job, JobError } from "../../transfer/job.ts";
 import {

@@ -1,5 +1,5 @@
 /** The reply to `version`. */
-import { nameOf, THIS_PROGRAM } from "../../../protocol/features.ts";
+import { nameOf, THIS_PROGRAM } from "../../../protocol/feature-level.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { upgradeText, versionsOf } from "../../health/upgrade.ts";
 import type { Reply } from "../reply.ts";

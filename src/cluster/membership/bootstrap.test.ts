@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
+import { THIS_PROGRAM } from "../../../protocol/feature-level.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { Bootstrap, type BootstrapState, NOTHING_RECORDED } from "./bootstrap.ts";
 

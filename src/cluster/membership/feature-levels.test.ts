@@ -5,7 +5,7 @@ import {
   type Program,
   THIS_LEVEL,
   THIS_PROGRAM,
-} from "../../../protocol/features.ts";
+} from "../../../protocol/feature-level.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { NO_METADATA } from "../system/cluster-metadata.ts";
 import { faultOfProgram, levelCommand, upgradeOf } from "./feature-levels.ts";

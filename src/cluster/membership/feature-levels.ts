@@ -1,4 +1,4 @@
-/** When the cluster's feature level rises (`protocol/features.ts`), and what it waits for. */
+/** When the cluster's feature level rises (`protocol/feature-level.ts`), and what it waits for. */
 import {
   type FeatureLevel,
   FIRST_LEVEL,
@@ -7,7 +7,7 @@ import {
   type Program,
   THIS_LEVEL,
   THIS_PROGRAM,
-} from "../../../protocol/features.ts";
+} from "../../../protocol/feature-level.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import type { ClusterMetadata, Programs, SystemCommand } from "../system/cluster-metadata.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type FeatureLevel, THIS_LEVEL, THIS_PROGRAM } from "../../../protocol/features.ts";
+import { type FeatureLevel, THIS_LEVEL, THIS_PROGRAM } from "../../../protocol/feature-level.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";

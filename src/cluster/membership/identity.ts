@@ -5,7 +5,7 @@
  */
 
 import { resolve } from "node:path";
-import { type FeatureLevel, FIRST_LEVEL, nameOf, THIS_PROGRAM } from "../../../protocol/features.ts";
+import { type FeatureLevel, FIRST_LEVEL, nameOf, THIS_PROGRAM } from "../../../protocol/feature-level.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { NO_REQUIREMENTS, type Requirement, storedRequirements } from "../../../protocol/requirements.ts";
 import type { Env, FileSystem } from "../../env/env.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
+import { THIS_PROGRAM } from "../../../protocol/feature-level.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
 import { conflictOfGroups, initialLayout, type Offer, offerIn } from "./initial-layout.ts";

@@ -1,5 +1,5 @@
 /** How the initial members agree on the feature level and the Raft groups of a new cluster. */
-import type { Program } from "../../../protocol/features.ts";
+import type { Program } from "../../../protocol/feature-level.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
 import type { ClusterSettings } from "../../settings/cluster-settings.ts";

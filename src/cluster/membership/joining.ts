@@ -1,6 +1,6 @@
 import { reasonInText } from "../../../protocol/error-reasons.ts";
 import type { ErrorName } from "../../../protocol/errors.ts";
-import { FIRST_LEVEL } from "../../../protocol/features.ts";
+import { FIRST_LEVEL } from "../../../protocol/feature-level.ts";
 import type { Join, JoinedCluster, Topology } from "../../../protocol/messages.ts";
 import type { Requirement } from "../../../protocol/requirements.ts";
 import { Client } from "../../client/cluster-client.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { FIRST_LEVEL, LOWEST_LEVEL, THIS_LEVEL, THIS_PROGRAM } from "../../../protocol/features.ts";
+import { FIRST_LEVEL, LOWEST_LEVEL, THIS_LEVEL, THIS_PROGRAM } from "../../../protocol/feature-level.ts";
 import { groupId, type NodeId, nodeId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { ChangeMember } from "../../../protocol/messages.ts";
 import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";

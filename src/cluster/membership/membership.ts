@@ -1,5 +1,5 @@
 import type { ErrorName } from "../../../protocol/errors.ts";
-import { type FeatureLevel, LOWEST_LEVEL, type Program } from "../../../protocol/features.ts";
+import { type FeatureLevel, LOWEST_LEVEL, type Program } from "../../../protocol/feature-level.ts";
 import {
   type GroupId,
   type NodeId,

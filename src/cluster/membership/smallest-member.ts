@@ -1,6 +1,6 @@
 /** The member whose `--step-mib` sets the limits of the cluster (`protocol/step-limits.ts`). */
 
-import type { Program } from "../../../protocol/features.ts";
+import type { Program } from "../../../protocol/feature-level.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { STEP_MIB_MIN, type StepLimits, stepLimitsOf } from "../../../protocol/step-limits.ts";
 import type { ClusterMetadata } from "../system/cluster-metadata.ts";

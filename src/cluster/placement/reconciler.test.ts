@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { THIS_LEVEL } from "../../../protocol/features.ts";
+import { THIS_LEVEL } from "../../../protocol/feature-level.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import type { ConfigurationReport } from "../../../protocol/peer/peer-messages.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";

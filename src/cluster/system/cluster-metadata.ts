@@ -10,7 +10,7 @@
 import type { FunctionChange } from "../../../protocol/client/function-libraries.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import type { IndexChange } from "../../../protocol/client/search-indexes.ts";
-import { type FeatureLevel, FIRST_LEVEL, type Program } from "../../../protocol/features.ts";
+import { type FeatureLevel, FIRST_LEVEL, type Program } from "../../../protocol/feature-level.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
 import { CONFIGURATION_NODES_MAX } from "../../../protocol/peer/configuration-codec.ts";
@@ -117,8 +117,8 @@ export interface ClusterMetadata extends RestorableMetadata {
   readonly systemVoters: readonly NodeId[];
   readonly keyspaces: KeyspaceMetadata;
   /**
-   * What the cluster may use (`protocol/features.ts`). Every node that receives this group's log supports it.
-   * It never falls.
+   * What the cluster may use (`protocol/feature-level.ts`). Every node that receives this group's log
+   * supports it. It never falls.
    */
   readonly featureLevel: FeatureLevel;
   /** By node: what last ran there, as far as it was noted. Empty at level 1. */

@@ -1,6 +1,6 @@
 /** How a restore and a recovery change the cluster metadata. */
 
-import type { FeatureLevel } from "../../../protocol/features.ts";
+import type { FeatureLevel } from "../../../protocol/feature-level.ts";
 import { keyspaceId, type NodeId } from "../../../protocol/ids.ts";
 import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";
 import type { RestoreCatalog } from "../../../protocol/messages.ts";

@@ -7,7 +7,7 @@ import {
   type SearchIndex,
   UNKNOWN_INDEX,
 } from "../../../protocol/client/search-indexes.ts";
-import type { FeatureLevel } from "../../../protocol/features.ts";
+import type { FeatureLevel } from "../../../protocol/feature-level.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { list, record, text } from "../../../protocol/schema.ts";
 import type { KeyspaceMetadata } from "../../replica/state/keyspaces.ts";

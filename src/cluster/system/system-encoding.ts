@@ -11,7 +11,7 @@ import {
   FIRST_LEVEL,
   featureLevelSchema,
   programSchema,
-} from "../../../protocol/features.ts";
+} from "../../../protocol/feature-level.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import { REPLICAS_MAX, SHARDS_MAX } from "../../../protocol/limits.ts";

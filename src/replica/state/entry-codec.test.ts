@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
+import { THIS_PROGRAM } from "../../../protocol/feature-level.ts";
 import { INDEX_ZERO } from "../../../protocol/ids.ts";
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";

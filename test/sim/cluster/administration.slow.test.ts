@@ -5,7 +5,7 @@
  */
 import { expect, test } from "bun:test";
 import type { Routing } from "../../../protocol/client/request-handler.ts";
-import { THIS_PROGRAM } from "../../../protocol/features.ts";
+import { THIS_PROGRAM } from "../../../protocol/feature-level.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import {
   type ChangeReplica,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { ERRORS, type ErrorName } from "../../../../protocol/errors.ts";
-import { THIS_PROGRAM } from "../../../../protocol/features.ts";
+import { THIS_PROGRAM } from "../../../../protocol/feature-level.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { testSeed } from "../../../../test/support/seed.ts";
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
