@@ -3,7 +3,6 @@
  * give this advice.
  */
 
-
 /**
  * The system group has at most five voters, so the cluster as a whole survives no more failures, however many
  * replicas it has.
