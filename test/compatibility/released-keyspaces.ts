@@ -27,7 +27,7 @@ export async function checkKeyspaceData(
   expect(await counter.getText("hits")).toBe(String(42 + round));
   await counter.increment("hits");
 
-  using redis = await RespClient.connect(cluster.portOf(0));
+  using redis = await RespClient.connect(cluster.portOf(cluster.running[0]!));
   for (const [command, reply] of Object.entries({
     "SELECT 1": "+OK",
     "MGET a b": "*2\r\n$2\r\nxy\r\n$3\r\nlua",

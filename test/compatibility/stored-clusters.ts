@@ -41,6 +41,11 @@ export interface StoredCluster extends Item {
   readonly isIntermediate: boolean;
 }
 
+/** A restarted node reports the cluster's first groups until it has replayed the system log. */
+async function untilGroups(client: Client, count: number): Promise<void> {
+  await eventually(`${count} groups`, async () => (await client.topology()).groups?.length === count);
+}
+
 /** Each release from the feature level `since` on has written these. */
 const ITEMS: readonly (Item & { readonly since: number })[] = [
   { since: 1, item: "three", options: {}, check: checkClusterData },
@@ -51,7 +56,7 @@ const ITEMS: readonly (Item & { readonly since: number })[] = [
     options: { basePort: TYPES_PORT },
     check: async (client) => {
       await checkCollectionData(client);
-      expect((await client.topology()).groups).toHaveLength(2);
+      await untilGroups(client, 2);
     },
   },
   {
@@ -60,7 +65,7 @@ const ITEMS: readonly (Item & { readonly since: number })[] = [
     options: ACROSS_CLUSTER,
     check: async (client) => {
       await checkAcrossData(client);
-      expect((await client.topology()).groups).toHaveLength(4);
+      await untilGroups(client, 4);
     },
   },
   {
@@ -69,7 +74,10 @@ const ITEMS: readonly (Item & { readonly since: number })[] = [
     options: { basePort: LIMITS_PORT },
     check: async (client) => {
       await checkLimitedData(client);
-      expect((await client.status()).splitting?.autoSplit).toBe(false);
+      await eventually(
+        "auto-split is off",
+        async () => (await client.status()).splitting?.autoSplit === false,
+      );
     },
   },
   {
