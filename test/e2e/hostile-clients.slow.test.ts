@@ -7,7 +7,7 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import { decodeResponse } from "../../protocol/client/response-codec.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
 import { beginFrame, endFrame, FrameReader } from "../../protocol/frame.ts";
-import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
+import { CLIENT_FRAME_BYTES_MAX, LARGE_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Consistency } from "../../protocol/messages.ts";
 import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
 import { concatBytes, fromUtf8, utf8 } from "../../src/lib/bytes.ts";
@@ -75,7 +75,7 @@ describe("the node closes a binary connection with a reason for", () => {
   const cases: [string, Uint8Array, ErrorName][] = [
     [
       "a length above the limit",
-      frame(PING, Uint8Array.of(0x80), setLength(CLIENT_FRAME_BYTES_MAX + 1)),
+      frame(PING, Uint8Array.of(0x80), setLength(LARGE_FRAME_BYTES_MAX + 1)),
       "TOO_LARGE",
     ],
     ["the largest length", frame(PING, Uint8Array.of(0x80), setLength(0xffffffff)), "TOO_LARGE"],
