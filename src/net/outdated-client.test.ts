@@ -13,7 +13,7 @@ const start = serverPerTest();
 const MAGIC = [0xf1, 0x46, 0x4c, 0x54];
 const CLIENT = 1;
 const PEER = 2;
-const ADVICE = expect.stringMatching(/upgrade .* to Flotilla 0\.9\.0 or later.*offer protocol version 4/);
+const ADVICE = expect.stringMatching(/upgrade .* to Flotilla 0\.10\.0, .*offer protocol version 4/);
 const GET: ClientRequest = { kind: "get", key: utf8("k"), consistency: "linearizable" };
 
 const frameOf = (request: ClientRequest, id: number): Uint8Array =>

@@ -14,6 +14,7 @@ import { TestStore, takeBackup } from "../support/backups.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
+import { pace } from "../support/pace.ts";
 import { rounds } from "../support/rounds.ts";
 import { testSeed } from "../support/seed.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -69,7 +70,7 @@ function startTransfers(client: Client): AsyncDisposable {
     for (let at = 0; !isStopped; at++) {
       await client.command(["EVAL", TRANSFER, 2, ACCOUNTS[at % 100]!, ACCOUNTS[(7 * at + 1) % 100]!]);
       await checkedBalances(client);
-      await Bun.sleep(PAUSE_MS_MAX);
+      await pace(PAUSE_MS_MAX);
     }
   })();
   done.catch(() => {});
