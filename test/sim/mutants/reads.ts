@@ -23,7 +23,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     "index > commitIndex || isJoint(configuration)",
     "false",
   ),
-  mutant("mark-has-the-term-of-the-parent", MODE, "own.term", "host.replicaOf(shardId(0))!.term"),
+  mutant("mark-has-the-term-of-the-parent", MODE, "own.term", "this.#deps.host.replicaOf(shardId(0))!.term"),
   mutant("child-accepts-a-mark-of-its-parent", MARK, "senderGroup === group && ", ""),
   mutant("new-leader-accepts-a-mark", CONFIRMATION, "this.#parts.termOf(commitIndex) !== term", "false"),
   mutant(
