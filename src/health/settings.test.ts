@@ -21,39 +21,27 @@ function causesFor(nodes: readonly Node[], keys: Readonly<Record<string, number>
   return checkSettings(cluster as unknown as ClusterStatus).map(({ cause }) => cause);
 }
 
-const REDIS: Node = { preset: "redis" };
+const CLUSTER: Node = { preset: "cluster" };
 
 test.each<[string, Node[], string[]]>([
-  [
-    "a node lacks the preset",
-    [REDIS, {}, REDIS],
-    [
-      "--redis-outage: reconnect on n1, n3; errors on n2",
-      "--pipeline-order: connection on n1, n3; group on n2",
-      "--report-standalone: true on n1, n3; false on n2",
-    ],
-  ],
+  ["a node lacks the preset", [CLUSTER, {}, CLUSTER], ["--report-standalone: false on n1, n3; true on n2"]],
   [
     "Sentinels name different masters",
     [{ sentinelMaster: "leader" }, {}],
     ["--sentinel-master: leader on n1; spread on n2"],
   ],
   ["a timing differs", [{}, { timings: { tickMs: 25 } }], ["--tick-ms: 50 on n1; 25 on n2"]],
-  [
-    "a node spells the preset out",
-    [REDIS, { reportStandalone: true, redisOutage: "reconnect", pipelineOrder: "connection" }],
-    [],
-  ],
+  ["a node spells the preset out", [CLUSTER, { reportStandalone: false }], []],
   ["settings differ that may differ", [{ memoryMib: 512, logLevel: "debug" }, {}], []],
-  ["the other node is down", [REDIS, "down"], []],
+  ["the other node is down", [CLUSTER, "down"], []],
 ])("the disagreements if %s", (_, nodes, expected) => {
   expect(causesFor(nodes)).toEqual(expected.map((text) => `the nodes disagree on ${text}`));
 });
 
 test("a node that reports a Redis Cluster is named with the other databases that have keys", () => {
-  expect(causesFor([{}, "down"], { default: 5, 1: 0, 3: 2, sessions: 1 })).toEqual([
+  expect(causesFor([CLUSTER, "down"], { default: 5, 1: 0, 3: 2, sessions: 1 })).toEqual([
     expect.stringContaining("n1 reports a Redis Cluster although database 3 has keys"),
   ]);
-  expect(causesFor([{}], { default: 5, 1: 0, sessions: 1 })).toEqual([]);
-  expect(causesFor([REDIS], { 3: 2 })).toEqual([]);
+  expect(causesFor([CLUSTER], { default: 5, 1: 0, sessions: 1 })).toEqual([]);
+  expect(causesFor([{}], { 3: 2 })).toEqual([]);
 });

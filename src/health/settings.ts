@@ -32,7 +32,7 @@ function* checkAgreement(cluster: ClusterStatus): Iterable<Finding> {
       "warning",
       null,
       `the nodes disagree on --${flag}: ${sides.join("; ")}`,
-      "Restart the nodes that differ, one at a time, with the same --preset and settings as the others.",
+      "Restart the nodes that differ, one at a time, with the same settings as the others.",
     );
   }
 }
@@ -57,6 +57,6 @@ function* checkHiddenDatabases(cluster: ClusterStatus): Iterable<Finding> {
     "note",
     null,
     `${nodes.join(", ")} ${nodes.length === 1 ? "reports" : "report"} a Redis Cluster although ${used} keys, so tools such as RedisShake copy only database 0, and report success`,
-    "Unless you use Redis Cluster clients, restart the nodes with --preset redis or --report-standalone. Otherwise, copy the data with flotilla export.",
+    "Unless you use Redis Cluster clients, restart the nodes with --preset redis. Otherwise, copy the data with flotilla export.",
   );
 }

@@ -22,7 +22,7 @@ export interface Setting<Value> extends Syntax<Value> {
   readonly isRemembered?: boolean;
   /** The flag can be repeated; its values are joined by commas. */
   readonly isRepeatable?: boolean;
-  /** The help of `--no-<flag>`, for a switch that the node remembers or that a preset turns on. */
+  /** The help of `--no-<flag>`, for a switch that the node remembers or that is on by default. */
   readonly negationHelp?: string;
 }
 

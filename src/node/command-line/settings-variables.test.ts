@@ -40,29 +40,22 @@ test("a flag overrides a variable, and a variable overrides the file unless it i
   });
 });
 
-test.each<[string, string, Variables, string[], object]>([
-  ["nothing", "", {}, [], {}],
-  ["a flag", "", {}, ["--no-report-standalone"], { reportStandalone: false }],
-  ["a variable", "", { FLOTILLA_NODE_REPORT_STANDALONE: "false" }, [], { reportStandalone: false }],
-  ["a switch in the file", "report-standalone = false", {}, [], { reportStandalone: false }],
-  ["a key in the file", 'redis-outage = "errors"', {}, ["--preset", "redis"], { redisOutage: "errors" }],
-  ["--redirect moved", "", {}, ["--redirect", "moved"], { reportStandalone: false }],
-  [
-    "no preset",
-    "",
-    { FLOTILLA_NODE_PRESET: "none" },
-    [],
-    { reportStandalone: false, redisOutage: "errors", pipelineOrder: "group" },
-  ],
-])("the settings of the preset redis, overridden by %s", (_, line, variables, flags, overridden) => {
+test.each<[string, string, Variables, string[], boolean]>([
+  ["nothing", "", {}, [], true],
+  ["the preset redis", 'preset = "redis"', {}, [], true],
+  ["the preset cluster", "", { FLOTILLA_NODE_PRESET: "cluster" }, [], false],
+  ["the preset cluster and an exception", 'preset = "cluster"', {}, ["--report-standalone"], true],
+  ["a flag", "", {}, ["--no-report-standalone"], false],
+  ["a variable", "", { FLOTILLA_NODE_REPORT_STANDALONE: "false" }, [], false],
+  ["a switch in the file", "report-standalone = false", {}, [], false],
+  ["--redirect moved", 'preset = "redis"', {}, ["--redirect", "moved"], false],
+])("whether a node reports a single Redis with %s", (_, line, variables, flags, reportStandalone) => {
   const path = join(directory, "node.toml");
-  writeFileSync(path, `preset = "redis"\n${line}`);
+  writeFileSync(path, line);
   const parsed = parse(variables, "--config", path, ...flags);
   expect(parsed.kind === "run" && withDefaults(parsed.config)).toMatchObject({
-    reportStandalone: true,
-    redisOutage: "reconnect",
+    reportStandalone,
     pipelineOrder: "connection",
-    ...overridden,
   });
 });
 
