@@ -396,13 +396,13 @@ export interface SplittingStatus extends RecordOf<typeof splittingStatus> {}
 const splittingStatus = {
   /** Without the system group. */
   groups: number,
-  /** Whether a client has used several shards of the only group atomically. */
+  /** Whether a node of 0.9.0 has pinned the only group. Always `false` from feature level 10 on. */
   isPinned: boolean,
-  /** `false` after `auto-split off`. */
+  /** Whether groups split as the cluster grows. */
   autoSplit: boolean,
   /**
-   * `groupPerShard`, `fixed` (by `--groups`), `enoughGroups`, or for a split that is due: `pinned`,
-   * `turnedOff`, `memberDown`, `splitting`.
+   * `groupPerShard`, `fixed` (by `--groups`), `enoughGroups`, or for a split that is due: `turnedOff`,
+   * `memberDown`, `splitting`.
    */
   reason: text,
   /** The same for people, as lines of text. */

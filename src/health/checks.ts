@@ -12,7 +12,7 @@ import { checkDistantLeaders } from "./distant-leaders.ts";
 import { checkFailingSteps } from "./failing-steps.ts";
 import { ago, bytes, clockError, percent } from "./figures.ts";
 import { type Finding, finding } from "./finding.ts";
-import { failuresSurvivedBy, lowerReplicaCount, saferReplicaCount, WEAKER_ORDER } from "./growth.ts";
+import { costOfSplit, failuresSurvivedBy, lowerReplicaCount, saferReplicaCount } from "./growth.ts";
 import { checkImport } from "./imports.ts";
 import { checkKeyspaces } from "./keyspace-sizes.ts";
 import { checkRedelivery } from "./redelivery.ts";
@@ -253,12 +253,13 @@ function* checkSpares({ nodes, outlook, redundancy, shards }: ClusterStatus): It
 function* checkGroups(status: ClusterStatus): Iterable<Finding> {
   if (isRestoring(status)) yield finding("critical", null, RESTORING_CAUSE, RESTORING_REMEDY);
   yield* checkImport(status);
-  if (status.splitting?.reason !== "pinned") return;
+  const { reason, groups } = status.splitting ?? {};
+  if (reason !== "turnedOff" || groups !== 1) return;
   yield finding(
     "note",
     null,
-    "some nodes are only spares: the only Raft group is pinned, as clients use several shards atomically",
-    `Atomic steps across groups are slower, unless their keys share a {hash tag}. ${WEAKER_ORDER} To use all nodes, run: flotilla split`,
+    "some nodes are spares and hold no data, because the cluster has one Raft group",
+    `To use all nodes, run: flotilla split. ${costOfSplit()}`,
   );
 }
 
