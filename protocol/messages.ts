@@ -85,7 +85,6 @@ export type {
 export { ASK_TOPOLOGY } from "./client/node-requests.ts";
 export type { ChangeRestore, RestoreCatalog, RestoreData } from "./client/restore-messages.ts";
 export type {
-  AccessRisk,
   AccessStatus,
   ClockStatus,
   ClusterStatus,

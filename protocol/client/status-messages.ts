@@ -76,10 +76,6 @@ export const groupLogSchema = record<GroupLogStatus>(groupLogStatus);
 export interface Readiness extends RecordOf<typeof readiness> {}
 const readiness = { isReady: boolean, reason: text };
 
-/** A way in which the rules of some user allow more than they seem to. Both texts are for people. */
-export interface AccessRisk extends RecordOf<typeof accessRisk> {}
-const accessRisk = { cause: text, remedy: text };
-
 /** What the node asks of clients. */
 export interface AccessStatus extends RecordOf<typeof accessStatus> {}
 const accessStatus = {
@@ -90,7 +86,6 @@ const accessStatus = {
   isExposed: boolean,
   /** The requirements that the node enforces: `auth`, `tls`. */
   requires: list(text),
-  risks: list(record<AccessRisk>(accessRisk)),
   /**
    * The connected members that have not proven their identity. Missing if the node has neither a certificate
    * nor a secret.

@@ -57,11 +57,7 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   versions: checkVersions,
   settings: checkSettings,
   certificates: onEachNode(checkCertificate),
-  access: (status, nowMs) => [
-    ...onEachNode(checkAccess)(status, nowMs),
-    ...checkProofs(status),
-    ...checkUsers(status),
-  ],
+  access: (status, nowMs) => [...onEachNode(checkAccess)(status, nowMs), ...checkProofs(status)],
   backups: checkBackups,
 };
 
@@ -337,15 +333,6 @@ function* checkCertificate({ id, tls }: NodeStatus, nowMs: number): Iterable<Fin
     id,
     cause,
     "Renew the certificate and replace its files; see: flotilla certs --help",
-  );
-}
-
-/** Such rules may be intended, so they do not affect the exit code. */
-function checkUsers({ nodes }: ClusterStatus): Iterable<Finding> {
-  const risks = nodes.flatMap(({ status }) => status?.access.risks ?? []);
-  const remedies = new Map(risks.map(({ cause, remedy }) => [cause, remedy]));
-  return Array.from(remedies, ([cause, remedy]) =>
-    finding("note", null, cause, `The log of each node names the user. ${remedy}`),
   );
 }
 

@@ -7,7 +7,7 @@ export const IDLE_NODE = {
   scrub: { intervalMs: 0 },
   engines: [],
   memory: { residentBytes: 8, heapBytes: 4, account: { maxBytes: 1024, uses: {}, waiting: 0 } },
-  access: { users: 1, isOpen: false, isExposed: false, requires: [], risks: [] },
+  access: { users: 1, isOpen: false, isExposed: false, requires: [] },
   clock: { aheadMs: 0, isWrong: false, jumps: 0 },
   keyspaces: { version: 0, shards: 1, usage: [] },
   settings: {},
