@@ -114,7 +114,7 @@ function* checkNodes({ available, nodes }: ClusterStatus): Iterable<Finding> {
         `Check firewalls, name resolution and the log of ${id}.`,
       );
     }
-    if (!status.readiness.isReady && !status.readOnly) {
+    if (!status.readiness.isReady && !status.readOnly && !status.isRestoring) {
       yield finding(
         "warning",
         id,

@@ -34,7 +34,7 @@ test("the nodes of flotilla start do not inherit node settings", async () => {
   expect(cluster.err).toContain("ignoring FLOTILLA_NODE_JOIN");
 });
 
-test("a node logs the variables that it ignores", async () => {
+test("a node refuses a variable that it would ignore", async () => {
   const flags = `--id n1 --data ignoring --shards 1 --port ${freePorts(1)[0]} --stop-with-stdin`.split(" ");
   const node = new CommandProcess(
     [
@@ -48,6 +48,6 @@ test("a node logs the variables that it ignores", async () => {
     directory,
   );
   node.process.stdin.end();
-  expect(await node.exitCode()).toBe(0);
-  expect(node.err).toContain("ignoring the variable FLOTILLA_REQUIRE_AUTH");
+  expect(await node.exitCode()).toBe(2);
+  expect(node.err).toContain("rename it to FLOTILLA_NODE_REQUIRE_AUTH");
 });

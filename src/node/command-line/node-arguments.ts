@@ -48,7 +48,7 @@ export function parseNodeConfig(
     return {
       kind: "run",
       config,
-      warnings: [...settings.warnings, ...labelWarnings(config)],
+      warnings: labelWarnings(config),
       stopWithStdin: flags.stopWithStdin === true,
       asJson: flags.json === true,
     };
@@ -145,7 +145,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     address,
     external: externalPortOf(settings, port, address),
     http: httpConfigOf(settings, host, port),
-    labels: settings.get("label") ?? known?.labels ?? {},
+    labels: givenLabels(settings) ?? known?.labels ?? {},
     members,
     ...(seeds === undefined ? {} : { seeds, joinToken: joinTokenOf(settings, known) }),
     replaces: seeds === undefined ? known?.replaces : replaces,
@@ -154,6 +154,14 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     ...securityOf(settings, known?.security),
     timings: settings.timings(),
   };
+}
+
+function givenLabels(settings: Settings): NodeConfig["labels"] {
+  const labels = settings.get("label");
+  if (labels === undefined || leaderPriorityIn(labels) !== undefined) return labels;
+  throw new Stop(
+    `${settings.nameOf("label")}: ${PRIORITY_LABEL} must ${PRIORITY_RULE}, found "${labels[PRIORITY_LABEL]}"`,
+  );
 }
 
 /**

@@ -51,22 +51,16 @@ export function allSettings(): readonly SettingKey[] {
 
 /** The settings of a node. A flag overrides a variable, and a variable overrides the configuration file. */
 export class Settings {
-  /** About ignored variables. */
-  readonly warnings: readonly string[];
   readonly #flags: SettingTexts;
   readonly #variables: SettingTexts;
   readonly #path: string | undefined;
   readonly #file: SettingTexts;
 
-  /** Throws `Stop` if the file at `path` can't be read, a key is unknown, or a variable is misspelled. */
+  /** Throws `Stop` if the file at `path` can't be read, or a key or a variable is unknown. */
   constructor(flags: SettingTexts, path?: string, variables: Variables = {}) {
     this.#flags = flags;
     const command = addSettingFlags(new Command()).option("--config <file>");
-    const { options, warnings } = readSettingsVariables<SettingTexts & { config?: string }>(
-      variables,
-      command,
-    );
-    this.warnings = warnings;
+    const options = readSettingsVariables<SettingTexts & { config?: string }>(variables, command);
     this.#variables = options;
     this.#path = path ?? options.config;
     this.#file =

@@ -95,13 +95,14 @@ test.each<[Variables, string]>([
   expect(parse(variables)).toEqual({ kind: "stop", exitCode: 2, text: expect.stringContaining(text) });
 });
 
-test("an unknown variable, or one without NODE_, causes a warning that omits its value", () => {
-  expect(parse({ FLOTILLA_NODE_IP: "hidden", FLOTILLA_REQUIRE_AUTH: "true" })).toMatchObject({
-    warnings: [
-      "ignoring the unknown variable FLOTILLA_NODE_IP",
-      "ignoring the variable FLOTILLA_REQUIRE_AUTH; did you mean FLOTILLA_NODE_REQUIRE_AUTH?",
-    ],
-  });
+test.each([
+  ["FLOTILLA_NODE_IP", "unknown variable FLOTILLA_NODE_IP; unset it, or rename it"],
+  [
+    "FLOTILLA_REQUIRE_AUTH",
+    "a node does not read FLOTILLA_REQUIRE_AUTH; rename it to FLOTILLA_NODE_REQUIRE_AUTH, or unset it",
+  ],
+])("%s is refused without its value", (name, text) => {
+  expect(parse({ [name]: "hidden" })).toEqual({ kind: "stop", exitCode: 2, text });
 });
 
 test.each(["FLOTILLA", "FLOTILLA_NODE", "FLOTILLA_NODE_HTTP"])(

@@ -18,14 +18,13 @@ const QUOTED = /^(["']).*\1$/;
 
 /**
  * Parses the variables as if they were flags of `command`. An empty variable counts as unset. Throws `Stop`
- * for a misspelled name. Other unknown names may belong to the user's scripts, so they cause only warnings.
+ * for an unknown name with the prefix, and for the name of a setting without it.
  */
 export function readSettingsVariables<Options extends object>(
   variables: Variables,
   command: Command,
-): { readonly options: Options; readonly warnings: readonly string[] } {
+): Options {
   const args: string[] = [];
-  const warnings: string[] = [];
   for (const [name, text = ""] of Object.entries(variables)) {
     const value = text.trim();
     const flag = /^FLOTILLA_(?:NODE_)?(\w+)$/.exec(name)?.[1]?.toLowerCase().replaceAll("_", "-");
@@ -34,18 +33,16 @@ export function readSettingsVariables<Options extends object>(
     const option = optionOf(command, flag);
     if (!isSettingVariable(name)) {
       if (option !== undefined)
-        warnings.push(`ignoring the variable ${name}; did you mean ${variableOf(flag)}?`);
+        throw new Stop(`a node does not read ${name}; rename it to ${variableOf(flag)}, or unset it`);
     } else if (option === undefined) {
-      const hint = spellingHint(flag, command);
-      const advice = redisSettingAdvice(flag) ?? hint;
-      if (hint !== undefined) throw new Stop(`unknown variable ${name}; ${advice}`);
-      warnings.push(`ignoring the unknown variable ${name}${advice === undefined ? "" : `; ${advice}`}`);
+      const advice = redisSettingAdvice(flag) ?? spellingHint(flag, command) ?? "unset it, or rename it";
+      throw new Stop(`unknown variable ${name}; ${advice}`);
     } else if (QUOTED.test(value)) throw new Stop(`${name} has quotes around its value; remove them`);
     else if (option.required) args.push(`--${flag}`, value);
     else if (parseSwitch(name, value)) args.push(`--${flag}`);
     else if (optionOf(command, `no-${flag}`) !== undefined) args.push(`--no-${flag}`);
   }
-  return { options: parseOptions<Options>(command, args), warnings };
+  return parseOptions<Options>(command, args);
 }
 
 /** The variable for a flag without its dashes. */
