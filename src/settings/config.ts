@@ -41,6 +41,8 @@ export interface NodeConfig extends GivenSettings {
   readonly joinToken?: string | undefined;
   /** The number of a start that ran on another data directory, which this one replaces. */
   readonly supersedeStart?: number | undefined;
+  /** The keyspaces in which redelivery stays off when the feature level rises to 10. */
+  readonly keepRedeliveryOff?: readonly string[] | undefined;
   /** The paths of this node's certificate, its key, and the certificates of the authority. */
   readonly tls?: { readonly cert: string; readonly key: string; readonly ca: string } | undefined;
   /** Has the secret with which nodes without certificates prove their identity. */

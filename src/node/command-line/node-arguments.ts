@@ -150,6 +150,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     ...(seeds === undefined ? {} : { seeds, joinToken: joinTokenOf(settings, known) }),
     replaces: seeds === undefined ? known?.replaces : replaces,
     supersedeStart: settings.get("supersedeStart"),
+    keepRedeliveryOff: settings.get("keepRedeliveryOff"),
     ...settings.plain(),
     ...securityOf(settings, known?.security),
     timings: settings.timings(),
