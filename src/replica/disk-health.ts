@@ -4,6 +4,8 @@ import type { LogStore } from "./log/log-store.ts";
 
 /** Whether this node's disk is full, behind or slow, judging by both the Raft log and the engine. */
 export class DiskHealth {
+  /** The engine of the leaderless keyspaces, which shares the disk. */
+  leaderlessEngine: () => Pick<Engine, "readOnlyReason"> | undefined = () => undefined;
   readonly #engine: Pick<Engine, "pressure" | "readOnlyReason">;
   readonly #logStore: Pick<LogStore, "gatheredBytes">;
   readonly #flusher: Pick<LogFlusher, "diskFull" | "disk">;
@@ -25,6 +27,13 @@ export class DiskHealth {
   /** The reason why this node refuses writes, or `undefined` if it accepts them. */
   get readOnlyReason(): string | undefined {
     return this.#flusher.diskFull ?? this.#engine.readOnlyReason;
+  }
+
+  /**
+   * Whether keyspaces of either mode refuse writes. The status, the metrics and the readiness report this.
+   */
+  get isReadOnly(): boolean {
+    return (this.readOnlyReason ?? this.leaderlessEngine()?.readOnlyReason) !== undefined;
   }
 
   /**

@@ -82,7 +82,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     featureLevel: sources.featureLevel(),
     clusterId: sources.clusterId(),
     uptimeMs: sources.uptimeMs(),
-    readOnly: host.disk.readOnlyReason !== undefined,
+    readOnly: host.disk.isReadOnly,
     ...(sources.leaderPriority ? { leaderPriority: sources.leaderPriority } : {}),
     ...(sources.isRestoring && { isRestoring: true }),
     ...(isHolding && { holdsExpiredKeys: true }),
@@ -197,7 +197,7 @@ export function nodeLoad({
     leaders: [...host.ledShards()].length,
     dataBytes: memtableBytes + tableBytes,
     requestsPerSecond: stats.perSecond,
-    disk: host.disk.readOnlyReason === undefined ? "ok" : "full",
+    disk: host.disk.isReadOnly ? "full" : "ok",
     startedAtMs,
     version,
   };
