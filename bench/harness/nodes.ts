@@ -88,7 +88,7 @@ export class Nodes implements Servers {
   }
 
   async bootstrap(count: number): Promise<void> {
-    const { shards, groups, users } = this.options;
+    const { shards, groups = shards, users } = this.options;
     const ports = freePorts(count);
     const linked = ports.map((port) => this.#link(port));
     await concurrently(count, (own) => {

@@ -22,8 +22,8 @@ export interface ClusterSpec {
   readonly nodes?: number;
   /** Default 8. `default`: no `--shards`, as users start a cluster. */
   readonly shards?: number | "default";
-  /** Default: one group per shard, or `auto` with the default shards. */
-  readonly groups?: number | "auto";
+  /** Default: one group per shard, unless the shards are `default`. `default`: no `--groups`. */
+  readonly groups?: number | "auto" | "default";
   /**
    * `direct` (default): nodes and clients connect to a node's own port. `links`: each pair of nodes has a
    * proxy per direction, so that pairs can be partitioned. `front`: each node has one proxy for all its
@@ -134,6 +134,7 @@ export class TestCluster {
       }
     }
     const directory = mkdtempSync(join(tmpdir(), "flotilla-test-"));
+    const { shards = 8, groups = shards } = spec;
     const nodes = ids.map((id, index) => {
       // A node uses a proxy if it gets the proxy's address as that of its peer.
       const peers = ids.map((to, at) => {
@@ -146,8 +147,8 @@ export class TestCluster {
         "127.0.0.1",
         "--data",
         join(directory, id),
-        ...(spec.shards === "default" ? [] : ["--shards", String(spec.shards ?? 8)]),
-        ...(spec.groups === undefined ? [] : ["--groups", String(spec.groups)]),
+        ...(shards === "default" ? [] : ["--shards", String(shards)]),
+        ...(groups === "default" ? [] : ["--groups", String(groups)]),
         ...(spec.flags ?? []),
       ];
       if (spec.http) args.push("--http-port", String(httpPorts[index]));
