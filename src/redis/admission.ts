@@ -51,6 +51,8 @@ export interface MissingPermission {
   readonly object: string;
 }
 
+const ALL_KEYS: MissingPermission = { reason: "key", object: "*" };
+
 /**
  * Returns the permission that the user lacks, or `undefined` if the user may run the command. If the
  * arguments name a subcommand, pass that as `command`.
@@ -64,6 +66,7 @@ export function authorize(
   const { name, row, usedKeys } = command;
   if (!permissions.mayRun(name, args[1])) return { reason: "command", object: name };
   if (row.revealsAllKeyspaces && !permissions.hasAllKeyspaces) return { reason: "keyspace", object: "*" };
+  if (row.needsAllKeys && !permissions.hasAllKeys) return ALL_KEYS;
   for (const used of usedKeys) {
     if (permissions.hasAllKeys) break;
     const use = row.keyUse?.(args) ?? used.use;
@@ -75,7 +78,9 @@ export function authorize(
   return channel && { reason: "channel", object: fromUtf8(channel) };
 }
 
-export function permissionError({ reason, object }: MissingPermission, user: string): string {
+export function permissionError(missing: MissingPermission, user: string): string {
+  const { reason, object } = missing;
+  if (missing === ALL_KEYS) return `NOPERM User ${user} needs access to all keys to run this command`;
   if (reason === "command") return `NOPERM User ${user} has no permissions to run the '${object}' command`;
   if (reason === "keyspace") return `NOPERM User ${user} needs access to all keyspaces to run this command`;
   return `NOPERM No permissions to access a ${reason}`;

@@ -23,6 +23,8 @@ export interface CommandRow {
   readonly aliasOf?: string;
   /** The command reveals keys or values of every keyspace, so a user needs access to all keyspaces. */
   readonly revealsAllKeyspaces?: true;
+  /** The command can affect any key, so a user needs read and write access to all keys. */
+  readonly needsAllKeys?: true;
   /** The number of arguments, including the command's name. `-n` means at least n. */
   readonly arity: number;
   /**

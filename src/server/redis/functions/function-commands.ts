@@ -16,8 +16,9 @@ import { changeCommand, parseDelete, parseFlush, parseLoad, parseRestore } from 
 const PATTERN_BYTES_MAX = 1024;
 const CHANGE = {
   isBarrier: true,
-  // A function runs with the permissions of its caller, in any keyspace.
+  // A function runs with the permissions of its caller, on any key of any keyspace.
   revealsAllKeyspaces: true,
+  needsAllKeys: true,
   tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
 } as const;
 
