@@ -108,6 +108,11 @@ const CLIENTS_SUBJECTS = [
   "grantVacancy",
   "revokeVacancy",
   "searchCursor",
+  "lostMessages",
+  "stepMessages",
+  "pause",
+  "commitPause",
+  "confirmPause",
 ] as const;
 
 /**
@@ -127,7 +132,10 @@ const CLIENTS_SUBJECTS = [
  * `content`. `loadedScripts` offers and copies scripts, `cursor`
  * returns the position of the SCAN cursor `name`, and `metadataVersion` the version of the node's metadata.
  * The `name` of `grantVacancy` and `revokeVacancy` is the sender. `searchCursor` returns the next page of an
- * aggregation.
+ * aggregation. `lostMessages` reports the channels in which the node may have missed messages of the sender
+ * `name`, and `stepMessages` says that the sender publishes from scripts or transactions.
+ * `pause` carries out the command of the system group in `name`, `commitPause` logs it, and
+ * `confirmPause` waits until the node has the metadata version `name` and no writes in flight.
  */
 export interface RedisClients extends RequestOf<typeof redisClients> {}
 const redisClients = adminRequest({

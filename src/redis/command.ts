@@ -117,6 +117,8 @@ export interface CommandRow {
   readonly touchesKeys?: true;
   /** The command may be split into one command per shard, as MGET may. `translate` implies this. */
   readonly isDivisible?: true;
+  /** Beyond the limits of a step, the command runs as separate requests instead of failing. */
+  readonly runsInParts?: true;
   /** Inside a MULTI block, the command runs at once instead of being queued. */
   readonly runsInTransaction?: true;
   /**

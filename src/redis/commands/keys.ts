@@ -19,6 +19,7 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     summary: "Deletes keys, and returns how many existed.",
     differences: [DIVIDED_WHEN_LARGE],
     syntax: "key ...",
+    runsInParts: true,
     translate: deleteKeys,
   },
   {
@@ -30,6 +31,7 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     summary: "The same as DEL.",
     differences: [DIVIDED_WHEN_LARGE],
     syntax: "key ...",
+    runsInParts: true,
     translate: deleteKeys,
   },
   {
@@ -42,6 +44,7 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     tips: COUNT_TIPS,
     summary: "The same as DEL.",
     syntax: "key ...",
+    runsInParts: true,
     translate: deleteKeys,
   },
   {
@@ -53,6 +56,7 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     summary: "Returns how many of the keys exist.",
     differences: [DIVIDED_WHEN_LARGE],
     syntax: "key ...",
+    runsInParts: true,
     translate: countExisting,
   },
   {
@@ -65,6 +69,7 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     summary: "Counts as a use of the keys for eviction, and returns how many of them exist.",
     differences: [DIVIDED_WHEN_LARGE],
     syntax: "key ...",
+    runsInParts: true,
     touchesKeys: true,
     translate: countExisting,
   },

@@ -57,6 +57,7 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
       "The size of the reply is [limited](../limits.md#requests-and-replies).",
     ],
     syntax: "pattern:pattern",
+    runsInParts: true,
     translate: listKeys,
   },
   {

@@ -96,6 +96,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     summary: "Returns the values of keys.",
     differences: [DIVIDED_WHEN_LARGE],
     syntax: "key ...",
+    runsInParts: true,
     translate: getMany,
   },
   {
