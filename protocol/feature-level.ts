@@ -11,7 +11,7 @@
 
 import { version } from "../package.json";
 import { FatalError } from "../src/lib/fatal-error.ts";
-import { optional, type RecordOf, record, text, whole } from "./schema.ts";
+import { list, optional, type RecordOf, record, text, whole } from "./schema.ts";
 import { STEP_MIB_MIN } from "./step-limits.ts";
 
 /** The version of Flotilla that a node runs. It supports `featureLevel` and all earlier levels. */
@@ -21,6 +21,8 @@ const program = {
   featureLevel: whole(1, 65_535),
   /** The node's `--step-mib`. A stored program may lack it. */
   stepMib: optional(whole(STEP_MIB_MIN, 65_535)),
+  /** The node's `--keep-redelivery-off`. */
+  keepRedeliveryOff: optional(list(text)),
 };
 export const programSchema = record<Program>(program);
 

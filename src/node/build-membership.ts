@@ -7,11 +7,8 @@ import { IdentityFile } from "../cluster/membership/identity-file.ts";
 import { Membership } from "../cluster/membership/membership.ts";
 import { StartHistory } from "../cluster/membership/start-history.ts";
 import { initialReplicaSets } from "../cluster/placement/placement.ts";
-import { groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { SystemMachine } from "../cluster/system/system-machine.ts";
-import { WEAKER_ORDER } from "../health/growth.ts";
 import { addressOf } from "../settings/config.ts";
-import { splitsOnRequest } from "../settings/plain-settings.ts";
 import type { Later, Parts } from "./components.ts";
 import type { Services } from "./services.ts";
 
@@ -42,7 +39,7 @@ export function buildMembership(
     bootstrap,
     listed: members,
     settings: identity.settings,
-    splitsOnRequest: splitsOnRequest(services.config),
+    splitsOnRequest: identity.settings.groups === "auto" && services.config.groups === undefined,
     metadata: identity.metadata,
     lost: identity.lost,
     place: initialReplicaSets,
@@ -71,10 +68,7 @@ function buildSystemMachine(
     if (haveIndexesChanged || metadata.functions !== membership.metadata.functions)
       env.clock.endOfTurn(() => services.components?.router.metadataChanged());
     if (haveIndexesChanged) env.clock.endOfTurn(() => services.components?.searches.maintain());
-    const hadOneGroup = groupsOf(membership.metadata.shards).length === 1;
     if (membership.learn(metadata)) identityFile.saveMetadata(membership.savedMetadata);
-    const isFirstSplit = hadOneGroup && groupsOf(membership.metadata.shards).length > 1;
-    if (isFirstSplit && services.settings.pipelineOrder === "group") env.log.info(WEAKER_ORDER);
     if (membership.knowsUsers && services.inherit(requiredIn(membership.metadata.requirements))) {
       identityFile.saveLastStart(services.lastStart);
     }

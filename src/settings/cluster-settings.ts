@@ -5,8 +5,9 @@ import { REPLICAS_MAX, SHARDS_MAX } from "../../protocol/limits.ts";
 export interface ClusterSettings {
   readonly shards: number;
   /**
-   * `auto`: Raft groups split as the cluster grows. A number: the groups at the bootstrap, which split only
-   * on request. Missing: one group for each shard.
+   * `auto`: Raft groups split as the cluster grows, while `auto-split` is on. A number: the groups at the
+   * bootstrap, which split only on request. Missing: one group for each shard, as versions before 0.10.0
+   * could create it.
    */
   readonly groups?: number | "auto";
   /** The number of voters of each shard, if there are enough nodes. */

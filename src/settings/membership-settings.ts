@@ -1,5 +1,5 @@
 /** The settings that say which node this is, and to which cluster it belongs. */
-import { isNodeId } from "../../protocol/ids.ts";
+import { isKeyspaceName, isNodeId } from "../../protocol/ids.ts";
 import { readTextFile } from "../env/text-file.ts";
 import { parseAddress } from "../lib/address.ts";
 import { faultOfLabels, LABELS_RANGE } from "./cluster-settings.ts";
@@ -53,7 +53,7 @@ export const MEMBERSHIP_SETTINGS = {
     details:
       "If a host name has several IP addresses, the node tries all of them. You cannot combine `--join` with `--peers`. " +
       "At a later start, `--join` only tells the node where to find members that have moved to new addresses.",
-    cost: "When a cluster gets more nodes than replicas, its Raft groups split permanently, unless `auto-split` is off. Several groups weaken the [order of pipelined commands](../redis.md#pipelines) in database 0, unless you set `--pipeline-order connection`. Read [Add a node](../operations.md#add-a-node) first.",
+    cost: "In a cluster with one Raft group, nodes beyond the number of replicas are spares until you run `flotilla split`. With `auto-split on`, a join can split groups permanently. Read [Add a node](../operations.md#add-a-node) first.",
     rollingRestart: "Yes. The new addresses must belong to the same cluster.",
     isRemembered: true,
   }),
@@ -82,6 +82,18 @@ export const MEMBERSHIP_SETTINGS = {
     cost: "Acknowledged writes can be lost. [Replacing the node](../operations.md#replace-a-node) is always safe.",
     rollingRestart:
       "No. Give the setting to the refused node for one start. It has no effect at later starts.",
+  }),
+  keepRedeliveryOff: setting({
+    ...syntax("list", "names of keyspaces or numbers of databases, separated by commas", (text) => {
+      const names: readonly string[] = text.split(",").map((name) => name.trim());
+      return names.every(isKeyspaceName) ? names : undefined;
+    }),
+    help: "databases and keyspaces in which the upgrade from 0.9.0 must not turn redelivery on, such as 0,3,locks",
+    details:
+      "When the last node has been upgraded, the cluster turns redelivery on in every database and Raft keyspace that no node names here. " +
+      "Give the setting to every node that you upgrade. Afterwards it has no effect, and `flotilla keyspace change` turns redelivery on or off.",
+    cost: "Without redelivery, a blocking pop can lose its element in a failover.",
+    rollingRestart: MAY_DIFFER,
   }),
   label: setting({
     placeholder: "name=value",

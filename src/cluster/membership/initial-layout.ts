@@ -6,60 +6,38 @@ import type { ClusterSettings } from "../../settings/cluster-settings.ts";
 import type { SystemCommand } from "../system/cluster-metadata.ts";
 import { commonLevelOf } from "./feature-levels.ts";
 
-/** What an initial member runs, and which groups it asks for. */
-export interface Offer extends Pick<ClusterSettings, "groups">, Pick<PeerHello, "splitsOnRequest"> {
+/** What an initial member runs, and whether it asks for automatic splits. */
+export interface Offer extends Pick<PeerHello, "splitsOnRequest"> {
   readonly program: Program | undefined;
 }
 
-type Layout = Required<Pick<Extract<SystemCommand, { kind: "bootstrap" }>, "settings" | "start">>;
-
 /**
- * `offers` has every initial member; `undefined` if the identity file lacks its offer. Such a member, or one
- * that was started with `--shards` alone, gets what it expects: one group for each shard.
- * Groups never merge, so one member that asks for no automatic splits decides for all.
+ * `offers` has every initial member; `undefined` if the identity file lacks its offer. Groups never merge, so
+ * they split automatically only if every member asks for it.
  */
-export function initialLayout(
-  settings: ClusterSettings,
+export function initialState(
+  { groups }: ClusterSettings,
   offers: ReadonlyMap<NodeId, Offer | undefined>,
-): Layout {
-  const { groups, ...groupPerShard } = settings;
-  const start = commonLevelOf(new Map([...offers].map(([node, offer]) => [node, offer?.program])));
-  const all = [...offers.values()];
-  if (all.some((offer) => offer?.groups !== groups)) return { settings: groupPerShard, start };
-  const staysWhole = groups === "auto" && all.some((offer) => offer?.splitsOnRequest);
-  return { settings, start: staysWhole ? { ...start, autoSplit: false } : start };
+): NonNullable<Extract<SystemCommand, { kind: "bootstrap" }>["start"]> {
+  return {
+    ...commonLevelOf(new Map([...offers].map(([node, offer]) => [node, offer?.program]))),
+    autoSplit: groups === "auto" && [...offers.values()].every((offer) => offer && !offer.splitsOnRequest),
+  };
 }
 
-export function offerIn({ program, settings: { groups }, splitsOnRequest }: PeerHello): Offer {
-  return { program, ...(groups !== undefined && { groups }), ...(splitsOnRequest && { splitsOnRequest }) };
+export function offerIn({ program, splitsOnRequest }: PeerHello): Offer {
+  return { program, ...(splitsOnRequest && { splitsOnRequest }) };
 }
 
-/**
- * Why two nodes cannot bootstrap a cluster together, or `undefined`. Groups never merge, so neither `--groups
- * N` nor the single group of `--preset redis` is ever overruled.
- */
+/** Why two nodes cannot bootstrap a cluster together, or `undefined`. */
 export function conflictOfGroups(own: PeerHello, other: PeerHello): string | undefined {
-  if (own.clusterId !== "" || other.clusterId !== "") return undefined;
-  const [fixed, second] = typeof own.settings.groups === "number" ? [own, other] : [other, own];
-  const { groups } = fixed.settings;
-  if (typeof groups !== "number") return conflictOfPreset(own, other) ?? conflictOfPreset(other, own);
-  const offer = second.settings;
-  const start = `${fixed.node} was started with --groups ${groups}`;
-  if (offer.groups === groups) return undefined;
-  return `${start}, ${second.node} ${typeof offer.groups === "number" ? `with --groups ${offer.groups}` : "without it"}`;
+  const both = [own, other];
+  const areBootstrapping = both.every(({ clusterId, members }) => clusterId === "" && members.length > 0);
+  if (!areBootstrapping || own.settings.groups === other.settings.groups) return undefined;
+  return both.map((hello) => `${hello.node} was started ${flagsIn(hello)}`).join(", and ");
 }
 
-function conflictOfPreset(whole: PeerHello, other: PeerHello): string | undefined {
-  if (
-    !whole.splitsOnRequest ||
-    whole.settings.groups !== "auto" ||
-    whole.members.length === 0 ||
-    other.members.length === 0
-  )
-    return undefined;
-
-  const start = `${whole.node} was started with --preset redis`;
-  return other.settings.groups === "auto"
-    ? undefined
-    : `${start}, but ${other.node} expects a Raft group for each shard; give it the preset too`;
+function flagsIn({ settings: { groups }, splitsOnRequest }: PeerHello): string {
+  if (groups === undefined) return "by an earlier version, for one Raft group per shard";
+  return splitsOnRequest ? "without --groups" : `with --groups ${groups}`;
 }

@@ -2,6 +2,7 @@ import type { ErrorName } from "../../../protocol/errors.ts";
 import { type FeatureLevel, LOWEST_LEVEL, type Program } from "../../../protocol/feature-level.ts";
 import {
   type GroupId,
+  type KeyspaceId,
   type NodeId,
   nodeId,
   type ShardId,
@@ -31,7 +32,7 @@ import {
 } from "../system/cluster-metadata.ts";
 import type { Bootstrap } from "./bootstrap.ts";
 import { commonLevelOf, faultOfProgram, type KnownPrograms, levelCommand } from "./feature-levels.ts";
-import { conflictOfGroups, initialLayout, offerIn } from "./initial-layout.ts";
+import { conflictOfGroups, initialState, offerIn } from "./initial-layout.ts";
 import { type SmallestMember, smallestMember } from "./smallest-member.ts";
 
 export interface KnownNode {
@@ -79,7 +80,7 @@ export interface MembershipDependencies {
   readonly listed: readonly { readonly id: NodeId; readonly address: string }[];
   /** The settings for a new cluster. */
   readonly settings: ClusterSettings;
-  /** Whether a new cluster should start with one group, and without automatic splits. */
+  /** Whether a new cluster should start with one group, and with `auto-split off`. */
   readonly splitsOnRequest?: boolean;
   readonly metadata: SavedMetadata;
   /** The nodes that were excluded for good when the cluster was recovered from the loss of its majority. */
@@ -387,6 +388,15 @@ export class Membership {
     return clusterId === "" || (version > 0 && nodes[this.#deps.self] !== undefined);
   }
 
+  /**
+   * Whether blocking pops store receipts in a keyspace. `undefined` is the default keyspace. A pop that
+   * arrives before the bootstrap runs after it, so it gets the default.
+   */
+  redelivers(keyspace: KeyspaceId | undefined): boolean {
+    const { clusterId, redelivery } = this.#saved;
+    return clusterId === "" || redelivery?.ids.includes(keyspace ?? 0) === true;
+  }
+
   get appliedMetadata(): ClusterMetadata | undefined {
     return this.#appliedMetadata;
   }
@@ -658,14 +668,18 @@ export class Membership {
     // could not become leader before it had recorded them all.
     const incarnations = { ...bootstrap.incarnations, [self]: incarnation };
     const offerOf = (id: NodeId) => (id === self ? offerIn(this.hello()) : bootstrap.offerOf(id));
-    const layout = initialLayout(settings, new Map(initialMembers.map(({ id }) => [id, offerOf(id)])));
+    const start = initialState(settings, new Map(initialMembers.map(({ id }) => [id, offerOf(id)])));
     return {
       kind: "bootstrap",
       clusterId,
-      ...layout,
+      settings,
+      start,
       nodes: Object.fromEntries(nodes),
       incarnations,
-      sets: place(placed, { ...layout.settings, ...(layout.start.autoSplit === false && { groups: 1 }) }),
+      sets: place(
+        placed,
+        settings.groups === "auto" && !start.autoSplit ? { ...settings, groups: 1 } : settings,
+      ),
       systemVoters: firstVoters(initialMembers.map(({ id }) => id)),
     };
   }

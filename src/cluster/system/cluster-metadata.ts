@@ -11,7 +11,7 @@ import type { FunctionChange } from "../../../protocol/client/function-libraries
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import type { IndexChange } from "../../../protocol/client/search-indexes.ts";
 import { type FeatureLevel, FIRST_LEVEL, type Program } from "../../../protocol/feature-level.ts";
-import type { NodeId } from "../../../protocol/ids.ts";
+import type { NodeId, ShardId } from "../../../protocol/ids.ts";
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
 import { CONFIGURATION_NODES_MAX } from "../../../protocol/peer/configuration-codec.ts";
 import type { ConfigurationReport } from "../../../protocol/peer/peer-messages.ts";
@@ -25,7 +25,6 @@ import { evenRangeOf, formatRange, type ShardRange, shardRange } from "../../../
 import { howToEndReplacement } from "../../health/replacements.ts";
 import { SYSTEM_VOTERS_MAX } from "../../placement/system-voters.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
-import type { SplitRequest } from "../../replica/split/split-proposer.ts";
 import {
   faultOfKeyspace,
   type KeyspaceCommand,
@@ -56,7 +55,11 @@ export interface NodeFact {
   readonly replaces?: NodeId;
 }
 
-export interface RequestedSplit extends SplitRequest {
+export interface RequestedSplit {
+  /** The first shard of the new group. */
+  readonly at: ShardId;
+  /** Whether a node of 0.9.0 should split the group even if it is pinned. */
+  readonly isForced: boolean;
   /** `false`: an operator asked for it. */
   readonly isAutomatic: boolean;
   /**
@@ -71,7 +74,7 @@ export interface ReplicaSet {
   readonly shards: ShardRange;
   /** The split that the group's leader should carry out. */
   readonly split?: RequestedSplit | undefined;
-  /** Whether a client has used several of its shards atomically, as its leader has reported. */
+  /** Only below feature level 10: a node of 0.9.0 has reported that the group must not split by itself. */
   readonly isPinned?: boolean | undefined;
   /** The first voters of the group. They never change. */
   readonly initialVoters: readonly NodeId[];
@@ -104,7 +107,9 @@ export interface ClusterMetadata extends RestorableMetadata {
   readonly settings: ClusterSettings;
   /** The number of voters that each group should have, once an operator has changed it. */
   readonly replicas?: number;
-  /** `false`: groups split only on request. Missing until an operator sets it. */
+  /**
+   * `false`: groups split only on request. Below feature level 10, it may be missing. See `isAutoSplitOn`.
+   */
   readonly autoSplit?: boolean;
   /** By node: the id of its data directory. */
   readonly incarnations: Readonly<Record<string, string>>;
@@ -171,7 +176,7 @@ export type SystemCommand =
       readonly start?: {
         readonly featureLevel: FeatureLevel;
         readonly programs: Programs;
-        readonly autoSplit?: false;
+        readonly autoSplit?: boolean;
       };
       /** By group. The groups divide the shards evenly. */
       readonly sets: readonly (readonly NodeId[])[];
@@ -204,7 +209,7 @@ export type SystemCommand =
   /** Asks the group with exactly these shards to split. Without `split`, withdraws the request. */
   | { readonly kind: "requestSplit"; readonly shards: ShardRange; readonly split?: RequestedSplit }
   /**
-   * Records the current members of groups, their pins, and the children of splits. Old reports are ignored.
+   * Records the current members of groups, and the children of splits. Old reports are ignored.
    */
   | { readonly kind: "reportMembers"; readonly reports: readonly ConfigurationReport[] }
   /**
