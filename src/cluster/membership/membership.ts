@@ -57,6 +57,7 @@ export interface SavedMetadata
     | "featureLevel"
     | "users"
     | "requirements"
+    | "pause"
   > {
   /** For each shard, the voters with which its group was created. */
   readonly initialVoters: readonly (readonly NodeId[])[];
@@ -415,6 +416,7 @@ export class Membership {
       incarnations === known.incarnations &&
       nodes === known.nodes &&
       users === known.users &&
+      metadata.pause === known.pause &&
       requirements === known.requirements &&
       featureLevel.level === known.featureLevel.level &&
       known.initialVoters.length === shards.length;
@@ -430,6 +432,7 @@ export class Membership {
       users,
       requirements,
       initialVoters,
+      ...(metadata.pause && { pause: metadata.pause }),
       ...(metadata.initialGroups !== undefined && { initialGroups: metadata.initialGroups }),
       ...(redelivery && { redelivery }),
     };

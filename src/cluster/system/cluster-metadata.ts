@@ -36,6 +36,7 @@ import { faultOfUser, type JoinToken, type UserCommand } from "../../security/us
 import { type ClusterSettings, faultOfLabels, faultOfSettings } from "../../settings/cluster-settings.ts";
 import { faultOfRestore, type RestorableMetadata, type RestoreCommand } from "./restore-commands.ts";
 import { NO_FUNCTIONS, type StoredFunctions } from "./stored-functions.ts";
+import type { PauseCommand, StoredPause } from "./stored-pause.ts";
 
 /**
  * `draining`: the node gets no new replicas, and its replicas move to other nodes. `removed`: the same, and
@@ -135,6 +136,8 @@ export interface ClusterMetadata extends RestorableMetadata {
   readonly functions: StoredFunctions;
   /** The latest time that a complete backup covers, in milliseconds since the epoch. */
   readonly backupMs?: number;
+  /** Missing until the first CLIENT PAUSE. */
+  readonly pause?: StoredPause;
   /** The nodes whose tables are damaged or incomplete. Missing if there are none. */
   readonly damagedNodes?: readonly NodeId[];
   /** The only node that may rebuild itself now. */
@@ -239,6 +242,7 @@ export type SystemCommand =
       readonly isSalvaged: boolean;
     }
   | KeyspaceCommand
+  | PauseCommand
   | RestoreCommand
   | UserCommand;
 
@@ -320,6 +324,7 @@ export function faultOf(metadata: ClusterMetadata, command: SystemCommand): stri
     case "changeFunctions":
     case "changeIndexes":
     case "recordBackup":
+    case "pauseClients":
       return undefined;
   }
 }

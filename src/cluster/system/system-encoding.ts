@@ -45,6 +45,7 @@ import { groupsOf } from "./cluster-metadata.ts";
 import { clusterRestoreSchema, type RestoreCommand } from "./restore-commands.ts";
 import { NO_FUNCTIONS, storedFunctionsSchema } from "./stored-functions.ts";
 import { storedIndexesSchema } from "./stored-indexes.ts";
+import { storedPauseSchema } from "./stored-pause.ts";
 
 type Command<Kind extends SystemCommand["kind"]> = Extract<SystemCommand, { kind: Kind }>;
 
@@ -65,6 +66,7 @@ type StoredCommand =
   | Command<"changeIndexes">
   | RestoreCommand
   | Command<"recordBackup">
+  | Command<"pauseClients">
   | Command<"noteDamage">
   | UserCommand
   | KeyspaceCommand;
@@ -334,6 +336,7 @@ export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadat
   lostNodes: optional(nodes),
   restore: optional(clusterRestoreSchema),
   backupMs: optional(count),
+  pause: optional(storedPauseSchema),
   damagedNodes: optional(nodes),
   rebuildingNode: optional(node),
   olderThanSalvage: optional(nodes),

@@ -25,6 +25,7 @@ import { afterDamageNote } from "./damage-commands.ts";
 import { afterRestoreCommand } from "./restore-commands.ts";
 import { afterFunctionChange } from "./stored-functions.ts";
 import { afterIndexChange, withGrammarOfLevel, withoutOrphanedIndexes } from "./stored-indexes.ts";
+import { afterPauseCommand } from "./stored-pause.ts";
 import {
   decodeSystemCommand,
   dumpMetadata,
@@ -186,6 +187,8 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
       return withoutOrphanedIndexes(afterRestoreCommand(metadata, command));
     case "recordBackup":
       return command.timeMs > (metadata.backupMs ?? 0) ? { ...metadata, backupMs: command.timeMs } : metadata;
+    case "pauseClients":
+      return { ...metadata, pause: afterPauseCommand(metadata.pause, command) };
     case "noteDamage":
       return afterDamageNote(metadata, command);
     case "addToken":

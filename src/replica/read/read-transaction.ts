@@ -140,7 +140,7 @@ export class ReadTransaction implements Transaction {
   }
 
   scan(shard: ShardId, range: KeyRange): ScanPage {
-    const options = { now: this.#logMs, deletedKeysMax: this.#deletedKeysMax };
+    const options = { now: this.#logMs, deletedKeysMax: this.#deletedKeysMax, snapshot: this.#snapshot };
     const page = this.#data.scan(this.scope.useShard(shard), this.keyspace, range, options, (deadline) =>
       hasExpired(deadline, this.#overdueMs),
     );

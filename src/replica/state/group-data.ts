@@ -342,7 +342,11 @@ export class GroupData {
     shard: ShardId,
     keyspace: KeyspaceId | undefined,
     range: KeyRange,
-    options: { readonly now: number; readonly deletedKeysMax?: number },
+    options: {
+      readonly now: number;
+      readonly deletedKeysMax?: number;
+      readonly snapshot?: Snapshot | undefined;
+    },
     isOverdue: (deadline: number) => boolean,
   ): ScanPage | undefined {
     const [gte, lt] = this.#keys.keyspaceSpan(shard, keyspace);
