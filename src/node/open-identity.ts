@@ -1,7 +1,6 @@
 import { requiredIn } from "../../protocol/requirements.ts";
 import { type Identity, readIdentity, writeIdentity } from "../cluster/membership/identity.ts";
 import { findCluster, joinCluster, metadataOfJoined } from "../cluster/membership/joining.ts";
-import { WEAKER_ORDER } from "../health/growth.ts";
 import { addressOf } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
 import { isShortage } from "../storage/storage-error.ts";
@@ -80,7 +79,7 @@ async function join(services: Services, identity: Identity, isStopping: () => bo
       metadata.nodes[node]?.replaces !== replaces
     )
       services.env.log.warn(
-        `--replaces has no effect, because ${node} has already joined as an additional node, which can cause a split. ${WEAKER_ORDER} Before ${replaces} runs beside it and the Raft groups split, run: flotilla replace ${replaces} ${node}`,
+        `--replaces has no effect, because ${node} has already joined as an additional node, which can cause a split. Before ${replaces} runs beside it and the Raft groups split, run: flotilla replace ${replaces} ${node}`,
       );
     return identity;
   }

@@ -142,24 +142,3 @@ test.each([
   expect(JSON.stringify(log.lines)).toContain(reason);
   expect(JSON.stringify(events)).toContain(reason);
 });
-
-test.each([
-  ["~shop:* +@all -@dangerous", ["may change functions"]],
-  ["%R~* +function|flush", ["may change functions"]],
-  ["%R~* %W~* +@all", []],
-  ["~shop:* +@all -function +function|list", []],
-  ["~shop:* +@all resetkeyspaces keyspace=shop", []],
-  ["allkeys +scan", ["scan without get"]],
-  ["%R~hr* +@keyspace", ["scan without get"]],
-  ["%W~* +scan", []],
-  ["allkeys +scan +get", []],
-])("the rules %s have the risks %j, which are logged once", (rules, risks) => {
-  const { access, log } = start({ rules: [["app", rules.split(" ")]] });
-  access.learn(afterChange(access.users, "app", ["on"]), true);
-  expect(access.riskyUsers.risks.map(({ cause }) => cause)).toEqual(
-    risks.map((risk) => expect.stringContaining(risk)),
-  );
-  expect(log.lines).toEqual(risks.map(() => expect.stringContaining('"users":["app"]')));
-  access.learn(afterChange(access.users, "app", undefined), true);
-  expect(access.riskyUsers.risks).toEqual([]);
-});

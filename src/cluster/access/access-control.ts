@@ -26,7 +26,6 @@ import { userNamed } from "../../security/user-facts.ts";
 import { FailedLogins } from "./failed-logins.ts";
 import { JoinTokens } from "./join-tokens.ts";
 import { PasswordChecks } from "./password-checks.ts";
-import { RiskyUsers } from "./risky-users.ts";
 
 export interface AccessControlDependencies {
   readonly clock: Clock;
@@ -91,7 +90,6 @@ export class AccessControl implements Access {
   readonly #deps: AccessControlDependencies;
   readonly #known: readonly NamedCommand[];
   readonly passwords: PasswordChecks;
-  readonly riskyUsers: RiskyUsers;
   readonly joinTokens: JoinTokens;
   readonly #failedLogins: FailedLogins;
   /** The permissions by user name, computed on first use. */
@@ -108,7 +106,6 @@ export class AccessControl implements Access {
     this.audit = deps.audit;
     this.#known = [...deps.commands, ...OPERATIONS];
     this.passwords = deps.passwords ?? new PasswordChecks();
-    this.riskyUsers = new RiskyUsers(deps.log);
     this.joinTokens = new JoinTokens(deps.clock);
     this.#failedLogins = new FailedLogins(deps.clock);
     this.#requiresAuth = deps.requiresAuth;
@@ -136,7 +133,6 @@ export class AccessControl implements Access {
     if (users === this.#users) return false;
     this.#users = users;
     this.#permissions.clear();
-    this.riskyUsers.review(users, (name) => this.permissionsOf(name));
     return true;
   }
 

@@ -297,9 +297,8 @@ test("a version refuses the file of a later feature level", () => {
 
 test.each<[Partial<NodeConfig>, NodeConfig["groups"]]>([
   [{ shards: undefined }, "auto"],
-  [{ shards: undefined, redirect: "moved" }, undefined],
-  [{ shards: 64 }, undefined],
-  [{ groups: "auto" }, "auto"],
+  [{ shards: undefined, redirect: "moved" }, "auto"],
+  [{ shards: 64 }, "auto"],
   [{ groups: 2 }, 2],
 ])("%j chooses the groups %p, which a restart cannot change", (flags, groups) => {
   const env = directory();

@@ -18,7 +18,6 @@ import {
   faultOfSettings,
 } from "../../settings/cluster-settings.ts";
 import { addressOf, type NodeConfig } from "../../settings/config.ts";
-import { splitsOnRequest } from "../../settings/plain-settings.ts";
 import { StartError } from "../../settings/start-error.ts";
 
 import { type BootstrapState, NOTHING_RECORDED } from "./bootstrap.ts";
@@ -242,17 +241,14 @@ export function readIdentity(env: Pick<Env, "fs" | "random">, config: NodeConfig
 }
 
 function newIdentity(env: Pick<Env, "random">, config: NodeConfig): Identity {
-  const { id, members, seeds = [], shards, replicas, virtualNodes } = config;
-  // Tools for Redis Cluster expect several masters, and one group has only one leader.
-  const isAuto = (shards === undefined && config.redirect !== "moved") || splitsOnRequest(config);
-  const groups = config.groups ?? (isAuto ? "auto" : undefined);
+  const { id, members, seeds = [], shards, replicas, virtualNodes, groups = "auto" } = config;
   const listed = members.map((member) => ({ id: member.id, address: member.address }));
   const alone = seeds.length === 0 ? [{ id, address: addressOf(config) }] : [];
   const settings: ClusterSettings = {
     shards: shards ?? DEFAULT_SHARDS,
     replicas: replicas ?? DEFAULT_REPLICAS,
     virtualNodes: virtualNodes ?? DEFAULT_VIRTUAL_NODES,
-    ...(groups !== undefined && { groups }),
+    groups,
   };
   // The system group would refuse to bootstrap the cluster, again and again.
   const fault = faultOfSettings(settings);
@@ -347,7 +343,8 @@ function check(identity: Identity, config: NodeConfig): void {
   // A node that joins learns this setting from the system log. `auto` may have given way to one group per
   // shard.
   const knowsGroups = initialMembers.length > 0 || identity.metadata.version > 0;
-  if (knowsGroups && config.groups !== undefined && config.groups !== (settings.groups ?? "auto")) {
+  const accepted = settings.groups === undefined ? ["auto", settings.shards] : [settings.groups];
+  if (knowsGroups && config.groups !== undefined && !accepted.includes(config.groups)) {
     const layout = settings.groups === undefined ? "one group per shard" : `--groups ${settings.groups}`;
     refuse(
       `belongs to a cluster with ${layout}, which can't be changed to --groups ${config.groups}`,
