@@ -554,6 +554,8 @@ const placementStatus = {
   seconds: number,
   /** Present while groups are due to split, which further moves may follow. */
   isSplitting: optional(boolean),
+  /** The nodes that hold no data until a group splits. Missing if there are none. */
+  spares: optional(list(node)),
 };
 export const placementSchema = record<PlacementStatus>(placementStatus);
 
