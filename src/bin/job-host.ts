@@ -7,15 +7,12 @@ import { netTransport } from "../env/net-transport.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { systemRandom } from "../env/system-random.ts";
 
-/** The files that jobs create hold the data of a cluster. */
-const OWNER_ONLY = 0o600;
-
 export function jobHost(): JobHost {
   return {
     env: {
       clock: systemClock(),
       random: systemRandom(),
-      fs: bunFileSystem(undefined, OWNER_ONLY),
+      fs: bunFileSystem(),
       transport: bunTransport(),
       transportWithTls: netTransport,
       guardMemory,

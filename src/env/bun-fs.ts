@@ -1,6 +1,6 @@
 /**
  * The real file system: `node:fs` in Bun. Reads and writes block, which is faster than a promise with the
- * page cache. Syncs run in Bun's thread pool.
+ * page cache. Syncs run on other threads.
  */
 import * as nodeFs from "node:fs";
 import { LinuxCachedReads } from "./cached-reads.ts";
@@ -8,17 +8,19 @@ import { directReads, openDirect, type Read } from "./direct-reads.ts";
 import { type CachedReads, FileError, type FileHandle, type FileSystem } from "./env.ts";
 import { attempt, fileError, refuseOtherNames } from "./file-errors.ts";
 import { lockFile, lockHolder } from "./file-lock.ts";
+import { type SyncCall, syncFile, syncFileNow } from "./sync-file.ts";
 import { pageCacheCalls } from "./system-calls.ts";
 
 /** The calls that may transfer less than requested. */
 export type ShortCalls = Pick<typeof nodeFs, "readSync" | "writeSync">;
 type Transfers = Pick<ShortCalls, "writeSync"> & { readonly readSync: Read };
 
-/**
- * `calls` lets tests shorten reads and writes. `permissions`: the mode of new files, which the umask may
- * reduce.
- */
-export function bunFileSystem(calls: ShortCalls = nodeFs, permissions = 0o666): FileSystem {
+/** The files hold people's data and the hashes of passwords, so only their owner may read them. */
+const FILE_MODE = 0o600;
+const DIRECTORY_MODE = 0o700;
+
+/** `calls` lets tests shorten reads and writes. */
+export function bunFileSystem(calls: ShortCalls = nodeFs): FileSystem {
   const held = new HeldDirectories();
   const directReadOf = directReads(calls.readSync);
   return {
@@ -27,7 +29,7 @@ export function bunFileSystem(calls: ShortCalls = nodeFs, permissions = 0o666): 
         const direct = attempt(`cannot open ${path}`, () => openDirect(path));
         return new BunFileHandle(path, direct, { writeSync: calls.writeSync, readSync: directReadOf(path) });
       }
-      const fd = attempt(`cannot open ${path}`, () => nodeFs.openSync(path, FLAGS[mode], permissions));
+      const fd = attempt(`cannot open ${path}`, () => nodeFs.openSync(path, FLAGS[mode], FILE_MODE));
       if (mode === "write") {
         try {
           refuseOtherNames(path, nodeFs.fstatSync(fd).nlink);
@@ -45,7 +47,7 @@ export function bunFileSystem(calls: ShortCalls = nodeFs, permissions = 0o666): 
       ),
     makeDirectory: (directory) =>
       attempt(`cannot create the directory ${directory}`, () => {
-        nodeFs.mkdirSync(directory, { recursive: true });
+        nodeFs.mkdirSync(directory, { recursive: true, mode: DIRECTORY_MODE });
       }),
     removeDirectory: (directory) =>
       attempt(`cannot remove the directory ${directory}`, () => nodeFs.rmdirSync(directory)),
@@ -59,7 +61,7 @@ export function bunFileSystem(calls: ShortCalls = nodeFs, permissions = 0o666): 
     syncDirectory: async (directory) => {
       const fd = held.open(directory);
       try {
-        await syncFd(fd, directory, nodeFs.fsync);
+        await syncFd(fd, directory, "fsync");
       } finally {
         held.close(directory);
       }
@@ -67,7 +69,7 @@ export function bunFileSystem(calls: ShortCalls = nodeFs, permissions = 0o666): 
     syncDirectorySync: (directory) => {
       const fd = held.open(directory);
       try {
-        attempt(`cannot sync the directory ${directory}`, () => nodeFs.fsyncSync(fd));
+        attempt(`cannot sync the directory ${directory}`, () => syncFileNow(fd, "fsync"));
       } finally {
         held.close(directory);
       }
@@ -137,11 +139,11 @@ class BunFileHandle implements FileHandle {
   }
 
   sync(): Promise<void> {
-    return syncFd(this.#fd, this.path, nodeFs.fdatasync);
+    return syncFd(this.#fd, this.path, "fdatasync");
   }
 
   syncNow(): void {
-    attempt(`cannot sync ${this.path}`, () => nodeFs.fdatasyncSync(this.#fd));
+    attempt(`cannot sync ${this.path}`, () => syncFileNow(this.#fd, "fdatasync"));
   }
 
   truncate(length: number): void {
@@ -182,13 +184,10 @@ class HeldDirectories {
   }
 }
 
-type SyncCall = (fd: number, callback: (error: Error | null) => void) => void;
-
-function syncFd(fd: number, path: string, call: SyncCall): Promise<void> {
-  return new Promise((resolve, reject) => {
-    call(fd, (error) => {
-      if (error) reject(fileError(`cannot sync ${path}`, error));
-      else resolve();
-    });
-  });
+async function syncFd(fd: number, path: string, call: SyncCall): Promise<void> {
+  try {
+    await syncFile(fd, call);
+  } catch (error) {
+    throw fileError(`cannot sync ${path}`, error);
+  }
 }

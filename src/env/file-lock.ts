@@ -32,7 +32,7 @@ export function lockFile(path: string, lock: LockBytes | undefined = lockBytes()
   if (lock === undefined) return lockWithSqlite(path);
   let descriptor: number;
   try {
-    descriptor = nodeFs.openSync(path, nodeFs.constants.O_RDWR | nodeFs.constants.O_CREAT, 0o644);
+    descriptor = nodeFs.openSync(path, nodeFs.constants.O_RDWR | nodeFs.constants.O_CREAT, 0o600);
   } catch (error) {
     throw cannotLock(path, error);
   }

@@ -22,6 +22,8 @@ const LINUX_LIBRARIES =
     ? ["libc.so.6", `libc.musl-${process.arch === "arm64" ? "aarch64" : "x86_64"}.so.1`]
     : [];
 
+const MACOS_LIBRARY = "libSystem.B.dylib";
+
 /** Returns a function that loads the binding with its first call, from the first library that has it. */
 function binding<Bound>(names: readonly string[], bind: (name: string) => Bound): () => Bound | undefined {
   const load = (): Bound | undefined => {
@@ -41,6 +43,10 @@ function binding<Bound>(names: readonly string[], bind: (name: string) => Bound)
   };
 }
 
+function errorName(errno: number): string {
+  return Object.entries(constants.errno).find(([, number]) => number === errno)?.[0] ?? "EIO";
+}
+
 /** `undefined` where there are no such locks, or where the C library can't be called. */
 export const lockBytes: () => LockBytes | undefined = binding(LINUX_LIBRARIES, (name): LockBytes => {
   const { symbols } = dlopen(name, {
@@ -53,10 +59,25 @@ export const lockBytes: () => LockBytes | undefined = binding(LINUX_LIBRARIES, (
     flock.setBigInt64(FLOCK_START, BigInt(start), true);
     flock.setBigInt64(FLOCK_LENGTH, BigInt(length), true);
     if (symbols.fcntl(descriptor, F_OFD_SETLK, ptr(flock)) === 0) return "locked";
-    const errno = read.i32(symbols.__errno_location()!, 0);
-    const code = Object.entries(constants.errno).find(([, number]) => number === errno)?.[0] ?? "EIO";
+    const code = errorName(read.i32(symbols.__errno_location()!, 0));
     return code === "EAGAIN" || code === "EWOULDBLOCK" || code === "EACCES" ? "held" : code;
   };
+});
+
+/** Syncs a file, and flushes the drive's cache. Returns the name of the error, if there is one. */
+type FullSync = (descriptor: number) => string | undefined;
+
+const F_FULLFSYNC = 51;
+
+/** `undefined` on systems other than macOS, or where the C library can't be called. */
+export const fullSync: () => FullSync | undefined = binding([MACOS_LIBRARY], (name): FullSync => {
+  // `fcntl` is variadic, which changes the calling convention on ARM only from the third argument on.
+  const { fcntl, __error } = dlopen(name, {
+    fcntl: { args: ["i32", "i32"], returns: "i32" },
+    __error: { args: [], returns: "ptr" },
+  }).symbols;
+  const errno = __error()!;
+  return (descriptor) => (fcntl(descriptor, F_FULLFSYNC) === -1 ? errorName(read.i32(errno, 0)) : undefined);
 });
 
 export interface PageCacheCalls {
@@ -158,7 +179,7 @@ const POLLFD_EVENTS = 4;
 const POLLFD_REVENTS = 6;
 
 const poll = binding(
-  process.platform === "darwin" ? ["libSystem.B.dylib"] : LINUX_LIBRARIES,
+  process.platform === "darwin" ? [MACOS_LIBRARY] : LINUX_LIBRARIES,
   (name) => dlopen(name, { poll: { args: ["ptr", "u64", "i32"], returns: "i32" } }).symbols.poll,
 );
 

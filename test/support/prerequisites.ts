@@ -49,6 +49,8 @@ export const hasGlibc = probe(() => {
   return true;
 });
 
+export const canImitateMacos = process.platform === "linux" && onPath("cc");
+
 /** By default, the only IPv4 loopback address of macOS is 127.0.0.1. */
 export const hasSecondLoopback = probe(() => {
   Bun.listen({ hostname: "127.0.0.2", port: 0, socket: { data() {} } }).stop(true);
@@ -86,6 +88,7 @@ export function missingPrerequisites(): string[] {
     ["python3", onPath("python3"), "a node whose output is not read"],
     ["schedstat in /proc", hasSchedstat, "the CPU time of a thread"],
     ["preadv2 in the C library", hasPreadv2, "reads from the page cache"],
+    ["Linux and a C compiler", canImitateMacos, "the syncs of macOS"],
     ["glibc", hasGlibc, "notifications to systemd"],
     ["the loopback address 127.0.0.2", hasSecondLoopback, "a node on another host"],
     ["permission to mount in a user namespace", canMount(), "full disks"],
