@@ -3,7 +3,7 @@ import { bunFileSystem } from "../env/bun-fs.ts";
 import { consoleLog } from "../env/console-log.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { systemLimits } from "../env/system-limits.ts";
-import { record } from "../lib/arguments.ts";
+import { callback, optional, record } from "../lib/arguments.ts";
 import { compareBytes } from "../lib/bytes.ts";
 import type { SectionLimits } from "./compaction/sections.ts";
 import type {
@@ -53,13 +53,15 @@ export interface OpenOptions
    * clock, and a Worker.
    */
   readonly env?: LsmEnv;
+  /**
+   * Returns the current time, in the unit of `expiresAt`. Default: `Date.now`. The store permanently deletes
+   * what has expired by this clock.
+   */
+  readonly clock?: () => number;
 }
 
 export interface PutOptions extends WriteOptions {
-  /**
-   * The time from which the value is gone, in milliseconds since the Unix epoch. The store has no clock: the
-   * reader passes the time, or `advanceTime` sets it.
-   */
+  /** The time from which the value is gone, in milliseconds since the Unix epoch. */
   readonly expiresAt?: number;
 }
 
@@ -86,7 +88,7 @@ export interface ReadOptions {
  * await using store = await open("./data");
  * await store.put(Buffer.from("greeting"), Buffer.from("hello"));
  * await store.put(Buffer.from("greeting/today"), Buffer.from("hi"), { expiresAt: Date.now() + 86_400_000 });
- * for (const [key, value] of store.scanSync({ prefix: Buffer.from("greet"), now: Date.now() })) {
+ * for (const [key, value] of store.scanSync({ prefix: Buffer.from("greet") })) {
  *   console.log(Buffer.from(key).toString(), Buffer.from(value).toString());
  * }
  * await store.deleteRange(Buffer.from("greet"), Buffer.from("greeu"));
@@ -94,14 +96,15 @@ export interface ReadOptions {
  */
 export async function open(directory: string, settings: OpenOptions = {}): Promise<Store> {
   checkDirectory(directory, "open");
-  const { env, ...options }: OpenOptions = record(settings || {}, "options", "open");
-  if (env !== undefined) return new Store(await openLsm(env, directory, options), async () => {});
+  const { env, clock, ...options }: OpenOptions = record(settings || {}, "options", "open");
+  optional(callback)(clock, "clock", "open");
+  if (env !== undefined) return new Store(await openLsm(env, directory, options), async () => {}, clock);
   const background = bunBackground();
   try {
     const real = { fs: bunFileSystem(), background, clock: systemClock(), log: consoleLog("warn") };
     const defined = Object.entries(options).filter(([, value]) => value !== undefined);
     const sized = { ...sizesFor(systemLimits()), ...Object.fromEntries(defined) };
-    return new Store(await openLsm(real, directory, sized), () => background.close());
+    return new Store(await openLsm(real, directory, sized), () => background.close(), clock);
   } catch (error) {
     await background.close();
     throw withAdvice(error, directory);
@@ -123,9 +126,10 @@ const KEPT_BATCH_BYTES_MAX = 64 * 1024;
  * values up to 64 MiB, batches up to 256 MiB.
  *
  * Every call copies its arguments before it returns. Invalid arguments throw from the call itself, before
- * anything has happened: `TypeError` for a wrong type, `INVALID` for what is too long or contradictory.
- * Writes reject with `READ_ONLY` while the disk is full and with `FAILED` after a permanent fault. Reads
- * throw `CORRUPT` rather than return damaged bytes. After `close` every call fails with `CLOSED`.
+ * anything has happened: `TypeError` for a wrong type or an unknown option, `INVALID` for what is too long or
+ * contradictory. Writes reject with `READ_ONLY` while the disk is full and with `FAILED` after a permanent
+ * fault. Reads throw `CORRUPT` rather than return damaged bytes. After `close` every call fails with
+ * `CLOSED`.
  *
  * Writes take effect in call order and are visible when their promise resolves. By default they are also
  * durable then. All writes of one turn of the event loop share one sync of the disk, so start many and await
@@ -134,14 +138,18 @@ const KEPT_BATCH_BYTES_MAX = 64 * 1024;
 export class Store implements AsyncDisposable {
   readonly #engine: DurableEngine;
   readonly #closed: () => Promise<void>;
+  readonly #clock: () => number;
+  /** The latest argument of `advanceTime`. */
+  #advancedTo = 0;
   #closing: Promise<void> | undefined;
   /** Reused for single writes: `write` copies the batch before it returns. */
   #single: WriteBatch;
 
   /** Internal: use `open`. */
-  constructor(engine: DurableEngine, closed: () => Promise<void>) {
+  constructor(engine: DurableEngine, closed: () => Promise<void>, clock: () => number = Date.now) {
     this.#engine = engine;
     this.#closed = closed;
+    this.#clock = clock;
     this.#single = engine.newPlainBatch();
   }
 
@@ -181,7 +189,7 @@ export class Store implements AsyncDisposable {
 
   /** Writes a batch atomically. The batch can be changed again as soon as this returns. */
   write(batch: WriteBatch, options?: WriteOptions): Promise<void> {
-    return this.#engine.write(batch, parseWriteOptions(options, "options", "Store.write"));
+    return this.#engineNow().write(batch, parseWriteOptions(options, "options", "Store.write"));
   }
 
   /** The value, owned by the caller, or `undefined`. The read itself is synchronous. */
@@ -195,9 +203,9 @@ export class Store implements AsyncDisposable {
    */
   getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined {
     assertBytes(key, "a key");
-    if (options === undefined) return this.#engine.getSync(key);
+    if (options === undefined) return this.#engineNow().getSync(key);
     const parsed = parseReadOptions(options, "options", "Store.get");
-    return this.#engine.getSync(key, parsed?.snapshot, parsed?.now);
+    return this.#engineNow().getSync(key, parsed?.snapshot, parsed?.now);
   }
 
   /**
@@ -212,7 +220,7 @@ export class Store implements AsyncDisposable {
   scanSync(range: ScanRange = {}): Scan {
     const parsed = parseRange(range, "range", "Store.scan") ?? {};
     boundsOf(parsed);
-    return new Scan(() => this.#engine.iterate(parsed));
+    return new Scan(() => this.#engineNow().iterate(parsed));
   }
 
   /**
@@ -220,7 +228,7 @@ export class Store implements AsyncDisposable {
    * key and value are borrowed until then. Close it, unless it reached the end without a `seek`.
    */
   iterate(range: ScanRange = {}): EngineIterator {
-    return this.#engine.iterate(parseRange(range, "range", "Store.iterate") ?? {});
+    return this.#engineNow().iterate(parseRange(range, "range", "Store.iterate") ?? {});
   }
 
   /** The store as it is now, for reads and scans. Release it: until then, its data takes space. */
@@ -229,12 +237,12 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * Sets the current time, in milliseconds since the Unix epoch; an earlier time is ignored. All later reads
-   * are at that time or later, and compactions free the space of what has expired by then. The time is not
-   * kept over a restart.
+   * Sets the store's time ahead of its clock, until the clock catches up or the store is closed. All later
+   * reads are at that time or later, and compactions free the space of what has expired by then.
    */
   advanceTime(now: number): void {
-    this.#engine.advanceTime(parseTime(now));
+    this.#advancedTo = Math.max(this.#advancedTo, parseTime(now));
+    this.#engineNow();
   }
 
   /**
@@ -242,7 +250,7 @@ export class Store implements AsyncDisposable {
    * full, it waits for space, as `compact` does.
    */
   flush(): Promise<void> {
-    return this.#engine.flush();
+    return this.#engineNow().flush();
   }
 
   /**
@@ -250,7 +258,7 @@ export class Store implements AsyncDisposable {
    * `lt` not). Without a span it compacts the whole store. Takes as long as rewriting what has to be merged.
    */
   compact(span?: KeySpan): Promise<void> {
-    return this.#engine.compact(parseSpan(span, "span", "Store.compact"));
+    return this.#engineNow().compact(parseSpan(span, "span", "Store.compact"));
   }
 
   /**
@@ -290,8 +298,16 @@ export class Store implements AsyncDisposable {
     return this.close();
   }
 
+  /** The engine, with its time set. It also follows the clock back, or else new values would expire early. */
+  #engineNow(): DurableEngine {
+    const now = Math.max(parseTime(this.#clock()), this.#advancedTo);
+    this.#engine.rewindTime(now);
+    this.#engine.advanceTime(now);
+    return this.#engine;
+  }
+
   #writeSingle(options: WriteOptions | undefined): Promise<void> {
-    const written = this.#engine.write(this.#single, options);
+    const written = this.#engineNow().write(this.#single, options);
     if (this.#single.byteLength > KEPT_BATCH_BYTES_MAX) this.#single = this.#engine.newPlainBatch();
     return written;
   }

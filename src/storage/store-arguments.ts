@@ -47,10 +47,19 @@ const write = { sync: flag, wal: flag };
 const read = { snapshot: unchecked, now: parseTime };
 const span = { gte: bound, lt: bound };
 
-export const parseWriteOptions = ignoringIndex(optionsOf<WriteOptions>(write));
-export const parsePutOptions = optionsOf<WriteOptions & { expiresAt?: number }>(
-  { ...write, expiresAt: unchecked },
-  SYNONYMS,
+function syncingOnlyLog<T extends WriteOptions>(parse: Parser<T | undefined>): Parser<T | undefined> {
+  return (value, name, method) => {
+    const options = parse(value, name, method);
+    if (options?.sync !== true || options.wal !== false) return options;
+    throw invalid(
+      "sync: true needs the log, which wal: false turns off; omit one, or call flush after the write",
+    );
+  };
+}
+
+export const parseWriteOptions = syncingOnlyLog(ignoringIndex(optionsOf<WriteOptions>(write)));
+export const parsePutOptions = syncingOnlyLog(
+  optionsOf<WriteOptions & { expiresAt?: number }>({ ...write, expiresAt: unchecked }, SYNONYMS),
 );
 export const parseReadOptions = ignoringIndex(optionsOf<Pick<ScanRange, "snapshot" | "now">>(read));
 export const parseSpan = optionsOf<KeySpan>(span, SYNONYMS);
