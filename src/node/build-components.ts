@@ -58,6 +58,7 @@ export async function buildComponents(
   const data = { ...stores, replicas: buildReplicas(services, identity, stores, later) };
   const rebuild = buildRebuild(services, data);
   const { keyspaces, keyspaceMeter } = buildKeyspaces(services, data);
+  const restores = buildRestores(services, data);
   const cluster = {
     ...data,
     eventLoop,
@@ -67,8 +68,8 @@ export async function buildComponents(
     keyspaceMeter,
     ...buildPlacement(services, identity, data, later),
     ...buildAccess(services, data),
-    restores: buildRestores(services, data),
-    readiness: buildReadiness(services, data),
+    restores,
+    readiness: buildReadiness(services, { ...data, restores }),
   };
   const routed = { ...cluster, ...buildRouter(services, cluster) };
   const reconciler = buildReconciler(services, routed);
@@ -155,7 +156,13 @@ function buildRestores(
 
 function buildReadiness(
   services: Services,
-  { host, leaderless, membership, searches }: Pick<Parts, "host" | "leaderless" | "membership" | "searches">,
+  {
+    host,
+    leaderless,
+    membership,
+    restores,
+    searches,
+  }: Pick<Parts, "host" | "leaderless" | "membership" | "restores" | "searches">,
 ): ReadinessCheck {
   return new ReadinessCheck({
     self: services.config.id,
@@ -166,6 +173,7 @@ function buildReadiness(
     isUp: services.peerEvents.isUp,
     indexes: searches.indexes,
     isOpeningLeaderless: () => leaderless.isOpening,
+    isRestoring: () => restores.isRestoring,
     waitsFor: () => services.waitsFor(),
   });
 }

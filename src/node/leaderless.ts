@@ -85,6 +85,7 @@ export function buildLeaderless(
     requestTimeoutMs: services.timings.requestTimeoutMs,
     onFatal,
   });
+  host.disk.leaderlessEngine = () => leaderless.engine;
   return { leaderlessFiles, leaderless };
 }
 

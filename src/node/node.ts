@@ -9,9 +9,8 @@ import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import { shardId } from "../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Get } from "../../protocol/messages.ts";
 import { LOCK_FILE } from "../cluster/membership/identity.ts";
-import { currentSettings, groupsOf } from "../cluster/system/cluster-metadata.ts";
+import { currentSettings } from "../cluster/system/cluster-metadata.ts";
 import { type Env, FileError, type Listener } from "../env/env.ts";
-import { WEAKER_ORDER } from "../health/growth.ts";
 import { LogDamageError, LogSyncError } from "../replica/log/log-errors.ts";
 import type { NodeConfig } from "../settings/config.ts";
 import { faultOfRedisReads } from "../settings/plain-settings.ts";
@@ -147,8 +146,6 @@ class Node implements FlotillaNode {
         { configured, replicas },
       );
     }
-    if (groupsOf(membership.metadata.shards).length > 1 && this.#services.settings.pipelineOrder === "group")
-      this.#services.env.log.info(WEAKER_ORDER);
     const { isOpen, isExposed } = this.#services.accessStatus;
     if (isOpen && membership.metadata.users.length > 0) {
       this.#services.env.log.warn(
@@ -190,10 +187,8 @@ class Node implements FlotillaNode {
     components.searches.stop();
     components.digests.stop();
     components.backups.closeSnapshots();
-    // Flush the memtable, so that the next start has no log to replay. Skip this if the disk is full, because
-    // the flush would never end.
-    if (components.host.disk.readOnlyReason === undefined) await components.engine.flush();
-    await components.engine.close();
+    // The flush spares the next start a replay of the log. If the disk is full, the log still has the data.
+    await components.engine.flushAndClose();
     components.logStore.close();
     this.#services.audit.stop();
     components.lock.release();

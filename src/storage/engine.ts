@@ -269,6 +269,8 @@ export interface EngineStats {
 
 /** An engine that keeps its data in files. */
 export interface DurableEngine extends Engine {
+  /** Like `close`, but first makes one attempt to flush. A full disk neither delays it nor makes it fail. */
+  flushAndClose(): Promise<void>;
   /** A batch for the embedded store: `put` ignores further arguments, such as those that `forEach` passes. */
   newPlainBatch(): PlainBatch;
   /**

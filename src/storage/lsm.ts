@@ -258,6 +258,7 @@ class LsmEngine implements DurableEngine {
     });
     this.#catalog = new Catalog(store.manifest, store.levels, store.state, options.manifestBytes, {
       retryAfter: (error) => this.#retryManifest(error),
+      written: () => this.#health.endShortage("manifest"),
       checkAlive: () => this.#health.checkAlive(),
     });
     const parts = {
@@ -628,7 +629,7 @@ class LsmEngine implements DurableEngine {
 
   get readOnlyReason(): string | undefined {
     const shortage =
-      this.#compactor.shortage ?? (this.#compactor.isBlocked ? "a table is damaged" : undefined);
+      this.#health.compactionShortage ?? (this.#compactor.isBlocked ? "a table is damaged" : undefined);
     // Writers are throttled until a compaction catches up. If compactions lack disk space, writers would wait
     // in vain, so refuse their writes instead.
     const isStuck = shortage !== undefined && this.strain >= STUCK_STRAIN;
@@ -654,6 +655,12 @@ class LsmEngine implements DurableEngine {
       ...writeStats(this.#strain(), this.#throttle),
       readOnly: this.readOnlyReason !== undefined,
     };
+  }
+
+  flushAndClose(): Promise<void> {
+    // `close` waits for the flusher, which does not retry in a store that is closing.
+    if (this.#health.refusal === undefined) this.#seal();
+    return this.close();
   }
 
   close(): Promise<void> {
@@ -725,7 +732,6 @@ class LsmEngine implements DurableEngine {
 
   async #commitImport(tables: readonly TableMeta[]): Promise<void> {
     await this.#catalog.change(tables, []);
-    this.#health.tablesWritten();
     // The new sequence number keeps open iterators, which lack the tables, from adding an empty span.
     this.#emptySpans.clear(++this.#sequence);
     this.#env.log.info("imported tables", {
@@ -807,7 +813,7 @@ class LsmEngine implements DurableEngine {
    */
   async #retryManifest(error: unknown): Promise<void> {
     if (this.#health.closing) throw error;
-    this.#health.tablesFull("the manifest can't be written", error);
+    this.#health.reportShortage("manifest", error);
     await this.#health.retryDelay();
   }
 

@@ -97,3 +97,25 @@ test("a store survives a full disk on which files can't be removed either", asyn
   await put("third");
   await engine.close();
 });
+
+test.each([
+  ["nothing", 1],
+  [".table", 0],
+  ["manifest", 0],
+])("the flush before a close is one attempt, if there is no space for %s", async (name, tables) => {
+  const fs = new MemoryFileSystem();
+  const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
+  const env = { fs, background: inlineBackground(fs), clock: systemClock(), log };
+  const engine = await openLsm(env, "/d/store", { retryMs: 3_600_000 });
+  const batch = engine.newBatch();
+  batch.put(utf8("key"), utf8("value"));
+  engine.writeUnlogged(batch);
+  fs.onOperation = (operation, path) => {
+    if (operation === "write" && path.includes(name)) throw new FileError("ENOSPC", `no space for ${path}`);
+  };
+  await engine.flushAndClose();
+  fs.onOperation = undefined;
+  const after = await openLsm(env, "/d/store");
+  expect(after.stats().tables).toBe(tables);
+  await after.close();
+});

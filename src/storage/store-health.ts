@@ -12,6 +12,17 @@ import { isOutOfDescriptors, isShortage, messageOf, StorageError } from "./stora
 /** Size of the test write that shows whether a full disk has space again. */
 const PROBE_BYTES = 64 * 1024;
 
+/** The writers whose lack of space makes the store read-only, with what each of them writes. */
+const WRITTEN = {
+  log: "the log can't be written",
+  flush: "a memtable can't be written to a table",
+  import: "imported data can't be written to a table",
+  manifest: "the manifest can't be written",
+} as const;
+
+/** Writes can go on while a compaction waits, until they are throttled. `LsmEngine` decides that. */
+type Writer = keyof typeof WRITTEN | "compaction";
+
 export interface HealthOptions {
   /** Milliseconds between attempts to write while the disk is full. */
   readonly retryMs: number;
@@ -32,9 +43,9 @@ export class StoreHealth {
   #closing = false;
   #refusal: StorageError | undefined;
   #failure: StorageError | undefined;
-  /** The reasons why the log and the tables cannot be written, or `undefined` while they can. */
-  #logFull: string | undefined;
-  #tablesFull: string | undefined;
+  /** The writers that wait for space, each with its last error. */
+  readonly #shortages = new Map<Writer, string>();
+  #readOnlyReason: string | undefined;
   #probing: Promise<void> | undefined;
   #waiting: (() => void)[] = [];
 
@@ -66,7 +77,12 @@ export class StoreHealth {
 
   /** Why writes are refused now, or `undefined`. */
   get readOnlyReason(): string | undefined {
-    return this.#logFull ?? this.#tablesFull;
+    return this.#readOnlyReason;
+  }
+
+  /** The last error of a compaction that waits for space. */
+  get compactionShortage(): string | undefined {
+    return this.#shortages.get("compaction");
   }
 
   checkAlive(): void {
@@ -116,13 +132,30 @@ export class StoreHealth {
     return isOutOfDescriptors(error) && this.#refusal === undefined && this.#options.closeFiles();
   }
 
-  /** Records that there is no space for a table or the manifest. Writes are refused until `tablesWritten`. */
-  tablesFull(what: string, error: unknown): void {
-    this.#tablesFull = this.#full(what, error, this.#tablesFull);
+  /** Records that `writer` waits for space, until it calls `endShortage`. */
+  reportShortage(writer: Writer, error: unknown): void {
+    const isNew = !this.#shortages.has(writer);
+    const [directory, message] = [this.#directory, messageOf(error)];
+    this.#shortages.set(writer, message);
+    this.#updateReason();
+    // Warn only on the first failed attempt, because a disk may stay full for days.
+    if (writer === "compaction") {
+      if (isNew) this.#log.warn("compaction waits for disk space", { directory, error: message });
+      return;
+    }
+    this.#options.makeRoom();
+    if (isNew)
+      this.#log.warn("storage is read-only", { directory, reason: `${WRITTEN[writer]}: ${message}` });
   }
 
-  tablesWritten(): void {
-    this.#tablesFull = this.#writable("tables", this.#tablesFull);
+  /** `writer` has succeeded, or has nothing left to write. */
+  endShortage(writer: Writer): void {
+    if (!this.#shortages.delete(writer)) return;
+    this.#updateReason();
+    const directory = this.#directory;
+    if (this.#refusal !== undefined) return;
+    if (writer === "compaction") this.#log.info("compaction continues", { directory });
+    else if (this.#readOnlyReason === undefined) this.#log.info("storage takes writes again", { directory });
   }
 
   /**
@@ -130,9 +163,9 @@ export class StoreHealth {
    * error for the writer.
    */
   logFull(error: unknown): StorageError {
-    this.#logFull = this.#full("the log can't be written", error, this.#logFull);
+    this.reportShortage("log", error);
     this.#probing ??= this.#probeSpace();
-    return new StorageError("READ_ONLY", this.#logFull, { cause: error });
+    return new StorageError("READ_ONLY", this.#readOnlyReason!, { cause: error });
   }
 
   wake(): void {
@@ -178,7 +211,7 @@ export class StoreHealth {
 
   async #probeSpace(): Promise<void> {
     const path = `${this.#directory}/PROBE${TEMPORARY_SUFFIX}`;
-    while (this.#logFull !== undefined && this.#refusal === undefined) {
+    while (this.#shortages.has("log") && this.#refusal === undefined) {
       await this.retryDelay();
       try {
         // Remove the file of an earlier test write, in case its removal has failed.
@@ -190,7 +223,7 @@ export class StoreHealth {
           handle.close();
           this.#fs.remove(path);
         }
-        this.#logFull = this.#writable("the log", this.#logFull);
+        this.endShortage("log");
       } catch (error) {
         if (!isShortage(error)) this.fail(error);
       }
@@ -198,16 +231,10 @@ export class StoreHealth {
     this.#probing = undefined;
   }
 
-  #full(what: string, error: unknown, before: string | undefined): string {
-    const reason = `${what}: ${messageOf(error)}`;
-    this.#options.makeRoom();
-    if (before === undefined) this.#log.warn("storage is read-only", { directory: this.#directory, reason });
-    return reason;
-  }
-
-  #writable(what: string, before: string | undefined): undefined {
-    if (before !== undefined)
-      this.#log.info("storage takes writes again", { directory: this.#directory, what });
-    return undefined;
+  #updateReason(): void {
+    const [reason] = [...this.#shortages].flatMap(([writer, message]) =>
+      writer === "compaction" ? [] : `${WRITTEN[writer]}: ${message}`,
+    );
+    this.#readOnlyReason = reason;
   }
 }

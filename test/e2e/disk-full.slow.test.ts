@@ -122,3 +122,12 @@ test.skipIf(!canMount())(
     });
   },
 );
+
+test.skipIf(!canMount())("a node stops cleanly on a disk that became full after its last write", async () => {
+  await withCluster({ nodes: 1, shards: SHARDS, diskBytes: { n1: DISK_BYTES } }, async (cluster) => {
+    await (await cluster.connect()).put("a", "1");
+    const node = cluster.node("n1");
+    ballastOf(node).fill();
+    expect(await node.kill("SIGTERM")).toEqual({ code: 0, signal: null });
+  });
+});

@@ -68,7 +68,7 @@ function prepend(value: string): Extract<Mutation, { kind: "splice" }> {
   return { kind: "splice", ...ON_KEY, offset: 0, length: 0, value: utf8(value) };
 }
 
-test("a restoring cluster refuses clients, says why, and stays ready", async () => {
+test("a restoring cluster refuses clients, says why, and is not ready", async () => {
   await begun();
   const refused = { code: "RESTORING", message: expect.stringContaining("flotilla restore --abandon") };
   await expect(store.put(KEY, "x")).rejects.toMatchObject(refused);
@@ -86,7 +86,10 @@ test("a restoring cluster refuses clients, says why, and stays ready", async () 
       expect(reply).toStartWith("-LOADING ");
   }
   for (const { status } of (await store.status()).nodes)
-    expect(status).toMatchObject({ isRestoring: true, readiness: { isReady: true } });
+    expect(status).toMatchObject({
+      isRestoring: true,
+      readiness: { isReady: false, reason: expect.stringContaining("a restore") },
+    });
   const [status, doctor] = await Promise.all([cli([address], "status"), cli([address], "doctor")]);
   expect(status.output).toContain("a restore is running");
   expect(doctor).toMatchObject({ code: 2, output: expect.stringContaining("--abandon") });

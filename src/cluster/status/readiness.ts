@@ -20,6 +20,7 @@ export interface ReadinessDependencies {
   readonly isUp: (node: NodeId) => boolean;
   readonly indexes: Pick<NodeIndexes, "follow" | "isWarmingUp">;
   readonly isOpeningLeaderless: () => boolean;
+  readonly isRestoring: () => boolean;
   /** Names the nodes that this one lacks for a majority of the cluster. */
   readonly waitsFor: () => string | undefined;
 }
@@ -68,7 +69,7 @@ export class ReadinessCheck {
    * loses its majority later changes nothing, because no other node could do more for the clients.
    */
   get isServing(): boolean {
-    return !this.#isStopping && (this.#wasReady || this.check().isReady);
+    return !this.#isStopping && (this.#wasReady || this.#ownReason() === undefined);
   }
 
   /** Whether the node is ready, apart from its search indexes. */
@@ -84,9 +85,17 @@ export class ReadinessCheck {
 
   check(): Readiness {
     const reason =
+      this.#ownReason() ??
+      (this.#deps.isRestoring() ? "a restore is running or was interrupted, so requests fail" : undefined);
+    return { isReady: reason === undefined, reason: reason ?? "ready" };
+  }
+
+  /** Omits a restore, which affects all nodes alike: Sentinel has no better node to offer. */
+  #ownReason(): string | undefined {
+    const reason =
       this.#obstacle() ?? (this.#awaitsIndexes() ? "the node is building its search indexes" : undefined);
     this.#wasReady ||= reason === undefined;
-    return { isReady: reason === undefined, reason: reason ?? "ready" };
+    return reason;
   }
 
   #obstacle(): string | undefined {
@@ -95,7 +104,7 @@ export class ReadinessCheck {
     if (this.#isStopping) return "the node is stopping";
     if (metadata.clusterId === "") return "the cluster is bootstrapping, which needs all nodes of --peers";
     if (metadata.nodes[self]?.state === "removed") return "the node was removed from its cluster";
-    if (host.disk.readOnlyReason !== undefined)
+    if (host.disk.isReadOnly)
       return "the node accepts no writes: it is out of disk space or file descriptors";
     const lag = this.#lag();
     // Probes need no login, so the reason names no addresses or paths.

@@ -11,7 +11,7 @@ import { byStart, type KeyRange, overlap, overlapping, rangeOf } from "../key-ra
 import type { Levels } from "../levels.ts";
 import type { Catalog } from "../manifest/catalog.ts";
 import { bytesOf, LEVELS, metaOf, type TableMeta } from "../manifest/manifest.ts";
-import { isShortage, messageOf, StorageError } from "../storage-error.ts";
+import { isShortage, StorageError } from "../storage-error.ts";
 import type { StoreHealth } from "../store-health.ts";
 import type { TableOptions, WrittenTable } from "../table/table-writer.ts";
 import type { CompactArgument } from "./compaction-job.ts";
@@ -92,8 +92,6 @@ export interface CompactionCounts {
 }
 
 export class Compactor {
-  /** The error of the last attempt, while a compaction waits for disk space. */
-  shortage: string | undefined;
   readonly #host: CompactorHost;
   readonly #limits: CompactionLimits & SectionLimits;
   /** A flag shared with the background thread. The value 1 tells the running merge to end early. */
@@ -266,7 +264,7 @@ export class Compactor {
   }
 
   async #run(): Promise<void> {
-    const { health, log, directory } = this.#host;
+    const { health } = this.#host;
     // Yield first, so that `start` assigns `#running` before the `finally` block below clears it.
     await Promise.resolve();
     try {
@@ -287,9 +285,7 @@ export class Compactor {
         try {
           await this.#carryOut(next.plan);
           if (next.request !== undefined) next.request.progress = next.progress;
-          health.tablesWritten();
-          if (this.shortage !== undefined) log.info("compaction continues", { directory });
-          this.shortage = undefined;
+          health.endShortage("compaction");
         } catch (error) {
           if (isStopped(error)) continue;
           if (this.#host.survives(error)) {
@@ -298,10 +294,7 @@ export class Compactor {
           }
           if (!isShortage(error)) throw error;
           if (health.hasFreedFiles(error)) continue;
-          // Warn only on the first failed attempt, because a disk may stay full for days.
-          if (this.shortage === undefined)
-            log.warn("compaction waits for disk space", { directory, error: messageOf(error) });
-          this.shortage = messageOf(error);
+          health.reportShortage("compaction", error);
           this.#endRemoval?.(false);
           await health.retryDelay();
         }
@@ -310,7 +303,7 @@ export class Compactor {
     } catch (error) {
       health.fail(error);
     } finally {
-      this.shortage = undefined;
+      health.endShortage("compaction");
       this.#running = undefined;
       this.#garbage = undefined;
       this.#endRemoval?.(true);

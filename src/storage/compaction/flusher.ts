@@ -102,7 +102,7 @@ export class Flusher {
         } catch (error) {
           if (!isShortage(error)) throw error;
           if (health.hasFreedFiles(error)) continue;
-          health.tablesFull("a memtable can't be written to a table", error);
+          health.reportShortage("flush", error);
           if (health.closing) {
             // `close` waits for work, such as an import, that waits for this flush.
             this.rejectWaiters(health.refusal!);
@@ -134,7 +134,7 @@ export class Flusher {
       const written = (await background.run(FLUSH_JOB, argument)) as WrittenTable;
       const { lastSequence, lastRecord } = oldest;
       await catalog.change([metaOf(written, 0)], [], { lastSequence, flushedRecord: lastRecord });
-      health.tablesWritten();
+      health.endShortage("flush");
       this.#flushes++;
       this.#bytesWritten += written.bytes;
     }

@@ -2,7 +2,7 @@
  * Writes the tables of all imports, one at a time, on the background thread. The imports share its memory:
  * about one memtable for the entries that they collect, and `WAITING_MAX` tables.
  */
-import type { Background, Log } from "../../env/env.ts";
+import type { Background } from "../../env/env.ts";
 import { FLUSH_JOB } from "../background-jobs.ts";
 import type { FlushArgument } from "../compaction/flush-job.ts";
 import { filePath } from "../files/file-names.ts";
@@ -12,7 +12,7 @@ import type { Catalog } from "../manifest/catalog.ts";
 import { LEVELS, metaOf, type TableMeta } from "../manifest/manifest.ts";
 import type { Memtable } from "../memtable/memtable.ts";
 import { MemtablePool } from "../memtable/memtable-pool.ts";
-import { isShortage, messageOf } from "../storage-error.ts";
+import { isShortage } from "../storage-error.ts";
 import type { StoreHealth } from "../store-health.ts";
 import type { TableOptions, WrittenTable } from "../table/table-writer.ts";
 
@@ -21,7 +21,6 @@ const WAITING_MAX = 2;
 
 export interface ImportWriterHost {
   readonly background: Background;
-  readonly log: Log;
   readonly directory: string;
   readonly catalog: Catalog;
   readonly health: StoreHealth;
@@ -96,6 +95,7 @@ export class ImportWriter {
     this.#waiting++;
     const table = this.#last.then(async () => {
       const written = await this.#write(pending, memtable, await sequence);
+      this.#host.health.endShortage("import");
       this.#waiting--;
       this.#pool?.retire(memtable);
       for (const { onProgress } of [...this.#imports.keys()]) onProgress();
@@ -122,8 +122,8 @@ export class ImportWriter {
     memtable: Memtable,
     sequence: number,
   ): Promise<WrittenTable | undefined> {
-    const { background, catalog, directory, health, log } = this.#host;
-    for (let hasWarned = false; this.#imports.has(pending) && health.refusal === undefined; ) {
+    const { background, catalog, directory, health } = this.#host;
+    while (this.#imports.has(pending) && health.refusal === undefined) {
       const argument: FlushArgument = {
         directory,
         fileNumber: catalog.newFileNumber(),
@@ -141,8 +141,7 @@ export class ImportWriter {
       } catch (error) {
         if (!isShortage(error)) health.fail(error);
         else if (!health.hasFreedFiles(error)) {
-          if (!hasWarned) log.warn("an import waits for disk space", { directory, error: messageOf(error) });
-          hasWarned = true;
+          health.reportShortage("import", error);
           await health.retryDelay();
         }
       }

@@ -220,6 +220,24 @@ test("an import is busy while its tables wait for the disk, and continues when t
     expect([progress, countSections(engine)]).toEqual([2, { b: 80 }]);
   }));
 
+test.each(["finish", "cancel"] as const)(
+  "an import that waits for space makes the store read-only until %s",
+  (end) =>
+    withStore({}, async (engine, fs, clock) => {
+      fs.onOperation = (operation, path) => {
+        if (operation === "write" && path.includes(".table"))
+          throw new FileError("ENOSPC", `${path}: the disk is full`);
+      };
+      const pending = importSections(engine, "b", 200);
+      await pass(clock, 200);
+      expect(engine.readOnlyReason).toStartWith("imported data can't be written");
+      if (end === "finish") fs.onOperation = () => {};
+      await pending[end]();
+      await pass(clock, 2000);
+      expect(engine.readOnlyReason).toBeUndefined();
+    }),
+);
+
 test("unsorted data never reaches the manifest", () =>
   withStore({}, async (engine) => {
     for (const [letter, message] of [

@@ -26,7 +26,11 @@ test("after a failed switch to a new manifest, a queued change removes no table 
   const levels = new Levels(new TableCache(fs, "/d", new BlockCache(0), 1), state.tables);
   // The engine learns of a failure only after the next change has started, so `checkAlive` does not throw
   // yet.
-  const host = { retryAfter: (error: unknown) => Promise.reject(error), checkAlive: () => {} };
+  const host = {
+    retryAfter: (error: unknown) => Promise.reject(error),
+    checkAlive: () => {},
+    written: () => {},
+  };
   const catalog = new Catalog(await ManifestWriter.create(fs, "/d", 99, state), levels, state, 1, host);
   let isRenamed = false;
   fs.onOperation = (operation) => {

@@ -18,6 +18,8 @@ export interface CatalogHost {
   retryAfter(error: unknown): Promise<void>;
   /** Throws if the engine has failed: then nothing more is written. */
   checkAlive(): void;
+  /** Called when an edit is durable. */
+  written(): void;
 }
 
 /**
@@ -138,6 +140,7 @@ export class Catalog {
         await this.#host.retryAfter(error);
       }
     }
+    this.#host.written();
     this.#flushed = { lastSequence, flushedRecord };
     this.#levels.change(added, removed);
     if (this.#isManifestDamaged || this.#manifest.size >= this.#manifestBytes) await this.#replaceManifest();
