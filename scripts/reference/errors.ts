@@ -177,10 +177,9 @@ Over HTTP, status 504 always has the outcome \`unknown\`. After status 503, noth
 
 const CODES_END =
   "The client library checks its arguments before it sends anything. A wrong argument rejects only its own call, with " +
-  "`BAD_REQUEST` or `TOO_LARGE`. Transactions and watches also reject an unknown option. Other methods ignore an unknown " +
-  "option, and emit a process warning of the type `FlotillaWarning`.";
+  "`BAD_REQUEST` or `TOO_LARGE`. An unknown option and a surplus argument count as wrong.";
 
-const ENGINE_END = `An argument of the wrong type throws a \`TypeError\`. An unknown option of a method other than \`open\` causes a process warning.
+const ENGINE_END = `An argument of the wrong type throws a \`TypeError\`. So does an unknown option of a method other than \`open\`.
 
 If the directory cannot be used, \`open\` rejects with a \`FileError\`, whose \`code\` comes from the operating system:
 

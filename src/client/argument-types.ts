@@ -15,7 +15,6 @@ import {
   typeName,
 } from "../lib/arguments.ts";
 import { utf8 } from "../lib/bytes.ts";
-import { warnOnce } from "../lib/warn-once.ts";
 
 /** A `Uint8Array` of another realm, such as a Jest sandbox, fails `instanceof`. */
 const BYTE_ARRAYS = ["Uint8Array", "Uint8ClampedArray", "Int8Array"];
@@ -60,8 +59,7 @@ export const value = bytesUpTo(LARGE_VALUE_BYTES_MAX);
 
 export const entry: Parser<[Uint8Array, Uint8Array]> = (given, name, method) => {
   if (!Array.isArray(given)) throw new ArgumentError(name, "a [key, value] pair", typeName(given));
-  if (given.length > 2)
-    warnOnce(`${method}: an entry has more than two items`, () => "only its key and value are used");
+  if (given.length > 2) throw new ArgumentError(name, "a [key, value] pair", `${given.length} items`);
   return [key(given[0], `the key of ${name}`, method), value(given[1], `the value of ${name}`, method)];
 };
 

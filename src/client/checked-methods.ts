@@ -4,7 +4,6 @@
  */
 import { ProtocolError } from "../../protocol/errors.ts";
 import { ArgumentError, type Parser } from "../lib/arguments.ts";
-import { warnOnce } from "../lib/warn-once.ts";
 import { atCaller } from "./call-site.ts";
 import { FlotillaError } from "./errors.ts";
 
@@ -36,19 +35,18 @@ function checked(name: string, method: Method, signature: Signature): Method {
     // `keys.map(client.get, client)` also passes an index and the array.
     if (typeof args[1] === "number" && Array.isArray(args[2]) && args[2][args[1]] === args[0])
       args.length = 1;
-    if (args.length > parsers.length && args[parsers.length] !== undefined) {
-      warnOnce(`${name}: too many arguments`, () => `use ${name}(${parameters.join(", ")})`);
-    }
     try {
+      if (args.length > parsers.length && args.slice(parsers.length).some((extra) => extra !== undefined))
+        throw new ArgumentError(`too many arguments; use ${name}(${parameters.join(", ")})`);
       for (let i = 0; i < parsers.length; i++) {
         const parsed = parsers[i]!(args[i], parameters[i]!, name);
         if (i < args.length) args[i] = parsed;
       }
+      return method.apply(this, args);
     } catch (error) {
       const reason = rejectionFor(name, error);
       return name === "scan" ? failingIterator(reason) : Promise.reject(reason);
     }
-    return method.apply(this, args);
   };
 }
 

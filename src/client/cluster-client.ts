@@ -1,9 +1,12 @@
+import { faultOfConsistency } from "../../protocol/client/consistency.ts";
 import type { KeyspaceUsage } from "../../protocol/client/keyspace-usage.ts";
 import { NO_LEADERLESS_REDELIVERY, type SizeLimit } from "../../protocol/client/keyspaces.ts";
 import type { TransactionLists, TransactionResult } from "../../protocol/client/transaction-messages.ts";
 import { isDefaultKeyspace } from "../../protocol/databases.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
+import { THIS_LEVEL } from "../../protocol/feature-level.ts";
 import { DEFAULT_KEYSPACE, groupId, type NodeId, nodeId, shardId } from "../../protocol/ids.ts";
+import type { Consistency } from "../../protocol/messages.ts";
 import {
   ANY_DEADLINE,
   ASK_TOPOLOGY,
@@ -28,7 +31,7 @@ import {
 import type { RespCommand } from "../../protocol/resp/resp.ts";
 import type { BytesReply } from "../../protocol/resp/resp-reply.ts";
 import { slotOfKeyspace } from "../../protocol/slots.ts";
-import { warnOnce } from "../lib/warn-once.ts";
+import { ArgumentError } from "../lib/arguments.ts";
 import {
   BOOLEAN,
   CLUSTER_STATUS,
@@ -104,6 +107,7 @@ const SESSION_WINDOW = 1024;
 
 /**
  * A client of one cluster. Thousands of requests may run at the same time, since requests are pipelined.
+ * They have no order: await a call before you start one that depends on it.
  * Promises reject only with `FlotillaError`. Do not change bytes that you pass in before the promise settles.
  * Returned bytes belong to the caller.
  */
@@ -233,7 +237,7 @@ export class Client {
       return createKeyspace(this.#runner, name, {
         mode,
         ...(colocated && { colocated }),
-        ...(redeliver && { redeliver }),
+        ...(redeliver !== undefined && { redeliver }),
       });
     }
     return refused(
@@ -313,7 +317,7 @@ export class Client {
 
   exists(key: Bytes, options?: ReadOptions): Promise<boolean> {
     const bytes = toBytes(key);
-    const consistency = options?.consistency ?? "linearizable";
+    const consistency = this.#consistencyOf(options);
     return this.#toShard({ kind: "exists", key: bytes, consistency }, bytes, BOOLEAN);
   }
 
@@ -456,9 +460,9 @@ export class Client {
     const all = toEntries(entries);
     const isAtomic = options?.atomic === true;
     if (isAtomic && this.#quorum !== undefined) {
-      warnOnce(
-        "batch: a leaderless keyspace writes each key separately",
-        () => "an atomic batch needs the mode raft",
+      return refused(
+        "BAD_REQUEST",
+        `batch: the leaderless keyspace ${this.keyspaceName} writes each key separately; atomic needs the mode raft`,
       );
     }
     const parts = isAtomic && all.length > 0 ? [all] : byShard(all, this.#keys);
@@ -471,7 +475,7 @@ export class Client {
    * read by its own request, all at the same time.
    */
   getMany(keys: Iterable<Bytes>, options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
-    return getMany(this.#keys, Array.from(keys, toBytes), options?.consistency ?? "linearizable");
+    return getMany(this.#keys, Array.from(keys, toBytes), this.#consistencyOf(options));
   }
 
   /**
@@ -490,11 +494,11 @@ export class Client {
 
   /**
    * Iterates over the keys and values of all shards in the byte order of the keys, and fetches them on
-   * demand. Without `snapshot`, the results do not reflect a single point in time. To continue later or after
-   * an error, pass the last key as `after`.
+   * demand. A key that is not a string has a `type` and an empty value. Without `snapshot`, the results do
+   * not reflect a single point in time. To continue later or after an error, pass the last key as `after`.
    */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void> {
-    return scanShards(this.#keys, options);
+    return scanShards(this.#keys, { ...options, consistency: this.#consistencyOf(options) });
   }
 
   /**
@@ -607,16 +611,11 @@ export class Client {
     await this.#runner.run({ kind: "changeRequirement", name, isRequired, forwarded: false }, BOOLEAN, "any");
   }
 
-  /**
-   * Splits a Raft group so that a new group begins at `shard`. Groups never merge. `force` splits a pinned
-   * group too.
-   *
-   * The first split weakens the order of pipelined Redis commands in database 0, unless the nodes run with
-   * `--pipeline-order connection`.
-   */
-  async splitGroup(shard: number, options: { readonly force?: boolean } = {}): Promise<void> {
+  /** Splits a Raft group so that a new group begins at `shard`. Groups never merge. */
+  async splitGroup(shard: number): Promise<void> {
+    // Without `isForced`, a node of 0.9.0 would decline to split a group that it has pinned.
     await this.#runner.run(
-      { kind: "splitGroup", at: shardId(shard), isForced: options.force === true, forwarded: false },
+      { kind: "splitGroup", at: shardId(shard), isForced: true, forwarded: false },
       BOOLEAN,
       "any",
     );
@@ -624,6 +623,9 @@ export class Client {
 
   /** Turns the automatic splits of Raft groups on or off. `splitGroup` works either way. */
   async setAutoSplit(isOn: boolean): Promise<void> {
+    // Below feature level 10, the metadata records "on" only as a change from "off".
+    if (isOn && ((await this.topology()).featureLevel ?? 0) < THIS_LEVEL.level)
+      await this.setAutoSplit(false);
     await this.#runner.run({ kind: "setAutoSplit", isOn, forwarded: false }, BOOLEAN, "any");
   }
 
@@ -765,7 +767,7 @@ export class Client {
   /** Reports where the leader's storage engine looks for `key`, and what it finds there. */
   explain(key: Bytes, options?: ReadOptions): Promise<KeyExplanation> {
     const bytes = toBytes(key);
-    const consistency = options?.consistency ?? "linearizable";
+    const consistency = this.#consistencyOf(options);
     return this.#toShard({ kind: "explain", key: bytes, consistency }, bytes, EXPLANATION);
   }
 
@@ -830,7 +832,7 @@ export class Client {
 
   #ttl(key: Bytes, form: Ttl["form"], options: ReadOptions | undefined): Promise<number | undefined> {
     const bytes = toBytes(key);
-    const consistency = options?.consistency ?? "linearizable";
+    const consistency = this.#consistencyOf(options);
     return this.#toShard({ kind: "ttl", key: bytes, form, consistency }, bytes, TIME);
   }
 
@@ -847,8 +849,15 @@ export class Client {
 
   #get<T>(key: Bytes, options: ReadOptions | undefined, answer: Answer<T>): Promise<T> {
     const bytes = toBytes(key);
-    const consistency = options?.consistency ?? "linearizable";
+    const consistency = this.#consistencyOf(options);
     return this.#toShard({ kind: "get", key: bytes, consistency }, bytes, answer);
+  }
+
+  /** Throws `ArgumentError`, which the wrapper of `checkMethods` turns into a rejection. */
+  #consistencyOf(options: ReadOptions | undefined): Consistency {
+    const fault = faultOfConsistency(this.#keyspace, options?.consistency);
+    if (fault !== undefined) throw new ArgumentError(fault);
+    return options?.consistency ?? "linearizable";
   }
 
   #write<T>(

@@ -34,11 +34,11 @@ describe.each([1, 2])("with %d groups", (groups) => {
   }
 
   test.each([false, true])(
-    "a scan skips collections or returns their types, snapshot: %p",
+    "a scan returns the types of collections, unless it is told to skip them, snapshot: %p",
     async (snapshot) => {
-      expect(await scanned({ snapshot })).toEqual(["{k}s:=v"]);
+      expect(await scanned({ snapshot, withTypes: false })).toEqual(["{k}s:=v"]);
       const all = ["set:set=", "{k}h:hash=", "{k}l:list=", "{k}s:=v"];
-      expect(await scanned({ snapshot, withTypes: true })).toEqual(all);
+      expect(await scanned({ snapshot })).toEqual(all);
     },
   );
 
@@ -65,8 +65,9 @@ describe.each([1, 2])("with %d groups", (groups) => {
     const writes = Array.from({ length: 1200 }, (_, i) => ["SADD", `a${i}`, ...members]);
     await redis.pipeline([["SELECT", "1"], ...writes, ["SET", "c", "v"], ["SELECT", "0"]]);
     const database = await client.keyspace("1");
-    expect(await scanned({ withTypes: true }, database)).toHaveLength(1201);
-    for (const snapshot of [false, true]) expect(await scanned({ snapshot }, database)).toEqual(["c:=v"]);
+    expect(await scanned({}, database)).toHaveLength(1201);
+    for (const snapshot of [false, true])
+      expect(await scanned({ snapshot, withTypes: false }, database)).toEqual(["c:=v"]);
   });
 
   test("requests for a string fail, and the others treat all types alike", async () => {

@@ -1,9 +1,7 @@
 import { expect, test } from "bun:test";
-import { recordedWarnings } from "../../test/support/warnings.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { connectSettings } from "./connect-options.ts";
 
-const warnings = recordedWarnings();
 const ca = "-----BEGIN CERTIFICATE-----";
 
 function settingsOf([target, more]: readonly unknown[]): object {
@@ -34,14 +32,18 @@ test.each<[unknown[], object]>([
   ],
 ])("connect accepts %j", (args, settings) => {
   expect(settingsOf(args)).toEqual({ tls: false, ...settings });
-  expect(warnings()).toEqual([]);
 });
 
 test.each<[unknown[], string]>([
   [["localhost"], 'addresses must be host:port or a URL, found string "localhost"'],
   [[7001], "found number 7001"],
   [[{ addresses: [] }], "found an empty list"],
-  [[{ host: "a", port: 1 }], 'unknown option "host"; give the nodes as addresses: ["host:port"]'],
+  [[{ host: "a", port: 1 }], 'unknown option "host"; did you mean addresses?'],
+  [["a:1", { username: "app" }], 'unknown option "username"; did you mean user?'],
+  [["a:1", { user: "app" }], "the option user needs a password"],
+  [["a:1", { tls: { rejectUnauthorized: false } }], 'unknown option "rejectUnauthorized"'],
+  [["a:1", { addresses: "b:1" }], "both name the nodes"],
+  [[["a:1", "b"]], 'found string "b"'],
   [["app:secret@a:1"], "found a string of another form"],
   [["http://app:secret@a:1"], "must be flotilla, redis or rediss, found http"],
   [["redis://app:secret@a:70000"], "found an invalid host or port"],
@@ -55,15 +57,4 @@ test.each<[unknown[], string]>([
 ])("connect rejects %j without showing a secret", (args, message) => {
   expect(() => settingsOf(args)).toThrow(message);
   expect(() => settingsOf(args)).not.toThrow("secret");
-});
-
-test("a malformed address beside a valid one, and an unknown option, cause warnings", () => {
-  expect(settingsOf([{ addresses: ["a:1", ""], username: "app" }])).toEqual({
-    addresses: ["a:1"],
-    tls: false,
-  });
-  expect(warnings()).toEqual([
-    'connect: unknown option "username"; did you mean user?',
-    'connect: skipped a malformed address (string ""); use host:port or a URL',
-  ]);
 });

@@ -12,7 +12,6 @@ import {
   typeName,
   unchecked,
 } from "../lib/arguments.ts";
-import { warnOnce } from "../lib/warn-once.ts";
 import { bytes, describeAddress, identifier, milliseconds } from "./argument-types.ts";
 import { type ClusterUrl, parseClusterUrl } from "./cluster-url.ts";
 import type { ClientOptions, ConnectOptions } from "./options.ts";
@@ -69,13 +68,12 @@ const pem: Parser = (given, name) => {
   throw new ArgumentError(`tls.${name}`, "the content of a PEM file", found);
 };
 
-const checkTls = optionsOf({ ca: pem, cert: pem, key: pem, passphrase: unchecked, servername: unchecked });
+const tlsOptions = optionsOf({ ca: pem, cert: pem, key: pem, passphrase: unchecked, servername: unchecked });
 
-/** The runtime receives the whole object, since it knows further options. */
 const tls: Parser = (given, name, method) => {
   if (typeof given === "string" && given.includes("-----BEGIN"))
     throw new ArgumentError(name, "a boolean or { ca, cert, key }", "string");
-  return typeof given === "object" ? checkTls(given, name, method) && given : flag(given, name, method);
+  return (typeof given === "object" ? tlsOptions : flag)(given, name, method);
 };
 
 const PARSERS: OptionParsers<ConnectOptions> = {
@@ -97,22 +95,21 @@ const parseOptions = optionsOf(PARSERS, SYNONYMS);
 /** `fallback`: the cluster to use if the arguments name none. Throws `ArgumentError`. */
 export function connectSettings(target: unknown, options: unknown, fallback: string): ConnectSettings {
   const isOptionsOnly = typeName(target) === "object";
-  const given = isOptionsOnly ? target : options;
   const parsed = {
     ...(isOptionsOnly ? parseOptions(target, "options", METHOD) : undefined),
     // `configurations.map(connect)` passes an index.
     ...(isOptionsOnly && typeof options === "number" ? undefined : parseOptions(options, "options", METHOD)),
   };
-  const named = (isOptionsOnly ? undefined : target) ?? parsed.addresses;
-  if (named === undefined || named === null) rejectUnknownOptions(given);
-  const location = locationOf(named ?? fallback);
+  const named = isOptionsOnly ? undefined : target;
+  if (named !== undefined && named !== null && parsed.addresses !== undefined)
+    throw new ArgumentError("the first argument and the option addresses both name the nodes; omit one");
+  const location = locationOf(named ?? parsed.addresses ?? fallback);
   if (location.requiresTls && parsed.tls === false)
     throw new ArgumentError("tls", "enabled for a rediss:// URL", "false");
   const { user = location.user, password = location.password, tls = location.requiresTls ?? false } = parsed;
-  if (user !== undefined && password === undefined && (typeof tls !== "object" || tls.cert === undefined)) {
-    warnOnce(
-      `${METHOD}: the option user has no effect without a password`,
-      () => "the client acts as the user default",
+  if (user !== undefined && password === undefined) {
+    throw new ArgumentError(
+      'the option user needs a password, which is "" for a user with nopass; with a client certificate, omit user',
     );
   }
   const login = { ...(user === undefined ? {} : { user }), ...(password === undefined ? {} : { password }) };
@@ -120,15 +117,6 @@ export function connectSettings(target: unknown, options: unknown, fallback: str
     options: { ...parsed, ...login, tls, addresses: location.addresses },
     database: location.database,
   };
-}
-
-/** With only a warning, `{ host, port }` would connect to the default cluster instead of the intended one. */
-function rejectUnknownOptions(options: unknown): void {
-  const unknown = Object.keys(options ?? {}).find((name) => !Object.hasOwn(PARSERS, name));
-  if (unknown === undefined) return;
-  throw new ArgumentError(
-    `unknown option ${JSON.stringify(unknown)}; give the nodes as addresses: ["host:port"]`,
-  );
 }
 
 function locationOf(given: unknown): Location {
@@ -149,14 +137,12 @@ function locationOf(given: unknown): Location {
   return { ...urls[0], addresses: validAddresses(candidates) };
 }
 
-/** One valid address is enough to find the cluster, so malformed ones beside it cause only a warning. */
 function validAddresses(candidates: readonly unknown[]): string[] {
-  const valid = candidates.filter(isAddress);
-  const [found] = candidates.filter((candidate) => !isAddress(candidate)).map(describeAddress);
-  if (valid.length === 0) throw new ArgumentError("addresses", ADDRESS_FORMS, found ?? "an empty list");
-  if (found !== undefined)
-    warnOnce(`${METHOD}: skipped a malformed address (${found})`, () => `use ${ADDRESS_FORMS}`);
-  return valid;
+  if (candidates.length === 0) throw new ArgumentError("addresses", ADDRESS_FORMS, "an empty list");
+  return candidates.map((candidate) => {
+    if (isAddress(candidate)) return candidate;
+    throw new ArgumentError("addresses", ADDRESS_FORMS, describeAddress(candidate));
+  });
 }
 
 function isAddress(candidate: unknown): candidate is string {

@@ -51,7 +51,7 @@ export async function deleteMany(runner: KeyRunner, keys: readonly Uint8Array[])
 }
 
 /**
- * Divides entries by shard, since a batch over several shards would pin its Raft group or need the
+ * Divides entries by shard, since a batch over several shards could need the
  * coordinator. The order within a shard stays.
  */
 export function byShard(

@@ -21,7 +21,10 @@ export interface ClientOptions {
    * to trust instead; `cert` and `key`: the client's own certificate. Default: no encryption.
    */
   readonly tls?: boolean | ClientTls;
-  /** The user for which the client acts. Default: that of its certificate, or the user `default`. */
+  /**
+   * The user of `password`. Without a password, the client acts as the user of its certificate, or as
+   * `default`.
+   */
   readonly user?: string;
   readonly password?: Bytes;
   /** The timeout of a request, with all retries. Default 5000 ms. */
@@ -102,15 +105,14 @@ export interface KeyspaceOptions {
   readonly colocated?: boolean;
   /**
    * If the reply to a blocking pop does not reach the client's socket, the elements return to their key. Not
-   * of a leaderless keyspace. Default false.
+   * of a leaderless keyspace. Default true.
    */
   readonly redeliver?: boolean;
 }
 
 export interface BatchOptions {
   /**
-   * Write all entries or none. While the cluster has one Raft group, keys of several shards pin the group: it
-   * no longer splits by itself. With several groups, the batch is fastest if its keys share a hash tag.
+   * Write all entries or none. With several groups, the batch is fastest if its keys share a hash tag.
    * Default false.
    */
   readonly atomic?: boolean;

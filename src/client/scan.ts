@@ -30,8 +30,8 @@ export interface ScanOptions {
   /** Return empty values. */
   readonly keysOnly?: boolean;
   /**
-   * Also return the keys of Redis' collections, with a `type` and an empty value. By default, a scan returns
-   * only strings.
+   * Whether to return the keys that are not strings, such as hashes. Their entries have a `type` and an empty
+   * value. Default true.
    */
   readonly withTypes?: boolean;
   readonly consistency?: Consistency;
@@ -69,7 +69,7 @@ export async function* scanShards(runner: KeyRunner, options: ScanOptions): Asyn
   const request = {
     end: range.end,
     keysOnly: options.keysOnly ?? false,
-    withTypes: options.withTypes || undefined,
+    withTypes: (options.withTypes ?? true) || undefined,
     consistency: options.consistency ?? "linearizable",
     snapshot: snapshotRequest(options.snapshot),
   };

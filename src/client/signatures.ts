@@ -13,7 +13,6 @@ import {
   listOf,
   nullable,
   oneOf,
-  onlyOptionsOf,
   optional,
   optionsOf,
   type Parser,
@@ -61,7 +60,7 @@ const LOCK_TTL_MS_MAX = 24 * 60 * 60 * 1000;
 const shard = integer(0, SHARDS_MAX - 1);
 const expiry = { ttlMs: integer(1), expiresAtMs: integer(0), keepTtl: flag };
 const quorumWrite = { consistency: quorumLevel, context: bytes };
-const limitFields = onlyOptionsOf({ bytes: (value) => value, whenFull: oneOf(...WHEN_FULL) });
+const limitFields = optionsOf({ bytes: (value) => value, whenFull: oneOf(...WHEN_FULL) });
 /** Only `null` removes a limit. */
 const sizeLimit: Parser = (value, name, method) => {
   if (value === null) return null;
@@ -127,7 +126,7 @@ export const SIGNATURES = {
   compareAndRun: { request: conditionalOperations },
   transaction: {
     body: callback,
-    options: onlyOptionsOf<TransactionOptions>({ attemptsMax: integer(1), fence: comparison }),
+    options: optionsOf<TransactionOptions>({ attemptsMax: integer(1), fence: comparison }),
   },
   lock: {
     name: text,
@@ -209,7 +208,7 @@ export const SIGNATURES = {
   promoteReplica: replicaChange,
   demoteReplica: replicaChange,
   removeReplica: replicaChange,
-  splitGroup: { shard, options: optionsOf({ force: flag }) },
+  splitGroup: { shard },
   setAutoSplit: { isOn },
   setReplicas: { replicas: integer(1, REPLICAS_MAX), options: optionsOf({ dryRun: flag }) },
   rebalance: { options: optionsOf({ dryRun: flag }) },
@@ -219,7 +218,7 @@ export const SIGNATURES = {
   recover: { address, lost: listOf(node), groups: listOf(integer(0, SHARDS_MAX)) },
 } satisfies Record<string, Record<string, Parser>>;
 
-/** A write that only warned about its fence would succeed after the lock is lost. */
+/** Names the methods that take a fence, which the error about an unknown option would not. */
 function withoutFence<T>(parse: Parser<T>): Parser<T> {
   return (given, name, method) => {
     const fence = (given as { readonly fence?: { readonly key?: unknown } } | undefined)?.fence;

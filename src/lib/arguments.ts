@@ -1,5 +1,4 @@
 /** Parsers for the arguments of public functions, which JavaScript programs call without a type checker. */
-import { warnOnce } from "./warn-once.ts";
 
 /**
  * Returns the argument in its declared type, or throws `ArgumentError`. `name` and `method` appear in
@@ -108,9 +107,8 @@ export const record: Parser<Readonly<Record<string, unknown>>> = (value, name) =
 };
 
 /**
- * An object of options, as a copy with the known ones. An unknown option causes a warning instead of an
- * error, so that programs which pass a larger object keep running. `null` and `false` mean no options, as in
- * `isStale && { consistency: "stale" }`.
+ * An object of options, as a copy. An unknown option is an error, unless its value is `undefined`. `null` and
+ * `false` mean no options, as in `isStale && { consistency: "stale" }`.
  */
 export function optionsOf<Options>(
   parsers: OptionParsers<Options>,
@@ -123,7 +121,7 @@ export function optionsOf<Options>(
     const given = record(value, name, method);
     for (const option in given) {
       if (known.includes(option) || given[option] === undefined) continue;
-      warnOnce(`${method}: unknown option ${quoted(option)}`, () => adviceOn(option, known, synonyms));
+      throw new ArgumentError(`unknown option ${quoted(option)}; ${adviceOn(option, known, synonyms)}`);
     }
     const parsed: Record<string, unknown> = {};
     for (const { option, parse } of fields) {
@@ -131,30 +129,6 @@ export function optionsOf<Options>(
       if (found !== undefined) parsed[option] = parse(found, option, method);
     }
     return parsed as Options;
-  };
-}
-
-/**
- * As `optionsOf`, but an unknown option is an error. For options whose absence would go unnoticed and cause
- * harm.
- */
-export function onlyOptionsOf<Options>(
-  parsers: OptionParsers<Options>,
-  synonyms: Synonyms = {},
-): Parser<Options | undefined> {
-  const known = Object.keys(parsers);
-  const parse = optionsOf(parsers, synonyms);
-  return (value, name, method) => {
-    const given = value ? record(value, name, method) : {};
-    const unknown = Object.keys(given).find(
-      (option) => !known.includes(option) && given[option] !== undefined,
-    );
-    if (unknown === undefined) return parse(value, name, method);
-    throw new ArgumentError(
-      name,
-      "an object of known options",
-      `${quoted(unknown)}; ${adviceOn(unknown, known, synonyms)}`,
-    );
   };
 }
 

@@ -176,15 +176,18 @@ describe("connections", () => {
   });
 
   test.each([
-    ["/v1/keyspaces HTTP/1.1", "no Host header"],
-    ["http://app:pw@other.test/v1/keyspaces HTTP/1.1\r\nHost: localhost", "differs from the Host header"],
-    ["/v1/keyspaces HTTP/1.0", undefined],
-    ["http://LOCALHOST:80/v1/keyspaces HTTP/1.1\r\nHost: localhost", undefined],
-  ])("GET %j is served with the warning %p", async (head, warning) => {
-    const output = await converse(`GET ${head}\r\n\r\n`);
-    expect(output).toStartWith("HTTP/1.1 200");
-    if (warning === undefined) expect(output).not.toContain("warning:");
-    else expect(output).toMatch(new RegExp(`^warning: 299 - ".*${warning}`, "m"));
+    ["/v1/keyspaces HTTP/1.1", 400],
+    ["http://app:pw@other.test/v1/keyspaces HTTP/1.1\r\nHost: localhost", 400],
+    ["/v1/keyspaces HTTP/1.0", 200],
+    ["/livez HTTP/1.1", 200],
+    ["http://LOCALHOST:80/v1/keyspaces HTTP/1.1\r\nHost: localhost", 200],
+    [
+      '/v1/keyspaces HTTP/1.0\r\nIf-None-Match: "1"\r\nIf-Modified-Since: x\r\nVia: 1.1 a\r\nContent-Length: 0',
+      200,
+    ],
+    ['/v1/keyspaces HTTP/1.0\r\nIf-Match: "1"', 400],
+  ])("GET %j gets %i", async (head, status) => {
+    expect(await converse(`GET ${head}\r\n\r\n`)).toStartWith(`HTTP/1.1 ${status}`);
   });
 });
 
@@ -226,15 +229,21 @@ describe("entity tags", () => {
   });
 
   test.each([
-    ["/v1/command", '["SET","tagged","changed"]', "If-Match", '"1"'],
-    ["/v1/transaction", '{"success":[{"put":"tagged","value":"changed"}]}', "If-None-Match", "*"],
-  ])("POST %s %s runs in spite of %s, with a warning", async (path, body, name, tags) => {
+    ["POST /v1/command", '["SET","tagged","changed"]', { "if-match": '"1"' }, "takes no If-Match"],
+    [
+      "POST /v1/transaction",
+      '{"success":[{"delete":"tagged"}]}',
+      { "if-none-match": "*" },
+      "takes no If-None-Match",
+    ],
+    [`PUT ${PATH}`, "changed", { "if-unmodified-since": "Thu, 01 Jan 1970 00:00:00 GMT" }, "use If-Match"],
+    [`PUT ${PATH}?consistency=all`, "changed", {}, "needs a leaderless keyspace"],
+    [`DELETE ${PATH}`, "keyspace=other", {}, "takes no body"],
+  ])("%s %s with %j is refused", async (line, body, headers, detail) => {
     await write();
-    const { status, headers } = await http.with({ [name]: tags }).send(`POST ${path}`, body);
-    expect([status, await client.getText("tagged")]).toEqual([200, "changed"]);
-    expect(headers.get("warning")).toStartWith(`299 - "POST ${path} ignores ${name}`);
-    await eventually("the warning is logged", () => node.lines.join().includes(`ignores ${name}`));
-    expect((await http.send(`POST ${path}`, body)).headers.has("warning")).toBe(false);
+    const { json } = await http.with(headers).send(line, body);
+    expect(json).toMatchObject({ status: 400, detail: expect.stringContaining(detail) });
+    expect(await client.getText("tagged")).toBe("same");
   });
 
   test("of concurrent writes with one tag, exactly one succeeds", async () => {
@@ -346,7 +355,11 @@ describe("commands", () => {
     expect((await http.command(["HGETALL", "typed:hash"])).json).toEqual({ result: { f: "v" } });
     const { json } = await http.send("GET /v1/keys/typed:hash");
     expect(json).toMatchObject({ status: 409, code: "WRONG_TYPE", outcome: "notDone" });
-    expect((await http.send("GET /v1/keys?prefix=typed:")).text).toBe('{"key":"typed:text","value":"v"}\n');
+    const text = '{"key":"typed:text","value":"v"}\n';
+    expect((await http.send("GET /v1/keys?prefix=typed:")).text).toBe(
+      `{"key":"typed:hash","type":"hash"}\n${text}`,
+    );
+    expect((await http.send("GET /v1/keys?prefix=typed:&withTypes=0")).text).toBe(text);
     expect((await http.send("GET /v1/keys?prefix=typed:&withTypes=1")).text).toBe(
       '{"key":"typed:hash","type":"hash"}\n{"key":"typed:text","type":"string","value":"v"}\n',
     );

@@ -7,7 +7,6 @@ import { SIGNATURES } from "../../src/client/signatures.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { testSeed } from "../support/seed.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-import { recordedWarnings } from "../support/warnings.ts";
 import { clusterSamples, invoke, type KeySample, keySamples } from "./client-samples.ts";
 import { createKeyspaceOf, KEYSPACE_KINDS } from "./key-states.ts";
 
@@ -58,7 +57,6 @@ const VALUES: readonly unknown[] = [
 const random = seededRandom(testSeed("client-arguments"));
 const pick = <T>(items: readonly T[]): T => items[random.below(items.length)]!;
 const cluster = sharedCluster({ nodes: 1, shards: 2 });
-recordedWarnings();
 
 beforeAll(async () => {
   const client = await cluster().connect();

@@ -224,7 +224,7 @@ export function clusterSamples(address: string): ClusterSamples {
     removeReplica: [stranger, { shard: 0 }],
     setReplicas: [3, { dryRun: true }],
     setAutoSplit: [true],
-    splitGroup: [0, { force: false }],
+    splitGroup: [0],
     rebalance: [{ dryRun: true }],
     repair: [{ shard: 0, onProgress: () => undefined }],
     join: [{ node: nodeId("n1"), incarnation: "sample", address, labels: { zone: "a" } }],

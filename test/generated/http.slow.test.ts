@@ -9,7 +9,6 @@ import { ROUTES } from "../../src/server/http/routes.ts";
 import { eventually } from "../support/eventually.ts";
 import { HttpClient, type HttpResult } from "../support/http-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-import { recordedWarnings } from "../support/warnings.ts";
 import { COMMAND_SAMPLES, LOAD_SAMPLE_CODE } from "./command-samples.ts";
 import {
   createKeyspaceOf,
@@ -33,7 +32,6 @@ import {
 } from "./permission-fixture.ts";
 
 const cluster = sharedCluster({ nodes: 1, shards: 2, http: true });
-recordedWarnings();
 let http: HttpClient;
 beforeAll(async () => {
   http = await HttpClient.connect(cluster().node("n1"));

@@ -8,7 +8,6 @@ import { peerNamed } from "../support/server/redis-peers.ts";
 import { hasRedis72, REDIS_7, type RedisServer, startRedisServer } from "../support/server/redis-server.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-import { recordedWarnings } from "../support/warnings.ts";
 import { invoke, type KeySample, keySamples, storedIn } from "./client-samples.ts";
 import {
   type CommandCase,
@@ -40,7 +39,6 @@ const PATHS = ["alone", "multi", "script"] as const;
 const TIMEOUTS = { quietMs: 30_000 };
 
 const cluster = sharedCluster({ nodes: 3, shards: 2 });
-recordedWarnings();
 const newerProgram = peerNamed("Redis 8.8");
 let redis: RedisServer | undefined;
 let newerRedis: RedisServer | undefined;

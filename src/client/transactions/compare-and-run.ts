@@ -71,10 +71,6 @@ export async function compareAndRun(
   }
 }
 
-/**
- * Unlike an unknown option, an unknown field is an error: a misspelled comparison must not let a write
- * through.
- */
 export const conditionalOperations: Parser<TransactionLists> = (given, name, method) => {
   const fields = record(given, name, method);
   expectOnly(fields, ["compare", "success", "failure"], name);

@@ -1,4 +1,4 @@
-import { ArgumentError, flag, onlyOptionsOf, text } from "../../lib/arguments.ts";
+import { ArgumentError, flag, optionsOf, text } from "../../lib/arguments.ts";
 import type { FeedSource } from "../../watch/feed-source.ts";
 import { Watch } from "../../watch/watch.ts";
 import type { WatchEvent } from "../../watch/watch-event.ts";
@@ -19,7 +19,7 @@ export interface WatchOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-const OPTIONS = onlyOptionsOf<WatchOptions>(
+const OPTIONS = optionsOf<WatchOptions>(
   {
     key: types.key,
     prefix: types.key,

@@ -6,7 +6,6 @@ import { useCallback, useEffect, useMemo, useState } from "preact/hooks";
 import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
-import { WEAKER_ORDER } from "../../health/growth.ts";
 import type { Overview } from "../../health/overview.ts";
 import {
   type ClusterHistory,
@@ -131,10 +130,9 @@ function* nodeChanges(before: ClusterStatus, after: ClusterStatus): Iterable<str
   }
 }
 
-export function* groupChanges(before: ClusterStatus, after: ClusterStatus): Iterable<string> {
+function* groupChanges(before: ClusterStatus, after: ClusterStatus): Iterable<string> {
   if (after.shards.length > before.shards.length) {
-    const cost = before.shards.length === 1 ? ` ${WEAKER_ORDER}` : "";
-    yield `Raft groups split; the cluster now has ${after.shards.length}.${cost}`;
+    yield `Raft groups split; the cluster now has ${after.shards.length}.`;
   }
   const earlier = new Map(before.shards.map((group) => [group.shard, group]));
   const changed = after.shards.filter(({ shard, leader, term }) => {

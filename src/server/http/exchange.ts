@@ -1,3 +1,4 @@
+import { faultOfConsistency } from "../../../protocol/client/consistency.ts";
 import type { Caller } from "../../../protocol/client/request-context.ts";
 import type { ReplySink, Routing } from "../../../protocol/client/request-handler.ts";
 import { isWrite, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
@@ -104,7 +105,10 @@ export class Exchange {
         "keyspaces",
       );
       const found = keyspaces.find((keyspace) => keyspace.name === name);
-      if (found !== undefined) return found;
+      if (found === undefined) continue;
+      const fault = faultOfConsistency(found, this.query.consistency);
+      if (fault !== undefined) throw new Problem("BAD_REQUEST", fault);
+      return found;
     }
     throw new Problem("NO_KEYSPACE", `there is no keyspace "${name}"`);
   }

@@ -21,24 +21,22 @@ import type { Route } from "./route.ts";
 import { matchRoutes } from "./routes.ts";
 import { requireSameOrigin } from "./same-origin.ts";
 import { parseTarget } from "./target.ts";
-import { Warnings } from "./warnings.ts";
+import { refuseUnusedInput } from "./unused-input.ts";
 
 const TOO_MANY_CLIENTS = problemResponse("OVERLOADED", "this node has too many clients; try again");
 const ONLY_HTTPS = problemResponse("BAD_REQUEST", "this node requires TLS: use https://");
 
 export function httpProtocol(node: HttpDependencies): ClientProtocol {
   const { clock } = node;
-  const warnings = new Warnings(node.log);
   return {
     accept: (connection, isOverLimit) =>
-      new HttpConnection(connection, new Session(node, warnings, connection, isOverLimit), node),
+      new HttpConnection(connection, new Session(node, connection, isOverLimit), node),
     refusal: () => encodeResponse(TOO_MANY_CLIENTS, clock.wallMs(), { keepsAlive: false }),
   };
 }
 
 class Session implements HttpSession {
   readonly #node: HttpDependencies;
-  readonly #warnings: Warnings;
   readonly #connection: Connection;
   /**
    * Such a connection gets one request, and only for monitoring: an orchestrator must not kill a node because
@@ -49,9 +47,8 @@ class Session implements HttpSession {
   /** `undefined`: the client has logged in, or needs no login. */
   #loginDeadlineMs: number | undefined;
 
-  constructor(node: HttpDependencies, warnings: Warnings, connection: Connection, isOverLimit: boolean) {
+  constructor(node: HttpDependencies, connection: Connection, isOverLimit: boolean) {
     this.#node = node;
-    this.#warnings = warnings;
     this.#connection = connection;
     this.#isOverLimit = isOverLimit;
     this.#login = new Login(node.access, connection);
@@ -85,10 +82,11 @@ class Session implements HttpSession {
           };
         }
         this.#loginDeadlineMs = undefined;
+        refuseUnusedInput(request, route);
       }
       const query = parseQuery(parameters, route.parameters);
       const exchange = new Exchange(node, memory, request, query, caller, this.#connection);
-      return this.#warnings.add(await route.serve(exchange), request, route, this.#connection.remote);
+      return await route.serve(exchange);
     } catch (error) {
       if (error instanceof Problem) {
         const response = problemResponse(error.code, error.message);

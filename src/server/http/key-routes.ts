@@ -213,12 +213,18 @@ function targetOf(query: Query, keyspace: Keyspace | undefined): WriteTarget {
   return { stamp: NO_SESSION, key: query.key!, keyspace: keyspace?.id, quorum: quorumOf(query, keyspace) };
 }
 
-/** The consistency level of a write. Raft keyspaces always write to a majority. */
+/** The consistency level of a write. */
 function quorumOf({ consistency: level }: Query, keyspace: Keyspace | undefined): QuorumWrite | undefined {
   if (level === "stale" || level === "lease") {
     throw new Problem("BAD_REQUEST", `consistency=${level} applies only to reads`);
   }
-  if (level === undefined || level === "linearizable" || keyspace?.mode !== "quorum") return undefined;
+  if (level === undefined || level === "linearizable") return undefined;
+  if (keyspace?.mode !== "quorum") {
+    throw new Problem(
+      "BAD_REQUEST",
+      `consistency=${level} needs a leaderless keyspace: in this one, a majority acknowledges each write`,
+    );
+  }
   // With a level and without a context, a put would add a sibling instead of replacing the value.
   if (keyspace.quorum?.conflicts === "siblings") {
     throw new Problem(

@@ -10,8 +10,8 @@ const STRING = { type: "string" } as const;
 const DESCRIPTION = `Every GET operation also supports HEAD. An unknown or repeated parameter is an error, and + in a query means a space.
 A body with Content-Range or Content-Encoding is refused. Pipelined requests run one after the other.
 A 401 has no WWW-Authenticate header if the request has X-Requested-With, so that a browser opens no dialog.
-These requests are served with a Warning header: a POST with If-Match or If-None-Match, which runs without the condition; an HTTP/1.1 request \
-without Host; and a full URL whose host differs from Host, where only Host counts.`;
+These requests are refused too: a condition or a body that the operation does not take; an HTTP/1.1 request \
+without Host; and a full URL whose host differs from Host.`;
 
 const CODES = `400: BAD_REQUEST, CROSS_SHARD, or COMMAND_FAILED for a Redis error. 401: UNAUTHENTICATED. 403: DENIED, also for a refused Host or Origin; READ_ONLY_COPY.
 404: NO_KEY, NO_KEYSPACE, NO_ROUTE. 405: METHOD_NOT_ALLOWED. 409: WRONG_TYPE. 410: COMPACTED. 412: PRECONDITION_FAILED. 413: TOO_LARGE.

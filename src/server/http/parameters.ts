@@ -32,7 +32,9 @@ export const PARAMETERS = {
     parse: (bytes) => positiveInteger(bytes, Number.MAX_SAFE_INTEGER),
   },
   keysOnly: switchParameter("Omit the values."),
-  withTypes: switchParameter("Also list the keys of Redis' collections, and give each key a `type`."),
+  withTypes: switchParameter(
+    "By default, only keys that are not strings have a `type`, and no `value`. `1`: give each key a `type`. `0`: list only strings.",
+  ),
   initial: switchParameter("Begin with the current keys, and then send a `ready` event."),
   keyspace: {
     description: "The keyspace. Default: `default`.",

@@ -53,7 +53,7 @@ export const SCAN_ROUTE: Route = {
 async function scanKeys(exchange: Exchange): Promise<HttpResponse> {
   const { query, bodies, node } = exchange;
   const { keysOnly = false, consistency = "linearizable" } = query;
-  const withTypes = query.withTypes || undefined;
+  const withTypes = (query.withTypes ?? true) || undefined;
   const keyspace = (await exchange.keyspace())?.id;
   const { start: first, end } = rangeOf(query);
   let remaining = query.limit ?? Number.POSITIVE_INFINITY;
@@ -101,7 +101,7 @@ function rangeOf({ prefix = new Uint8Array(0), start, after, end }: Query): KeyR
 function lineOf({ key, value, type }: KeyValue, { keysOnly, withTypes }: Query): object {
   return {
     key: bytesAsJson(key),
-    ...(withTypes && { type: type ?? "string" }),
+    ...((withTypes || type !== undefined) && { type: type ?? "string" }),
     ...(!keysOnly && type === undefined && { value: bytesAsJson(value) }),
   };
 }

@@ -1,0 +1,49 @@
+/**
+ * Refuses the parts of a request that would change its meaning, but that its route does not read. Other
+ * headers are ordinary: browsers and proxies add them, and RFC 9110 lets a server ignore them.
+ */
+import type { HttpRequest } from "./connection/request.ts";
+import { Problem } from "./problem.ts";
+import type { Route } from "./route.ts";
+
+/** The host and port of a URL with a scheme. */
+const AUTHORITY = /^\w+:\/\/(?:[^/?@]*@)?([^/?]*)/;
+/** With advice. A read that ignores one of these sends the whole current value, which is correct. */
+const CONDITIONS = Object.entries({
+  "If-Match": "put the condition into a command, or into compare of a transaction",
+  "If-None-Match": "put the condition into a command, or into compare of a transaction",
+  "If-Unmodified-Since": "keys have no modification time; use If-Match with the key's ETag",
+});
+
+/** Throws `Problem`. */
+export function refuseUnusedInput(request: HttpRequest, route: Route): void {
+  const fault = faultOfHost(request) ?? faultOfContent(request, route);
+  if (fault !== undefined) throw new Problem("BAD_REQUEST", fault);
+}
+
+function faultOfHost({ headers, isHttp11, target }: HttpRequest): string | undefined {
+  const host = headers.get("host");
+  if (host === undefined) return isHttp11 ? "HTTP/1.1 requires a Host header" : undefined;
+  const authority = target.startsWith("/") ? undefined : AUTHORITY.exec(target)?.[1];
+  if (authority === undefined || normalize(authority) === normalize(host)) return undefined;
+  return "the host in the request line differs from the Host header; make them equal";
+}
+
+function faultOfContent({ headers }: HttpRequest, route: Route): string | undefined {
+  const { method, path } = route;
+  if (route.body === undefined && Number(headers.get("content-length")) > 0)
+    return `${method} ${path} takes no body; put the parameters into the URL`;
+  if (method === "GET") {
+    const isUnused = headers.has("if-match") && route.headers?.["If-Match"] === undefined;
+    return isUnused ? `GET ${path} takes no If-Match, because its response has no ETag` : undefined;
+  }
+  for (const [name, advice] of CONDITIONS) {
+    if (headers.has(name.toLowerCase()) && route.headers?.[name] === undefined)
+      return `${method} ${path} takes no ${name}: ${advice}`;
+  }
+  return undefined;
+}
+
+function normalize(authority: string): string {
+  return authority.toLowerCase().replace(/:(80|443)$/, "");
+}
