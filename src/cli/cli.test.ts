@@ -64,6 +64,24 @@ test.each([
   expect(errors).not.toContain("hunter2");
 });
 
+test.each([
+  ["delete --prefix a --prefix b --yes", "--prefix is given twice"],
+  ["--keyspace orders status", "status takes no --keyspace"],
+])("%s is refused", async (line, message) => {
+  const errors = expect.stringContaining(message);
+  expect(await commandLine().run(...line.split(" "))).toMatchObject({ code: 2, errors });
+});
+
+test.each([
+  [true, 1000, expect.stringContaining("more keys follow")],
+  [false, 1500, ""],
+])("with a terminal: %p, a scan prints %i of 1500 keys", async (tables, count, errors) => {
+  const { run } = commandLine(undefined, { tables, colors: false });
+  await run("mput", ...Array.from({ length: 1500 }, (_, i) => [`k${i}`, "v"]).flat());
+  const scan = await run("scan", "--raw");
+  expect([scan.out.split("\n").length - 1, scan.errors]).toEqual([count, errors]);
+});
+
 test("JSON escapes the characters that control a terminal, and keeps their value", async () => {
   const { run } = commandLine();
   const value = "a\u009b\u202e\u007f";
@@ -118,9 +136,10 @@ describe("replies and exit codes", () => {
     const counted = await run("keyspace", "show", "default", "--count", "--json");
     expect(JSON.parse(counted.out)).toMatchObject({ id: 0, keys: 0 });
     expect(await run("keyspace", "drop", "orders")).toMatchObject({
-      code: 0,
-      errors: "warning: this command will drop the keyspace orders and delete all its keys\n",
+      code: 1,
+      errors: "to drop the keyspace orders and delete all its keys without a terminal, add --yes\n",
     });
+    expect(await run("keyspace", "drop", "orders", "--yes")).toMatchObject({ code: 0, errors: "" });
     expect(await run("keyspace", "show", "orders")).toMatchObject({ code: 1 });
     expect(await run("get", "a", "--keyspace", "orders")).toMatchObject({
       code: 1,

@@ -85,11 +85,14 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
       show(reply);
       return exitCodeOf(reply);
     }
+    if (keyspace !== undefined && !parsed.command.takesKeys && !parsed.command.usesKeyspace)
+      throw new UsageError(`${parsed.command.name} takes no --keyspace, because it does not work on keys.`);
     const client = await connect();
     try {
       const inKeyspace = keyspace === undefined ? client : await selectDatabase(client, keyspace);
       let reply = await parsed.action({
         client: inKeyspace,
+        isOnTerminal: around.look.tables,
         readInput: around.readInput,
         warn: say,
         ask: around.ask,

@@ -238,7 +238,14 @@ function addCommand(
   for (const { flags, summary, cliOnly } of command.options) {
     if (surface === "repl" && cliOnly === true) continue;
     // `--no-x` is an option of its own, `noX`, so that a command can refuse it together with `--x`.
-    added.addOption(Object.assign(new Option(flags, summary), { negate: false }));
+    const option = Object.assign(new Option(flags, summary), { negate: false });
+    if (option.required) {
+      option.argParser((value, earlier) => {
+        if (earlier === undefined) return value;
+        throw new UsageError(`${option.long} is given twice, and takes only one value.`);
+      });
+    }
+    added.addOption(option);
   }
   if (command.details !== undefined) added.addHelpText("after", `\n${command.details.join("\n")}`);
   added.addHelpText("after", `\nExamples:\n${command.examples.map((example) => `  ${example}`).join("\n")}`);

@@ -23,6 +23,8 @@ export interface Command<Planned = Action> {
   readonly examples: readonly string[];
   /** Whether arguments are keys, which Tab then completes. */
   readonly takesKeys: boolean;
+  /** The command accepts `--keyspace` without `takesKeys`. A job checks that option itself. */
+  readonly usesKeyspace?: true;
   /** The exit code if the connection or a request fails; default 1. */
   readonly failureExitCode?: number;
   /** Checks the arguments before any node is asked, so that a mistake costs nothing. Throws `UsageError`. */
@@ -51,6 +53,8 @@ export type Action = (context: CommandContext) => Promise<Reply>;
 /** What a command can reach. */
 export interface CommandContext {
   readonly client: Client;
+  /** The reply goes to a terminal, so a long one may be cut. */
+  readonly isOnTerminal?: boolean;
   /** Reads all of standard input; `undefined` in the REPL, whose commands may come from there. */
   readonly readInput: (() => Promise<Uint8Array>) | undefined;
   /** Prints a line beside the reply, which stays as it is. */

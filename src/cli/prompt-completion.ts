@@ -106,7 +106,6 @@ async function keysLike(client: Client, typed: string): Promise<readonly string[
     prefix,
     limit: KEYS_MAX,
     keysOnly: true,
-    withTypes: true,
     consistency: "stale",
   });
   return await Array.fromAsync(scan, ({ key }) => quoteIfNeeded(key));

@@ -94,7 +94,7 @@ test("use switches to another keyspace, also for later connections, and the prom
   expect((await say("get a")).said).toBe('"2"');
   expect((await say("use default")).result).toBe("done");
   expect((await say("get a")).said).toBe('"1"');
-  expect((await say("keyspace drop orders")).said).toContain("dropped orders");
+  expect((await say("keyspace drop orders --yes")).said).toContain("dropped orders");
   expect((await say("use orders")).result).toBe("failed");
   expect((await say("use")).result).toBe("failed");
 });

@@ -294,6 +294,7 @@ export class Repl {
   async #answer(action: Action, signal: AbortSignal): Promise<LineResult> {
     let reply = await action({
       client: await this.#connection.client(),
+      isOnTerminal: this.#parts.look.tables,
       readInput: undefined,
       warn: (text) => this.#complain(text),
       ask: this.#parts.ask,

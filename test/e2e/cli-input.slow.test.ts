@@ -129,26 +129,25 @@ test("engine refuses the data directory of a running node", async () => {
   expect((await shell(`flotilla engine verify "${data}"`)).errors).toContain(`${data} is open already`);
 });
 
-test("keyspace drop asks on a terminal only", async () => {
+test.each(["flushdb", "flushall"])("%s needs --yes in a script", async (line) => {
+  await shell("flotilla put a 1");
+  expect(await shell(`flotilla ${line}`)).toMatchObject({
+    code: 1,
+    errors: expect.stringContaining("add --yes"),
+  });
+  expect((await shell("flotilla exists a")).code).toBe(0);
+  expect(await shell(`flotilla ${line} --yes`)).toMatchObject({ code: 0, errors: "" });
+  expect((await shell("flotilla exists a")).code).toBe(1);
+});
+
+test("keyspace drop asks on a terminal, and otherwise needs --yes", async () => {
   const { say } = prompt(["n", "y"]);
   for (const name of ["t1", "t2", "t3"]) await say(`keyspace create ${name}`);
   expect(await say("keyspace drop t1")).toBe("nothing was changed");
   expect(await say("keyspace drop t1")).toStartWith("dropped t1");
   expect(await say("keyspace drop t2 --yes")).toStartWith("dropped t2");
-  expect((await shell("flotilla keyspace drop t3")).output).toStartWith("dropped t3");
-});
-
-test.each(["flushdb", "flushall"])("%s warns a script that lacks --yes", async (line) => {
-  for (const [flag, errors] of [
-    ["", /^warning: this command will delete .* keys/],
-    ["--yes", /^$/],
-  ] as const) {
-    await shell("flotilla put a 1");
-    expect(await shell(`flotilla ${line} ${flag}`)).toMatchObject({
-      code: 0,
-      errors: expect.stringMatching(errors),
-    });
-  }
+  expect((await shell("flotilla keyspace drop t3")).code).toBe(1);
+  expect((await shell("flotilla keyspace drop t3 --yes")).output).toStartWith("dropped t3");
 });
 
 test.each([

@@ -141,7 +141,7 @@ test("commands on members, leaders and logs", async () => {
       },
       { intervalMs: 500 },
     );
-    expect((await cli(at, "drain", "n4")).code).toBe(0);
+    expect((await cli(at, "drain", "n4", "--yes")).code).toBe(0);
     expect((await cli(at, "drain", "n4", "--undo")).code).toBe(0);
   });
 });

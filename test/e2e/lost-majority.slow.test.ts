@@ -37,7 +37,7 @@ test("one node of three is left: it continues with its data, lost nodes stay out
       { intervalMs: 500 },
     );
     expect(shown).toMatchObject({ code: 1, output: "nothing was changed\n" });
-    expect(shown.errors).toContain("Run it again with --yes");
+    expect(shown.errors).toContain("without a terminal, add --yes");
     const beforeRecoveryMs = Date.now();
     const recovered = await cli([n1.address], "recover", "--yes");
     expect(recovered).toMatchObject({

@@ -85,7 +85,7 @@ test("status shows how much of a snapshot the leader has sent", async () => {
     const at = cluster.addresses();
     using writer = await RespClient.connect(cluster.nodes[0]!.port);
     await load(writer, 1000, 5000);
-    expect((await cli(at, "rebuild", "n2")).code).toBe(0);
+    expect((await cli(at, "rebuild", "n2", "--yes")).code).toBe(0);
     const sentShards = async (): Promise<number | undefined> => {
       const { output } = await cli(at, "status");
       const line = /^copying shards 0-63 from n[13] to n2: [\d.]+ [KM]iB sent, (\d+) of 64 shards$/m.exec(

@@ -72,7 +72,7 @@ test("it hints at arguments, searches the history, and asks before it deletes se
   prompt.type("\r");
   await prompt.says("OK");
   prompt.type("delete --prefix user:\r");
-  await prompt.says('1 key begins with "user:". Delete it? (y/N)');
+  await prompt.says('Delete 1 key with the prefix "user:"? (y/N)');
   prompt.type("y\r");
   await prompt.says("deleted 1 key");
   prompt.type("user set bob on >hunter2\r");

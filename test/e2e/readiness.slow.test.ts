@@ -107,7 +107,7 @@ test("a joining node is live before it is admitted, and nodes stay ready while s
     await started;
     const all = [...monitors, fourth];
     for (const monitor of all) await monitor.untilReadiness("200");
-    const drained = cli(cluster.addresses(), "drain", "n1");
+    const drained = cli(cluster.addresses(), "drain", "n1", "--yes");
     const seen = new Set<string>();
     await eventually("n1 holds no shards", async () => {
       for (const monitor of all) seen.add(await monitor.probe("/readyz"));
@@ -170,7 +170,7 @@ test("in a cluster of two, a former successor is ready while the other node is b
   await withCluster({ nodes: 2, shards: "default" }, async (cluster) => {
     const n3 = cluster.joiner("n3", "--replaces", "n2");
     await n3.start();
-    expect(await cli([cluster.node("n1").address], "replace", "n2", "n3", "--wait")).toMatchObject({
+    expect(await cli([cluster.node("n1").address], "replace", "n2", "n3", "--wait", "--yes")).toMatchObject({
       code: 0,
     });
     await cluster.node("n2").kill();

@@ -85,12 +85,13 @@ test("a replacement of a dead node at its address survives slips, and can be can
       client.close();
     }
     await shows("status", "n3: the node is down");
-    // Without a terminal, the command warns and continues.
-    expect((await run("member", "remove", n3.address)).errors).toContain("is the address of n3 and n4");
+    expect((await run("member", "remove", n3.address, "--yes")).errors).toContain(
+      "is the address of n3 and n4",
+    );
 
     const cure = "Stop n4, which uses the address of n3, and start n3.";
     const removal = new CommandProcess(
-      [...commandOf("cli"), "--addr", n1.address, "remove", "n4", "--wait"],
+      [...commandOf("cli"), "--addr", n1.address, "remove", "n4", "--wait", "--yes"],
       ".",
     );
     try {
@@ -138,8 +139,8 @@ test("a cluster grows to five nodes and shrinks again with one group", async () 
     await shows("status", "to use all 5 nodes");
 
     await run("replicas", "5");
-    expect((await run("remove", "n5", "--wait")).errors).toContain("flotilla replicas 4");
-    expect((await run("remove", "n4", "--wait")).errors).toContain("flotilla replicas 3");
+    expect((await run("remove", "n5", "--wait", "--yes")).errors).toContain("flotilla replicas 4");
+    expect((await run("remove", "n4", "--wait", "--yes")).errors).toContain("flotilla replicas 3");
     await shows("doctor", "To stay at 3 nodes, run: flotilla replicas 3. Otherwise, add 2 nodes");
     await run("replicas", "3");
     expect(await run("auto-split", "on")).toMatchObject({

@@ -60,7 +60,7 @@ test("recorded requirements survive replace and recover", async () => {
 
     await cluster.node("n3").kill();
     await add("n4", "n1");
-    await run("n1", "replace", "n3", "n4");
+    await run("n1", "replace", "n3", "n4", "--yes");
     // A learner may apply entries before it has stored them, so only a voter is sure to keep its replica.
     await eventually(
       "n4 votes in every group",

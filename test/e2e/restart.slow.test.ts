@@ -79,7 +79,7 @@ test("a cluster is started with the nodes that it has now", async () => {
     addressOf(port),
   );
   await joined.says(/^ready/m);
-  expect((await cli([addressOf(port)], "remove", "n2")).code).toBe(0);
+  expect((await cli([addressOf(port)], "remove", "n2", "--yes")).code).toBe(0);
   await cluster.says(/^n2 \| this node was removed/m);
   await stop(joined);
   await stop(cluster);

@@ -58,7 +58,7 @@ test("verify names a damaged node and one that is down, all reports show the dam
     });
     expect(samples.scrub_time_seconds).toBeGreaterThan(1e9);
 
-    const rebuild = await run("rebuild", "n2");
+    const rebuild = await run("rebuild", "n2", "--yes");
     expect(rebuild).toMatchObject({ code: 0, errors: expect.stringContaining("the majority can be wrong") });
     await eventually(
       "n2 is intact",

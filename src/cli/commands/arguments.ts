@@ -1,13 +1,13 @@
 /** Reading the arguments and options of commands. What does not fit throws `UsageError`. */
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
-import type { Consistency, QuorumLevel } from "../../../protocol/messages.ts";
-import type { WriteOptions } from "../../client/client.ts";
+import type { QuorumLevel } from "../../../protocol/messages.ts";
+import type { ReadOptions, WriteOptions } from "../../client/client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type CommandArgument, type CommandOption, type Options, UsageError } from "../command.ts";
 
 export const KEY: CommandArgument = { syntax: "<key>", summary: "the key" };
 
-/** The options of every read; `consistencyOf` reads them. */
+/** The options of every read; `readOptionsOf` reads them. */
 export const READ_OPTIONS: readonly CommandOption[] = [
   {
     flags: "--consistency <level>",
@@ -47,12 +47,12 @@ export function writeOptionsOf({ consistency }: Options): WriteOptions {
   return level === undefined ? {} : { consistency: level };
 }
 
-export function consistencyOf({ consistency, lease, stale }: Options): Consistency {
+export function readOptionsOf({ consistency, lease, stale }: Options): ReadOptions {
   const given = [consistency !== undefined, lease === true, stale === true].filter(Boolean).length;
   if (given > 1) throw new UsageError("--consistency, --stale and --lease exclude each other.");
-  if (consistency !== undefined) return levelOf(consistency)!;
-  if (stale === true) return "stale";
-  return lease === true ? "lease" : "linearizable";
+  if (consistency !== undefined) return { consistency: levelOf(consistency)! };
+  if (stale === true) return { consistency: "stale" };
+  return lease === true ? { consistency: "lease" } : {};
 }
 
 /** The value of an option that takes one. */

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { errorResponse } from "../../../protocol/errors.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
 import { FakeCluster } from "../../../test/support/client/fake-cluster.ts";
@@ -100,14 +101,15 @@ test("a learner may be one of the last replicas", () => {
 /**
  * Runs commands against nodes that report `status`. `replicas` collects the numbers that the commands set.
  */
-function operatorOf(status: ClusterStatus) {
+function operatorOf(status: ClusterStatus | undefined) {
   const world = new FakeWorld();
   const cluster = new FakeCluster(world, 3, 4);
   const changes: string[] = [];
   const replicas: number[] = [];
   for (const node of cluster.nodes) {
     node.behave((request) => {
-      if (request.kind === "status") return { kind: "clusterStatus", status };
+      if (request.kind === "status")
+        return status ? { kind: "clusterStatus", status } : errorResponse("DENIED", "no");
       if (request.kind === "setReplicas") {
         if (!request.dryRun) replicas.push(request.replicas);
         return { kind: "value", value: new Uint8Array(), ageMs: 0 };
@@ -148,12 +150,14 @@ function operatorOf(status: ClusterStatus) {
 }
 
 test.each(["drain n2", "remove n2", "replace n2 n3"])(
-  "%s warns a script and asks a person, and --yes skips the question",
+  "%s needs --yes in a script, and asks a person",
   async (line) => {
     const command = line.split(" ");
     const { run } = operatorOf(three);
     const warned = { errors: expect.stringContaining("warning: without n2, 2 nodes are left") };
-    const script = await run(command);
+    const refused = { code: 1, changes: 0, errors: expect.stringContaining("without a terminal, add --yes") };
+    expect(await run(command)).toMatchObject(refused);
+    const script = await run([...command, "--yes"]);
     expect(script).toMatchObject({ code: 0, questions: 0, changes: 1, ...warned });
     expect(await run(command, "n")).toMatchObject({
       code: 1,
@@ -166,6 +170,11 @@ test.each(["drain n2", "remove n2", "replace n2 n3"])(
     expect(await run([...command, "--yes"], "n")).toMatchObject({ code: 0, questions: 0, changes: 1 });
   },
 );
+
+test("a change whose cost is unknown needs consent", async () => {
+  const errors = expect.stringContaining("cannot check whether this change is safe");
+  expect(await operatorOf(undefined).run(["remove", "n2"])).toMatchObject({ code: 1, changes: 0, errors });
+});
 
 const four = statusOf({ n1: "member", n2: "member", n3: "member", n4: "member" });
 const replacing = {
@@ -223,7 +232,7 @@ test("remove lowers the number of replicas only if a person agrees", async () =>
     redundancy: { ...four.redundancy!, replicas: 5 },
   });
   const advised = { code: 0, questions: 0, errors: expect.stringContaining("flotilla replicas 3") };
-  expect(await run(["remove", "n4"])).toMatchObject(advised);
+  expect(await run(["remove", "n4", "--yes"])).toMatchObject(advised);
   expect(await run(["remove", "n4", "--yes"], "y")).toMatchObject(advised);
   expect(replicas).toEqual([]);
   expect(await run(["remove", "n4"], "y")).toMatchObject({ code: 0, questions: 2, changes: 1 });

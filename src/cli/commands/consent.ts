@@ -1,4 +1,4 @@
-/** Risky changes: what they cost in redundancy, and whether the user accepts their warnings. */
+/** Risky changes: what they cost in redundancy, and whether the user consents to them. */
 
 import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
@@ -10,9 +10,11 @@ import { counted } from "../../lib/counted.ts";
 import type { CommandContext, CommandOption, Options } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
 
+export type Dialogue = Pick<CommandContext, "warn" | "ask">;
+
 export const YES: CommandOption = {
   flags: "--yes",
-  summary: "do not ask for confirmation, even after a warning",
+  summary: "do not ask for confirmation; without a terminal, a command that would ask needs this",
 };
 
 export const DECLINED: Reply = textReply(false, "nothing was changed", { changed: false });
@@ -33,35 +35,35 @@ export async function isAccepted(
     status = await context.client.status();
   } catch (error) {
     if (!(error instanceof FlotillaError)) throw error;
-    // The change itself reports what is wrong.
-    return true;
+    return acceptsWarnings(context, options, [`cannot check whether this change is safe: ${error.message}`]);
   }
   return acceptsWarnings(context, options, warningsOf(status));
 }
 
-/**
- * Prints the warnings that are defined, and then asks once on a terminal. Scripts are only warned, so that
- * they keep working.
- */
+/** Prints the warnings that are defined. If there is one, the change needs consent. */
 export async function acceptsWarnings(
-  { warn, ask }: CommandContext,
-  { yes }: Options,
+  context: Dialogue,
+  options: Options,
   warnings: readonly (string | undefined)[],
 ): Promise<boolean> {
   const given = warnings.filter((warning) => warning !== undefined);
-  for (const warning of given) warn(`warning: ${warning}`);
-  if (given.length === 0 || yes !== undefined || ask === undefined) return true;
-  return isConfirmed(ask, "Continue?");
+  for (const warning of given) context.warn(`warning: ${warning}`);
+  return given.length === 0 || (await hasConsent(context, options, "continue"));
 }
 
-/** Asks on a terminal, and warns a script. `deletion` is a phrase such as "delete 3 keys". */
-export async function acceptsDeletion(
-  { warn, ask }: Pick<CommandContext, "warn" | "ask">,
-  deletion: string,
+/**
+ * The rule for all commands: consent is `--yes`, or an answer on a terminal. `action` is a phrase such as
+ * "delete 3 keys".
+ */
+export async function hasConsent(
+  { warn, ask }: Dialogue,
+  { yes }: Options,
+  action: string,
 ): Promise<boolean> {
-  if (ask !== undefined) return isConfirmed(ask, `${deletion[0]!.toUpperCase()}${deletion.slice(1)}?`);
-  warn(`warning: this command will ${deletion}`);
-  return true;
+  if (yes !== undefined) return true;
+  if (ask !== undefined) return isConfirmed(ask, `${action[0]!.toUpperCase()}${action.slice(1)}?`);
+  warn(`to ${action} without a terminal, add --yes`);
+  return false;
 }
 
 export async function isConfirmed(

@@ -45,7 +45,7 @@ test("one key is deleted at once", async () => {
   expect(await say("delete a")).toEqual(["(no such key)"]);
 });
 
-test("several keys are deleted after a question, or without a terminal", async () => {
+test("several keys are deleted after a question, or with --yes", async () => {
   const careful = await session("n");
   expect(await careful("delete a b c")).toEqual(["Delete 3 keys? (y/N) ", "nothing was changed"]);
   expect(await careful("scan --keys-only")).toEqual([ALL.join("\n")]);
@@ -53,21 +53,27 @@ test("several keys are deleted after a question, or without a terminal", async (
   const sure = await session("y");
   expect(await sure("del a b")).toEqual([MODE_HINT, "Delete 2 keys? (y/N) ", "deleted 2 of 2 keys"]);
   const script = await session();
-  expect(await script("delete a b")).toEqual(["deleted 2 of 2 keys"]);
+  expect(await script("delete a b")).toEqual([
+    "to delete 2 keys without a terminal, add --yes",
+    "nothing was changed",
+  ]);
 });
 
 test("keys with a prefix are counted before the question, and scripts need --yes", async () => {
   const careful = await session("");
-  const question = '2 keys begin with "user:". Delete them? (y/N) ';
+  const question = 'Delete 2 keys with the prefix "user:"? (y/N) ';
   expect(await careful("delete --prefix user:")).toEqual([question, "nothing was changed"]);
   expect(await careful("scan --keys-only")).toEqual([ALL.join("\n")]);
   const sure = await session("yes");
   expect(await sure("delete --prefix user:")).toEqual([question, "deleted 2 keys"]);
-  expect(await sure("delete --prefix user:")).toEqual(['0 keys begin with "user:"; nothing was deleted']);
+  expect(await sure("delete --prefix user:")).toEqual([
+    'found 0 keys with the prefix "user:"; nothing was deleted',
+  ]);
   expect(await sure("scan --keys-only")).toEqual(['"a"\n"b"']);
   const script = await session();
   expect(await script("delete --prefix user:")).toEqual([
-    '2 keys begin with "user:"; nothing was deleted: that takes --yes',
+    'to delete 2 keys with the prefix "user:" without a terminal, add --yes',
+    "nothing was changed",
   ]);
   expect(await script("delete --prefix user: --yes")).toEqual(["deleted 2 keys"]);
 });

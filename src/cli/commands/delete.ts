@@ -5,7 +5,7 @@ import { type Command, type CommandContext, type Options, UsageError } from "../
 import { quote } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { bytesOf, WRITE_OPTIONS, writeOptionsOf } from "./arguments.ts";
-import { DECLINED, isConfirmed } from "./consent.ts";
+import { DECLINED, hasConsent, YES } from "./consent.ts";
 
 /** Keys that are deleted at the same time. */
 const BATCH_KEYS = 1000;
@@ -20,13 +20,13 @@ export const DELETE_COMMAND: Command = {
       summary:
         "delete all keys that begin with this prefix, including keys that are written while the command runs",
     },
-    { flags: "--yes", summary: "do not ask before deleting several keys" },
+    YES,
     ...WRITE_OPTIONS,
   ],
   summary: "delete keys",
   details: [
     "On a terminal, the command asks before it deletes several keys. With --prefix,",
-    "it counts the keys first. A script must pass --yes together with --prefix.",
+    "it counts the keys first. Without a terminal, both need --yes.",
   ],
   examples: ["delete user:1", "delete user:1 user:2", "delete --prefix user:"],
   takesKeys: true,
@@ -47,34 +47,30 @@ export const DELETE_COMMAND: Command = {
 };
 
 async function deleteSeveral(
-  { client, ask }: CommandContext,
+  context: CommandContext,
   keys: readonly Uint8Array[],
-  { yes }: Options,
+  options: Options,
   write: WriteOptions,
 ): Promise<Reply> {
-  if (yes === undefined && ask !== undefined && !(await isConfirmed(ask, `Delete ${keys.length} keys?`))) {
-    return DECLINED;
-  }
-  const deleted = await deleteAll(client, keys, write);
+  if (!(await hasConsent(context, options, `delete ${keys.length} keys`))) return DECLINED;
+  const deleted = await deleteAll(context.client, keys, write);
   return textReply(deleted > 0, `deleted ${deleted} of ${counted(keys.length, "key")}`, { deleted });
 }
 
 async function deletePrefix(
-  { client, ask }: CommandContext,
+  context: CommandContext,
   prefix: Uint8Array,
-  { yes }: Options,
+  options: Options,
   write: WriteOptions,
 ): Promise<Reply> {
-  const scan = () => client.scan({ prefix, keysOnly: true, withTypes: true });
-  if (yes === undefined) {
+  const { client } = context;
+  const scan = () => client.scan({ prefix, keysOnly: true });
+  if (options.yes === undefined) {
     let count = 0;
     for await (const _ of scan()) count++;
-    const what = `${counted(count, "key")} ${count === 1 ? "begins" : "begin"} with ${quote(prefix)}`;
-    if (count === 0) return textReply(false, `${what}; nothing was deleted`, { deleted: 0 });
-    if (ask === undefined) {
-      return textReply(false, `${what}; nothing was deleted: that takes --yes`, { changed: false });
-    }
-    if (!(await isConfirmed(ask, `${what}. Delete ${count === 1 ? "it" : "them"}?`))) return DECLINED;
+    const what = `${counted(count, "key")} with the prefix ${quote(prefix)}`;
+    if (count === 0) return textReply(false, `found ${what}; nothing was deleted`, { deleted: 0 });
+    if (!(await hasConsent(context, options, `delete ${what}`))) return DECLINED;
   }
   let deleted = 0;
   let batch: Uint8Array[] = [];

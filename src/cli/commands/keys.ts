@@ -1,6 +1,5 @@
 /** The commands that read and write keys. */
-import type { Consistency } from "../../../protocol/messages.ts";
-import { type Client, FlotillaError } from "../../client/client.ts";
+import { type Client, FlotillaError, type ReadOptions } from "../../client/client.ts";
 import { compareBytes, fromUtf8, prefixEnd } from "../../lib/bytes.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import { type Action, type Command, type Options, UsageError } from "../command.ts";
@@ -11,20 +10,21 @@ import { integerReply, type Reply, textReply, valueReply } from "../reply.ts";
 import { scanReply } from "../scan-pages.ts";
 import {
   bytesOf,
-  consistencyOf,
   integerOf,
   KEY,
   READ_OPTIONS,
+  readOptionsOf,
   WRITE_OPTIONS,
   writeOptionsOf,
 } from "./arguments.ts";
 import { DELETE_COMMAND } from "./delete.ts";
 import { parseDuration, warnOfPoint } from "./duration.ts";
 
-/** Entries that a scan shows without `--limit`. */
+/** Entries that a scan shows on a terminal without `--limit`. */
 const SCAN_LIMIT = 1000;
-/** Elements of a collection that `get` shows without `--limit`. */
+/** Elements of a collection that `get` shows on a terminal without `--limit`. */
 const ELEMENTS_LIMIT = 100;
+const UNLIMITED = Number.POSITIVE_INFINITY;
 
 export const KEY_COMMANDS: readonly Command[] = [
   {
@@ -32,7 +32,10 @@ export const KEY_COMMANDS: readonly Command[] = [
     arguments: [KEY],
     options: [
       ...READ_OPTIONS,
-      { flags: "--limit <n>", summary: `print at most this many elements, default ${ELEMENTS_LIMIT}` },
+      {
+        flags: "--limit <n>",
+        summary: `print at most this many elements; by default ${ELEMENTS_LIMIT} on a terminal, and otherwise all`,
+      },
       {
         flags: "--siblings",
         summary: "in a leaderless keyspace, print all concurrent values, with the newest one last",
@@ -41,21 +44,21 @@ export const KEY_COMMANDS: readonly Command[] = [
     summary: "print the value of a key",
     details: [
       "If the key does not exist, the command prints (nil) and exits with code 1. For a",
-      "hash, list, set, sorted set or stream, it prints the length and the first",
+      "hash, list, set, sorted set or stream, it prints the length and the",
       "elements. It prints a JSON document as text, and describes a Bloom filter.",
     ],
     examples: ["get user:1", "get user:1 --stale"],
     takesKeys: true,
     plan: ([key], options) => {
-      const consistency = consistencyOf(options);
-      const limit = limitOf(options, ELEMENTS_LIMIT);
-      return async ({ client }) => {
-        if (options.siblings === true) return siblingsReply(client, key!, consistency);
+      const read = readOptionsOf(options);
+      const limit = limitOf(options);
+      return async ({ client, isOnTerminal }) => {
+        if (options.siblings === true) return siblingsReply(client, key!, read);
         try {
-          return valueReply(await client.get(key!, { consistency }));
+          return valueReply(await client.get(key!, read));
         } catch (error) {
           if (!(error instanceof FlotillaError) || error.code !== "WRONG_TYPE") throw error;
-          return collectionReply(client, key!, limit);
+          return collectionReply(client, key!, limit ?? (isOnTerminal ? ELEMENTS_LIMIT : UNLIMITED));
         }
       };
     },
@@ -87,9 +90,9 @@ export const KEY_COMMANDS: readonly Command[] = [
     examples: ["exists user:1"],
     takesKeys: true,
     plan: ([key], options) => {
-      const consistency = consistencyOf(options);
+      const read = readOptionsOf(options);
       return async ({ client }) => {
-        const exists = await client.exists(key!, { consistency });
+        const exists = await client.exists(key!, read);
         return textReply(exists, String(exists), { exists });
       };
     },
@@ -100,7 +103,10 @@ export const KEY_COMMANDS: readonly Command[] = [
     options: [
       { flags: "--from <key>", summary: "start at this key" },
       { flags: "--to <key>", summary: "stop before this key" },
-      { flags: "--limit <n>", summary: `print at most this many entries, default ${SCAN_LIMIT}` },
+      {
+        flags: "--limit <n>",
+        summary: `print at most this many entries; by default ${SCAN_LIMIT} on a terminal, and otherwise all`,
+      },
       { flags: "--keys-only", summary: "leave out the values" },
       { flags: "--snapshot", summary: "read each shard as it is when the scan begins" },
       ...READ_OPTIONS,
@@ -192,22 +198,22 @@ function planScan(args: readonly Uint8Array[], options: Options): Action {
   const [prefix] = args;
   const from = bytesOf(options.from);
   const to = bytesOf(options.to);
-  const limit = limitOf(options, SCAN_LIMIT);
+  const given = limitOf(options);
   const keysOnly = options.keysOnly === true;
-  const consistency = consistencyOf(options);
+  const read = readOptionsOf(options);
   // A prefix and a range together select what both allow.
   const start = later(prefix, from);
   const end = earlier(prefix === undefined ? undefined : prefixEnd(prefix), to);
-  return async ({ client }) => {
+  return async ({ client, isOnTerminal }) => {
+    const limit = given ?? (isOnTerminal ? SCAN_LIMIT : UNLIMITED);
     const scan = client.scan({
       ...(start === undefined ? {} : { start }),
       ...(end === undefined ? {} : { end }),
       // One more than is shown tells whether there is more.
-      limit: limit + 1,
+      ...(limit === UNLIMITED ? {} : { limit: limit + 1 }),
       keysOnly,
-      withTypes: true,
       snapshot: options.snapshot === true,
-      consistency,
+      ...read,
     });
     return scanReply(scan, limit, keysOnly, prefix && redisScanHint(prefix));
   };
@@ -220,8 +226,8 @@ function redisScanHint(prefix: Uint8Array): string | undefined {
   return /[*?[]/.test(text) ? `(${word} is a prefix here; for a pattern, type keys ${word})` : undefined;
 }
 
-async function siblingsReply(client: Client, key: Uint8Array, consistency: Consistency): Promise<Reply> {
-  const { values } = await client.getSiblings(key, { consistency }).catch((error: Error) => {
+async function siblingsReply(client: Client, key: Uint8Array, read: ReadOptions): Promise<Reply> {
+  const { values } = await client.getSiblings(key, read).catch((error: Error) => {
     if (!error.message.startsWith("getSiblings:")) throw error;
     throw new UsageError("--siblings needs a keyspace that was created with --conflicts siblings.");
   });
@@ -232,9 +238,10 @@ async function siblingsReply(client: Client, key: Uint8Array, consistency: Consi
   };
 }
 
-function limitOf(options: Options, fallback: number): number {
+function limitOf(options: Options): number | undefined {
   const text = bytesOf(options.limit);
-  const limit = text === undefined ? fallback : Number(integerOf(text, "--limit"));
+  if (text === undefined) return undefined;
+  const limit = Number(integerOf(text, "--limit"));
   if (limit < 1) throw new UsageError(`--limit is ${limit}: it must be at least 1.`);
   return limit;
 }

@@ -19,8 +19,14 @@ import { quoteIfNeeded } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { bytesOf, levelOf, textOf } from "./arguments.ts";
-import { acceptsDeletion, acceptsWarnings, DECLINED } from "./consent.ts";
-import { doubtAboutSize, type LimitChange, limitChangeOf, objectionTo, usageOrNone } from "./size-limits.ts";
+import { acceptsWarnings, DECLINED, hasConsent, YES } from "./consent.ts";
+import {
+  doubtAboutSize,
+  effectOfLimit,
+  type LimitChange,
+  limitChangeOf,
+  usageOrNone,
+} from "./size-limits.ts";
 
 const CONFLICTS = ["lww", "siblings", "counter"] as const satisfies readonly QuorumSettings["conflicts"][];
 const ACTIONS = ["create", "change", "list", "show", "drop"] as const;
@@ -82,16 +88,16 @@ export const KEYSPACE_COMMANDS: readonly Command[] = [
       },
       { flags: "--no-redeliver", summary: "turn --redeliver off (the default)" },
       { flags: "--count", summary: "with show, also count the keys by reading all of them" },
-      { flags: "--yes", summary: "do not ask for confirmation" },
+      YES,
     ],
     summary: "create, change, inspect or drop keyspaces",
     details: [
       "A keyspace is a separate set of keys. The name of a Redis database is its",
       "number, from 0 to 15. The action list shows the keys and bytes of each keyspace.",
       "The action change keeps every option that you omit. The action drop permanently",
-      "deletes a keyspace with all its keys, and asks first on a terminal.",
+      "deletes a keyspace with all its keys, and needs a confirmation or --yes.",
       "",
-      "A size without a unit is in bytes. If a new size limit would evict keys at once,",
+      "A size without a unit is in bytes. If the data already exceeds a new size limit,",
       "you must confirm the change or pass --yes.",
     ],
     examples: [
@@ -133,14 +139,9 @@ function planKeyspace(args: readonly Uint8Array[], options: Options): Action {
   if (action === "create") return planCreate(name!, options);
   if (action === "change") return planChange(name!, options);
   return async (context) => {
-    const { client, ask } = context;
     const deletion = `drop the keyspace ${quoteIfNeeded(args[1]!)} and delete all its keys`;
-    if (options.yes === undefined) {
-      // The drop of an unknown keyspace fails without a question.
-      const mayExist = ask === undefined || (await client.listKeyspaces()).some((each) => each.name === name);
-      if (mayExist && !(await acceptsDeletion(context, deletion))) return DECLINED;
-    }
-    await client.dropKeyspace(name!);
+    if (!(await hasConsent(context, options, deletion))) return DECLINED;
+    await context.client.dropKeyspace(name!);
     return textReply(true, `dropped ${name}; its space is freed in the background`, { dropped: name });
   };
 }
@@ -260,16 +261,10 @@ async function changeLimit(
   const limit = size === 0 ? undefined : { bytes: size, whenFull };
   if (limit !== undefined) {
     const doubts = [doubtAboutSize(options, size)];
-    if (before?.mode === "raft") {
-      const objection = await objectionTo(context, options, name, limit, doubts);
-      if (objection !== undefined) return objection;
-    } else if (
-      before === undefined &&
-      isDatabase(name) &&
-      !(await acceptsWarnings(context, options, doubts))
-    ) {
-      return DECLINED;
-    }
+    if (before?.mode === "raft") doubts.push(await effectOfLimit(client, name, limit));
+    // The limit of an unknown or leaderless keyspace fails without a question.
+    const maySucceed = before === undefined ? isDatabase(name) : before.mode === "raft";
+    if (maySucceed && !(await acceptsWarnings(context, options, doubts))) return DECLINED;
   }
   await client.limitKeyspace(name, limit ?? null);
   if (redeliver !== undefined) await client.setRedelivery(name, redeliver);
@@ -325,7 +320,7 @@ async function show(client: Client, name: string, counts: boolean): Promise<Repl
 
 async function countKeys(client: Client): Promise<number> {
   let keys = 0;
-  for await (const _ of client.scan({ keysOnly: true, withTypes: true })) keys++;
+  for await (const _ of client.scan({ keysOnly: true })) keys++;
   return keys;
 }
 

@@ -31,6 +31,7 @@ export const PLACE_COMMANDS: readonly Command[] = [
     ],
     examples: ["ring", "ring key user:1"],
     takesKeys: false,
+    usesKeyspace: true,
     plan: ([what, key]) => {
       if (what !== undefined && (fromUtf8(what) !== "key" || key === undefined)) {
         throw new UsageError("ring takes no arguments, or the word key and a key: see help ring.");

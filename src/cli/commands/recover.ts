@@ -3,10 +3,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../../client/client.ts";
 import { FlotillaError } from "../../client/client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
-import type { Action, Command, CommandContext, Options } from "../command.ts";
+import type { Action, Command, Options } from "../command.ts";
 import { planRecovery, type RecoveryPlan, SPLIT_UNFINISHED } from "../recovery-plan.ts";
 import { textReply } from "../reply.ts";
 import { recoveredReply, recoveryText } from "../views/recovery.ts";
+import { hasConsent, YES } from "./consent.ts";
 
 const SPLIT_WAIT_MS = 15_000;
 const POLL_MS = 200;
@@ -14,10 +15,7 @@ const POLL_MS = 200;
 export const RECOVER_COMMAND: Command = {
   name: "recover",
   arguments: [{ syntax: "[nodes...]", summary: "the nodes that are lost; default: all that are down" }],
-  options: [
-    { flags: "--dry-run", summary: "only show which writes a recovery may lose" },
-    { flags: "--yes", summary: "do not ask for confirmation" },
-  ],
+  options: [{ flags: "--dry-run", summary: "only show which writes a recovery may lose" }, YES],
   summary: "restore service after losing a majority",
   details: [
     "Use this command only if the disks of the missing nodes are lost. If you can",
@@ -49,7 +47,8 @@ function planCommand(args: readonly Uint8Array[], options: Options): Action {
     const done: RecoveryPlan[] = [];
     // A node that has restarted without a majority may not know the shards before the system group goes on.
     while (typeof plan !== "string") {
-      if (!(await isConfirmed(context, options, plan))) {
+      if (options.yes === undefined) context.warn(recoveryText(plan, { tables: true, colors: false }));
+      if (!(await hasConsent(context, options, `go on without ${plan.lost.join(", ")}, for good`))) {
         return refused(done.length === 0 ? "nothing was changed" : "only some groups were recovered");
       }
       await recover(client, plan);
@@ -90,20 +89,6 @@ async function firstReachable(
     ),
   );
   return found.find((id) => id !== undefined && lost.includes(id));
-}
-
-async function isConfirmed(
-  { ask, warn }: CommandContext,
-  { yes }: Options,
-  plan: RecoveryPlan,
-): Promise<boolean> {
-  if (yes !== undefined) return true;
-  warn(recoveryText(plan, { tables: true, colors: false }));
-  if (ask === undefined) {
-    warn("Run it again with --yes to go on.");
-    return false;
-  }
-  return /^y(es)?$/i.test((await ask(`Go on without ${plan.lost.join(", ")}, for good? (y/N) `)).trim());
 }
 
 /**

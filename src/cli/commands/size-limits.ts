@@ -8,11 +8,9 @@ import { bytes } from "../../health/figures.ts";
 import { marked, unevenNote } from "../../health/keyspace-sizes.ts";
 import { counted } from "../../lib/counted.ts";
 import { SIZE_UNITS } from "../../lib/size-units.ts";
-import { type CommandContext, type JobContext, type Options, UsageError } from "../command.ts";
+import { type JobContext, type Options, UsageError } from "../command.ts";
 import { quoteIfNeeded } from "../quoting.ts";
-import type { Reply } from "../reply.ts";
 import { bytesOf, doubtAboutPoint, textOf } from "./arguments.ts";
-import { acceptsWarnings, DECLINED, refused } from "./consent.ts";
 
 /** What the options change. `bytes` of 0 removes the limit. */
 export type LimitChange = Partial<SizeLimit>;
@@ -64,27 +62,16 @@ export function doubtAboutSize({ maxSize }: Options, size: number): string | und
   return doubtAboutPoint(typed, bytes(size));
 }
 
-/**
- * Warns of `doubts` and of what the limit does to existing keys. Returns the reply if the limit must not be
- * set. Only an eviction makes a script need `--yes`.
- */
-export async function objectionTo(
-  context: CommandContext,
-  options: Options,
+/** A warning if the limit affects the keyspace at once. */
+export async function effectOfLimit(
+  client: Client,
   name: string,
   limit: SizeLimit,
-  doubts: readonly (string | undefined)[],
-): Promise<Reply | undefined> {
-  const { client, ask, warn } = context;
+): Promise<string | undefined> {
   // DBSIZE starts exact counters. Without the permission for it, the estimate must do.
   await (await client.keyspace(name)).command(["DBSIZE"]).catch(() => undefined);
   const usage = (await usageOrNone(client)).find((usage) => usage.name === name);
-  const effect = limit.whenFull === "refuse" ? refusalOf(usage, limit) : evictionOf(name, usage, limit);
-  if (effect !== undefined && limit.whenFull !== "refuse" && options.yes === undefined && ask === undefined) {
-    for (const doubt of doubts) if (doubt !== undefined) warn(`warning: ${doubt}`);
-    return refused(`${effect}; nothing was changed: that takes --yes`);
-  }
-  return (await acceptsWarnings(context, options, [...doubts, effect])) ? undefined : DECLINED;
+  return limit.whenFull === "refuse" ? refusalOf(usage, limit) : evictionOf(name, usage, limit);
 }
 
 function refusalOf(usage: KeyspaceUsage | undefined, limit: SizeLimit): string | undefined {

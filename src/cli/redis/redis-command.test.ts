@@ -149,7 +149,10 @@ test("only a terminal gets a shortened reply", async () => {
   const shown = await prompt({ look: { tables: true, colors: false } }).say("smembers large");
   expect(shown.split("\n").slice(1000)).toEqual([expect.stringContaining("of a reply with 1500 items")]);
   expect((await prompt().say("smembers large")).split("\n")).toHaveLength(1500);
-  expect(await prompt().say("get large")).toMatch(/\n100\) "m\d+"\n\(1400 more not shown/);
+  expect(await prompt({ look: { tables: true, colors: false } }).say("get large")).toContain(
+    "(1400 more not shown",
+  );
+  expect((await prompt().say("get large")).split("\n")).toHaveLength(1501);
 });
 
 test("a shell gets exit codes, JSON and raw bytes", async () => {
@@ -194,9 +197,10 @@ test("a cancelled blocking command takes nothing", async () => {
   expect(await say("llen jobs")).toBe("(integer) 1");
 });
 
-test("flushdb asks on a terminal", async () => {
+test("flushdb asks on a terminal, and otherwise needs --yes", async () => {
   await client.put("kept", "v");
   expect(await prompt({ ask: async () => "n" }).say("flushdb")).toBe("nothing was changed");
+  expect(await prompt().say("flushdb")).toEndWith("add --yes\nnothing was changed");
   expect(await client.exists("kept")).toBe(true);
 });
 

@@ -1,6 +1,6 @@
 import { fromUtf8 } from "../../lib/bytes.ts";
-import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
-import { acceptsDeletion, DECLINED } from "../commands/consent.ts";
+import { type Action, type Command, type Options, UsageError } from "../command.ts";
+import { DECLINED, type Dialogue, hasConsent } from "../commands/consent.ts";
 import { wrapped } from "../layout.ts";
 import { CONNECTION_COMMANDS, nameOf, REDIS_COMMAND_GROUPS } from "./command-names.ts";
 import { redisHelp } from "./redis-help.ts";
@@ -25,7 +25,9 @@ export const REDIS_COMMAND: Command = {
     { syntax: "<name>", summary: "the name of a Redis command" },
     { syntax: "[args...]", summary: "its arguments" },
   ],
-  options: [{ flags: "--yes", summary: "do not ask before flushdb and flushall" }],
+  options: [
+    { flags: "--yes", summary: "do not ask before flushdb and flushall; without a terminal, they need this" },
+  ],
   summary: "run a Redis command, such as hset or lrange",
   details: [
     "You can omit the word redis, unless Flotilla has a command of the same name,",
@@ -40,25 +42,27 @@ export const REDIS_COMMAND: Command = {
   examples: ["redis hset user:1 name Ada", "redis lrange jobs 0 -1", "redis set lock me nx ex 10"],
   // Arguments may be passwords, which the history must not keep.
   takesKeys: false,
+  usesKeyspace: true,
   plan: planRedisCommand,
 };
 
-function planRedisCommand(args: readonly Uint8Array[], { yes }: Options): Action {
+function planRedisCommand(args: readonly Uint8Array[], options: Options): Action {
   const name = nameOf(args);
   if (name === "help" && args.length === 2) return ({ client }) => redisHelp(client, fromUtf8(args[1]!));
   const replacement = REPLACEMENTS.get(name);
   if (replacement !== undefined) throw new UsageError(`${name} is a Redis command. Use ${replacement}.`);
   return async (context) =>
-    yes === undefined && (await isDeclined(args, context))
+    (await isDeclined(args, context, options))
       ? DECLINED
       : redisReply(await context.client.commandBytes(args), name);
 }
 
-/** Asks or warns before a command that deletes all keys. */
+/** Whether the command deletes all keys, and the user does not consent. */
 export async function isDeclined(
   args: readonly Uint8Array[],
-  context: Pick<CommandContext, "warn" | "ask">,
+  context: Dialogue,
+  options: Options = {},
 ): Promise<boolean> {
   const deletion = FLUSHES.get(nameOf(args));
-  return deletion !== undefined && !(await acceptsDeletion(context, deletion));
+  return deletion !== undefined && !(await hasConsent(context, options, deletion));
 }

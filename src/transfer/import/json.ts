@@ -107,12 +107,13 @@ async function* keysOfObject(
   }
   if (options.ttlColumn !== undefined)
     throw badInput(1, "the file is one object, so --ttl-column needs --whole-rows");
-  const hasColumns = hasNamedColumns(options);
-  if (hasColumns)
-    job.warn(
-      "the file is one object, so each of its fields becomes a key, and --key-column and --value-column are ignored; to import records, make their array the whole file, or pass --whole-rows",
+  if (hasNamedColumns(options)) {
+    throw badInput(
+      1,
+      "the file is one object, so --key-column and --value-column need --whole-rows; without them, each of its fields becomes a key",
     );
-  const unseen = new Set(hasColumns ? [] : ["key", "value"]);
+  }
+  const unseen = new Set(["key", "value"]);
   const noteName = (name: string): void => {
     if (unseen.size > 0 && unseen.delete(plainName(name)) && unseen.size === 0)
       job.warn(

@@ -196,10 +196,9 @@ describe("JSON", () => {
 
   test("one object is a map of keys, with a warning if it looks like records", async () => {
     const users = '[{"id":"u1","name":"Ada"}]';
-    expect(await read("json", `{"users":${users}}`, { keyColumn: "id", valueColumn: "name" })).toEqual({
-      found: [["users", users]],
-      warnings: [expect.stringContaining("--key-column and --value-column are ignored")],
-    });
+    await expect(
+      read("json", `{"users":${users}}`, { keyColumn: "id", valueColumn: "name" }),
+    ).rejects.toThrow("--key-column and --value-column need --whole-rows");
     expect(await read("json", '{"Key":"greeting","value":"hello"}')).toEqual({
       found: [
         ["Key", "greeting"],
