@@ -18,6 +18,11 @@ export const UNKNOWN_USERS = errorResponse(
   "this node is starting, and does not know the cluster's users yet; try again",
 );
 
+/** Why an open node refuses a client, and what the operator can do. */
+export const REMOTE_WITHOUT_LOGIN =
+  "clients from other machines must log in, and the cluster has no users yet. On the node's machine, run: flotilla user set " +
+  "admin --new-password allkeys allchannels +@all. To accept every client without a login, start the node with --allow-anonymous";
+
 /**
  * The user that a connection acts for from now on, or why there is none. `busy`: too many attempts failed or
  * wait; nothing was checked. `stale`: this node does not know the join token, but may have missed its
@@ -75,7 +80,10 @@ export interface Audit {
 
 export interface Access {
   readonly audit: Audit;
-  /** The cluster has no users and requires none: every client may do everything, and nothing is checked. */
+  /**
+   * The cluster has no users and requires none, so no permissions are checked. A connection that acts for no
+   * user must still be refused: it comes from another machine.
+   */
   readonly isOpen: boolean;
   /** A node that has just joined does not know the users yet, and serves no client. */
   readonly areUsersKnown: boolean;

@@ -81,22 +81,22 @@ export class ClientIdentity {
   }
 
   get hasFailed(): boolean {
-    return !this.#access.isOpen && this.#failures >= this.#limits.failedLoginsMax;
+    return (
+      (!this.#access.isOpen || this.caller === undefined) && this.#failures >= this.#limits.failedLoginsMax
+    );
   }
 
   /** Why the client must be disconnected, or `undefined`. */
   verdict(nowMs: number): string | undefined {
     if (this.caller === undefined)
-      return !this.#access.isOpen && nowMs > this.#deadlineMs
-        ? "it has not authenticated in time"
-        : undefined;
+      return nowMs > this.#deadlineMs ? "it has not authenticated in time" : undefined;
     // This also applies if deleting the last user has turned access control off.
     return this.#access.isKnown(this.caller.user) ? undefined : "its user was deleted";
   }
 
   /** Throws `ProtocolError` if a client that has not authenticated has sent more bytes than a login needs. */
   checkInput(bufferedBytes: number): void {
-    if (this.#access.isOpen || this.caller !== undefined || this.isChecking) return;
+    if (this.caller !== undefined || this.isChecking) return;
     if (bufferedBytes <= this.#limits.unknownClientBytesMax) return;
     throw new ProtocolError(
       "TOO_LARGE",

@@ -23,7 +23,7 @@ import type {
 } from "../../../protocol/messages.ts";
 import type { Connection } from "../../env/env.ts";
 import { USE, type Use } from "../../memory/uses.ts";
-import { type Access, UNKNOWN_USERS } from "../../net/access.ts";
+import { type Access, REMOTE_WITHOUT_LOGIN, UNKNOWN_USERS } from "../../net/access.ts";
 import {
   BufferedConnection,
   type ConnectionDependencies,
@@ -406,9 +406,9 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       return errorResponse("BAD_REQUEST", `only nodes send each other a ${kind}`);
     }
     const { access } = this.#parts;
-    const isKnown = access.isOpen || this.#identity.caller !== undefined;
-    if (isKnown || kind === "authenticate" || kind === "ping") return undefined;
+    if (this.#identity.caller !== undefined || kind === "authenticate" || kind === "ping") return undefined;
     if (!access.areUsersKnown) return UNKNOWN_USERS;
+    if (access.isOpen) return errorResponse("UNAUTHENTICATED", REMOTE_WITHOUT_LOGIN);
     return access.users.length === 0 ? NO_USERS : UNKNOWN_CLIENT;
   }
 

@@ -1,6 +1,6 @@
 import type { Connection } from "../../env/env.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
-import { type Access, UNKNOWN_USERS } from "../../net/access.ts";
+import { type Access, REMOTE_WITHOUT_LOGIN, UNKNOWN_USERS } from "../../net/access.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { DEFAULT_USER_NAME } from "../../security/user.ts";
 import { Problem } from "./problem.ts";
@@ -26,6 +26,11 @@ export class Login {
     this.#connection = connection;
   }
 
+  /** Whether a request needs a user. Without users, only clients from other machines need one. */
+  get isNeeded(): boolean {
+    return !this.#access.isOpen || this.#access.userOf(this.#connection) === undefined;
+  }
+
   /** The user of a request with this `Authorization` header. Rejects with `Problem`. */
   async userOf(authorization: string | undefined): Promise<string> {
     const access = this.#access;
@@ -49,7 +54,9 @@ export class Login {
     this.#requireKnownUsers();
     throw new Problem(
       "UNAUTHENTICATED",
-      "authentication is required: send a user and a password (curl --user)",
+      this.#access.isOpen
+        ? REMOTE_WITHOUT_LOGIN
+        : "authentication is required: send a user and a password (curl --user)",
     );
   }
 
