@@ -47,10 +47,14 @@ export interface NodeConfig extends GivenSettings {
   readonly tls?: { readonly cert: string; readonly key: string; readonly ca: string } | undefined;
   /** Has the secret with which nodes without certificates prove their identity. */
   readonly clusterSecretFile?: string | undefined;
-  /** Refuse connections without TLS. */
+  /** Let the cluster record that no node may accept connections without TLS. */
   readonly requireTls?: boolean | undefined;
-  /** Refuse clients that have not authenticated. */
+  /** Refuse clients that have not authenticated, even those of this machine. */
   readonly requireAuth?: boolean | undefined;
+  /** Accept clients and nodes from other machines without credentials. */
+  readonly allowAnonymous?: boolean | undefined;
+  /** Do not enforce the certificate or the secret yet. `false`: all other nodes have theirs. */
+  readonly allowPlain?: boolean | undefined;
   /** Timings that differ from the defaults. */
   readonly timings?: Partial<TimingOptions>;
 }
