@@ -23,7 +23,7 @@ const BATCHES = combinations<UnfinishedBatch>({
   isReadOnly: BOTH,
   isStaleRead: BOTH,
   isTranslatable: BOTH,
-  isDivisibleRead: BOTH,
+  runsInParts: BOTH,
   mayCoordinate: BOTH,
   hasSeveralGroups: BOTH,
   isBlocking: BOTH,

@@ -91,7 +91,8 @@ export interface UnfinishedBatch {
   readonly isStaleRead: boolean;
   /** Whether the command can be sent as requests that use one shard each. */
   readonly isTranslatable: boolean;
-  readonly isDivisibleRead: boolean;
+  /** Whether it is sent in that way if it is too large for one step, as MGET and DEL are. */
+  readonly runsInParts: boolean;
   /** Whether the cluster has a coordinator that the command has not been sent to yet. */
   readonly mayCoordinate: boolean;
   readonly hasSeveralGroups: boolean;
@@ -137,10 +138,10 @@ export function remedyOf(reason: RetryReason, batch: UnfinishedBatch): Remedy | 
       if (batch.isStaleRead && (batch.length > 1 || !batch.isTranslatable)) return "atLeader";
       // The keys are in several groups, perhaps after a split that this node has not heard of.
       if (batch.mayCoordinate) return "atCoordinator";
-      return batch.isTranslatable ? "inParts" : undefined;
+      return batch.runsInParts ? "inParts" : undefined;
     case "tooLarge":
       if (batch.length > 1) return "alone";
-      return batch.isDivisibleRead ? "inParts" : undefined;
+      return batch.runsInParts ? "inParts" : undefined;
     case "readFailed":
       // The read may only be too large for one step. Any other error occurs again.
       return "inParts";

@@ -78,6 +78,11 @@ export class Forwarder {
     };
   }
 
+  /** Whether a write waits to be sent, or for its response. */
+  get hasWrites(): boolean {
+    return [...this.#queues.values()].some((queues) => queues.some((queue) => queue?.hasWrites));
+  }
+
   /** Returns the response if it is available synchronously. It is borrowed until the next engine call. */
   answerAtOnce(shard: ShardId, request: ShardRequest): ClientResponse | undefined {
     return this.#deps.modeOf((request as InKeyspace).keyspace).answerAtOnce(shard, request);

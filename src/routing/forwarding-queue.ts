@@ -118,6 +118,10 @@ export class ForwardingQueue {
     return this.#waiting.length + this.#inFlight.count === 0;
   }
 
+  get hasWrites(): boolean {
+    return this.#inFlight.hasWrites || this.#waiting.some(({ request }) => isWrite(request));
+  }
+
   add(pending: PendingRequest): void {
     pending.order = this.#nextOrder++;
     const isFirst = this.#waiting.length === 0;

@@ -1,4 +1,5 @@
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { isWrite } from "../../protocol/client/request-kinds.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 import type { ShardRequest } from "./mode.ts";
@@ -109,6 +110,10 @@ export class RequestsInFlight implements ReplySink {
 
   get count(): number {
     return this.#count;
+  }
+
+  get hasWrites(): boolean {
+    return this.#byId.some((pending) => pending !== undefined && isWrite(pending.request));
   }
 
   /** Returns the id to send the request under. */

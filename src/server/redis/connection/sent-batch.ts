@@ -171,14 +171,14 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
 
   #remedyOf(reason: RetryReason): Remedy | undefined {
     const { client } = this.#owner;
-    const { command, isDivisibleRead, isReadOnly, plan, plannedGroups, position } = this.first;
+    const { command, isReadOnly, plan, plannedGroups, position } = this.first;
     if (reason === "staleAttempt") this.#staleAttempts++;
     return remedyOf(reason, {
       length: this.length,
       isReadOnly,
       isStaleRead: this.#query?.consistency === "stale",
       isTranslatable: command.translate !== undefined,
-      isDivisibleRead,
+      runsInParts: command.row.runsInParts === true,
       mayCoordinate: plan !== "coordinated" && sendsPipelines(client),
       hasSeveralGroups: (plannedGroups?.count ?? 1) > 1,
       isBlocking: this.isBlocking,
