@@ -146,18 +146,6 @@ class Node implements FlotillaNode {
         { configured, replicas },
       );
     }
-    const { isOpen, isExposed } = this.#services.accessStatus;
-    if (isOpen && membership.metadata.users.length > 0) {
-      this.#services.env.log.warn(
-        "the cluster has users, but this node gives unauthenticated clients full access: restart it with --require-auth",
-      );
-    } else if (isOpen && isExposed) {
-      const { host, http } = this.#services.config;
-      this.#services.env.log.warn(
-        "every client that reaches this node may do everything: create users to prevent that",
-        { host, httpBind: http?.host },
-      );
-    }
   }
 
   waitsFor(): string | undefined {

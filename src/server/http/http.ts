@@ -74,7 +74,7 @@ class Session implements HttpSession {
       if (!route.isPublic) {
         requireSameOrigin(request.headers, node.hostNames);
         const authorization = request.headers.get("authorization");
-        if (authorization !== undefined || !node.access.isOpen) {
+        if (authorization !== undefined || this.#login.isNeeded) {
           caller = {
             user: await this.#login.userOf(authorization),
             isCommand: false,
