@@ -51,7 +51,8 @@ export class Permissions {
   constructor(user: User, known: readonly NamedCommand[]) {
     this.#commands = commandsOf(user.commands, known);
     this.#keys = user.keys.map(patternOf);
-    this.hasAllKeys = user.keys.includes("~*");
+    const forAll = this.#keys.filter(({ prefix }) => prefix?.length === 0);
+    this.hasAllKeys = forAll.some(({ canRead }) => canRead) && forAll.some(({ canWrite }) => canWrite);
     this.#channels = user.channels.map(utf8);
     this.#hasAllChannels = user.channels.includes("*");
     this.#keyspaces = user.keyspaces.map(utf8);

@@ -16,6 +16,8 @@ import type { KeyUse, NamedCommand, Permissions } from "./permissions.ts";
 interface RequestRule<Request> {
   /** The command that the user must be allowed; `undefined`: none, any user may do this. */
   readonly command: string | undefined | ((request: Request) => string);
+  /** Whether the response has the values of strings, which need the permission for GET as well. */
+  readonly readsValues?: (request: Request) => boolean;
   /** What happens to the keys of the request. Without it, it has none. */
   readonly keys?: KeyUse | ((request: Request) => KeyUse);
   /** The keyspace that an administrative request concerns: its name or id. */
@@ -72,14 +74,15 @@ export const REQUEST_RULES: {
   exists: { command: "exists", keys: "some" },
   ttl: { command: "pttl", keys: "read" },
   explain: { command: "get", keys: "read" },
-  scan: { command: "scan" },
+  scan: { command: "scan", readsValues: ({ keysOnly }) => !keysOnly },
   openSnapshot: { command: "scan" },
-  watchStart: { command: ({ isPrefix }) => (isPrefix ? "scan" : "get") },
+  watchStart: { command: ({ isPrefix }) => (isPrefix ? "scan" : "get"), readsValues: () => true },
   changes: {
     command: ({ filters }) => {
       if (filters === undefined) return "manage|backup";
       return filters.some(({ isPrefix }) => isPrefix) ? "scan" : "get";
     },
+    readsValues: ({ filters }) => filters !== undefined,
   },
 
   closeSnapshot: ANYONE,
@@ -155,6 +158,8 @@ export function refusalOf(
   ) {
     return refusalOfCommand(command);
   }
+  if (!wasCommand && rule.readsValues?.(request) && !permissions.mayRun("get"))
+    return refusalOfCommand("get");
   if (rule.needsAll) {
     const message = "the user must have permission for all commands, keys, channels and keyspaces";
     return { reason: "command", object: command!, message };
@@ -183,7 +188,11 @@ export function refusalOf(
  */
 function isAllowedBySelect(permissions: Permissions, request: ClientRequest): boolean {
   if (request.kind !== "createKeyspace" || request.mode !== "raft" || !request.colocated) return false;
-  return !request.redeliver && isDatabase(request.name) && permissions.mayRun("select", utf8(request.name));
+  return (
+    request.redeliver === undefined &&
+    isDatabase(request.name) &&
+    permissions.mayRun("select", utf8(request.name))
+  );
 }
 
 /** Checks the keys and key ranges of a request. `undefined`: the user may use them. */
