@@ -6,13 +6,14 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { keyspaceId } from "../../protocol/ids.ts";
+import { shardRange } from "../../protocol/shard-range.ts";
 import { cli } from "../support/cli.ts";
 import { commandOf } from "../support/programs.ts";
 import { RawConnection } from "../support/raw-connection.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-const cluster = sharedCluster({ nodes: 1, shards: 2 });
+const cluster = sharedCluster({ nodes: 1, shards: 2, http: true });
 const connect = (): Promise<RespClient> => RespClient.connect(cluster().node("n1").port);
 let admin: RespClient;
 beforeAll(async () => {
@@ -35,6 +36,12 @@ async function logsIn(user: string, password: Word): Promise<boolean> {
   return (await client.call("AUTH", user, password)) === "+OK";
 }
 
+/** Runs `flotilla user set` with a password on standard input, and returns the output. */
+function setPassword(password: string, ...args: string[]): Promise<string> {
+  const command = [...commandOf("cli"), "--addr", cluster().addresses()[0]!, "user", "set", ...args];
+  return Bun.spawn(command, { stdin: Buffer.from(`${password}\n`) }).stdout.text();
+}
+
 test("the application user of docs/security.md can follow a failover, and cannot change functions", async () => {
   const guide = readFileSync(join(import.meta.dir, "../../docs/security.md"), "utf8");
   using client = await connectWith(
@@ -51,22 +58,53 @@ test("the application user of docs/security.md can follow a failover, and cannot
 });
 
 test.each([
-  ["~shop:* +@all -@dangerous", "may change functions"],
-  ["allkeys +scan", "has scan without get"],
-])("doctor and the log warn about a user with %s", async (rules, cause) => {
-  const doctor = async (): Promise<string> =>
-    (await cli(cluster().addresses(), "doctor")).output.replace(/\s+/g, " ");
-  await setUser("risky", "reset", ...rules.split(" "));
-  expect(await doctor()).toContain(cause);
-  expect(cluster().node("n1").lines).toContainEqual(
-    expect.stringMatching(new RegExp(`warn .*${cause}.*risky`)),
-  );
-  await admin.call("ACL", "DELUSER", "risky");
+  ["~shop:*", false],
+  ["%R~* %W~shop:*", false],
+  ["%W~*", false],
+  ["%R~* %W~*", true],
+])("a user with %s may change functions: %p", async (keys, isAllowed) => {
+  using client = await connectWith(`${keys} +@all`);
+  const library = "#!lua name=own\nredis.register_function('two', function() return 2 end)";
+  for (const args of [["LOAD", library], ["RESTORE", ""], ["DELETE", "own"], ["FLUSH"]])
+    expect(/^-NOPERM .* all keys/.test(await client.call("FUNCTION", ...args))).toBe(!isAllowed);
+});
+
+test("scans and watches return values only to a user with the permission for GET", async () => {
+  await admin.call("SET", "listed", "hidden");
+  await setUser("app", "reset", "on", "nopass", "allkeys", "+scan");
+  const library = await cluster().connect({ user: "app", password: "any" });
+  const http = (path: string) =>
+    fetch(`http://127.0.0.1:${cluster().node("n1").httpPort}/v1/${path}`, {
+      headers: { authorization: `Basic ${btoa("app:any")}` },
+    });
+  const denied = { code: "DENIED", message: expect.stringContaining("permission for get") };
+  await expect(Array.fromAsync(library.scan({ prefix: "listed" }))).rejects.toMatchObject(denied);
+  for (const path of ["keys?prefix=listed", "watch?prefix=listed"])
+    expect((await http(path)).status).toBe(403);
+  expect(await (await http("keys?prefix=listed&keysOnly=1")).text()).toContain("listed");
+
+  // A watch that resumes sends only this request.
+  const connection = await RawConnection.open(cluster().node("n1").port);
+  await connection.handshake();
+  await connection.request({ kind: "authenticate", user: "app", password: Buffer.from("any") });
+  const response = await connection.request({
+    kind: "changes",
+    history: "",
+    from: { shards: shardRange(0, 1), index: 1, offset: 0 },
+    filters: [{ key: Buffer.from("listed"), isPrefix: true }],
+    waitMs: 0,
+    isFallback: false,
+  });
+  connection.close();
+  expect(response).toMatchObject({ error: "DENIED" });
+
+  await setUser("app", "+get");
+  expect(await (await http("keys?prefix=listed")).text()).toContain("hidden");
 });
 
 test("a user with scan and write-only patterns lists names, but no values", async () => {
   await admin.call("SET", "listed", "hidden");
-  using client = await connectWith("%W~* +scan");
+  using client = await connectWith("%W~* +scan +get");
   expect(await client.call("SCAN", "0", "MATCH", "listed", "COUNT", "1000")).toContain("listed");
   const library = await cluster().connect({ user: "app", password: "any" });
   await expect(Array.fromAsync(library.scan({ prefix: "listed" }))).rejects.toMatchObject({ code: "DENIED" });
@@ -231,14 +269,28 @@ test("long names are shortened in the logs", async () => {
 });
 
 test("the command line reports a new user, keeps its password after a reset, and escapes control characters", async () => {
-  const addresses = cluster().addresses();
-  const set = ["user", "set", "new", "--new-password", "reset", "~a\x1b[2J"];
-  const child = Bun.spawn([...commandOf("cli"), "--addr", addresses[0]!, ...set], {
-    stdin: Buffer.from("pw\n"),
-  });
-  expect(await child.stdout.text()).toBe("created new\n");
+  expect(await setPassword("pw", "new", "--new-password", "reset", "~a\x1b[2J")).toBe("created new\n");
   expect(await logsIn("new", "pw")).toBe(true);
-  expect((await cli(addresses, "user", "list")).output).toContain("~a\\u001b[2J");
+  expect((await cli(cluster().addresses(), "user", "list")).output).toContain("~a\\u001b[2J");
+});
+
+test("--add-password keeps the old passwords, and --new-password replaces them", async () => {
+  const logins = async () => [await logsIn("rotated", "old"), await logsIn("rotated", "new")];
+  await setUser("rotated", "on", ">old");
+  await setPassword("new", "rotated", "--add-password");
+  expect(await logins()).toEqual([true, true]);
+  await setPassword("new", "rotated", "--new-password");
+  expect(await logins()).toEqual([false, true]);
+});
+
+test.each([
+  "set app --new-password --add-password",
+  "set app --new-password nopass",
+  "delete app --add-password",
+  "list --new-password",
+])("user %s is refused", async (line) => {
+  const { errors } = await cli(cluster().addresses(), "user", ...line.split(" "));
+  expect(errors).toMatch(/exclude each other|takes no --/);
 });
 
 test("COPY to another database needs no other command, and keeps the expiry", async () => {

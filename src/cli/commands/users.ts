@@ -18,7 +18,13 @@ export const USER_COMMANDS: readonly Command[] = [
         summary: "with set, the permissions of the user, in the syntax of Redis' ACL SETUSER",
       },
     ],
-    options: [{ flags: "--new-password", summary: "with set, ask for a new password, and enable the user" }],
+    options: [
+      {
+        flags: "--new-password",
+        summary: "with set, ask for a password that replaces all others, and enable the user",
+      },
+      { flags: "--add-password", summary: "like --new-password, but the old passwords stay valid" },
+    ],
     summary: "create, change, list or delete users",
     details: [
       "Examples of rules are ~app:* (keys), %R~app:* (keys, read-only), &news:*",
@@ -28,7 +34,7 @@ export const USER_COMMANDS: readonly Command[] = [
     ],
     examples: [
       "user set admin --new-password allkeys allchannels +@all",
-      "user set app --new-password -- ~app:* +@all -@dangerous -function",
+      "user set app --new-password -- ~app:* +@all -@dangerous",
       "user list",
       "user delete app",
     ],
@@ -61,6 +67,14 @@ function planUser(args: readonly Uint8Array[], options: Options): Action {
   if (!ACTIONS.some((known) => known === action)) {
     throw new UsageError(`user has no action "${action}": it must be one of ${ACTIONS.join(", ")}.`);
   }
+  const replaces = options.newPassword !== undefined;
+  const hasPassword = replaces || options.addPassword !== undefined;
+  const flag = replaces ? "--new-password" : "--add-password";
+  if (replaces && options.addPassword !== undefined)
+    throw new UsageError("--new-password and --add-password exclude each other.");
+  if (hasPassword && action !== "set") throw new UsageError(`user ${action} takes no ${flag}.`);
+  if (hasPassword && rules.some((rule) => /^nopass$/i.test(rule)))
+    throw new UsageError(`${flag} and the rule nopass exclude each other.`);
   if (action === "list") {
     if (name !== undefined) throw new UsageError("user list takes no name.");
     return async ({ client }) => {
@@ -83,9 +97,10 @@ function planUser(args: readonly Uint8Array[], options: Options): Action {
     );
   }
   return async (context) => {
-    const password = options.newPassword === undefined ? undefined : await newPassword(name, context);
+    const password = hasPassword ? await newPassword(name, context) : undefined;
     const verb = (await isNewUser(name, context)) ? "created" : "changed";
-    await context.client.setUser(name, password === undefined ? rules : withPassword(rules, password));
+    const all = replaces ? ["resetpass", ...rules] : rules;
+    await context.client.setUser(name, password === undefined ? all : withPassword(all, password));
     return textReply(true, `${verb} ${escapeControls(name)}`, { changed: true });
   };
 }
@@ -104,12 +119,11 @@ function isNewUser(name: string, { client }: CommandContext): Promise<boolean> {
   );
 }
 
-async function newPassword(name: string, { askSecret, readInput, warn }: CommandContext): Promise<string> {
+async function newPassword(name: string, { askSecret, readInput }: CommandContext): Promise<string> {
   if (askSecret === undefined) {
     const input = readInput === undefined ? "" : decodePassword(await readInput());
     if (input === "") throw new UsageError("the new password is missing: give it on standard input.");
-    if (input.includes("\ufffd"))
-      warn("warning: the password is not valid UTF-8; its invalid bytes count as U+FFFD");
+    if (input.includes("\ufffd")) throw new UsageError("the new password is not valid UTF-8.");
     return input;
   }
   const password = await askSecret(`new password of ${name}: `);
