@@ -3,7 +3,6 @@
 import { createInterface } from "node:readline";
 import { askSecret } from "../cli/ask-secret.ts";
 import { runOnce } from "../cli/cli.ts";
-import { withEnvFiles } from "../cli/env-files.ts";
 import { lookOf } from "../cli/terminal.ts";
 import { connect } from "../client/client.ts";
 
@@ -41,7 +40,7 @@ function ask(question: string): Promise<string> {
 }
 
 const code = await runOnce(process.argv.slice(2), {
-  variables: withEnvFiles(process.env),
+  variables: process.env,
   look: lookOf(process.stdout),
   connect,
   jobHost: async () => (await import("./job-host.ts")).jobHost(),

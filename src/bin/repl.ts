@@ -5,7 +5,6 @@ import { askSecret } from "../cli/ask-secret.ts";
 import { UsageError } from "../cli/command.ts";
 import { type ConnectionSettings, clientOptions } from "../cli/connection-options.ts";
 import { checkNpmFlags } from "../cli/damaged-arguments.ts";
-import { withEnvFiles } from "../cli/env-files.ts";
 import { COMMAND_EXIT_CODES } from "../cli/exit-codes.ts";
 import { replCommand } from "../cli/repl-options.ts";
 import { runRepl } from "../cli/run-repl.ts";
@@ -21,7 +20,7 @@ async function main(): Promise<number> {
   checkNpmFlags(process.env);
   const options = await clientOptions(
     settings,
-    withEnvFiles(process.env),
+    process.env,
     process.stdin.isTTY === true ? askSecret : undefined,
   );
   return runRepl(options, settings.json === true, settings.keyspace, undefined, settings.redis);

@@ -7,9 +7,11 @@ import type { ClientOptions, ClientTls } from "../client/client.ts";
 import { FileError } from "../env/env.ts";
 import { expandHome } from "../env/home-path.ts";
 import { readSmallFile, readTextFile } from "../env/text-file.ts";
+import { escapeControls } from "../lib/printable-text.ts";
 import type { PemTexts } from "../transfer/job.ts";
 import { addressesFrom, timeoutFrom } from "./addresses.ts";
 import { UsageError } from "./command.ts";
+import { withEnvFiles } from "./env-files.ts";
 import { decodePassword } from "./password-file.ts";
 
 export interface ConnectionSettings {
@@ -45,15 +47,19 @@ export type AskSecret = ((question: string) => Promise<string>) | undefined;
 /** Throws `UsageError`. A password is never an argument, because every user of the machine can read those. */
 export async function clientOptions(
   settings: ConnectionSettings,
-  variables: Variables,
+  environment: Variables,
   askSecret: AskSecret,
 ): Promise<ClientOptions> {
+  const { variables, isAddressFromFile } = withEnvFiles(environment, settings);
+  const addresses = addressesFrom(settings.addr, variables.FLOTILLA_ADDR);
+  // The user may not know that the working directory has such a file.
+  const place = isAddressFromFile ? ` at ${escapeControls(addresses.join())} (from a .env file)` : "";
   const user = settings.user ?? variables.FLOTILLA_USER;
-  const password = await passwordFrom(settings, variables, user, askSecret);
+  const password = await passwordFrom(settings, variables, user && user + place, askSecret);
   const timeoutMs = timeoutFrom(settings.timeout);
   const tls = tlsFrom(settings, variables);
   return {
-    addresses: addressesFrom(settings.addr, variables.FLOTILLA_ADDR),
+    addresses,
     ...(timeoutMs === undefined ? {} : { requestTimeoutMs: timeoutMs }),
     ...(tls === undefined ? {} : { tls }),
     ...(user === undefined ? {} : { user }),
@@ -61,6 +67,7 @@ export async function clientOptions(
   };
 }
 
+/** `user`: how the prompt names the user. */
 async function passwordFrom(
   { passwordFile }: ConnectionSettings,
   { FLOTILLA_PASSWORD: variable }: Variables,

@@ -1,11 +1,14 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { withEnvFiles } from "./env-files.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "flotilla-env-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+let directory: string;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "flotilla-env-"));
+});
+afterEach(() => rmSync(directory, { recursive: true }));
 
 test("FLOTILLA_ variables get the values that Bun gives them, and others are ignored", () => {
   const values = [
@@ -43,5 +46,39 @@ test("FLOTILLA_ variables get the values that Bun gives them, and others are ign
   const expected = Object.entries<string>(JSON.parse(bun.stdout.toString())).filter(([name]) =>
     name.startsWith("FLOTILLA_"),
   );
-  expect(withEnvFiles(env, directory)).toEqual({ ...env, ...Object.fromEntries(expected) });
+  expect(withEnvFiles(env, { addr: "h:1" }, directory).variables).toEqual({
+    ...env,
+    ...Object.fromEntries(expected),
+  });
 });
+
+const ADDRESS = "FLOTILLA_ADDR=file:1";
+
+test.each([
+  ["FLOTILLA_PASSWORD", ADDRESS, { FLOTILLA_PASSWORD: "p" }, {}],
+  ["FLOTILLA_PASSWORD", `${ADDRESS}\nFLOTILLA_PASSWORD=own`, { FLOTILLA_PASSWORD: "p" }, {}],
+  ["FLOTILLA_PASSWORD", `${ADDRESS}\nFLOTILLA_PASSWORD=$SECRET`, { SECRET: "p" }, {}],
+  ["FLOTILLA_PASSWORD", `${ADDRESS}\nFLOTILLA_PASSWORD=own`, { FLOTILLA_ADDR: "shell:1" }, {}],
+  ["FLOTILLA_TLS_CA", "FLOTILLA_TLS_CA=ca.crt", { FLOTILLA_ADDR: "shell:1", FLOTILLA_PASSWORD: "p" }, {}],
+  ["--password-file", ADDRESS, {}, { passwordFile: "password" }],
+  ["--tls-key", ADDRESS, {}, { tlsKey: "admin.key" }],
+])("%s is refused with an address from another source (%#)", (name, file, environment, flags) => {
+  writeFileSync(join(directory, ".env"), file);
+  expect(() => withEnvFiles(environment, flags, directory)).toThrow(`but ${name} does not`);
+  expect(withEnvFiles(environment, { ...flags, addr: "h:1" }, directory).isAddressFromFile).toBe(false);
+});
+
+test.each([
+  [`${ADDRESS}\nSECRET=p\nFLOTILLA_PASSWORD=$SECRET`, {}, true],
+  [ADDRESS, { FLOTILLA_ADDR: "shell:1", FLOTILLA_PASSWORD: "p" }, false],
+  ["FLOTILLA_PASSWORD=p", {}, false],
+])(
+  "a login is used with the address of its source, or the default one (%#)",
+  (file, environment, isAddressFromFile) => {
+    writeFileSync(join(directory, ".env"), file);
+    expect(withEnvFiles(environment, {}, directory)).toMatchObject({
+      variables: { FLOTILLA_PASSWORD: "p" },
+      isAddressFromFile,
+    });
+  },
+);
