@@ -159,6 +159,7 @@ export function buildRouter(
       topology.answer(request, services.clock.isSettled ? services.clock.wallMs() : undefined),
     administration: new Administration({
       log: services.env.log,
+      status,
       self: id,
       clock,
       host,
