@@ -33,6 +33,7 @@ export interface ChangeRestore {
 export interface RestoreCatalog extends RecordOf<typeof restoreCatalog> {}
 const restoreCatalog = {
   shards: whole(1, Number.MAX_SAFE_INTEGER),
+  /** Unused, but version 0.9.0 requires the field. */
   isPinned: boolean,
   nextKeyspace: keyspaceIdSchema,
   /** Sorted by id. */

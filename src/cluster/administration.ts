@@ -18,6 +18,7 @@ import type {
   ErrorResponse,
   GroupLogRequest,
   Join,
+  NodeStatus,
   Rebalance,
   RepairRequest,
 } from "../../protocol/messages.ts";
@@ -99,6 +100,7 @@ export interface AdministrationDependencies {
   readonly requirements: Requirements;
   readonly restores: Pick<Restores, "decide">;
   readonly sendToClients: FunctionRequestsDependencies["send"];
+  readonly status: () => NodeStatus;
   /** How long a request may wait until its effect is visible. */
   readonly timeoutMs: number;
 }

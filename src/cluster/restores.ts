@@ -4,13 +4,13 @@
  */
 import { errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import type { ChangeRestore, ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
-import { widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
 import { type ClusterRestore, endOfRestore } from "../replica/state/restore-state.ts";
 import { definitionOf } from "../search/definition.ts";
 import { SearchError, shown } from "../search/errors.ts";
-import { usersSchema } from "../security/user-facts.ts";
+import { DEFAULT_USER_NAME } from "../security/user.ts";
+import { restrictedDefault, usersSchema } from "../security/user-facts.ts";
 import type { ClusterMetadata } from "./system/cluster-metadata.ts";
 import {
   type Catalog,
@@ -55,15 +55,12 @@ export class Restores {
    */
   openGroups(): void {
     const { host, metadata } = this.#deps;
-    const { restore, settings } = metadata();
+    const { restore } = metadata();
     if (restore === undefined) return;
     for (const replica of host.replicas) {
       const machine = replica.isLeader ? replica.machine : undefined;
       const end = machine?.activeRestore && endOfRestore(machine.activeRestore, restore);
-      if (end === undefined) continue;
-      const isOnlyGroup = widthOf(replica.shards) === settings.shards;
-      if (end.step === "finish" && restore.isPinned && isOnlyGroup) replica.proposeRaw(machine!.pinCommand);
-      replica.proposeRaw(end);
+      if (end !== undefined) replica.proposeRaw(end);
     }
   }
 
@@ -143,6 +140,11 @@ export class Restores {
 
   #faultOfUsers({ users }: Catalog): string | undefined {
     const { metadata, faultOfPeers } = this.#deps;
+    // The cluster's own users take precedence over those of the backup.
+    const own = metadata().users.find(({ name }) => name === DEFAULT_USER_NAME);
+    const saved = restrictedDefault(users);
+    if (own?.isOn && !own.needsPassword && saved !== undefined && !Bun.deepEquals(own, saved))
+      return "this cluster has changed its user default, which needs no login and would replace the restricted one of the backup; give it a password or turn it off. To restore without the users, add --skip-users";
     const fault = users.length > 0 && metadata().users.length === 0 ? faultOfPeers() : undefined;
     if (fault === undefined) return undefined;
     return `the backup has users, which need nodes that prove their identity to each other: ${fault}. To restore without the users, add --skip-users`;

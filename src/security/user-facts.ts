@@ -4,6 +4,7 @@
  */
 import { boolean, list, record, type Schema, text, whole } from "../../protocol/schema.ts";
 import { DEFAULT_USER, DEFAULT_USER_NAME, faultOfName, newUser, type User, withRule } from "./user.ts";
+import { lineOf } from "./user-text.ts";
 
 /** With it, one node may join. */
 export interface JoinToken {
@@ -82,6 +83,12 @@ export function afterToken(
 export function userNamed(users: readonly User[], name: string): User | undefined {
   const known = users.find((user) => user.name === name);
   return known ?? (name === DEFAULT_USER_NAME ? DEFAULT_USER : undefined);
+}
+
+/** The user `default`, unless it has its initial rules, which allow everything without a login. */
+export function restrictedDefault(users: readonly User[]): User | undefined {
+  const user = userNamed(users, DEFAULT_USER_NAME)!;
+  return lineOf(user) === lineOf(DEFAULT_USER) ? undefined : user;
 }
 
 function changedUser(users: readonly User[], name: string, rules: readonly string[]): User | string {

@@ -828,7 +828,6 @@ test("the command line takes binary and empty prefixes, and refuses options that
     ["--only-missing"],
     ["--prefix", "a", "--since", "2026-03-01"],
     ["--escaped"],
-    ["--prefix", "a", "--skip-users"],
   ])
     expect(await run(...args)).toMatchObject({ code: 2 });
   expect(await cli(node.addresses, "backup", store.location, "--prefix", "a")).toMatchObject({ code: 2 });
@@ -850,8 +849,8 @@ test("the command line takes binary and empty prefixes, and refuses options that
   expect((await run("--prefix", "a*")).output).toContain("not a pattern");
   expect(await run("--prefix", "")).toMatchObject({
     code: 1,
-    errors: expect.stringContaining("2 keys to create, 0 to replace"),
-    output: "nothing was changed: that takes --yes\n",
+    errors: expect.stringMatching(/2 keys to create, 0 to replace.*add --yes/s),
+    output: "nothing was changed\n",
   });
   const dry = await run("--prefix", "", "--dry-run", "--yes", "--json");
   expect([dry.code, JSON.parse(dry.output)]).toMatchObject([0, { dryRun: true, create: 2, written: 0 }]);

@@ -1,7 +1,6 @@
 /** Redelivery over real sockets, and together with other features. `test/sim/cluster` has the faults. */
 import { afterEach, expect, spyOn, test } from "bun:test";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
-import { snapshotRows } from "../../src/backup/format/reader.ts";
 import { type Client, connect } from "../../src/client/client.ts";
 import { TransactionAborted } from "../../src/data/errors.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
@@ -9,7 +8,6 @@ import { diagnose } from "../../src/health/health.ts";
 import { BufferedConnection } from "../../src/net/buffered-connection.ts";
 import { OpenReceipts } from "../../src/replica/state/open-receipts.ts";
 import { WriteTransaction } from "../../src/replica/write/write-transaction.ts";
-import { TestStore, takeBackup } from "../support/backups.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyPerShard } from "../support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
@@ -205,11 +203,6 @@ test("a return ignores the size limit and the user's permissions, and only the p
   await subscriber.call("PSUBSCRIBE", "__keyspace@*");
   const worker = await popUnread(`BRPOP ${QUEUE} 0`, [["AUTH", "worker", "a long password"]]);
   expect(await client.pipeline([["DBSIZE"], ["KEYS", "*"]])).toEqual([":0", "*0"]);
-
-  using store = new TestStore();
-  const backup = await takeBackup(admin, store);
-  for (const group of backup.manifest.groups)
-    for await (const rows of snapshotRows(backup, group)) expect(rows).toEqual([]);
 
   await admin.limitKeyspace("default", { bytes: 1 << 20, whenFull: "refuse" });
   await client.call("SET", `{${QUEUE}}filler`, LARGEST);

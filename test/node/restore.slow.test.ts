@@ -115,10 +115,8 @@ test("every type, keyspace and function reaches a cluster of another size, also 
   expect([...(await storedData(copy))].filter(([key]) => !key.startsWith("new"))).toEqual([...restored]);
 });
 
-test("a restored key expires, and a pinned group stays pinned", async () => {
+test("a restored key expires", async () => {
   const [original] = await startCluster(1, 1);
-  await original.put("source", "x");
-  for (const key of keyPerShard(SHARDS)) await original.command(["COPY", "source", key]);
   await original.put("brief", "x", { ttlMs: 500 });
   using store = new TestStore();
   await takeBackup(original, store);
@@ -127,12 +125,6 @@ test("a restored key expires, and a pinned group stays pinned", async () => {
   await eventually("the leader has deleted the key", async () =>
     /^expired_keys:1\r$/m.test(String(await copy.command(["INFO", "stats"]))),
   );
-  await expect(copy.splitGroup(2)).rejects.toThrow("pinned");
-
-  const [split] = await startCluster(1, 2);
-  const job = testJob();
-  await restore(store, split, job);
-  expect(job.warnings).toEqual([expect.stringContaining("--groups 1")]);
 });
 
 test("the command refuses a wrong cluster, a wrong time and a bad backup, and changes nothing", async () => {

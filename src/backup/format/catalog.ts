@@ -2,11 +2,34 @@ import { type FunctionLibrary, librariesSchema } from "../../../protocol/client/
 import { keyspacesSchema, type SizeLimit, sizeLimitSchema } from "../../../protocol/client/keyspaces.ts";
 import { indexesSchema, type SearchIndex } from "../../../protocol/client/search-indexes.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
-import type { Keyspace } from "../../../protocol/messages.ts";
+import type { Keyspace, NodeStatus } from "../../../protocol/messages.ts";
 import { type ClusterRequirements, requirementsSchema } from "../../../protocol/requirements.ts";
-import { boolean, keyspaceIdSchema, optional, record, type Schema, whole } from "../../../protocol/schema.ts";
+import {
+  boolean,
+  dictionary,
+  keyspaceIdSchema,
+  list,
+  optional,
+  record,
+  type Schema,
+  text,
+  whole,
+} from "../../../protocol/schema.ts";
 import type { User } from "../../security/user.ts";
 import { usersSchema } from "../../security/user-facts.ts";
+
+/** The clients that a node refuses: without a login, without TLS, or without a login from another machine. */
+export const PROTECTIONS = ["auth", "tls", "remote"] as const;
+export type Protection = (typeof PROTECTIONS)[number];
+
+export function protectionsOf({ access, tls }: NodeStatus): readonly Protection[] {
+  const has = {
+    auth: access.requires.includes("auth"),
+    tls: tls?.isRequired === true,
+    remote: !(access.isOpen && access.isExposed),
+  };
+  return PROTECTIONS.filter((name) => has[name]);
+}
 
 /** The part of the cluster metadata that a backup saves. */
 export interface Catalog {
@@ -24,10 +47,14 @@ export interface Catalog {
   /** With the hashes of their passwords. */
   readonly users: readonly User[];
   readonly requirements: ClusterRequirements;
+  /** Those of the node that has written the catalog. Missing before version 0.10.0. */
+  readonly protections?: readonly string[];
   readonly functions: readonly FunctionLibrary[];
   /** The definitions of the search indexes. Missing if there are none. */
   readonly indexes?: readonly SearchIndex[];
-  /** Whether a client has used several shards of any group atomically. */
+  /** The settings that all nodes should agree on, by their flags. Missing before version 0.10.0. */
+  readonly settings?: Readonly<Record<string, string>>;
+  /** Unused, but version 0.9.0 requires the field. */
   readonly isPinned: boolean;
 }
 
@@ -44,7 +71,9 @@ export const catalogSchema: Schema<Catalog> = record<Catalog>({
   }),
   users: usersSchema,
   requirements: requirementsSchema,
+  protections: optional(list(text)),
   functions: librariesSchema,
   indexes: optional(indexesSchema),
+  settings: optional(dictionary(text, text)),
   isPinned: boolean,
 });

@@ -4,6 +4,7 @@ import type { SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import { type KeyspaceId, type LogIndex, logIndex, shardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX, SHARDS_MAX } from "../../../protocol/limits.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
+import { holdsReceipts } from "../../../protocol/log/receipt-keyspaces.ts";
 import {
   boolean,
   keyspaceIdSchema,
@@ -56,6 +57,7 @@ export interface GroupHead {
   readonly wallMs: number;
   /** The highest revision that the group has used. */
   readonly revision: number;
+  /** Unused, but version 0.9.0 requires the field. */
   readonly isPinned: boolean;
   /**
    * Set if the group has heard of a coordinator. Its snapshot may then hold a part of a transaction that
@@ -65,14 +67,15 @@ export interface GroupHead {
 }
 
 /**
- * The size that a cluster must allow for a value in order to hold this row or change. A page has some bytes
- * besides its element.
+ * The size that a cluster must allow for a value in order to hold this row or change. A page or a receipt has
+ * some bytes besides its element.
  */
 export function valueBytesOf(item: SnapshotRow | Mutation): number {
   if (item.kind === "splice") return item.offset + item.value.length;
-  if (item.kind === "value" || item.kind === "put") return item.value.length;
-  const pageBytes = item.kind === "page" || item.kind === "putPage" ? item.value.length : 0;
-  return pageBytes > CALL_BYTES_MAX ? pageBytes - PAGE_MARGIN_BYTES : 0;
+  if (!("value" in item)) return 0;
+  const { length } = item.value;
+  if ((item.kind === "value" || item.kind === "put") && !holdsReceipts(item.keyspace)) return length;
+  return length > CALL_BYTES_MAX ? length - PAGE_MARGIN_BYTES : 0;
 }
 
 export interface SavedGroup extends GroupHead {

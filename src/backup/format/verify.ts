@@ -1,5 +1,6 @@
 import { DEFAULT_KEYSPACE, type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
 import { revisionOfId } from "../../../protocol/log/batch-commands.ts";
+import { holdsReceipts, ownerOf } from "../../../protocol/log/receipt-keyspaces.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import { usageOf } from "../../data/collection-header.ts";
@@ -77,10 +78,11 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
     });
     for await (const rows of snapshotRows(backup, group, onBytes)) {
       for (const row of rows) {
-        if (!live.has(row.keyspace)) continue;
+        if (!live.has(ownerOf(row.keyspace))) continue;
+        history.valueBytes = Math.max(history.valueBytes, valueBytesOf(row));
+        if (holdsReceipts(row.keyspace)) continue;
         if (row.kind === "value") keys++;
         if (row.kind === "value" && row.isCollection) history.addCollection(row.value);
-        history.valueBytes = Math.max(history.valueBytes, valueBytesOf(row));
         pages.add(row);
       }
     }

@@ -9,7 +9,9 @@
 
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { type Edit, isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
+import { ownerOf } from "../../../protocol/log/receipt-keyspaces.ts";
 import { usageOf } from "../../data/collection-header.ts";
+import { decodeReceipt, type Receipt } from "../../data/receipts.ts";
 import { writeUint } from "../../lib/big-endian.ts";
 import { startsWith } from "../../lib/bytes.ts";
 import { checkpoints, type Job } from "../../transfer/job.ts";
@@ -17,6 +19,7 @@ import type { Backup } from "../format/backups.ts";
 import { ARCHIVE_FILE } from "../format/manifest.ts";
 import { snapshotRows } from "../format/reader.ts";
 import { type ChangesEnd, writesUntil } from "../restore/moment.ts";
+import { SavedReceipts } from "../restore/saved-receipts.ts";
 import { mutationOf } from "../restore/send-data.ts";
 import { damaged } from "../store/store.ts";
 import { beginReading } from "../verify-all.ts";
@@ -51,6 +54,7 @@ export class ReplayedKeys {
   /** The collections of the resulting keys. Their pages must outlast the deletion of a key. */
   readonly #remaining: ScratchMap;
   readonly #deleted: DeletedValues | undefined;
+  readonly #receipts = new SavedReceipts();
   #hasPages = false;
 
   static async replay(job: Job, file: ScratchFile, selection: Selection): Promise<ReplayedKeys> {
@@ -80,6 +84,18 @@ export class ReplayedKeys {
     return this.#values.entries(valueName(shard, NO_BYTES));
   }
 
+  /**
+   * The open receipts of the selected keys, in the order of the pops. Deleted keys have none, because the
+   * cluster has settled those itself.
+   */
+  receipts(shard: ShardId): Receipt[] {
+    if (this.#deleted !== undefined) return [];
+    return [...this.#receipts.open]
+      .filter((put) => put.shard === shard)
+      .map(({ value }) => decodeReceipt(value))
+      .filter(({ key }) => startsWith(key, this.#selection.prefix));
+  }
+
   page(shard: ShardId, id: number, page: number): Uint8Array {
     return (this.#pages.get(pageName(shard, id, page)) ?? this.#refuse()).value;
   }
@@ -96,14 +112,14 @@ export class ReplayedKeys {
     for (const { file } of backup.manifest.leaderless) onBytes(file.bytes);
     for (const group of backup.manifest.groups) {
       for await (const rows of snapshotRows(backup, group, onBytes)) {
-        apply(rows.filter((row) => row.keyspace === keyspace).map(mutationOf), 0);
+        apply(rows.filter((row) => ownerOf(row.keyspace) === keyspace).map(mutationOf), 0);
         await checkpoint();
       }
     }
     for await (const writes of writesUntil(backup, end, onBytes)) {
       for (const { mutations, timeMs } of writes)
         apply(
-          mutations.filter((mutation) => mutation.keyspace === keyspace),
+          mutations.filter((mutation) => ownerOf(mutation.keyspace) === keyspace),
           timeMs,
         );
       await checkpoint();
@@ -113,7 +129,10 @@ export class ReplayedKeys {
   #applyRecord(mutations: readonly Mutation[], timeMs: number): void {
     const isInPeriod = timeMs >= (this.#selection.deleted?.sinceMs ?? Number.POSITIVE_INFINITY);
     const deleted = isInPeriod ? this.#deleted : undefined;
-    for (const mutation of mutations) this.#applyToValues(mutation, deleted);
+    for (const mutation of mutations) {
+      this.#receipts.observe(mutation);
+      if (mutation.keyspace === this.#selection.keyspace) this.#applyToValues(mutation, deleted);
+    }
     deleted?.endRecord();
   }
 

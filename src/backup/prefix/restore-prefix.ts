@@ -3,6 +3,7 @@
  * file, and imports that twice: as a dry run for the preview, and then for real.
  * `docs/internals/decisions/restore.md` has the reasons.
  */
+
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import type { Client } from "../../client/cluster-client.ts";
@@ -17,6 +18,7 @@ import type { Refusals } from "../../transfer/refusals.ts";
 import { retrying } from "../../transfer/retries.ts";
 import { formatTime } from "../format/backups.ts";
 import { catalogUntil, endOfChanges } from "../restore/moment.ts";
+import { expectProtection } from "../restore/protection.ts";
 import { withoutEffect } from "../restore/restore.ts";
 import type { BackupStore } from "../store/store.ts";
 import { findVerified, type Verified } from "../verify-all.ts";
@@ -42,6 +44,8 @@ export interface PrefixOptions {
    * restore.
    */
   readonly isOnlyMissing?: boolean;
+  /** Allows another cluster that lacks the protection of the original. */
+  readonly acceptsUnprotected?: boolean;
   /** Whether to write the keys. It is called only if there are any. */
   confirm(preview: Preview): boolean | Promise<boolean>;
 }
@@ -122,6 +126,8 @@ async function prepare(
   const verified = await findVerified(job, source, sinceMs ?? wantedMs, async () => {});
   const { backup } = verified;
   const endMs = wantedMs ?? Number.POSITIVE_INFINITY;
+  if (!options.acceptsUnprotected)
+    await expectProtection(client, catalogUntil(verified, endMs), backup.manifest.clusterId);
   const deleted =
     sinceMs === undefined ? undefined : await deletionPeriod(job, source, verified, name, sinceMs, wantedMs);
   const saved = savedKeyspace(verified, name, deleted?.lastMs ?? endMs, deleted ? "--since" : "--until");

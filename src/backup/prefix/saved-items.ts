@@ -10,7 +10,7 @@ import type { Transaction } from "../../data/transaction.ts";
 import { UNMETERED } from "../../data/work-meter.ts";
 import { decodeRecord } from "../../leaderless/core/record-format.ts";
 import { liveValueOf } from "../../leaderless/read-results.ts";
-import { startsWith } from "../../lib/bytes.ts";
+import { nameOfBytes, startsWith } from "../../lib/bytes.ts";
 import { loadValue } from "../../redis/rdb/stored-value.ts";
 import { isStagingName } from "../../transfer/import/staging-key.ts";
 import type { KeyItem } from "../../transfer/items.ts";
@@ -18,9 +18,13 @@ import type { Job } from "../../transfer/job.ts";
 import type { Backup } from "../format/backups.ts";
 import { leaderlessRecords } from "../format/reader.ts";
 import type { ReplayedKeys, Selection } from "./replayed-keys.ts";
+import { withReturned } from "./returned-elements.ts";
 import type { ScratchEntry } from "./scratch-file.ts";
 
-/** The keys that existed at the log time `atMs`. The importer leaves out those that have expired since. */
+/**
+ * The keys that existed at the log time `atMs`, with the elements of their open receipts. The importer leaves
+ * out those that have expired since.
+ */
 export function* replayedItems(
   { env: { clock } }: Job,
   { manifest }: Backup,
@@ -29,22 +33,31 @@ export function* replayedItems(
   atMs: number,
 ): Generator<KeyItem, void> {
   for (const group of manifest.groups) {
+    const wallMs = clock.wallMs();
+    // The original's log is ahead of the wall clock after its clock was set back.
+    const nowMs = deadlineInLog(wallMs, group.clockMs, group.wallMs);
+    const expiryOf = (deadline: number): number | undefined =>
+      deadline === 0 ? undefined : deadlineOnWall(deadline, nowMs, wallMs);
     for (const shard of shardsIn(group.shards)) {
+      const receipts = Map.groupBy(keys.receipts(shard), ({ key }) => nameOfBytes(key));
       for (const [key, entry] of keys.entries(shard)) {
         // A staging key holds a part of a collection that an import or an earlier restore was writing.
         if (hasExpired(endOf(entry), atMs) || (entry.isCollection && isStagingName(key))) continue;
-        const wallMs = clock.wallMs();
-        // The original's log is ahead of the wall clock after its clock was set back.
-        const nowMs = deadlineInLog(wallMs, group.clockMs, group.wallMs);
-        const value = loadValue(
+        const stored = loadValue(
           readerOf(keys, shard, entry, { nowMs, wallMs, expiredMs: atMs }),
           key,
           Number.POSITIVE_INFINITY,
         )!;
-        const expiresAtMs =
-          entry.expiresAt === 0 ? undefined : deadlineOnWall(entry.expiresAt, nowMs, wallMs);
+        const value = withReturned(stored, receipts.get(nameOfBytes(key)) ?? []);
+        receipts.delete(nameOfBytes(key));
         const storedBytes = key.length + storedBytesOf(entry);
-        yield { kind: "key", keyspace, key, value, expiresAtMs, storedBytes };
+        yield { kind: "key", keyspace, key, value, expiresAtMs: expiryOf(entry.expiresAt), storedBytes };
+      }
+      // The last pop of each of these keys has emptied it.
+      for (const popped of receipts.values()) {
+        const { key, deadline, source } = popped.at(-1)!;
+        const value = withReturned({ type: source === "zset" ? "zset" : "list", elements: [] }, popped);
+        yield { kind: "key", keyspace, key, value, expiresAtMs: expiryOf(deadline) };
       }
     }
   }

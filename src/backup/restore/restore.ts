@@ -1,9 +1,11 @@
 /** Fills an empty cluster from a backup. `docs/internals/decisions/restore.md` explains the steps. */
+
 import { FUNCTION_LEASE_MS } from "../../../protocol/client/function-libraries.ts";
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError, outcomeInWords } from "../../client/errors.ts";
-import { DEFAULT_USER, DEFAULT_USER_NAME } from "../../security/user.ts";
+import { DEFAULT_USER_NAME } from "../../security/user.ts";
+import { restrictedDefault } from "../../security/user-facts.ts";
 import { type Job, JobError, pause } from "../../transfer/job.ts";
 import { type Backup, formatTime, isFollowed } from "../format/backups.ts";
 import type { Catalog } from "../format/catalog.ts";
@@ -12,7 +14,9 @@ import type { BackupStore } from "../store/store.ts";
 import { beginReading, findVerified, type Verified } from "../verify-all.ts";
 import { type ChangesEnd, catalogUntil, endOfChanges } from "./moment.ts";
 import { MutationSender } from "./mutation-sender.ts";
-import { sendChanges, sendRecords, sendSnapshots, type Transfer } from "./send-data.ts";
+import { expectProtection } from "./protection.ts";
+import { SavedReceipts } from "./saved-receipts.ts";
+import { sendChanges, sendReceipts, sendRecords, sendSnapshots, type Transfer } from "./send-data.ts";
 import { RestoreTarget } from "./target.ts";
 
 export interface RestoreOptions {
@@ -21,6 +25,7 @@ export interface RestoreOptions {
    * covers.
    */
   readonly untilMs?: number | undefined;
+  /** Also accepts a cluster that lacks the protection of the original. */
   readonly skipsUsers?: boolean;
   /** Asked after warnings, before anything is written. */
   readonly confirm?: (() => Promise<boolean>) | undefined;
@@ -64,7 +69,7 @@ export async function restore(
   const sender = new MutationSender(target, groups);
   const live = new Set([undefined, ...catalog.keyspaces.map(({ id }) => id)]);
   const counts = await fill(
-    { backup, live, onBytes },
+    { backup, live, receipts: new SavedReceipts(), onBytes },
     target,
     sender,
     catalog,
@@ -119,11 +124,12 @@ async function prepare(
     );
   }
   const saved = catalogUntil({ backup, report }, untilMs);
+  if (!options.skipsUsers) await expectProtection(client, saved);
   const warnings = await warningsAbout(client, backup, report, saved, untilMs);
   const closes = !options.skipsUsers && (await restrictsDefaultUser(client, saved));
   if (closes) {
     warnings.push(
-      "the original's user default is off or restricted, and will be so here unless this cluster has changed its own; clients must then log in as a restored user. To avoid that, add --skip-users",
+      "the original's user default is off or restricted, and will be so here; clients must then log in as a restored user. To restore without the users, add --skip-users",
     );
   }
   for (const warning of warnings) job.warn(warning);
@@ -134,8 +140,7 @@ async function prepare(
 }
 
 async function restrictsDefaultUser(client: Client, { users }: Catalog): Promise<boolean> {
-  const saved = users.find(({ name }) => name === DEFAULT_USER_NAME);
-  if (saved === undefined || Bun.deepEquals(saved, DEFAULT_USER)) return false;
+  if (restrictedDefault(users) === undefined) return false;
   return (await client.listUsers()).some((line) => line.startsWith(`user ${DEFAULT_USER_NAME} on nopass`));
 }
 
@@ -149,6 +154,7 @@ async function fill(
   const ids = await target.addKeyspaces(catalog);
   let keys = await sendSnapshots(transfer, sender);
   const writes = await sendChanges(transfer, sender, end);
+  await sendReceipts(transfer, sender);
   await sender.drain();
   for (const saved of transfer.backup.manifest.leaderless) {
     const name = catalog.keyspaces.find(({ id }) => id === saved.keyspace)?.name;
@@ -160,21 +166,18 @@ async function fill(
 }
 
 function catalogFor({ manifest }: Backup, saved: Catalog, { skipsUsers }: RestoreOptions): RestoreCatalog {
+  const { defaultRedeliver } = saved.keyspaces;
   return {
     shards: manifest.shards,
-    isPinned: isPinned(manifest, saved),
+    isPinned: false,
     nextKeyspace: saved.keyspaces.next,
     keyspaces: saved.keyspaces.live,
     ...(saved.keyspaces.defaultLimit && { defaultLimit: saved.keyspaces.defaultLimit }),
-    ...(saved.keyspaces.defaultRedeliver && { defaultRedeliver: true }),
+    ...(defaultRedeliver !== undefined && { defaultRedeliver }),
     users: skipsUsers ? [] : saved.users,
     libraries: saved.functions,
     ...(saved.indexes && { indexes: saved.indexes }),
   };
-}
-
-function isPinned({ groups }: Backup["manifest"], saved: Catalog): boolean {
-  return saved.isPinned || groups.some((group) => group.isPinned);
 }
 
 async function warningsAbout(
@@ -201,18 +204,12 @@ async function warningsAbout(
     warnings.push(
       `the log time of the original was ${aheadSeconds} s ahead of its clock, so hash fields may expire up to that much too late`,
     );
-  if (isPinned(backup.manifest, saved) && Client.runnerOf(client).scanRanges.length > 1) {
-    warnings.push(
-      `clients of the original used several shards atomically, which is slower in this cluster because it has several groups; to avoid that, restore into a cluster with --groups 1`,
-    );
-  }
-  if (saved.requirements.auth === "required") {
-    const { access } = await client.status({ scope: "node" });
-    if (!access.requires.includes("auth"))
-      warnings.push(
-        "the original required authentication, and this cluster does not; start its nodes with --require-auth",
-      );
-  }
+  const { settings } = await client.status({ scope: "node" });
+  const differing = Object.entries(saved.settings ?? {})
+    .filter(([flag, value]) => (settings[flag] ?? value) !== value)
+    .map(([flag, value]) => `--${flag} was ${value}, and is ${settings[flag]} here`);
+  if (differing.length > 0)
+    warnings.push(`the nodes of the original had other settings: ${differing.join("; ")}`);
   return warnings;
 }
 

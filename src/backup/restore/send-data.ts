@@ -4,6 +4,7 @@ import { ByteWriter } from "../../../protocol/cbor.ts";
 import type { SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
+import { ownerOf } from "../../../protocol/log/receipt-keyspaces.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { shardsIn } from "../../../protocol/shard-range.ts";
 import { deadlineOnWall } from "../../data/deadlines.ts";
@@ -13,6 +14,7 @@ import type { GroupHead, SavedRecords } from "../format/manifest.ts";
 import { leaderlessRecords, type OnBytes, snapshotRows } from "../format/reader.ts";
 import { type ChangesEnd, writesUntil } from "./moment.ts";
 import type { MutationSender } from "./mutation-sender.ts";
+import type { SavedReceipts } from "./saved-receipts.ts";
 import { SendWindow } from "./send-window.ts";
 import type { RestoreTarget } from "./target.ts";
 
@@ -20,6 +22,7 @@ export interface Transfer {
   readonly backup: Backup;
   /** The keyspaces that exist at the restored time, with `undefined` for the default one. */
   readonly live: ReadonlySet<KeyspaceId | undefined>;
+  readonly receipts: SavedReceipts;
   readonly onBytes: OnBytes;
 }
 
@@ -30,16 +33,18 @@ const RECORD_REQUESTS_MAX = 4;
 
 /** Returns the number of keys. */
 export async function sendSnapshots(
-  { backup, live, onBytes }: Transfer,
+  { backup, live, receipts, onBytes }: Transfer,
   sender: MutationSender,
 ): Promise<number> {
   let keys = 0;
   for (const group of backup.manifest.groups) {
     for await (const rows of snapshotRows(backup, group, onBytes)) {
       for (const row of rows) {
+        const mutation = mutationOf(row);
+        receipts.observe(mutation);
         if (!live.has(row.keyspace)) continue;
         if (row.kind === "value") keys++;
-        sender.add(onWallClock(mutationOf(row), group));
+        sender.add(onWallClock(mutation, group));
       }
       await sender.room();
     }
@@ -49,7 +54,7 @@ export async function sendSnapshots(
 
 /** Sends the archived writes, and returns their number. */
 export async function sendChanges(
-  { backup, live, onBytes }: Transfer,
+  { backup, live, receipts, onBytes }: Transfer,
   sender: MutationSender,
   end: ChangesEnd,
 ): Promise<number> {
@@ -60,6 +65,7 @@ export async function sendChanges(
     for (const change of changes) {
       writes++;
       for (const mutation of change.mutations) {
+        receipts.observe(mutation);
         if (mutation.kind === "notify" || !live.has(mutation.keyspace)) continue;
         if (sender.spansGroups(mutation)) await sender.copyBetweenGroups(mutation);
         else if (!isKeyMutation(mutation)) sender.add(mutation);
@@ -69,6 +75,14 @@ export async function sendChanges(
     await sender.room();
   }
   return writes;
+}
+
+/** Sends the receipts that are open after the snapshots and the archived writes. */
+export async function sendReceipts({ live, receipts }: Transfer, sender: MutationSender): Promise<void> {
+  for (const put of receipts.open) {
+    if (live.has(ownerOf(put.keyspace))) sender.add(put);
+    await sender.room();
+  }
 }
 
 /** Sends the records of a leaderless keyspace, which is `keyspace` in the target. Returns their number. */

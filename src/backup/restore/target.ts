@@ -46,7 +46,9 @@ export class RestoreTarget {
     } catch (cause) {
       if (!hasCode(cause, "DENIED")) throw cause;
       const need = "a restore needs a user with all commands, keys, channels and keyspaces";
-      throw new JobError("DENIED", `${need}: ${(cause as Error).message}`, { cause });
+      const advice =
+        "Pass one in --user. In a new cluster, create an administrator first; see flotilla user --help";
+      throw new JobError("DENIED", `${need}: ${(cause as Error).message}. ${advice}`, { cause });
     }
     await this.#onEachGroup("check", 0);
     const leaderless = catalog.keyspaces.find(({ mode }) => mode === "quorum");

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { syncFile } from "../../env/sync-file.ts";
 import { JobError } from "../../transfer/job.ts";
 import { attempt, type BackupStore, type FileSink, Overtaken, PIECE_BYTES } from "./store.ts";
 
@@ -53,11 +54,11 @@ export class DirectoryStore implements BackupStore {
           unsyncedBytes += bytes.length;
           if (unsyncedBytes < SYNC_EVERY_BYTES) return;
           unsyncedBytes = 0;
-          await file.datasync();
+          await syncFile(file.fd, "fdatasync");
         }),
       finish: () =>
         attempt("write", path, async () => {
-          await file.sync();
+          await syncFile(file.fd, "fsync");
           await file.close();
           await rename(temporary, path).catch((error: NodeJS.ErrnoException) => {
             throw isContested && error.code === "ENOENT" ? new Overtaken() : error;
@@ -119,7 +120,7 @@ async function createDirectory(path: string): Promise<boolean> {
 
 async function syncDirectory(path: string): Promise<void> {
   await using directory = await open(path, "r");
-  await directory.sync();
+  await syncFile(directory.fd, "fsync");
 }
 
 function ifMissing(error: NodeJS.ErrnoException): undefined {

@@ -12,11 +12,11 @@ import {
 import { openStore } from "../../backup/store/open-store.ts";
 import { counted } from "../../lib/counted.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
-import { type JobAction, type Options, UsageError } from "../command.ts";
+import type { JobAction, Options } from "../command.ts";
 import { quoteWithin } from "../layout.ts";
 import { quote } from "../quoting.ts";
 import { textReply } from "../reply.ts";
-import { isConfirmed } from "./consent.ts";
+import { hasConsent } from "./consent.ts";
 import { chosenKeyspace } from "./file-formats.ts";
 import { withLimitWarnings } from "./size-limits.ts";
 
@@ -28,10 +28,10 @@ export function planPrefixRestore(
   location: string,
   prefix: Uint8Array,
   { sinceMs, untilMs }: Pick<PrefixOptions, "sinceMs" | "untilMs">,
-  { dryRun, yes, skipUsers, onlyMissing }: Options,
+  options: Options,
 ): JobAction {
-  if (skipUsers !== undefined)
-    throw new UsageError("--prefix restores no users, so it takes no --skip-users");
+  const { dryRun, skipUsers, onlyMissing } = options;
+  const acceptsUnprotected = skipUsers !== undefined;
   const isDryRun = dryRun !== undefined;
   const isOnlyMissing = onlyMissing !== undefined;
   return {
@@ -55,16 +55,24 @@ export function planPrefixRestore(
         // After an interruption, the next run could not tell these keys from the restored ones.
         keptShown = preview.kept;
         for (const line of [...recreatedLines(preview), ...plan(preview)]) job.warn(line);
-        return yes !== undefined || (job.ask !== undefined && isConfirmed(job.ask, "Continue?"));
+        return hasConsent(job, options, "continue");
       };
       const store = openStore(location, job.variables, job);
       const client = await job.connect();
       const result = await withLimitWarnings(job, client, () =>
-        restorePrefix(store, client, job, { keyspace, prefix, sinceMs, untilMs, isOnlyMissing, confirm }),
+        restorePrefix(store, client, job, {
+          keyspace,
+          prefix,
+          sinceMs,
+          untilMs,
+          isOnlyMissing,
+          acceptsUnprotected,
+          confirm,
+        }),
       );
       const { backup, create, replace, kept, keptKeys, differences, expired, written, refusals } = result;
       const hasKeys = create + replace > 0;
-      let outcome = job.ask === undefined ? "nothing was changed: that takes --yes" : "nothing was changed";
+      let outcome = "nothing was changed";
       if (written !== undefined) outcome = `restored ${counted(written, "key")}`;
       else if (!hasKeys) outcome = `${subject(result)}: ${reasonForNoKeys(result)}`;
       else if (isDryRun) outcome = plan(result).join("\n");

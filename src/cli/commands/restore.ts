@@ -8,7 +8,7 @@ import { counted } from "../../lib/counted.ts";
 import { type Command, type JobAction, type Options, UsageError } from "../command.ts";
 import { quote } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
-import { isConfirmed } from "./consent.ts";
+import { hasConsent } from "./consent.ts";
 import { ESCAPED, keyOption } from "./escaped-key.ts";
 import { planPrefixRestore } from "./restore-prefix.ts";
 import { withLimitWarnings } from "./size-limits.ts";
@@ -36,7 +36,11 @@ export const RESTORE_COMMAND: Command<JobAction> = {
         "with --only-missing, restore the keys that were deleted after this time, with the values that they had when they were deleted",
     },
     { flags: "--dry-run", summary: "with --prefix, count the keys, and write nothing" },
-    { flags: "--skip-users", summary: "do not restore users" },
+    {
+      flags: "--skip-users",
+      summary:
+        "do not restore users, and accept a cluster that lacks the required login or TLS of the original",
+    },
     { flags: "--yes", summary: "do not ask for confirmation" },
     { flags: "--abandon", summary: "delete what an interrupted restore wrote" },
   ],
@@ -44,6 +48,7 @@ export const RESTORE_COMMAND: Command<JobAction> = {
   details: [
     "Without --prefix, the cluster must be empty, and must have as many shards as the",
     "original cluster. It refuses clients until the restore is complete.",
+    "If the original required a login or TLS, the cluster must require them too.",
     "",
     "With --prefix, the command creates or replaces keys in one keyspace, and deletes",
     "no keys. It asks for confirmation, so a script must pass --yes.",
@@ -79,10 +84,9 @@ function planRestore(source: Uint8Array | undefined, options: Options): JobActio
   return {
     job: async (context) => {
       if (context.keyspace !== undefined)
-        context.warn("--keyspace has no effect: a restore fills all keyspaces");
+        throw new UsageError("restore takes no --keyspace without --prefix, because it fills all keyspaces");
       const store = openStore(fromUtf8(source), context.variables, context);
-      const ask = options.yes === undefined ? context.ask : undefined;
-      const confirm = ask && (() => isConfirmed(ask, "Continue?"));
+      const confirm = (): Promise<boolean> => hasConsent(context, options, "continue");
       const client = await context.connect();
       const result = await withLimitWarnings(context, client, () =>
         restore(store, client, context, { untilMs, skipsUsers, confirm }),

@@ -118,7 +118,7 @@ export class BackupService {
         shards,
         index,
         logTimeMs,
-        isPinned: machine.isPinned,
+        isPinned: false,
         revision: machine.data.revision,
         ...replica.currentTime(),
         ...(machine.locks.changedMs !== undefined && { hasBatches: true }),
@@ -126,7 +126,7 @@ export class BackupService {
       const fields = { ...head, node: self, window: BACKUP_WINDOW };
       return {
         opened: { kind: "value", value: new Uint8Array(encodeObject(fields)), ageMs: 0 },
-        cursor: new RowCursor(replica.space!, logTimeMs),
+        cursor: new RowCursor(replica.space!, machine.data.receipts.dump(), logTimeMs),
         hasSuccessor: () => host.handover.hasSuccessor(replica),
       };
     });

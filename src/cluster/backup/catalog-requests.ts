@@ -4,8 +4,8 @@ import { encodeObject } from "../../../protocol/cbor-object.ts";
 import type { ReadCatalog, RecordBackup } from "../../../protocol/client/backup-requests.ts";
 import { historyOf } from "../../../protocol/client/feed-history.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
-import type { ClientResponse } from "../../../protocol/messages.ts";
-import type { Catalog } from "../../backup/format/catalog.ts";
+import type { ClientResponse, NodeStatus } from "../../../protocol/messages.ts";
+import { type Catalog, protectionsOf } from "../../backup/format/catalog.ts";
 import type { Clock } from "../../env/env.ts";
 import type { ReplicaHost } from "../../replica/replica-host.ts";
 import type { Membership } from "../membership/membership.ts";
@@ -15,22 +15,24 @@ interface Dependencies {
   readonly clock: Pick<Clock, "wallMs">;
   readonly host: Pick<ReplicaHost, "systemReplica">;
   readonly membership: Pick<Membership, "metadata">;
+  readonly status: () => NodeStatus;
 }
 
 const DONE: ClientResponse = { kind: "boolean", value: true };
 
-export function catalogHandlers({ clock, host, membership }: Dependencies): {
+export function catalogHandlers({ clock, host, membership, status }: Dependencies): {
   readonly readCatalog: SystemRequestHandler<ReadCatalog>;
   readonly recordBackup: SystemRequestHandler<RecordBackup>;
 } {
   return {
     readCatalog: {
       decide: ({ known }) => {
-        const { version, clusterId, keyspaces, users, requirements, functions, shards } = membership.metadata;
+        const { version, clusterId, keyspaces, users, requirements, functions } = membership.metadata;
         if (membership.metadata.restore?.isRunning) return RESTORING;
         if (version === known) return { kind: "value", value: undefined, ageMs: 0 };
         const live = keyspaces.live.map(({ token: _, ...keyspace }) => keyspace);
         const indexes = membership.metadata.indexes?.live ?? [];
+        const node = status();
         const catalog: Catalog = {
           timeMs: host.systemReplica.logTimeMs,
           keyspaces: {
@@ -38,13 +40,15 @@ export function catalogHandlers({ clock, host, membership }: Dependencies): {
             drops: keyspaces.drops,
             live,
             ...(keyspaces.defaultLimit && { defaultLimit: keyspaces.defaultLimit }),
-            ...(keyspaces.defaultRedeliver && { defaultRedeliver: true }),
+            ...(keyspaces.defaultRedeliver !== undefined && { defaultRedeliver: keyspaces.defaultRedeliver }),
           },
           users,
           requirements,
+          protections: protectionsOf(node),
           functions: functions.libraries,
           ...(indexes.length > 0 && { indexes }),
-          isPinned: shards.some(({ isPinned }) => isPinned),
+          settings: node.settings,
+          isPinned: false,
         };
         return {
           kind: "value",

@@ -74,7 +74,7 @@ export function faultOfRestore(metadata: RestorableMetadata, command: RestoreCom
 export function faultOfCatalog(metadata: RestorableMetadata, catalog: Catalog): string | undefined {
   const { shards } = metadata.settings;
   if (catalog.shards !== shards) {
-    return `the backup has ${catalog.shards} shards, and the cluster has ${shards}; start a new cluster with --shards ${catalog.shards} --groups auto`;
+    return `the backup has ${catalog.shards} shards, and the cluster has ${shards}; start a new cluster with --shards ${catalog.shards}`;
   }
   const live: KeyspaceFact[] = [];
   for (const keyspace of catalog.keyspaces) {

@@ -11,7 +11,6 @@ import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import type { LogReader } from "../../raft/types.ts";
 import { EntryReader } from "../state/entry-codec.ts";
-import { holdsReceipts } from "../state/hidden-keyspaces.ts";
 import { loggedBytesOf } from "../write/compact-mutations.ts";
 import type { FeedSizes } from "./feed-sizes.ts";
 import { FilterIndex } from "./filter-index.ts";
@@ -165,8 +164,7 @@ const addMutations: RecordAdder = (writer, record, first, { index, timeMs }, cut
   let end = first;
   for (let bytes = 0; end < mutations.length && bytes < cutBytes; end++)
     bytes += MUTATION_BYTES + loggedBytesOf(mutations[end]!);
-  const archived = mutations.slice(first, end).filter(({ keyspace }) => !holdsReceipts(keyspace));
-  encodeLoggedRecord(writer, { index, timeMs, revision, mutations: archived, commitMs });
+  encodeLoggedRecord(writer, { index, timeMs, revision, mutations: mutations.slice(first, end), commitMs });
   return end;
 };
 

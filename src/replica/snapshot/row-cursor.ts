@@ -1,11 +1,19 @@
 import type { RowWriter, SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import { type ShardId, shardId } from "../../../protocol/ids.ts";
+import { bytesOfName } from "../../lib/bytes.ts";
 import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
 import { DATA_PREFIX_BYTES, pagePartsOf, partsOf, SECTIONS } from "../state/engine-keys.ts";
-import { holdsReceipts } from "../state/hidden-keyspaces.ts";
+import { receiptsOf } from "../state/hidden-keyspaces.ts";
+import { keyspaceAt, shardAt } from "../state/keyspace-shards.ts";
+import type { ReceiptsDump } from "../state/open-receipts.ts";
 import type { GroupSpace } from "./group-space.ts";
 
-/** Reads the values and pages of a group for a backup, as they were at the moment of construction. */
+const IN_ENGINE = new Uint8Array(0);
+
+/**
+ * Reads the open receipts, values and pages of a group for a backup, as they were at the moment of
+ * construction.
+ */
 export class RowCursor {
   readonly #snapshot: Snapshot;
   /**
@@ -13,10 +21,13 @@ export class RowCursor {
    * snapshot.
    */
   readonly #iterators: readonly EngineIterator[];
+  /** By shard: the receipts that are still to be read, the oldest last. */
+  readonly #receipts: ReadonlyMap<ShardId, SnapshotRow[]>;
   readonly #first: ShardId;
   #offset = 0;
 
-  constructor(space: GroupSpace, logTimeMs: number) {
+  constructor(space: GroupSpace, receipts: ReceiptsDump, logTimeMs: number) {
+    this.#receipts = Map.groupBy(receipts.map(rowOfReceipt).reverse(), ({ shard }) => shard);
     this.#first = space.shards.first;
     this.#snapshot = space.snapshot();
     this.#iterators = space.iterate(this.#snapshot, logTimeMs);
@@ -31,11 +42,12 @@ export class RowCursor {
     for (let rows = 0; rows < rowsMax && writer.byteLength < end; rows++) {
       const iterator = this.#iterators[this.#offset];
       if (iterator === undefined) return false;
-      const row = iterator.next() ? rowOf(shardId(this.#first + this.#offset), iterator) : undefined;
+      const shard = shardId(this.#first + this.#offset);
+      const row = this.#receipts.get(shard)?.pop() ?? (iterator.next() ? rowOf(shard, iterator) : undefined);
       if (row === undefined) {
         iterator.close();
         this.#offset++;
-      } else if (!holdsReceipts(row.keyspace)) writer.add(row);
+      } else writer.add(row);
       if (iterator.shouldYield) break;
     }
     return true;
@@ -45,6 +57,23 @@ export class RowCursor {
     for (const iterator of this.#iterators.slice(this.#offset)) iterator.close();
     this.#snapshot.release();
   }
+}
+
+/**
+ * The row of a receipt that is stored in the engine has no value, and only gives its position in the order of
+ * the pops. The receipt comes again among the shard's values.
+ */
+function rowOfReceipt([name, place, , , row]: ReceiptsDump[number]): SnapshotRow {
+  return {
+    kind: "value",
+    shard: shardAt(place),
+    keyspace: receiptsOf(keyspaceAt(place)),
+    key: bytesOfName(name),
+    value: row ?? IN_ENGINE,
+    deadline: 0,
+    revision: 0,
+    isCollection: false,
+  };
 }
 
 /** `undefined` after the pages: a backup needs neither the replies of sessions nor the expiry index. */

@@ -12,8 +12,10 @@ import { headerBytesOf, usageOf } from "../../data/collection-header.ts";
 import { EditedEntry, lengthAfterSplice, plainEntry } from "../../data/edited-entry.ts";
 import { DataError } from "../../data/errors.ts";
 import { firstDeadlineOf } from "../../data/field-expiry.ts";
-import { NO_EVENT } from "../../data/transaction.ts";
+import { decodeReceipt } from "../../data/receipts.ts";
+import { NO_EVENT, type Settlement } from "../../data/transaction.ts";
 import type { GroupData } from "../state/group-data.ts";
+import { holdsReceipts } from "../state/hidden-keyspaces.ts";
 import { loggedBytesOf } from "./compact-mutations.ts";
 import type { Overlay } from "./overlay.ts";
 import { FULL_EDITED_BYTES } from "./write-transaction.ts";
@@ -55,11 +57,19 @@ export class RestoredMutations {
   add(mutation: Mutation, revision: number): void {
     if (!hasShard(this.#data.shards, mutation.shard)) refuse(mutation, "belongs to another group");
     let logged = mutation;
-    if (isKeyMutation(mutation)) logged = this.#onKey(mutation);
+    if (holdsReceipts(mutation.keyspace)) logged = this.#onReceipt(mutation);
+    else if (isKeyMutation(mutation)) logged = this.#onKey(mutation);
     else if (mutation.kind === "clear") this.editedBytes += RANGE_BYTES;
     else logged = this.#onPages(mutation);
     this.#overlay.add(logged, revision);
     this.#loggedBytes += loggedBytesOf(logged);
+  }
+
+  /** No node will settle a restored receipt, so its elements return as soon as the group opens. */
+  #onReceipt(mutation: Mutation): KeyMutation {
+    if (mutation.kind !== "put") refuse(mutation, "changes a receipt");
+    decodeReceipt(mutation.value);
+    return { ...mutation, event: "abandoned" satisfies Settlement };
   }
 
   #onKey(mutation: KeyMutation): KeyMutation {

@@ -3,8 +3,11 @@
  * fail.
  */
 import { type KeyspaceId, nodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
+import { holdsReceipts } from "../../../protocol/log/receipt-keyspaces.ts";
 import { restore } from "../../../src/backup/restore/restore.ts";
 import type { Client } from "../../../src/client/cluster-client.ts";
+import { decodeReceipt } from "../../../src/data/receipts.ts";
+import { bytesOfName, nameOfBytes } from "../../../src/lib/bytes.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { Components } from "../../../src/node/components.ts";
 import { memberAt } from "../../../src/settings/config.ts";
@@ -112,8 +115,12 @@ export class RestoredCluster implements Disposable {
       for (const mutation of mutations) original.apply(mutation, revision);
     const restored = await this.#read();
     const nowMs = this.#options.clock.wallMs();
-    const counts = ({ keyspace, deadline }: ModelKey): boolean =>
-      keyspaces.includes(keyspace) && (deadline === 0 || deadline > nowMs + POLL_MS);
+    // The restored cluster returns the elements of open receipts, which the model does not.
+    const popped = original.keys
+      .filter(({ keyspace }) => holdsReceipts(keyspace))
+      .map(({ value }) => nameOfBytes(decodeReceipt(bytesOfName(value)).key));
+    const counts = ({ key, keyspace, deadline }: ModelKey): boolean =>
+      keyspaces.includes(keyspace) && !popped.includes(key) && (deadline === 0 || deadline > nowMs + POLL_MS);
     const [found, wanted] = [restored.contents(counts), original.contents(counts)];
     // The restored cluster removes expired fields, which the model does not.
     for (const name of original.hashesWithDueFields(nowMs + POLL_MS)) {

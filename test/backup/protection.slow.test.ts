@@ -1,0 +1,88 @@
+/** A restore keeps the protection and reports the settings of the original cluster. */
+import { afterAll, expect, test } from "bun:test";
+import { restore } from "../../src/backup/restore/restore.ts";
+import type { Client } from "../../src/client/client.ts";
+import { TestStore, takeBackup } from "../support/backups.ts";
+import { TestCertificates } from "../support/certificates.ts";
+import { cli, type Ran } from "../support/cli.ts";
+import { type TestCluster, withCluster } from "../support/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import { testJob } from "../support/test-job.ts";
+import { tlsFlags } from "../support/tls-flags.ts";
+
+const ONE_NODE = { nodes: 1, shards: 2 } as const;
+const ALL = ["on", "allkeys", "allchannels", "+@all"];
+const certificates = new TestCertificates("n1").user("admin");
+afterAll(() => certificates.remove());
+
+/** Creates an administrator, restarts the node with TLS and required logins, and logs in. */
+async function secure(cluster: TestCluster): Promise<Client> {
+  await (await cluster.connect()).setUser("admin", ALL);
+  await cluster.node("n1").kill();
+  await cluster.withFlags("n1", ...tlsFlags(certificates, "n1"), "--require-tls", "--require-auth").start();
+  return eventually("the node serves", async () => {
+    const client = await cluster.connect({ tls: certificates.texts("admin") });
+    await client.exists("any");
+    return client;
+  });
+}
+
+const refusal = (pattern: RegExp): Partial<Ran> => ({ code: 1, errors: expect.stringMatching(pattern) });
+
+test("the backup of a cluster with TLS and required logins needs such a cluster, or --skip-users", async () => {
+  using store = new TestStore();
+  await withCluster(ONE_NODE, async (cluster) => {
+    const client = await secure(cluster);
+    await client.put("key", "value");
+    await client.setUser("app", ["on", ">secret", "allkeys", "+get"]);
+    await takeBackup(client, store);
+  });
+
+  await withCluster(ONE_NODE, async (cluster) => {
+    const run = (...args: string[]) => cli(cluster.addresses(), "restore", store.location, "--yes", ...args);
+    for (const args of [[], ["--prefix", "key"]])
+      expect(await run(...args)).toMatchObject(refusal(/n1 with --require-auth.*TLS.*--skip-users/));
+    const client = await cluster.connect();
+    expect(await client.get("key")).toBeUndefined();
+    expect(await run("--prefix", "key", "--skip-users")).toMatchObject({ code: 0 });
+    await client.delete("key");
+    expect(await run("--skip-users")).toMatchObject({ code: 0 });
+    expect(await client.getText("key")).toBe("value");
+  });
+
+  await withCluster(ONE_NODE, async (cluster) => {
+    await secure(cluster);
+    const login = tlsFlags(certificates, "admin");
+    expect(await cli(cluster.addresses(), ...login, "restore", store.location)).toMatchObject({ code: 0 });
+    const tls = certificates.texts();
+    const app = await cluster.connect({ tls, user: "app", password: "secret" });
+    expect(await app.getText("key")).toBe("value");
+    await expect(cluster.connect({ tls })).rejects.toMatchObject({ code: "UNAUTHENTICATED" });
+  });
+});
+
+test("an open user default does not replace one with a password", async () => {
+  using store = new TestStore();
+  await withCluster(ONE_NODE, async (cluster) => {
+    await (await cluster.connect()).setUser("default", [">secret"]);
+    await takeBackup(await cluster.connect({ password: "secret" }), store);
+  });
+  await withCluster(ONE_NODE, async (cluster) => {
+    const run = (...args: string[]) => cli(cluster.addresses(), "restore", store.location, "--yes", ...args);
+    expect(await run("--prefix", "key")).toMatchObject(refusal(/required a login/));
+    await (await cluster.connect()).setUser("default", ["-keys", "+@all"]);
+    expect(await run()).toMatchObject(refusal(/changed its user default/));
+  });
+});
+
+test("a restore names the settings that differ from the original's", async () => {
+  using store = new TestStore();
+  await withCluster({ ...ONE_NODE, flags: ["--redis-outage", "errors"] }, async (cluster) => {
+    await takeBackup(await cluster.connect(), store);
+  });
+  await withCluster(ONE_NODE, async (cluster) => {
+    const job = testJob();
+    await restore(store, await cluster.connect(), job);
+    expect(job.warnings).toEqual([expect.stringContaining("--redis-outage was errors")]);
+  });
+});
