@@ -45,6 +45,8 @@ function checked(name: string, method: Method, signature: Signature): Method {
       return method.apply(this, args);
     } catch (error) {
       const reason = rejectionFor(name, error);
+      // `Watcher` reports the error through `ready` and its loop.
+      if (name === "watch") return method.call(this, reason);
       return name === "scan" ? failingIterator(reason) : Promise.reject(reason);
     }
   };

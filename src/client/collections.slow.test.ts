@@ -13,7 +13,7 @@ describe.each([1, 2])("with %d groups", (groups) => {
   let redis: RespClient;
 
   beforeAll(async () => {
-    nodes = await startMemoryNodes(2, { shards: 4, groups });
+    nodes = await startMemoryNodes(2, { shards: 4, groups, preset: "cluster" });
     client = await connect(`127.0.0.1:${nodes[0]!.port}`, laneTimeouts().client);
     redis = await RespClient.connect(nodes[1]!.port);
     await redis.pipeline([

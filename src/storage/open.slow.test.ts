@@ -83,7 +83,7 @@ const text = (bytes: Uint8Array | undefined): string | undefined =>
 
 test("every public method works in one session", async () => {
   const where = join(directory, "d");
-  await using store = await open(where, { memtableBytes: 100_000 });
+  await using store = await open(where, { memtableBytes: 100_000, clock: () => 0 });
   const put = (name: string, value: string): Promise<void> => store.put(utf8(name), utf8(value));
   await Promise.all(["a", "b", "c", "d", "e"].map((name) => put(name, name.toUpperCase())));
   await store.put(utf8("x"), utf8("X"), { expiresAt: 1000, sync: false });

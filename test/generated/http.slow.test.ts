@@ -195,7 +195,7 @@ describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
       const isRefused =
         (header !== "" && !isRaft) ||
         (kind === "counter" && method === "PUT") ||
-        (kind === "siblings" && query.startsWith("consistency"));
+        ((isRaft || kind === "siblings") && query.startsWith("consistency"));
       const status = isRefused ? 400 : isLive(state) ? ifLive : ifMissing;
       const stored = async (): Promise<unknown[]> => {
         const expiresAt = await client.expiresAt(key);

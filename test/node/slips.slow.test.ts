@@ -60,13 +60,14 @@ test.each([
   ["change 0 --max-size 1.000_MB", "1.000 MB means 1.0 MiB", MIB],
   ["change 3 --max-size 2048", "has no unit", 2048],
   ["create cache --max-size 1.000mb", "decimal point", MIB],
-])("keyspace %s asks once on a terminal, and warns a script", async (line, warning, bytes) => {
+])("keyspace %s asks once on a terminal, and needs --yes in a script", async (line, warning, bytes) => {
   await start();
   await admin.put("k", "v".repeat(10_000));
   const text = expect.stringContaining(warning);
   expect(await flotilla(`keyspace ${line}`, "n")).toEqual({ code: 1, questions: 1, text });
+  expect(await flotilla(`keyspace ${line}`)).toEqual({ code: 1, questions: 0, text });
   expect([await limits(), await admin.listKeyspaces()]).toEqual([[], []]);
-  expect(await flotilla(`keyspace ${line}`)).toEqual({ code: 0, questions: 0, text });
+  expect(await flotilla(`keyspace ${line} --yes`)).toEqual({ code: 0, questions: 0, text });
   expect(await limits()).toEqual([{ bytes, whenFull: "refuse" }]);
 });
 

@@ -61,7 +61,6 @@ lpop k
 hgetall h
 exec
 info modules
-cluster keyslot k
 select 1
 hset h a 1
 hgetall h

@@ -5,6 +5,7 @@ import type { WatchEvent } from "../../watch/watch-event.ts";
 import * as types from "../argument-types.ts";
 import { type Bytes, toBytes } from "../bytes.ts";
 import { rejectionFor } from "../checked-methods.ts";
+import { FlotillaError } from "../errors.ts";
 
 export interface WatchOptions {
   /** Watch one key. */
@@ -119,7 +120,9 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   };
 }
 
+/** `given` is an error if `checkMethods` has refused the call. */
 function parseOptions(given: unknown): WatchOptions {
+  if (given instanceof FlotillaError) throw given;
   try {
     const options = OPTIONS(given, "options", "watch") ?? {};
     if (options.key === undefined || options.prefix === undefined) return options;

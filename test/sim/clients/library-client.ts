@@ -70,7 +70,7 @@ export class LibraryClient {
     this.#breakConnections();
     const found = new Map<string, string>();
     const result = await this.#perform({ kind: "get" }, async (client) => {
-      for await (const { key, value } of client.scan({ start, snapshot: isSnapshot })) {
+      for await (const { key, value } of client.scan({ start, snapshot: isSnapshot, withTypes: false })) {
         found.set(fromUtf8(key), fromUtf8(value));
       }
       return { kind: "get" };
