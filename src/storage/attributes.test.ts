@@ -86,7 +86,11 @@ test("an invalid revision leaves the batch unchanged, and the WAL refuses revisi
 
 test("a batch of the embedded store ignores further arguments", async () => {
   const engine = await openLsm(newEnv(), "/d");
-  await using store = new Store(engine, async () => {});
+  await using store = new Store(
+    engine,
+    async () => {},
+    () => 0,
+  );
   const batch = store.batch();
   [0].forEach(batch.put.bind(batch, KEY, KEY));
   Reflect.apply(batch.put, batch, [KEY, KEY, 0, "text"]);

@@ -156,7 +156,11 @@ test("the background thread ends with the store, even if close fails", async () 
   const background = inlineBackground(fs);
   const env = { fs, background, clock: systemClock(), log: SILENT };
   const engine = await openLsm(env, "/d/store", {});
-  const store = new Store(engine, async () => void isClosed++);
+  const store = new Store(
+    engine,
+    async () => void isClosed++,
+    () => 0,
+  );
   await store.put(utf8("key"), utf8("value"), { sync: false });
   fs.onOperation = (operation) => {
     if (operation === "sync") throw new FileError("EIO", "the disk is broken");

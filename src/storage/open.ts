@@ -96,12 +96,14 @@ export interface ReadOptions {
  */
 export async function open(directory: string, settings: OpenOptions = {}): Promise<Store> {
   checkDirectory(directory, "open");
-  const { env, clock, ...options }: OpenOptions = record(settings || {}, "options", "open");
-  optional(callback)(clock, "clock", "open");
+  const { env, clock: given, ...options }: OpenOptions = record(settings || {}, "options", "open");
+  optional(callback)(given, "clock", "open");
+  const timers = env?.clock ?? systemClock();
+  const clock = given ?? (() => timers.wallMs());
   if (env !== undefined) return new Store(await openLsm(env, directory, options), async () => {}, clock);
   const background = bunBackground();
   try {
-    const real = { fs: bunFileSystem(), background, clock: systemClock(), log: consoleLog("warn") };
+    const real = { fs: bunFileSystem(), background, clock: timers, log: consoleLog("warn") };
     const defined = Object.entries(options).filter(([, value]) => value !== undefined);
     const sized = { ...sizesFor(systemLimits()), ...Object.fromEntries(defined) };
     return new Store(await openLsm(real, directory, sized), () => background.close(), clock);
@@ -146,7 +148,7 @@ export class Store implements AsyncDisposable {
   #single: WriteBatch;
 
   /** Internal: use `open`. */
-  constructor(engine: DurableEngine, closed: () => Promise<void>, clock: () => number = Date.now) {
+  constructor(engine: DurableEngine, closed: () => Promise<void>, clock: () => number) {
     this.#engine = engine;
     this.#closed = closed;
     this.#clock = clock;
