@@ -83,6 +83,8 @@ for (const { version, commit, root } of await releasedSources()) {
       // The cases expect an empty slow log, but on a busy machine SLOWLOG RESET itself may be slow.
       await client.call("CONFIG", "SET", "slowlog-log-slower-than", "-1");
       for (const [command, reply] of released[list]) {
+        // Up to 0.9.0, a node reported a Redis Cluster by default.
+        if (command.startsWith("cluster keyslot")) continue;
         client.raw.write(`${command}\r\n`);
         // A command such as SUBSCRIBE has several replies.
         const expected = Buffer.from(reply);

@@ -110,7 +110,10 @@ const CLIENTS = {
 
 test.each(["forward", "moved"])("--redirect %s", async (redirect) => {
   await withCluster(
-    { shards: redirect === "forward" ? "default" : 8, flags: ["--redirect", redirect] },
+    {
+      shards: redirect === "forward" ? "default" : 8,
+      flags: ["--preset", "cluster", "--redirect", redirect],
+    },
     async (cluster) => {
       for (const [name, open] of Object.entries(CLIENTS)) {
         const client = await open(cluster);

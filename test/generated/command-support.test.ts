@@ -6,7 +6,7 @@ import { sharedCluster } from "../support/shared-cluster.ts";
 import { COMMAND_SAMPLES, type CommandSample, LOAD_SAMPLE_CODE } from "./command-samples.ts";
 import { createKey } from "./key-types.ts";
 
-const cluster = sharedCluster({ nodes: 1, shards: 1 });
+const cluster = sharedCluster({ nodes: 1, shards: 1, flags: ["--preset", "cluster"] });
 const KEYS = ["{t}a", "{t}b"] as const;
 
 /** The commands that a sample needs before it on its connection. */

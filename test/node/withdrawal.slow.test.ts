@@ -10,7 +10,7 @@ import { RawClient } from "../support/server/raw-client.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 test("the unsent commands of a client that has left are withdrawn", async () => {
-  const flags = ["--request-timeout-ms", "60000"];
+  const flags = ["--request-timeout-ms", "60000", "--preset", "cluster"];
   await withCluster({ shards: 1, http: true, flags }, async (cluster) => {
     const leader = await cluster.busiestLeader();
     const [entry, other] = cluster.others(leader);

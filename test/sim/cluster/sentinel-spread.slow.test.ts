@@ -175,15 +175,15 @@ function movesFrom(node: string, masters: readonly string[]): string[] {
     .sort();
 }
 
-async function start(): Promise<Cluster> {
-  const cluster = new Cluster(5, { secrets: () => ["a secret of the cluster"] });
+async function start(options: Partial<MachineOptions> = {}): Promise<Cluster> {
+  const cluster = new Cluster(5, { secrets: () => ["a secret of the cluster"], ...options });
   await cluster.untilSpread(ALL);
   await cluster.wait(3_000);
   return cluster;
 }
 
 test("CLUSTER names Sentinel's master to each host, and soon leaves a node that hangs", async () => {
-  const cluster = await start();
+  const cluster = await start({ preset: "cluster" });
   const expectMasters = async (nodes: readonly string[]): Promise<void> => {
     for (const node of nodes) {
       const replies = await cluster.run(

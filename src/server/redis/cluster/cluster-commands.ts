@@ -14,7 +14,7 @@ import { errorText, LOADING, notSupported } from "../../../redis/errors.ts";
 import { refusedWith } from "../../../redis/refusal.ts";
 import { type CommandRow, type RunCommand, runOf } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { hidesCluster, refusesCluster } from "../sentinel/handshake.ts";
+import { hidesCluster } from "../sentinel/handshake.ts";
 import {
   type ClusterView,
   clientView,
@@ -54,18 +54,17 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
     flags: [],
     summary: "Describes the nodes, and which of them serve which slots and keys.",
     differences: [
-      "By default, one node appears as the master of all slots, and the other nodes appear as its " +
+      "A node refuses all subcommands, as a standalone Redis does, unless it runs with `--preset cluster` " +
+        "or `--redirect moved`.",
+      "With `--preset cluster`, one node appears as the master of all slots, and the other nodes appear as its " +
         "replicas. With `--redirect moved`, each leader appears as the master of its slots.",
-      "By default, `CLUSTER` names the same master as Sentinel: a leader, or in a " +
+      "Without `--redirect moved`, `CLUSTER` names the same master as Sentinel: a leader, or in a " +
         "[larger cluster](../failover.md#sentinel-in-larger-clusters) a node that depends on the client's " +
         "IP address. During an " +
         "election, the nodes name the first node that responds. A node that reaches no majority names itself.",
       "A node that `CLUSTER` lists as a replica still reports the role `master` in `ROLE`, `INFO` and " +
         "`HELLO`, because other clients may write to it.",
       "A node never replies `ASK`, and has no cluster bus port.",
-      "A node that was started with `--report-standalone` refuses all subcommands, as a standalone " +
-        "Redis does. Without that flag, a node still " +
-        "[hides the cluster from some programs](../redis.md#programs-that-detect-a-cluster).",
       "The subcommands that change a Redis Cluster are refused. To add or remove nodes, see " +
         "[Operations](../operations.md). To diagnose a cluster, run `flotilla doctor`.",
     ],
@@ -192,7 +191,7 @@ function unlessRefused(subcommands: readonly CommandRow[]): readonly CommandRow[
   return subcommands.map((row) => ({
     ...row,
     run: (context, args, position) =>
-      refusesCluster(context)
+      context.server.info.isStandalone
         ? context.error(position, "ERR This instance has cluster support disabled")
         : runOf(row)!(context, args, position),
   }));

@@ -17,7 +17,8 @@ import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { topologyNode } from "../../../../test/support/topology-node.ts";
 import { clusterInfoText, rangesByHolders, slotRanges } from "./cluster-views.ts";
 
-const start = serverPerTest();
+const startServer = serverPerTest();
+const start: typeof startServer = (limits, options) => startServer(limits, { preset: "cluster", ...options });
 const [n1, n2, n3] = ["n1", "n2", "n3"].map(nodeId) as [never, never, never];
 
 const place = (leader: never | null, ...replicas: never[]): ShardPlace => ({
@@ -455,3 +456,9 @@ function argumentsOf(docs: { arguments?: readonly Record<string, unknown>[] }): 
     arguments: argumentsOf(argument),
   }));
 }
+
+test("CLUSTER KEYSLOT respects hash tags", async () => {
+  const client = await RawClient.connect((await start()).port);
+  client.write("CLUSTER KEYSLOT foo\r\nCLUSTER KEYSLOT x{foo}y\r\n");
+  expect(await client.expect(":12182\r\n".repeat(2))).toBe(":12182\r\n".repeat(2));
+});

@@ -48,7 +48,7 @@ function agreedMaster(running: readonly MemoryNode[]): Promise<MemoryNode> {
 test.each([1, 4])(
   "all nodes of %d groups name Sentinel's master, also after one has stopped",
   async (groups) => {
-    let running = await startMemoryNodes(3, { shards: 4, groups });
+    let running = await startMemoryNodes(3, { preset: "cluster", shards: 4, groups });
     try {
       const master = await agreedMaster(running);
       running = running.filter((node) => node !== master);
@@ -63,7 +63,7 @@ test.each([1, 4])(
 test.skipIf(Bun.which("redis-cli") === null)(
   "redis-cli --cluster check passes with several groups",
   async () => {
-    const running = await startMemoryNodes(3, { shards: 4, groups: 4 });
+    const running = await startMemoryNodes(3, { preset: "cluster", shards: 4, groups: 4 });
     try {
       await agreedMaster(running);
       await eventually("the check passes", async () => {

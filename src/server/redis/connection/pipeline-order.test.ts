@@ -53,7 +53,7 @@ describe.each([
   ["one node", 1, {}, "0"],
   ["three nodes", 3, {}, "0"],
   ["database 1 of four groups", 3, { shards: 4 }, "1"],
-  ["four groups with --pipeline-order connection", 3, { shards: 4, pipelineOrder: "connection" }, "0"],
+  ["four groups", 3, { shards: 4 }, "0"],
 ] as const)("%s", (_name, count, options, database) => {
   let nodes: MemoryNode[];
   beforeAll(async () => {
@@ -111,6 +111,31 @@ describe.each([
     }
     await writes;
   });
+});
+
+test.each([
+  ["four groups", 4, []],
+  ["a group that splits meanwhile", 1, [2, 1, 3]],
+])("a worker finds the job of each queue entry: %s", async (_name, groups, splits) => {
+  const node = await start({}, { shards: 4, groups });
+  using producer = await RespClient.connect(node.port);
+  using worker = await RespClient.connect(node.port);
+  const produce = async (): Promise<void> => {
+    for (let round = 0; round < 4; round++) {
+      const ids = Array.from({ length: 50 }, (_, i) => 50 * round + i);
+      await Promise.all([
+        producer.pipeline(ids.flatMap((id) => parse(`SET job${id} ${id}; RPUSH queue ${id}`))),
+        round < splits.length && split(node, splits[round]!),
+      ]);
+    }
+  };
+  const consume = async (): Promise<void> => {
+    for (let id = 0; id < 200; id++) {
+      const replies = await worker.pipeline(parse(`BLPOP queue 0; GET job${id}`));
+      expect(replies.map(lastLine)).toEqual([`${id}`, `${id}`]);
+    }
+  };
+  await Promise.all([produce(), consume()]);
 });
 
 /** Each item is one or more small commands. `?` becomes a key, and `#` the number of a message. */
@@ -177,10 +202,10 @@ test("600 steps of 0.3 ms each take at most five commits, even if the first one 
 });
 
 test.each([
+  ["four groups with --pipeline-order group", { shards: 4, pipelineOrder: "group" }, ITEMS, ""],
   ["four groups", { shards: 4 }, ITEMS, ""],
-  ["four groups in order", { shards: 4, pipelineOrder: "connection" }, ITEMS, ""],
   ["one group", {}, ITEMS, ""],
-  ["a hash tag", { shards: 4 }, ITEMS, "{t}"],
+  ["a hash tag", { shards: 4, pipelineOrder: "group" }, ITEMS, "{t}"],
 ] as const)("a connection's messages keep their order: %s", async (_name, options, items, tag) => {
   const { port } = await start({}, options);
   using client = await RespClient.connect(port);
@@ -193,7 +218,7 @@ test.each([
 test.each(["PUBLISH news 1", "MULTI; INCR b; PUBLISH news 1; EXEC", `EVAL ${ANNOUNCE} 1 b 1`])(
   "a message waits for an earlier write in another group: %s",
   async (announcement) => {
-    const { port, handler } = await start({}, { shards: 2 });
+    const { port, handler } = await start({}, { shards: 2, pipelineOrder: "group" });
     using client = await RespClient.connect(port);
     using subscriber = await subscribe(port);
     await client.call("SCRIPT", "LOAD", ANNOUNCE);
@@ -214,15 +239,8 @@ test.each(["PUBLISH news 1", "MULTI; INCR b; PUBLISH news 1; EXEC", `EVAL ${ANNO
 );
 
 test("INFO shows the setting", async () => {
-  using client = await RespClient.connect((await start({}, { pipelineOrder: "connection" })).port);
+  using client = await RespClient.connect((await start()).port);
   expect(await client.call("INFO", "server")).toContain("flotilla_pipeline_order:connection\r\n");
-});
-
-test("a node logs that the first split weakens the order", async () => {
-  const node = await start({}, { shards: 4, groups: 1 });
-  await split(node, 2);
-  await split(node, 1);
-  expect(node.log.lines.filter((line) => line.includes("--pipeline-order connection"))).toHaveLength(1);
 });
 
 test("a transaction that runs alone publishes its messages", async () => {

@@ -26,7 +26,8 @@ export const DATABASE_COMMANDS: readonly CommandRow[] = [
     summary: "Chooses a database from 0 to 15, or a keyspace by its name.",
     differences: [
       "The argument may also be the name of a keyspace.",
-      "The first `SELECT` of a database from 1 to 15 creates that database.",
+      "The first `SELECT` of a database from 1 to 15 creates that database. With `--preset cluster` or " +
+        "`--redirect moved`, the command fails instead, as in Redis Cluster.",
       "In a transaction or script, the command accepts only the database that the connection already " +
         "uses.",
     ],

@@ -12,7 +12,8 @@ import { isDatabase } from "./databases.ts";
 export type FoundDatabase = { readonly database: Keyspace | undefined } | { readonly error: string };
 
 /**
- * Finds a database by its number, or a keyspace by its name. A database that does not exist yet is created.
+ * Finds a database by its number, or a keyspace by its name. A database that does not exist yet is created,
+ * unless the node reports a Redis Cluster: tools that copy one would skip that database.
  */
 export function findDatabase(
   context: CommandContext,
@@ -25,6 +26,11 @@ export function findDatabase(
 
 export function isDefaultDatabase(name: Uint8Array): boolean {
   return parseInt64(name) === 0n || fromUtf8(name) === DEFAULT_KEYSPACE;
+}
+
+/** Programs recognize the beginning, which is the error of Redis Cluster. */
+function notCreated(name: string): string {
+  return `ERR SELECT is not allowed in cluster mode: database ${name} does not exist; use database 0, or start the nodes with --preset redis`;
 }
 
 /**
@@ -46,6 +52,10 @@ class DatabaseSearch {
     this.#ask();
   }
 
+  get #mayCreate(): boolean {
+    return isDatabase(this.#name) && this.#context.server.info.isStandalone === true;
+  }
+
   #received(response: ClientResponse): void {
     if (this.#step === "create") {
       // BAD_REQUEST: a keyspace of this name exists.
@@ -60,7 +70,8 @@ class DatabaseSearch {
     }
     const database = response.keyspaces.find((keyspace) => keyspace.name === this.#name);
     if (database !== undefined) this.#done({ database });
-    else if (this.#step === "stale") this.#continue(isDatabase(this.#name) ? "create" : "linearizable");
+    else if (this.#step === "stale") this.#continue(this.#mayCreate ? "create" : "linearizable");
+    else if (isDatabase(this.#name) && !this.#mayCreate) this.#done({ error: notCreated(this.#name) });
     else this.#done({ error: this.#isNumber ? NO_DATABASE : NOT_AN_INTEGER });
   }
 

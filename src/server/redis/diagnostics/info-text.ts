@@ -78,6 +78,7 @@ function versionFields(asker: InfoAsker): readonly Field[] {
     ["availability_zone", server.info.zone ?? ""],
     ["flotilla_version", server.info.version],
     ["flotilla_redis_outage", server.outage.mode],
+    ["flotilla_redirect", server.redirect],
     ["flotilla_pipeline_order", server.pipelineOrder],
   ];
 }

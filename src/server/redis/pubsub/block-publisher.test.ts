@@ -25,6 +25,7 @@ test("a step's burst of messages costs nothing for each waiting one, and keeps i
     deliveries: {
       add: (_request: unknown, sink: ReplySink, id: number) => sink.reply(id, { kind: "integer", value: 0n }),
     },
+    lostPublishers: { announceSteps() {} },
     vacancies: { needsMessage: () => true },
     waitMs: 1000,
   } as unknown as PublisherDependencies & RoundDependencies;

@@ -19,6 +19,7 @@ function setUp() {
     clock: { nowMs: () => 0 },
     log: { warn: log, info: log },
     deliveries: { add: (_request: unknown, sink: ReplySink) => sink.reply(0, receivers(1)) },
+    lostMessages: { add() {} },
     vacancies: { needsMessage: () => true, afterRevocation: (reply: () => void) => reply() },
   } as unknown as PublisherDependencies);
   const counts: unknown[] = [];

@@ -6,6 +6,8 @@ import type { Clock, Log } from "../../../env/env.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import type { ClusterMap } from "../cluster/cluster-map.ts";
 import type { Deliveries } from "./deliveries.ts";
+import type { LostMessages } from "./lost-messages.ts";
+import type { LostPublishers } from "./lost-publishers.ts";
 import { PUBLISH_SUBJECTS } from "./subscriptions.ts";
 import type { VacancyLeases } from "./vacancy-leases.ts";
 
@@ -17,6 +19,8 @@ export interface PublisherDependencies {
   readonly log: Pick<Log, "warn" | "info">;
   readonly deliveries: Deliveries;
   readonly vacancies: VacancyLeases;
+  readonly lostMessages: Pick<LostMessages, "add">;
+  readonly lostPublishers: Pick<LostPublishers, "announceSteps">;
 }
 
 /** The deliveries that may be in flight to one node. They take that node about a tenth of a second. */
@@ -138,15 +142,16 @@ export class Publisher {
         if (--pending === 0) this.#deps.vacancies.afterRevocation(() => done(refusal ?? count));
       },
     };
-    for (const node of nodes) this.sendTo(node, [message], sink);
+    for (const node of nodes) this.#flowTo(node).add([message], sink);
   }
 
   /**
-   * Sends at least one message to `node`. `sink` gets each response, with the index of its message as the
-   * request id. The messages that have to wait cost no time or memory yet, because one script can publish
-   * millions.
+   * Sends the messages of a step, at least one, to `node`. `sink` gets each response, with the index of its
+   * message as the request id. The messages that have to wait cost no time or memory yet, because one script
+   * can publish millions.
    */
   sendTo(node: NodeId, messages: readonly PublishedMessage[], sink: ReplySink): void {
+    this.#deps.lostPublishers.announceSteps(node);
     this.#flowTo(node).add(messages, sink);
   }
 
@@ -160,14 +165,16 @@ export class Publisher {
       content,
     };
     const flow = this.#flowTo(node);
-    const { cluster, deliveries, handler } = this.#deps;
+    const { cluster, deliveries, handler, lostMessages } = this.#deps;
     const known = flow.receivers.size === 0 ? undefined : flow.receivers.get(nameOfBytes(name));
     const cost = (known ?? RECEIVERS_MIN) * Math.ceil((1 + content.length) / MESSAGE_BYTES);
     flow.deliveries += cost;
     const reply: ReplySink["reply"] = (_requestId, response) => {
       flow.deliveries -= cost;
-      if (response.kind === "error") this.#noteMiss(node, flow, response.message);
-      else if (response.kind === "integer") {
+      if (response.kind === "error") {
+        lostMessages.add(node, message);
+        this.#noteMiss(node, flow, response.message);
+      } else if (response.kind === "integer") {
         this.#noteDelivery(node, flow);
         const count = Number(response.value);
         if (flow.receivers.size > CHANNELS_MAX) flow.receivers.clear();

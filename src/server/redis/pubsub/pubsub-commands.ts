@@ -2,18 +2,19 @@
  * Publish and subscribe. A message reaches the subscribers on all nodes, whichever node it was published on.
  */
 
-import type { Channels } from "../../../../protocol/client/call-codec.ts";
+import type { Channels, PublishedMessage } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { bytesOfName, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import { escapeGlob } from "../../../lib/glob.ts";
 import { USE } from "../../../memory/uses.ts";
 import { type Arguments, shownText } from "../../../redis/arguments.ts";
-import { CommandError, errorText, OUT_OF_MEMORY, wrongSubcommand } from "../../../redis/errors.ts";
+import { CommandError, errorText, LOADING, OUT_OF_MEMORY, wrongSubcommand } from "../../../redis/errors.ts";
 import { keyAt, keysFrom } from "../../../redis/key-specs.ts";
 import { writeItems } from "../../../redis/reply.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { namesSentinelEvents } from "../sentinel/sentinel-events.ts";
 import { readCounts } from "./subscription-lists.ts";
 import { bytesOfSubscription, type Topic } from "./subscriptions.ts";
 
@@ -125,7 +126,7 @@ function subscribeCommand(name: string, topic: Topic, syntax: string, summary: s
     summary,
     syntax: `${syntax} ...`,
     run: (context, args, position) => {
-      const { subscriptions, keyNotifications, sharing, vacancies } = context.server;
+      const { subscriptions, keyNotifications, lostMessages, sharing, vacancies } = context.server;
       const names = args.slice(1);
       if (names.length > NAMES_MAX) return context.error(position, tooManyNames(name));
       const bytes = names.reduce(
@@ -133,6 +134,7 @@ function subscribeCommand(name: string, topic: Topic, syntax: string, summary: s
         subscriptions.bytesOf(context),
       );
       if (!context.memory.keep(USE.subscriptions, bytes)) return context.error(position, OUT_OF_MEMORY);
+      lostMessages.subscribing(context);
       const counts = names.map((one) => {
         subscriptions.add(topic, one, context);
         return countOf(context, topic);
@@ -213,18 +215,34 @@ function publishCommand(name: string, topic: Channels, syntax: string, summary: 
     differences: [
       "In a script, the reply counts only the subscribers on the leader's node, although " +
         "all subscribers get the message.",
+      ...(topic === "channels"
+        ? ["The command refuses the channels of Sentinel's events, such as `+switch-master` and `+sdown`."]
+        : []),
     ],
     syntax: `${syntax} message`,
-    run: (context, args, position) =>
-      context.server.publisher.publish({ topic, channel: args[1]!, content: args[2]! }, (count) => {
+    run: (context, args, position) => {
+      // A loading node does not know the other nodes, whose subscribers would miss the message.
+      if (context.server.isLoading) throw new CommandError(LOADING);
+      context.server.publisher.publish(messageOf(topic, args), (count) => {
         const writer = context.begin(position);
         if (typeof count === "number") writer.integer(count);
         else writer.error(errorText(count));
         context.end(position);
-      }),
+      });
+    },
     execute: (_transaction, args, reply, environment) =>
-      reply.integer(environment.publish({ topic, channel: args[1]!, content: args[2]! })),
+      reply.integer(environment.publish(messageOf(topic, args))),
   };
+}
+
+/** Sentinel clients trust the events, so a client that could publish them could name a false master. */
+function messageOf(topic: Channels, args: Arguments): PublishedMessage {
+  const channel = args[1]!;
+  if (topic === "channels" && namesSentinelEvents(channel))
+    throw new CommandError(
+      `ERR only the nodes publish to '${shownText(channel)}', a channel of Sentinel; use another channel`,
+    );
+  return { topic, channel, content: args[2]! };
 }
 
 function listCommand(name: string, topic: Topic, summary: string): CommandRow {

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { nodeId } from "../../../../protocol/ids.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { topologyNode } from "../../../../test/support/topology-node.ts";
@@ -189,7 +190,7 @@ test("messages of transactions and scripts are sent on all nodes once their chan
   };
   const elsewhere: string[] = [];
   handler.askRedisClients = (request, sink, requestId) => {
-    if (request.subject !== "grantVacancy")
+    if (request.subject.startsWith("publish"))
       elsewhere.push(`${request.subject} ${fromUtf8(request.name)} ${fromUtf8(request.content)}`);
     sink.reply(requestId, { kind: "integer", value: 0n });
   };
@@ -212,4 +213,37 @@ test("messages of transactions and scripts are sent on all nodes once their chan
   const messages = ["one", "three"].map((content) => `*3\r\n${bulks("message", "c", content)}`).join("");
   expect(await subscriber!.expect(messages)).toBe(messages);
   expect(elsewhere).toEqual(["publish c one", "publishToShard c two", "publish c three"]);
+});
+
+test.each(["+switch-master", "+sdown", "-sdown", "+slave", "+sentinel"])(
+  "no client can publish Sentinel's event %s",
+  async (channel) => {
+    const { port } = await start();
+    using subscriber = await RespClient.connect(port);
+    using publisher = await RespClient.connect(port);
+    await subscriber.call("PSUBSCRIBE", "*");
+    const publish = ["PUBLISH", channel, "mymaster 127.0.0.1 1 127.0.0.1 2"];
+    const script = ["EVAL", "return redis.call(unpack(ARGV))", "0", ...publish];
+    for (const commands of [[publish], [["MULTI"], publish, ["EXEC"]], [script]])
+      expect((await publisher.pipeline(commands)).at(-1)).toContain("-ERR only the nodes publish");
+    expect(await publisher.call("PUBLISH", "+15550100", "call")).toBe(":1");
+    expect(await subscriber.next()).toEndWith("call");
+  },
+);
+
+test("a subscriber that has missed a message gets its pending replies before the connection closes", async () => {
+  const { port, handler, server } = await start();
+  const client = await RawClient.connect(port);
+  client.write("HELLO 3\r\nSUBSCRIBE c\r\n");
+  await client.until(() => client.received.toString().endsWith("c\r\n:1\r\n"));
+  const held: Parameters<typeof handler.release>[0][] = [];
+  handler.held = held;
+  client.write("INCRBY n 7\r\n");
+  await waitFor(() => held.length === 1);
+  const report = { subject: "lostMessages", name: utf8("n2"), content: Uint8Array.of(0x40, 0) } as const;
+  server.askRedisClients({ kind: "redisClients", node: nodeId("n1"), ...report }, { reply() {} }, 0);
+  handler.held = undefined;
+  handler.release(held[0]!);
+  await client.until(() => client.received.toString().endsWith(":7\r\n"));
+  await waitFor(() => server.connections === 0);
 });

@@ -21,6 +21,8 @@ export interface Subscriber {
   readonly externalAddresses?: ExternalAddresses | undefined;
   /** Sends a message that is no reply. It is complete, and in the connection's version of the protocol. */
   push(message: Uint8Array, isBroadcast?: boolean): void;
+  /** Closes the connection after the replies of earlier commands. */
+  quit(): void;
   readonly connection: { disconnect(reason: string): void };
 }
 
@@ -110,8 +112,8 @@ export class Subscriptions {
   }
 
   /** The clients that have subscribed to `channel` by its name; `undefined` if there are none. */
-  subscribersOf(channel: Uint8Array): ReadonlySet<Subscriber> | undefined {
-    return this.#topics.channels.get(nameOfBytes(channel))?.subscribers;
+  subscribersOf(channel: Uint8Array, topic: Topic = "channels"): ReadonlySet<Subscriber> | undefined {
+    return this.#topics[topic].get(nameOfBytes(channel))?.subscribers;
   }
 
   /** The clients that have subscribed to `channel` by its name or by a pattern. */

@@ -8,7 +8,10 @@ import { RespClient } from "../../../../test/support/server/resp-client.ts";
 const nodes = await startMemoryNodes(3);
 const single = (await startMemoryNodes(1))[0]!;
 const redirecting = (await startMemoryNodes(1, { redirect: "moved" }))[0]!;
-afterAll(() => Promise.all([...nodes, single, redirecting].map(({ node }) => node.stop())));
+const members = await startMemoryNodes(3, { preset: "cluster" });
+const member = members[0]!;
+for (const { handler } of [member, redirecting]) await handler.createKeyspace("5");
+afterAll(() => Promise.all([...nodes, ...members, single, redirecting].map(({ node }) => node.stop())));
 
 /** Sends the commands in one pipeline on a new connection. */
 async function replay(port: number, ...commands: string[]): Promise<string[]> {
@@ -106,12 +109,46 @@ test.each([
   expect(replies.at(-1)).toContain("cluster_enabled:0");
 });
 
-test("other clients find a cluster, also after they have asked Sentinel", async () => {
-  for (const first of [["PING"], [setLibrary("redis-py")], ["GET key", "CONFIG GET databases"]]) {
-    const replies = await replay(single.port, ...first, ...PROBES, "INFO cluster");
-    expect(replies[first.length]).toContain("mymaster");
-    expect(replies.at(-2)).toContain("myself,master");
-    expect(replies.at(-1)).toContain("cluster_enabled:1");
+const LIBRARIES = ["", "redis-py", "valkey", "rueidis", "SE.Redis"];
+const REPORTS = ["HELLO", "INFO", "CLUSTER NODES", "CONFIG GET cluster-enabled"];
+
+test.each(LIBRARIES)("the client %p finds a standalone server by default", async (name) => {
+  for (const { port } of [nodes[0]!, single]) {
+    const [, hello, info, lines, setting] = await replay(port, setLibrary(name), ...REPORTS);
+    expect(hello).toContain("mode\r\n$10\r\nstandalone");
+    expect(info).toMatch(/redis_mode:standalone.*cluster_enabled:0/s);
+    expect(lines).toBe(NO_CLUSTER);
+    expect(setting).toEndWith("no");
+  }
+});
+
+test.each(LIBRARIES)("the client %p finds a cluster with that preset", async (name) => {
+  for (const { port } of [member, redirecting]) {
+    const [, hello, info, lines, setting] = await replay(port, setLibrary(name), ...REPORTS);
+    expect(hello).toContain("mode\r\n$7\r\ncluster");
+    expect(info).toMatch(/redis_mode:cluster.*cluster_enabled:1/s);
+    expect(lines).toContain("myself");
+    expect(setting).toEndWith("yes");
+  }
+});
+
+test("with --preset cluster, a node is still a sentinel", async () => {
+  const [masters, info] = await replay(member.port, "SENTINEL MASTERS", "INFO server");
+  expect(masters).toContain("mymaster");
+  expect(info).toContain("redis_mode:sentinel");
+});
+
+test("no command creates a database that a tool for Redis Cluster would skip", async () => {
+  const refusal = expect.stringMatching(/^-ERR SELECT is not allowed in cluster mode: database 1 /);
+  for (const { port, handler } of [member, redirecting]) {
+    const replies = await replay(port, "SET k v", "SELECT 1", "COPY k k DB 1", "SELECT 16", "SELECT 0");
+    expect(replies).toEqual(["+OK", refusal, refusal, "-ERR DB index is out of range", "+OK"]);
+    const others = ["MOVE k 1", "SWAPDB 0 1", "EVAL redis.call('select',1) 0"];
+    others.push("EVAL redis.call('copy','k','k','db',1) 0");
+    for (const reply of await replay(port, ...others)) expect(reply).toStartWith("-");
+    await replay(port, "MULTI", "SELECT 1", "EXEC", "MULTI", "COPY k k DB 1", "EXEC");
+    const list = { kind: "listKeyspaces", consistency: "linearizable", forwarded: false } as const;
+    expect((await handler.send(list, "keyspaces")).keyspaces.map(({ name }) => name)).not.toContain("1");
   }
 });
 
@@ -122,7 +159,7 @@ test("StackExchange.Redis finds a standalone server if its user may run neither 
 });
 
 test("a program that has selected another database detects no cluster", async () => {
-  for (const { port } of [nodes[0]!, single]) {
+  for (const { port } of members) {
     // Redis Commander reads INFO, and JuiceFS looks for a state in CLUSTER INFO.
     const probes = ["INFO cluster", "CLUSTER INFO", "MULTI", "INFO cluster", "EXEC"];
     const hidden = (await replay(port, "SELECT 5", ...probes)).join();
@@ -135,7 +172,7 @@ test("a program that has selected another database detects no cluster", async ()
 });
 
 test("a cluster client that selects a database on each connection still finds the nodes", async () => {
-  for (const { port } of [nodes[0]!, single]) {
+  for (const { port } of members) {
     const client = new Cluster([{ host: "127.0.0.1", port }], {
       redisOptions: { db: 5 },
       clusterRetryStrategy: () => null,
@@ -152,28 +189,8 @@ test("a cluster client that selects a database on each connection still finds th
   }
 });
 
-const goHandshake = (name: string): string[] => ["HELLO 3", "CLIENT TRACKING ON OPTIN", setLibrary(name)];
-
-test.each(["valkey", "rueidis"])(
-  "the Go client %s finds a cluster only if it can fail over",
-  async (name) => {
-    for (const select of ["SELECT 0", "SELECT 5"]) {
-      const commands = [...goHandshake(name), select, "CLUSTER SLOTS", "INFO cluster"];
-      const [slots, info] = (await replay(single.port, ...commands)).slice(-2);
-      expect(slots).toBe(NO_CLUSTER);
-      expect(info).toContain("cluster_enabled:0");
-      expect((await replay(nodes[0]!.port, ...commands)).at(-2)).toContain(":16383");
-    }
-  },
-);
-
-test("other Valkey clients find a cluster on a single node", async () => {
-  for (const name of ["valkey-py", "iovalkey"])
-    expect((await replay(single.port, setLibrary(name), "CLUSTER SLOTS"))[1]).toContain(":16383");
-});
-
 test("--redirect moved never hides the cluster", async () => {
   const probes = ["CLUSTER SLOTS", "CLUSTER INFO", "INFO cluster"];
-  const replies = await replay(redirecting.port, ...goHandshake("valkey"), "SELECT 5", ...probes);
+  const replies = await replay(redirecting.port, "SELECT 5", ...probes);
   expect(replies.slice(-3).join()).toMatch(/:16383.*cluster_state:.*cluster_enabled:1/s);
 });

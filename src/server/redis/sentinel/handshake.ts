@@ -4,18 +4,15 @@
  * from a connection's commands which kind the client wants.
  *
  * StackExchange.Redis sends SENTINEL MASTERS and INFO to every server, and believes the last reply. To data
- * servers, it first sends CLIENT and CONFIG GET, and finally CLUSTER NODES. If CLUSTER NODES succeeds, the
- * library refuses commands on several slots, and databases other than 0.
+ * servers, it first sends CLIENT and CONFIG GET.
  */
 import type { Keyspace } from "../../../../protocol/messages.ts";
 import type { ExternalAddresses } from "../../../lib/address.ts";
 import type { NodeInfo } from "../../node-info.ts";
-import type { ClusterMap, RedirectMode } from "../cluster/cluster-map.ts";
+import type { RedirectMode } from "../cluster/cluster-map.ts";
 
 const SENTINEL_COMMAND = /^(auth|hello|ping|info|role|p?(un)?subscribe|sentinel\|.*)$/;
 const SETUP_COMMAND = /^(client\|.*|config\|get)$/;
-/** valkey-go and rueidis, which use their cluster mode unless the server refuses CLUSTER. */
-const GO_LIBRARY = /^(valkey|rueidis)$/;
 
 /**
  * Infers the kind of server that a client wants from the first commands of its connection, including refused
@@ -50,7 +47,6 @@ export interface Asker {
   readonly server: {
     readonly redirect: RedirectMode;
     readonly info: NodeInfo;
-    readonly cluster: Pick<ClusterMap, "topology">;
   };
   /** The selected keyspace or its name; `undefined` for database 0. */
   readonly database: Keyspace | string | undefined;
@@ -60,9 +56,9 @@ export interface Asker {
 }
 
 /** The mode that INFO and HELLO report. */
-export function serverMode({ server, handshake }: Asker): "cluster" | "sentinel" | "standalone" {
-  if (server.redirect === "moved") return "cluster";
-  return handshake?.usesSentinel ? "sentinel" : "standalone";
+export function serverMode(asker: Asker): "cluster" | "sentinel" | "standalone" {
+  if (asker.handshake?.usesSentinel && asker.server.redirect === "forward") return "sentinel";
+  return hidesCluster(asker) ? "standalone" : "cluster";
 }
 
 /**
@@ -70,27 +66,12 @@ export function serverMode({ server, handshake }: Asker): "cluster" | "sentinel"
  * abandon the database that they have selected. Some cluster clients select a database too, so the other
  * subcommands of CLUSTER keep working.
  */
-export function hidesCluster(asker: Asker): boolean {
-  return refusesCluster(asker) || (asker.server.redirect === "forward" && asker.database !== undefined);
+export function hidesCluster({ server, database }: Asker): boolean {
+  return server.info.isStandalone === true || (server.redirect === "forward" && database !== undefined);
 }
 
-/** Whether the node refuses all subcommands of CLUSTER, as a standalone Redis does. */
-export function refusesCluster(asker: Asker): boolean {
-  const { server, libraryName = "" } = asker;
-  if (server.info.isStandalone === true || needsStandalone(asker)) return true;
-  // In cluster mode, the Go libraries panic on keys of several slots. They need that mode only to fail over.
-  return (
-    server.redirect === "forward" &&
-    GO_LIBRARY.test(libraryName) &&
-    server.cluster.topology()?.nodes.length === 1
-  );
-}
-
-/**
- * Whether the client is StackExchange.Redis and must be told that this node is a standalone server. Otherwise
- * the library would take the node for a sentinel or a cluster.
- */
-export function needsStandalone({ server, handshake, libraryName }: Asker): boolean {
+/** Whether the client is StackExchange.Redis, and would take the data server that it wants for a sentinel. */
+export function refusesSentinel({ server, handshake, libraryName }: Asker): boolean {
   if (server.redirect === "moved") return false;
   return handshake?.probesDataServer === true || libraryName?.startsWith("SE.Redis") === true;
 }

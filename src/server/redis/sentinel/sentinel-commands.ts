@@ -12,7 +12,7 @@ import { CommandError } from "../../../redis/errors.ts";
 import { refused } from "../../../redis/refusal.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
-import { needsStandalone } from "./handshake.ts";
+import { refusesSentinel } from "./handshake.ts";
 import { type SentinelView, seenBy } from "./sentinel-view.ts";
 
 /** Replies to a question. `name`: the master name in the command, if it has one. */
@@ -87,7 +87,7 @@ function question(name: string, arity: 2 | 3, summary: string, answer: Answer): 
     summary,
     ...(arity === 3 && { syntax: "master-name" }),
     run: (context, args, position) => {
-      if (name === "masters" && needsStandalone(context)) throw new CommandError(NO_SENTINEL);
+      if (name === "masters" && refusesSentinel(context)) throw new CommandError(NO_SENTINEL);
       const masterName = arity === 3 ? fromUtf8(args[2]!) : "";
       const listsReplicas = needsReplicas(context, args);
       context.server.sentinel.ask(masterName, context.identity.client, (view) => {

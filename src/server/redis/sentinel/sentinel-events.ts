@@ -2,7 +2,7 @@
 import type { TopologyNode } from "../../../../protocol/messages.ts";
 import type { Clock } from "../../../env/env.ts";
 import { parseAddress } from "../../../lib/address.ts";
-import { utf8 } from "../../../lib/bytes.ts";
+import { nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import type { ReceiverFilter, Subscriber, Subscriptions } from "../pubsub/subscriptions.ts";
 import { masterFor } from "./master-for.ts";
 import { type SentinelView, seenBy } from "./sentinel-view.ts";
@@ -22,6 +22,16 @@ const ASKED_NAMES_MAX = 64;
 /** The fields of an event are separated by spaces. */
 const NAME_IN_EVENTS = /^[!-~]{1,128}$/;
 const SWITCH_MASTER = utf8("+switch-master");
+/** The events on which client libraries act. node-redis subscribes to `switch-master` and to `[-+]sdown`. */
+const EVENT =
+  /^(switch-master|([+-]|\[-\+\])(switch-master|reset-master|[so]down|sentinel|slave|(slave|replica)-reconf-done|convert-to-slave|role-change|elected-leader|failover-end|reboot))$/;
+const EVENT_BYTES_MAX = 24;
+const EVENT_INITIALS = utf8("+-[s");
+
+/** Whether a channel or pattern stands for events of Sentinel. */
+export function namesSentinelEvents(name: Uint8Array): boolean {
+  return name.length <= EVENT_BYTES_MAX && EVENT_INITIALS.includes(name[0]!) && EVENT.test(nameOfBytes(name));
+}
 
 interface PendingSwitch {
   readonly from: TopologyNode;

@@ -68,7 +68,8 @@ export async function factsOf(link: RedisLink): Promise<ServerFacts> {
   }
   const databases = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)];
   return {
-    isCluster: mode === "cluster",
+    // A Flotilla node that forwards commands serves all keys, whatever it reports.
+    isCluster: mode === "cluster" && !/^flotilla_redirect:forward/m.test(info),
     isFlotilla: /^flotilla_version:/m.test(info),
     isRedis7: Number(/^redis_version:(\d+)/m.exec(info)?.[1]) >= 7,
     isStale: /^master_link_status:down/m.test(info),
