@@ -229,7 +229,7 @@ test("in forward mode with several groups, the asked node is the master and redi
   expect(slots).toMatch(/^\*1\r\n\*5\r\n:0\r\n:16383\r\n\*4\r\n\$9\r\n127.0.0.1\r\n:7001\r\n\$40\r\n/);
   expect([...slots!.matchAll(/:700(\d)\r\n/g)].map(([, node]) => node)).toEqual(["1", "2", "3"]);
   expect(set).toBe("+OK\r\n");
-  expect(hello).toContain("standalone");
+  expect(hello).toContain("cluster");
 });
 
 test("a divided MSET sends one batch per shard, and the last value of a repeated key wins", async () => {

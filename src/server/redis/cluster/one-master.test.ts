@@ -33,7 +33,7 @@ async function masterAt(port: number, running: readonly MemoryNode[]): Promise<n
   // A load balancer may connect any client to a listed replica.
   expect(await client.call("ROLE")).toContain("master");
   expect(await client.call("INFO", "replication")).toContain("role:master");
-  expect(await client.call("HELLO")).toMatch(/standalone\r\n\$4\r\nrole\r\n\$6\r\nmaster/);
+  expect(await client.call("HELLO")).toMatch(/cluster\r\n\$4\r\nrole\r\n\$6\r\nmaster/);
   expect(await client.call("SET", "key", "value")).toBe("+OK");
   return master!;
 }

@@ -76,9 +76,17 @@ export class LostPublishers {
     return { kind: "boolean", value: true };
   }
 
+  connectedTo(node: NodeId): void {
+    // The node may have restarted since the last sweep.
+    this.sweep();
+    const id = this.#deps.runOf(node);
+    if (id !== undefined && !this.#runs.has(node))
+      this.#runs.set(node, { id, connectedMs: this.#sweptMs, silentMs: NEVER });
+  }
+
   /** The server calls it several times a second. */
   sweep(): void {
-    const { clock, cluster, runOf, unheardMs } = this.#deps;
+    const { clock, runOf, unheardMs } = this.#deps;
     const nowMs = clock.nowMs();
     const hasStalled = nowMs - this.#sweptMs > SILENT_MS;
     for (const [node, run] of this.#runs) {
@@ -94,11 +102,6 @@ export class LostPublishers {
         this.#messages.disconnectAll(lostMs);
       }
       this.#runs.delete(node);
-    }
-    for (const { id: node } of cluster.topology()?.nodes ?? []) {
-      const id = runOf(node);
-      if (id !== undefined && !this.#runs.has(node))
-        this.#runs.set(node, { id, connectedMs: nowMs, silentMs: NEVER });
     }
     this.#sweptMs = nowMs;
   }

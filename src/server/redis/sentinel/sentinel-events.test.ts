@@ -33,6 +33,7 @@ function start() {
       identity: { user: undefined, client: "10.0.0.1:50000" },
       protocolVersion: 2,
       push,
+      quit() {},
       connection: { disconnect() {} },
     });
     return received;
@@ -83,6 +84,7 @@ test("a burst of questions does not visit each waiting subscriber for each quest
     },
     protocolVersion: 2,
     push() {},
+    quit() {},
     connection: { disconnect() {} },
   });
   const view = { master: undefined, isElecting: false, available: members, replicas: [], members, epoch: 1 };

@@ -94,6 +94,7 @@ class World {
         const lines = fromUtf8(message).split("\r\n");
         received.push(topic === "channels" ? lines.at(-2)! : `${lines.at(-4)} ${lines.at(-2)}`);
       },
+      quit() {},
       connection: { disconnect() {} },
     });
     return received;
