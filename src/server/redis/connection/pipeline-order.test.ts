@@ -269,7 +269,7 @@ test.each([
   ["UNAVAILABLE", 2, "MGET a b; SET b 1", ["-CLUSTERDOWN why", SKIPPED]],
   ["READ_ONLY", 1, "HGET a f; SET b 1", ["-MISCONF why", "+OK"]],
 ] as const)("after %s with %d groups: %s", async (error, shards, pipeline, replies) => {
-  const { port, handler } = await start({}, { shards });
+  const { port, handler } = await start({}, { shards, pipelineOrder: "group" });
   using client = await RespClient.connect(port);
   using subscriber = await subscribe(port);
   handler.answerAtOnce = () => undefined;
@@ -295,7 +295,7 @@ test("a script's own CLUSTERDOWN error stops no later command", async () => {
 
 describe.each([
   ["one group", {}],
-  ["two groups", { shards: 2 }],
+  ["two groups", { shards: 2, pipelineOrder: "group" }],
   ["two groups in order", { shards: 2, pipelineOrder: "connection" }],
 ] as const)("long replies with %s", (_name, options) => {
   test("they keep their place", async () => {
