@@ -8,12 +8,12 @@
  * other subscribers stay. `lost-publishers.ts` covers the nodes that cannot report any more.
  */
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
-import { isMultiBlock, type PublishedMessage } from "../../../../protocol/client/call-codec.ts";
+import { isMultiBlock, type PublishedMessage, type Step } from "../../../../protocol/client/call-codec.ts";
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { ClientResponse, RedisClients } from "../../../../protocol/messages.ts";
 import { bytesOfName, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
-import type { PendingCommand } from "../connection/pending-command.ts";
+import type { Script } from "../../../redis/lua/script.ts";
 import { namesSentinelEvents } from "../sentinel/sentinel-events.ts";
 import type { RoundDependencies } from "../sharing/rounds.ts";
 import type { KeyNotifications } from "./key-notifications.ts";
@@ -66,7 +66,7 @@ export class LostMessages {
   }
 
   /** To be called if the outcome of a script or transaction is unknown. Its messages were in the response. */
-  addStep({ step, scripts }: Pick<PendingCommand, "step" | "scripts">): void {
+  addStep({ step, scripts }: { readonly step: Step; readonly scripts: readonly Script[] }): void {
     const words = [...(isMultiBlock(step) ? step.commands.flat() : step), ...scripts.map(({ text }) => text)];
     if (!words.some((word) => /publish/i.test(nameOfBytes(word)))) return;
     const { clock, cluster } = this.#deps;
