@@ -222,7 +222,7 @@ function handlers(deps: AdministrationDependencies, pending: PendingAnswers): Ha
     readFunctions: { decide: (request) => functions.read(request) },
     changeFunctions: { decide: (request) => functions.change(request) },
     changeIndexes: { decide: (request) => functions.changeIndexes(request) },
-    ...keyspaceHandlers(keyspaces),
+    ...keyspaceHandlers(keyspaces, membership),
     ...catalogHandlers(deps),
     ...users.handlers,
     changeUser: {
