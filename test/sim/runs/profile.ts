@@ -28,8 +28,7 @@ export interface Profile {
    */
   readonly groups?: number | "auto" | undefined;
   /**
-   * Whether clients use keys of several shards atomically, which pins a single group, and needs the
-   * coordinator among several.
+   * Whether clients use keys of several shards atomically, which needs the coordinator among several groups.
    */
   readonly spansShards?: boolean;
   /** The wall clock of each node is off by up to this much from the start. */
