@@ -23,7 +23,7 @@ export interface CreateKeyspace {
   readonly quorum?: QuorumSettings | undefined;
   /** See `Keyspace`. Not of a keyspace of the mode `quorum`. */
   readonly colocated?: boolean | undefined;
-  /** Likewise. */
+  /** Likewise. Missing: the cluster's default. */
   readonly redeliver?: boolean | undefined;
   /** A random number from the client. Requests with the same name and token create the keyspace once. */
   readonly token: number;
@@ -33,15 +33,15 @@ export interface CreateKeyspace {
 const createKeyspaceBody: Body<CreateKeyspace> = {
   byteFields: {},
   encode(writer, request) {
-    const { quorum, colocated = false, redeliver = false } = request;
-    writer.arrayHeader(quorum !== undefined ? 8 : redeliver ? 6 : colocated ? 5 : 4);
+    const { quorum, colocated = false, redeliver } = request;
+    writer.arrayHeader(quorum !== undefined ? 8 : redeliver !== undefined ? 6 : colocated ? 5 : 4);
     writer.text(request.name);
     writer.uint(KEYSPACE_MODES.indexOf(request.mode));
     writer.uint(request.token);
     writer.bool(request.forwarded);
     if (quorum === undefined) {
-      if (colocated || redeliver) writer.bool(colocated);
-      if (redeliver) writer.bool(true);
+      if (colocated || redeliver !== undefined) writer.bool(colocated);
+      if (redeliver !== undefined) writer.bool(redeliver);
       return;
     }
     encodeQuorumLevel(writer, quorum.read);

@@ -85,7 +85,10 @@ const keyspace = {
    */
   colocated: optional<boolean | undefined>(boolean),
   limit: optional<SizeLimit | undefined>(sizeLimitSchema),
-  /** If the reply to a blocking pop does not reach the client's socket, the elements return to their key. */
+  /**
+   * If the reply to a blocking pop does not reach the client's socket, the elements return to their key. From
+   * feature level 10 on, every keyspace of the mode `raft` has a value.
+   */
   redeliver: optional<boolean | undefined>(boolean),
 };
 export const keyspacesSchema = list(record<Keyspace>(keyspace));
@@ -95,6 +98,6 @@ export type DefaultOptions = Pick<Keyspace, "limit" | "redeliver">;
 
 /** The default keyspace, as the command line and the HTTP API list it. */
 export function defaultKeyspace({ limit, redeliver }: DefaultOptions): Keyspace {
-  const options = { ...(limit && { limit }), ...(redeliver && { redeliver }) };
+  const options = { ...(limit && { limit }), ...(redeliver !== undefined && { redeliver }) };
   return { id: keyspaceId(0), name: DEFAULT_KEYSPACE, mode: "raft", ...options };
 }

@@ -204,7 +204,7 @@ const splitGroup = adminRequest({
   needsShards: true,
   body: arrayBody("splitGroup", {
     at: SHARD,
-    /** Whether to split a pinned group too. */
+    /** Only a node of 0.9.0 reads it, and splits a pinned group only if it is set. */
     isForced: BOOL,
     forwarded: BOOL,
   }),

@@ -29,16 +29,9 @@ export interface KeepKeyspaces {
   readonly live: readonly KeyspaceId[];
 }
 
-/**
- * Keeps the group from splitting automatically. A client has run an atomic command on several of the group's
- * shards, and a split could put those shards into different groups.
- */
+/** Kept a group from splitting automatically below feature level 10. Only 0.9.0 and earlier propose it. */
 export interface Pin {
   readonly kind: "pin";
-  /**
-   * The group's number of shards when the pin was proposed. If a split has changed that number before the pin
-   * is applied, the pin has no effect.
-   */
   readonly width: number;
 }
 

@@ -243,8 +243,9 @@ export const challengeSchema = record<PeerChallenge>(peerChallenge);
  */
 export interface ConfigurationReport extends RecordOf<typeof configurationReport> {}
 const configurationReport = {
-  /** The number of its shards, and whether it is pinned. Both are missing for a group of one shard. */
+  /** The number of its shards. Missing for a group of one shard. */
   width: optional(whole(2, SHARDS_MAX)),
+  /** Only from a node of 0.9.0. */
   isPinned: optional(boolean),
   /** The first shard of the group. */
   shard: whole(0, SHARDS_MAX - 1),

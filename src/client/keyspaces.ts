@@ -60,7 +60,12 @@ export async function createKeyspace(
     INTEGER,
     "any",
   );
-  return { id: keyspaceId(Number(id)), name, ...settings };
+  return {
+    id: keyspaceId(Number(id)),
+    name,
+    ...(settings.mode === "raft" && { redeliver: true }),
+    ...settings,
+  };
 }
 
 export async function dropKeyspace(runner: RequestRunner, name: string): Promise<void> {

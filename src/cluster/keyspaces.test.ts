@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { type GroupId, groupId, keyspaceId } from "../../protocol/ids.ts";
 import type { CreateKeyspace } from "../../protocol/messages.ts";
+import { oneGroup } from "../../test/support/group-metadata.ts";
 import type { Replica } from "../replica/replica.ts";
 import {
   afterCommand,
@@ -37,10 +38,10 @@ function setUp() {
     changes,
     drops,
     keyspaces,
-    handlers: keyspaceHandlers(keyspaces),
+    handlers: keyspaceHandlers(keyspaces, { metadata: oneGroup(3), programs: new Map() }),
     proposedTo,
     apply: (command: KeyspaceCommand) => {
-      metadata = afterCommand(metadata, command);
+      metadata = afterCommand(metadata, command, true);
       keyspaces.learn(metadata);
       return metadata;
     },
@@ -101,7 +102,10 @@ test("only a stale list is answered by any node", () => {
   const { apply, handlers } = setUp();
   apply(CREATE_A);
   const list = { kind: "listKeyspaces", consistency: "stale", forwarded: false } as const;
-  const answer = { kind: "keyspaces", keyspaces: [{ id: keyspaceId(1), name: "a", mode: "raft" }] };
+  const answer = {
+    kind: "keyspaces",
+    keyspaces: [{ id: keyspaceId(1), name: "a", mode: "raft", redeliver: true }],
+  };
   expect(handlers.listKeyspaces.answerLocally!(list)).toEqual(answer as never);
   expect(handlers.listKeyspaces.answerLocally!({ ...list, consistency: "linearizable" })).toBeUndefined();
   expect(handlers.listKeyspaces.decide(list)).toEqual(answer as never);

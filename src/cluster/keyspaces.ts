@@ -9,7 +9,7 @@ import {
   type SizeLimits,
 } from "../../protocol/client/keyspaces.ts";
 import { errorResponse } from "../../protocol/errors.ts";
-import type { KeyspaceId } from "../../protocol/ids.ts";
+import { DEFAULT_KEYSPACE, type KeyspaceId } from "../../protocol/ids.ts";
 import type {
   ChangeKeyspace,
   ClientResponse,
@@ -24,6 +24,8 @@ import type {
 import { slotOfKeyspace } from "../../protocol/slots.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
 import { faultOfKeyspace, type KeyspaceMetadata, NO_KEYSPACES } from "../replica/state/keyspaces.ts";
+import type { Membership } from "./membership/membership.ts";
+import { keepsRedeliveryOff, storesDefaults } from "./system/stored-defaults.ts";
 import type { Proposal, SystemRequestHandler } from "./system/system-requests.ts";
 
 /** With quorums for both reads and writes, a client reads its own writes. */
@@ -141,7 +143,10 @@ export class Keyspaces {
   }
 }
 
-export function keyspaceHandlers(keyspaces: Keyspaces): {
+export function keyspaceHandlers(
+  keyspaces: Keyspaces,
+  membership: Pick<Membership, "metadata" | "programs">,
+): {
   readonly createKeyspace: SystemRequestHandler<CreateKeyspace>;
   readonly changeKeyspace: SystemRequestHandler<ChangeKeyspace>;
   readonly limitKeyspace: SystemRequestHandler<LimitKeyspace>;
@@ -149,11 +154,28 @@ export function keyspaceHandlers(keyspaces: Keyspaces): {
   readonly dropKeyspace: SystemRequestHandler<DropKeyspace>;
   readonly listKeyspaces: SystemRequestHandler<ListKeyspaces>;
 } {
+  /** A leader of 0.9.0 would accept the request, so the node that receives it must refuse it. */
+  const refusalOfOff = (name: string): ErrorResponse | undefined => {
+    const { metadata, programs } = membership;
+    if (metadata.clusterId === "" || storesDefaults(metadata) || keepsRedeliveryOff(programs.values(), name))
+      return undefined;
+    return errorResponse(
+      "BAD_REQUEST",
+      `the end of the upgrade would turn redelivery on again; to prevent that, start the upgraded nodes with --keep-redelivery-off ${name}`,
+    );
+  };
   return {
-    createKeyspace: { decide: (request) => create(keyspaces, request) },
+    createKeyspace: {
+      answerLocally: ({ name, redeliver }) => (redeliver === false ? refusalOfOff(name) : undefined),
+      decide: (request) => create(keyspaces, request),
+    },
     changeKeyspace: { decide: (request) => change(keyspaces, request) },
     limitKeyspace: { decide: (request) => setLimit(keyspaces, request) },
-    setRedelivery: { decide: (request) => setRedelivery(keyspaces, request) },
+    setRedelivery: {
+      answerLocally: ({ id, isOn }) =>
+        isOn ? undefined : refusalOfOff(id === undefined ? DEFAULT_KEYSPACE : keyspaces.nameOf(id)),
+      decide: (request) => setRedelivery(keyspaces, request),
+    },
     dropKeyspace: { decide: (request) => drop(keyspaces, request) },
     listKeyspaces: {
       answerLocally: ({ consistency }) => (consistency === "stale" ? list(keyspaces) : undefined),
@@ -189,7 +211,7 @@ function create(
     name,
     token,
     ...(colocated && { colocated }),
-    ...(redeliver && { redeliver }),
+    ...(redeliver !== undefined && { redeliver }),
   } as const;
   const command =
     mode === "quorum"

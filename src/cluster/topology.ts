@@ -110,7 +110,7 @@ export class TopologySource {
         ...topology,
         ...(timeMs !== undefined && { timeMs }),
         ...(defaultLimit && { defaultLimit }),
-        ...(defaultRedeliver && { defaultRedeliver }),
+        ...(defaultRedeliver !== undefined && { defaultRedeliver }),
       },
     };
   }

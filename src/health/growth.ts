@@ -9,18 +9,14 @@
  */
 const FAILURES_MAX = 2;
 
-/** `WEAKER_ORDER` in lines that fit a terminal. */
-export const WEAKER_ORDER_LINES: readonly string[] = [
-  "Several Raft groups weaken the order of pipelined commands in database 0:",
-  "across groups, the order holds only with --pipeline-order connection.",
-];
-
-/** Every message that announces the first split includes this sentence, because no error reveals the loss. */
-export const WEAKER_ORDER: string = WEAKER_ORDER_LINES.join(" ");
-
 /** What changes for clients when the only group splits, as sentences. */
 export function costOfSplit(): string {
-  return `After the split, a transaction, script or atomic batch is slower unless its keys share a {hash tag} or are in a database from 1 to 15. ${WEAKER_ORDER}`;
+  return `After the split, a transaction, script, pipeline or atomic batch is slower unless its keys share a {hash tag} or are in a database from 1 to 15.`;
+}
+
+/** Says that nodes hold no data. */
+export function describeSpares(spares: readonly string[]): string {
+  return `${spares.join(", ")} ${spares.length === 1 ? "is a spare and holds" : "are spares and hold"} no data`;
 }
 
 /** How many of a group's voters may fail. */

@@ -47,7 +47,7 @@ export interface ReplicaDependencies {
   /** `undefined` for the system group. */
   readonly sizeLimits?: GroupLimits | undefined;
   /** Answers reads. */
-  readonly reader: Pick<GroupReader, "read" | "takePin" | "prepareScan">;
+  readonly reader: Pick<GroupReader, "read" | "prepareScan">;
   /** The replica's data in the engine; `undefined` for the system group. */
   readonly space: GroupSpace | undefined;
   /** The budget for sending snapshots. Shared by all replicas. */

@@ -8,8 +8,8 @@ import { eventually } from "../support/eventually.ts";
 
 export const DOCUMENTS_PORT = 17491;
 
-/** Checks the document, the filters, the sorted set and the list, and whether database 3 has redelivery. */
-export async function checkDocumentData(client: Client, { redelivers = true } = {}): Promise<void> {
+/** Checks the document, the filters, the sorted set and the list, and that database 3 has redelivery. */
+export async function checkDocumentData(client: Client): Promise<void> {
   expect(await client.command<string>(["JSON.GET", "document"])).toBe(
     '{"z":1.0,"big":9007199254740993,"count":42,"tags":["a","b"]}',
   );
@@ -33,5 +33,5 @@ export async function checkDocumentData(client: Client, { redelivers = true } = 
   await eventually("the popped job is in its list", async () => (await jobs()).length > 1);
   expect(await jobs()).toEqual(["first", "second"]);
   const keyspaces = await client.listKeyspaces();
-  expect(keyspaces.map(({ name, redeliver = false }) => [name, redeliver])).toEqual([["3", redelivers]]);
+  expect(keyspaces.map(({ name, redeliver }) => [name, redeliver])).toEqual([["3", true]]);
 }

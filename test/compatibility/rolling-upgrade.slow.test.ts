@@ -129,7 +129,7 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, version,
     await Promise.all([cluster.start([a, b], { main }), cluster.start([c], withPriority(1, main))]);
     const released: { Client: typeof Client } = await import(join(root, "src/client/cluster-client.ts"));
     const [oldClient, client] = [await cluster.connect(released.Client), await cluster.connect()];
-    await oldClient.splitGroup(SHARDS / 2, { force: true });
+    await runReleasedCli(cluster, "split", "--yes");
     await oldClient.putMany(ACCOUNTS.map((account) => [account, "1000"]));
     await oldClient.command([
       "FT.CREATE",
@@ -189,7 +189,7 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, version,
     // The new version leads, and the old version follows.
     await restart(b, withPriority(2));
     await untilLedBy(cluster, b);
-    await oldClient.splitGroup(SHARDS / 4, { force: true });
+    await oldClient.splitGroup(SHARDS / 4);
     await exercise("newleads", b);
     await expectEqualReplicas(cluster);
     await runReleasedCli(cluster, "backup", oldBackup.location);

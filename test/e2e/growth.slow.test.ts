@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { onePerGroup } from "../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../protocol/messages.ts";
 import type { Client } from "../../src/client/client.ts";
+import { cli } from "../support/cli.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
@@ -47,7 +48,7 @@ async function count(client: Client, isDone: () => boolean): Promise<void> {
   }
 }
 
-test("a cluster grows from one node to three to six, splits by itself, and fails no request", async () => {
+test("a cluster grows from one node to three to six, splits on request, and fails no request", async () => {
   await withCluster({ nodes: 1, shards: "default" }, async (cluster) => {
     const client = await cluster.connect();
     await client.createKeyspace("leaderless", { mode: "quorum" });
@@ -58,6 +59,12 @@ test("a cluster grows from one node to three to six, splits by itself, and fails
       await Promise.all(["n2", "n3"].map((id) => cluster.joiner(id).start()));
       await untilPlaced(cluster, 1, [64, 64, 64]);
       await Promise.all(["n4", "n5", "n6"].map((id) => cluster.joiner(id).start()));
+      const run = async (...args: string[]) => (await cli([cluster.node("n1").address], ...args)).output;
+      await eventually("the spares", async () => /n4, n5, n6 are spares/.test(await run("rebalance")), {
+        intervalMs: POLL_MS,
+      });
+      await untilPlaced(cluster, 1, [64, 64, 64, 0, 0, 0]);
+      expect(await run("split", "--yes")).toContain("auto-split is now on");
       await untilPlaced(cluster, 8, [32, 32, 32, 32, 32, 32]);
       await eventually(
         "every node leads a group",
@@ -70,7 +77,7 @@ test("a cluster grows from one node to three to six, splits by itself, and fails
   });
 });
 
-test("a pinned group stays whole, takes commands for any of its shards, and moves", async () => {
+test("the only group stays whole, takes commands for any of its shards, and moves", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
     const client = await cluster.connect();
     const putAll = (value: string) =>
@@ -80,7 +87,6 @@ test("a pinned group stays whole, takes commands for any of its shards, and move
       );
     await putAll("before");
     await Promise.all(["n4", "n5"].map((id) => cluster.joiner(id).start()));
-    await expect(client.splitGroup(32)).rejects.toThrow("is pinned");
 
     for (let shard = 63; shard >= 0; shard--) await client.addReplica("n4", { shard });
     await untilPlaced(cluster, 1, [64, 64, 64, 64, 0]);

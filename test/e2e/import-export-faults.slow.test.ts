@@ -138,7 +138,7 @@ test("an export continues after a split, and leaves out a large key that is dele
     await client.command(["RPUSH", "101 list", ...numbers(5).map((text) => text.repeat(1e6))]);
     const fault = async (): Promise<void> => {
       await client.delete("101 list");
-      await client.splitGroup(32, { force: true });
+      await client.splitGroup(32);
       await eventually("the split", async () => (await client.topology()).groups?.length === 2);
     };
     const path = join(directory, "split.jsonl");

@@ -28,7 +28,7 @@ test("a node joins in place of another one, and is told that it lacks the secret
   const directory = mkdtempSync(join(tmpdir(), "flotilla-secret-"));
   const secret = ["--cluster-secret-file", join(directory, "secret")];
   writeFileSync(secret[1]!, "s".repeat(32));
-  await withCluster({ shards: "default", flags: secret }, async (cluster) => {
+  await withCluster({ shards: "default", groups: "auto", flags: secret }, async (cluster) => {
     const { run, shows } = operatorOf(cluster);
     await run("put", "k", "v");
     await expect(cluster.joiner("n9", "--replaces", "n7").start()).rejects.toThrow(
@@ -111,7 +111,7 @@ test("a replacement of a dead node at its address survives slips, and can be can
 });
 
 test("a cluster grows to five nodes and shrinks again with one group", async () => {
-  await withCluster({ shards: "default" }, async (cluster) => {
+  await withCluster({ shards: "default", groups: "auto" }, async (cluster) => {
     const { run, shows } = operatorOf(cluster);
     expect(await run("auto-split")).toMatchObject({ code: 0, output: "auto-split is on\n" });
     expect(await run("auto-split", "never")).toMatchObject({ code: 2 });
@@ -124,7 +124,7 @@ test("a cluster grows to five nodes and shrinks again with one group", async () 
     expect(cluster.node("n5").lines.join("\n")).toContain("will not split, because auto-split is off");
     expect(cluster.node("n5").lines.join("\n")).not.toContain("secret");
     await shows("status", "to use all 5 nodes");
-    const refusal = { code: 1, errors: expect.stringMatching(/will split.*--pipeline-order connection/) };
+    const refusal = { code: 1, errors: expect.stringMatching(/will split/) };
     expect(await run("auto-split", "on")).toMatchObject(refusal);
     const added = ["n4", "n5"].map((id) => cluster.node(id));
     for (const node of added) await node.kill();
@@ -135,7 +135,7 @@ test("a cluster grows to five nodes and shrinks again with one group", async () 
     expect(await run("auto-split", "on")).toMatchObject(refusal);
     const n4 = cluster.withFlags("n4", "--join", cluster.node("n1").address, "--replaces", "n3");
     for (const { id } of added) await cluster.node(id).start();
-    expect(n4.lines.join("\n")).toMatch(/--replaces has no effect.*--pipeline-order connection/);
+    expect(n4.lines.join("\n")).toMatch(/--replaces has no effect/);
     await shows("status", "to use all 5 nodes");
 
     await run("replicas", "5");

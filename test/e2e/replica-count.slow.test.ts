@@ -1,4 +1,4 @@
-/** An operator turns the spares of a pinned cluster into replicas. */
+/** An operator turns the spares of a cluster with one group into replicas. */
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { keyOfEachShard } from "../support/keys.ts";
 const KEYS = keyOfEachShard(64, "key");
 const POLL_MS = 250;
 
-test("five nodes with five replicas survive two deaths while their only group is pinned", async () => {
+test("five nodes with five replicas survive two deaths with a single group", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
     const client = await cluster.connect();
     const run = (...args: string[]) => cli([cluster.node("n3").address], ...args);
@@ -27,10 +27,9 @@ test("five nodes with five replicas survive two deaths while their only group is
         { intervalMs: POLL_MS },
       );
     await putAll("before");
-    await expect(client.splitGroup(32)).rejects.toThrow("is pinned");
     for (const id of ["n4", "n5"]) await cluster.joiner(id).start();
     await eventually("n5 explains its join", () =>
-      /n5 has joined the cluster\..* is pinned.* n5 is a spare .*flotilla replicas 5/.test(
+      /n5 has joined the cluster\..* auto-split is off.* n5 is a spare .*flotilla replicas 5/.test(
         cluster.node("n5").lines.join("\n"),
       ),
     );

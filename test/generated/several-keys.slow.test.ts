@@ -1,9 +1,8 @@
 /**
- * Every command on several keys or on a whole database: what it does with keys of different shards, and
- * whether it pins the group.
+ * Every command on several keys or on a whole database: what it does with keys of different shards.
  */
 import { expect, test } from "bun:test";
-import { keyPerShard, split } from "../support/server/groups.ts";
+import { keyPerShard } from "../support/server/groups.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
 import { commandPaths } from "./command-paths.ts";
@@ -14,9 +13,6 @@ const start = serverPerTest();
 const SHARDS = 4;
 /** Their shards stay together in a cluster of two groups. */
 const [A, B] = keyPerShard(SHARDS) as [string, string];
-/** Stated independently of the command table. */
-const WORKS_ACROSS_GROUPS =
-  /^(mget|mset|del|unlink|exists|touch|flushdb|delete|scan(range|prefix)?|keys|dbsize|randomkey)$/;
 
 const CASES = COMMAND_SAMPLES.filter(
   ({ command, keyUses, text }) =>
@@ -29,7 +25,6 @@ const CASES = COMMAND_SAMPLES.filter(
     path,
     type: sample.type,
     hasKeys: sample.keyUses.length > 0,
-    pins: path !== "alone" || !WORKS_ACROSS_GROUPS.test(sample.command.name),
     commands: commandsFor(sample.args({ keys: [A, B], prefix: "k", channel: "c" })),
   })),
 );
@@ -60,40 +55,6 @@ test.each([
   }
 });
 
-test("steps that can be divided do not pin the group", async () => {
-  const node = await start({}, { shards: SHARDS, groups: 1 });
-  using client = await RespClient.connect(node.port);
-  for (const { commands, pins, type } of CASES) if (!pins) await run(client, commands, type);
-  const replies = await client.pipeline([
-    ["WATCH", A, B],
-    ["UNWATCH"],
-    ...[A, B].flatMap((key) =>
-      Object.values(commandPaths(key)).flatMap((path) => path(["APPEND", key, "x"])),
-    ),
-    ["SELECT", "1"],
-    ...commandPaths(A).multi(["MSET", A, "1", B, "2"]),
-  ]);
-  expect(replies.join("\n")).not.toMatch(/^-/m);
-  await split(node, 1);
-});
-
-test("the other steps pin it", async () => {
-  const cases = CASES.filter(
-    ({ pins, path, name }) => pins && (path === "alone" || /^(mget|flushdb) /.test(name)),
-  );
-  const watching = [["WATCH", B], ...commandPaths(A).multi(["GET", A])];
-  await Promise.all(
-    [...cases, { name: "a watched key", commands: watching, type: "string" as const }].map(
-      async ({ name, commands, type }) => {
-        const node = await start({}, { shards: SHARDS, groups: 1 });
-        using client = await RespClient.connect(node.port);
-        await run(client, commands, type);
-        expect(await split(node, 1).catch(String), name).toMatch(/pinned/);
-      },
-    ),
-  );
-});
-
 test.each([1, SHARDS])(
   "with %d groups, a user needs permission for the keys of every shard",
   async (groups) => {
@@ -107,8 +68,6 @@ test.each([1, SHARDS])(
       if (hasKeys) expect((await client.pipeline(commands)).join(), name).toMatch(/No permissions/);
     }
     expect(await admin.call("MGET", A, B)).toBe("*2\r\n$1\r\n1\r\n$1\r\n2");
-    // A denied step does not pin.
-    if (groups === 1) await split(node, 1);
   },
 );
 

@@ -25,31 +25,12 @@ async function startGroup() {
   return { store, execute, values };
 }
 
-test("an atomic batch takes any keys and pins the group, until a forced split", async () => {
+test("an atomic batch takes any keys, before and after a split", async () => {
   const { store, values } = await startGroup();
   await store.batch(entriesOf("1"), { atomic: true });
-  await expect(store.splitGroup(4)).rejects.toThrow("pinned");
-  await store.splitGroup(4, { force: true });
+  await store.splitGroup(4);
   await store.batch(entriesOf("2"), { atomic: true });
   expect(await values()).toEqual(["2"]);
-});
-
-test("requests that also work after a split do not pin the group", async () => {
-  const { store } = await startGroup();
-  await store.createKeyspace("jobs", { colocated: true });
-  await (await store.keyspace("jobs")).batch(entriesOf("1"), { atomic: true });
-  await store.batch(
-    KEYS.map((key) => [`{tag}${key}`, "1"]),
-    { atomic: true },
-  );
-  await store.batch([], { atomic: true });
-  await store.batch(entriesOf("1"));
-  await store.putMany(entriesOf("2"));
-  await store.getMany(KEYS);
-  await Array.fromAsync(store.scan());
-  await store.deleteMany(KEYS);
-  await store.splitGroup(4);
-  expect((await store.topology()).groups).toEqual([0, 4]);
 });
 
 test("a retry gets its response after a split has separated its keys", async () => {
@@ -60,15 +41,15 @@ test("a retry gets its response after a split has separated its keys", async () 
   const stamp = { session: Number(value), sequence: 1, acknowledgedBelow: 1 };
   const batch: Batch = { kind: "batch", stamp, entries };
   expect(await execute(batch)).toEqual({ kind: "boolean", value: true });
-  await store.splitGroup(4, { force: true });
+  await store.splitGroup(4);
   await store.putMany(entriesOf("2"));
   expect(await execute(batch)).toEqual({ kind: "boolean", value: true });
   expect(await values()).toEqual(["2"]);
 });
 
-test("a leaderless keyspace refuses a batch over several shards", async () => {
+test("a leaderless keyspace refuses an atomic batch", async () => {
   const { store } = await startGroup();
   await store.createKeyspace("carts", { mode: "quorum" });
   const carts = await store.keyspace("carts");
-  await expect(carts.batch(entriesOf("1"), { atomic: true })).rejects.toMatchObject({ code: "CROSS_SHARD" });
+  await expect(carts.batch(entriesOf("1"), { atomic: true })).rejects.toMatchObject({ code: "BAD_REQUEST" });
 });

@@ -149,7 +149,7 @@ test("a retry stays with its group, even if the client has learned of a split si
   };
   const created = client.compareAndRun(create);
   await eventually("the first attempt has run", async () => (await client.getText(D)) === "1");
-  await split(node!, 4, true);
+  await split(node!, 4);
   await eventually("the client knows the split", async () => {
     await client.compareAndRun({ success: [{ get: B }, { get: D }] });
     return routes.at(-2) === "coordinator" && routes.at(-1) === "coordinator";

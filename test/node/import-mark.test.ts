@@ -155,6 +155,6 @@ test.each(["FLUSHDB", "FLUSHALL"])("%s deletes the marks, and CLEAR keeps them",
 
 test("a mark stays with its shard in a split", async () => {
   await block(A2, "", "v1");
-  await split(node, 1, true);
+  await split(node, 1);
   await eventually("the new group serves", async () => (await markOf(A2)) === "v1");
 });

@@ -55,7 +55,7 @@ test("only the first DBSIZE scans, also after writes and a split", async () => {
     ["DEL", "key2"],
     ["DEL", "key3"],
   ]);
-  await split(nodes[0]!, 2, true);
+  await split(nodes[0]!, 2);
   expect(await scanned(client, "DBSIZE")).toEqual([":8999", 0]);
   expect(await client.call("EVAL", "return redis.call('dbsize')", "0")).toBe(":8999");
   await client.call("FLUSHDB");

@@ -43,16 +43,15 @@ async function start(count = 1, options: MemoryNodeOptions = {}): Promise<Cluste
 
 test("every node learns of each change", async () => {
   const { admin, nodes } = await start(3);
-  const { id } = await admin.createKeyspace("jobs", { redeliver: true });
-  const other = await admin.createKeyspace("other");
+  const { id } = await admin.createKeyspace("jobs");
+  const other = await admin.createKeyspace("other", { redeliver: false });
   const allKnow = (...expected: boolean[]) =>
     eventually(`all nodes know ${expected}`, () =>
       nodes.every(({ node }) =>
         [undefined, id, other.id].every((it, i) => node.components!.keyspaces.redelivers(it) === expected[i]),
       ),
     );
-  await allKnow(false, true, false);
-  await admin.setRedelivery("0", true);
+  await allKnow(true, true, false);
   await admin.setRedelivery("jobs", false);
   await allKnow(true, false, false);
   await admin.setRedelivery("default", false);
@@ -67,12 +66,12 @@ test.each([
   const { flotilla } = await start();
   const limit = ", limit 1.0 MiB, refuse";
   for (const [line, expected] of [
-    [`change ${name} --redeliver`, `changed ${subject}, redeliver`],
-    [`change ${name} --max-size 1mb`, `changed ${subject}, redeliver${limit}`],
-    [`change ${name} --max-size 1mb --no-redeliver`, `changed ${subject}${limit}`],
+    [`change ${name} --no-redeliver`, `changed ${subject}, no-redeliver`],
+    [`change ${name} --max-size 1mb`, `changed ${subject}, no-redeliver${limit}`],
+    [`change ${name} --max-size 1mb --redeliver`, `changed ${subject}${limit}`],
     [`show ${name}`, `${subject}${limit}`],
-    [`change ${name} --redeliver`, `changed ${subject}, redeliver${limit}`],
-    [`change ${name} --no-redeliver`, `changed ${subject}${limit}`],
+    [`change ${name} --no-redeliver`, `changed ${subject}, no-redeliver${limit}`],
+    [`change ${name} --redeliver`, `changed ${subject}${limit}`],
     [`show ${name}`, `${subject}${limit}`],
   ])
     expect((await flotilla(`keyspace ${line}`)).output).toBe(`${expected})\n`);
@@ -80,25 +79,19 @@ test.each([
 
 test("create sets the option, and lists show it, also without the permission info", async () => {
   const { admin, flotilla, redelivering } = await start();
-  expect((await flotilla("keyspace create 5 --redeliver")).output).toBe(
-    "created 5 (raft, colocated, redeliver)\n",
-  );
-  expect((await flotilla("keyspace create jobs --redeliver")).output).toBe(
-    "created jobs (raft, redeliver)\n",
-  );
-  expect((await flotilla("keyspace create plain --no-redeliver")).output).toBe("created plain (raft)\n");
-  await admin.setRedelivery("0", true);
+  for (const [line, expected] of [
+    ["5 --no-redeliver", "5 (raft, colocated, no-redeliver)"],
+    ["jobs --redeliver", "jobs (raft)"],
+    ["plain", "plain (raft)"],
+  ])
+    expect((await flotilla(`keyspace create ${line}`)).output).toBe(`created ${expected}\n`);
+  await admin.setRedelivery("0", false);
   const lines = (await flotilla("keyspace list")).output.trimEnd().split("\n");
-  expect(lines.map((line) => line.split(" ").slice(9))).toEqual([
-    ["redeliver"],
-    ["redeliver"],
-    ["redeliver"],
-    [],
-  ]);
-  expect(await redelivering()).toEqual(["default", "5", "jobs"]);
+  expect(lines.map((line) => line.split(" ").slice(9))).toEqual([["no-redeliver"], ["no-redeliver"], [], []]);
+  expect(await redelivering()).toEqual(["jobs", "plain"]);
   await admin.setUser("default", ["-info"]);
-  expect((await flotilla("keyspace list")).output).toStartWith("default 0 raft - - - - - - redeliver\n");
-  expect(await redelivering()).toEqual(["default", "5", "jobs"]);
+  expect((await flotilla("keyspace list")).output).toStartWith("default 0 raft - - - - - - no-redeliver\n");
+  expect(await redelivering()).toEqual(["jobs", "plain"]);
 });
 
 test("only a user who manages a keyspace can set the option", async () => {
@@ -108,12 +101,16 @@ test("only a user who manages a keyspace can set the option", async () => {
   const codes = [];
   for (const user of ["worker", "manager"]) {
     const client = await connect({ addresses, user, password: "secret" });
-    codes.push(await codeOf(client.createKeyspace("2", { colocated: true, redeliver: true })));
-    codes.push(await codeOf(client.setRedelivery("0", true)), await codeOf(client.setRedelivery("1", true)));
+    codes.push(await codeOf(client.createKeyspace("2", { colocated: true, redeliver: false })));
+    codes.push(
+      await codeOf(client.setRedelivery("0", false)),
+      await codeOf(client.setRedelivery("1", false)),
+    );
     client.close();
   }
   expect(codes.slice(0, -1)).toEqual(Array(5).fill("DENIED notDone"));
-  expect(await redelivering()).toEqual(["1"]);
+  expect(await redelivering()).toEqual(["default"]);
+  expect(await admin.listKeyspaces()).toMatchObject([{ name: "1", redeliver: false }]);
 });
 
 test("wrong uses are refused with their cause, and change nothing", async () => {
@@ -131,20 +128,21 @@ test("wrong uses are refused with their cause, and change nothing", async () => 
     expect((await flotilla(`keyspace ${line}`)).errors).toContain(cause!);
   const creation = admin.createKeyspace("other", { mode: "quorum", redeliver: true });
   expect(await codeOf(creation)).toBe("BAD_REQUEST notDone");
-  expect([await redelivering(), (await admin.listKeyspaces()).length]).toEqual([[], 1]);
+  expect([await redelivering(), (await admin.listKeyspaces()).length]).toEqual([["default"], 1]);
 });
 
 test("a restore keeps the option", async () => {
   using store = new TestStore();
   const [source, copy] = [await start(), await start()];
-  await source.admin.setRedelivery("0", true);
-  await source.admin.setRedelivery("1", true);
+  await source.admin.setRedelivery("0", false);
+  await source.admin.setRedelivery("1", false);
+  await source.admin.createKeyspace("jobs");
   await (await source.admin.keyspace("1")).put("key", "value");
   expect((await source.flotilla(`backup ${store.location}`)).code).toBe(0);
   expect((await copy.flotilla(`restore ${store.location}`)).code).toBe(0);
-  expect(await copy.redelivering()).toEqual(["default", "1"]);
+  expect(await copy.redelivering()).toEqual(["jobs"]);
   expect(await (await copy.admin.keyspace("1")).getText("key")).toBe("value");
   await source.admin.dropKeyspace("1");
   expect((await source.flotilla(`--keyspace 1 restore ${store.location} --prefix k --yes`)).code).toBe(0);
-  expect(await source.redelivering()).toEqual(["default", "1"]);
+  expect(await source.redelivering()).toEqual(["jobs"]);
 });

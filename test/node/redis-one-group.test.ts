@@ -55,7 +55,7 @@ test("KEYS, DBSIZE and a SCAN that fits into one reply read all shards in one re
   expect(await inOneRequest("SCAN", "0", "MATCH", "a*")).toBe(`*2\r\n$1\r\n0\r\n${found}`);
 });
 
-test("a longer SCAN returns each key once, and does not pin the group", async () => {
+test("a longer SCAN returns each key once, also across a split", async () => {
   await client.call("MSET", ...pairs(KEYS, "v"));
   const found: string[] = [];
   let cursor = "0";

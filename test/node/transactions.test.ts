@@ -132,13 +132,12 @@ describe("compareAndRun", () => {
     );
   });
 
-  test("keys of several shards pin one group, and need the coordinator of several, even in the list that does not run", async () => {
+  test("keys of several shards need the coordinator after a split, even in the list that does not run", async () => {
     const { client } = await start();
     const tagged = { success: [{ put: "{a}1", value: "1" }], failure: [{ get: "{a}2" }] };
     const spread = { ...tagged, failure: [{ get: "b" }] };
     await client.compareAndRun(spread);
-    await expect(client.splitGroup(4)).rejects.toThrow("pinned");
-    await client.splitGroup(4, { force: true });
+    await client.splitGroup(4);
     expect(await client.compareAndRun(spread)).toMatchObject({ succeeded: true, revision: 0 });
     expect((await client.compareAndRun(tagged)).revision).toBeGreaterThan(0);
   });

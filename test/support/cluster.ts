@@ -32,6 +32,8 @@ export interface ClusterSpec {
   readonly proxies?: "direct" | "links" | "front";
   /** Whether every node has an HTTP port. */
   readonly http?: boolean;
+  /** The program of an earlier release, with which the nodes start first. */
+  readonly main?: string;
   /** Additional flags of every node. */
   readonly flags?: readonly string[];
   /** By node id: the size of an in-memory file system for the data of this node alone. */
@@ -61,6 +63,7 @@ export async function withCluster(
     await eventually(
       "all nodes use the newest feature level",
       async () =>
+        spec.main !== undefined ||
         (await cluster.status()).nodes.every(
           ({ status }) => status?.featureLevel === THIS_PROGRAM.featureLevel,
         ),
@@ -84,7 +87,7 @@ async function startCluster(spec: ClusterSpec): Promise<TestCluster> {
   for (let attempt = 1; ; attempt++) {
     const cluster = await TestCluster.prepare(spec);
     try {
-      await Promise.all(cluster.nodes.map((node) => node.start()));
+      await Promise.all(cluster.nodes.map((node) => node.start(spec.main)));
       return cluster;
     } catch (error) {
       await cluster.close();

@@ -84,9 +84,13 @@ export const KEYSPACE_COMMANDS: readonly Command[] = [
       },
       {
         flags: "--redeliver",
-        summary: "in a Raft keyspace, undo a blocking pop if its reply cannot be sent to the client",
+        summary:
+          "in a Raft keyspace, undo a blocking pop if its reply cannot be sent to the client (the default)",
       },
-      { flags: "--no-redeliver", summary: "turn --redeliver off (the default)" },
+      {
+        flags: "--no-redeliver",
+        summary: "turn --redeliver off, for example for lists that serve as semaphores",
+      },
       { flags: "--count", summary: "with show, also count the keys by reading all of them" },
       YES,
     ],
@@ -106,7 +110,7 @@ export const KEYSPACE_COMMANDS: readonly Command[] = [
       "keyspace create sessions --mode quorum",
       "keyspace change sessions --read one",
       "keyspace change 1 --max-size 2gb --when-full evict",
-      "keyspace change 2 --redeliver",
+      "keyspace change 2 --no-redeliver",
       "keyspace list",
       "keyspace show orders --count",
       "keyspace drop orders",
@@ -140,7 +144,10 @@ function planKeyspace(args: readonly Uint8Array[], options: Options): Action {
   if (action === "change") return planChange(name!, options);
   return async (context) => {
     const deletion = `drop the keyspace ${quoteIfNeeded(args[1]!)} and delete all its keys`;
-    if (!(await hasConsent(context, options, deletion))) return DECLINED;
+    // The drop of an unknown keyspace fails without a question.
+    const isSettled =
+      options.yes !== undefined || !(await context.client.listKeyspaces()).some((each) => each.name === name);
+    if (!isSettled && !(await hasConsent(context, options, deletion))) return DECLINED;
     await context.client.dropKeyspace(name!);
     return textReply(true, `dropped ${name}; its space is freed in the background`, { dropped: name });
   };
@@ -185,10 +192,11 @@ function planCreate(name: string, options: Options): Action {
       ...(write === undefined ? {} : { write }),
       ...(conflicts === undefined ? {} : { conflicts }),
       ...(options.sloppy === undefined ? {} : { sloppy: true }),
-      ...(redeliver && { redeliver }),
+      ...(redeliver !== undefined && { redeliver }),
       // Like keyspace change, so that the whole limit is available to keys with any hash tag, and a pop of
       // several keys stays in one group.
-      ...(options.colocated !== undefined || ((limit || redeliver) && isDatabase(name))
+      ...(options.colocated !== undefined ||
+      (mode === "raft" && (limit || redeliver !== undefined) && isDatabase(name))
         ? { colocated: true }
         : {}),
     });
@@ -272,8 +280,8 @@ async function changeLimit(
   return changedReply({ ...keyspace, limit, redeliver: redeliver ?? keyspace.redeliver });
 }
 
-function changedReply({ limit, redeliver, usage: _, ...keyspace }: Described): Reply {
-  const changed = { ...keyspace, ...(limit && { limit }), ...(redeliver && { redeliver }) };
+function changedReply({ limit, usage: _, ...keyspace }: Described): Reply {
+  const changed = { ...keyspace, ...(limit && { limit }) };
   return textReply(true, `changed ${describe(changed)}`, changed);
 }
 
@@ -285,7 +293,7 @@ function isConflicts(text: string): text is QuorumSettings["conflicts"] {
 function describe({ mode, name, quorum, colocated, limit, redeliver }: Keyspace): string {
   const settings =
     quorum === undefined
-      ? `${colocated ? ", colocated" : ""}${redeliver ? ", redeliver" : ""}${limit ? `, limit ${limitText(limit)}` : ""}`
+      ? `${colocated ? ", colocated" : ""}${redeliver ? "" : ", no-redeliver"}${limit ? `, limit ${limitText(limit)}` : ""}`
       : `: read ${quorum.read}, write ${quorum.write}, ${quorum.conflicts}${quorum.sloppy ? ", sloppy" : ""}`;
   return `${name} (${mode}${settings})`;
 }
@@ -340,7 +348,7 @@ function listReply(keyspaces: readonly Described[]): Reply {
         "when full",
         "evicted",
         "refused",
-        ...(keyspaces.some(({ redeliver }) => redeliver) ? ["options"] : []),
+        ...(keyspaces.some(lacksRedelivery) ? ["options"] : []),
       ];
       const table = plainTable(head, look, { right: [1, 3, 4, 5, 7, 8] });
       for (const row of rows) table.push(head.map((_, column) => row[column] ?? "-"));
@@ -353,11 +361,9 @@ function listReply(keyspaces: readonly Described[]): Reply {
   };
 }
 
-/** Only a keyspace with redelivery has a tenth column, because scripts may expect nine. */
-function rowOf(
-  { name, mode, limit, redeliver, usage }: Described,
-  size: (bytes: number) => string,
-): string[] {
+/** Only a keyspace without redelivery has a tenth column, because scripts may expect nine. */
+function rowOf(keyspace: Described, size: (bytes: number) => string): string[] {
+  const { name, mode, limit, usage } = keyspace;
   const database = name === DEFAULT_KEYSPACE ? "0" : isDatabase(name) ? name : "-";
   const sizes =
     usage === undefined ? ["-", "-"] : [marked(usage, `${usage.keys}`), marked(usage, size(usage.bytes))];
@@ -365,5 +371,9 @@ function rowOf(
     limit === undefined
       ? ["-", "-", "-", "-"]
       : [size(limit.bytes), limit.whenFull, `${usage?.evictedKeys ?? "-"}`, `${usage?.refusedWrites ?? "-"}`];
-  return [name, database, mode, ...sizes, ...ofLimit, ...(redeliver ? ["redeliver"] : [])];
+  return [name, database, mode, ...sizes, ...ofLimit, ...(lacksRedelivery(keyspace) ? ["no-redeliver"] : [])];
+}
+
+function lacksRedelivery({ mode, redeliver }: Keyspace): boolean {
+  return mode === "raft" && !redeliver;
 }

@@ -7,13 +7,13 @@ import { REPLICAS_MAX } from "../../../protocol/limits.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { FlotillaError } from "../../client/client.ts";
 import { bytes, duration } from "../../health/figures.ts";
-import { lowerReplicaCount, WEAKER_ORDER_LINES } from "../../health/growth.ts";
+import { lowerReplicaCount } from "../../health/growth.ts";
 import { withoutReplaced } from "../../health/replacements.ts";
 import { counted } from "../../lib/counted.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { numberOf } from "./arguments.ts";
-import { DECLINED, isConfirmed, refused, YES } from "./consent.ts";
+import { acceptsWarnings, DECLINED, isConfirmed, refused, YES } from "./consent.ts";
 import { settledStatus, untilDone } from "./waiting.ts";
 
 export const REPLICA_COUNT_COMMAND: Command = {
@@ -27,10 +27,8 @@ export const REPLICA_COUNT_COMMAND: Command = {
     "command does not stop the moves.",
     "",
     "You may ask for more replicas than there are nodes. With fewer replicas than",
-    "nodes, the Raft groups split permanently, so the command asks first. They do not",
-    "split if auto-split is off, or if the only group is pinned.",
-    "",
-    ...WEAKER_ORDER_LINES,
+    "nodes and auto-split on, the Raft groups split permanently, so the command asks",
+    "first.",
   ],
   examples: ["replicas", "replicas 5", "replicas 3 --yes"],
   takesKeys: false,
@@ -52,8 +50,7 @@ function planReplicas([argument]: readonly Uint8Array[], options: Options): Acti
     if (status.clusterId === "") return refused("the cluster has not bootstrapped yet");
     const { replicas } = status.redundancy;
     if (wanted === undefined) return countReply(status, replicas, false);
-    const refusal = await askAbout(context, wanted, options.yes !== undefined);
-    if (refusal !== undefined) return refusal;
+    if (!(await acceptsCount(context, options, wanted))) return DECLINED;
     await context.client.setReplicas(wanted);
     return countReply(await untilReplicated(context, wanted), wanted, wanted !== replicas);
   };
@@ -81,7 +78,7 @@ export async function offerFewerReplicas(
       `${left} nodes remain for ${redundancy.replicas} replicas. Unless another node will join, lower the number: flotilla replicas ${wanted}`,
     );
     if (yes !== undefined || ask === undefined || !(await isConfirmed(ask, "Lower it now?"))) return;
-    if ((await askAbout(context, wanted, false)) !== undefined) return;
+    if (!(await acceptsCount(context, {}, wanted))) return;
     await client.setReplicas(wanted);
     warn(`${wanted} replicas of each shard`);
   } catch (error) {
@@ -91,17 +88,8 @@ export async function offerFewerReplicas(
   }
 }
 
-/** Returns the reply if the change must not be made. */
-async function askAbout(
-  { ask, client, warn }: CommandContext,
-  wanted: number,
-  yes: boolean,
-): Promise<Reply | undefined> {
-  const warnings = await client.setReplicas(wanted, { dryRun: true });
-  for (const warning of warnings) warn(`warning: ${warning}`);
-  if (warnings.length === 0 || yes) return undefined;
-  if (ask === undefined) return refused("nothing was changed; --yes changes the number anyway");
-  return (await isConfirmed(ask, "Continue?")) ? undefined : DECLINED;
+async function acceptsCount(context: CommandContext, options: Options, wanted: number): Promise<boolean> {
+  return acceptsWarnings(context, options, await context.client.setReplicas(wanted, { dryRun: true }));
 }
 
 /** Resolves when no move is left. A node that is down gets no replica, so some may still be missing then. */

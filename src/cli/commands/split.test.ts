@@ -6,8 +6,6 @@ import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { connect } from "../../client/client.ts";
-import { WEAKER_ORDER } from "../../health/growth.ts";
-import { failureText } from "../failure.ts";
 import { Repl } from "../repl.ts";
 import { ringReply } from "../views/ring.ts";
 import { statusReply } from "../views/status.ts";
@@ -62,7 +60,6 @@ test("text shows a group once, and JSON has a row per shard", async () => {
   await shows("status", /all 3 replicas work/);
   const text = await run("status");
   expect(text).toContain("groups: 1, so every atomic step takes one commit");
-  expect(text).not.toContain("--pipeline-order");
   expect(text).toMatch(/ 1 \(100%\)/);
   expect(text).toMatch(/\nshards +leader.*\n +0-63 +n\d.*$/);
   expect(await run("info")).toMatch(/\nsystem .*\n +0-63 .*$/);
@@ -90,30 +87,13 @@ test.each([
   expect(await run(line)).toContain(reason);
 });
 
-test.each(["split", "auto-split", "replicas"])("the help of %s warns of the weaker order", async (name) => {
-  expect((await run(`help ${name}`)).replace(/\s+/g, " ")).toContain(WEAKER_ORDER);
+test("auto-split cannot be turned on, because the number of groups is fixed", async () => {
+  expect(await run("auto-split on")).toContain("would have no effect");
 });
 
-test("doctor warns of the weaker order when it suggests the first split", async () => {
-  const status = await store.status();
-  const pinned: ClusterStatus = { ...status, splitting: { ...status.splitting!, reason: "pinned" } };
-  expect(doctorReply(pinned, 0).text(look).replace(/\s+/g, " ")).toContain(WEAKER_ORDER);
-});
-
-test("leaving one group needs a confirmation, and a pin needs one without a terminal too", async () => {
-  expect(await run("split", "n")).toMatch(/cannot be undone.*\nSplit\? .*\nnothing was changed$/);
-  expect(await run("split", "n")).toContain(`${WEAKER_ORDER}\nSplit?`);
+test("leaving one group needs a confirmation", async () => {
   await run("mput a 1 b 2 --atomic");
-  for (const { port } of nodes) {
-    const status = () => store.status({ address: `127.0.0.1:${port}` });
-    await eventually("the pin", async () => (await status()).splitting?.isPinned);
-  }
-  expect(await run("status")).toContain("pinned");
-  expect(await store.splitGroup(32).catch(String)).toEndWith(
-    "--pipeline-order connection; nothing was changed",
-  );
-  expect(await run("split")).toEndWith("the group is pinned; --yes splits it anyway");
-  expect(await run("split", "n")).toEndWith("Remove the pin and split? (y/N) \nnothing was changed");
+  expect(await run("split", "n")).toMatch(/cannot be undone.*\nContinue\? .*\nnothing was changed$/);
   await expectGroups("0-63");
   expect(await run("split", "y")).toEndWith("split shards 0-63 into shards 0-31 and shards 32-63");
   await expectGroups("0-31 32-63");
@@ -128,12 +108,6 @@ test("later splits ask nothing, and repeating a command does not split again", a
   expect(await run("status")).toContain(
     "groups: 4, so atomic steps are fastest on keys with the same {hash tag}",
   );
-});
-
-test("a node that becomes ready in a cluster with several groups logs the weaker order", async () => {
-  const { node, log } = nodes[0]!;
-  await node.ready();
-  expect(log.lines.join("\n")).toContain(WEAKER_ORDER);
 });
 
 test("split without arguments says how to split further", async () => {
@@ -158,14 +132,9 @@ test("ring lists the groups even if there are too many for status", async () => 
   expect(ringReply({ ...(await store.topology()), groups }).text(look)).toMatch(/62-63 +15872-16383/);
 });
 
-test("an atomic write takes keys of several groups; a refused one names each remedy once", async () => {
+test("an atomic write takes keys of several groups", async () => {
   await run("mput a 1 b 2 --atomic");
   expect([await store.getText("a"), await store.getText("b")]).toEqual(["1", "2"]);
-  await store.createKeyspace("carts", { mode: "quorum" });
-  const refused = (await store.keyspace("carts")).batch(Object.entries({ a: "1", b: "2" }), { atomic: true });
-  const text = await refused.then(() => "", failureText);
-  expect(text.match(/tag\}/g)).toHaveLength(1);
-  expect(text).toContain("omit --atomic");
 });
 
 test("status and doctor warn if a snapshot of the largest group would not fit", async () => {

@@ -7,13 +7,13 @@ import { onePerGroup, rangeOf, shardsLabel } from "../../../protocol/client/shar
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { formatRange, type ShardRange, shardRange, widthOf } from "../../../protocol/shard-range.ts";
 import { FlotillaError } from "../../client/client.ts";
-import { costOfSplit, WEAKER_ORDER_LINES } from "../../health/growth.ts";
+import { costOfSplit } from "../../health/growth.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
 import { failureJson } from "../failure.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { bytesOf, numberOf } from "./arguments.ts";
-import { DECLINED, isConfirmed, refused } from "./consent.ts";
+import { acceptsWarnings, DECLINED, refused, YES } from "./consent.ts";
 import { parseRange } from "./group-argument.ts";
 import { settledStatus } from "./waiting.ts";
 
@@ -22,7 +22,7 @@ export const SPLIT_COMMAND: Command = {
   arguments: [{ syntax: "[shards]", summary: "the group to halve, such as 0-31; default: the only group" }],
   options: [
     { flags: "--at <shard>", summary: "begin the new group at this shard, instead of in the middle" },
-    { flags: "--yes", summary: "do not ask for confirmation, and split the group even if it is pinned" },
+    YES,
   ],
   summary: "split a Raft group in two, permanently",
   details: [
@@ -31,7 +31,9 @@ export const SPLIT_COMMAND: Command = {
     "from 1 to 15. Repeating the command is safe, because it does not split the group",
     "again.",
     "",
-    ...WEAKER_ORDER_LINES,
+    "The first split also turns auto-split on, so that the groups go on splitting",
+    "until every node holds data. It does not if the cluster was created with a",
+    "number for --groups.",
   ],
   examples: ["split", "split 32-63", "split --at 8"],
   takesKeys: false,
@@ -64,16 +66,17 @@ function planSplit([shards]: readonly Uint8Array[], options: Options): Action {
     }
     if (chosen === undefined && (group.first !== range.first || group.end !== range.end))
       return refused(`${formatRange(range)} are not one group; name one that ring lists, or use --at`);
-    return split(context, status, at, options.yes !== undefined);
+    return split(context, options, status, at);
   };
 }
 
 async function split(
-  { ask, client, warn }: CommandContext,
+  context: CommandContext,
+  options: Options,
   { nodes, shards, splitting }: ClusterStatus,
   at: number,
-  yes: boolean,
 ): Promise<Reply> {
+  const { client } = context;
   const row = shards[at]!;
   const group = rangeOf(row);
   const silent = nodes
@@ -81,27 +84,29 @@ async function split(
     .map(({ id }) => id);
   if (silent.length > 0)
     return refused(`a split needs all replicas of the group; start or replace ${silent.join(", ")}`);
-  const isPinned = splitting?.isPinned === true;
-  if (widthOf(group) === shards.length) {
-    warn(`warning: groups never merge, so this cannot be undone. ${costOfSplit()}`);
-    if (isPinned) {
-      warn(
-        "warning: the group is pinned: clients have used several shards atomically. Such requests will be slower.",
-      );
-    }
-    if (!yes && isPinned && ask === undefined) return refused("the group is pinned; --yes splits it anyway");
-    const question = isPinned ? "Remove the pin and split?" : "Split?";
-    if (!yes && ask !== undefined && !(await isConfirmed(ask, question))) return DECLINED;
+  const isFirst = widthOf(group) === shards.length;
+  const turnsOn = isFirst && splitting?.reason !== "fixed" && !splitting?.autoSplit;
+  if (isFirst) {
+    const more = turnsOn ? " The split turns auto-split on, so more splits may follow." : "";
+    const warning = `groups never merge, so this cannot be undone.${more} ${costOfSplit()}`;
+    if (!(await acceptsWarnings(context, options, [warning]))) return DECLINED;
   }
   try {
-    await client.splitGroup(at, { force: yes || isPinned });
+    await client.splitGroup(at);
+    if (turnsOn) await client.setAutoSplit(true);
   } catch (error) {
     if (!(error instanceof FlotillaError && error.code === "TIMEOUT")) throw error;
-    const text = "timed out; the split may still happen. Check status, or repeat the command";
+    const then = turnsOn ? ". Then run: flotilla auto-split on" : "";
+    const text = `timed out; the split may still happen. Check status, or repeat the command${then}`;
     return textReply(false, text, failureJson(error));
   }
   const parts = [shardRange(group.first, at), shardRange(at, group.end)].map(formatRange).join(" and ");
-  return textReply(true, `split ${formatRange(group)} into ${parts}`, { changed: true, at });
+  const remark = turnsOn ? "\nauto-split is now on: the groups split further if the nodes need more" : "";
+  return textReply(true, `split ${formatRange(group)} into ${parts}${remark}`, {
+    changed: true,
+    at,
+    ...(turnsOn && { autoSplit: true }),
+  });
 }
 
 function alreadySplit(shards: ClusterStatus["shards"]): string {

@@ -45,6 +45,18 @@ test("says so if there is nothing to move", () => {
   expect(none.text(PLAIN)).toEndWith("every replica is where it belongs");
 });
 
+test("names the spares instead, and gives them no part of the ring", () => {
+  const text = placementReply({
+    ...placement,
+    underWay: [],
+    toCome: [],
+    spares: [placement.nodes[0]!.id],
+  }).text(PLAIN);
+  expect(text).toMatch(
+    /\nn1 +\w+ +- .*\n\nn1 is a spare and holds no data; to use all nodes, run: flotilla split$/s,
+  );
+});
+
 test("does not report the end of the moves while groups are due to split", () => {
   const none = placementReply({ ...placement, underWay: [], toCome: [], isSplitting: true });
   expect(none.text(PLAIN)).toEndWith("\n\ngroups are splitting, and further moves may follow");

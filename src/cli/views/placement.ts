@@ -4,6 +4,7 @@ import { onePerGroup, rangeOf, shardsHeading, shardsLabel } from "../../../proto
 import type { PlacementStatus } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import { bytes, duration, percent } from "../../health/figures.ts";
+import { describeSpares } from "../../health/growth.ts";
 import type { Look } from "../look.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
@@ -22,9 +23,10 @@ export function placementReply(placement: PlacementStatus): Reply {
 }
 
 function textOf(placement: PlacementStatus, look: Look): string {
-  const { underWay, toCome, bytes: all, seconds } = placement;
+  const { underWay, toCome, bytes: all, seconds, spares } = placement;
   const moves = [...underWay, ...toCome];
   const split = placement.isSplitting ? ["groups are splitting, and further moves may follow"] : [];
+  if (spares !== undefined) split.push(`${describeSpares(spares)}; to use all nodes, run: flotilla split`);
   if (moves.length === 0)
     return `${nodesTable(placement, look)}\n\n${split[0] ?? "every replica is where it belongs"}`;
   const table = plainTable([shardsHeading(moves), "from", "to", "size", "reason"], look, { right: [0, 3] });
@@ -41,13 +43,13 @@ function textOf(placement: PlacementStatus, look: Look): string {
 }
 
 /** How many replicas each node gains and loses. */
-function nodesTable({ nodes, underWay, toCome }: PlacementStatus, look: Look): string {
+function nodesTable({ nodes, underWay, toCome, spares }: PlacementStatus, look: Look): string {
   const table = plainTable(["node", "standing", "of the ring", "gains", "loses"], look, { right: [2, 3, 4] });
   const moves = [...underWay, ...toCome];
   for (const { id, state, ring } of nodes) {
     const gains = moves.filter(({ add }) => add === id).length;
     const loses = moves.filter(({ remove }) => remove === id).length;
-    table.push([id, state, percent(ring), String(gains), String(loses)]);
+    table.push([id, state, spares?.includes(id) ? NONE : percent(ring), String(gains), String(loses)]);
   }
   return table.toString();
 }

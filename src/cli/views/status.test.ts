@@ -6,7 +6,6 @@ import { IDLE_DISK } from "../../../test/support/idle-disk.ts";
 import { IDLE_NODE } from "../../../test/support/idle-node.ts";
 import { SATURATED_LOAD } from "../../../test/support/saturated-load.ts";
 import { topologyNode } from "../../../test/support/topology-node.ts";
-import { WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { nodeStatusReply } from "./node-status.ts";
 import { statusReply } from "./status.ts";
 import { topologyReply } from "./topology.ts";
@@ -217,33 +216,6 @@ describe("status", () => {
       "
     `);
   });
-
-  test.each([
-    ["enoughGroups", "alive", "member", false],
-    ["fixed", "alive", "member", false],
-    ["fixed", "dead", "member", false],
-    ["groupPerShard", "dead", "member", false],
-    ["enoughGroups", "left", "removed", false],
-    ["enoughGroups", "dead", "member", true],
-    ["enoughGroups", "alive", "draining", true],
-    ["splitting", "alive", "member", true],
-    ["memberDown", "alive", "member", true],
-    ["pinned", "alive", "member", true],
-    ["turnedOff", "alive", "member", true],
-  ] as const)(
-    "reason %s, node %s and %s: the text warns about pipelines: %p",
-    (reason, state, standing, warns) => {
-      const explanation = ["splits: outlook", ...WEAKER_ORDER_LINES.map((line) => `  ${line}`)];
-      const splitting = { groups: 1, isPinned: false, autoSplit: true, reason, explanation };
-      const reply = statusReply({
-        ...clusterStatus,
-        splitting,
-        nodes: [{ ...clusterStatus.nodes[0]!, state, standing }],
-      });
-      expect(reply.text(PLAIN)).toContain(`\n${warns ? explanation.join("\n") : explanation[0]}\n\n`);
-      expect(reply.json()).toHaveProperty("splitting.explanation.length", 3);
-    },
-  );
 
   test("names the nodes that build search indexes", () => {
     const search = { indexes: 1, bytes: 0, bytesMax: 1, building: 1, missingBytes: 0 };

@@ -23,7 +23,6 @@ import {
   NONE,
   percent,
 } from "../../health/figures.ts";
-import { WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { checkImport } from "../../health/imports.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "../../health/restoring.ts";
 import { snapshotSpaceWarning } from "../../health/snapshot-space.ts";
@@ -61,7 +60,7 @@ export function statusReply(status: ClusterStatus): Reply {
           ...(isRestoring(status) ? [`${RESTORING_CAUSE}. ${RESTORING_REMEDY}`] : []),
           ...Array.from(checkImport(status), ({ cause, remedy }) => `${cause}. ${remedy}`),
           ...redundancyText(status, look),
-          ...splittingText(status),
+          ...(status.splitting?.explanation ?? []),
           ...coordinatorText(status),
           ...leaderlessText(status),
           ...[oldestScrubText(status.nodes, Date.now()) ?? []].flat(),
@@ -108,23 +107,6 @@ function summary(status: ClusterStatus, look: Look): string {
   return name.length + 1 + Bun.stringWidth(state) > (look.columns ?? Number.POSITIVE_INFINITY)
     ? `${name}\n${state}`
     : `${name} ${state}`;
-}
-
-/**
- * Includes the warning about pipelines only if a split is near: it is due, or a node is down or draining, so
- * that the operator may soon add one.
- */
-function splittingText({ nodes, splitting }: ClusterStatus): readonly string[] {
-  if (splitting === undefined) return [];
-  const isDue = !["enoughGroups", "fixed", "groupPerShard"].includes(splitting.reason);
-  const mayAddNode =
-    splitting.reason === "enoughGroups" &&
-    nodes.some(
-      ({ state, standing }) => standing === "draining" || (standing === "member" && state !== "alive"),
-    );
-  return splitting.explanation.filter(
-    (line) => isDue || mayAddNode || !WEAKER_ORDER_LINES.includes(line.trim()),
-  );
 }
 
 /** How many replicas are missing, and what may still fail. */

@@ -70,7 +70,7 @@ test("an incarnation that could not be saved is not recorded", () => {
 
 test("the latest offer of a member survives a restart", () => {
   const disk = { state: NOTHING_RECORDED };
-  const offer = { program: THIS_PROGRAM, groups: "auto" } as const;
+  const offer = { program: THIS_PROGRAM, splitsOnRequest: true } as const;
   initialMember(n1, disk).record(n2, "two", { program: { version: "0.9.0", featureLevel: 9 } });
   initialMember(n1, disk).record(n2, "two", offer);
   expect(initialMember(n1, disk).offerOf(n2)).toEqual(offer);

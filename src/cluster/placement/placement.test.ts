@@ -119,7 +119,9 @@ test("the status of the moves says whether groups are due to split", () => {
   const whole = { ...split.shards[0]!, shards: shardRange(0, 4) };
   const settings = { ...SETTINGS, groups: "auto" as const };
   expect(isSplitting(split)).toBeUndefined();
-  expect(isSplitting({ ...split, settings, shards: split.shards.map(() => whole) })).toBe(true);
+  expect(isSplitting({ ...split, settings, autoSplit: true, shards: split.shards.map(() => whole) })).toBe(
+    true,
+  );
 });
 
 test("the size of a replica is the average of its nodes, or 0 if unknown", () => {

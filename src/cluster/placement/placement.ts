@@ -134,6 +134,7 @@ export function placementStatus(
   const { underWay, toCome, estimate } = reportOf(driven, limits);
   const members = driven.nodes.filter(({ isLeaving }) => !isLeaving);
   const owned = ringOwnership(members, metadata.settings.virtualNodes);
+  const { spares } = splitChoice(metadata, (id) => healthOf(id, sources) === "up");
   const told = ({ groupIndex, add, remove, bytes }: ActiveMove, reason: string | null) => {
     const range = driven.groups[groupIndex]!.range!;
     return {
@@ -151,6 +152,7 @@ export function placementStatus(
     bytes: estimate.bytes,
     seconds: estimate.seconds,
     ...(driven.isSplitting && { isSplitting: true }),
+    ...(spares.length > 0 && { spares }),
   };
 }
 

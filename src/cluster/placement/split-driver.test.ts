@@ -1,7 +1,12 @@
 import { expect, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
-import { firstShardsOf, oneGroup, reported } from "../../../test/support/group-metadata.ts";
-import { WEAKER_ORDER } from "../../health/growth.ts";
+import {
+  firstShardsOf,
+  oneGroup,
+  oneGroupAtLevel9,
+  reported,
+  withoutAutoSplit,
+} from "../../../test/support/group-metadata.ts";
 import { type ClusterMetadata, groupsOf, type SystemCommand } from "../system/cluster-metadata.ts";
 import { applied } from "../system/system-machine.ts";
 import { SETTLE_MS, SplitDriver } from "./split-driver.ts";
@@ -9,7 +14,7 @@ import { type SplitReason, splitChoice } from "./split-policy.ts";
 import { decideSplit } from "./split-request.ts";
 
 function setUp(metadata: ClusterMetadata, down = "") {
-  const state = { metadata, down, nowMs: 0, logged: [] as string[] };
+  const state = { metadata, down, nowMs: 0 };
   const isResponsive = (node: string) => node !== state.down;
   const propose = (command: SystemCommand) => {
     state.metadata = applied(state.metadata, command);
@@ -17,7 +22,7 @@ function setUp(metadata: ClusterMetadata, down = "") {
   const clock = { nowMs: () => state.nowMs, wallMs: () => state.nowMs };
   const driver = new SplitDriver({
     clock,
-    log: { info: (message) => void state.logged.push(message) },
+    log: { info: () => {} },
     metadata: () => state.metadata,
     isResponsive,
     isApplied: () => true,
@@ -58,8 +63,6 @@ test.each([
   expect(firstShardsOf(state.metadata)).toEqual(
     Array.from({ length: groups }, (_, at) => (at * 64) / groups),
   );
-  // Only the first split changes the order of pipelines.
-  expect(state.logged.filter((message) => message === WEAKER_ORDER)).toHaveLength(1);
 });
 
 test.each<[string, ClusterMetadata, string, SplitReason]>([
@@ -68,7 +71,8 @@ test.each<[string, ClusterMetadata, string, SplitReason]>([
   ["for the successor of a draining node", applied(oneGroup(4), DRAIN), "", "enoughGroups"],
   ["while a member is down", oneGroup(6), "n3", "memberDown"],
   ["with --groups", oneGroup(6, 1), "", "fixed"],
-  ["while the group is pinned", reported(oneGroup(6), 0, 64, { isPinned: true }), "", "pinned"],
+  ["with auto-split off", withoutAutoSplit(oneGroup(6)), "", "turnedOff"],
+  ["during the upgrade of a cluster that has never split", oneGroupAtLevel9(6), "", "turnedOff"],
 ])("nothing splits %s", (_, metadata, down, reason) => {
   expect(setUp(metadata, down).turnAfter(SETTLE_MS)).toEqual([]);
   expect(splitChoice(metadata, (node) => node !== down).reason).toBe(reason);

@@ -1,7 +1,6 @@
 import { type NodeId, shardId } from "../../../protocol/ids.ts";
-import { formatRange, widthOf } from "../../../protocol/shard-range.ts";
+import { formatRange } from "../../../protocol/shard-range.ts";
 import type { Clock, Log } from "../../env/env.ts";
-import { WEAKER_ORDER } from "../../health/growth.ts";
 import { isMoving } from "../../placement/plan.ts";
 import {
   type ClusterMetadata,
@@ -56,19 +55,18 @@ export class SplitDriver {
       const { shards, split } = set;
       const isReady = due.includes(set) && !isMoving(set);
       if (split === undefined) {
-        if (isReady && isSettled) this.#halve(set, widthOf(shards) === metadata.shards.length);
+        if (isReady && isSettled) this.#halve(set);
       } else if (clock.wallMs() >= split.deadlineMs || (split.isAutomatic && !isReady)) {
         propose({ kind: "requestSplit", shards });
       }
     }
   }
 
-  #halve({ shards }: ReplicaSet, isFirst: boolean): void {
+  #halve({ shards }: ReplicaSet): void {
     const { clock, log, propose } = this.#deps;
     const at = shardId(Math.floor((shards.first + shards.end) / 2));
     const deadlineMs = Math.ceil(clock.wallMs()) + REQUEST_MS;
     log.info("requests a split because the cluster has grown", { group: formatRange(shards), at });
-    if (isFirst) log.info(WEAKER_ORDER);
     propose({ kind: "requestSplit", shards, split: { at, isForced: false, isAutomatic: true, deadlineMs } });
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Decides whether groups split automatically, and says why. Nothing undoes a split, so the cluster splits
- * only when it has grown.
+ * only when it has grown, and only after an operator has asked for splits.
  */
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
@@ -13,17 +13,16 @@ import {
   type ReplicaSet,
   replicaNodesOf,
 } from "../system/cluster-metadata.ts";
+import { isAutoSplitOn } from "../system/stored-defaults.ts";
 
 export type SplitReason =
-  /** The cluster has a group for each shard, as `--shards` alone creates it. */
+  /** The cluster has a group for each shard. */
   | "groupPerShard"
   /** The cluster was created with `--groups N`. */
   | "fixed"
   /** There are enough groups for the nodes. */
   | "enoughGroups"
-  /** Clients use several shards atomically, which a split would slow down. */
-  | "pinned"
-  /** An operator has turned automatic splits off. */
+  /** `auto-split` is off, as in a new cluster. */
   | "turnedOff"
   /** Each group that should split has a member that is down. */
   | "memberDown"
@@ -35,6 +34,8 @@ export interface SplitChoice {
   readonly nodes: number;
   /** The number of groups that suits these nodes. */
   readonly targetGroups: number;
+  /** The running nodes without a replica, if only a split would give one to every node. */
+  readonly spares: readonly NodeId[];
   /** The members that delay a split. */
   readonly down: readonly NodeId[];
   /** The groups to halve. */
@@ -49,18 +50,18 @@ export function splitChoice(
   const running = Object.entries(metadata.nodes)
     .filter(([id, { state }]) => state === "member" && isUp(nodeId(id)))
     .map(([id, { replaces }]) => ({ id, replaces }));
-  const nodes = withoutReplaced(running).length;
+  const counted = withoutReplaced(running).map(({ id }) => nodeId(id));
+  const nodes = counted.length;
   const targetGroups = groupCountFor(nodes, settings);
-  const none = { nodes, targetGroups, down: [], due: [] };
-  if (settings.groups === undefined) return { ...none, reason: "groupPerShard" };
-  if (settings.groups !== "auto") return { ...none, reason: "fixed" };
-  const wide = groupsOf(metadata.shards).filter(
-    ({ shards }) => widthOf(shards) > settings.shards / targetGroups,
-  );
+  const none = { nodes, targetGroups, spares: [], down: [], due: [] };
+  const groups = groupsOf(metadata.shards);
+  if (groups.length === settings.shards) return { ...none, reason: "groupPerShard" };
+  const holders = new Set(groups.flatMap(replicaNodesOf));
+  const spares = nodes > groups.length * settings.replicas ? counted.filter((id) => !holders.has(id)) : [];
+  if (settings.groups !== "auto") return { ...none, spares, reason: "fixed" };
+  const wide = groups.filter(({ shards }) => widthOf(shards) > settings.shards / targetGroups);
   if (wide.length === 0) return { ...none, reason: "enoughGroups" };
-  // Only the sole group of a cluster can be pinned.
-  if (wide.some(({ isPinned }) => isPinned)) return { ...none, reason: "pinned" };
-  if (metadata.autoSplit === false) return { ...none, reason: "turnedOff" };
+  if (!isAutoSplitOn(metadata)) return { ...none, spares, reason: "turnedOff" };
   const down = [...new Set(wide.flatMap(replicaNodesOf))].filter((node) => !isUp(node)).sort();
   const due = wide.filter((set) => replicaNodesOf(set).every(isUp));
   return { ...none, down, due, reason: due.length === 0 ? "memberDown" : "splitting" };

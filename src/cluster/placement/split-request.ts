@@ -2,10 +2,10 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, SetAutoSplit, SplitGroup } from "../../../protocol/messages.ts";
 import { formatRange } from "../../../protocol/shard-range.ts";
-import { WEAKER_ORDER } from "../../health/growth.ts";
 import { isMoving } from "../../placement/plan.ts";
 import type { Membership } from "../membership/membership.ts";
 import { type ReplicaSet, replicaNodesOf } from "../system/cluster-metadata.ts";
+import { isAutoSplitOn } from "../system/stored-defaults.ts";
 import type { Proposal } from "../system/system-requests.ts";
 
 export interface SplitRequestDependencies {
@@ -22,25 +22,17 @@ const DONE: ClientResponse = { kind: "boolean", value: true };
  */
 export function decideSplit(
   { membership, isResponsive, deadlineMs }: SplitRequestDependencies,
-  { at, isForced }: SplitGroup,
+  { at }: SplitGroup,
 ): ClientResponse | Proposal {
   const set = membership.metadata.shards[at];
   if (set === undefined) return errorResponse("BAD_REQUEST", `there is no shard ${at}`);
-  const answer = (): ClientResponse | undefined => {
-    const { shards, isPinned } = membership.metadata.shards[at]!;
-    if (shards.first === at) return DONE;
-    if (isForced || !isPinned) return undefined;
-    // Clients continue the message, so it has no final period.
-    return errorResponse(
-      "BAD_REQUEST",
-      `the group of ${formatRange(shards)} is pinned: clients use several of its shards atomically, which is slower after a split. ${WEAKER_ORDER.slice(0, -1)}`,
-    );
-  };
+  const answer = (): ClientResponse | undefined =>
+    membership.metadata.shards[at]!.shards.first === at ? DONE : undefined;
   const fault = (): ErrorResponse | undefined =>
     membership.metadata.shards[at]!.split?.at === at
       ? undefined
       : errorResponse("UNAVAILABLE", "the request expired, or another split came first; try again");
-  const split = { at, isForced, isAutomatic: false, deadlineMs };
+  const split = { at, isForced: true, isAutomatic: false, deadlineMs };
   const command = { kind: "requestSplit", shards: set.shards, split } as const;
   return (
     answer() ??
@@ -58,7 +50,9 @@ export function decideAutoSplit(
   membership: Pick<Membership, "metadata">,
   { isOn }: SetAutoSplit,
 ): ClientResponse | Proposal {
-  const answer = () => ((membership.metadata.autoSplit ?? true) === isOn ? DONE : undefined);
+  // "Off" must be stored, because a node of 0.9.0 reads a missing value as "on".
+  const answer = () =>
+    (isOn ? isAutoSplitOn(membership.metadata) : membership.metadata.autoSplit === false) ? DONE : undefined;
   // The error is not retryable, because a retry could undo another operator's change.
   const fault = () =>
     errorResponse("BAD_REQUEST", "another request or a new leader superseded this change; check status");

@@ -31,7 +31,7 @@ export class GroupReports {
 
   /**
    * Returns a report for each group that this node leads, if the metadata is out of date on the group's
-   * members, its shards, or whether it is pinned. The report is repeated until the metadata matches.
+   * members or its shards. The report is repeated until the metadata matches.
    *
    * A new leader sends one report even if nothing has changed. Suppose that the previous leader began to add
    * node N, but never committed the change. Only a report from a newer term tells N that it is not a member.
@@ -47,9 +47,8 @@ export class GroupReports {
       if (set === undefined) continue;
       const { term } = replica;
       const membersIndex = replica.membership.index;
-      const isPinned = replica.machine?.isPinned === true;
       const known = set.current;
-      const isUnrecorded = set.shards.first !== shard || (isPinned && !set.isPinned);
+      const isUnrecorded = set.shards.first !== shard;
       const isChanged =
         membersIndex > known.index ||
         (membersIndex === known.index && this.#isLaterTerm(shard, known.term, term, nowMs));
@@ -61,7 +60,7 @@ export class GroupReports {
       if (members === undefined) continue;
       this.#reported.set(shard, { index: members.index, term, atMs: nowMs });
       const width = widthOf(replica.shards);
-      reports.push(width === 1 ? { shard, ...members } : { shard, ...members, width, isPinned });
+      reports.push(width === 1 ? { shard, ...members } : { shard, ...members, width });
     }
     return reports;
   }

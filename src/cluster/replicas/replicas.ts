@@ -24,6 +24,7 @@ import {
   type ReplicaSet,
   type RequestedSplit,
 } from "../system/cluster-metadata.ts";
+import { isAutoSplitOn } from "../system/stored-defaults.ts";
 import { compactFirstEntry } from "./first-entry.ts";
 import { GroupReports } from "./group-reports.ts";
 import { ReplicaFactory, type ReplicasDependencies } from "./replica-factory.ts";
@@ -142,7 +143,9 @@ export class Replicas {
       const isOurs = isReplicaNode(set, self);
       if (replica !== undefined) {
         if (widthOf(initialRangeOf(metadata, set.shards.first)) > 1) compactFirstEntry(this.#deps, replica);
-        if (set.split !== undefined && !this.#hasExpired(set.split)) replica.splits.request(set.split);
+        // A leader of 0.9.0 may request a first split that no operator has asked for.
+        if (set.split && !this.#hasExpired(set.split) && (!set.split.isAutomatic || isAutoSplitOn(metadata)))
+          replica.splits.request(set.split.at);
         const mayBeLastCopy = (): boolean =>
           (replica.hasData && set.current.voters.every(this.#deps.damage.isDamaged)) ||
           !this.#deps.damage.prepareDeletion(replica.shards);

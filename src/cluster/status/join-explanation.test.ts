@@ -1,14 +1,13 @@
 import { expect, test } from "bun:test";
 import { nodeId } from "../../../protocol/ids.ts";
-import { oneGroup, reported } from "../../../test/support/group-metadata.ts";
-import { WEAKER_ORDER } from "../../health/growth.ts";
+import { oneGroup, withoutAutoSplit } from "../../../test/support/group-metadata.ts";
 import { NO_MEMBERS } from "../../raft/configuration.ts";
 import { placementInput } from "../placement/placement.ts";
 import type { ClusterMetadata } from "../system/cluster-metadata.ts";
 import { applied } from "../system/system-machine.ts";
 import { explainJoin } from "./join-explanation.ts";
 
-const pinned = (nodes: number) => reported(oneGroup(nodes), 0, 64, { isPinned: true });
+const whole = (nodes: number) => withoutAutoSplit(oneGroup(nodes));
 
 /** The last node joins. Gossip has not heard of it yet. */
 function explain(metadata: ClusterMetadata, { down = "" } = {}): string {
@@ -28,16 +27,10 @@ test("a fourth node announces the split, and its cost", () => {
   );
 });
 
-test("a node beside a pinned group is a spare, and names more replicas only where they help", () => {
-  expect(explain(pinned(4))).toMatch(/is pinned.* n4 is a spare .*"flotilla split"/);
-  expect(explain(pinned(4))).not.toContain("flotilla replicas");
-  expect(explain(pinned(5))).toContain('To survive 2 failures, run "flotilla replicas 5".');
-});
-
-test("a node that announces or suggests the first split warns of the weaker order", () => {
-  expect(explain(oneGroup(4))).toContain(WEAKER_ORDER);
-  expect(explain(oneGroup(4), { down: "n2" })).toContain(WEAKER_ORDER);
-  expect(explain(pinned(4))).toContain(WEAKER_ORDER);
+test("without auto-split, a fourth node is a spare, and names more replicas only where they help", () => {
+  expect(explain(whole(4))).toMatch(/auto-split is off.* n4 is a spare and holds no data.*"flotilla split"/);
+  expect(explain(whole(4))).not.toContain("flotilla replicas");
+  expect(explain(whole(5))).toContain('To survive 2 failures, run "flotilla replicas 5".');
 });
 
 test("a fixed number of groups is named as the reason", () => {

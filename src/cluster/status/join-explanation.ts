@@ -55,8 +55,6 @@ function splitSentences(metadata: ClusterMetadata, choice: SplitChoice, down: re
       return staysBecause("each shard has its own Raft group");
     case "fixed":
       return staysBecause(`it was created with --groups ${setting}`);
-    case "pinned":
-      return staysBecause("its only Raft group is pinned: clients use several shards atomically");
     case "turnedOff":
       return staysBecause("auto-split is off");
     case "enoughGroups":

@@ -37,7 +37,11 @@ const host = (readOnlyReason?: string) =>
   ({
     replicas: [shard(0, n1), shard(1, n2), shard(2, undefined)],
     history: { spanMs: 1500.5 },
-    disk: { readOnlyReason, syncs: { isSlow: true, spells: 3, syncMs: null } },
+    disk: {
+      readOnlyReason,
+      isReadOnly: readOnlyReason !== undefined,
+      syncs: { isSlow: true, spells: 3, syncMs: null },
+    },
   }) as unknown as ReplicaHost;
 
 class CountingEngine extends MemoryEngine {

@@ -1,7 +1,6 @@
 import { expect, test } from "bun:test";
 import { logIndex, nodeId, term } from "../../../protocol/ids.ts";
 import { evenRangeOf } from "../../../protocol/shard-range.ts";
-import { WEAKER_ORDER_LINES } from "../../health/growth.ts";
 import { NO_METADATA, type ReplicaSet } from "../system/cluster-metadata.ts";
 import { splittingStatus } from "./splitting-status.ts";
 
@@ -10,7 +9,6 @@ function explanation({
   nodes = 3,
   groups = 1,
   isFixed = false,
-  isPinned = false,
   down = "",
   replicas = 3,
   autoSplit = true,
@@ -19,7 +17,6 @@ function explanation({
   const voters = ids.slice(0, 3);
   const setOf = (shard: number): ReplicaSet => ({
     shards: evenRangeOf(shard, 8, groups),
-    isPinned,
     initialVoters: voters,
     desiredVoters: voters,
     desiredLearners: [],
@@ -38,35 +35,31 @@ function explanation({
   return splittingStatus(metadata, (node) => node !== down)!.explanation.join("\n");
 }
 
-const ORDER = WEAKER_ORDER_LINES.map((line) => `\n  ${line}`).join("");
-
 test.each([
   ["automatic and permanent, with more than 3 nodes", {}],
-  ["to use all 4 nodes, run: flotilla split; steps across groups are slower", { isPinned: true, nodes: 4 }],
+  ["to use all 4 nodes, run: flotilla split; steps across groups are slower", { autoSplit: false, nodes: 4 }],
   ["automatic and permanent, with more than 5 nodes", { nodes: 5, replicas: 5 }],
   ["only on request (created with --groups 2)", { isFixed: true, groups: 2, nodes: 6 }],
   ["in progress, to 4 groups for 5 nodes", { nodes: 5 }],
   ["waiting for all replicas; start or replace n2", { nodes: 5, down: "n2" }],
   ["none is needed for 3 nodes", { groups: 2 }],
   ["each shard has its own group", { groups: 8 }],
-])("splits: %s; pipelines have a weaker order", (text, cluster) => {
-  expect(explanation(cluster)).toEndWith(text + ORDER);
-});
-
-test.each([
-  ["pinned, as clients use several shards atomically", { isPinned: true }],
   ["only on request (created with --groups 1)", { isFixed: true }],
   ["only on request (auto-split is off)", { autoSplit: false }],
-  ["only on request (auto-split is off); the group is pinned", { autoSplit: false, isPinned: true }],
 ])("splits: %s", (text, cluster) => {
   expect(explanation(cluster)).toEndWith(text);
 });
 
-test("spare nodes of a pinned group can hold more replicas, if that survives more failures", () => {
-  expect(explanation({ isPinned: true, nodes: 5 })).toContain(
+test("spare nodes can hold more replicas, if that survives more failures", () => {
+  expect(explanation({ autoSplit: false, nodes: 5 })).toContain(
     "to survive 2 failures, run: flotilla replicas 5",
   );
-  expect(explanation({ isPinned: true, nodes: 4 })).not.toContain("flotilla replicas");
+  expect(explanation({ autoSplit: false, nodes: 4 })).not.toContain("flotilla replicas");
+});
+
+test.each([{ autoSplit: false }, { isFixed: true }])("the spares are named with %j", (cluster) => {
+  expect(explanation({ ...cluster, nodes: 5 })).toContain("n4, n5 are spares and hold no data");
+  expect(explanation({ ...cluster, nodes: 5, replicas: 5 })).not.toContain("spare");
 });
 
 test("a cluster has no groups before its bootstrap", () => {

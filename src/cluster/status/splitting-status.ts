@@ -1,9 +1,10 @@
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { SplittingStatus } from "../../../protocol/messages.ts";
-import { failuresSurvivedBy, saferReplicaCount, WEAKER_ORDER_LINES } from "../../health/growth.ts";
+import { describeSpares, failuresSurvivedBy, saferReplicaCount } from "../../health/growth.ts";
 import { counted } from "../../lib/counted.ts";
 import { type SplitChoice, splitChoice } from "../placement/split-policy.ts";
 import { type ClusterMetadata, currentSettings, groupsOf } from "../system/cluster-metadata.ts";
+import { isAutoSplitOn } from "../system/stored-defaults.ts";
 
 /** Explains the cluster's number of Raft groups to operators; `undefined` before the bootstrap. */
 export function splittingStatus(
@@ -13,26 +14,17 @@ export function splittingStatus(
   const groups = groupsOf(metadata.shards).length;
   if (groups === 0) return undefined;
   const choice = splitChoice(metadata, isUp);
-  const { autoSplit = true } = metadata;
-  const facts = {
+  const autoSplit = isAutoSplitOn(metadata);
+  const settings = currentSettings(metadata);
+  return {
     groups,
-    isPinned: metadata.shards.some(({ isPinned }) => isPinned),
+    isPinned: metadata.shards[0]!.isPinned === true,
     autoSplit,
     reason: choice.reason,
-  };
-  const settings = currentSettings(metadata);
-  // The outlook of such a cluster neither announces a split nor suggests one.
-  const staysWhole =
-    groups === 1 &&
-    (settings.shards === 1 ||
-      choice.reason === "fixed" ||
-      (choice.reason === "enoughGroups" && (facts.isPinned || !autoSplit)));
-  return {
-    ...facts,
     explanation: [
       `groups: ${groups}, so ${consequence(groups)}`,
-      ...outlook(facts, choice, settings),
-      ...(staysWhole ? [] : WEAKER_ORDER_LINES.map((line) => `  ${line}`)),
+      `splits: ${outlook(groups, autoSplit, choice, settings)}`,
+      ...usesOfSpares(choice, settings.replicas).map((line) => `  ${line}`),
     ],
   };
 }
@@ -43,43 +35,38 @@ function consequence(groups: number): string {
     : "atomic steps are fastest on keys with the same {hash tag}";
 }
 
-const PINNED = "splits: none; the group is pinned, as clients use several shards atomically";
-
 function outlook(
-  { groups, isPinned, autoSplit }: Pick<SplittingStatus, "groups" | "isPinned" | "autoSplit">,
+  groups: number,
+  autoSplit: boolean,
   { down, nodes, reason, targetGroups }: SplitChoice,
   settings: ClusterMetadata["settings"],
-): string[] {
-  if (reason === "groupPerShard" || groups === settings.shards)
-    return ["splits: none; each shard has its own group"];
-  const off = `splits: only on request (auto-split is off)${isPinned ? "; the group is pinned" : ""}`;
+): string {
   switch (reason) {
+    case "groupPerShard":
+      return "none; each shard has its own group";
     case "fixed":
-      return [
-        `splits: only on request (created with --groups ${settings.groups})${isPinned ? "; the group is pinned" : ""}`,
-      ];
+      return `only on request (created with --groups ${settings.groups})`;
     case "enoughGroups":
-      if (!autoSplit) return [off];
-      if (isPinned) return [PINNED];
-      return groups === 1
-        ? [`splits: automatic and permanent, with more than ${counted(settings.replicas, "node")}`]
-        : [`splits: automatic; none is needed for ${counted(nodes, "node")}`];
     case "turnedOff":
-    case "pinned": {
-      const safer = saferReplicaCount(nodes, settings.replicas);
-      return [
-        autoSplit ? PINNED : off,
-        ...(safer === undefined
-          ? []
-          : [
-              `  to survive ${counted(failuresSurvivedBy(safer), "failure")}, run: flotilla replicas ${safer}`,
-            ]),
-        `  to use all ${nodes} nodes, run: flotilla split; steps across groups are slower`,
-      ];
-    }
+      if (!autoSplit) return "only on request (auto-split is off)";
+      return groups === 1
+        ? `automatic and permanent, with more than ${counted(settings.replicas, "node")}`
+        : `automatic; none is needed for ${counted(nodes, "node")}`;
     case "memberDown":
-      return [`splits: waiting for all replicas; start or replace ${down.join(", ")}`];
+      return `waiting for all replicas; start or replace ${down.join(", ")}`;
     case "splitting":
-      return [`splits: in progress, to ${targetGroups} groups for ${counted(nodes, "node")}`];
+      return `in progress, to ${targetGroups} groups for ${counted(nodes, "node")}`;
   }
+}
+
+function usesOfSpares({ nodes, spares }: SplitChoice, replicas: number): string[] {
+  if (spares.length === 0) return [];
+  const safer = saferReplicaCount(nodes, replicas);
+  return [
+    describeSpares(spares),
+    ...(safer === undefined
+      ? []
+      : [`to survive ${counted(failuresSurvivedBy(safer), "failure")}, run: flotilla replicas ${safer}`]),
+    `to use all ${nodes} nodes, run: flotilla split; steps across groups are slower`,
+  ];
 }

@@ -2,7 +2,13 @@ import { expect, test } from "bun:test";
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
-import { firstShardsOf, oneGroup, reported, VOTERS } from "../../../test/support/group-metadata.ts";
+import {
+  firstShardsOf,
+  oneGroup,
+  oneGroupAtLevel9,
+  reported,
+  VOTERS,
+} from "../../../test/support/group-metadata.ts";
 import { faultOf, type SystemCommand } from "./cluster-metadata.ts";
 import {
   decodeSystemCommand,
@@ -18,7 +24,7 @@ const request = (at: number, isForced = false): SystemCommand => ({
   shards: shardRange(0, 64),
   split: { at: shardId(at), isForced, isAutomatic: false, deadlineMs: Date.UTC(2026, 0) },
 });
-const PINNED = reported(applied(oneGroup(3), request(32, true)), 0, 64, { isPinned: true });
+const PINNED = reported(applied(oneGroupAtLevel9(3), request(32, true)), 0, 64, { isPinned: true });
 
 test("the child's report records a split, and clears the request and the pin", () => {
   expect(reported(PINNED, 0, 32, { term: 3 })).toBe(PINNED);
@@ -37,9 +43,9 @@ test.each([0, 64])("a group cannot split at its edge %i", (at) => {
   expect(faultOf(oneGroup(3), request(at))).toContain("cannot split");
 });
 
-test("a pin cancels a request unless it is forced", () => {
+test("below level 10, a pin cancels a request unless it is forced", () => {
   expect(
-    reported(applied(oneGroup(3), request(32)), 0, 64, { isPinned: true }).shards[63]!.split,
+    reported(applied(oneGroupAtLevel9(3), request(32)), 0, 64, { isPinned: true }).shards[63]!.split,
   ).toBeUndefined();
   expect(PINNED.shards[63]).toMatchObject({ isPinned: true, split: { at: 32 } });
 });

@@ -8,7 +8,7 @@ import {
   widthOf,
 } from "../../../protocol/shard-range.ts";
 import type { EntryReader } from "../../replica/state/entry-codec.ts";
-import { afterCommand } from "../../replica/state/keyspaces.ts";
+import { afterCommand, withRedelivery } from "../../replica/state/keyspaces.ts";
 import type { ResponseReceiver, StateMachine } from "../../replica/state/state-machine.ts";
 import { afterChange, afterToken } from "../../security/user-facts.ts";
 import {
@@ -23,6 +23,7 @@ import {
 } from "./cluster-metadata.ts";
 import { afterDamageNote } from "./damage-commands.ts";
 import { afterRestoreCommand } from "./restore-commands.ts";
+import { storesDefaults, withDefaultsOfLevel } from "./stored-defaults.ts";
 import { afterFunctionChange } from "./stored-functions.ts";
 import { afterIndexChange, withGrammarOfLevel, withoutOrphanedIndexes } from "./stored-indexes.ts";
 import { afterPauseCommand } from "./stored-pause.ts";
@@ -88,7 +89,7 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
         const range = evenRangeOf(shards.length, settings.shards, initialGroups);
         store(shards, firstSet(range, voters, metadata.version + 1));
       }
-      return {
+      return withDefaultsOfLevel(metadata, {
         ...metadata,
         ...command.start,
         ...(initialGroups < settings.shards && { initialGroups }),
@@ -98,7 +99,7 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
         shards,
         nodes: command.nodes,
         incarnations: command.incarnations,
-      };
+      });
     }
     case "admit": {
       const { node, incarnation, address, labels, token, replaces } = command;
@@ -144,18 +145,21 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
         ? metadata
         : { ...metadata, autoSplit: command.isOn };
     case "reportMembers":
-      return withShards(command.reports.reduce(withSplits, metadata), command.reports, reported);
+      return withShards(
+        command.reports.reduce(withSplits, metadata),
+        command.reports,
+        (set, report, version) => reported(set, report, version, !storesDefaults(metadata)),
+      );
     case "requestSplit":
       return withShards(metadata, [{ shard: command.shards.first }], (set) => ({
         ...set,
         split: command.split,
       }));
-    case "raiseLevel":
-      return withGrammarOfLevel({
-        ...metadata,
-        featureLevel: command.to,
-        programs: { ...metadata.programs, ...command.programs },
-      });
+    case "raiseLevel": {
+      const programs = { ...metadata.programs, ...command.programs };
+      const raised = withGrammarOfLevel({ ...metadata, featureLevel: command.to, programs });
+      return withDefaultsOfLevel(metadata, raised);
+    }
     case "notePrograms":
       return { ...metadata, programs: { ...metadata.programs, ...command.programs } };
     case "changeUser": {
@@ -179,9 +183,14 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
         ? metadata
         : { ...metadata, indexes };
     }
+    case "restoreKeyspaces": {
+      const after = withoutOrphanedIndexes(afterRestoreCommand(metadata, command));
+      if (!storesDefaults(metadata)) return after;
+      const { defaultRedeliver } = command.catalog;
+      return { ...after, keyspaces: withRedelivery({ ...after.keyspaces, defaultRedeliver }, () => true) };
+    }
     case "noteRecovery":
     case "beginRestore":
-    case "restoreKeyspaces":
     case "finishRestore":
     case "abandonRestore":
       return withoutOrphanedIndexes(afterRestoreCommand(metadata, command));
@@ -198,7 +207,7 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
     case "limitKeyspace":
     case "setRedelivery":
     case "dropKeyspace": {
-      const keyspaces = afterCommand(metadata.keyspaces, command);
+      const keyspaces = afterCommand(metadata.keyspaces, command, storesDefaults(metadata));
       return keyspaces === metadata.keyspaces ? metadata : withoutOrphanedIndexes({ ...metadata, keyspaces });
     }
   }
@@ -242,13 +251,18 @@ function splitAt(metadata: ClusterMetadata, at: number, members?: ReplicaSet["cu
 }
 
 /**
- * A report counts only for the range that is recorded. A pin cancels an automatic split, which the leader
- * would decline.
+ * A report counts only for the range that is recorded. Below feature level 10, a node of 0.9.0 may report a
+ * pin. That cancels an automatic split, which the node would decline.
  */
-function reported(set: ReplicaSet, report: ConfigurationReport, nextVersion: number): ReplicaSet {
+function reported(
+  set: ReplicaSet,
+  report: ConfigurationReport,
+  nextVersion: number,
+  keepsPins: boolean,
+): ReplicaSet {
   if (report.shard !== set.shards.first || (report.width ?? 1) !== widthOf(set.shards)) return set;
   const next = reportedMembers(set, report, nextVersion);
-  if (!report.isPinned || set.isPinned) return next;
+  if (!report.isPinned || set.isPinned || !keepsPins) return next;
   return { ...next, isPinned: true, split: set.split?.isForced ? set.split : undefined };
 }
 

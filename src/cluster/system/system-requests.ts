@@ -82,9 +82,8 @@ const LEADERSHIP_CHECK: Get = {
   keyspace: undefined,
 };
 /** Serves the reads of the system group, which are all checks of its leadership. */
-export const SYSTEM_READER: Pick<GroupReader, "read" | "takePin" | "prepareScan"> = {
+export const SYSTEM_READER: Pick<GroupReader, "read" | "prepareScan"> = {
   read: () => CONFIRMED,
-  takePin: () => undefined,
   prepareScan: () => true,
 };
 

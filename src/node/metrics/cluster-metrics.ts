@@ -45,11 +45,6 @@ export const CLUSTER_METRICS: readonly Metric[] = [
     ({ components }) => groupsOf(components.membership.replicaSets).length,
   ),
   gauge(
-    "flotilla_group_pinned",
-    "1 if the cluster's only Raft group is pinned. A pinned group does not split automatically.",
-    ({ components }) => components.membership.replicaSets.some(({ isPinned }) => isPinned),
-  ),
-  gauge(
     "flotilla_shards_without_majority",
     "Shards for which this node cannot reach a majority of the voters.",
     ({ components, isUp }) =>

@@ -113,7 +113,7 @@ test("the directory of a killed node has no problems, by whichever of its folder
     await node.flush();
     await fillHash(node.client, "hash", "new");
     await node.client.command(["COPY", "hash", "copy"]);
-    await split(node, 1, true);
+    await split(node, 1);
     await fillHash(node.client, "copy", "newer");
     await putAll(node.client, "value", HOUR_MS);
   });
@@ -174,7 +174,7 @@ test("a split whose entry is behind a gap is repeated", async () => {
     await node.client.put(high, "kept");
     await node.flush();
     await node.client.put(low, "in the gap");
-    await split(node, 1, true);
+    await split(node, 1);
     await node.client.put(high, "in the child");
   });
   damageRecord(fs, "in the gap");
@@ -391,7 +391,7 @@ test("without any meta, the node keeps its data, and its databases under new nam
     await node.client.put(keyPerShard(2, "a")[0]!, "long".repeat(2000));
     await node.client.createKeyspace("jobs", { colocated: true });
     await putAll(await node.client.keyspace("jobs"), "job");
-    await split(node, 1, true);
+    await split(node, 1);
     await putAll(node.client, "value");
     await node.flush();
   });
@@ -631,7 +631,7 @@ test("after random damage, the node serves all its keys, and a key that it has c
         return node.client.command(commands[random.below(commands.length)]! as [string]);
       });
       await Promise.all(replies);
-      if (round === 1) await split(node, 1, true);
+      if (round === 1) await split(node, 1);
       if (round < 3) await node.flush();
     }
   });

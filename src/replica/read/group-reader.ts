@@ -2,7 +2,6 @@ import { type DirectQuery, isDirect } from "../../../protocol/client/direct-quer
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
-import type { Pin } from "../../../protocol/log/log-command.ts";
 import type { ClientResponse, Explain, Query, ReadRequest } from "../../../protocol/messages.ts";
 import { hasShard, shardRange, shardsIn } from "../../../protocol/shard-range.ts";
 import { storedBytesOf, typeOf } from "../../data/collection-header.ts";
@@ -30,7 +29,7 @@ import { type ReadTime, ReadTransaction } from "./read-transaction.ts";
 import type { ScanSnapshots } from "./scan-snapshots.ts";
 
 export interface GroupReaderDependencies {
-  readonly machine: Pick<KeyValueMachine, "data" | "isPinned" | "pinCommand" | "activeRestore" | "locks">;
+  readonly machine: Pick<KeyValueMachine, "data" | "activeRestore" | "locks">;
   readonly snapshots: Pick<ScanSnapshots, "open" | "renew" | "shortenLease">;
   readonly history: () => string;
   readonly feedSizes: FeedSizes;
@@ -47,11 +46,6 @@ const SEVERAL_GROUPS = errorResponse(
   "the shards of the scan belong to several groups; scan them separately",
 );
 
-const NEEDS_LEADER = errorResponse(
-  "CROSS_SHARD",
-  "the first atomic read of several shards pins the group, which a stale read cannot do; send it to the leader",
-);
-
 /** The result of a `DirectQuery` whose reply is long or an error. The caller must send an ordinary query. */
 export const NOT_DIRECT = errorResponse("TOO_LARGE", "the command cannot be answered on the fast path");
 
@@ -60,7 +54,6 @@ export class GroupReader {
   readonly #transaction: ReadTransaction;
   /** Created on demand, because only a group of several shards merges scans. */
   #mergedScans: MergedScans | undefined;
-  #pin: Pin | undefined;
 
   constructor(deps: GroupReaderDependencies) {
     this.#deps = deps;
@@ -71,7 +64,7 @@ export class GroupReader {
    * Executes a read. The bytes of the response may be borrowed from the engine. A scan may end its page after
    * skipping `deletedKeysMax` deleted keys. Four results mean that the caller must run the read again later:
    *
-   * - `undefined`: the leader must first commit an entry that advances the log time or pins the group.
+   * - `undefined`: the leader must first commit an entry that advances the log time.
    * - `LOCKED`: a key is locked by a transaction across groups. A stale read ignores locks.
    * - `ON_DISK`: data must first be fetched from the disk. This result occurs only if `mayMiss` is set.
    * - `UNFINISHED`: a search has used its slice of time.
@@ -124,12 +117,6 @@ export class GroupReader {
         response = this.#runCommands(home, request, ageMs, time, locks, mayMiss);
         if (response === LOCKED || response === ON_DISK) return response;
         if (transaction.metOverdueKey) this.#deps.runner.discardResult?.();
-        if (transaction.scope.needsPin && !machine.isPinned) {
-          this.#deps.runner.discardResult?.();
-          if (request.consistency === "stale") return NEEDS_LEADER;
-          this.#pin = machine.pinCommand;
-          return undefined;
-        }
         break;
       default:
         transaction.begin(home, request.keyspace, time, undefined, deletedKeysMax);
@@ -157,13 +144,6 @@ export class GroupReader {
     const { data } = this.#deps.machine;
     if (request.kind === "search" || (request.kind === "count" && !scansKeys(data, request))) return true;
     return data.prepareScan(SORTED_ENTRIES_PER_SLICE);
-  }
-
-  /** Returns the `pin` command to propose, if a read since the last call needs the group to be pinned. */
-  takePin(): Pin | undefined {
-    const pin = this.#pin;
-    this.#pin = undefined;
-    return pin;
   }
 
   /**

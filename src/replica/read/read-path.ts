@@ -541,11 +541,10 @@ export class ReadPath {
 
   /**
    * Proposes an entry, and makes the reads wait for it. The entry advances the log time, for a read whose key
-   * has expired by the clock but not yet by the log time. If a read needs the group pinned (never split
-   * automatically), the entry also carries the `pin` command.
+   * has expired by the clock but not yet by the log time.
    */
   #serveLater(reads: readonly WaitingRead[]): void {
-    const index = this.#parts.replica.proposeRaw(this.#deps.reader.takePin());
+    const index = this.#parts.replica.proposeRaw(undefined);
     if (index !== undefined) {
       this.#queue.wait(reads, index);
       return;
@@ -557,9 +556,9 @@ export class ReadPath {
   }
 
   /**
-   * Answers or postpones reads. Returns the reads that must wait for a new log entry: they need the group
-   * pinned, or their key has expired by the clock but not yet by the log time. Expiry by the clock is checked
-   * only if `checksClockExpiry` is set.
+   * Answers or postpones reads. Returns the reads that must wait for a new log entry: their key has expired
+   * by the clock but not yet by the log time. Expiry by the clock is checked only if `checksClockExpiry` is
+   * set.
    */
   #serve(
     reads: readonly WaitingRead[],

@@ -60,7 +60,7 @@ export class Documents {
   }
 
   /**
-   * Each document has a transaction of its own, because a read of several shards would pin the group. It
+   * Each document has a transaction of its own, which
    * counts as no use of the key for eviction.
    */
   open({ key, shard }: StoredKey, logMs: number, snapshot?: Snapshot): Document | undefined {

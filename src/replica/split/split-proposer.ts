@@ -5,17 +5,10 @@ import type { AppliedState } from "../applied-state.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import type { WriteQueue } from "../write/write-queue.ts";
 
-export interface SplitRequest {
-  /** The first shard of the new group. */
-  readonly at: ShardId;
-  /** Whether to split a pinned group too. */
-  readonly isForced: boolean;
-}
-
 export interface ProposerDependencies {
   readonly core: RaftCore;
   readonly state: Pick<AppliedState, "index">;
-  readonly machine: Pick<KeyValueMachine, "data" | "isPinned" | "activeRestore">;
+  readonly machine: Pick<KeyValueMachine, "data" | "activeRestore">;
   readonly writes: Pick<WriteQueue, "proposeAlone">;
   readonly electionTicks: number;
 }
@@ -33,7 +26,8 @@ const HOLD_TICKS_MIN = 2;
  */
 export class SplitProposer {
   readonly #deps: ProposerDependencies;
-  #request: SplitRequest | undefined;
+  /** The first shard of the new group, while a split is requested. */
+  #at: ShardId | undefined;
   #ticksLeft = 0;
   #holdTicks = HOLD_TICKS_MIN;
   /** The end of the log when the last attempt failed. */
@@ -44,29 +38,29 @@ export class SplitProposer {
   }
 
   get holdsWrites(): boolean {
-    return this.#request !== undefined;
+    return this.#at !== undefined;
   }
 
   /**
    * Starts to hold back writes for a split. Does nothing if the split cannot succeed now, for example because
    * a member is down. The caller repeats the request until the group has split.
    */
-  request(request: SplitRequest): void {
+  request(at: ShardId): void {
     const { core } = this.#deps;
-    if (this.holdsWrites || !this.#isAllowed(request)) return;
+    if (this.holdsWrites || !this.#isAllowed(at)) return;
     core.wake();
     const { lastIndex, replicas } = core.status();
     if (replicas.some(({ active, state }) => !active || state === "snapshot")) return;
     // Do not retry while a member still lacks entries from before the last failed attempt. A member with a
     // full disk answers heartbeats but never catches up, and each attempt delays writes.
     if (replicas.some(({ matchIndex }) => matchIndex < Math.min(this.#failedIndex, lastIndex))) return;
-    this.#request = request;
+    this.#at = at;
     this.#ticksLeft = this.#holdTicks;
   }
 
   tick(): void {
-    if (this.#request === undefined || this.#ticksLeft-- > 0) return;
-    this.#request = undefined;
+    if (this.#at === undefined || this.#ticksLeft-- > 0) return;
+    this.#at = undefined;
     this.#failedIndex = this.#deps.core.lastIndex;
     this.#holdTicks = Math.min(2 * this.#holdTicks, this.#deps.electionTicks);
   }
@@ -76,16 +70,16 @@ export class SplitProposer {
    * queue until the split is applied.
    */
   advance(): void {
-    const request = this.#request;
-    if (request === undefined) return;
+    const at = this.#at;
+    if (at === undefined) return;
     const { core, state, writes } = this.#deps;
-    if (this.#isAllowed(request)) {
+    if (this.#isAllowed(at)) {
       const { lastIndex, replicas } = core.status();
       if (state.index < lastIndex || replicas.some(({ matchIndex }) => matchIndex < lastIndex)) return;
-      writes.proposeAlone({ kind: "split", at: request.at, discardsChild: false });
+      writes.proposeAlone({ kind: "split", at, discardsChild: false });
       this.#holdTicks = HOLD_TICKS_MIN;
     }
-    this.#request = undefined;
+    this.#at = undefined;
   }
 
   /**
@@ -93,14 +87,14 @@ export class SplitProposer {
    * range.
    */
   cancel(): void {
-    this.#request = undefined;
+    this.#at = undefined;
   }
 
-  #isAllowed({ at, isForced }: SplitRequest): boolean {
+  #isAllowed(at: ShardId): boolean {
     const { core, machine } = this.#deps;
     const { first, end } = machine.data.shards;
     if (!core.acceptsProposals || isJoint(core.membership.configuration)) return false;
     if (machine.activeRestore !== undefined) return false;
-    return at > first && at < end && (isForced || !machine.isPinned);
+    return at > first && at < end;
   }
 }

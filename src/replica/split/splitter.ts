@@ -27,7 +27,7 @@ import { splitIn } from "../state/entry-codec.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import type { WriteQueue } from "../write/write-queue.ts";
 import { PendingSplits } from "./pending-splits.ts";
-import { SplitProposer, type SplitRequest } from "./split-proposer.ts";
+import { SplitProposer } from "./split-proposer.ts";
 
 /** The initial state of a child's replica. */
 export interface ChildState {
@@ -125,9 +125,9 @@ export class Splitter {
   }
 
   /** See `SplitProposer.request`. */
-  request(request: SplitRequest): void {
+  request(at: ShardId): void {
     if (this.#parts.core.role !== "leader" || !this.isRecorded) return;
-    this.proposer?.request(request);
+    this.proposer?.request(at);
     this.#parts.wake();
   }
 

@@ -11,9 +11,9 @@ import {
 } from "./keyspaces.ts";
 
 const create = (metadata: KeyspaceMetadata, name: string) =>
-  afterCommand(metadata, { kind: "createKeyspace", name, token: 1 });
+  afterCommand(metadata, { kind: "createKeyspace", name, token: 1 }, false);
 const drop = (metadata: KeyspaceMetadata, id: number) =>
-  afterCommand(metadata, { kind: "dropKeyspace", id: keyspaceId(id) });
+  afterCommand(metadata, { kind: "dropKeyspace", id: keyspaceId(id) }, false);
 const rows = ({ live }: KeyspaceMetadata) => live.map(({ id, name }) => `${id} ${name}`);
 
 test("a name can be used again, a number cannot", () => {

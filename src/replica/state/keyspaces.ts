@@ -112,11 +112,19 @@ export function faultOfKeyspace({ live }: KeyspaceMetadata, name: string): strin
     : undefined;
 }
 
-/** The metadata after `command`: the same object if it has no effect. */
-export function afterCommand(metadata: KeyspaceMetadata, command: KeyspaceCommand): KeyspaceMetadata {
+/**
+ * The metadata after `command`: the same object if it has no effect. `redeliversByDefault` holds from feature
+ * level 10 on. Below that level, "off" is stored as a missing value.
+ */
+export function afterCommand(
+  metadata: KeyspaceMetadata,
+  command: KeyspaceCommand,
+  redeliversByDefault: boolean,
+): KeyspaceMetadata {
   const { version, next, drops, live } = metadata;
+  const stores = (isOn: boolean): boolean => isOn || redeliversByDefault;
   if (command.kind === "createKeyspace") {
-    const { name, quorum, colocated, redeliver, token } = command;
+    const { name, quorum, colocated, redeliver = redeliversByDefault, token } = command;
     if (faultOfKeyspace(metadata, name) !== undefined) return metadata;
     const fact: KeyspaceFact =
       quorum === undefined
@@ -126,7 +134,7 @@ export function afterCommand(metadata: KeyspaceMetadata, command: KeyspaceComman
             mode: "raft",
             token,
             ...(colocated && { colocated }),
-            ...(redeliver && { redeliver }),
+            ...(stores(redeliver) && { redeliver }),
           }
         : { id: next, name, mode: "quorum", quorum, token };
     return { ...metadata, version: version + 1, next: keyspaceId(next + 1), live: [...live, fact] };
@@ -151,17 +159,32 @@ export function afterCommand(metadata: KeyspaceMetadata, command: KeyspaceComman
   if (command.kind === "setRedelivery") {
     const { id, isOn } = command;
     const { defaultRedeliver: _, ...others } = metadata;
-    if (id === undefined) return { ...others, version: version + 1, ...(isOn && { defaultRedeliver: true }) };
+    if (id === undefined)
+      return { ...others, version: version + 1, ...(stores(isOn) && { defaultRedeliver: isOn }) };
     const at = live.findIndex((keyspace) => keyspace.id === id && keyspace.mode === "raft");
     if (at < 0) return metadata;
     const { redeliver: __, ...fact } = live[at]!;
-    const changed = live.with(at, { ...fact, ...(isOn && { redeliver: true }) });
+    const changed = live.with(at, { ...fact, ...(stores(isOn) && { redeliver: isOn }) });
     return { ...metadata, version: version + 1, live: changed };
   }
   const left = live.filter(({ id }) => id !== command.id);
   return left.length === live.length
     ? metadata
     : { ...metadata, version: version + 1, drops: drops + 1, live: left };
+}
+
+/** Gives every keyspace of the mode `raft` that has no value for redelivery the result of `isOn`. */
+export function withRedelivery(
+  metadata: KeyspaceMetadata,
+  isOn: (name: string) => boolean,
+): KeyspaceMetadata {
+  return {
+    ...metadata,
+    defaultRedeliver: metadata.defaultRedeliver ?? isOn(DEFAULT_KEYSPACE),
+    live: metadata.live.map((fact) =>
+      fact.mode === "raft" ? { ...fact, redeliver: fact.redeliver ?? isOn(fact.name) } : fact,
+    ),
+  };
 }
 
 /** The command that tells a shard of all drops. */

@@ -13,7 +13,7 @@ export interface ClusterRestore {
   readonly hasKeyspaces: boolean;
   /** The epoch of the last restore that finished; 0: none. */
   readonly finishedEpoch: number;
-  /** Whether the original of that restore was pinned. */
+  /** Whether the original of that restore was pinned. Only nodes of 0.9.0 read it. */
   readonly isPinned: boolean;
 }
 

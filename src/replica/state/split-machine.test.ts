@@ -49,25 +49,14 @@ function write(machine: KeyValueMachine, batches: number[][], stamp = NO_SESSION
   return responses;
 }
 
-test("a step over several shards pins the only group, and a snapshot keeps the pin", () => {
+test("after a split, a write to shards of both groups fails as a whole, and a pin of 0.9.0 has no effect", () => {
   const { machine } = setUp();
-  write(machine, [[0], [3, 3]]);
-  expect(machine.isPinned).toBe(false);
-  expect(write(machine, [[0, 3]])).toEqual([TRUE]);
-  const copy = setUp().machine;
-  copy.restore(machine.dump());
-  expect(copy.isPinned).toBe(true);
-});
-
-test("after a split, a write to shards of both groups fails as a whole, and a late pin has no effect", () => {
-  const { machine } = setUp();
-  const pin: LogCommand = machine.pinCommand;
+  const pin: LogCommand = { kind: "pin", width: SHARDS };
   machine.splitOff(S2);
   apply(machine, (batch) => batch.add(pin));
   expect(write(machine, [[0, 2]])).toMatchObject([{ error: "CROSS_SHARD" }]);
   expect(machine.data.get(S0, undefined, keyIn(0))).toBeUndefined();
   expect(write(machine, [[0, 1]])).toMatchObject([{ kind: "boolean" }]);
-  expect(machine.isPinned).toBe(false);
 });
 
 test("the child answers a retry whose keys the split has separated, and continues revisions and watch tokens", () => {

@@ -72,10 +72,7 @@ import { RestoreExecutor } from "./restore-executor.ts";
 import { UNLIMITED, WriteTransaction } from "./write-transaction.ts";
 
 export interface ExecutorDependencies {
-  readonly machine: Pick<
-    KeyValueMachine,
-    "data" | "sessions" | "gate" | "isPinned" | "pinCommand" | "activeRestore" | "locks"
-  >;
+  readonly machine: Pick<KeyValueMachine, "data" | "sessions" | "gate" | "activeRestore" | "locks">;
   /** The latest restore in the cluster metadata. */
   readonly restore: () => ClusterRestore | undefined;
   readonly stepLimits: () => StepLimits;
@@ -443,14 +440,12 @@ export class Executor {
 
   #executeOnce(request: DataWrite | Call, stamp: SessionStamp, encoder: EntryEncoder): WriteResponse {
     const { machine } = this.#deps;
-    const { scope } = this.#transaction;
     // Look for a stored response first, so that a retry gets it even if a split has since moved its keys to
     // different groups.
     const remembered = this.#remembered(stamp);
     if (remembered !== undefined) return remembered;
     if (this.#restore.current !== undefined) return RESTORING;
     const response = machine.gate.validate(request.keyspace) ?? this.#run(request);
-    if (scope.needsPin && !machine.isPinned && !mustRunAgain(response)) encoder.add(machine.pinCommand);
     this.#log(stamp, response, encoder);
     return response;
   }

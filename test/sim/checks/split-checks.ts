@@ -9,7 +9,7 @@
  * - A configuration that follows a split does not count for the shards of the child.
  * - Until the cluster metadata has recorded a split, neither group changes its members, and the parent keeps
  *   the entry for all of them.
- * - No group splits in a joint configuration, and a pinned one only by force.
+ * - No group splits in a joint configuration.
  * - In the end, a node stores no keys of other shards than its own.
  */
 import {
@@ -17,7 +17,6 @@ import {
   groupOfShard,
   type ShardId,
   SYSTEM_GROUP,
-  shardId,
   shardOfGroup,
 } from "../../../protocol/ids.ts";
 import type { GroupLogStatus } from "../../../protocol/messages.ts";
@@ -46,7 +45,7 @@ export interface SplitChecksOptions {
  * `replays`: a node applied a split again after a restart. `skips`: a replica with data passed a split by a
  * snapshot.
  */
-export type SplitCounts = Record<"splits" | "replays" | "skips" | "pins", number>;
+export type SplitCounts = Record<"splits" | "replays" | "skips", number>;
 
 interface KnownSplit {
   readonly parent: GroupId;
@@ -61,12 +60,8 @@ const PROGRESS = ["revision", "logTimeMs", "latestDeadlineMs"] as const;
 type Progress = Readonly<Record<"index" | (typeof PROGRESS)[number], number>>;
 type Fail = (problem: string) => void;
 
-const FIRST_GROUP = groupOfShard(shardId(0));
-
 export class SplitChecks {
-  readonly counts: SplitCounts = { splits: 0, replays: 0, skips: 0, pins: 0 };
-  /** Whether an operator has asked to split a group even if it is pinned. */
-  isForced = false;
+  readonly counts: SplitCounts = { splits: 0, replays: 0, skips: 0 };
   readonly #options: SplitChecksOptions;
   readonly #splits: KnownSplit[] = [];
   /** By group: its state at the highest applied index. */
@@ -106,21 +101,6 @@ export class SplitChecks {
     if (appliedBy.has(machine)) this.counts.replays++;
     appliedBy.add(machine);
     if (replica !== undefined) this.#ends.set(replica, at);
-  }
-
-  /** Called whenever a node sends something, because it may crash right after a reply. */
-  notePin(machine: SimulatedMachine): void {
-    if (machine.components?.host.group(FIRST_GROUP)?.machine?.isPinned) this.counts.pins = 1;
-  }
-
-  /**
-   * Called when a client has the reply to an atomic step over several shards. Only a group with all shards is
-   * pinned by it.
-   */
-  usedSeveralShards(what: string): void {
-    const { pins, splits } = this.counts;
-    if (pins === 0 && splits === 0 && this.#innerShards.size === this.#options.shards - 1)
-      this.#options.fail(`no group is pinned after a step over several shards: ${what}`);
   }
 
   /** Checks a replica of a data group between the turns of its node. */
@@ -168,7 +148,6 @@ export class SplitChecks {
     if (history(child).commit > 0) fail(`${what}, but that group exists already`);
     if (decodeMeta(replica.metaForSeal()).membership.configuration.outgoing.length > 0)
       fail(`${what} in a joint configuration`);
-    if (this.counts.pins > 0 && !this.isForced) fail(`${what} although it is pinned`);
     history(child).inherit(history(parent), index);
     if (replica.hasData) this.#progress.set(child, progressOf(machine, replica));
     this.counts.splits++;

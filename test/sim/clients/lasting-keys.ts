@@ -3,17 +3,13 @@
  * advances a Redis SCAN by one short page, so that scans span splits. A scan must return every key that was
  * acknowledged before it began, and none whose write was refused.
  */
-import type { SplitChecks } from "../checks/split-checks.ts";
-import { spansShards } from "./keys.ts";
 import { LibraryClient, type NetworkClientOptions } from "./library-client.ts";
 import { RedisConnection } from "./redis-connection.ts";
 
 export interface LastingKeysOptions {
   readonly networkOf: (host: string) => NetworkClientOptions;
-  readonly shards: number;
-  /** Whether the library's batches are atomic, which pins the group. */
+  /** Whether the library's batches are atomic. */
   readonly isAtomic: boolean;
-  readonly checks: Pick<SplitChecks, "usedSeveralShards">;
 }
 
 /** Sorts before the ranges that other clients scan. */
@@ -77,7 +73,7 @@ export class LastingKeys {
   }
 
   async #write(connection: RedisConnection, library: LibraryClient): Promise<void> {
-    const { isAtomic, checks, shards } = this.#options;
+    const { isAtomic } = this.#options;
     const keys = Array.from({ length: KEYS_PER_WRITE }, () => `${PREFIX}${this.#serial++}`);
     if (this.#network.random.below(3) === 0) {
       const [reply] = await connection.send([["MSET", ...keys.flatMap((key) => [key, key])]]);
@@ -89,7 +85,6 @@ export class LastingKeys {
     if (!isAtomic) return;
     this.#atomicBatches.push(keys);
     if (outcome === "failed") for (const key of keys) this.#refused.add(key);
-    if (outcome === "done" && spansShards(keys, shards)) checks.usedSeveralShards(`a batch of ${keys}`);
   }
 
   /**

@@ -9,7 +9,7 @@ export interface SplitRequestsOptions {
   readonly random: Random;
   readonly machines: readonly SimulatedMachine[];
   readonly shards: number;
-  readonly checks: Pick<SplitChecks, "counts" | "isForced">;
+  readonly checks: Pick<SplitChecks, "counts">;
   readonly trace: (event: string) => void;
 }
 
@@ -17,7 +17,7 @@ const REQUESTS_MAX = 3;
 const RETRY_MS = 30;
 const TIMEOUT_MS = 500;
 
-/** Requests splits at random shards, by force if a group is pinned. */
+/** Requests splits at random shards. */
 export class SplitRequests {
   readonly #options: SplitRequestsOptions;
   #isDone = true;
@@ -47,15 +47,13 @@ export class SplitRequests {
   }
 
   async #split(at: ShardId): Promise<void> {
-    const { random, machines, checks, trace } = this.#options;
+    const { random, machines, trace } = this.#options;
     trace(`a split at shard ${at} is requested`);
     for (;;) {
-      const request = { kind: "splitGroup", at, isForced: checks.isForced, forwarded: false } as const;
+      const request = { kind: "splitGroup", at, isForced: true, forwarded: false } as const;
       const machine = machines[random.below(machines.length)]!;
       const answer = await Promise.race([machine.execute(request, "redirect"), this.#sleep(TIMEOUT_MS)]);
       if (typeof answer === "object" && answer.kind === "boolean") break;
-      if (typeof answer === "object" && answer.kind === "error" && answer.message.includes("pinned"))
-        checks.isForced = true;
       await this.#sleep(RETRY_MS);
     }
     trace(`the split at shard ${at} is recorded`);

@@ -31,7 +31,7 @@ export class WatchedWrites {
   readonly #spansShards: boolean;
   readonly #outcomes = new Map<string, ActionResult["outcome"]>();
 
-  /** `spansShards`: batches and transfers may use several shards, which pins a single group. */
+  /** `spansShards`: batches and transfers may use several shards. */
   constructor(random: Random, spansShards: boolean) {
     this.#random = random;
     this.#spansShards = spansShards;

@@ -195,7 +195,7 @@ test.each(["GET a", "GETRANGE a 0 -1"])("%s succeeds if the group splits while i
   const read = await reader(cluster, followers[0]);
   const replica = replicaOn(followers[0])!;
   const applyCommitted = spyOn(replica, "applyCommitted").mockImplementation(() => {});
-  replicaOn(leader)!.splits.request({ at: shardId(1), isForced: true });
+  replicaOn(leader)!.splits.request(shardId(1));
   await cluster.until(() => replicaOn(leader)?.shards.first === 1);
   const replies = read(command);
   await cluster.until(() => replica.reads.waiting === 1);

@@ -141,7 +141,7 @@ describe.each([
 
   test("after a split", async () => {
     const { leader, until, edit, verify } = await start(sizes);
-    replicaOn(leader())!.splits.request({ at: SHARD, isForced: false });
+    replicaOn(leader())!.splits.request(SHARD);
     await until(() => leader() && replicaOn(leader())!.group !== GROUP);
     await edit();
     await verify();

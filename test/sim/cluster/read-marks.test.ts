@@ -5,7 +5,7 @@ import { LeaderHints } from "../../../src/cluster/leader-hints.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import { freeze, ReadCluster, replicaOn } from "./read-cluster.ts";
 
-const SPLIT = { at: shardId(1), isForced: false };
+const UPPER = shardId(1);
 
 /** Expects that a read through `machine` reaches `leader`, and returns no value. */
 async function expectNoRead(
@@ -99,10 +99,8 @@ test("a mark does not count during a change of members", async () => {
 
 test("after a split, a mark has the term of the child", async () => {
   const cluster = await ReadCluster.start(3);
-  replicaOn(cluster.leader)!.splits.request(SPLIT);
-  await cluster.until(() =>
-    cluster.machines.every((machine) => replicaOn(machine)?.shards.first === SPLIT.at),
-  );
+  replicaOn(cluster.leader)!.splits.request(UPPER);
+  await cluster.until(() => cluster.machines.every((machine) => replicaOn(machine)?.shards.first === UPPER));
   await expectNoRead(cluster, await strandFollower(cluster));
 });
 
@@ -111,8 +109,8 @@ test("a child ignores the mark of a follower that has missed the split", async (
   const { leader, followers, network } = cluster;
   freeze(followers[0]);
   network.filters.add((_group, _from, to) => to === followers[0].name);
-  replicaOn(leader)!.splits.request(SPLIT);
-  await cluster.until(() => replicaOn(leader)?.shards.first === SPLIT.at);
+  replicaOn(leader)!.splits.request(UPPER);
+  await cluster.until(() => replicaOn(leader)?.shards.first === UPPER);
   expect(await cluster.measure(followers[0], "GET a")).toMatchObject({ replies: ["old"], rounds: 1 });
 });
 

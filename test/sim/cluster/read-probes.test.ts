@@ -74,7 +74,7 @@ test("local commands between reads do not make each read wait for a probe", asyn
 
 test("with several groups, only a lone read waits on the fast path", async () => {
   const cluster = await ReadCluster.start(3);
-  replicaOn(cluster.leader)!.splits.request({ at: shardId(1), isForced: true });
+  replicaOn(cluster.leader)!.splits.request(shardId(1));
   await cluster.until(() => replicaOn(cluster.leader)?.shards.first === 1);
   await cluster.pass(300);
   expect(await count(cluster, "GET a")).toMatchObject({ replies: ["old"], ordinary: 0 });

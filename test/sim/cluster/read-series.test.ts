@@ -53,7 +53,7 @@ test("a scan needs a round in each group", async () => {
   const { leader } = cluster;
   await cluster.send(leader, ...sets(20));
   const [[cursor]] = (await cluster.send(leader, "SCAN 0 COUNT 1")) as [[string]];
-  replicaOn(leader)!.splits.request({ at: shardId(1), isForced: true });
+  replicaOn(leader)!.splits.request(shardId(1));
   await cluster.until(() => replicaOn(leader)?.shards.first === 1);
   expect((await cluster.measure(leader, `SCAN ${cursor} COUNT 100`)).rounds).toBe(2);
 });

@@ -14,7 +14,6 @@ import type { Replica } from "../../../src/replica/replica.ts";
 import { splitIn } from "../../../src/replica/state/entry-codec.ts";
 import { testSeed } from "../../support/seed.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
-import { RedisConnection } from "../clients/redis-connection.ts";
 import { bootFounders } from "../world/boot-founders.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import { visitMessages } from "../world/message-frames.ts";
@@ -23,7 +22,6 @@ import { MemoryNetwork, type MessageFilter } from "../world/network.ts";
 const SEED = testSeed("splits");
 const [PARENT, CHILD] = [groupId(1), groupId(2)];
 const UPPER = shardId(1);
-const SPLIT = { at: UPPER, isForced: false };
 const PUT_UPPER = {
   kind: "put",
   stamp: NO_SESSION,
@@ -86,7 +84,7 @@ async function start() {
         index = message.entries.find((entry) => splitIn(entry) !== undefined)?.index;
         if (index !== undefined) network.filters.add(filter);
       });
-    parentOn(leader)!.splits.request(SPLIT);
+    parentOn(leader)!.splits.request(UPPER);
     await until(() => index);
     return index!;
   };
@@ -201,27 +199,6 @@ test("a leader with an unapplied split does not announce its term for the upper 
   expect(announcesUpper()).toBe(false);
 });
 
-test("a transaction that only reads several shards pins the group before its reply", async () => {
-  const { network, leader, until } = await start();
-  const random = seededRandom(SEED);
-  const fail = (problem: string) => void leader.failures.push(problem);
-  const client = new RedisConnection({
-    network,
-    random,
-    host: "client",
-    nodes: [leader.name],
-    port: 7001,
-    fail,
-  });
-  let replies: readonly unknown[] | undefined;
-  void client.open().then(async () => {
-    replies = await client.send([["MULTI"], ["EXISTS", "a"], ["EXISTS", "b"], ["EXEC"]], 5000);
-  });
-  await until(() => replies);
-  expect(replies!.at(-1)).toEqual(["0", "0"]);
-  expect(parentOn(leader)!.machine!.isPinned).toBe(true);
-});
-
 test("a voter that skipped the split elects a leader of the child, and then gets its data", async () => {
   const { network, leader, follower, other, until, propose, compactPast } = await start();
   await compactPast(await propose((group, _from, to) => group !== SYSTEM_GROUP && to === follower.name));
@@ -303,7 +280,7 @@ test("a group does not split while leaderless keyspaces keep it in a joint confi
   const parent = parentOn(leader)!;
   parent.membership.follow({ voters: idsOf(leader, other), learners: [] });
   await wait(100);
-  parent.splits.request(SPLIT);
+  parent.splits.request(UPPER);
   await wait(100);
   expect(parent.members.outgoing).toHaveLength(3);
   expect(childOn(leader)).toBeUndefined();
@@ -352,15 +329,6 @@ test("a node removes neither replica before its engine has the split", async () 
   expect(readMeta(follower.components!.engine, CHILD)).toBeDefined();
 });
 
-test("a pin that is still pending prevents a split", async () => {
-  const { leader, wait } = await start();
-  parentOn(leader)!.proposeRaw({ kind: "pin", width: 2 });
-  parentOn(leader)!.splits.request(SPLIT);
-  await wait(100);
-  expect(parentOn(leader)!.machine!.isPinned).toBe(true);
-  expect(childOn(leader)).toBeUndefined();
-});
-
 test("the members of a narrower snapshot do not count for the upper shards before its installation", async () => {
   const { network, follower, until, propose, compactPast } = await start();
   await compactPast(await propose((_group, _from, to) => to === follower.name));
@@ -383,15 +351,15 @@ test("a member that accepts no entries delays writes for one attempt to split, n
   const { host } = follower.components!;
   Object.defineProperty(host.disk, "isOverwhelmed", { value: true, configurable: true });
   parent.proposeRaw(undefined);
-  parent.splits.request(SPLIT);
+  parent.splits.request(UPPER);
   await wait(300);
-  parent.splits.request(SPLIT);
+  parent.splits.request(UPPER);
   void leader.execute(PUT_UPPER, "redirect");
   await wait(50);
   expect(parent.hasQueuedWrites).toBe(false);
   Reflect.deleteProperty(host.disk, "isOverwhelmed");
   await wait(1000);
-  parent.splits.request(SPLIT);
+  parent.splits.request(UPPER);
   await until(() => childOn(leader));
 });
 

@@ -274,7 +274,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "wider-snapshot-is-accepted": "a wider one",
     "narrower-snapshot-leaves-the-upper-shards":
       "a narrower snapshot deletes the upper shards, and a wider one is",
-    "write-does-not-pin": "a step over several shards pins the only group, and a snapshot keeps",
   },
   "src/replica/state/resident-values.test.ts": {
     "draft-keeps-rolled-back-edits": "a new draft equals the applied value",
@@ -635,8 +634,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "empty-child-campaigns": "does not campaign",
     "later-members-of-the-parent-count-for-the-child": "unapplied split",
     "members-change-before-the-split-is-applied": "changes no members",
-    "pinned-group-splits": "still pending",
-    "read-does-not-pin": "only reads several shards",
     "parent-announces-its-term-for-the-child": "does not announce its term",
   },
 };

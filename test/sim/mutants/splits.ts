@@ -116,8 +116,5 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
     "",
   ),
   mutant("members-change-before-the-split-is-applied", SPLITTER, " || this.pending?.isInLog", ""),
-  mutant("pinned-group-splits", PROPOSER, "(isForced || !machine.isPinned)", "true"),
   mutant("expired-request-causes-a-split", REPLICAS, " && !this.#hasExpired(set.split)", ""),
-  mutant("read-does-not-pin", READER, "transaction.scope.needsPin && !machine.isPinned", "false"),
-  mutant("write-does-not-pin", EXECUTOR, "scope.needsPin && !machine.isPinned", "false"),
 ];

@@ -12,7 +12,6 @@ export function keyPerShard(shards: number, prefix = "k"): string[] {
   });
 }
 
-/** Rejects for a pinned group, unless the split is forced. */
-export async function split({ handler }: MemoryNode, at: number, isForced = false): Promise<void> {
-  await handler.send({ kind: "splitGroup", at: shardId(at), isForced, forwarded: false }, "boolean");
+export async function split({ handler }: MemoryNode, at: number): Promise<void> {
+  await handler.send({ kind: "splitGroup", at: shardId(at), isForced: true, forwarded: false }, "boolean");
 }
