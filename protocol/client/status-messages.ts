@@ -80,11 +80,11 @@ const readiness = { isReady: boolean, reason: text };
 export interface AccessStatus extends RecordOf<typeof accessStatus> {}
 const accessStatus = {
   users: number,
-  /** Every client may do everything, without a password. */
+  /** Clients on the node's machine may do everything, without a password. */
   isOpen: boolean,
-  /** Other machines can reach the node. */
+  /** Other machines can reach the node. With `isOpen`, they too need no password. */
   isExposed: boolean,
-  /** The requirements that the node enforces: `auth`, `tls`. */
+  /** The requirements that the node enforces: `auth`, `tls`, and `secret` for other nodes. */
   requires: list(text),
   /**
    * The connected members that have not proven their identity. Missing if the node has neither a certificate

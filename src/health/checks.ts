@@ -352,21 +352,21 @@ function* checkAccess(status: NodeStatus): Iterable<Finding> {
       "warning",
       id,
       "open to the network: clients have full access without a password",
-      "Create an administrator (flotilla user --help), then restart the node with --require-auth.",
+      "Create an administrator (flotilla user --help), then restart the node without --allow-anonymous.",
     );
   } else if (access.users === 0 && access.requires.includes("auth")) {
     yield finding(
       "warning",
       id,
-      "requires a login but has no users: any client on its machine can create the first one",
-      "On a node's machine, run: flotilla user set admin --new-password allkeys allchannels +@all",
+      "requires a login but has no users",
+      "On a node's machine, run: flotilla --password-file <data directory>/initial-password user set admin --new-password allkeys allchannels +@all",
     );
   } else if (access.isExposed && tls?.isRequired !== true) {
     yield finding(
       "note",
       id,
       "accepts unencrypted connections from the network",
-      "Unless the network is trusted, give the node a certificate and --require-tls.",
+      "Unless the network is trusted, give the node a certificate, and start it without --allow-plain.",
     );
   }
 }
