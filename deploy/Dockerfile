@@ -18,6 +18,7 @@ RUN apt-get update \
   && install -d -o 10001 -g 10001 -m 750 /var/lib/flotilla
 COPY --from=build /source/build/flotilla /usr/local/bin/flotilla
 
+# A sidecar or a rootless port forwarder makes every client look local, so even those need a login.
 ENV FLOTILLA_NODE_DATA=/var/lib/flotilla \
   FLOTILLA_NODE_HOST=0.0.0.0 \
   FLOTILLA_NODE_HTTP_PORT=8001 \
@@ -26,7 +27,7 @@ ENV FLOTILLA_NODE_DATA=/var/lib/flotilla \
 USER 10001:10001
 VOLUME /var/lib/flotilla
 EXPOSE 7001 8001
-# A node that requires TLS serves only HTTPS.
+# A node with a certificate serves only HTTPS.
 # Some supervisors kill an unhealthy container, so the start may last as long as copying data or building indexes.
 HEALTHCHECK --interval=5s --timeout=5s --start-period=24h \
   CMD url=127.0.0.1:$FLOTILLA_NODE_HTTP_PORT/readyz; curl -fsS --noproxy '*' http://$url || curl -fsk --noproxy '*' https://$url

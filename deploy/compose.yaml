@@ -23,9 +23,7 @@ x-node: &node
       condition: service_completed_successfully
 
 x-environment: &environment
-  # For programs that were written for a single Redis server. A write that a library resends can run twice.
-  # For Redis Cluster clients, add FLOTILLA_NODE_REPORT_STANDALONE: "false".
-  FLOTILLA_NODE_PRESET: redis
+  # For Redis Cluster clients, add FLOTILLA_NODE_PRESET: cluster.
   FLOTILLA_NODE_PEERS: n1=n1:7001,n2=n2:7001,n3=n3:7001
   FLOTILLA_NODE_CLUSTER_SECRET_FILE: /run/flotilla/cluster-secret
   # The published ports lead to this second port, whose Sentinel and Cluster clients are told the host's addresses.

@@ -167,6 +167,7 @@ export class Model implements Testbed, Disposable {
       "/data",
       "--peers",
       peers,
+      "--allow-anonymous",
       ...(this.#options.flags ?? []),
     ];
     const parsed = parseNodeConfig(flags);

@@ -13,6 +13,7 @@ spec:
     - { name: https, port: 8001, targetPort: https }
 ---
 # Gives each pod a stable name. Nodes must find each other before they can become ready.
+# No pod is ready during a restore, so a restore must use this service, or run in a pod.
 apiVersion: v1
 kind: Service
 metadata:

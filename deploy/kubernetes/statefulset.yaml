@@ -59,10 +59,7 @@ spec:
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
             - name: PEER_DOMAIN
               value: flotilla-peers.$(POD_NAMESPACE).svc
-            # For programs that were written for a single Redis server. A write that a library resends can run twice.
-            # For Redis Cluster clients, also set FLOTILLA_NODE_REPORT_STANDALONE to "false".
-            - name: FLOTILLA_NODE_PRESET
-              value: redis
+            # For Redis Cluster clients, also set FLOTILLA_NODE_PRESET to cluster.
             - name: FLOTILLA_NODE_ADVERTISE
               value: $(POD_NAME).$(PEER_DOMAIN):7001
             - name: FLOTILLA_NODE_HTTP_HOSTS

@@ -66,8 +66,12 @@ let isNewCluster = false;
 /** Returns a function that kills the nodes. */
 export function runCluster(argv: readonly string[], requests: StopRequests): () => void {
   options = readOptions(argv);
-  for (const name of Object.keys(process.env).filter(isSettingVariable)) {
-    complain(`warning: ignoring ${name}: a local cluster takes its settings from flags`);
+  const variable = Object.keys(process.env).find(isSettingVariable);
+  if (variable !== undefined) {
+    complain(
+      `${variable} is set, but a local cluster takes its settings from flags; unset it, or use flotilla node`,
+    );
+    process.exit(EXIT_CODES.usage);
   }
   void requests.first.then(stop);
   if (options.stopWithStdin) requests.followStandardInput();

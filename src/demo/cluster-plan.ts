@@ -145,7 +145,9 @@ function planRestart(
 function certificateFlags(options: ClusterOptions, id: string): readonly string[] {
   if (options.certs === undefined) return [];
   const file = (name: string): string => join(options.certs!, name);
-  return ["--tls-cert", file(`${id}.crt`), "--tls-key", file(`${id}.key`), "--tls-ca", file("ca.crt")];
+  const files = ["--tls-cert", file(`${id}.crt`), "--tls-key", file(`${id}.key`), "--tls-ca", file("ca.crt")];
+  // All nodes get their certificates together. A later --allow-plain of the user overrides this flag.
+  return [...files, "--no-allow-plain"];
 }
 
 /** The address of the node at this place. Only what was given differs from the address that it had. */

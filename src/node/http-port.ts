@@ -40,7 +40,7 @@ export async function openHttpPort(
     statusTimeoutMs: services.timings.statusTimeoutMs,
     sampler: server.sampler,
     access,
-    requiresTls: () => services.enforcement.has("tls"),
+    requiresTls: () => services.enforcement.refusesPlain,
     limits,
     memory: services.memory,
     writes: server.writes,

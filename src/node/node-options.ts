@@ -38,6 +38,8 @@ export interface NodeOptions {
   readonly waiting?: WaitingLimits;
   /** The secrets of the cluster, the one in use first. */
   readonly secrets?: (() => readonly string[]) | undefined;
+  /** Whether an IP address belongs to this machine. Default: only loopback addresses do. */
+  readonly isOwnAddress?: (ip: string) => boolean;
   /** How often leaderless keyspaces are repaired, and how long they keep deletions. */
   readonly repair?: RepairSettings;
 }

@@ -1,9 +1,14 @@
+import { nodeId } from "../../protocol/ids.ts";
 import { requiredIn } from "../../protocol/requirements.ts";
 import { type Identity, readIdentity, writeIdentity } from "../cluster/membership/identity.ts";
-import { findCluster, joinCluster, metadataOfJoined } from "../cluster/membership/joining.ts";
+import { type Applicant, findCluster, joinCluster, metadataOfJoined } from "../cluster/membership/joining.ts";
+import { UNPROVEN_CAUSE, UNPROVEN_REMEDY } from "../health/unproven-nodes.ts";
 import { addressOf } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
 import { isShortage } from "../storage/storage-error.ts";
+import { renewInitialPassword } from "./initial-password.ts";
+import { requirePlainChoice, requireProof, requireSameSecret } from "./lockout.ts";
+import { type KnownMember, labelsAmong } from "./other-members.ts";
 import { requireLog } from "./require-log.ts";
 import type { Services } from "./services.ts";
 
@@ -21,13 +26,32 @@ export async function openIdentity(services: Services, isStopping: () => boolean
   services.inherit(requiredIn(known.metadata.requirements));
   services.access.learn(known.metadata.users, false);
   await refuseOtherCluster(services, known, newSeeds);
+  const members = membersOf(services, known);
+  const others = members.filter(({ id }) => id !== known.node);
+  const hasUsers = known.metadata.users.length > 0;
+  await requireProof(services, others, hasUsers);
+  if (others.length > 0) requirePlainChoice(services, known);
+  services.labels = await labelsAmong(services, members);
   const identity = { ...known, promiseMs, lastStart: services.lastStart };
   if (known.promiseMs > promiseMs) await waitOutPromise(services, known.promiseMs);
   if (isNew || known.promiseMs !== promiseMs) writeIdentity(fs, directory, identity);
   else if (newSeeds.length > 0 || !Bun.deepEquals(known.lastStart, identity.lastStart)) {
     saveLastStart(services, identity);
   }
+  const expectsUsers = hasUsers || services.config.joinToken !== undefined;
+  renewInitialPassword(services, services.enforcement.has("auth") && !expectsUsers);
   return join(services, identity, isStopping);
+}
+
+/** The members that this node knows before it reads its logs. `--peers` has their newest addresses. */
+function membersOf({ config }: Services, { initialMembers, metadata }: Identity): readonly KnownMember[] {
+  const current = Object.entries(metadata.nodes)
+    .filter(([, { state }]) => state !== "removed")
+    .map(([id, { address, labels }]) => ({ id: nodeId(id), address, labels }));
+  return (current.length > 0 ? current : initialMembers).map((member) => {
+    const listed = config.members.find(({ id }) => id === member.id)?.address ?? member.address;
+    return { ...member, address: member.id === config.id ? addressOf(config) : listed };
+  });
 }
 
 /** A full disk must not prevent a start, so a lack of space is only a warning. */
@@ -90,20 +114,29 @@ async function join(services: Services, identity: Identity, isStopping: () => bo
         "--tls-ca, or with --cluster-secret-file",
     );
   }
-  const request = {
-    node,
-    incarnation,
-    address: addressOf(services.config),
-    labels: services.config.labels ?? {},
-    program: services.program,
-    replaces: services.config.replaces,
+  const { config, env, options, program } = services;
+  const apply: Applicant = async (access, nodes) => {
+    const others = nodes.filter(({ id, standing }) => id !== node && standing !== "removed");
+    requireSameSecret(services, access);
+    await requireProof(services, others, false);
+    if (!hasProof && access.unproven !== undefined)
+      env.log.warn(`${node} ${UNPROVEN_CAUSE}. ${UNPROVEN_REMEDY}`);
+    services.labels = await labelsAmong(services, others);
+    const { labels } = services;
+    return { node, incarnation, address: addressOf(config), labels, program, replaces: config.replaces };
   };
-  const credentials = { token: services.config.joinToken, hasProof };
+  // A node with a certificate uses TLS, and proves its identity with that.
+  const secret = config.tls === undefined ? options.secrets?.()[0] : undefined;
+  const credentials = { token: config.joinToken, secret };
   services.options.onJoining?.();
-  const cluster = await joinCluster(services.env, seeds, request, isStopping, credentials);
+  const cluster = await joinCluster(services.env, seeds, apply, isStopping, credentials);
   if (cluster === undefined) throw new StartError(`${node} was stopped before it could join`);
   services.inherit(cluster.requires);
-  const joined = { ...identity, metadata: metadataOfJoined(cluster, request), lastStart: services.lastStart };
+  const joined = {
+    ...identity,
+    metadata: metadataOfJoined(cluster, { node, replaces: config.replaces }),
+    lastStart: services.lastStart,
+  };
   writeIdentity(services.env.fs, services.config.dataDirectory, joined);
   services.options.onJoined?.(cluster.explanation);
   return joined;

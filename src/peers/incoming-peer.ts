@@ -35,7 +35,7 @@ import { failureResponse } from "../net/request-failure.ts";
 import type { ServerConnection } from "../net/server-connection.ts";
 import { WORK } from "../time/kinds.ts";
 import { ForwardedReads } from "./forwarded-reads.ts";
-import { checkHello, expectHello } from "./peer-hello.ts";
+import { checkHello, expectHello, validateProof } from "./peer-hello.ts";
 import { PeerOutput } from "./peer-output.ts";
 import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeersDependencies } from "./peers-dependencies.ts";
@@ -266,12 +266,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
    * required. The cluster starts to require proof when its first user is created.
    */
   #faultOfProof(): string | undefined {
-    const isTrusted =
-      this.#node === undefined ||
-      this.#isProven ||
-      this.#connection.encryption !== undefined ||
-      this.#deps.requiresProof?.() !== true;
-    return isTrusted ? undefined : "it has not proven its identity, and the cluster has users now";
+    return this.#node && validateProof(this.#deps, this.#node, this.#connection, this.#isProven);
   }
 
   /**
@@ -297,9 +292,8 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
 
   #readHello(frame: Frame): void {
     const hello = expectHello(frame);
-    const { encryption } = this.#connection;
-    if (encryption === undefined && this.#mustChallenge(hello)) return;
-    const refusal = checkHello(this.#deps, hello, encryption, this.#isProven);
+    if (this.#connection.encryption === undefined && this.#mustChallenge(hello)) return;
+    const refusal = checkHello(this.#deps, hello, this.#connection, this.#isProven);
     if (refusal !== undefined) {
       this.#refuse(refusal.error, refusal.message);
       return;

@@ -581,7 +581,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     }
     const refusal =
       hello.node === this.#node
-        ? checkHello(this.#deps, hello, this.#connection?.encryption, this.#knowsSecret)
+        ? checkHello(this.#deps, hello, this.#connection!, this.#knowsSecret)
         : ({
             error: "WRONG_CLUSTER",
             message: `the node at ${formatAddress(this.#address)} is ${hello.node}, not ${this.#node}`,

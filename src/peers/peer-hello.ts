@@ -3,7 +3,8 @@ import type { Frame } from "../../protocol/frame.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import { decodeHello, PEER_TYPES } from "../../protocol/peer/peer-codec.ts";
 import type { PeerHello } from "../../protocol/peer/peer-messages.ts";
-import type { Encryption } from "../env/env.ts";
+import type { Connection, Encryption } from "../env/env.ts";
+import { parseAddress } from "../lib/address.ts";
 import type { PeersDependencies, Refusal } from "./peers-dependencies.ts";
 
 /** Decodes the hello, which must be the first frame. Throws `ProtocolError`. */
@@ -21,7 +22,7 @@ export function expectHello(frame: Frame): PeerHello {
 export function checkHello(
   deps: PeersDependencies,
   hello: PeerHello,
-  encryption: Encryption | undefined,
+  connection: Connection,
   knowsSecret: boolean,
 ): Refusal | undefined {
   // Admitting the connection would replace the working one of the same peer.
@@ -31,17 +32,23 @@ export function checkHello(
   if (hello.node === deps.self) {
     return { error: "WRONG_CLUSTER", message: `${deps.self} can't connect to itself` };
   }
-  const fault =
-    encryption !== undefined
-      ? faultOfCertificate(hello.node, encryption)
-      : deps.requiresProof?.() === true && !knowsSecret
-        ? `the cluster has users, so ${hello.node} must connect with its certificate or the cluster's secret`
-        : undefined;
+  const fault = validateProof(deps, hello.node, connection, knowsSecret);
   if (fault !== undefined) return { error: "UNAUTHENTICATED", message: fault };
   if (!deps.addresses.has(hello.node)) {
     return deps.refusalOfUnknown(hello);
   }
   return deps.admit(hello);
+}
+
+/** Why the other side of the connection does not count as `node`, or `undefined`. */
+export function validateProof(
+  deps: PeersDependencies,
+  node: NodeId,
+  { encryption, remote, remoteIp }: Connection,
+  knowsSecret: boolean,
+): string | undefined {
+  if (encryption !== undefined) return faultOfCertificate(node, encryption);
+  return knowsSecret ? undefined : deps.validateUnproven(node, remoteIp ?? parseAddress(remote)?.host ?? "");
 }
 
 /** On an encrypted connection, a node must have the certificate that is made for it. */

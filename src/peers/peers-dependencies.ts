@@ -49,10 +49,8 @@ export interface PeersDependencies {
   };
   /** Connect only with TLS. Without it, nodes connect with TLS if both take it. */
   readonly requiresTls?: () => boolean;
-  /**
-   * Whether nodes must prove their identity to each other: otherwise anyone could bypass the users as a node.
-   */
-  readonly requiresProof?: () => boolean;
+  /** Why `node` at this IP address must prove its identity, or `undefined` if it need not. */
+  readonly validateUnproven: (node: NodeId, ip: string) => string | undefined;
   /**
    * The secrets of the cluster, the one in use first: with them, nodes without certificates prove their
    * identity.

@@ -23,7 +23,7 @@ const EXTERNAL_FORM = "n1:7001=127.0.0.1:7001,n2:7001=127.0.0.1:7002";
 const MOVES_THE_NODE =
   "Yes. If the address of the node changes, restart the node without `--peers`, and give your clients the new address.";
 const EXPOSES_THE_NODE =
-  "Every machine that reaches this address can use the node, unless you [require a login](#require-auth).";
+  "Other machines can reach this address. They need credentials, unless you pass [`--allow-anonymous`](#allow-anonymous).";
 
 export const ADDRESS_SETTINGS = {
   port: setting({

@@ -18,10 +18,10 @@ test("the build context has exactly the files that the Dockerfile copies", () =>
 });
 
 test.each([
-  ["systemd/node.toml", /^preset = "redis"$/m],
-  ["compose.yaml", /^x-environment:.*(\n .*)*\n {2}FLOTILLA_NODE_PRESET: redis$/m],
-  ["kubernetes/statefulset.yaml", /name: FLOTILLA_NODE_PRESET\n +value: redis$/m],
-])("%s uses the preset for Redis programs", (path, setting) => {
+  ["Dockerfile", /FLOTILLA_NODE_REQUIRE_AUTH=true/],
+  ["systemd/node.toml", /^require-auth = true$/m],
+  ["kubernetes/statefulset.yaml", /name: FLOTILLA_NODE_REQUIRE_AUTH\n +value: "true"$/m],
+])("%s requires a login", (path, setting) => {
   expect(deployFile(path)).toMatch(setting);
 });
 

@@ -16,7 +16,8 @@ export const REQUIRE_COMMAND: Command = {
   details: [
     "The cluster records a requirement when all members enforce it. The state off",
     "removes only that record. Each node keeps enforcing the requirement until you",
-    "restart the node with --no-require-auth or --no-require-tls.",
+    "restart the node with --no-require-auth or --no-require-tls. Other machines",
+    "still need a login without --allow-anonymous, and TLS without --allow-plain.",
   ],
   examples: ["require auth off", "require tls on"],
   takesKeys: false,
@@ -29,7 +30,7 @@ export const REQUIRE_COMMAND: Command = {
     const required = state === "on";
     const text = required
       ? `the cluster requires ${name}`
-      : `the cluster no longer requires ${name}; to turn it off, restart each node with --no-require-${name}`;
+      : `the cluster no longer requires ${name}; to turn it off, restart each node with ${name === "auth" ? "--no-require-auth or --allow-anonymous" : "--allow-plain"}`;
     return async ({ client }) => {
       await client.setRequirement(name, required);
       return textReply(true, text, { requirement: name, required });

@@ -7,7 +7,7 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import type { ClientRequest, ErrorResponse } from "../../../protocol/messages.ts";
 import type { Clock, Connection, Encryption, Log } from "../../env/env.ts";
-import { isLoopback, parseAddress } from "../../lib/address.ts";
+import { parseAddress } from "../../lib/address.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { sha256 } from "../../lib/sha256.ts";
 import {
@@ -24,7 +24,7 @@ import { OPERATIONS, refusalOf } from "../../security/request-rules.ts";
 import { DEFAULT_USER_NAME, newUser, type User, withRule } from "../../security/user.ts";
 import { userNamed } from "../../security/user-facts.ts";
 import { FailedLogins } from "./failed-logins.ts";
-import { JoinTokens } from "./join-tokens.ts";
+import { JoinTokens, joinPasswordOf } from "./join-tokens.ts";
 import { PasswordChecks } from "./password-checks.ts";
 
 export interface AccessControlDependencies {
@@ -38,11 +38,10 @@ export interface AccessControlDependencies {
    * otherwise.
    */
   readonly expectsUsers?: boolean;
-  /**
-   * The addresses of this node. A client counts as local if it connects from one of them, or from a loopback
-   * address.
-   */
-  readonly ownHosts: readonly string[];
+  /** Whether a client at this IP address needs no credentials. */
+  readonly admitsAnonymous: (ip: string) => boolean;
+  /** The secrets with which the nodes prove their identity. */
+  readonly secrets?: (() => readonly string[]) | undefined;
   readonly nameOf: (keyspace: KeyspaceId) => string;
   readonly isMetadataCurrent: () => boolean;
   readonly audit: Audit;
@@ -50,8 +49,8 @@ export interface AccessControlDependencies {
 }
 
 /**
- * A node that joins authenticates as this user, with its token as the password. The name cannot clash with a
- * real user, because user names contain no spaces.
+ * A node that joins authenticates as this user, with its token or `joinPasswordOf` as the password. The name
+ * cannot clash with a real user, because user names contain no spaces.
  */
 export const JOINING_USER = "joining node";
 /** What every user may do with its own connection. */
@@ -62,7 +61,7 @@ const OWN_CONNECTION = ["+@connection", "-client|kill", "-client|list"];
  */
 const JOINING_PREFIX = `${JOINING_USER} `;
 const JOINING = userWith(JOINING_USER, ["+info", "+manage|join"]);
-/** While there are no users, a client on the same machine can create the first one. */
+/** While there are no users, a client with the initial password can create the first one. */
 const BOOTSTRAPPING = userWith(DEFAULT_USER_NAME, [...OWN_CONNECTION, "+acl", "+info"]);
 const SERVER_USER = userWith(SERVER.user, ["allkeys", "+@read", "+restore"]);
 const POWERLESS = userWith("powerless", []);
@@ -77,6 +76,7 @@ const HARMLESS: ReadonlySet<ClientRequest["kind"]> = new Set<ClientRequest["kind
   "redisClients",
 ]);
 const USER_URI = "flotilla:user:";
+const NODE_URI = "flotilla:node:";
 const DENIALS_MAX = 128;
 /** A denial that recurs within this time is added to the count of the earlier one, as in Redis' ACL LOG. */
 const SAME_DENIAL_MS = 60_000;
@@ -96,6 +96,7 @@ export class AccessControl implements Access {
   readonly #permissions = new Map<string, Permissions>();
   #users: readonly User[] = [];
   #requiresAuth: boolean;
+  #initialPasswordHash: string | undefined;
   #denials: LoggedDenial[] = [];
   #lastDenial = 0;
   /** Counts the denials since `sinceMs`, so that at most `REPORTS_MAX` per minute are logged. */
@@ -116,6 +117,11 @@ export class AccessControl implements Access {
     this.#requiresAuth = true;
     this.#permissions.clear();
     this.isOpen = false;
+  }
+
+  /** Lets the user `default` log in with this password, while a login is required and no user exists. */
+  acceptInitialPassword(password: string): void {
+    this.#initialPasswordHash = sha256(password);
   }
 
   /** Whether the cluster may have users that this node has not learned yet. */
@@ -143,11 +149,11 @@ export class AccessControl implements Access {
   }
 
   /**
-   * Whether a client may do everything without having authenticated. That is the case until the user
-   * `default` is restricted.
+   * Whether a client of this machine may do everything without having authenticated. That is the case until
+   * the user `default` is restricted.
    */
   get isOpenToAll(): boolean {
-    const user = this.userOf({ remote: "", encryption: undefined });
+    const user = this.#anonymousUser;
     return user !== undefined && this.permissionsOf(user).isUnlimited;
   }
 
@@ -160,9 +166,14 @@ export class AccessControl implements Access {
     if (this.#awaitsUsers) return undefined;
     const certified = encryption === undefined ? undefined : this.#certifiedUser(remote, encryption);
     if (certified !== undefined) return certified;
-    if (this.#requiresAuth) {
-      return this.#users.length === 0 && this.#isLocal(remote) ? DEFAULT_USER_NAME : undefined;
-    }
+    // A node that joins or looks for its cluster connects as a client.
+    const isNode = encryption?.names.some((name) => name.startsWith(NODE_URI)) === true;
+    return isNode || this.#deps.admitsAnonymous(hostOf(remote)) ? this.#anonymousUser : undefined;
+  }
+
+  /** The user of a client that needs no credentials, if there is one. */
+  get #anonymousUser(): string | undefined {
+    if (this.#awaitsUsers || this.#requiresAuth) return undefined;
     const byDefault = userNamed(this.#users, DEFAULT_USER_NAME)!;
     return byDefault.isOn && !byDefault.needsPassword ? DEFAULT_USER_NAME : undefined;
   }
@@ -179,25 +190,24 @@ export class AccessControl implements Access {
     return undefined;
   }
 
-  #isLocal(remote: string): boolean {
-    const host = hostOf(remote);
-    return isLoopback(host) || this.#deps.ownHosts.includes(host.replace("::ffff:", ""));
-  }
-
   async authenticate(remote: string, name: string, borrowed: Uint8Array): Promise<Login> {
-    if (this.isOpen) {
-      // Without access control any node may join, so a join token is not checked.
-      const isKnown = name === DEFAULT_USER_NAME || name === JOINING_USER;
+    const isJoining = name === JOINING_USER;
+    const mayBeAnonymous = this.#deps.admitsAnonymous(hostOf(remote));
+    const secrets = isJoining ? (this.#deps.secrets?.() ?? []) : [];
+    if (this.isOpen && mayBeAnonymous && secrets.length === 0) {
+      const isKnown = name === DEFAULT_USER_NAME || isJoining;
       return isKnown ? { kind: "done", user: DEFAULT_USER_NAME } : { kind: "wrong" };
     }
     if (!this.areUsersKnown) return { kind: "busy" };
     const password = new Uint8Array(borrowed);
-    const isJoining = name === JOINING_USER;
+    // The secret gives a joining node the rights of a client on this machine.
+    const knowsSecret = secrets.some((secret) => sha256(joinPasswordOf(secret)) === sha256(password));
+    if (knowsSecret && this.#anonymousUser !== undefined) return { kind: "done", user: DEFAULT_USER_NAME };
     // A rejection makes the joining node exit, so only a node with a current list of tokens may reject one.
     if (isJoining && !this.joinTokens.accepts(password) && !this.#deps.isMetadataCurrent())
       return { kind: "stale" };
     const isRight = await this.#failedLogins.attempt(hostOf(remote), name, async () =>
-      isJoining ? this.joinTokens.accepts(password) : await this.#isPassword(name, password),
+      isJoining ? this.joinTokens.accepts(password) : await this.#isPassword(name, password, mayBeAnonymous),
     );
     if (isRight === undefined) return { kind: "busy" };
     // A join token admits only one node. Put its hash into the user name, so that the join request that
@@ -328,10 +338,16 @@ export class AccessControl implements Access {
     return userNamed(this.#users, name) ?? POWERLESS;
   }
 
-  async #isPassword(name: string, password: Uint8Array): Promise<boolean | undefined> {
+  async #isPassword(
+    name: string,
+    password: Uint8Array,
+    mayBeAnonymous: boolean,
+  ): Promise<boolean | undefined> {
+    if (this.#requiresAuth && this.#users.length === 0)
+      return name === DEFAULT_USER_NAME && sha256(password) === this.#initialPasswordHash;
     const user = userNamed(this.#users, name);
     const mayLogIn = user?.isOn === true;
-    if (mayLogIn && !user.needsPassword && !this.#requiresAuth) return true;
+    if (mayLogIn && !user.needsPassword && mayBeAnonymous) return true;
     const isRight = await this.passwords.check(mayLogIn ? user.passwords : [], password);
     if (isRight !== true) return isRight;
     // The user may have been disabled or given new passwords during the `await`, so check again. Compare by

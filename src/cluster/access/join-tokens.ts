@@ -5,11 +5,17 @@
  * and ask again, or it would be a member that cannot start. So a deleted token still authenticates for a few
  * minutes. It admits no other node, because an admission checks the system group's list.
  */
+import { createHmac } from "node:crypto";
 import type { Clock } from "../../env/env.ts";
 import { sha256 } from "../../lib/sha256.ts";
 import type { JoinToken } from "../../security/user-facts.ts";
 
 const USED_TOKEN_MS = 5 * 60_000;
+
+/** What a joining node shows in place of a token, to prove that it knows the secret without sending it. */
+export function joinPasswordOf(secret: string): string {
+  return createHmac("sha256", secret).update("flotilla join").digest("hex");
+}
 
 export class JoinTokens {
   readonly #clock: Pick<Clock, "wallMs">;

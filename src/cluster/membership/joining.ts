@@ -1,15 +1,15 @@
 import { reasonInText } from "../../../protocol/error-reasons.ts";
 import type { ErrorName } from "../../../protocol/errors.ts";
 import { FIRST_LEVEL } from "../../../protocol/feature-level.ts";
-import type { Join, JoinedCluster, Topology } from "../../../protocol/messages.ts";
+import type { AccessStatus, Join, JoinedCluster, Topology } from "../../../protocol/messages.ts";
 import type { Requirement } from "../../../protocol/requirements.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
-import { ConnectError, type ConnectionHandler, type Env, type Transport } from "../../env/env.ts";
-import { UNPROVEN_CAUSE, UNPROVEN_REMEDY } from "../../health/unproven-nodes.ts";
+import type { Env, Transport } from "../../env/env.ts";
 import { formatAddress, parseAddress } from "../../lib/address.ts";
 import { StartError } from "../../settings/start-error.ts";
 import { JOINING_USER } from "../access/access-control.ts";
+import { joinPasswordOf } from "../access/join-tokens.ts";
 import { METADATA_AGE_MS_MAX, type NodeFact } from "../system/cluster-metadata.ts";
 import type { SavedMetadata } from "./membership.ts";
 
@@ -31,10 +31,15 @@ const FINAL: ReadonlySet<ErrorName> = new Set<ErrorName>([
   "DENIED",
 ]);
 
+/** Makes the request for the cluster that the seeds lead to, or throws `StartError`. */
+export type Applicant = (
+  access: AccessStatus,
+  nodes: Topology["nodes"],
+) => Promise<Omit<Join, "kind" | "forwarded">>;
+
 interface Credentials {
   readonly token: string | undefined;
-  /** Whether the node has a certificate or a secret. */
-  readonly hasProof: boolean;
+  readonly secret?: string | undefined;
 }
 
 /**
@@ -45,35 +50,25 @@ interface Credentials {
 export async function joinCluster(
   env: Pick<Env, "clock" | "random" | "transport" | "log">,
   seeds: readonly string[],
-  node: Omit<Join, "kind" | "forwarded">,
+  apply: Applicant,
   isOver: () => boolean,
   credentials: Credentials,
 ): Promise<JoinedCluster | undefined> {
-  const hasCertificate = env.transport.certificate !== undefined;
   let logged = "";
   let wasTokenRejected = false;
-  // The token should not be seen on its way. But nodes without a certificate take no TLS, so the attempt
-  // after a failed handshake is as the transport was told.
-  let isEncrypted = hasCertificate;
   while (!isOver()) {
-    const handshakes = { succeeded: 0, failed: 0 };
     let pauseMs = PAUSE_MS;
     try {
-      const { clock, log, random, transport } = env;
-      const used = isEncrypted ? encrypting(transport, handshakes) : transport;
-      return await ask({ clock, log, random, transport: used }, seeds, node, credentials);
+      return await ask(env, seeds, apply, credentials);
     } catch (error) {
       if (!(error instanceof FlotillaError)) throw error;
-      const isUnknown = error.code === "UNAUTHENTICATED";
       const isTokenRejected =
-        isUnknown &&
+        error.code === "UNAUTHENTICATED" &&
         credentials.token !== undefined &&
         reasonInText(error.code, error.message) !== "needsTls";
-      const isTlsMissing = isUnknown && !isTokenRejected && hasCertificate && !isEncrypted;
-      isEncrypted = hasCertificate && (handshakes.failed === 0 || handshakes.succeeded > 0);
       if (isTokenRejected && !wasTokenRejected) pauseMs = REJECTED_TOKEN_PAUSE_MS;
-      else if (FINAL.has(error.code) && !isTlsMissing) {
-        throw new StartError(`${node.node} can't join the cluster: ${error.message}${adviceOn(error)}`, {
+      else if (FINAL.has(error.code)) {
+        throw new StartError(`this node can't join the cluster: ${explain(error)}`, {
           cause: error,
           refusal: error.code,
         });
@@ -90,33 +85,15 @@ export async function joinCluster(
   return undefined;
 }
 
-function adviceOn({ code, message }: FlotillaError): string {
+function explain({ code, message }: FlotillaError): string {
   if (reasonInText(code, message) === "needsTls") {
-    return "; the cluster requires TLS, so start the new node with --tls-cert, --tls-key and --tls-ca";
+    return `${message}; the cluster requires TLS, so start the new node with --tls-cert, --tls-key and --tls-ca`;
   }
-  if (code !== "UNAUTHENTICATED" && code !== "DENIED") return "";
-  return "; make a token with the command token create, and start this node with --join-token-file";
-}
-
-/** Connects with TLS, and counts the results of the handshakes. */
-function encrypting(transport: Transport, handshakes: { succeeded: number; failed: number }): Transport {
-  const counting = (handler: ConnectionHandler): ConnectionHandler => ({
-    opened: (connection) => {
-      handshakes.succeeded++;
-      handler.opened(connection);
-    },
-    received: handler.received.bind(handler),
-    ...(handler.drained && { drained: handler.drained.bind(handler) }),
-    ...(handler.ended && { ended: handler.ended.bind(handler) }),
-    closed: (connection, error) => {
-      if (error instanceof ConnectError && error.code === "EPROTO") handshakes.failed++;
-      handler.closed(connection, error);
-    },
-  });
-  return {
-    ...transport,
-    connect: (host, port, handler) => transport.connect(host, port, counting(handler), true),
-  };
+  if (code !== "UNAUTHENTICATED" && code !== "DENIED") return message;
+  return (
+    `${message}; a new node needs the cluster's --cluster-secret-file or a certificate. If the cluster has users, ` +
+    "also make a token with the command token create, and start this node with --join-token-file"
+  );
 }
 
 /** Asks the nodes at `addresses` once for the topology. Resolves with `undefined` if none answers. */
@@ -136,18 +113,17 @@ export async function findCluster(
 async function ask(
   env: Pick<Env, "clock" | "random" | "transport" | "log">,
   seeds: readonly string[],
-  node: Omit<Join, "kind" | "forwarded">,
-  { token, hasProof }: Credentials,
+  apply: Applicant,
+  { token, secret }: Credentials,
 ): Promise<JoinedCluster> {
   const addresses = await resolveSeeds(env.transport, seeds);
-  const login = token === undefined ? {} : { user: JOINING_USER, password: token };
+  const password = token ?? (secret && joinPasswordOf(secret));
+  const login = password === undefined ? {} : { user: JOINING_USER, password };
   const client = await Client.open({ addresses, requestTimeoutMs: ATTEMPT_MS, ...login }, env);
   try {
     const { access } = await client.status({ scope: "node" });
-    const cluster = await client.join(node);
-    if (!hasProof && access.unproven !== undefined)
-      env.log.warn(`${node.node} ${UNPROVEN_CAUSE}. ${UNPROVEN_REMEDY}`);
-    return cluster;
+    const { nodes } = await client.topology();
+    return await client.join(await apply(access, nodes));
   } finally {
     client.close();
   }

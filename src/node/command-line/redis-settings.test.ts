@@ -64,8 +64,3 @@ test("the settings of a redis.conf are grouped by their counterparts", () => {
 test("a TOML file that lacks one equals sign is not taken for a redis.conf", () => {
   expect(messageOf(["--config", file('host = "a"\nport 7001')])).toContain("Invalid TOML");
 });
-
-test("a variable stops the node only if it resembles a setting", () => {
-  expect(messageOf([], { FLOTILLA_NODE_MAXMEMORY: "1gb" })).toBeArrayOfSize(1);
-  expect(messageOf([], { FLOTILLA_NODE_REQUIREPASS: "x" })).toStartWith("unknown variable");
-});

@@ -17,14 +17,11 @@ const COUNTERPARTS: readonly (readonly [pattern: string, advice: string])[] = [
     "passwords belong to users, so run flotilla user set default --new-password, and see docs/security.md",
   ],
   ["user|aclfile|rename-command", "set permissions with flotilla user set, and see docs/security.md"],
-  [
-    "protected-mode",
-    "a node listens only on 127.0.0.1 unless you pass --host, and --require-auth demands a login",
-  ],
+  ["protected-mode", "clients from other machines need a login, unless you pass --allow-anonymous"],
   ["(master|primary)(auth|user)", "nodes authenticate each other with --tls-cert or --cluster-secret-file"],
   [
     "tls-(port|(cert|key|ca-cert)-file|auth-clients|cluster|replication)",
-    "use --tls-cert, --tls-key, --tls-ca and --require-tls",
+    "use --tls-cert, --tls-key and --tls-ca",
   ],
   [
     "maxmemory(-policy|-samples)?",

@@ -1,5 +1,6 @@
 /**
- * The security settings of `flotilla node`. A setting that is not given keeps its value from the last start.
+ * The security settings of `flotilla node`. A protection that is not given keeps its value from the last
+ * start.
  */
 import { existsSync } from "node:fs";
 import type { SavedSecurity } from "../../cluster/membership/identity.ts";
@@ -13,10 +14,18 @@ const TLS_FLAGS = "--tls-cert, --tls-key and --tls-ca";
 export function securityOf(
   settings: Settings,
   saved: SavedSecurity = { requires: [] },
-): Pick<NodeConfig, "tls" | "clusterSecretFile" | "requireAuth" | "requireTls"> {
+): Pick<
+  NodeConfig,
+  "tls" | "clusterSecretFile" | "requireAuth" | "requireTls" | "allowAnonymous" | "allowPlain"
+> {
   const tls = tlsOf(settings, saved);
-  const requireAuth = settings.get("requireAuth") ?? (saved.requires.includes("auth") || undefined);
-  const requireTls = settings.get("requireTls") ?? (saved.requires.includes("tls") || undefined);
+  const requireAuth = requirementOf(
+    settings,
+    "requireAuth",
+    "allowAnonymous",
+    saved.requires.includes("auth"),
+  );
+  const requireTls = requirementOf(settings, "requireTls", "allowPlain", saved.requires.includes("tls"));
   if (requireTls === true && tls === undefined) {
     throw new Stop(
       settings.get("requireTls") === true
@@ -24,7 +33,29 @@ export function securityOf(
         : "this node requires TLS: --forget-tls also needs --no-require-tls",
     );
   }
-  return { tls, clusterSecretFile: secretFileOf(settings, saved), requireAuth, requireTls };
+  return {
+    tls,
+    clusterSecretFile: secretFileOf(settings, saved),
+    requireAuth,
+    requireTls,
+    allowAnonymous: settings.get("allowAnonymous"),
+    allowPlain: settings.get("allowPlain"),
+  };
+}
+
+/** The flag `opposite` withdraws a remembered requirement. */
+function requirementOf(
+  settings: Settings,
+  key: "requireAuth" | "requireTls",
+  opposite: "allowAnonymous" | "allowPlain",
+  isRemembered: boolean,
+): boolean | undefined {
+  if (settings.get(opposite) !== true) return settings.get(key) ?? (isRemembered || undefined);
+  if (settings.get(key) === true)
+    throw new Stop(
+      `${settings.nameOf(opposite)} and ${settings.nameOf(key)} exclude each other: turn one of them off`,
+    );
+  return false;
 }
 
 function tlsOf(settings: Settings, { tls: saved }: SavedSecurity): NodeConfig["tls"] {

@@ -59,7 +59,7 @@ export function serveClient(
 const UNKNOWN_CLIENT = errorResponse("UNAUTHENTICATED", "the cluster has users: authenticate first");
 const NO_USERS = errorResponse(
   "UNAUTHENTICATED",
-  "this node requires a user, and there is none yet: create the first one on the machine of a node",
+  "this node requires a user, and there is none yet: create the first one with --password-file <data directory>/initial-password",
 );
 const WRONG = errorResponse("UNAUTHENTICATED", "there is no such user, or the password is wrong");
 const LATER = errorResponse("OVERLOADED", "too many attempts to authenticate; try again later");
