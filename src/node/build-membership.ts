@@ -18,7 +18,7 @@ export function buildMembership(
   later: Later<"host" | "rebuild" | "keyspaces">,
 ): Pick<Parts, "identityFile" | "starts" | "bootstrap" | "membership" | "damagedNodes" | "systemMachine"> {
   const { env } = services;
-  const { id, dataDirectory, members, labels = {} } = services.config;
+  const { id, dataDirectory, members } = services.config;
   const { leaseMs, promiseMs } = services.timings;
   const initialMembers = identity.initialMembers.map((member) => member.id);
   const identityFile = new IdentityFile(env, dataDirectory, identity, services.options.onFatal);
@@ -34,7 +34,7 @@ export function buildMembership(
     self: id,
     incarnation: identity.incarnation,
     address: addressOf(services.config),
-    labels,
+    labels: services.labels,
     initialMembers: identity.initialMembers,
     bootstrap,
     listed: members,
