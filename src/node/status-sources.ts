@@ -87,7 +87,7 @@ export function readNodeStatus(
     logStore,
     clock: services.clock,
     certificate: () => services.env.transport.certificate,
-    requiresTls: services.enforcement.has("tls"),
+    requiresTls: services.enforcement.refusesPlain,
     access: () => services.accessStatus,
     readiness: readiness.check(),
     leaderPriority: leaderPriorityOf(membership.metadata, id),
