@@ -23,7 +23,8 @@ import { eventually } from "../support/eventually.ts";
 
 /** The interval of checks that start a process. */
 const POLL_MS = 750;
-const CREATE_ADMIN = "echo secret | flotilla user set admin --new-password allkeys allchannels +@all";
+const CREATE_ADMIN =
+  "echo secret | flotilla --password-file /var/lib/flotilla/initial-password user set admin --new-password allkeys allchannels +@all";
 const CREATE_BACKUP_USER = /flotilla user set backup .*/.exec(documented("user set backup", "backup.md"))![0];
 const ADMIN = { FLOTILLA_USER: "admin", FLOTILLA_PASSWORD: "secret", REDISCLI_AUTH: "secret" };
 const PAIRS = "a 1 b 2 c 3 d 4 e 5 f 6";
@@ -238,7 +239,7 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     const { nodes, shards } = JSON.parse(await inside.run("flotilla --json topology")) as Topology;
     expect(shards.flatMap(({ replicas }) => replicas)).not.toContain("flotilla-1");
     expect(nodes).toContainEqual(expect.objectContaining({ id: "flotilla-1b", labels: { zone: "zone-1" } }));
-    await inside.run("flotilla replace flotilla-1 flotilla-1b");
+    await inside.run("flotilla replace flotilla-1 flotilla-1b --yes");
     await eventually(
       "the replacement leads a shard",
       async () => (await inside.run("flotilla --json topology")).includes('"leader":"flotilla-1b"'),

@@ -6,6 +6,7 @@ import { ROOT } from "../house/source-files.ts";
 import { TestCertificates } from "../support/certificates.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { freePorts } from "../support/free-port.ts";
+import { initialLogin } from "../support/initial-password.ts";
 import { NodeProcess } from "../support/node-process.ts";
 
 const certificates = new TestCertificates("n1");
@@ -19,7 +20,7 @@ let admin: Client;
 beforeAll(async () => {
   await node.start();
   const tls = { ca: certificates.texts().ca! };
-  const local = await connect(node.address, { tls });
+  const local = await connect({ tls, ...initialLogin(node) });
   await local.setUser("admin", ["on", ">secret", "allkeys", "+@all"]).finally(() => local.close());
   admin = await connect(node.address, { tls, user: "admin", password: "secret" });
   await admin.setUser("app", ["on", ">secret", "~app:*", "+@read", "+@write"]);

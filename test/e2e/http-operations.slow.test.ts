@@ -85,8 +85,8 @@ test("writes in flight happen once when their leader dies", () =>
     await Promise.all(writers);
   }));
 
-test("with a certificate the port serves HTTPS too, and follows a renewal", () =>
-  withCluster({ ...ONE_NODE, flags: tlsFlags(certificates, "n1") }, async (cluster) => {
+test("with --allow-plain the port serves HTTP and HTTPS, and follows a renewal", () =>
+  withCluster({ ...ONE_NODE, flags: [...tlsFlags(certificates, "n1"), "--allow-plain"] }, async (cluster) => {
     const port = cluster.node("n1").httpPort;
     const { ca } = certificates.texts();
     expect((await fetch(`http://127.0.0.1:${port}/livez`)).status).toBe(200);
@@ -184,10 +184,9 @@ test.skipIf(process.platform !== "linux").each([
 );
 
 test("a node whose HTTP port alone is exposed counts as open to the network", () =>
-  withCluster({ ...ONE_NODE, flags: ["--http-bind", "0.0.0.0"] }, async (cluster) => {
+  withCluster({ ...ONE_NODE, flags: ["--http-bind", "0.0.0.0", "--allow-anonymous"] }, async (cluster) => {
     const node = cluster.node("n1");
     expect((await cli([node.address], "doctor")).output).toContain("open to the network");
-    expect(node.lines.join("\n")).toMatch(/may do everything.*httpBind=0.0.0.0/);
   }));
 
 test("a scan waits for its reader, and does not look complete after a failure", () =>
@@ -238,14 +237,14 @@ test("connections beyond the limit are refused, while admitted clients and probe
     },
   ));
 
-test("--require-tls refuses plain HTTP, and a client certificate authenticates its user", () =>
+test("a certificate refuses plain HTTP, and a client certificate authenticates its user", () =>
   withCluster(ONE_NODE, async (cluster) => {
     const node = cluster.node("n1");
     const http = await HttpClient.connect(node);
     await http.command(["ACL", "SETUSER", "root", "on", ">secret", "allkeys", "allchannels", "+@all"]);
     await http.command(["ACL", "SETUSER", "app", "on", "~app:*", "+set"]);
     await node.kill("SIGTERM");
-    const flags = ["--require-auth", "--require-tls", "--http-port", String(node.httpPort)];
+    const flags = ["--require-auth", "--no-allow-plain", "--http-port", String(node.httpPort)];
     await cluster.withFlags("n1", ...flags, ...tlsFlags(certificates, "n1")).start();
     certificates.user("app");
     const put = async (key: string, name?: string): Promise<number> => {

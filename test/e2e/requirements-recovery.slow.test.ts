@@ -54,7 +54,8 @@ test("recorded requirements survive replace and recover", async () => {
         cluster.withFlags(id, ...tlsFlags(certificates, id), "--require-tls", "--require-auth").start(),
       ),
     );
-    await run("n1", "user", "set", "admin", "on", "allkeys", "+@all");
+    const initial = join(cluster.node("n1").dataDirectory, "initial-password");
+    await run("n1", "--password-file", initial, "user", "set", "admin", "on", "allkeys", "+@all");
     await untilRecorded("n1");
     cluster.useTls(certificates.texts("admin"));
 

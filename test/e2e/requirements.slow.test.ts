@@ -10,6 +10,7 @@ import { TestCertificates } from "../support/certificates.ts";
 import { cli, type Ran } from "../support/cli.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { initialLogin } from "../support/initial-password.ts";
 import { tlsFlags } from "../support/tls-flags.ts";
 
 const certificates = new TestCertificates("n1", "n2").user("admin");
@@ -46,7 +47,8 @@ beforeAll(async () => {
   cluster = await TestCluster.prepare({ nodes: 1, shards: 1, flags });
   await cluster.node("n1").start();
   await eventually("n1 is ready", () => cluster.node("n1").lines.some((line) => line.startsWith("ready")));
-  await (await cluster.connect({ tls })).setUser("admin", ["on", "allkeys", "+@all"]);
+  const founder = await cluster.connect({ tls, ...initialLogin(cluster.node("n1")) });
+  await founder.setUser("admin", ["on", "allkeys", "+@all"]);
 });
 
 afterAll(async () => {

@@ -7,6 +7,7 @@ import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { backUp, copyOf, expectRefusal } from "../support/copies.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
+import { initialLogin } from "../support/initial-password.ts";
 import { tlsFlags } from "../support/tls-flags.ts";
 
 /** Adds n3, and takes a cold backup in which `key` is "old". In the live cluster it is then "new". */
@@ -88,7 +89,7 @@ test("a secured cluster is restored on new ports with --join", async () => {
       ),
     );
     const tls = certificates.texts();
-    const founder = await cluster.connect({ tls });
+    const founder = await cluster.connect({ tls, ...initialLogin(cluster.node("n1")) });
     await eventually(
       "admin exists",
       () => founder.setUser("admin", ["on", "allkeys", "+@all"]).then(() => true),

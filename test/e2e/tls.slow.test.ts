@@ -26,12 +26,18 @@ async function restartAll(cluster: TestCluster, ...more: string[]): Promise<void
 test("a cluster changes from plain connections to mutual TLS without a failed request", async () => {
   await withCluster({ shards: 2 }, async (cluster) => {
     const plain = new BackgroundClient(await cluster.connect());
-    await restartAll(cluster);
+    await cluster.node("n1").kill("SIGTERM");
+    await expect(cluster.withFlags("n1", ...tlsFlags(certificates, "n1")).start()).rejects.toThrow(
+      "--allow-plain",
+    );
+    await cluster.withFlags("n1").start();
+    await cluster.untilCaughtUp(cluster.node("n1"));
+    await restartAll(cluster, "--allow-plain");
     await plain.stop();
     const tls = certificates.texts();
     const encrypted = new BackgroundClient(await cluster.connect({ tls }));
     cluster.useTls(tls);
-    await restartAll(cluster, "--require-tls");
+    await restartAll(cluster);
     await encrypted.expectUndisturbed();
     await encrypted.stop();
     for (const { id, lines } of cluster.nodes) {
@@ -105,22 +111,3 @@ async function checkUsers(cluster: TestCluster): Promise<void> {
   );
   expect(await operator.getText("other")).toBe("1");
 }
-
-test("a node with a certificate joins a cluster that has no TLS, unless its token is wrong", async () => {
-  const secretFile = join(certificates.directory, "secret");
-  writeFileSync(secretFile, "5eed".repeat(16));
-  const flags = ["--cluster-secret-file", secretFile];
-  await withCluster({ nodes: 1, shards: 1, flags }, async (cluster) => {
-    const client = await cluster.connect();
-    await client.setUser("admin", ["on", ">secret", "+@all"]);
-    const start = (id: string, token: string) => {
-      const file = join(certificates.directory, `${id}.token`);
-      writeFileSync(file, token);
-      return cluster.joiner(id, "--join-token-file", file, ...flags, ...tlsFlags(certificates, id)).start();
-    };
-    // This comes first, because n2 would be a seed with TLS.
-    await expect(start("n3", "wrong")).rejects.toThrow("token create");
-    await start("n2", await client.createToken());
-    expect((await client.status()).nodes.map(({ id }): string => id)).toEqual(["n1", "n2"]);
-  });
-});

@@ -45,7 +45,7 @@ test("nodes join a cluster with users only with a token, and each client authent
     await expect(anyone.setUser("admin", ["on"])).rejects.toThrow("--cluster-secret-file");
     for (const id of ["n1", "n2"]) {
       await cluster.node(id).kill("SIGTERM");
-      const node = cluster.withFlags(id, "--cluster-secret-file", secretFile);
+      const node = cluster.withFlags(id, "--cluster-secret-file", secretFile, "--allow-plain");
       await node.start();
       await cluster.untilCaughtUp(node);
     }
@@ -101,7 +101,13 @@ function requestJoin(seed: NodeProcess, token: string, id: string, port: number,
   const env = { clock: systemClock(), random: systemRandom(), transport: bunTransport(), log };
   const node = { node: nodeId(id), incarnation: id.slice(1).repeat(16), address: `127.0.0.1:${port}` };
   const request = { ...node, labels: {}, program: THIS_PROGRAM };
-  return joinCluster(env, [seed.address], request, () => !seed.isRunning, { token, hasProof: true });
+  return joinCluster(
+    env,
+    [seed.address],
+    async () => request,
+    () => !seed.isRunning,
+    { token },
+  );
 }
 
 test("a node that missed the reply to its join repeats it with the used token, which admits no other node", async () => {

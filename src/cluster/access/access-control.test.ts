@@ -5,6 +5,7 @@ import { sha256 } from "../../lib/sha256.ts";
 import { afterChange } from "../../security/user-facts.ts";
 import { NAMED_COMMANDS } from "../../server/redis/commands/command-table.ts";
 import { AccessControl, JOINING_USER } from "./access-control.ts";
+import { joinPasswordOf } from "./join-tokens.ts";
 import { PasswordChecks } from "./password-checks.ts";
 
 function start({ requiresAuth = false, rules = [] as readonly (readonly [string, string[]])[] } = {}) {
@@ -25,7 +26,8 @@ function start({ requiresAuth = false, rules = [] as readonly (readonly [string,
     audit: { watch: (_request, _client, sink) => sink, record: (event) => void events.push(event) },
     commands: NAMED_COMMANDS,
     requiresAuth,
-    ownHosts: ["10.0.0.1"],
+    admitsAnonymous: (ip) => !requiresAuth && ip === "10.0.0.1",
+    secrets: () => ["secret"],
     nameOf: () => "",
     isMetadataCurrent: () => true,
     passwords: new PasswordChecks(hashing),
@@ -44,15 +46,34 @@ function start({ requiresAuth = false, rules = [] as readonly (readonly [string,
 const APP = ["app", ["on", `hash>${sha256("pw")}`, "+get"]] as const satisfies readonly [string, string[]];
 const FROM = (remote: string) => ({ remote, encryption: undefined });
 
-test("where users are required and none exists, a client on the node's machine may create one", () => {
-  const { access } = start({ requiresAuth: true });
-  expect(
-    ["127.0.0.1:1", "[::1]:1", "10.0.0.1:1", "10.0.0.9:1"].map((remote) => access.userOf(FROM(remote))),
-  ).toEqual(["default", "default", "default", undefined]);
+test.each([[[]], [[APP, ["guest", ["on", "nopass"]] as const]]])(
+  "another machine needs credentials, and a user without a password is none: the users %j",
+  async (rules) => {
+    const { access, logIn } = start({ rules: rules.map(([name, own]) => [name, [...own]]) });
+    expect([access.userOf(FROM("10.0.0.1:1")), access.userOf(FROM("10.0.0.9:1"))]).toEqual([
+      "default",
+      undefined,
+    ]);
+    expect(await logIn("default", "any", "10.0.0.1")).toBe("done");
+    for (const user of ["default", "guest", JOINING_USER]) expect(await logIn(user, "any")).toBe("wrong");
+    expect(await logIn(JOINING_USER, joinPasswordOf("secret"))).toBe("done");
+    const certified = (name: string) =>
+      access.userOf({ remote: "10.0.0.9:1", encryption: { names: [name], fault: undefined } });
+    expect([certified("flotilla:node:n2"), certified("flotilla:user:gone")]).toEqual(["default", undefined]);
+  },
+);
+
+test("where users are required and none exists, only the initial password may create one", async () => {
+  const { access, logIn } = start({ requiresAuth: true });
+  access.acceptInitialPassword("initial");
+  expect(access.userOf(FROM("10.0.0.1:1"))).toBeUndefined();
+  expect(await logIn("default", "any", "10.0.0.1")).toBe("wrong");
+  expect(await logIn(JOINING_USER, joinPasswordOf("secret"))).toBe("wrong");
+  expect(await logIn("default", "initial")).toBe("done");
   const permissions = access.permissionsOf("default");
   expect([permissions.mayRun("acl|setuser"), permissions.mayRun("get")]).toEqual([true, false]);
   access.learn(afterChange([], "app", ["on"]), true);
-  expect(access.userOf(FROM("127.0.0.1:1"))).toBeUndefined();
+  expect(await logIn("default", "initial")).toBe("wrong");
   expect(access.permissionsOf("default").mayRun("acl|setuser")).toBe(false);
 });
 

@@ -1,11 +1,7 @@
 import { expect, test } from "bun:test";
 import { nodeId } from "../../../protocol/ids.ts";
-import { MemoryLog } from "../../../test/support/server/memory-log.ts";
-import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { bunTransport } from "../../env/bun-transport.ts";
-import { ConnectError, type Connection, type Transport } from "../../env/env.ts";
-import { systemRandom } from "../../env/system-random.ts";
-import { joinCluster, metadataOfJoined, resolveSeeds } from "./joining.ts";
+import { metadataOfJoined, resolveSeeds } from "./joining.ts";
 
 test("a host name is resolved to all its addresses, each once", async () => {
   const names: Record<string, readonly string[]> = {
@@ -40,34 +36,3 @@ test("the first metadata of a new node says which node it replaces", () => {
   ).nodes;
   expect([facts[n1]!.replaces, facts[n2]!.replaces]).toEqual([undefined, n1]);
 });
-
-test.each([
-  ["is down", "ECONNREFUSED", [true]],
-  ["is restarting", "ECONNRESET", [true]],
-  ["has no TLS", "EPROTO", [true, false]],
-])(
-  "a node with a certificate gives up TLS only after a failed handshake: the seed %s",
-  async (_what, code, wanted) => {
-    const clock = new VirtualClock();
-    const modes = new Set<boolean>();
-    const transport: Transport = {
-      ...bunTransport(),
-      certificate: { names: [], expiresAtMs: Number.POSITIVE_INFINITY, authorityExpiresAtMs: undefined },
-      connect: (_host, _port, handler, isEncrypted = false) => {
-        modes.add(isEncrypted);
-        const connection = { destroy: () => {} } as Partial<Connection> as Connection;
-        clock.timer(1, () => handler.closed(connection, new ConnectError(code, code)));
-        return connection;
-      },
-    };
-    const env = { clock, random: systemRandom(), transport, log: new MemoryLog() };
-    const node = { node: nodeId("n2"), incarnation: "2".repeat(16), address: "127.0.0.1:2", labels: {} };
-    const joined = joinCluster(env, ["127.0.0.1:1"], node, () => clock.nowMs() > 20_000, {
-      token: "token",
-      hasProof: true,
-    });
-    await clock.until(() => Bun.peek.status(joined) !== "pending");
-    expect(await joined).toBeUndefined();
-    expect([...modes]).toEqual(wanted);
-  },
-);

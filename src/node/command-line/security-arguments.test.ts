@@ -41,6 +41,8 @@ test.each([
   [["--no-require-auth"], { requireAuth: false }],
   [["--config", file], { requireAuth: false }],
   [["--config", file, "--require-auth"], {}],
+  [["--allow-anonymous"], { requireAuth: false, allowAnonymous: true }],
+  [["--allow-plain"], { requireTls: false, allowPlain: true }],
   [["--no-require-tls", "--forget-tls"], { requireTls: false, tls: undefined }],
   [["--forget-secret-file"], { clusterSecretFile: undefined }],
   [["--cluster-secret-file", "new"], { clusterSecretFile: "new" }],
@@ -51,6 +53,7 @@ test.each([
 test("a missing file refuses the start and names the remedy", () => {
   const gone = join(directory, "gone");
   expect(restart([], gone)).toMatch(/cannot find .*gone.*--forget-tls/);
+  expect(restart(["--allow-anonymous", "--require-auth"])).toContain("exclude each other");
   expect(restart(["--forget-tls"], gone)).toContain("also needs --no-require-tls");
   expect(restart(["--forget-tls", "--no-require-tls"], gone)).toContain("--forget-secret-file");
 });
