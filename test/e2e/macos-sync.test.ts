@@ -64,6 +64,13 @@ describe.skipIf(!canImitateMacos)("on macOS", () => {
     },
   );
 
+  test("a backup flushes the drive for its file and for its directory", async () => {
+    const lines = await run(`
+      const { DirectoryStore } = await import("${ROOT}/src/backup/store/directory-store.ts");
+      await (await new DirectoryStore(".").create("file")).finish();`);
+    expect(lines).toEqual([expect.stringMatching(/^other \.\/file\..*\.tmp$/), "other ."]);
+  });
+
   test("the embedded engine flushes the drive for its log and for the tables of its background thread", async () => {
     const lines = await run(`
       await using store = await (await import("${ROOT}/src/storage/open.ts")).open("store");

@@ -49,7 +49,10 @@ export function keySamples(key: string, state: KeyState) {
   });
   return {
     get: [{ args: [key], result: bytes }],
-    getText: [{ args: [key, { consistency: "linearizable" }], result: text }],
+    getText: [
+      { args: [key], result: text },
+      { args: [key, { consistency: "linearizable" }], result: text, kinds: RAFT_KINDS },
+    ],
     getMany: [{ args: [[key, key]], result: [bytes, bytes] }],
     getSiblings: [
       {
@@ -102,7 +105,8 @@ export function keySamples(key: string, state: KeyState) {
           { atomic: true },
         ],
         result: undefined,
-        ...overwrite,
+        stored: written,
+        kinds: RAFT_KINDS,
       },
     ],
     putMany: [
