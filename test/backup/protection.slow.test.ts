@@ -77,12 +77,12 @@ test("an open user default does not replace one with a password", async () => {
 
 test("a restore names the settings that differ from the original's", async () => {
   using store = new TestStore();
-  await withCluster({ ...ONE_NODE, flags: ["--redis-outage", "errors"] }, async (cluster) => {
+  await withCluster({ ...ONE_NODE, flags: ["--preset", "cluster"] }, async (cluster) => {
     await takeBackup(await cluster.connect(), store);
   });
   await withCluster(ONE_NODE, async (cluster) => {
     const job = testJob();
     await restore(store, await cluster.connect(), job);
-    expect(job.warnings).toEqual([expect.stringContaining("--redis-outage was errors")]);
+    expect(job.warnings).toEqual([expect.stringContaining("--preset was cluster, and is redis here")]);
   });
 });

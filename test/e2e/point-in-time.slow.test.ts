@@ -172,7 +172,9 @@ test("a restore survives a node's death, stays interrupted across a restart, and
     await restartAll(cluster);
     await expect(client.get("filler:1")).rejects.toMatchObject({ code: "RESTORING" });
     const http = `http://127.0.0.1:${cluster.node("n1").httpPort}`;
-    await eventually("n1 is ready", async () => (await fetch(`${http}/readyz`)).ok);
+    await eventually("n1 has caught up", async () =>
+      (await (await fetch(`${http}/readyz`)).text()).includes("a restore is running"),
+    );
 
     const leader = await cluster.busiestLeader();
     let exit: Promise<unknown> | undefined;
