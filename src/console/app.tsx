@@ -68,6 +68,7 @@ export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
       return (
         <Login
           refusedUser={needsLogin ? api.user : undefined}
+          advice={needsLogin && error!.message.includes("--allow-anonymous") ? error!.message : undefined}
           onLogin={switchTo}
           onCancel={needsLogin ? undefined : () => setWantsLogin(false)}
         />

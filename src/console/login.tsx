@@ -11,6 +11,8 @@ const IS_ENCRYPTED =
 export function Login(props: {
   /** The user whose password the node has stopped accepting. */
   readonly refusedUser: string | undefined;
+  /** What to do if the cluster has no users yet. */
+  readonly advice: string | undefined;
   readonly onLogin: (api: Api) => void;
   readonly onCancel: (() => void) | undefined;
 }): JSX.Element {
@@ -32,7 +34,7 @@ export function Login(props: {
           disabled or deleted. Log in as the same user to keep any unsaved input.
         </p>
       ) : (
-        !props.onCancel && <p class="muted">This cluster requires a login.</p>
+        !props.onCancel && <p class="muted">{props.advice ?? "This cluster requires a login."}</p>
       )}
       <form class="stack" onSubmit={action.onSubmit(logIn)}>
         <label>
