@@ -145,8 +145,7 @@ test.each(COMMITS.slice(5))("an export of %s with documents and filters can be i
   using data = await unpackReleased(release, "export-documents.jsonl");
   await withCluster({ nodes: 1 }, async (cluster) => {
     expect(await cli(cluster.addresses(), "import", data.path)).toMatchObject({ code: 0 });
-    // An export does not record the option `redeliver`.
-    await checkDocumentData(await cluster.connect(), { redelivers: false });
+    await checkDocumentData(await cluster.connect());
   });
 });
 
