@@ -220,8 +220,8 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     await http.kill();
 
     await recreate(3);
-    expect(await inside.run("flotilla status")).toContain("splits: only on request (auto-split is off)");
-    await inside.run("flotilla auto-split on --yes");
+    expect(await inside.run("flotilla status")).toContain("flotilla split");
+    await inside.run("flotilla split --yes");
     await eventually(
       "the fourth pod leads a shard",
       async () => (await inside.run("flotilla --json topology")).includes('"leader":"flotilla-3"'),

@@ -43,6 +43,8 @@ test("nodes join a cluster with users only with a token, and each client authent
     writeFileSync(secretFile, `${"5eed".repeat(16)}\n`);
     const anyone = await cluster.connect();
     await expect(anyone.setUser("admin", ["on"])).rejects.toThrow("--cluster-secret-file");
+    expect(await attemptToJoin(cluster, "n8", "", ...SECRET_FLAGS)).toContain("--allow-plain");
+    cluster.nodes = cluster.nodes.slice(0, 2);
     for (const id of ["n1", "n2"]) {
       await cluster.node(id).kill("SIGTERM");
       const node = cluster.withFlags(id, "--cluster-secret-file", secretFile, "--allow-plain");

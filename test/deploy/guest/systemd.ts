@@ -24,7 +24,7 @@ await runPart(
       for (const n of [2, 3])
         await inside(`sed 's/"n1"/"n${n}"/' node.toml | bash ${SCRIPTS}/add-server.sh ${n}`);
       for (const n of [1, 2, 3]) await ready(n);
-      await inside(documented("ca.crt user set admin"));
+      await inside(documented("/etc/flotilla/ca.crt --password-file"));
       await writer.start();
     },
     async "ignore SIGHUP, and restart a killed leader"() {
