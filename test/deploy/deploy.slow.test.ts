@@ -140,9 +140,12 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     const unreachable = start(2, initial(2).replace("--host 0.0.0.0", "--data unreachable"));
     await unreachable.says(/db2.example resolves to the loopback address 127.0.1.1.*--host 0.0.0.0/);
     await unreachable.says(/serves on/);
-    expect(await run(2, "flotilla --addr db2.example:7001 --timeout 1000 doctor 2>&1 || true")).toContain(
-      "/etc/hosts",
-    );
+    expect(
+      await run(
+        2,
+        "flotilla --addr db2.example:7001 --password-file unreachable/initial-password --timeout 1000 doctor 2>&1 || true",
+      ),
+    ).toContain("/etc/hosts");
     await unreachable.kill();
 
     const nodes = [1, 2, 3].map((number) => start(number, initial(number)));
