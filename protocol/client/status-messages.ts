@@ -372,8 +372,6 @@ const nodeStatus = {
   keyspaces: nodeKeyspacesSchema,
   /** The settings that all nodes should agree on, by their flags without the dashes. */
   settings: dictionary(text, text),
-  /** Whether a client has set `maxmemory` on the node. */
-  ignoresMaxmemory: optional(boolean),
   /** Only in the status of the cluster. */
   clients: optional(record<ClientLoad>(clientLoad)),
   /**
