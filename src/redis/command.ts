@@ -235,7 +235,7 @@ export interface Command {
   readonly hasSeveralKeys: boolean;
   /**
    * Whether the command may be split into one command per shard, as MGET may. Its keys then need not stay in
-   * one group, so the command does not pin their group. Inside MULTI or a script, no command is split.
+   * one group. Inside MULTI or a script, no command is split.
    */
   readonly isDivisible: boolean;
   readonly isRead: boolean;

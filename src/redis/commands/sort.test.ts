@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { keyPerShard, split } from "../../../test/support/server/groups.ts";
+import { keyPerShard } from "../../../test/support/server/groups.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
 
@@ -8,22 +8,6 @@ const SHARDS = 4;
 const [A, B] = keyPerShard(SHARDS) as [string, string];
 const ONE = "*1\r\n$1\r\n1";
 
-test.each(["SORT", "SORT_RO"])(
-  "%s pins the group only if a pattern names a key of another shard",
-  async (name) => {
-    for (const [pattern, pins] of [
-      [`{${A}}*`, false],
-      ["*", true],
-    ] as const) {
-      const node = await start({}, { shards: SHARDS, groups: 1 });
-      using client = await RespClient.connect(node.port);
-      await client.call("RPUSH", A, B);
-      await client.call("MSET", B, "1", `{${A}}${B}`, "1");
-      expect(await client.call(name, A, "BY", pattern, "GET", pattern)).toBe(ONE);
-      expect(/pinned/.test(String(await split(node, 1).catch(String)))).toBe(pins);
-    }
-  },
-);
 
 test("with several groups, a pattern may name keys of another group", async () => {
   const node = await start({}, { shards: SHARDS, groups: SHARDS });

@@ -19,13 +19,11 @@ const KEEP_ELEMENTS: ReadonlySet<string> = new Set(["lpush", "rpush", "zadd", "x
  */
 export function enterStep(scope: ShardScope, keys: Keys, isFirst: boolean, command?: Command): boolean {
   if (command?.isDivisible) {
-    scope.confine(undefined);
     if (keys.length === 0 && (command.isRead || command.isWrite)) return scope.holdsAll;
     for (const key of keys) if (!scope.holds(scope.shardOf(key))) return false;
   } else {
     const shard = isFirst ? scope.home : scope.shardOf(keys[0] ?? NO_KEY);
     if (!scope.holds(shard)) return false;
-    scope.confine(shard);
     for (const key of keys) scope.use(scope.shardOf(key));
   }
   // Check the locks of all keys in advance. A long read may pause and continue on a snapshot, and waiting for

@@ -287,7 +287,6 @@ export class Waiters {
     if (released.length > 0) this.#released = [];
     if (this.isEmpty) return;
     const { scope } = transaction;
-    scope.confine(undefined);
     for (const { key, queues } of new Set([...released, ...this.#changedBy(mutations)])) {
       if (!scope.holds(scope.shardOf(key))) continue;
       for (const queue of queues.values()) {
