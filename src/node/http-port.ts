@@ -31,7 +31,7 @@ export async function openHttpPort(
     self: config.id,
     clock: env.clock,
     log: env.log,
-    handler: access.forClients(node),
+    handler: server.pause.refusing(access.forClients(node)),
     askNode(target, request, sink) {
       if (target === config.id) node.execute(request, sink, 0, "forward");
       else peers.forward(target, request, sink, 0);

@@ -63,7 +63,7 @@ const JOINING_PREFIX = `${JOINING_USER} `;
 const JOINING = userWith(JOINING_USER, ["+info", "+manage|join"]);
 /** While there are no users, a client with the initial password can create the first one. */
 const BOOTSTRAPPING = userWith(DEFAULT_USER_NAME, [...OWN_CONNECTION, "+acl", "+info"]);
-const SERVER_USER = userWith(SERVER.user, ["allkeys", "+@read", "+restore"]);
+const SERVER_USER = userWith(SERVER.user, ["allkeys", "+@read", "+flushdb"]);
 const POWERLESS = userWith("powerless", []);
 /**
  * Requests that need no caller, because the server sends them for itself or for a command that it has

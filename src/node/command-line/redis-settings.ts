@@ -2,6 +2,7 @@
  * What takes the place of the settings of `redis-server`. No message repeats a value, which may be a
  * password.
  */
+import { FIXED_SETTINGS } from "../../server/redis/diagnostics/fixed-settings.ts";
 import { IGNORED_SETTINGS } from "../../server/redis/diagnostics/ignored-settings.ts";
 
 const NONE = "Flotilla has no counterpart";
@@ -78,5 +79,6 @@ export function redisFileAdvice(path: string, text: string): string | undefined 
 
 function counterpartOf(name: string): string | undefined {
   const row = COUNTERPARTS.find(([pattern]) => new RegExp(`^(${pattern})$`).test(name));
-  return row?.[1] ?? (IGNORED_SETTINGS.some(([ignored]) => ignored === name) ? NONE : undefined);
+  const isKnown = FIXED_SETTINGS.has(name) || IGNORED_SETTINGS.some(([ignored]) => ignored === name);
+  return row?.[1] ?? (isKnown ? NONE : undefined);
 }
