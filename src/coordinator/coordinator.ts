@@ -55,6 +55,7 @@ export class Coordinator {
    */
   #stepsAtMinutes: readonly [number, number] = [0, 0];
   #minuteEndMs = 0;
+  #openWrites = 0;
 
   constructor(deps: CoordinatorDependencies) {
     const send: CoordinatorDependencies["send"] = (request, sink) =>
@@ -81,6 +82,11 @@ export class Coordinator {
         ageMs: this.#deps.host.runningMs - sinceMs,
       })),
     };
+  }
+
+  /** Whether a write waits for its response. */
+  get hasWrites(): boolean {
+    return this.#openWrites > 0;
   }
 
   execute(request: AtomicRequest, sink: ReplySink, requestId: number): void {
@@ -127,7 +133,9 @@ export class Coordinator {
    */
   #add(replica: Replica, request: AtomicRequest, sink: ReplySink, requestId: number): void {
     const { env, host, timings } = this.#deps;
+    const writes = request.kind !== "query";
     const reply = (_id: number, response: ClientResponse): void => {
+      if (writes) this.#openWrites--;
       const isBlocked = response.kind === "error" && response.error === "BLOCKED";
       if (!isBlocked || env.clock.nowMs() - this.#diskFullMs >= timings.waitMs)
         sink.reply(requestId, response);
@@ -138,10 +146,13 @@ export class Coordinator {
       reply,
       ordersWrites: sink.ordersWrites === true,
       withdraws: (_id, isDelayed) => sink.withdraws?.(requestId, isDelayed) === true,
+      isPatient: () => sink.isPatient?.(requestId) === true,
     };
     if (host.disk.readOnlyReason !== undefined && this.#mayBeUnlocked(request))
       this.#unlockedReads(replica).add(request, sink, requestId);
     else this.#start(replica).add(request, queued, requestId);
+    // Count last, so that an exception above leaves the count unchanged.
+    if (writes) this.#openWrites++;
   }
 
   /**

@@ -121,6 +121,8 @@ export class LeaderlessHost {
   #nextId: number;
   /** The number of clients' requests that have no response yet. */
   #openRequests = 0;
+  /** The writes that this node coordinates, and has not answered. */
+  openWrites = 0;
   #onDrained: (() => void) | undefined;
   #turnScheduled = false;
   #isStopped = false;
@@ -217,11 +219,14 @@ export class LeaderlessHost {
     // next write has to be later.
     if (clock !== undefined) this.#context.observe(clock as Timestamp);
     const startedMs = this.#deps.clock.nowMs();
+    const reads = isRead(request);
     this.#openRequests++;
+    if (!reads) this.openWrites++;
     const reply = (response: ClientResponse) => {
+      if (!reads) this.openWrites--;
       if (--this.#openRequests === 0) this.#onDrained?.();
       const latencyMs = this.#deps.clock.nowMs() - startedMs;
-      if (isRead(request)) this.#deps.stats.read(latencyMs);
+      if (reads) this.#deps.stats.read(latencyMs);
       else this.#deps.stats.write(latencyMs);
       // An explanation is a map, and nothing can follow that.
       const hasNone = clock === undefined || response.kind === "explanation";

@@ -5,6 +5,7 @@ import { BackupService } from "../cluster/backup/backup-service.ts";
 import { LeaderHints } from "../cluster/leader-hints.ts";
 import { randomId } from "../cluster/membership/identity.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
+import { PauseRequests } from "../cluster/pause-requests.ts";
 import { groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { topologyOf } from "../cluster/topology.ts";
 import { Coordinator } from "../coordinator/coordinator.ts";
@@ -80,6 +81,7 @@ export function buildRouter(
       keyspace !== undefined && keyspaces.quorumSettings(keyspace) !== undefined ? leaderlessMode : raftMode,
   };
   const forwarder = new Forwarder(forwarding);
+  const toCoordinator = new Forwarder(forwarding);
   const shards = (): number => membership.replicaSets.length;
   const coordinatorRouter = new CoordinatorRouter({
     clock,
@@ -88,7 +90,7 @@ export function buildRouter(
     mode: raftMode,
     forwarders: {
       groups: forwarder,
-      coordinator: new Forwarder(forwarding),
+      coordinator: toCoordinator,
       participants: new Forwarder(forwarding),
     },
   });
@@ -136,6 +138,19 @@ export function buildRouter(
     network: services.peers,
     memory: services.memory,
     time: services.time,
+  });
+  const pauses = new PauseRequests({
+    clock,
+    host,
+    membership,
+    isReachable: services.peerEvents.isUp,
+    hasWrites: () =>
+      forwarder.hasWrites ||
+      toCoordinator.hasWrites ||
+      coordinator.hasWrites ||
+      (leaderless.host?.openWrites ?? 0) > 0,
+    send: (request, sink) => router.execute(request, sink, 0, "forward"),
+    timeoutMs: services.timings.requestTimeoutMs,
   });
   const router: Router = new Router({
     backups,
@@ -186,8 +201,9 @@ export function buildRouter(
     access: services.access,
     keyspaces,
     redisClients: (request, sink, requestId) => {
-      if (request.node === id) services.server.askRedisClients(request, sink, requestId);
-      else services.peers.forward(request.node, request, sink, requestId);
+      if (request.node !== id) services.peers.forward(request.node, request, sink, requestId);
+      else if (!pauses.execute(request, sink, requestId))
+        services.server.askRedisClients(request, sink, requestId);
     },
     compareShard: (request) => services.components!.digests.answer(request),
     maintainDisk: (request, sink, requestId) => maintainDisk(services, request, sink, requestId),

@@ -2,16 +2,19 @@
 
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { USE } from "../../../memory/uses.ts";
-import { type Arguments, optionName, parseCount, shownText } from "../../../redis/arguments.ts";
+import { type Arguments, optionName, shownText } from "../../../redis/arguments.ts";
 import { CommandError, OUT_OF_MEMORY, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { UNBLOCK } from "../blocking/unblock-command.ts";
 import { killClients, listClients } from "../cluster/client-list.ts";
 import type { CommandContext } from "../context.ts";
 import { TRACKING_COMMANDS } from "../tracking/tracking-commands.ts";
+import { PAUSE_COMMANDS } from "./pause-commands.ts";
 import type { CommandRow } from "./server-command.ts";
 
 const VALKEY_FILTERS =
   "The filters that Valkey has added, such as `NAME`, `IDLE` and `NOT-USER`, are missing.";
+const ALWAYS_EVICTS =
+  "ERR CLIENT NO-EVICT ON is not supported: a node that is short of memory closes any client that has stopped sending or reading; keep reading the replies";
 
 export const CLIENT_COMMAND: CommandRow = {
   name: "client",
@@ -93,25 +96,7 @@ export const CLIENT_COMMAND: CommandRow = {
       run: killClients,
     },
     UNBLOCK,
-    {
-      name: "pause",
-      arity: -3,
-      flags: ["admin", "noscript", "loading", "stale"],
-      summary: "Holds back the commands of this node's Redis clients, or only writes, for some milliseconds.",
-      differences: ["The command pauses only the clients of the node that you are connected to."],
-      syntax: "timeout:integer [WRITE | ALL]",
-      run: pause,
-    },
-    {
-      name: "unpause",
-      arity: 2,
-      flags: ["admin", "noscript", "loading", "stale"],
-      summary: "Ends a pause.",
-      run: (context, _args, position) => {
-        context.server.pause.end();
-        context.simple(position, "OK");
-      },
-    },
+    ...PAUSE_COMMANDS,
     {
       name: "no-touch",
       arity: 3,
@@ -129,10 +114,9 @@ export const CLIENT_COMMAND: CommandRow = {
       name: "no-evict",
       arity: 3,
       flags: ["admin", "noscript", "loading", "stale"],
-      summary: "Has no effect: Flotilla never evicts a connection.",
-      hasNoEffect: true,
+      summary: "Accepts only OFF: a node that is short of memory may close any client that has stalled.",
       syntax: "(ON | OFF)",
-      run: acceptSwitch,
+      run: setNoEvict,
     },
     {
       name: "reply",
@@ -191,29 +175,19 @@ function setInfo(context: CommandContext, args: Arguments, position: number): vo
 }
 
 function setNoTouch(context: CommandContext, args: Arguments, position: number): void {
-  const mode = optionName(args[2]!);
-  if (mode === "ON" || mode === "OFF") context.isNoTouch = mode === "ON";
-  acceptSwitch(context, args, position);
+  context.isNoTouch = isOn(args[2]!);
+  context.simple(position, "OK");
 }
 
-function acceptSwitch(context: CommandContext, args: Arguments, position: number): void {
-  const mode = optionName(args[2]!);
-  if (mode === "ON" || mode === "OFF") context.simple(position, "OK");
-  else context.error(position, SYNTAX_ERROR);
+function setNoEvict(context: CommandContext, args: Arguments, position: number): void {
+  if (isOn(args[2]!)) throw new CommandError(ALWAYS_EVICTS);
+  context.simple(position, "OK");
 }
 
-function pause(context: CommandContext, args: Arguments, position: number): void {
-  const ms = parseCount(args[2]!);
-  const mode = args.length === 3 ? "ALL" : optionName(args[3]!);
-  if (args.length > 4) context.error(position, SYNTAX_ERROR);
-  else if (mode !== "ALL" && mode !== "WRITE")
-    context.error(position, "ERR CLIENT PAUSE mode must be WRITE or ALL");
-  else if (ms === undefined) context.error(position, "ERR timeout is not an integer or out of range");
-  else if (ms < 0) context.error(position, "ERR timeout is negative");
-  else {
-    context.server.pause.start(ms, mode === "WRITE");
-    context.simple(position, "OK");
-  }
+function isOn(argument: Uint8Array): boolean {
+  const mode = optionName(argument);
+  if (mode !== "ON" && mode !== "OFF") throw new CommandError(SYNTAX_ERROR);
+  return mode === "ON";
 }
 
 function setReplies(context: CommandContext, args: Arguments, position: number): void {
