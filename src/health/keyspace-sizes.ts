@@ -25,15 +25,6 @@ export function* checkKeyspaces(status: ClusterStatus): Iterable<Finding> {
       `Delete keys, or raise the limit: flotilla keyspace change ${name} --max-size <size>`,
     );
   }
-  for (const node of status.nodes) {
-    if (!node.status?.ignoresMaxmemory) continue;
-    yield finding(
-      "warning",
-      node.id,
-      "a client has set maxmemory, which has no effect",
-      "To limit a cache, run: flotilla keyspace change <database> --max-size <size> --when-full evict. CONFIG SET maxmemory 0, sent to that node's own address, ends this warning.",
-    );
-  }
 }
 
 /** Explains why a keyspace that is well below its limit is affected by it. */

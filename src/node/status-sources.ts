@@ -102,7 +102,6 @@ export function readNodeStatus(
     scrub: scrubber.status,
     keyspaces: keyspaceMeter.status(),
     settings: services.sharedSettings,
-    ignoresMaxmemory: services.server.ignoresMaxmemory,
     memoryUse: () => {
       const { maxBytes, uses, waiting } = services.memory;
       const { shares } = services.options;

@@ -27,7 +27,7 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   "client|unblock": ["1"],
   "client|pause": ["0"],
   "client|no-touch": ["ON"],
-  "client|no-evict": ["ON"],
+  "client|no-evict": ["OFF"],
   "client|reply": ["ON"],
   "client|tracking": ["ON", "ON BCAST"],
   "client|caching": ["YES"],

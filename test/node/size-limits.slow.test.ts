@@ -331,13 +331,10 @@ test("wrong limits are refused with their cause, and maxmemory only causes a war
     [["typo", "--max-size", "1gb"], "no keyspace"],
   ] as const)
     expect((await flotilla("keyspace", "change", ...args)).errors).toContain(cause);
+  await limit("0", "evict");
   const client = await database("0");
-  expect(await client.call("CONFIG", "SET", "maxmemory", "1kb", "maxmemory-policy", "allkeys-lru")).toBe(
-    "+OK",
-  );
-  await client.pipeline(sets(0, 100));
-  expect(await client.call("DBSIZE")).toBe(":100");
-  expect((await flotilla("doctor")).output).toContain("keyspace change <database> --max-size");
+  expect(await client.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")).toBe("+OK");
+  expect(await client.call("CONFIG", "SET", "maxmemory", "0")).toContain("keyspace change");
 });
 
 test("with several groups, MGET and TOUCH count as uses, and keys that only resemble locks are evicted", async () => {

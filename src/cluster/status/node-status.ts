@@ -53,7 +53,6 @@ export interface StatusSources {
   readonly scrub: NodeStatus["scrub"];
   readonly keyspaces: NodeStatus["keyspaces"];
   readonly settings: NodeStatus["settings"];
-  readonly ignoresMaxmemory?: boolean;
   /** One row per replica, if the caller has read it already. */
   readonly shards?: NodeStatus["shards"] | undefined;
   readonly memoryUse: () => NodeStatus["memory"];
@@ -131,7 +130,6 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     ...(transactions && { transactions }),
     keyspaces: sources.keyspaces,
     settings: sources.settings,
-    ...(sources.ignoresMaxmemory && { ignoresMaxmemory: true }),
     memory: sources.memoryUse(),
     clock: sources.clock.status,
     queues: sources.queues(),

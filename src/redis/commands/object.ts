@@ -16,6 +16,8 @@ import { SHAPE } from "../reply-shapes.ts";
 /** Redis keeps one object for each small integer, which all keys share, and does not count its references. */
 const SHARED = 2 ** 31 - 1;
 const EMBEDDED_STRING_BYTES_MAX = 44;
+const NO_IDLE_TIME =
+  "ERR OBJECT IDLETIME is not supported: the time of access is not stored; to remove unused keys, give them an expiry time, or give the database a size limit";
 const NO_FREQUENCY =
   "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " +
   "Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.";
@@ -51,9 +53,12 @@ export const OBJECT_COMMANDS: readonly CommandRow[] = [
       objectCommand("refcount", "Returns 1, or how Redis counts a small integer.", (reply, entry) =>
         reply.integer(isShared(entry) ? SHARED : 1),
       ),
-      objectCommand("idletime", "Returns 0: Flotilla does not store the time of access.", (reply) =>
-        reply.integer(0),
-      ),
+      {
+        ...objectCommand("idletime", "Returns an error: Flotilla does not store the time of access.", () => {
+          throw new CommandError(NO_IDLE_TIME);
+        }),
+        refusal: NO_IDLE_TIME,
+      },
       {
         ...objectCommand("freq", "Returns an error, as Redis does unless it evicts by frequency.", () => {
           throw new CommandError(NO_FREQUENCY);

@@ -213,7 +213,7 @@ test("INFO returns the requested sections", async () => {
     "total_commands_processed:0",
     "role:master",
     "flotilla_shards_led:1",
-    "cluster_enabled:1",
+    "cluster_enabled:0",
   ]) {
     expect(text).toContain(`${line}\r\n`);
   }

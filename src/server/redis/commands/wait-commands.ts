@@ -94,7 +94,7 @@ function timeoutError(argument: Uint8Array): string | undefined {
 }
 
 /** A write is acknowledged when a majority of its shard's voters has it on disk. */
-function otherReplicas({ server }: CommandContext): number {
+export function otherReplicas({ server }: CommandContext): number {
   const shards = server.cluster.topology()?.shards ?? [];
   const others = shards.map(({ replicas, copies }) => Math.floor((replicas.length - copies.length) / 2));
   return Math.max(0, Math.min(...others));

@@ -8,8 +8,6 @@ import { refusedWith } from "../../../redis/refusal.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { limitOfDatabase } from "./database-limit.ts";
-import { ownStatus } from "./server-commands.ts";
 
 export const CONFIG_COMMAND: CommandRow = {
   name: "config",
@@ -25,8 +23,7 @@ export const CONFIG_COMMAND: CommandRow = {
       differences: [
         "If the connection's database has a size limit, `maxmemory` and `maxmemory-policy` report that " +
           "limit.",
-        "After `CONFIG SET` has accepted a setting without effect, `CONFIG GET` returns the new value. " +
-          "So the reply does not prove that a setting such as `maxmemory` or `appendonly` is in force.",
+        "The reply lacks `loglevel`. It lacks `requirepass` if the user `default` has a password.",
         "Valkey's setting `availability-zone` reports the node's label `zone`.",
       ],
       syntax: "pattern:pattern ...",
@@ -37,18 +34,16 @@ export const CONFIG_COMMAND: CommandRow = {
       arity: -4,
       flags: ["admin", "noscript", "loading", "stale"],
       tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
-      summary:
-        "Changes settings of this node until it stops. Most have no effect, and are accepted for Redis' tools.",
+      summary: "Changes settings of this node until it stops.",
       differences: [
-        "Only five settings have an effect: `slowlog-log-slower-than`, `slowlog-max-len`, " +
+        "Five settings can be changed: `slowlog-log-slower-than`, `slowlog-max-len`, " +
           "`latency-monitor-threshold`, `notify-keyspace-events` and `tracking-table-max-keys`.",
         "A change applies to the node that you are connected to, until that node stops. Only " +
           "`notify-keyspace-events` applies to all nodes, unless they run with `--redirect moved`.",
-        "A change of `availability-zone`, `cluster-enabled`, `databases`, `maxclients`, `port`, " +
-          "`proto-max-bulk-len` or `requirepass` is refused.",
-        "Other settings of Redis are accepted and have no effect, and the node logs a warning. That " +
-          "includes `maxmemory`. To evict keys, give the database a [size " +
-          "limit](../caches.md).",
+        "Settings that only tune the internals of Redis, such as `hz` and `hash-max-listpack-entries`, " +
+          "accept any value.",
+        "Any other setting, such as `maxmemory`, `appendonly` or `timeout`, accepts only a value that is " +
+          "already true. The error names the alternative, for example a [size limit](../caches.md).",
       ],
       syntax: "(parameter value) ...",
       run: set,
@@ -79,24 +74,19 @@ export const CONFIG_COMMAND: CommandRow = {
 
 function get(context: CommandContext, args: Arguments, position: number): void {
   const patterns = Array.from(new Set(args.slice(2).map((pattern) => fromUtf8(pattern).toLowerCase())), utf8);
-  const found = context.server.settings.all().filter(([name]) => {
+  const { settings, work } = context.server;
+  const names = settings.names.filter((name) => {
     const text = utf8(name);
-    return patterns.some((pattern) => globMatches(pattern, text, context.server.work));
+    return patterns.some((pattern) => globMatches(pattern, text, work));
   });
-  const ofDatabase = found.some(([name]) => name.startsWith("maxmemory")) ? limitSettings(context) : {};
+  const found = settings.values(context, names);
   const writer = context.begin(position);
   writer.mapHeader(found.length);
   for (const [name, value] of found) {
     writer.text(name);
-    writer.text(ofDatabase[name] ?? value);
+    writer.text(value);
   }
   context.end(position);
-}
-
-/** The size limit of the connection's database hides what CONFIG SET has stored, which has no effect. */
-function limitSettings({ server, database }: CommandContext): Readonly<Record<string, string>> {
-  const limit = limitOfDatabase(ownStatus(server), server.shards, database?.name);
-  return limit === undefined ? {} : { maxmemory: String(limit.maxmemory), "maxmemory-policy": limit.policy };
 }
 
 function set(context: CommandContext, args: Arguments, position: number): void {
@@ -106,9 +96,11 @@ function set(context: CommandContext, args: Arguments, position: number): void {
     i % 2 === 0 ? [[word.toLowerCase(), words[i + 1]!] as const] : [],
   );
   const { access, settings, sharing, tracking } = context.server;
-  const refusal = settings.change(changes, (index) => quotedArgument(args, 2 + 2 * index).toLowerCase());
+  const refusal = settings.change(context, changes, (index) =>
+    quotedArgument(args, 2 + 2 * index).toLowerCase(),
+  );
   // Any refused value or unknown name may be a password, as in `CONFIG SET requirepass two words`.
-  const names = new Set(settings.all().map(([name]) => name));
+  const names = new Set(settings.names);
   const redacted = changes.map(([name]) => [names.has(name) ? name : "(unknown)", "(redacted)"] as const);
   access.audit.record({
     event: "configSet",

@@ -170,22 +170,58 @@ test("CLIENT PAUSE holds back writes, or all commands, until it ends", async () 
   expect(await client.expect("$1\r\n1\r\n")).toBe("$1\r\n1\r\n");
 });
 
-test("CONFIG SET logs a warning once for each setting that has no effect", async () => {
+test.each([
+  ["maxmemory 1mb", "--max-size"],
+  ["maxmemory-policy allkeys-lru", "--when-full"],
+  ["maxmemory-clients 0", "--memory-mib"],
+  ["min-replicas-to-write 99", "CLIENT PAUSE"],
+  ["min-slaves-to-write 1", "flotilla replicas"],
+  ["timeout 10", "CLIENT KILL"],
+  ["appendonly no", "flotilla backup"],
+  ["save 60", "flotilla backup"],
+  ["loglevel debug", "--log-level"],
+  ["requirepass secret", "ACL SETUSER"],
+])("CONFIG SET refuses %s, names the alternative, and changes nothing", async (setting, alternative) => {
+  using client = await RespClient.connect((await start()).port);
+  const before = await client.call("CONFIG", "GET", "*");
+  const reply = await client.call("CONFIG", "SET", "hz", "20", ...setting.split(" "));
+  expect(reply).toStartWith("-ERR CONFIG SET failed");
+  expect(reply).toContain(alternative);
+  expect(await client.call("CONFIG", "GET", "*")).toBe(before);
+});
+
+test("CONFIG SET accepts each value that CONFIG GET reports", async () => {
+  using client = await RespClient.connect((await start()).port);
+  const words = (await client.call("CONFIG", "GET", "*"))
+    .split("\r\n")
+    .filter((_, at) => at > 0 && at % 2 === 0);
+  expect(words).toContain("maxmemory");
+  for (let at = 0; at < words.length; at += 2)
+    expect([words[at], await client.call("CONFIG", "SET", words[at]!, words[at + 1]!)]).toEqual([
+      words[at],
+      "+OK",
+    ]);
+});
+
+test("CONFIG does not confirm an empty requirepass while the default user has a password", async () => {
+  using client = await RespClient.connect((await start()).port);
+  await client.call("ACL", "SETUSER", "default", "on", ">secret", "~*", "+@all");
+  await client.call("AUTH", "secret");
+  expect(await client.call("CONFIG", "GET", "requirepass")).toBe("*0");
+  expect(await client.call("CONFIG", "SET", "requirepass", "")).toContain("ACL SETUSER");
+});
+
+test.each(["OBJECT IDLETIME k", "CLIENT NO-EVICT ON", "COPY k k DB 1"])("%s is refused", async (command) => {
+  using client = await RespClient.connect((await start()).port);
+  await client.call("SET", "k", "v");
+  expect(await client.call(...command.split(" "))).toMatch(/^-ERR .* is not supported: /);
+});
+
+test("redis.log writes to the log of the node", async () => {
   const { port, log } = await start();
   using client = await RespClient.connect(port);
-  for (const settings of [
-    "maxmemory 0 appendonly yes slowlog-max-len 5",
-    "maxmemory 1mb maxmemory-policy allkeys-lru",
-    "maxmemory 2mb timeout 10",
-  ])
-    expect(await client.call("CONFIG", "SET", ...settings.split(" "))).toBe("+OK");
-  expect(await client.call("CONFIG", "SET", "hz", "20", "port", "1")).toStartWith("-ERR");
-  expect(log.lines.filter((line) => line.includes("CONFIG"))).toEqual([
-    expect.stringContaining("CONFIG SET maxmemory has no effect: to limit a cache"),
-    expect.stringContaining("CONFIG SET maxmemory-policy has no effect: to limit a cache"),
-    expect.stringContaining("CONFIG SET timeout has no effect"),
-  ]);
-  expect(await client.call("CONFIG", "GET", "maxmemory")).toEndWith("2097152");
+  await client.call("EVAL", "redis.log(redis.LOG_WARNING, 'jobs left:', 7)", "0");
+  expect(log.lines).toContainEqual(expect.stringContaining("jobs left: 7"));
 });
 
 test("MEMORY STATS reports the memory and the keys of the node", async () => {

@@ -1,4 +1,6 @@
-/** Settings of Redis that have no effect here. CONFIG accepts them because programs and tools set them. */
+/**
+ * Settings that only tune the internals of Redis. CONFIG accepts them because programs and tools set them.
+ */
 
 /**
  * What a value must look like. A `count` is an integer that is not negative, and a list has the allowed
@@ -7,8 +9,6 @@
 export type Form = "text" | "integer" | "count" | "memory" | "events" | readonly string[];
 
 export const YES_NO = ["yes", "no"];
-const POLICIES =
-  "volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction";
 
 export const IGNORED_SETTINGS: readonly (readonly [name: string, form: Form, value: string])[] = [
   ["active-defrag-cycle-max", "count", "25"],
@@ -21,26 +21,14 @@ export const IGNORED_SETTINGS: readonly (readonly [name: string, form: Form, val
   ["activedefrag", YES_NO, "no"],
   ["activerehashing", YES_NO, "yes"],
   ["aof-use-rdb-preamble", YES_NO, "yes"],
-  ["appendfsync", ["everysec", "always", "no"], "always"],
-  ["appendonly", YES_NO, "yes"],
   ["auto-aof-rewrite-min-size", "memory", "67108864"],
   ["auto-aof-rewrite-percentage", "integer", "100"],
   ["busy-reply-threshold", "count", "5000"],
-  [
-    "client-output-buffer-limit",
-    "text",
-    "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60",
-  ],
-  ["client-query-buffer-limit", "memory", "1073741824"],
-  ["cluster-require-full-coverage", YES_NO, "yes"],
-  ["dbfilename", "text", "dump.rdb"],
   ["dynamic-hz", YES_NO, "yes"],
   ["hash-max-listpack-entries", "count", "512"],
   ["hash-max-listpack-value", "memory", "64"],
   ["hll-sparse-max-bytes", "memory", "3000"],
   ["hz", "integer", "10"],
-  ["latency-tracking", YES_NO, "yes"],
-  ["latency-tracking-info-percentiles", "text", "50 99 99.9"],
   ["lazyfree-lazy-eviction", YES_NO, "no"],
   ["lazyfree-lazy-expire", YES_NO, "no"],
   ["lazyfree-lazy-server-del", YES_NO, "no"],
@@ -50,14 +38,9 @@ export const IGNORED_SETTINGS: readonly (readonly [name: string, form: Form, val
   ["lfu-log-factor", "count", "10"],
   ["list-compress-depth", "count", "0"],
   ["list-max-listpack-size", "integer", "-2"],
-  ["loglevel", ["debug", "verbose", "notice", "warning"], "notice"],
-  ["maxmemory", "memory", "0"],
-  ["maxmemory-clients", "text", "0"],
   ["maxmemory-eviction-tenacity", "count", "10"],
-  ["maxmemory-policy", POLICIES.split(", "), "noeviction"],
   ["maxmemory-samples", "integer", "5"],
   ["min-replicas-max-lag", "integer", "10"],
-  ["min-replicas-to-write", "integer", "0"],
   ["no-appendfsync-on-rewrite", YES_NO, "no"],
   ["rdbchecksum", YES_NO, "yes"],
   ["rdbcompression", YES_NO, "yes"],
@@ -66,17 +49,13 @@ export const IGNORED_SETTINGS: readonly (readonly [name: string, form: Form, val
   ["repl-timeout", "integer", "60"],
   ["replica-lazy-flush", YES_NO, "no"],
   ["replica-read-only", YES_NO, "yes"],
-  ["replica-serve-stale-data", YES_NO, "yes"],
   ["sanitize-dump-payload", ["no", "yes", "clients"], "yes"],
-  ["save", "text", ""],
   ["set-max-intset-entries", "count", "512"],
   ["set-max-listpack-entries", "count", "128"],
   ["set-max-listpack-value", "memory", "64"],
   ["stop-writes-on-bgsave-error", YES_NO, "yes"],
   ["stream-node-max-bytes", "memory", "4096"],
   ["stream-node-max-entries", "count", "100"],
-  ["tcp-keepalive", "integer", "300"],
-  ["timeout", "integer", "0"],
   ["zset-max-listpack-entries", "count", "128"],
   ["zset-max-listpack-value", "memory", "64"],
 ];

@@ -44,8 +44,8 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
         "`rdb_last_bgsave_status` and `aof_last_bgrewrite_status` are always `err`. " +
         "`rdb_changes_since_last_save` counts the Raft log entries that the node's replicas have applied. " +
         "`aof_enabled` is 1, because every acknowledged write is on disk.",
-      "The node reports `cluster_enabled:1`, unless it " +
-        "[hides the cluster](../redis.md#programs-that-detect-a-cluster).",
+      "The node reports `cluster_enabled:1` and `redis_mode:cluster` only with `--preset cluster` or " +
+        "`--redirect moved`.",
     ],
     syntax: "[section ...]",
     run: info,

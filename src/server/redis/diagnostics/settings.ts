@@ -1,33 +1,17 @@
 /**
- * The settings of CONFIG. Programs and tools read and change them as if the node was a Redis server. Those in
- * `IGNORED_SETTINGS` keep what was set until the node stops. Those that depend on how the node was started
- * can't be changed.
+ * The settings of CONFIG. Programs and tools read and change them as if the node was a Redis server. Five can
+ * be changed, and have their effect. Those in `IGNORED_SETTINGS` keep what was set until the node stops.
+ * Those in `FIXED_SETTINGS` can't be changed.
  */
 
-import type { StepLimits } from "../../../../protocol/step-limits.ts";
-import type { Log } from "../../../env/env.ts";
 import { SIZE_UNITS } from "../../../lib/size-units.ts";
-import type { ServerLimits } from "../../../net/limits.ts";
-import type { NodeInfo } from "../../node-info.ts";
-import type { RedirectMode } from "../cluster/cluster-map.ts";
-import { DATABASES } from "../databases/databases.ts";
+import type { CommandContext } from "../context.ts";
+import { FIXED_SETTINGS } from "./fixed-settings.ts";
 import { ALIASES, type Form, IGNORED_SETTINGS, YES_NO } from "./ignored-settings.ts";
 
 interface Setting {
   readonly form: Form;
-  value: string;
-  readonly isFixed?: true;
-  /** The log has said that the setting has no effect. */
-  hasWarned?: true;
-}
-
-export interface SettingsDependencies {
-  readonly stepLimits: () => StepLimits;
-  readonly info: Pick<NodeInfo, "zone">;
-  readonly limits: ServerLimits;
-  readonly log: Pick<Log, "warn">;
-  readonly port: number;
-  readonly redirect: RedirectMode;
+  readonly value: string;
 }
 
 export class RedisSettings {
@@ -43,25 +27,23 @@ export class RedisSettings {
   areKeyEventsSet = false;
   /** The maximum number of keys that CLIENT TRACKING remembers; 0: any number. */
   trackedKeysMax = 1_000_000;
-  readonly #server: SettingsDependencies;
-  readonly #free = new Map<string, Setting>(
+  readonly #ignored = new Map<string, Setting>(
     IGNORED_SETTINGS.map(([name, form, value]) => [name, { form, value }]),
   );
 
-  constructor(server: SettingsDependencies) {
-    this.#server = server;
-    for (const [alias, name] of Object.entries(ALIASES)) this.#free.set(alias, this.#free.get(name)!);
+  /** Sorted, and with the older names. */
+  get names(): readonly string[] {
+    return [...this.#changeable().keys(), ...FIXED_SETTINGS.keys(), ...Object.keys(ALIASES)].sort();
   }
 
-  get hasMaxmemory(): boolean {
-    return this.#free.get("maxmemory")!.value !== "0";
-  }
-
-  /** Names and values, sorted by name. */
-  all(): readonly (readonly [name: string, value: string])[] {
-    return [...this.#settings()]
-      .map(([name, { value }]) => [name, value] as const)
-      .sort(([a], [b]) => (a < b ? -1 : 1));
+  /** Returns the values of some `names`, without those that have none. */
+  values(context: CommandContext, names: readonly string[]): readonly (readonly [string, string])[] {
+    const changeable = this.#changeable();
+    return names.flatMap((name) => {
+      const value =
+        changeable.get(newName(name))?.value ?? FIXED_SETTINGS.get(newName(name))!.valueIn(context);
+      return value === undefined ? [] : [[name, String(value)] as const];
+    });
   }
 
   /**
@@ -69,25 +51,26 @@ export class RedisSettings {
    * unknown name of a change.
    */
   change(
+    context: CommandContext,
     changes: readonly (readonly [name: string, value: string])[],
     quote: (index: number) => string,
   ): string | undefined {
-    const settings = this.#settings();
+    const changeable = this.#changeable();
     const values = new Map<string, string>();
     for (const [index, [name, wanted]] of changes.entries()) {
-      const setting = settings.get(name);
+      const setting = changeable.get(newName(name)) ?? FIXED_SETTINGS.get(newName(name));
       if (setting === undefined)
         return `ERR Unknown option or number of arguments for CONFIG SET - '${quote(index)}'`;
-      const value = storedForm(setting, wanted);
-      const fault = values.has(name)
+      const value = storedForm(setting.form, wanted);
+      const fault = values.has(newName(name))
         ? "duplicate parameter"
         : typeof value === "object"
           ? value.fault
-          : undefined;
+          : refusalOf(context, newName(name), value);
       if (fault !== undefined) {
         return `ERR CONFIG SET failed (possibly related to argument '${name}') - ${fault}`;
       }
-      values.set(name, value as string);
+      values.set(newName(name), value as string);
     }
     for (const [name, value] of values) this.#set(name, value);
     return undefined;
@@ -100,8 +83,8 @@ export class RedisSettings {
   }
 
   #set(name: string, value: string): void {
-    const setting = this.#free.get(name);
-    if (setting !== undefined) this.#setIgnored(name, setting, value);
+    const setting = this.#ignored.get(name);
+    if (setting !== undefined) this.#ignored.set(name, { ...setting, value });
     else if (name === "slowlog-log-slower-than") this.slowerThanUs = Number(value);
     else if (name === "slowlog-max-len") this.slowCommandsMax = Number(value);
     else if (name === "latency-monitor-threshold") this.latencyThresholdMs = Number(value);
@@ -109,41 +92,13 @@ export class RedisSettings {
     else if (name === "notify-keyspace-events") this.setKeyEvents(value);
   }
 
-  /**
-   * A program that changes such a setting may rely on its effect, but an error would break the many that do
-   * not.
-   */
-  #setIgnored(name: string, setting: Setting, value: string): void {
-    if (value !== setting.value && !setting.hasWarned) {
-      setting.hasWarned = true;
-      const reason = name.startsWith("maxmemory")
-        ? "to limit a cache, run flotilla keyspace change <database> --max-size <size> --when-full evict"
-        : "it is accepted only for compatibility with Redis";
-      this.#server.log.warn(`CONFIG SET ${name} has no effect: ${reason}`);
-    }
-    setting.value = value;
-  }
-
-  #settings(): ReadonlyMap<string, Setting> {
-    const { stepLimits, info, limits, port, redirect } = this.#server;
-    const fixed = (value: string | number): Setting => ({
-      form: "text",
-      value: String(value),
-      isFixed: true,
-    });
+  #changeable(): ReadonlyMap<string, Setting> {
     const integer = (value: number): Setting => ({ form: "integer", value: String(value) });
     return new Map([
-      ...this.#free,
-      ["availability-zone", fixed(info.zone ?? "")],
-      ["cluster-enabled", fixed(redirect === "moved" ? "yes" : "no")],
-      ["databases", fixed(DATABASES)],
+      ...this.#ignored,
       ["latency-monitor-threshold", integer(this.latencyThresholdMs)],
-      ["maxclients", fixed(limits.connectionsMax)],
       // Redis does not show `n` beside `A`, although it applies.
       ["notify-keyspace-events", { form: "events", value: this.keyEvents.replace("An", "A") }],
-      ["port", fixed(port)],
-      ["proto-max-bulk-len", fixed(stepLimits().bulkBytesMax)],
-      ["requirepass", fixed("")],
       ["slowlog-log-slower-than", integer(this.slowerThanUs)],
       ["slowlog-max-len", integer(this.slowCommandsMax)],
       ["tracking-table-max-keys", { form: "count", value: String(this.trackedKeysMax) }],
@@ -151,9 +106,21 @@ export class RedisSettings {
   }
 }
 
-/** How the setting stores `wanted`, or why it does not accept it. */
-function storedForm({ form, value, isFixed }: Setting, wanted: string): string | { readonly fault: string } {
-  if (isFixed) return wanted === value ? value : { fault: "can't set immutable config" };
+function newName(name: string): string {
+  return Object.hasOwn(ALIASES, name) ? ALIASES[name]! : name;
+}
+
+/** Why a fixed setting cannot have `value`. `undefined`: the value is true, or the setting is not fixed. */
+function refusalOf(context: CommandContext, name: string, value: string): string | undefined {
+  const setting = FIXED_SETTINGS.get(name);
+  if (setting === undefined) return undefined;
+  const actual = setting.valueIn(context);
+  const isTrue = setting.isMinimum ? Number(value) <= Number(actual) : value === actual?.toString();
+  return isTrue ? undefined : setting.refusal;
+}
+
+/** How a setting of this form stores `wanted`, or why it does not accept it. */
+function storedForm(form: Form, wanted: string): string | { readonly fault: string } {
   if (form === "text") return wanted;
   if (form === "integer" || form === "count") {
     const number = /^-?\d{1,19}$/.test(wanted) ? BigInt(wanted) : undefined;
