@@ -61,12 +61,10 @@ describe.each([
 ])("a library that holds %s", (_name, fill) => {
   const fills = `if args[1] == keys[1] then ${fill} return #t end`;
 
-  test("keeps them when a call is discarded", async () => {
+  test("loses them when a call is discarded", async () => {
     await load("local t = {}", `${fills} get() return #t`);
-    const length = await client.call(...call(A));
-    expect(length).toMatch(/^:[1-9]/);
-    for (const key of [B, C, B]) expect(await client.call(...call(key))).toBe(length);
-    expect(await client.call("FCALL", "f", "2", A, C, B)).toBe(length);
+    expect(await client.call(...call(A))).toMatch(/^:[1-9]/);
+    expect(await client.call(...call(B))).toBe(":0");
   });
 
   test("is restored as a whole or not at all", async () => {
@@ -75,14 +73,10 @@ describe.each([
     for (const key of [B, C, B]) expect(await client.call(...call(key))).toBe(":0");
   });
 
-  test("keeps no guess with --reset-function-variables", async () => {
-    const [own] = await startMemoryNodes(1, { shards: 4, groups: 4, resetFunctionVariables: true });
-    await using _stop = { [Symbol.asyncDispose]: () => own!.node.stop() };
-    using other = await RespClient.connect(own!.port);
-    await other.call("SET", B, "7");
-    await load("local t = {}", `${fills} ${REMEMBER}`, other);
-    await other.call(...call(A));
-    expect(await other.call("FCALL", "f", "2", A, C, B)).toBe("$1\r\n7");
+  test("keeps no guess", async () => {
+    await load("local t = {}", `${fills} ${REMEMBER}`);
+    await client.call(...call(A));
+    expect(await client.call("FCALL", "f", "2", A, C, B)).toBe("$1\r\n7");
   });
 });
 

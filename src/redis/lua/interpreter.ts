@@ -20,7 +20,7 @@ import { LuaReply } from "./lua-reply.ts";
 import { LuaStack } from "./lua-values.ts";
 import { MSGPACK_LIBRARY } from "./msgpack.ts";
 import { PRELUDE } from "./prelude.ts";
-import { REDIS_LIBRARY } from "./redis-library.ts";
+import { redisLibrary } from "./redis-library.ts";
 import { type CompiledFunction, readFunctions } from "./registered-functions.ts";
 import { beforeZero, writeError, writeList, writeResult } from "./results.ts";
 import { type DiscardRisk, SavedVariables } from "./saved-variables.ts";
@@ -142,8 +142,7 @@ export class LuaInterpreter {
    */
   endTentativeCalls(undoes: boolean): boolean {
     if (!this.hasTentativeCalls) return false;
-    const reset = this.#limits.resetsVariables ? (sha: string): void => this.#unload(sha) : undefined;
-    return this.#saved.end(undoes, reset);
+    return this.#saved.end(undoes, (sha) => this.unload(sha));
   }
 
   /** The error reply for a script that does not compile; `undefined`: it compiles. */
@@ -291,9 +290,10 @@ export class LuaInterpreter {
     return functions;
   }
 
-  #unload(sha: string): void {
+  /** Resets the variables of a library, because its next call loads it again. */
+  unload(sha: string): void {
     const { module, state } = this.#stack;
-    for (const { reference } of this.#libraries.get(sha)!.values())
+    for (const { reference } of this.#libraries.get(sha)?.values() ?? [])
       module.luaL_unref(state, REGISTRY, reference);
     this.#libraries.delete(sha);
   }
@@ -317,7 +317,7 @@ export class LuaInterpreter {
     setFunctions(stack, this.#random.library);
     stack.pushCopy(GLOBALS);
     overrideFunctions(stack, { ...BASE_OVERRIDES, ...this.#collector.overrides });
-    const redis = { ...REDIS_LIBRARY, ...commandLibrary(() => this.#running!) };
+    const redis = { ...redisLibrary(this.#limits.log), ...commandLibrary(() => this.#running!) };
     const libraries = {
       redis,
       os: OS_LIBRARY,

@@ -19,6 +19,8 @@ export class LuaHost {
   readonly #create: () => LuaInterpreter;
   readonly #compiled: CompiledScripts | undefined;
   #interpreter: LuaInterpreter | undefined;
+  /** The hashes of the libraries that were called since `beginRequest`. */
+  readonly #called = new Set<string>();
 
   /** `random` seeds `math.random` for each script. */
   constructor(
@@ -44,7 +46,17 @@ export class LuaHost {
 
   run(run: ScriptRun, writer: RespWriter): void {
     if (run.functionName === undefined && this.#compiled?.run(run, writer)) return;
+    if (run.functionName !== undefined) this.#called.add(run.script.sha);
     this.#use((interpreter) => interpreter.run(run, writer));
+  }
+
+  beginRequest(): void {
+    if (this.#called.size > 0) this.#called.clear();
+  }
+
+  /** Resets the variables of the libraries that the last request has called, because it will run again. */
+  discardRequest(): void {
+    for (const sha of this.#called) this.#interpreter?.unload(sha);
   }
 
   get hasTentativeCalls(): boolean {

@@ -1,6 +1,6 @@
 /** Those functions of the library `redis` that run no command. */
 import { createHash } from "node:crypto";
-import { utf8 } from "../../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { REDIS_VERSION } from "../version.ts";
 import type { Library } from "./library.ts";
 import { LuaError } from "./lua-error.ts";
@@ -8,6 +8,8 @@ import { LUA_TYPE } from "./lua-module.ts";
 import type { LuaStack } from "./lua-values.ts";
 
 const LOG_LEVEL_MAX = 3;
+/** Redis cuts its messages at this length too. */
+const LOGGED_BYTES_MAX = 1024;
 const REPLICATION_FLAGS = 3;
 
 export const REDIS_CONSTANTS = {
@@ -24,7 +26,10 @@ export const REDIS_CONSTANTS = {
   REDIS_VERSION_NUM: REDIS_VERSION.split(".").reduce((number, part) => 256 * number + Number(part), 0),
 } as const;
 
-export const REDIS_LIBRARY: Library = {
+/** Takes a message of `redis.log`, and one of the levels in `REDIS_CONSTANTS`. */
+export type ScriptLog = (level: number, message: string) => void;
+
+export const redisLibrary = (log?: ScriptLog): Library => ({
   sha1hex: (stack) => {
     if (stack.top !== 1) throw new LuaError("wrong number of arguments", "reply");
     stack.pushText(createHash("sha1").update(stack.bytes(1)).digest("hex"));
@@ -42,7 +47,6 @@ export const REDIS_LIBRARY: Library = {
       ? pushField(stack, "err", utf8("ERR wrong number or type of arguments"))
       : pushField(stack, "ok", Buffer.from(text, "latin1"));
   },
-  /** The log of a node is for its operator. */
   log: (stack) => {
     if (stack.top < 2) throw new LuaError("redis.log() requires two arguments or more.", "reply");
     if (!stack.isNumber(1)) {
@@ -50,6 +54,12 @@ export const REDIS_LIBRARY: Library = {
     }
     const level = Math.trunc(stack.number(1));
     if (!(level >= 0 && level <= LOG_LEVEL_MAX)) throw new LuaError("Invalid debug level.", "reply");
+    let message = "";
+    for (let i = 2; i <= stack.top && message.length < LOGGED_BYTES_MAX; i++) {
+      if (stack.type(i) === LUA_TYPE.string || stack.type(i) === LUA_TYPE.number)
+        message += ` ${fromUtf8(stack.bytes(i).subarray(0, LOGGED_BYTES_MAX))}`;
+    }
+    log?.(level, message.slice(1, 1 + LOGGED_BYTES_MAX));
     return 0;
   },
   /** What a script changes is always replicated. */
@@ -64,7 +74,7 @@ export const REDIS_LIBRARY: Library = {
     }
     return 0;
   },
-};
+});
 
 /** The only argument, if it is a string. Each character is a byte. */
 function onlyText(stack: LuaStack): string | undefined {

@@ -59,9 +59,9 @@ export class SavedVariables {
 
   /**
    * Drops the copies. With `restores`, it first undoes the calls, and returns whether that changed anything.
-   * A library without a copy keeps its variables, unless `reset` is given.
+   * It calls `reset` for a library without a copy.
    */
-  end(restores: boolean, reset: ((library: string) => void) | undefined): boolean {
+  end(restores: boolean, reset: (library: string) => void): boolean {
     const stack = this.#stack;
     stack.module.lua_rawgeti(stack.state, REGISTRY, this.#end);
     stack.pushBoolean(restores);
@@ -70,8 +70,8 @@ export class SavedVariables {
       this.#waryCallsLeft.set(library, WARY_CALLS);
       if (isComplete) continue;
       this.#uncopied.clear();
-      reset?.(library);
-      hasChanged ||= reset !== undefined;
+      reset(library);
+      hasChanged = true;
     }
     this.#called.clear();
     return hasChanged;

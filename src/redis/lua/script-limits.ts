@@ -1,5 +1,6 @@
 import { FIXED_LIMITS, type StepLimits } from "../../../protocol/step-limits.ts";
 import { LimitExceeded, type TransactionAborted } from "../../data/errors.ts";
+import type { ScriptLog } from "./redis-library.ts";
 
 /** Which scripts run as JavaScript: the frequent ones, all from their first call, or none. */
 export type ScriptCompilation = "hot" | "always" | "off";
@@ -15,8 +16,7 @@ export interface ScriptLimits {
   readonly memory: () => LuaMemory;
   /** The maximum number of compiled scripts that are kept. */
   readonly scriptsMax: number;
-  /** Whether a discarded call resets a library whose variables are beyond the limits of `SavedVariables`. */
-  readonly resetsVariables?: boolean;
+  readonly log?: ScriptLog;
   readonly compilation: ScriptCompilation;
   /** The memory of the scripts that are compiled to JavaScript. */
   readonly compiledBytesMax: number;

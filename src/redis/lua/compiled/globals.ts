@@ -10,7 +10,7 @@ import { pushEncodedJson } from "../json-encoder.ts";
 import { pushDecodedJson } from "../json-parser.ts";
 import { DEFAULT_JSON_SETTINGS } from "../json-settings.ts";
 import { MSGPACK_LIBRARY } from "../msgpack.ts";
-import { REDIS_CONSTANTS, REDIS_LIBRARY } from "../redis-library.ts";
+import { REDIS_CONSTANTS, redisLibrary } from "../redis-library.ts";
 import type { ScriptStack } from "../script-stack.ts";
 import { STRUCT_LIBRARY } from "../struct.ts";
 import type { Bridge } from "./bridge.ts";
@@ -34,7 +34,7 @@ type Functions = Readonly<Record<string, LuaFunction>>;
 const BRIDGED: Readonly<Record<string, readonly string[]>> = {
   bit: Object.keys(BIT_LIBRARY),
   math: "abs ceil exp floor fmod log log10 max min modf pow random randomseed sqrt".split(" "),
-  redis: Object.keys(REDIS_LIBRARY),
+  redis: Object.keys(redisLibrary()),
   string: "byte char find format gsub len lower match rep reverse sub upper".split(" "),
   struct: Object.keys(STRUCT_LIBRARY),
 };

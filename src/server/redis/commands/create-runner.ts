@@ -1,13 +1,14 @@
 import type { ClientResponse } from "../../../../protocol/messages.ts";
-import type { Log } from "../../../env/env.ts";
+import type { Clock, Log } from "../../../env/env.ts";
 import { utf8 } from "../../../lib/bytes.ts";
+import { LogQuota } from "../../../lib/log-quota.ts";
 import { DEFAULT_SERVER_LIMITS } from "../../../net/limits.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 import type { Execute } from "../../../redis/command.ts";
-import { findCopyCommand } from "../../../redis/commands/copy-steps.ts";
 import { findFieldExpiryCommand } from "../../../redis/commands/field-expiry-step.ts";
 import { findSettleCommand } from "../../../redis/commands/settle-step.ts";
 import { findVersionedRead } from "../../../redis/commands/versioned-reads.ts";
+import { REDIS_CONSTANTS, type ScriptLog } from "../../../redis/lua/redis-library.ts";
 import { SCRIPT_LIMITS, type ScriptCompilation } from "../../../redis/lua/script-limits.ts";
 import { RedisRunner } from "../../../redis/runner/runner.ts";
 import type { ServerContext } from "../context.ts";
@@ -23,9 +24,10 @@ const NO_BYTES = new Uint8Array(0);
 const ANSWER_BYTES = 256 * 1024;
 /** The share of the node's account that compiled scripts may take. */
 const COMPILED_SHARE = 1 / 8;
+const SCRIPT_LOGGED = "a script has called redis.log";
+const SCRIPT_LINES_PER_MINUTE = 600;
 
 export interface ScriptSettings {
-  readonly resetFunctionVariables: boolean;
   readonly compileScripts: ScriptCompilation;
 }
 
@@ -46,7 +48,7 @@ export function createRunner(server: ServerContext, log: Log, settings: ScriptSe
     stepLimits: server.stepLimits,
     scriptLimits: {
       ...SCRIPT_LIMITS,
-      resetsVariables: settings.resetFunctionVariables,
+      log: scriptLog(log, clock),
       compilation: settings.compileScripts,
       compiledBytesMax: Math.min(SCRIPT_LIMITS.compiledBytesMax, COMPILED_SHARE * server.memory.maxBytes),
       memory: () => server.stepLimits(),
@@ -77,10 +79,7 @@ export function createRunner(server: ServerContext, log: Log, settings: ScriptSe
       const command = findCommand(name);
       return command
         ? commands.get(command)
-        : (findCopyCommand(name) ??
-            findVersionedRead(name) ??
-            findFieldExpiryCommand(name) ??
-            findSettleCommand(name));
+        : (findVersionedRead(name) ?? findFieldExpiryCommand(name) ?? findSettleCommand(name));
     },
     monitor: (command, args, name) => monitors.show(command, args, { remote: "lua", database: { name } }),
     isMonitored: () => monitors.areWatching,
@@ -88,6 +87,20 @@ export function createRunner(server: ServerContext, log: Log, settings: ScriptSe
     info: (sections, database) => currentInfo(server, sections, database),
     failureResponse: (error) => failureResponse(error, log),
   });
+}
+
+function scriptLog(log: Log, clock: Clock): ScriptLog {
+  const quota = new LogQuota({
+    clock,
+    linesMax: SCRIPT_LINES_PER_MINUTE,
+    periodMs: 60_000,
+    report: (message, omitted) => log.info(message, { omitted }),
+  });
+  return (level, text) => {
+    if (level < REDIS_CONSTANTS.LOG_NOTICE) log.debug(SCRIPT_LOGGED, { text });
+    else if (quota.take(SCRIPT_LOGGED))
+      log[level === REDIS_CONSTANTS.LOG_WARNING ? "warn" : "info"](SCRIPT_LOGGED, { text });
+  };
 }
 
 /** Lets scripts call a command that replies from the node's own state, such as PUBSUB CHANNELS. */
