@@ -118,7 +118,7 @@ export class FunctionCache {
         if (this.#failure !== undefined) this.#leaseUntilMs = clock.nowMs() + FUNCTION_LEASE_MS;
         else if (attempt.revocations !== this.#revocations) this.#leaseUntilMs = Number.NEGATIVE_INFINITY;
         else this.#leaseUntilMs = attempt.startMs + FUNCTION_LEASE_MS;
-        for (const command of attempt.commands) this.#served.add(command);
+        if (this.#failure === undefined) for (const command of attempt.commands) this.#served.add(command);
         const waiting = [...this.#waiting.values()];
         this.#waiting.clear();
         for (const resume of waiting) resume();
