@@ -57,7 +57,7 @@ const CASES: readonly [commands: string[][], used: string[], touched?: string[]]
   [[["SET", A, "3", "NX", "GET"]], [A]],
   [[["HGETALL", HASH]], [HASH]],
   [[["DUMP", A]], [A]],
-  [[["COPY", A, "copy", "DB", "1", "REPLACE"]], [A]],
+  [[["COPY", A, "copy", "REPLACE"]], [A]],
   [[["MGET", A, B]], [A, B]],
   [
     [["READONLY"], ["MGET", A, B], ["READWRITE"]],

@@ -1,3 +1,4 @@
+import { DATABASES } from "../../../protocol/databases.ts";
 import { parseInt64 } from "../../data/integer.ts";
 import { copyKey, renameKey } from "../../data/keys.ts";
 import { noteRead } from "../../data/note-read.ts";
@@ -12,15 +13,16 @@ import {
   NO_DATABASE,
   NO_SUCH_KEY,
   NOT_AN_INTEGER,
-  notSupported,
   SAME_OBJECTS,
   SYNTAX_ERROR,
 } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 
-/** Copies within a database. The server extends this row to other databases. */
-export const COPY: CommandRow = {
+const OTHER_DATABASE =
+  "ERR COPY to another database is not supported: it cannot be atomic; use DUMP and RESTORE";
+
+const COPY: CommandRow = {
   name: "copy",
   arity: -3,
   flags: ["write", "denyoom"],
@@ -30,10 +32,7 @@ export const COPY: CommandRow = {
   differences: [
     "The size of a collection is [limited](../limits.md#large-collections). The limit is " +
       "[lower](../limits.md#atomic-operations-across-groups) if the two keys belong to different Raft groups.",
-    "A copy to another database is not atomic: it misses a change of the source between its read " +
-      "and its write.",
-    "A copy to another database works only outside of transactions and scripts, and takes at most " +
-      "16 MiB and 250,000 elements.",
+    "`DB` must name the database of the connection. To copy a key to another, use `DUMP` and `RESTORE`.",
   ],
   syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
   execute: copy,
@@ -45,6 +44,7 @@ const RENAME_LIMITS = [
 ];
 
 export const COPY_COMMANDS: readonly CommandRow[] = [
+  COPY,
   {
     name: "rename",
     arity: 3,
@@ -71,13 +71,13 @@ export const COPY_COMMANDS: readonly CommandRow[] = [
   },
 ];
 
-export interface CopyOptions {
+interface CopyOptions {
   readonly replaces: boolean;
   /** `undefined`: the same one. */
   readonly database: Uint8Array | undefined;
 }
 
-export function copyOptionsOf(args: Arguments): CopyOptions {
+function copyOptionsOf(args: Arguments): CopyOptions {
   let replaces = false;
   let database: Uint8Array | undefined;
   for (let i = 3; i < args.length; i++) {
@@ -87,7 +87,7 @@ export function copyOptionsOf(args: Arguments): CopyOptions {
       database = args[++i]!;
       const index = parseInt64(database);
       if (index === undefined) throw new CommandError(NOT_AN_INTEGER);
-      if (index < 0n) throw new CommandError(NO_DATABASE);
+      if (index < 0n || index >= DATABASES) throw new CommandError(NO_DATABASE);
     } else throw new CommandError(SYNTAX_ERROR);
   }
   return { replaces, database };
@@ -95,9 +95,8 @@ export function copyOptionsOf(args: Arguments): CopyOptions {
 
 function copy(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): void {
   const { replaces, database } = copyOptionsOf(args);
-  if (database !== undefined && !namesDatabase(database, environment.database)) {
-    throw new CommandError(notSupported("COPY to another database in a transaction or script"));
-  }
+  if (database !== undefined && !namesDatabase(database, environment.database))
+    throw new CommandError(OTHER_DATABASE);
   const [, from, to] = args as [Uint8Array, Uint8Array, Uint8Array];
   if (equalBytes(from, to)) throw new CommandError(SAME_OBJECTS);
   const copies = transaction.get(from) !== undefined && (replaces || transaction.get(to) === undefined);

@@ -1,5 +1,4 @@
 import { deadlineOf, hasExpired } from "../../data/deadlines.ts";
-import type { EventName } from "../../data/events.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
 import type { CommandRow, Resumable } from "../command.ts";
@@ -8,10 +7,9 @@ import { keyAt } from "../key-specs.ts";
 import { decodePayload, encodePayload } from "../rdb/dump-payload.ts";
 import { buildValue, loadValue, type NewValue } from "../rdb/stored-value.ts";
 import type { RdbValue } from "../rdb/value.ts";
-import type { RdbVersion } from "../rdb/value-writer.ts";
 import type { Reply } from "../reply.ts";
 
-export const DUMP: CommandRow = {
+const DUMP: CommandRow = {
   name: "dump",
   arity: 2,
   flags: ["readonly"],
@@ -24,10 +22,10 @@ export const DUMP: CommandRow = {
     "A collection or a Bloom filter may have at most 16 MiB.",
   ],
   syntax: "key",
-  execute: (transaction, args, reply) => dump(transaction, args[1]!, reply, 10),
+  execute: (transaction, args, reply) => dump(transaction, args[1]!, reply),
 };
 
-export const RESTORE: CommandRow = {
+const RESTORE: CommandRow = {
   name: "restore",
   arity: -4,
   flags: ["write", "denyoom"],
@@ -40,7 +38,7 @@ export const RESTORE: CommandRow = {
     "A payload may be as long as a [value](../limits.md#sizes). It may expand to that size or 12 MiB, and to 250,000 elements. " +
       "The `DUMP` of a string of the maximum size is a few bytes too long.",
     "The node serves no other request during the command, so move a large collection in parts.",
-    "`IDLETIME` and `FREQ` are accepted and have no effect.",
+    "The command counts as a use of the key for eviction, whatever `IDLETIME` and `FREQ` say.",
     "For example, this command copies the key `queue` from Redis or Valkey on port 6379 to Flotilla: " +
       "`redis-cli -p 6379 -D '' --raw dump queue | redis-cli -p 7001 -X payload restore queue 0 payload`. " +
       "To copy many keys, see [Moving data](../moving-data.md).",
@@ -52,15 +50,10 @@ export const RESTORE: CommandRow = {
 
 export const DUMP_COMMANDS: readonly CommandRow[] = [DUMP, RESTORE];
 
-export function* dump(
-  transaction: Transaction,
-  key: Uint8Array,
-  reply: Reply,
-  version: RdbVersion,
-): Resumable {
+function* dump(transaction: Transaction, key: Uint8Array, reply: Reply): Resumable {
   const value = loadValue(transaction, key);
   if (value === undefined) reply.nullBulk();
-  else reply.bulk(yield* encodePayload(value, version));
+  else reply.bulk(yield* encodePayload(value));
 }
 
 function restore(transaction: Transaction, args: Arguments, reply: Reply): void {
@@ -87,37 +80,12 @@ function restore(transaction: Transaction, args: Arguments, reply: Reply): void 
     throw new CommandError("BUSYKEY Target key name already exists.");
   const ttl = integer(args[2]!);
   if (ttl < 0) throw new CommandError("ERR Invalid TTL value, must be >= 0");
-  store(transaction, {
-    key,
-    payload: args[3]!,
-    expiry: isAbsolute ? "at" : "after",
-    expiryMs: ttl,
-    event: "restore",
-  });
-  reply.simple("OK");
-}
-
-interface Restoration {
-  readonly key: Uint8Array;
-  readonly payload: Uint8Array;
-  readonly expiry: "at" | "after";
-  /** 0: the key does not expire. */
-  readonly expiryMs: number;
-  readonly event: EventName;
-}
-
-/**
- * Replaces a key with the value of a payload. A deadline in the past deletes the key, and so does a hash
- * whose fields have all expired.
- */
-export function store(
-  transaction: Transaction,
-  { key, payload, expiry, expiryMs, event }: Restoration,
-): void {
   const { nowMs, wallMs } = transaction;
-  const deadline = expiryMs === 0 ? 0 : deadlineOf(expiry, expiryMs, nowMs, wallMs);
+  const deadline = ttl === 0 ? 0 : deadlineOf(isAbsolute ? "at" : "after", ttl, nowMs, wallMs);
   const build = (found: RdbValue): NewValue | undefined => buildValue(transaction, key, found, deadline);
-  const value = decodePayload(payload, build, transaction.work, transaction.limits.bulkBytesMax);
-  if (value !== undefined && !hasExpired(deadline, nowMs)) value.save(event);
+  const value = decodePayload(args[3]!, build, transaction.work, transaction.limits.bulkBytesMax);
+  // A deadline in the past deletes the key, and so does a hash whose fields have all expired.
+  if (value !== undefined && !hasExpired(deadline, nowMs)) value.save("restore");
   else if (transaction.get(key) !== undefined) transaction.delete(key, "del");
+  reply.simple("OK");
 }

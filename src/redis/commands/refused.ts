@@ -10,7 +10,7 @@ import { keyAt } from "../key-specs.ts";
 import { refused, refusedWith } from "../refusal.ts";
 
 const NO_MOVE =
-  "ERR MOVE is not supported: databases lie on different nodes; use COPY with DB, then delete the key";
+  "ERR MOVE is not supported: databases lie on different nodes; use DUMP and RESTORE, then delete the key";
 const COPY_DATA = "to copy the data, run flotilla backup, or flotilla export for an RDB file";
 const ON_DISK = `every write is on disk when it is acknowledged; ${COPY_DATA}`;
 const NO_REPLICAS = `a node serves no Redis replicas; ${COPY_DATA} or a Redis server`;
@@ -30,7 +30,7 @@ export const REFUSED_COMMANDS: readonly CommandRow[] = [
       "ERR SWAPDB is not supported: databases lie on different nodes",
       "databases lie on different nodes and can't change places",
     ),
-    differences: ["To move keys between databases, use `COPY` with `DB`, or `DUMP` and `RESTORE`."],
+    differences: ["To move keys between databases, use `DUMP` and `RESTORE`."],
   },
   {
     name: "move",
@@ -41,7 +41,7 @@ export const REFUSED_COMMANDS: readonly CommandRow[] = [
     categories: ["keyspace"],
     syntax: "key db:integer",
     ...refusedWith(NO_MOVE, "databases lie on different nodes, and no key can move between them in one step"),
-    differences: ["To move a key, use `COPY` with `DB`, and then delete the original."],
+    differences: ["To move a key, use `DUMP` and `RESTORE`, and then delete the original."],
     translate: refuseMove,
   },
   {

@@ -27,6 +27,7 @@ import {
 import type { HashedPosition, ScanPosition } from "../scan/scan-cursors.ts";
 import type { Scope, Translation, WriteReply } from "../translation.ts";
 import { NOVALUES_NEEDS_HSCAN, SCAN_COUNT } from "./collection-parts.ts";
+import { DIVIDED_WHEN_LARGE } from "./shared-differences.ts";
 
 export const SCAN_COMMANDS: readonly CommandRow[] = [
   {
@@ -51,7 +52,8 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
     tips: ["request_policy:all_shards", "nondeterministic_output_order"],
     summary: "Returns all keys that match a pattern. It is fast if the pattern begins with plain characters.",
     differences: [
-      "The command does not block other clients.",
+      "With one Raft group, the command reads a snapshot, and does not block other clients.",
+      DIVIDED_WHEN_LARGE,
       "A pattern with a literal prefix, such as `user:*`, reads only the keys with that prefix. Any " +
         "other pattern reads all keys.",
       "The size of the reply is [limited](../limits.md#requests-and-replies).",

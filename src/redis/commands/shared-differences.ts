@@ -6,7 +6,7 @@ export const STORES_REPLY =
 export const CONDITION_READS =
   "A condition on the value, such as `IFEQ`, needs the permission to read the key.";
 export const DIVIDED_WHEN_LARGE =
-  "With very many keys or very large arguments, the command runs separately on each shard, and " +
+  "Beyond the limits of a step, the command runs in parts, and " +
   "[is not atomic](../limits.md#commands-that-are-not-atomic).";
 export const REPEATED_PICKS =
   "With a negative count, the command returns at most 1,000,000 elements. A larger count is an " + "error.";

@@ -107,7 +107,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
     overwrites: () => true,
     summary: "Sets the values of keys.",
-    differences: [DIVIDED_WHEN_LARGE],
+    differences: ["The command fails beyond the [limits of a step](../limits.md#sizes)."],
     syntax: "(key value) ...",
     translate: setMany,
   },

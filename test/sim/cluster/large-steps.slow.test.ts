@@ -107,20 +107,3 @@ test("soon after a large step, failover is as fast as usual, also after a large 
   expect(await busy.finish(send(busy, ["INCR", keyIn(0, "count")]))).toBe("1");
   expect(busy.clock.nowMs() - startMs).toBeLessThan(2000);
 });
-
-test.each([LEADER, FOLLOWER])(
-  "COPY to another database waits for its turn as a large step",
-  async (layout) => {
-    const busy = await start("copy", { ...layout, groups: 4 }, 20);
-    const [n1] = busy.cluster.machines;
-    for (const shard of [0, 1, 2, 3]) await busy.cluster.lead(shard, n1);
-    // The dump is small, and the step grows large only while it runs.
-    const fill = "for i = 1, 9000 do redis.call('zadd', KEYS[1], i, 'element' .. i) end";
-    await busy.finish(send(busy, ["EVAL", fill, "1", "source"]));
-    expect(await busy.finish(send(busy, ["COPY", "source", "first", "DB", "1"]))).toBe("1");
-    await busy.cluster.wait(3000);
-    const pushes = [0, 1].map((shard) => send(busy, push(shard), n1));
-    const copy = send(busy, ["COPY", "source", "second", "DB", "1"]);
-    expect(await busy.finish(Promise.all([copy, ...pushes]))).toEqual(["1", "1", "1"]);
-  },
-);

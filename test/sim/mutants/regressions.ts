@@ -64,8 +64,8 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   mutant(
     "mget-sees-half-of-a-transaction",
     "src/server/redis/connection/plan.ts",
-    "keys.length <= BATCH_KEYS_MAX",
-    "keys.length <= 1",
+    "keys!.length > mutationsMax",
+    "keys!.length > 1",
   ),
   mutant(
     "pipelined-reads-go-back-in-time",

@@ -62,7 +62,9 @@ test.each(NAMED_COMMANDS)(
       NAMED_COMMANDS,
     );
     const hasKeys = (command.row.keys ?? []).some(({ flags }) => !flags.includes("not_key"));
-    expect(authorize(keyless, command, args)?.reason).toBe(hasKeys ? "key" : undefined);
+    expect(authorize(keyless, command, args)?.reason).toBe(
+      hasKeys || command.row.needsAllKeys ? "key" : undefined,
+    );
   },
 );
 

@@ -60,28 +60,22 @@ describe.skipIf(REDIS_7 === null)("beside redis-server", () => {
   let redis: RedisServer | undefined;
   afterAll(() => redis?.stop());
 
-  test.each(Object.entries(VALUES))(
-    "DUMP, RESTORE and COPY to another database keep the content: %s",
-    async (_name, commands) => {
-      redis ??= await startRedisServer(REDIS_7!, ...REDIS_OPTIONS);
-      using theirs = await RespClient.connect(redis.port);
-      using ours = await RespClient.connect((await start()).port);
-      for (const client of [theirs, ours]) {
-        expect((await client.pipeline([["DEL", "k"], ...commands])).join("\n")).not.toMatch(/^-ERR/m);
-      }
-      expect(await ours.call("RESTORE", "restored", "0", await dumpOf(theirs, "k"), "REPLACE")).toBe("+OK");
-      const payloads = [await dumpOf(ours, "k"), await dumpOf(ours, "restored")];
-      await ours.pipeline([words("COPY k copy DB 3 REPLACE"), words("SELECT 3")]);
-      payloads.push(await dumpOf(ours, "copy"));
-      await ours.call("SELECT", "0");
-      for (const payload of payloads) {
-        expect(await theirs.call("RESTORE", "back", "0", payload, "REPLACE")).toBe("+OK");
-        expect(await theirs.call("DEBUG", "DIGEST-VALUE", "back")).toBe(
-          await theirs.call("DEBUG", "DIGEST-VALUE", "k"),
-        );
-      }
-    },
-  );
+  test.each(Object.entries(VALUES))("DUMP and RESTORE keep the content: %s", async (_name, commands) => {
+    redis ??= await startRedisServer(REDIS_7!, ...REDIS_OPTIONS);
+    using theirs = await RespClient.connect(redis.port);
+    using ours = await RespClient.connect((await start()).port);
+    for (const client of [theirs, ours]) {
+      expect((await client.pipeline([["DEL", "k"], ...commands])).join("\n")).not.toMatch(/^-ERR/m);
+    }
+    expect(await ours.call("RESTORE", "restored", "0", await dumpOf(theirs, "k"), "REPLACE")).toBe("+OK");
+    const payloads = [await dumpOf(ours, "k"), await dumpOf(ours, "restored")];
+    for (const payload of payloads) {
+      expect(await theirs.call("RESTORE", "back", "0", payload, "REPLACE")).toBe("+OK");
+      expect(await theirs.call("DEBUG", "DIGEST-VALUE", "back")).toBe(
+        await theirs.call("DEBUG", "DIGEST-VALUE", "k"),
+      );
+    }
+  });
 
   test("a stream keeps its counters, groups, consumers and pending entries", async () => {
     redis ??= await startRedisServer(REDIS_7!, ...REDIS_OPTIONS);
@@ -106,12 +100,6 @@ describe.skipIf(REDIS_7 === null)("beside redis-server", () => {
     expect(await theirs.call("RESTORE", "back", "0", await dumpOf(ours, "k"), "REPLACE")).toBe("+OK");
     const lost = "radix-tree-\\w+|active-time";
     expect(await fullInfo(theirs, "back", lost)).toBe(await fullInfo(theirs, "k", lost));
-
-    await ours.call(...words("XGROUP CREATECONSUMER k g new"));
-    const original = await fullInfo(ours, "k", "radix-tree-\\w+");
-    expect(original).toContain("active-time\r\n:-1");
-    await ours.pipeline(["COPY k k DB 1", "SELECT 1"].map(words));
-    expect(await fullInfo(ours, "k", "radix-tree-\\w+")).toBe(original);
   });
 });
 
@@ -163,14 +151,10 @@ function hashPayload(...fields: [name: string, deadlineMs?: number][]): Uint8Arr
   return resultOf(encodePayload({ type: "hash", elements, hasDeadlines: true }));
 }
 
-test("RESTORE, DUMP and COPY to another database keep the deadlines of fields, and drop expired fields", async () => {
+test("RESTORE and DUMP keep the deadlines of fields, and drop expired fields", async () => {
   using client = await RespClient.connect((await start()).port);
   await client.call("RESTORE", "k", "0", hashPayload(["past", 5], ["later", LATER_MS], ["never"]));
-  await client.pipeline([
-    ["RESTORE", "copy", "0", await dumpOf(client, "k")],
-    words("COPY copy k DB 1"),
-    words("SELECT 1"),
-  ]);
+  await client.call("RESTORE", "k", "0", await dumpOf(client, "k"), "REPLACE");
   expect(await client.call(...words("HPEXPIRETIME k FIELDS 3 past later never"))).toBe(
     `*3\r\n:-2\r\n:${LATER_MS}\r\n:-1`,
   );
@@ -186,66 +170,9 @@ test("RESTORE, DUMP and COPY to another database keep the deadlines of fields, a
   ).toEqual(["+OK", ":0"]);
 });
 
-test("COPY to another database keeps the expiry, and reports copy_to", async () => {
-  const { port } = await start();
-  using client = await RespClient.connect(port);
-  using subscriber = await RespClient.connect(port);
-  await client.pipeline(["SELECT 2", "SELECT 0", "HSET h a 1", "PEXPIREAT h 4000000000000"].map(words));
-  await client.call("SET", "s", new Uint8Array(VALUE_BYTES_MAX));
-  await subscriber.call("SUBSCRIBE", "__keyspace@2__:k");
-  const commands = [
-    "COPY s k DB 2",
-    "COPY h k DB 2",
-    "COPY h k DB 2 REPLACE",
-    "SELECT 2",
-    "PEXPIRETIME k",
-    "DEL k",
-  ];
-  expect(await client.pipeline(commands.map(words))).toEqual([
-    ":1",
-    ":0",
-    ":1",
-    "+OK",
-    ":4000000000000",
-    ":1",
-  ]);
-  for (const event of ["copy_to", "copy_to", "del"]) expect(await subscriber.next()).toEndWith(`\n${event}`);
-  expect(await client.call("copy out", "k")).toMatch(/^-ERR unknown command/);
-  expect(await client.call("EVAL", "return redis.call('copy out', 'k')", "0")).toMatch(
-    /^-ERR .* not allowed/,
-  );
-});
-
-test("DUMP and COPY to another database refuse a collection beyond their limits", async () => {
+test("DUMP refuses a collection beyond its limit", async () => {
   using client = await RespClient.connect((await start()).port);
   const element = new Uint8Array(7 * 1024 * 1024);
-  for (let i = 0; i < 2; i++) await client.call("RPUSH", "k", element);
-  expect(await client.call(...words("COPY k k DB 1"))).toBe(":1");
-  await client.call("RPUSH", "k", element);
-  for (const command of ["DUMP k", "COPY k k DB 1"]) {
-    expect(await client.call(...words(command))).toMatch(
-      /^-ERR the value has about \d+ bytes, at most 16777216/,
-    );
-  }
-});
-
-test("COPY to another database needs no other command, but access to that database", async () => {
-  const { port } = await start();
-  using admin = await RespClient.connect(port);
-  using client = await RespClient.connect(port);
-  await admin.pipeline(["SELECT 1", "SELECT 2", "SELECT 0", "SADD k a"].map(words));
-  expect(
-    await admin.call(
-      ...words("ACL SETUSER u on >password ~k +copy resetkeyspaces keyspace=default keyspace=1"),
-    ),
-  ).toBe("+OK");
-  const replies = await client.pipeline(
-    ["AUTH u password", "COPY k k DB 1", "COPY k k DB 2", "COPY k x DB 1"].map(words),
-  );
-  expect(replies).toEqual([
-    "+OK",
-    ":1",
-    expect.stringMatching(/^-NOPERM .*keyspace 2/),
-    expect.stringMatching(/^-NOPERM .*key/),
-  ]);
+  for (let i = 0; i < 3; i++) await client.call("RPUSH", "k", element);
+  expect(await client.call("DUMP", "k")).toMatch(/^-ERR the value has about \d+ bytes, at most 16777216/);
 });

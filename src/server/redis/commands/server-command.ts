@@ -40,8 +40,6 @@ export interface CommandRow extends BaseRow {
    * Serves scripts, on the node that executes them. It also serves the connection if the row has no `run`.
    */
   readonly answer?: Answer;
-  /** For a command that needs `run` only with certain arguments, and is a step otherwise. */
-  readonly isLocal?: (args: Arguments) => boolean;
   /**
    * For a command whose step is not its arguments. Returns the step, or the reply if there is nothing to
    * send, or throws `CommandError`. Adds the scripts that the step names by hash to `scripts`.

@@ -1,20 +1,30 @@
-import { type ClientResponse, type Keyspace, NO_SESSION } from "../../../../protocol/messages.ts";
+import { coordinated } from "../../../../protocol/client/coordinated.ts";
+import {
+  type ClientRequest,
+  type ClientResponse,
+  type Keyspace,
+  NO_SESSION,
+} from "../../../../protocol/messages.ts";
+import { utf8 } from "../../../lib/bytes.ts";
+import { SERVER } from "../../../net/access.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import { IMPORT_MARK } from "../../../redis/commands/import-mark.ts";
 import { namesDatabase } from "../../../redis/environment.ts";
 import { CommandError, errorText, notSupported, SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { NO_KEY } from "../../../redis/key-specs.ts";
 import type { Translation } from "../../../redis/translation.ts";
 import { fanOut, writeOk } from "../../../redis/translation.ts";
 import type { CommandRow } from "../commands/server-command.ts";
+import { replyIn, requestOf } from "../connection/local-call.ts";
 import type { CommandContext } from "../context.ts";
-import { COPY_COMMAND } from "./database-copy.ts";
 import { DatabaseScope } from "./database-scope.ts";
 import { findDatabase } from "./database-search.ts";
 import { isDatabase } from "./databases.ts";
 import { authorizeDatabases } from "./keyspace-access.ts";
 
+const FLUSHDB = utf8("flushdb");
+
 export const DATABASE_COMMANDS: readonly CommandRow[] = [
-  COPY_COMMAND,
   IMPORT_MARK,
   {
     name: "select",
@@ -49,8 +59,6 @@ export const DATABASE_COMMANDS: readonly CommandRow[] = [
     tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
     summary: "Deletes all keys of the database.",
     differences: [
-      "With `--redirect moved` and several Raft groups, the command runs separately on each shard, " +
-        "and is not atomic.",
       "A leaderless keyspace refuses the command. To empty such a keyspace, drop it and create it " +
         "again.",
     ],
@@ -69,7 +77,8 @@ export const DATABASE_COMMANDS: readonly CommandRow[] = [
     tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
     summary: "Deletes all keys of the databases 0 to 15, and of no other keyspace.",
     differences: [
-      "The command runs separately on each shard, and is not atomic.",
+      "The command empties each database atomically, but [not all at the same" +
+        " moment](../limits.md#commands-that-are-not-atomic).",
       "A transaction cannot contain the command.",
     ],
     syntax: "[ASYNC | SYNC]",
@@ -102,7 +111,7 @@ function flushAll(context: CommandContext, args: Arguments, position: number): v
     }
     const databases = response.keyspaces.filter(({ name }) => isDatabase(name));
     // The handler must not be called from within its own response.
-    clock.endOfTurn(() => flush(context, position, [undefined, ...databases]));
+    clock.endOfTurn(() => flush(context, position, databases));
   };
   handler.execute(
     { kind: "listKeyspaces", consistency: "linearizable", forwarded: false },
@@ -112,26 +121,36 @@ function flushAll(context: CommandContext, args: Arguments, position: number): v
   );
 }
 
-/** Deletes all keys of keyspaces, shard by shard. `undefined` is the default one. */
-function flush(
-  context: CommandContext,
-  position: number,
-  keyspaces: readonly (Keyspace | undefined)[],
-): void {
+/**
+ * Deletes all keys of database 0, and then those of `databases`. A step cannot use two databases, and each of
+ * `databases` has one shard.
+ */
+function flush(context: CommandContext, position: number, databases: readonly Keyspace[]): void {
+  const { access, clock, cluster, handler } = context.server;
   // A flush that is refused for one keyspace must not empty the others.
-  const denial =
-    keyspaces.length > 1 ? authorizeDatabases(context.server.access, context.identity, keyspaces) : undefined;
+  const denial = authorizeDatabases(access, context.identity, [undefined, ...databases]);
   if (denial !== undefined) {
     context.error(position, denial);
     return;
   }
-  const translate = (): Translation => {
-    const targets = keyspaces.flatMap((keyspace) =>
-      new DatabaseScope(context.server, keyspace)
-        .shards()
-        .map((shard) => ({ keyspace: keyspace?.id, shard })),
+  const flushOthers = (): Translation => {
+    const targets = databases.flatMap((database) =>
+      new DatabaseScope(context.server, database).shards().map((shard) => ({ keyspace: database.id, shard })),
     );
     return fanOut(targets, (target) => ({ kind: "clear", stamp: NO_SESSION, ...target }), writeOk);
   };
-  context.translate(translate, [], position);
+  // The server sends the step, because the permission for FLUSHALL does not include FLUSHDB.
+  const call = { ...requestOf(NO_KEY, [FLUSHDB]), caller: access.isOpen ? undefined : SERVER };
+  const send = (request: ClientRequest): void => {
+    const reply = (_id: number, response: ClientResponse): void => {
+      const result = replyIn(response);
+      const hasSplit = response.kind === "error" && response.error === "CROSS_SHARD" && request === call;
+      // The handler must not be called from within its own response.
+      if (hasSplit) clock.endOfTurn(() => send(coordinated(call)));
+      else if (typeof result === "string") context.error(position, result);
+      else clock.endOfTurn(() => context.translate(flushOthers, [], position));
+    };
+    handler.execute(request, { reply, ordersWrites: true }, 0, "forward");
+  };
+  send(cluster.groupsOf(undefined).count === 1 ? call : coordinated(call));
 }

@@ -19,7 +19,6 @@ const database = one("1", "2");
 
 /** Commands that Flotilla takes outside of transactions only. */
 export const OUTSIDE_SHAPES: readonly Shape[] = [
-  ["COPY", key, key, word("DB"), database, maybe(word("REPLACE"))],
   ["SELECT", either(database, one("16", "-1"))],
   ["FLUSHALL", maybe(one("ASYNC", "SYNC"))],
   ["PUBSUB", word("NUMSUB", "news")],
