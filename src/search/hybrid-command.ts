@@ -31,6 +31,7 @@ export interface HybridCommand extends ParsedSteps {
   readonly parts: readonly [HybridPart, HybridPart];
   /** The names under which rows get their combined score. */
   readonly scoreNames: readonly string[];
+  readonly timeoutMs: number;
 }
 
 export interface HybridPart {
@@ -99,6 +100,7 @@ export function parseHybrid(args: readonly string[], definition: Definition): Hy
   const isScored = scored.length > 0 || byWords.query.kind === "all" || byWords.scorer === "DOCSCORE";
   return {
     ...parsed,
+    timeoutMs: tail.timeoutMs,
     keyNames: tail.loads ? parsed.keyNames : ["__key"],
     steps: tail.isLimited
       ? parsed.steps
@@ -180,6 +182,7 @@ interface Combination {
 }
 
 interface Tail {
+  readonly timeoutMs: number;
   readonly steps: StepParser;
   readonly parameters: ReadonlyMap<string, string>;
   readonly combination: Combination;
@@ -214,6 +217,7 @@ function parseTail(words: Words, definition: Definition): Tail {
   return {
     steps,
     parameters: options.parameters,
+    timeoutMs: options.timeoutMs,
     combination,
     loads: given.has("LOAD"),
     isLimited: isArranged || given.has("NOSORT"),

@@ -11,6 +11,8 @@ import type { Words } from "./words.ts";
 
 export interface Selection extends ParsedQuery, Ranking {
   readonly dialect: QueryOptions["dialect"];
+  /** The option TIMEOUT; 0: none. */
+  readonly timeoutMs: number;
 }
 
 const REFUSED = ["SUMMARIZE", "EXPANDER", "PAYLOAD", "EXPLAINSCORE"];
@@ -22,6 +24,7 @@ export class SelectionParser {
   readonly #definition: Definition;
   readonly #text: string;
   readonly parameters = new Map<string, string>();
+  timeoutMs = 0;
   #options: QueryOptions;
   #scorer: ScorerName = "BM25STD";
 
@@ -55,8 +58,7 @@ export class SelectionParser {
     else if (option === "DIALECT") this.#setDialect(words.integer(1, 4));
     else if (option === "PARAMS") this.#addParameters(words.nested());
     else if (option === "SCORER") this.#setScorer(words);
-    // Results are never partial, so a timeout could only turn them into errors.
-    else if (option === "TIMEOUT") words.integer();
+    else if (option === "TIMEOUT") this.timeoutMs = words.integer();
     else if (option === "FORMAT") words.oneOf(["STRING"]);
     else throw REFUSED.includes(option) ? unsupported(`the option ${option}`) : words.unknownOption();
   }
@@ -67,7 +69,8 @@ export class SelectionParser {
     const query: Query =
       filters.length > 0 ? { kind: "and", children: [parsed.query, ...filters] } : parsed.query;
     const scored = boostsTags(query) ? termsIn(query) : wordsIn(query);
-    return { ...parsed, query, scorer: this.#scorer, scored, dialect: this.#options.dialect };
+    const { timeoutMs } = this;
+    return { ...parsed, query, scorer: this.#scorer, scored, dialect: this.#options.dialect, timeoutMs };
   }
 
   #set(options: Partial<QueryOptions>): void {

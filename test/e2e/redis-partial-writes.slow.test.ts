@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { RedisClient } from "bun";
-import { BATCH_KEYS_MAX } from "../../protocol/limits.ts";
+import { CALL_BYTES_MAX, KEY_BYTES_MAX } from "../../protocol/limits.ts";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
@@ -38,8 +38,10 @@ test("a write to an available and an unavailable group does nothing, unless it i
     expect(await send("GET", up)).toBe("null");
 
     const partial = /^TIMEOUT the command may have been applied in part: /;
-    const tooMany = [up, down, ...Array.from({ length: BATCH_KEYS_MAX }, (_, n) => `{${up}}${n}`)];
-    expect(await send("MSET", ...tooMany.flatMap((key) => [key, "1"]))).toMatch(partial);
-    expect(await send("GET", up)).toBe("1");
-    expect(await send("DEL", ...tooMany)).toMatch(partial);
+    const long = Array.from({ length: CALL_BYTES_MAX / KEY_BYTES_MAX + 10 }, (_, n) =>
+      `{${up}}${n}`.padEnd(KEY_BYTES_MAX),
+    );
+    expect(await send("SET", up, "1")).toBe("OK");
+    expect(await send("DEL", up, ...long, down)).toMatch(partial);
+    expect(await send("GET", up)).toBe("null");
   }));

@@ -90,6 +90,25 @@ test("a counter counts each call once", async () => {
   expect(await client.pipeline(keys.map(call))).toEqual(keys.map((_, i) => `:${i + 12}`));
 });
 
+test("a read that is repeated because a key has expired changes no variable twice", async () => {
+  const code = `#!lua name=library\nlocal n = 0
+    redis.register_function{function_name = 'f', flags = {'no-writes'}, callback = function(keys)
+      n = n + 1 redis.call('get', keys[1]) return n
+    end}`;
+  await client.call("FUNCTION", "LOAD", "REPLACE", code);
+  await client.pipeline([
+    ["SELECT", "1"],
+    ["SET", "brief", "v", "PX", "5000"],
+  ]);
+  using _clock = spyOn(clock, "wallMs").mockReturnValue(clock.wallMs() + 6000);
+  expect(
+    await client.pipeline([
+      ["FCALL_RO", "f", "1", "brief"],
+      ["SELECT", "0"],
+    ]),
+  ).toEqual([":1", "+OK"]);
+});
+
 test("a library that has become small again keeps no guess", async () => {
   await load(
     "local t = {} for i = 1, 30000 do t[i] = i end",

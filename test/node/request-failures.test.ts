@@ -3,9 +3,9 @@
 import { afterAll, afterEach, beforeAll, expect, mock, spyOn, test } from "bun:test";
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { nodeId } from "../../protocol/ids.ts";
-import { BATCH_KEYS_MAX } from "../../protocol/limits.ts";
 import { type ClientRequest, NO_SESSION } from "../../protocol/messages.ts";
 import { RespWriter } from "../../protocol/resp/resp.ts";
+import { FIXED_LIMITS } from "../../protocol/step-limits.ts";
 import { AccessControl } from "../../src/cluster/access/access-control.ts";
 import { PasswordChecks } from "../../src/cluster/access/password-checks.ts";
 import { bunTransport } from "../../src/env/bun-transport.ts";
@@ -108,8 +108,8 @@ test("a command that fails with requests in flight gets only one reply", async (
   using client = await RespClient.connect(port);
   await client.call("SET", "last", "1");
   plantBug(ScatterGather, "reply");
-  // These keys are too many for one request.
-  const keys = [...Array<string>(BATCH_KEYS_MAX).fill("k"), "last"];
+  // These keys are too many for one step.
+  const keys = [...Array<string>(FIXED_LIMITS.mutationsMax).fill("k"), "last"];
   expect(await client.call("DEL", ...keys)).toBe(INTERNAL);
   await eventually("all requests have run", async () => (await client.call("GET", "last")) === "$-1");
   expect(await client.call("SET", "a", "1")).toBe("+OK");

@@ -1,4 +1,5 @@
 import type { PublishedMessage } from "../../../protocol/client/call-codec.ts";
+import type { KeyspaceId } from "../../../protocol/ids.ts";
 import type { ErrorResponse } from "../../../protocol/messages.ts";
 import type { StepLimits } from "../../../protocol/step-limits.ts";
 import type { KeyObserver } from "../../data/key-events.ts";
@@ -46,6 +47,8 @@ export interface RunnerDependencies extends WaitersDependencies {
   /** Reports one of a script's commands to the clients that run MONITOR. */
   monitor(command: Command, args: Arguments, database: string): void;
   isMonitored(): boolean;
+  /** Whether the keyspace has a search index. */
+  isIndexed(keyspace: KeyspaceId | undefined): boolean;
   receiversOf(message: PublishedMessage): number;
   info(sections: Arguments, database: string | undefined): string;
   /**

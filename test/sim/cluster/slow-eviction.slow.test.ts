@@ -135,7 +135,7 @@ test.each(WRITES)("%s fails after its timeout if no key is evicted", async (_, g
   expect(durationMs).toBeLessThan(2 * REQUEST_TIMEOUT_MS);
 });
 
-test("an MSET that is sent in parts outlasts its timeout too", async () => {
+test("an MSET of many keys outlasts its timeout too", async () => {
   const { write } = await startFull(1);
   const pairs = times(10_001, (i) => [keyIn(i % 4, String(i)), ""]);
   const large = (writer: number): Words => ["SET", keyIn(0, `large${writer}`), VALUE];

@@ -83,6 +83,7 @@ export function createRunner(server: ServerContext, log: Log, settings: ScriptSe
     },
     monitor: (command, args, name) => monitors.show(command, args, { remote: "lua", database: { name } }),
     isMonitored: () => monitors.areWatching,
+    isIndexed: (id) => server.knownIndexes().some(({ keyspace }) => keyspace === id),
     receiversOf: ({ topic, channel }) => subscriptions.receiversOf(topic, channel),
     info: (sections, database) => currentInfo(server, sections, database),
     failureResponse: (error) => failureResponse(error, log),

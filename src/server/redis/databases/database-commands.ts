@@ -59,6 +59,7 @@ export const DATABASE_COMMANDS: readonly CommandRow[] = [
     tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
     summary: "Deletes all keys of the database.",
     differences: [
+      "A transaction or script cannot contain the command if the database has a search index.",
       "A leaderless keyspace refuses the command. To empty such a keyspace, drop it and create it " +
         "again.",
     ],

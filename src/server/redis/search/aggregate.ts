@@ -44,7 +44,7 @@ export function aggregate(
     findSearched.bind(undefined, context, name!),
     async ({ index, open, memory }) => {
       const command = parseAggregate(args, definitionOf(index));
-      const groups = open("aggregate", args);
+      const groups = open("aggregate", args, command.timeoutMs);
       const { rows, arranged = rows.length } = await runSteps(context, memory, command, groups);
       const total = isCountedByLeaders(command) ? totalOf(groups, command) : arranged;
       if (command.cursor === undefined) writeRows(context, context.begin(position), total, rows);

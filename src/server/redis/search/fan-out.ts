@@ -15,8 +15,8 @@ const RETRY_DELAY_MS = 20;
 export interface Attempt {
   readonly index: SearchIndex;
   readonly memory: ReplyMemory;
-  /** Prepares one search for each group. */
-  open(kind: TaskKind, args?: readonly string[]): readonly GroupSearch[];
+  /** Prepares one search for each group. `timeoutMs` counts from the start of the command; 0: none. */
+  open(kind: TaskKind, args?: readonly string[], timeoutMs?: number): readonly GroupSearch[];
 }
 
 /**
@@ -30,15 +30,17 @@ export async function searchGroups<Result>(
 ): Promise<Result> {
   const { server, database } = context;
   let ranges = server.cluster.groupsOf(database).rangesOf(new DatabaseScope(server, database).shards());
+  const startMs = server.clock.nowMs();
   let losses = 0;
   let unknownSinceMs: number | undefined;
   for (;;) {
     const index = await find();
     const memory = new ReplyMemory(context);
     const opened: GroupSearch[] = [];
-    const open = (kind: TaskKind, args: readonly string[] = []): readonly GroupSearch[] => {
+    const open = (kind: TaskKind, args: readonly string[] = [], timeoutMs = 0): readonly GroupSearch[] => {
       const task = encodeTask(kind, args);
       const groups = ranges.map((range) => new GroupSearch(context, memory, index, range, task));
+      if (timeoutMs > 0) for (const group of groups) group.deadlineMs = startMs + timeoutMs;
       opened.push(...groups);
       return groups;
     };

@@ -56,6 +56,8 @@ export class GroupSearch {
   figures: IndexFigures | undefined;
   /** Whether the total is final, and all wanted hits have arrived. */
   isDone = false;
+  /** An unfinished search fails after this time, because results are never partial. */
+  deadlineMs = Number.POSITIVE_INFINITY;
   readonly #context: CommandContext;
   readonly #memory: ReplyMemory;
   #request: Search;
@@ -144,6 +146,7 @@ export class GroupSearch {
     if (wasClosed) this.close();
     if (this.isDone) return;
     const { server, hasLeft } = this.#context;
+    if (server.clock.nowMs() > this.deadlineMs) throw new CommandError("Timeout limit was reached");
     if (hasLeft && server.clock.nowMs() > this.#abandonedFromMs)
       throw new CommandError("ERR the search was cancelled, because the client has closed its connection");
     if (part.rows.length === 0 && part.partials === undefined) await pause(server, PAUSE_MS);

@@ -38,7 +38,7 @@ export function hybrid(
       for (const [at, kind] of (["hybridText", "hybridVector"] as const).entries())
         lists.push(
           await fetchPage(
-            open(kind, args),
+            open(kind, args, command.timeoutMs),
             { ...command.parts[at]!.task, offset: 0, hasContent: true },
             work,
           ),

@@ -25,7 +25,7 @@ export function search(
 ): Promise<void> {
   return searchGroups(context, findSearched.bind(undefined, context, name!), async ({ index, open }) => {
     const command = parseSearch(args, definitionOf(index));
-    const groups = open("search", args);
+    const groups = open("search", args, command.timeoutMs);
     const work = new BackgroundWork(context.server.time);
     const { finalOrder, offset, limit } = command;
     let page = await fetchPage(groups, { ...command, offset: finalOrder === undefined ? offset : 0 }, work);
