@@ -1,5 +1,6 @@
 /** A restore keeps the protection and reports the settings of the original cluster. */
 import { afterAll, expect, test } from "bun:test";
+import { expectProtection } from "../../src/backup/restore/protection.ts";
 import { restore } from "../../src/backup/restore/restore.ts";
 import type { Client } from "../../src/client/client.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
@@ -19,7 +20,9 @@ afterAll(() => certificates.remove());
 async function secure(cluster: TestCluster): Promise<Client> {
   await (await cluster.connect()).setUser("admin", ALL);
   await cluster.node("n1").kill();
-  await cluster.withFlags("n1", ...tlsFlags(certificates, "n1"), "--require-tls", "--require-auth").start();
+  await cluster
+    .withFlags("n1", ...tlsFlags(certificates, "n1"), "--no-allow-plain", "--require-auth")
+    .start();
   return eventually("the node serves", async () => {
     const client = await cluster.connect({ tls: certificates.texts("admin") });
     await client.exists("any");
@@ -75,6 +78,24 @@ test("an open user default does not replace one with a password", async () => {
   });
 });
 
+test("a node that admits other machines is refused, and so is one without the requirements of an older backup", () =>
+  withCluster(ONE_NODE, async (cluster) => {
+    using store = new TestStore();
+    const client = await cluster.connect();
+    const { catalog } = (await takeBackup(client, store)).manifest;
+    const { protections: _, ...older } = catalog;
+    await expect(
+      expectProtection(client, { ...older, requirements: { auth: "required", tls: "lifted" } }),
+    ).rejects.toThrow(/restore as that user. To restore without/);
+
+    const status = await client.status();
+    Object.assign(status.nodes[0]!.status!.access, { isExposed: true });
+    const exposed = { status: async () => status } as Client;
+    await expect(expectProtection(exposed, catalog)).rejects.toThrow("start n1 without --allow-anonymous");
+    await expectProtection(exposed, { ...catalog, protections: [] });
+    await expectProtection(exposed, catalog, status.clusterId);
+  }));
+
 test("a restore names the settings that differ from the original's", async () => {
   using store = new TestStore();
   await withCluster({ ...ONE_NODE, flags: ["--preset", "cluster"] }, async (cluster) => {
@@ -83,6 +104,8 @@ test("a restore names the settings that differ from the original's", async () =>
   await withCluster(ONE_NODE, async (cluster) => {
     const job = testJob();
     await restore(store, await cluster.connect(), job);
-    expect(job.warnings).toEqual([expect.stringContaining("--preset was cluster, and is redis here")]);
+    expect(job.warnings).toEqual([
+      expect.stringContaining("--report-standalone was false, and is true here"),
+    ]);
   });
 });

@@ -647,7 +647,7 @@ test.each(["default", "1"])("--only-missing refuses to make the keyspace %s evic
   const refusal = { code: 1, errors: expect.stringMatching(/would evict keys.*--max-size 2mb/s) };
   for (const flag of ["--yes", "--dry-run"])
     expect(await run("old:", "--only-missing", flag)).toMatchObject(refusal);
-  expect(await run("old:")).toMatchObject({ ...refusal, output: expect.stringContaining("takes --yes") });
+  expect(await run("old:")).toMatchObject({ ...refusal, output: "nothing was changed\n" });
   // In the default keyspace, one group gets all these keys, and has half of the limit.
   expect((await run("{tag}", "--only-missing", "--dry-run")).code).toBe(name === "default" ? 1 : 0);
   expect(await client.command<number>(["DBSIZE"])).toBe(600);

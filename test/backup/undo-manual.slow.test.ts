@@ -38,7 +38,13 @@ test("the manual's steps undo a deletion in a secure cluster", async () => {
   await run("flotilla certs node n1 --host 127.0.0.1");
   const [ca, cert, key] = ["ca.crt", "n1.crt", "n1.key"].map((name) => join(store.location, "certs", name));
   const flags = ["--tls-ca", ca!, "--tls-cert", cert!, "--tls-key", key!, "--require-tls", "--require-auth"];
-  const node = new NodeProcess("n1", port, ["--data", join(store.location, "n1"), "--groups", "2", ...flags]);
+  const node = new NodeProcess("n1", port, [
+    "--data",
+    join(store.location, "data/n1"),
+    "--groups",
+    "2",
+    ...flags,
+  ]);
   cleanup.defer(async () => void (await node.kill()));
   await node.start();
   const setup = documented("user set admin", "security.md") + documented("user set shop", "security.md");
