@@ -20,7 +20,7 @@ test("bun run node reads the environment, but no .env file", async () => {
   expect(node.err).toContain("FLOTILLA_NODE_ID must be");
 });
 
-test("the nodes of flotilla start do not inherit node settings", async () => {
+test("flotilla start refuses a node's variables", async () => {
   const start = [
     join(ROOT, "src/bin/cluster.ts"),
     ...`--nodes 1 --shards 1 --port ${freePorts(1)[0]} --stop-with-stdin`.split(" "),
@@ -29,9 +29,8 @@ test("the nodes of flotilla start do not inherit node settings", async () => {
     ["env", "FLOTILLA_NODE_JOIN=invalid", process.execPath, "--no-env-file", ...start],
     directory,
   );
-  await cluster.says(/1 node serves/).finally(() => cluster.process.stdin.end());
-  expect(await cluster.exitCode()).toBe(0);
-  expect(cluster.err).toContain("ignoring FLOTILLA_NODE_JOIN");
+  expect(await cluster.exitCode()).toBe(2);
+  expect(cluster.err).toContain("FLOTILLA_NODE_JOIN is set");
 });
 
 test("a node refuses a variable that it would ignore", async () => {
