@@ -103,7 +103,7 @@ async function join(services: Services, identity: Identity, isStopping: () => bo
       metadata.nodes[node]?.replaces !== replaces
     )
       services.env.log.warn(
-        `--replaces has no effect, because ${node} has already joined as an additional node, which can cause a split. Before ${replaces} runs beside it and the Raft groups split, run: flotilla replace ${replaces} ${node}`,
+        `--replaces has no effect, because ${node} has already joined as an additional node. To complete the replacement, run: flotilla replace ${replaces} ${node}`,
       );
     return identity;
   }
