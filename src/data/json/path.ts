@@ -92,6 +92,8 @@ class PathParser {
   readonly #source: string;
   #at = 1;
   #nesting = 0;
+  /** The operands that begin with `@`, and enclose the current position. */
+  #relativeOperands = 0;
 
   constructor(source: string) {
     this.#source = source;
@@ -169,9 +171,15 @@ class PathParser {
   #operand(): Operand {
     for (const kind of ["@", "$"] as const) {
       if (!this.#take(kind)) continue;
+      // There, Redis takes `$` for the operand's candidate, and the standard takes it for the document.
+      if (kind === "$" && this.#relativeOperands > 0)
+        throw new JsonError("ERR $ is ambiguous in a filter within an operand that begins with @");
+      if (kind === "@") this.#relativeOperands++;
       // The first dot is optional, as in `@price`.
       const first = this.#shorthand();
-      return { kind, segments: this.#segments(first === undefined ? [] : [first]) };
+      const segments = this.#segments(first === undefined ? [] : [first]);
+      if (kind === "@") this.#relativeOperands--;
+      return { kind, segments };
     }
     const literal = this.#match(LITERAL);
     const text = literal === undefined ? this.#string() : normalizeJson(utf8(literal));

@@ -35,6 +35,18 @@ const RUST_ONLY = /^(?:\\[pPuU]|\(\?(?:[imsU-]*[xuR]|P?<\w))/;
 /** An escape or a named class such as `[:alpha:]`, within a class. */
 const CLASS_ITEM = /\\.|\[:\^?\w+:\]/gs;
 const RUST_BOUNDARY = /^\\(?:[<>]|b\{(?:start|end)(?:-half)?\})/;
+const WORD = String.raw`\p{Alphabetic}\p{M}\p{Nd}\p{Pc}\x{200c}\x{200d}`;
+/** What these escapes mean in Redis, as members of a class. In RE2, they concern only ASCII. */
+const UNICODE_MEMBERS: Readonly<Record<string, string>> = {
+  "\\d": "\\p{Nd}",
+  "\\D": "\\P{Nd}",
+  "\\s": "\\p{White_Space}",
+  "\\S": "\\P{White_Space}",
+  "\\w": WORD,
+};
+const WIDE_WORD_CHARACTER = /(?!\p{ASCII})[\p{Alphabetic}\p{M}\p{Nd}\p{Pc}\p{Join_Control}]/u;
+/** The characters that RE2's `\d`, `\s` and `\w` may classify differently from Redis. */
+const UNUSUAL_CHARACTER = /[\v\P{ASCII}]/u;
 
 /** Compiles each expression once for the evaluation of one path. */
 export class Patterns {
@@ -47,9 +59,16 @@ export class Patterns {
 
   /** Whether a part of `string` matches. As in Redis, an invalid expression matches nothing. */
   matches(string: Value, pattern: Value): boolean {
-    const expression = this.#expressionOf(contentOf(pattern, this.#work));
+    const bytes = contentOf(pattern, this.#work);
+    if (bytes.length > PATTERN_BYTES_MAX)
+      throw new JsonError(`ERR a regular expression may have at most ${PATTERN_BYTES_MAX} bytes`);
+    const source = fromUtf8(bytes);
+    let expression = this.#expressionOf(source);
     if (expression === undefined) return false;
     const content = contentOf(string, this.#work);
+    const text = fromUtf8(content);
+    // The classes of Unicode are slow to compile, so only the strings that need them get them.
+    if (UNUSUAL_CHARACTER.test(text)) expression = this.#expressionOf(withUnicodeClasses(source, text))!;
     const steps = (content.length + 1) * expression.programSize();
     if (steps > MATCH_STEPS_MAX)
       throw new JsonError(
@@ -57,13 +76,10 @@ export class Patterns {
       );
     this.#work.chargeBytes(steps * STEP_BYTES);
     // `test` is usually faster, but it builds an automaton, which can take far longer than these steps.
-    return expression.matcher(fromUtf8(content)).find();
+    return expression.matcher(text).find();
   }
 
-  #expressionOf(pattern: Uint8Array): RE2JS | undefined {
-    if (pattern.length > PATTERN_BYTES_MAX)
-      throw new JsonError(`ERR a regular expression may have at most ${PATTERN_BYTES_MAX} bytes`);
-    const source = fromUtf8(pattern);
+  #expressionOf(source: string): RE2JS | undefined {
     if (!this.#compiled.has(source)) {
       // Charge first, because a compilation that ends in a refusal takes as long as any other.
       this.#work.chargeBytes(COMPILATION_BYTES);
@@ -72,6 +88,28 @@ export class Patterns {
     }
     return this.#compiled.get(source);
   }
+}
+
+/** Throws `JsonError` if RE2 cannot express what the valid expression `source` means for `text`. */
+function withUnicodeClasses(source: string, text: string): string {
+  const membersOf = (item: string): string => {
+    if (/^\\[WbB]$/.test(item) && WIDE_WORD_CHARACTER.test(text)) {
+      throw new JsonError(
+        "ERR \\b, \\B, and \\W within a class know only ASCII, but a string has other letters; use classes such as \\PL",
+      );
+    }
+    return UNICODE_MEMBERS[item] ?? item;
+  };
+  return source.replace(TOKEN, (token) => {
+    // A hyphen after such an escape is no range.
+    if (token.startsWith("["))
+      return token.replace(/(\\[dDsSw])-|\\./gs, (item, first) =>
+        first ? `${membersOf(first)}\\-` : membersOf(item),
+      );
+    if (token === "\\W") return `(?-i:[^${WORD}])`;
+    const members = membersOf(token);
+    return members === token ? token : `(?-i:[${members}])`;
+  });
 }
 
 /** Whether a filter can use the expression: RE2 accepts it, and it is within the limits. */

@@ -61,6 +61,32 @@ test.each([
 });
 
 test.each([
+  [String.raw`^\w$`, "a7é٣"],
+  ["(?i)^[\\w€]$", "a7é٣€"],
+  ["[\\w-€]", "a7é٣€"],
+  [String.raw`^\W$`, " \v\u2003€"],
+  [String.raw`\d`, "7٣"],
+  [String.raw`[^\D]`, "7٣"],
+  [String.raw`\s`, " \v\u2003"],
+  [String.raw`\S`, "a7é٣€"],
+])("%s concerns all of Unicode", (pattern, expected) => {
+  const root = documentOf(JSON.stringify([..."a7 \vé٣\u2003€"]));
+  const texts = textsOf(`$[?@ =~ ${JSON.stringify(pattern)}]`, root);
+  expect(texts.map((text) => JSON.parse(text)).join("")).toBe(expected);
+});
+
+test.each([String.raw`a\b`, String.raw`a[\W_]`])("%s is refused only where RE2 could differ", (pattern) => {
+  const path = `$[?@ =~ ${JSON.stringify(pattern)}]`;
+  expect(textsOf(path, documentOf('["a€", "ab"]'))).toEqual(['"a€"']);
+  expect(() => matchesOf(path, documentOf('["aé"]'))).toThrow("only ASCII");
+});
+
+test("$ is refused in a filter within an operand that begins with @", () => {
+  expect(() => matchesOf("$.mixed[?@.y[?@ == $.x]]", DOCUMENT)).toThrow("ambiguous");
+  expect(textsOf("$.list[?@ == $.list[?@ == $.a.a]]", DOCUMENT)).toEqual(["1"]);
+});
+
+test.each([
   "",
   "$.",
   "$..",
