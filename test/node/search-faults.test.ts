@@ -110,6 +110,22 @@ test("FT.DROPINDEX DD keeps a key that has become another type, and deletes a ch
   expect(await redis.run("KEYS racing:*")).toEqual(["racing:replaced"]);
 });
 
+test("FT.DROPINDEX DD fails if a document changes in every pass", async () => {
+  await redis.run("FT.CREATE restless PREFIX 1 restless: SCHEMA n NUMERIC");
+  await redis.run("HSET restless:1 n 1");
+  await redis.search("restless", "*");
+  using other = await SearchClient.connect(port);
+  const execute = handler.execute.bind(handler);
+  using spy = spyOn(handler, "execute");
+  spy.mockImplementation((request, ...rest) => {
+    if (request.kind !== "transaction") return execute(request, ...rest);
+    void other.run("HINCRBY restless:1 n 1").then(() => execute(request, ...rest));
+  });
+  expect(await redis.run("FT.DROPINDEX restless DD").catch(String)).toContain("keep writing documents");
+  expect(await redis.run("HGET restless:1 n")).toBe("5");
+  expect(await redis.run("FT._LIST")).toContain("restless");
+});
+
 test("gives a number as the score of an empty text, and of zero times an infinite factor", async () => {
   await redis.run("FT.CREATE blank PREFIX 1 blank: SCORE_FIELD factor SCHEMA text TEXT INDEXEMPTY");
   const scoreOf = async (query: string, scorer: string) =>

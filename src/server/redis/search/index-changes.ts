@@ -111,11 +111,11 @@ export function hasFlag(options: readonly string[], flag: string): boolean {
 
 /**
  * A key that another client has written since it was listed may no longer be a document, so a pass leaves it
- * to the next. The last pass deletes whatever it lists, or a document that keeps changing would survive.
+ * to the next.
  */
 async function deleteDocuments(context: CommandContext, find: () => Promise<SearchIndex>): Promise<void> {
-  for (let pass = 1, isDone = false; !isDone; pass++)
-    isDone = await searchGroups(context, find, async ({ index, open }) => {
+  for (let pass = 0; pass < DELETION_PASSES_MAX; pass++) {
+    const isDone = await searchGroups(context, find, async ({ index, open }) => {
       expectAccess(context, definitionOf(index), "write");
       let hasDeletedAll = true;
       await streamAll(
@@ -124,7 +124,7 @@ async function deleteDocuments(context: CommandContext, find: () => Promise<Sear
           for (let first = 0; first < rows.length; first += DELETIONS_IN_FLIGHT) {
             const deletions = rows
               .slice(first, first + DELETIONS_IN_FLIGHT)
-              .map((hit) => deleteDocument(context, hit, pass < DELETION_PASSES_MAX));
+              .map((hit) => deleteDocument(context, hit));
             for (const outcome of await Promise.all(deletions)) {
               if (outcome instanceof CommandError) throw outcome;
               hasDeletedAll &&= outcome;
@@ -134,20 +134,21 @@ async function deleteDocuments(context: CommandContext, find: () => Promise<Sear
       );
       return hasDeletedAll;
     });
+    if (isDone) return;
+  }
+  throw new CommandError(
+    "ERR other clients keep writing documents, so the index remains with some of them; stop the writers, and repeat the command",
+  );
 }
 
 /** Resolves to whether the key was deleted, or to the failure. */
-function deleteDocument(
-  context: CommandContext,
-  hit: Hit,
-  onlyIfUnchanged: boolean,
-): Promise<boolean | CommandError> {
+function deleteDocument(context: CommandContext, hit: Hit): Promise<boolean | CommandError> {
   const key = bytesOfName(hit.key);
   const request: ClientRequest = {
     kind: "transaction",
     stamp: NO_SESSION,
     key,
-    compare: onlyIfUnchanged ? [{ kind: "revision", key, revisions: [hit.revision] }] : [],
+    compare: [{ kind: "revision", key, revisions: [hit.revision] }],
     success: [{ kind: "delete", key }],
     failure: [],
   };

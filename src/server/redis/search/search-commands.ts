@@ -71,7 +71,7 @@ export const SEARCH_COMMANDS: readonly CommandRow[] = [
     summary: "Drops a search index, and with DD also its documents.",
     differences: [
       "With `DD`, the command is not atomic. It deletes the documents first, so you can repeat it.",
-      "If other clients keep writing the documents during `DD`, its fourth and last pass may delete a key that has just become another type.",
+      "If other clients keep writing the documents during `DD`, the command fails after four passes, and the index remains.",
     ],
     syntax: "index [DD]",
     run: changing((context, [name, ...options]) => dropIndex(context, name!, hasFlag(options, "DD"))),
