@@ -196,18 +196,15 @@ export class Store implements AsyncDisposable {
 
   /** The value, owned by the caller, or `undefined`. The read itself is synchronous. */
   async get(key: Uint8Array, options?: ReadOptions): Promise<Uint8Array | undefined> {
-    return this.getSync(key, options)?.slice();
+    return this.getSync(key, options);
   }
 
-  /**
-   * The value without a promise or a copy, or `undefined`. Borrowed: do not change it, and use it only until
-   * the next call into the store or an iterator, or the next `await`.
-   */
+  /** `get` without a promise. */
   getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined {
     assertBytes(key, "a key");
-    if (options === undefined) return this.#engineNow().getSync(key);
+    if (options === undefined) return this.#engineNow().getSync(key)?.slice();
     const parsed = parseReadOptions(options, "options", "Store.get");
-    return this.#engineNow().getSync(key, parsed?.snapshot, parsed?.now);
+    return this.#engineNow().getSync(key, parsed?.snapshot, parsed?.now)?.slice();
   }
 
   /**

@@ -72,3 +72,10 @@ test("only the owner can read a store and its checkpoint", async () => {
   expect(names.filter((name) => name.endsWith(".table"))).toHaveLength(2);
   expect(names.filter((name) => (statSync(join(parent, name)).mode & 0o077) !== 0)).toEqual([]);
 });
+
+test("the caller owns the value of getSync", async () => {
+  const own = utf8("own");
+  await store.put(own, utf8("value"));
+  store.getSync(own)!.fill(0);
+  expect(store.getSync(own)).toEqual(utf8("value"));
+});
