@@ -19,7 +19,6 @@ const ADVICE: Partial<Record<ErrorName, string>> = {
   OVERLOADED: "Try again in a moment.",
   NOT_AN_INTEGER: "incr needs a value that is a whole number of 64 bits.",
   TIMEOUT: "Try again; status shows whether nodes are down.",
-  CROSS_SHARD: "To write the keys separately, omit --atomic.",
   WRONG_TYPE: "get shows a key of any type.",
   READ_ONLY: "Free space on the node's disk; reads still work.",
 };

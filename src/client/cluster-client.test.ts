@@ -114,10 +114,26 @@ describe("keyspaces", () => {
 });
 
 describe("batches", () => {
-  test("one batch is sent to each shard", async () => {
+  test("a batch is one request, whatever its shards", async () => {
+    const { world, cluster, client } = await connected(1, 4);
+    cluster.nodes[0]!.behaveOnce("batch", errorResponse("BAD_REQUEST"));
+    const error = await failureOf(
+      world,
+      client.batch(Array.from({ length: 40 }, (_, i) => [`key${i}`, "v"])),
+    );
+    expect(error).toMatchObject({ code: "BAD_REQUEST", outcome: "notDone" });
+    expect(kinds(cluster.nodes[0]!, "batch")).toHaveLength(1);
+  });
+
+  test("with atomic: false, one batch is sent to each shard", async () => {
     const { world, cluster, client } = await connected(1, 4);
     const keys = Array.from({ length: 40 }, (_, i) => `key${i}`);
-    await world.until(client.batch(keys.map((key) => [key, key])));
+    await world.until(
+      client.batch(
+        keys.map((key) => [key, key]),
+        { atomic: false },
+      ),
+    );
     const batches = kinds(cluster.nodes[0]!, "batch") as Extract<ClientRequest, { kind: "batch" }>[];
     expect(batches).toHaveLength(4);
     for (const { entries } of batches) {
@@ -130,7 +146,13 @@ describe("batches", () => {
     const { world, cluster, client } = await connected(1, 2);
     const keys = Array.from({ length: 20 }, (_, i) => `key${i}`);
     cluster.nodes[0]!.behaveOnce("batch", errorResponse("BAD_REQUEST"));
-    const error = await failureOf(world, client.batch(keys.map((key) => [key, key])));
+    const error = await failureOf(
+      world,
+      client.batch(
+        keys.map((key) => [key, key]),
+        { atomic: false },
+      ),
+    );
     expect(error).toMatchObject({ code: "BAD_REQUEST", outcome: "unknown" });
     expect(error.message).toStartWith("1 of 2 shards is written, then: batch of ");
   });

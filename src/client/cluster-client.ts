@@ -453,12 +453,13 @@ export class Client {
   }
 
   /**
-   * Sets all `entries`. With `atomic`, either all are set or none. Without it, only the entries within one
-   * shard are set atomically: after an error, some shards may be written, and the error says how many.
+   * Sets all `entries` or none. With `atomic: false`, only the entries within one shard are set atomically,
+   * and in a leaderless keyspace none are: after an error, some may be written, and the error says how many
+   * shards.
    */
   async batch(entries: Iterable<readonly [key: Bytes, value: Bytes]>, options?: BatchOptions): Promise<void> {
     const all = toEntries(entries);
-    const isAtomic = options?.atomic === true;
+    const isAtomic = options?.atomic ?? this.#quorum === undefined;
     if (isAtomic && this.#quorum !== undefined) {
       return refused(
         "BAD_REQUEST",

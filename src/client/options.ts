@@ -113,7 +113,7 @@ export interface KeyspaceOptions {
 export interface BatchOptions {
   /**
    * Write all entries or none. With several groups, the batch is fastest if its keys share a hash tag.
-   * Default false.
+   * Default true, except in a leaderless keyspace.
    */
   readonly atomic?: boolean;
 }

@@ -160,12 +160,12 @@ export const KEY_COMMANDS: readonly Command[] = [
     options: [
       {
         flags: "--atomic",
-        summary: "write all keys or none; this is fastest if the keys have the same {hash tag}",
+        summary: "fail in a leaderless keyspace, which writes each key separately",
       },
     ],
-    summary: "set several keys",
-    details: ["Without --atomic, a failure may leave only some of the keys written."],
-    examples: ["mput a 1 b 2 c 3", "mput {cart}:1 apple {cart}:2 pear --atomic"],
+    summary: "set several keys, all or none",
+    details: ["With several Raft groups, this is fastest if the keys have the same {hash tag}."],
+    examples: ["mput a 1 b 2 c 3", "mput {cart}:1 apple {cart}:2 pear"],
     takesKeys: true,
     plan: planManyPuts,
   },
@@ -272,7 +272,7 @@ function planManyPuts(args: readonly Uint8Array[], options: Options): Action {
   const entries: [Uint8Array, Uint8Array][] = [];
   for (let i = 0; i < args.length; i += 2) entries.push([args[i]!, args[i + 1]!]);
   return async ({ client }) => {
-    await client.batch(entries, { atomic: options.atomic === true });
+    await client.batch(entries, options.atomic === true ? { atomic: true } : {});
     return textReply(true, "OK", { written: entries.length });
   };
 }
