@@ -5,6 +5,7 @@ import { type Client, type ClientOptions, connect } from "../../src/client/clien
 import { CLI } from "../../test/support/cli.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { freePorts } from "../../test/support/free-port.ts";
+import { initialLogin } from "../../test/support/initial-password.ts";
 import { NodeProcess } from "../../test/support/node-process.ts";
 import { withMemory } from "../../test/support/programs.ts";
 import { nodeFileIn } from "./baseline.ts";
@@ -165,14 +166,17 @@ export class Nodes implements Servers {
   }
 
   async #createUsers(): Promise<void> {
-    const create = ({ user }: Login, rules: string, login?: Login): Promise<unknown> =>
+    const create = (
+      { user }: Login,
+      rules: string,
+      login: Login | ReturnType<typeof initialLogin>,
+    ): Promise<unknown> =>
       eventually(`the user ${user} exists`, async () => {
         using client = await connect({ addresses: this.addresses, tls: this.access.tls ?? false, ...login });
         await client.setUser(user, rules.split(" "));
         return true;
       });
-    // A local client may create the first user without a login.
-    await create(ADMIN, ADMIN_RULES);
+    await create(ADMIN, ADMIN_RULES, initialLogin(this.processes[0]!));
     await create(APPLICATION, APPLICATION_RULES, ADMIN);
     for (const port of this.ports)
       await eventually("each node knows the users", () => callRedis(port, ["PING"], this.access));

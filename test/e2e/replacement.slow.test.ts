@@ -28,37 +28,40 @@ test("a node joins in place of another one, and is told that it lacks the secret
   const directory = mkdtempSync(join(tmpdir(), "flotilla-secret-"));
   const secret = ["--cluster-secret-file", join(directory, "secret")];
   writeFileSync(secret[1]!, "s".repeat(32));
-  await withCluster({ shards: "default", groups: "auto", flags: secret }, async (cluster) => {
-    const { run, shows } = operatorOf(cluster);
-    await run("put", "k", "v");
-    await expect(cluster.joiner("n9", "--replaces", "n7").start()).rejects.toThrow(
-      "there is no node n7 to replace",
-    );
+  await withCluster(
+    { shards: "default", groups: "auto", flags: [...secret, "--allow-plain"] },
+    async (cluster) => {
+      const { run, shows } = operatorOf(cluster);
+      await run("put", "k", "v");
+      await expect(cluster.joiner("n9", "--replaces", "n7").start()).rejects.toThrow(
+        "there is no node n7 to replace",
+      );
 
-    const n4 = cluster.joiner("n4", "--replaces", "n3");
-    await n4.start();
-    await shows("status", "n4: replaces n3; to complete that, run: flotilla replace n3 n4");
-    await shows("doctor", "n4: replaces n3, which is still a member");
-    await shows("doctor", "n4: has neither the cluster's secret");
-    expect(n4.lines.join("\n")).toMatch(
-      /n4 has neither .* users cannot be created.*the two count as one node/s,
-    );
-    await expect(cluster.joiner("n5", "--replaces", "n3").start()).rejects.toThrow(
-      "n4 has joined to replace n3",
-    );
+      const n4 = cluster.joiner("n4", "--replaces", "n3");
+      await n4.start();
+      await shows("status", "n4: replaces n3; to complete that, run: flotilla replace n3 n4");
+      await shows("doctor", "n4: replaces n3, which is still a member");
+      await shows("doctor", "n4: has neither the cluster's secret");
+      expect(n4.lines.join("\n")).toMatch(
+        /n4 has neither .* users cannot be created.*the two count as one node/s,
+      );
+      await expect(cluster.joiner("n5", "--replaces", "n3").start()).rejects.toThrow(
+        "n4 has joined to replace n3",
+      );
 
-    const replaced = await run("replace", "n3", "n4", "--wait");
-    expect(replaced).toMatchObject({ code: 0, output: "removed n3; its shards have moved to n4\n" });
-    expect(replaced.errors).toContain("the address of n3");
-    expect(replaced.errors).not.toContain("warning");
+      const replaced = await run("replace", "n3", "n4", "--wait");
+      expect(replaced).toMatchObject({ code: 0, output: "removed n3; its shards have moved to n4\n" });
+      expect(replaced.errors).toContain("the address of n3");
+      expect(replaced.errors).not.toContain("warning");
 
-    await n4.kill();
-    await shows("doctor", "join a new node with --replaces n4");
-    await cluster.withFlags("n4", ...secret).start();
-    await shows("doctor", "ok: 0 problems, 3 of 3 nodes");
-    await shows("status", "groups: 1,");
-    expect((await run("get", "k")).output).toBe('"v"\n');
-  }).finally(() => rmSync(directory, { recursive: true }));
+      await n4.kill();
+      await shows("doctor", "join a new node with --replaces n4");
+      await cluster.withFlags("n4", ...secret, "--no-allow-plain").start();
+      await shows("doctor", "ok: 0 problems, 3 of 3 nodes");
+      await shows("status", "groups: 1,");
+      expect((await run("get", "k")).output).toBe('"v"\n');
+    },
+  ).finally(() => rmSync(directory, { recursive: true }));
 });
 
 test("a replacement of a dead node at its address survives slips, and can be cancelled", async () => {
