@@ -251,12 +251,7 @@ export interface PageStore {
   copyPages(fromShard: ShardId, fromId: number, shard: ShardId, estimatedBytes: number): number;
 }
 
-/**
- * The shards that the current step of a transaction may use: normally all shards of the group.
- *
- * A step with keys in several shards would need the slower coordinator if a split separated those shards. So
- * in a cluster with one group, such a step turns off automatic splits (it pins the group).
- */
+/** The shards that the current step of a transaction may use: normally all shards of the group. */
 export interface ShardScope {
   /** The shard to which the request was sent, and whose session it uses. */
   readonly home: ShardId;
@@ -267,12 +262,6 @@ export interface ShardScope {
   readonly holdsAll: boolean;
   /** Whether all shards in scope belong to one group, as `copyPages` requires. False at the coordinator. */
   readonly isOneGroup: boolean;
-  /**
-   * Declares the shard of the next step. A later `use` of any other shard marks the step as spanning shards,
-   * which may turn off the group's automatic splits. Pass `undefined` for a command that may be executed
-   * shard by shard, such as MSET: it never counts as spanning shards.
-   */
-  confine(shard: ShardId | undefined): void;
   /**
    * Must be called before a step accesses `shard`. Returns `shard`, or throws `DataError` (CROSS_SHARD) if
    * the step may not use it, for example because another group serves it.

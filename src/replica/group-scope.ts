@@ -63,11 +63,6 @@ const MISSED = new DataError(ON_DISK.error, ON_DISK.message);
 /** Decides which shards and keys the transactions of a group may use. */
 export class GroupScope implements ShardScope {
   home: ShardId;
-  /**
-   * Set when a step uses several shards of the cluster's only group. The group should then be pinned, which
-   * stops automatic splits: after a split, such a step could span groups and need the coordinator.
-   */
-  needsPin = false;
   isNoTouch = false;
   mayMiss = false;
   misses = 0;
@@ -82,7 +77,6 @@ export class GroupScope implements ShardScope {
   #obstacles = 0;
   /** Set if all keys of the transaction are known to be in this shard, so that no key needs hashing. */
   #onlyShard: ShardId | undefined;
-  #stepShard: ShardId | undefined;
   /** The key and the result of the last `shardOf` call. A command asks for the same key several times. */
   #lastKey: Uint8Array | undefined;
   #lastShard: ShardId;
@@ -96,11 +90,9 @@ export class GroupScope implements ShardScope {
   /** Starts a transaction. Omit `layout` only if all keys of the request are known to be in shard `home`. */
   begin(home: ShardId, keyspace: KeyspaceId | undefined, layout: KeyLayout | undefined): void {
     this.home = home;
-    this.needsPin = false;
     this.isNoTouch = false;
     this.mayMiss = false;
     this.hasMissed = false;
-    this.#stepShard = home;
     this.#lastKey = undefined;
     this.#layout = layout;
     this.#clusterShards = layout?.shards ?? 0;
@@ -171,20 +163,14 @@ export class GroupScope implements ShardScope {
     return MISSED;
   }
 
-  confine(shard: ShardId | undefined): void {
-    this.#stepShard = shard;
-  }
-
   use(shard: ShardId): ShardId {
     if (!this.holds(shard)) throw this.#meet(SEVERAL_GROUPS);
-    if (shard !== this.#stepShard && this.#stepShard !== undefined) this.#span();
     return shard;
   }
 
   useAll(): readonly ShardId[] {
     if (this.#onlyShard !== undefined) return [this.#onlyShard];
     if (!this.holdsAll) throw this.#meet(SEVERAL_GROUPS);
-    this.#span();
     return shardsIn(this.#group.shards);
   }
 
@@ -217,10 +203,6 @@ export class GroupScope implements ShardScope {
 
   expectUnlocked(shard: ShardId, key: Uint8Array): void {
     if (this.#locks?.hasKey(shard, this.#keyspace, key)) throw this.#meet(LOCKED);
-  }
-
-  #span(): void {
-    if (this.holdsAll) this.needsPin ||= this.#stepShard !== undefined;
   }
 
   #meet(obstacle: ErrorResponse): Error {

@@ -96,7 +96,7 @@ test("only requests across groups go to the coordinator, and their result has no
   await client.createKeyspace("jobs", { colocated: true });
   await client.createKeyspace("orders");
   const routes = routesAt(node!);
-  await client.batch(entriesOf("1"));
+  await client.batch(entriesOf("1"), { atomic: false });
   await client.batch(entriesOf("1", [B, B2]), { atomic: true });
   await (await client.keyspace("jobs")).batch(entriesOf("2"), { atomic: true });
   expect(new Set(routes.splice(0))).toEqual(new Set(["group"]));

@@ -192,7 +192,6 @@ export class GroupPlans {
       revision,
       latestDeadlineMs: 0,
       keyspaces: [],
-      isPinned: false,
       withDependents: [],
     };
     const meta: GroupMeta = {

@@ -25,7 +25,7 @@ import { keyspaceId, shardId } from "../../../protocol/ids.ts";
 import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";
 import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
 import type { Effects } from "../../../protocol/log/effects.ts";
-import type { Digest, KeepKeyspaces, Pin, RestoreMark } from "../../../protocol/log/log-command.ts";
+import type { Digest, KeepKeyspaces, RestoreMark } from "../../../protocol/log/log-command.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { formatRange, hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { WriteListener } from "../../data/command-runner.ts";
@@ -76,7 +76,6 @@ export class KeyValueMachine implements StateMachine {
    */
   activeRestore: GroupRestore | undefined;
   readonly #options: MachineOptions;
-  #isPinned = false;
 
   private constructor(data: GroupData, sessions: GroupSessions, options: MachineOptions) {
     this.data = data;
@@ -97,19 +96,6 @@ export class KeyValueMachine implements StateMachine {
     );
     const sessions = new GroupSessions(shards.first, tables, sessionLimits);
     return new KeyValueMachine(new GroupData(shards, keys, buffer, replicaId), sessions, options);
-  }
-
-  /**
-   * Whether this is the cluster's only group, and a step that cannot be divided, such as a script, has used
-   * several of its shards. The cluster does not split a pinned group by itself, because requests that span
-   * the two halves would become slower.
-   */
-  get isPinned(): boolean {
-    return this.#isPinned;
-  }
-
-  get pinCommand(): Pin {
-    return { kind: "pin", width: widthOf(this.data.shards) };
   }
 
   get latestDeadlineMs(): number {
@@ -136,7 +122,7 @@ export class KeyValueMachine implements StateMachine {
           for (const shard of shardsIn(data.shards)) data.deleteKeyspaces(shard, first, last);
         }
       } else if (command.kind === "pin") {
-        this.#isPinned = command.width === widthOf(data.shards);
+        // Only logs from below feature level 10 have pins. They change no data.
       } else if (command.kind === "split") {
         // Nothing to do here. `Splitter` calls `splitOff` itself, because a split also affects the group's
         // log and members.
@@ -172,7 +158,6 @@ export class KeyValueMachine implements StateMachine {
     const child = new KeyValueMachine(this.data.splitOff(at), this.sessions.splitOff(at), this.#options);
     child.gate.restore(this.gate.dump());
     child.locks.restore(this.locks.splitOff(at));
-    this.#isPinned = false;
     return child;
   }
 
@@ -189,7 +174,6 @@ export class KeyValueMachine implements StateMachine {
       latestDeadlineMs,
       keyspaces: this.gate.dump(),
       revision,
-      isPinned: this.#isPinned,
       withDependents: [...withDependents],
       activeRestore: this.activeRestore,
       counters: this.data.counters.dump(),
@@ -224,7 +208,6 @@ export class KeyValueMachine implements StateMachine {
       latestDeadlineMs,
       keyspaces,
       revision,
-      isPinned,
       withDependents,
       activeRestore,
       locks = NO_LOCKS,
@@ -240,7 +223,6 @@ export class KeyValueMachine implements StateMachine {
     this.gate.restore(keyspaces);
     this.locks.restore(locks[0]);
     this.commits.restore(locks[1]);
-    this.#isPinned = isPinned;
     this.activeRestore = activeRestore;
     data.latestDeadlineMs = latestDeadlineMs;
     data.revision = revision;

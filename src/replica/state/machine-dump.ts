@@ -3,7 +3,7 @@
  */
 
 import { ProtocolError } from "../../../protocol/errors.ts";
-import { boolean, list, optional, record, whole } from "../../../protocol/schema.ts";
+import { list, optional, record, whole } from "../../../protocol/schema.ts";
 import { type LocksDump, locksDumpSchema } from "../locks/locks-dump.ts";
 import type { CountersDump } from "./key-counters.ts";
 import { type ReceiptsDump, receiptsDumpSchema } from "./open-receipts.ts";
@@ -15,7 +15,6 @@ export interface MachineDump {
   readonly latestDeadlineMs: number;
   readonly keyspaces: unknown;
   readonly revision: number;
-  readonly isPinned: boolean;
   /** See `GroupData.withDependents`. */
   readonly withDependents: readonly number[];
   readonly activeRestore?: GroupRestore | undefined;
@@ -47,7 +46,6 @@ export function encodeDump({
   latestDeadlineMs,
   keyspaces,
   revision,
-  isPinned,
   withDependents,
   activeRestore,
   locks,
@@ -62,7 +60,8 @@ export function encodeDump({
         ...short,
         revision,
         sessions.slice(1),
-        isPinned,
+        // This item held the pin below feature level 10.
+        false,
         withDependents,
         ...restore,
         ...(locks ? [locks] : []),
@@ -81,14 +80,12 @@ function decodeItems(dump: unknown): MachineDump {
   if (!Array.isArray(dump) || ![3, 4, 6, 7, 8, 9, 10].includes(dump.length)) {
     throw new ProtocolError("BAD_REQUEST", "malformed dump");
   }
-  const [first, latestDeadlineMs, keyspaces, revision, others = [], isPinned = false, positions = []] =
-    dump as unknown[];
+  const [first, latestDeadlineMs, keyspaces, revision, others = [], , positions = []] = dump as unknown[];
   return {
     sessions: [first, ...list((table) => table)(others, "the session tables")],
     latestDeadlineMs: count(latestDeadlineMs, "the latest deadline"),
     keyspaces,
     revision: dump.length === 3 ? 0 : whole(1, Number.MAX_SAFE_INTEGER)(revision, "the revision"),
-    isPinned: boolean(isPinned, "the pin"),
     withDependents: list(count)(positions, "the positions with pages or deadlines"),
     ...([8, 10].includes(dump.length) && { locks: locksDumpSchema(dump.at(-1), "the locks") }),
     ...(dump.length >= 9 && {
