@@ -67,7 +67,7 @@ You can set each value in three ways. A flag overrides an environment variable, 
 - Separate the items of a list with commas. In the file, you can also write a list as an array.
 - An empty variable counts as not set.
 - An invalid value or a misspelled name stops the node with exit code 2.
-- \`flotilla node\` reads no \`.env\` file, and \`flotilla start\` ignores the variables on this page.
+- \`flotilla node\` reads no \`.env\` file, and \`flotilla start\` refuses the variables on this page.
 
 ## How to change a value
 
