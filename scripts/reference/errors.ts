@@ -87,13 +87,15 @@ const OF_HTTP: Readonly<Record<Exclude<ProblemCode, ErrorName>, string>> = {
 
 /** By the first word of the reply. */
 const OF_REDIS: Readonly<Record<string, string>> = {
-  LOADING: "The node has just started, or a restore is running. Nothing was done, so try again.",
+  LOADING:
+    "An outage has lasted too long, the node has just started, or a restore is running. No write of the " +
+    "pipeline has run, so try again.",
   CLUSTERDOWN:
-    "The key's Raft group has no leader, the node is stopping, a key stays locked, or the [disk is too " +
-    "slow](../limits.md#data-larger-than-memory). Nothing was done, so try again.",
-  TRYAGAIN: "Too many requests are waiting. Nothing was done, so try again after a pause.",
+    "Mainly with `--redis-outage errors`: the key's Raft group has no leader, the node is stopping, a key stays " +
+    "locked, or the [disk is too slow](../limits.md#data-larger-than-memory). Nothing was done, so try again.",
+  TRYAGAIN: "Mainly with `--redis-outage errors`: too many requests are waiting. Nothing was done, so try again after a pause.",
   TIMEOUT:
-    "The write may have been applied, or may still be applied. Only a command that is [not atomic](../limits.md#commands-that-are-not-atomic) can be applied in part. Repeat the write " +
+    "The write, or another write of its pipeline, may have been applied or may still be. Only a command that is [not atomic](../limits.md#commands-that-are-not-atomic) can be applied in part. Repeat the write " +
     "only if running it twice is harmless. Redis has no such error.",
   OOM:
     "The database is at its [size limit](../caches.md), or a transaction does not fit into the [node's " +
@@ -109,6 +111,7 @@ const OF_REDIS: Readonly<Record<string, string>> = {
   CROSSSLOT:
     "The keys belong to several slots, and the node runs with `--redirect moved`. Give the keys the same " +
     "`{hash tag}`.",
+  DENIED: "The client is on another machine, and the cluster has no [users](../security.md) yet.",
   NOAUTH: "The connection must log in first.",
   WRONGPASS: "The user name or the password is wrong, or the user is disabled.",
   NOPERM: "The user lacks the permission for the command, or for one of its keys, channels or keyspaces.",
@@ -147,14 +150,13 @@ The [glossary](../internals/glossary.md) defines terms such as keyspace, shard a
 
 const REDIS_START = `## Errors of Redis clients
 
-If a leader fails, the client's node retries the command on the new leader, and a write is applied once. The client gets an error if that takes more than half of \`--request-timeout-ms\`.`;
+If a leader fails, the client's node retries the command on the new leader, and a write is applied once. The client gets an error only after a [long outage](../failover.md#errors-during-a-failover).`;
 
 const REDIS_END = `The errors \`BUSYGROUP\`, \`BUSYKEY\`, \`EXECABORT\`, \`INVALIDOBJ\`, \`NOGROUP\`, \`NOPROTO\` and \`UNBLOCKED\` mean the same as in Redis.
 
 - Some libraries assume that nothing happened after any error, as \`incr\` of django-redis does. Such a library can apply a write twice after \`TIMEOUT\`.
 - If a command that sets the connection's state, such as \`SELECT\` or \`AUTH\`, fails during an outage, the node closes the connection. That keeps later commands from running in the wrong database or as another user.
-- With \`--redis-outage reconnect\`, a node replies \`LOADING\` instead of \`CLUSTERDOWN\` and \`TRYAGAIN\`. Instead of replying \`TIMEOUT\`, it closes the connection after the earlier replies.
-  This setting does not change the errors of scripts, the errors inside the reply of \`EXEC\`, or HTTP responses.`;
+- \`--redis-outage\` does not change the errors of scripts, the errors inside the reply of \`EXEC\`, or HTTP responses.`;
 
 const CODES_START = `## Error codes
 
