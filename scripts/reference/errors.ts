@@ -93,7 +93,8 @@ const OF_REDIS: Readonly<Record<string, string>> = {
   CLUSTERDOWN:
     "Mainly with `--redis-outage errors`: the key's Raft group has no leader, the node is stopping, a key stays " +
     "locked, or the [disk is too slow](../limits.md#data-larger-than-memory). Nothing was done, so try again.",
-  TRYAGAIN: "Mainly with `--redis-outage errors`: too many requests are waiting. Nothing was done, so try again after a pause.",
+  TRYAGAIN:
+    "Mainly with `--redis-outage errors`: too many requests are waiting. Nothing was done, so try again after a pause.",
   TIMEOUT:
     "The write, or another write of its pipeline, may have been applied or may still be. Only a command that is [not atomic](../limits.md#commands-that-are-not-atomic) can be applied in part. Repeat the write " +
     "only if running it twice is harmless. Redis has no such error.",
