@@ -75,6 +75,9 @@ test.each([
         expect([code, errors]).toEqual([0, expect.not.stringContaining("Redis Cluster")]);
       }
       expect(await run(target, "GET a", "SELECT 1", "HGET b f")).toEqual(["$1\r\n0", "+OK", "$1\r\n1"]);
+
+      await cli(target.addresses(), "--keyspace", "2", "put", "extra", "v");
+      expect((await cli(target.addresses(), "compare", url)).output).toContain("extra");
     }),
   ),
 );

@@ -1,6 +1,7 @@
 /** Checks on a real node that each command is refused or works, as its row and the reference say. */
 import { expect, test } from "bun:test";
 import { REFUSED_COMMANDS } from "../../src/redis/commands/refused.ts";
+import { cli } from "../support/cli.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { COMMAND_SAMPLES, type CommandSample, LOAD_SAMPLE_CODE } from "./command-samples.ts";
@@ -49,6 +50,8 @@ async function replyTo({ command, type, keyUses, args }: CommandSample): Promise
 }
 
 test("a refused command replies with the error in its row, and every other command can succeed", async () => {
+  // With this preset, SELECT and COPY do not create their database.
+  expect((await cli(cluster().addresses(), "keyspace", "create", "2", "--colocated")).code).toBe(0);
   const wrong: string[] = [];
   for (const sample of COMMAND_SAMPLES) {
     const { refusal, hasNoEffect } = sample.command.row;

@@ -153,17 +153,19 @@ test("a node that has lost events disconnects their subscribers, and no others",
   await ofNews.call("SUBSCRIBE", "news");
   // The replies that carry the event do not reach the node.
   const { handler } = nodes[at]!;
+  const polled = new Set<string>();
   handler.askRedisClients = (request, sink, requestId) => {
+    if (request.subject === "keyEvents") polled.add(request.node);
     const reply: typeof sink.reply = (id, response) => {
       const hasEvent = response.kind === "value" && Buffer.from(response.value ?? []).includes("lost");
       sink.reply(id, hasEvent ? { ...response, value: new Uint8Array(0) } : response);
     };
     handler.release({ request, sink: { reply }, requestId, routing: "forward" });
   };
-  await eventually("the subscribers are disconnected", async () => {
-    await writer.call("SET", "lost", "1");
-    return subscriber.raw.over && ofPattern.raw.over;
-  });
+  await eventually("no earlier poll is in flight", () => polled.size === 3);
+  // No later event follows, so the reports of progress must reveal the gap.
+  await writer.call("SET", "lost", "1");
+  await eventually("the subscribers are disconnected", () => subscriber.raw.over && ofPattern.raw.over);
   expect(await writer.call("PUBLISH", "news", "end")).toBe(":1");
 });
 
@@ -184,6 +186,8 @@ test("with MOVED, only the leader of a key reports its events", async () => {
   for (const subscriber of subscribers) await subscriber.call("SUBSCRIBE", "__keyevent@1__:set", "marker");
   for (const subscriber of subscribers) await subscriber.next();
   const writer = await connect(nodes[0]!);
+  const database = { name: "1", mode: "raft", colocated: true, token: 1, forwarded: false } as const;
+  await nodes[0]!.handler.send({ kind: "createKeyspace", ...database }, "integer");
   await writer.pipeline([
     ["SELECT", "1"],
     ["SET", "k", "1"],

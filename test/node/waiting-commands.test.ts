@@ -1,5 +1,6 @@
 /** What becomes of the commands that wait in a connection: behind others, in a pause, and after its end. */
 import { afterEach, describe, expect, test } from "bun:test";
+import type { PipelineOrder } from "../../src/server/redis/context.ts";
 import { eventually } from "../support/eventually.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -13,8 +14,8 @@ afterEach(async () => {
   await Promise.all(running.splice(0).map(({ node }) => node.stop()));
 });
 
-async function start(count: number, shards: number) {
-  running.push(...(await startMemoryNodes(count, { shards, server: { stopMsMax: 200 } })));
+async function start(count: number, shards: number, pipelineOrder: PipelineOrder = "connection") {
+  running.push(...(await startMemoryNodes(count, { shards, pipelineOrder, server: { stopMsMax: 200 } })));
   const { port, server } = running.at(-1)!;
   const connect = async () => {
     clients.push(await RespClient.connect(port));
@@ -54,7 +55,7 @@ test("the oldest read is sent although later reads of other groups fill the wind
 });
 
 test("a transaction whose messages wait for an unread reply leaves the writes in flight", async () => {
-  const { admin, server, stall } = await start(3, 4);
+  const { admin, server, stall } = await start(3, 4, "group");
   await stall("MULTI\r\nSET a 1\r\nPUBLISH c m\r\nEXEC\r\n");
   await eventually("it is committed", async () => (await admin.call("EXISTS", "a")) === ":1");
   await eventually("the gate is empty", async () => server.gates.writeBytes === 0);

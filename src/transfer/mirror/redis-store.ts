@@ -29,6 +29,7 @@ export class RedisStore implements Store {
   readonly #resources: DisposableStack;
   /** Until a connection has left database 0, it needs no permission for SELECT. */
   readonly #haveSelected = new Set<Channel>();
+  readonly #existing = new Set([0]);
   #refusesMemory = false;
 
   private constructor(
@@ -151,13 +152,18 @@ export class RedisStore implements Store {
     this.#resources.dispose();
   }
 
-  /** Returns `undefined` if the server lacks the database. The commands have then run in another one. */
+  /** Returns `undefined` if the server lacks the database. The commands may then have run in another one. */
   async #askIn(
     channel: Channel,
     database: number,
     commands: readonly RedisCommand[],
   ): Promise<RedisReply[] | undefined> {
     if (database === 0 && !this.#haveSelected.has(channel)) return channel.ask(commands);
+    // SELECT of a missing database makes Flotilla create it, or close the connection.
+    if (this.facts.isFlotilla && !this.#existing.has(database)) {
+      for (const number of await this.databases()) this.#existing.add(number);
+      if (!this.#existing.has(database)) return undefined;
+    }
     this.#haveSelected.add(channel);
     const replies = await channel.ask([["SELECT", `${database}`], ...commands]);
     const selection = replies.shift()!;

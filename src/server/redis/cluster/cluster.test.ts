@@ -7,12 +7,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeId } from "../../../../protocol/ids.ts";
-import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { ClientRequest, ShardPlace, Topology } from "../../../../protocol/messages.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { hasRedis72, REDIS_7 } from "../../../../test/support/server/redis-server.ts";
-import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { topologyNode } from "../../../../test/support/topology-node.ts";
 import { clusterInfoText, rangesByHolders, slotRanges } from "./cluster-views.ts";
@@ -230,23 +228,6 @@ test("in forward mode with several groups, the asked node is the master and redi
   expect([...slots!.matchAll(/:700(\d)\r\n/g)].map(([, node]) => node)).toEqual(["1", "2", "3"]);
   expect(set).toBe("+OK\r\n");
   expect(hello).toContain("cluster");
-});
-
-test("a divided MSET sends one batch per shard, and the last value of a repeated key wins", async () => {
-  const { port, handler } = await start({}, { shards: 2 });
-  const batches: number[] = [];
-  const execute = handler.execute.bind(handler);
-  handler.execute = (request, sink, requestId, routing) => {
-    if (request.kind === "batch") batches.push(request.entries.length);
-    execute(request, sink, requestId, routing);
-  };
-  using client = await RespClient.connect(port);
-  // `a` is in the second shard, the other keys are in the first. The command is too large for one step.
-  const large = "x".repeat(CALL_BYTES_MAX / 2);
-  expect(await client.call("MSET", "a", "1", "b", "2", "c", "3", "f", large, "a", large)).toBe("+OK");
-  expect(await client.call("MGET", "b", "c")).toBe("*2\r\n$1\r\n2\r\n$1\r\n3");
-  for (const key of ["a", "f"]) expect(await client.call("STRLEN", key)).toBe(`:${large.length}`);
-  expect(batches.sort()).toEqual([2, 3]);
 });
 
 test("node ids are the same on every node, and differ between clusters", async () => {

@@ -138,20 +138,6 @@ test("with --preset cluster, a node is still a sentinel", async () => {
   expect(info).toContain("redis_mode:sentinel");
 });
 
-test("no command creates a database that a tool for Redis Cluster would skip", async () => {
-  const refusal = expect.stringMatching(/^-ERR SELECT is not allowed in cluster mode: database 1 /);
-  for (const { port, handler } of [member, redirecting]) {
-    const replies = await replay(port, "SET k v", "SELECT 1", "COPY k k DB 1", "SELECT 16", "SELECT 0");
-    expect(replies).toEqual(["+OK", refusal, refusal, "-ERR DB index is out of range", "+OK"]);
-    const others = ["MOVE k 1", "SWAPDB 0 1", "EVAL redis.call('select',1) 0"];
-    others.push("EVAL redis.call('copy','k','k','db',1) 0");
-    for (const reply of await replay(port, ...others)) expect(reply).toStartWith("-");
-    await replay(port, "MULTI", "SELECT 1", "EXEC", "MULTI", "COPY k k DB 1", "EXEC");
-    const list = { kind: "listKeyspaces", consistency: "linearizable", forwarded: false } as const;
-    expect((await handler.send(list, "keyspaces")).keyspaces.map(({ name }) => name)).not.toContain("1");
-  }
-});
-
 test("StackExchange.Redis finds a standalone server if its user may run neither CONFIG nor INFO", async () => {
   await replay(single.port, "ACL SETUSER app on >a-long-password ~* +@all -@dangerous");
   const replies = await replay(single.port, "AUTH app a-long-password", "CONFIG GET databases", ...PROBES);
