@@ -146,7 +146,7 @@ function startCounters(cluster: TestCluster, node: NodeProcess, sentinels: reado
 }
 
 test("five nodes spread clients by host, and a hanging or killed node moves only its own", async () => {
-  await withCluster({ nodes: 5, shards: "default" }, async (cluster) => {
+  await withCluster({ nodes: 5, shards: "default", groups: "auto" }, async (cluster) => {
     const home = homeOf(cluster, "127.0.0.1");
     const [killed, third] = cluster.others(home) as [NodeProcess, NodeProcess];
     // node-redis does not notice if its sentinel hangs, so this is the last node that it would ask.
