@@ -54,6 +54,8 @@ export interface RaftModeDependencies {
 const NO_MAJORITY =
   "this node reaches no majority of the shard's replicas, and so no leader; ask another node";
 const EXPLAIN_EVERY_MS = 100;
+/** A replica with older data leaves the reads of READONLY connections to the leader. */
+const READONLY_AGE_MS_MAX = 5000;
 const NO_LEADER = errorResponse(
   "UNAVAILABLE",
   "this node reaches a majority of the shard's replicas, but none of them knows a leader; try again",
@@ -158,7 +160,7 @@ export class RaftMode implements Mode {
 
   canAnswerHere(shard: ShardId, request: ShardRequest): boolean {
     const replica = this.#deps.host.replicaOf(shard);
-    return leadsAlone(replica, this.#deps.self) || this.#readsStale(replica, request);
+    return leadsAlone(replica, this.#deps.self) || this.#readsStale(replica, shard, request);
   }
 
   execute(
@@ -175,7 +177,7 @@ export class RaftMode implements Mode {
     const { host, clock, leaders } = this.#deps;
     const replica = host.replicaOf(shard);
     const reads = isRead(request);
-    if (reads && this.#readsStale(replica, request)) {
+    if (reads && this.#readsStale(replica, shard, request)) {
       const reply = (_id: number, response: ClientResponse): void =>
         needsOtherReplica(response) && forward !== undefined
           ? forward(shard, request, sink, requestId)
@@ -193,9 +195,18 @@ export class RaftMode implements Mode {
   }
 
   /** A damaged node leaves stale reads to another leader, if there is one. */
-  #readsStale(replica: Replica | undefined, request: ShardRequest): replica is Replica {
+  #readsStale(replica: Replica | undefined, shard: ShardId, request: ShardRequest): replica is Replica {
     const { host, self } = this.#deps;
-    return canReadStale(replica, request) && !(host.isDamaged && (replica.leader ?? self) !== self);
+    if (!canReadStale(replica, request) || (host.isDamaged && (replica.leader ?? self) !== self))
+      return false;
+    // Libraries send READONLY unasked, and a Redis reply cannot state the age of its data.
+    return !request.catchesUp || this.#isRecent(replica, shard);
+  }
+
+  #isRecent(replica: Replica, shard: ShardId): boolean {
+    // A quiescent leader does not notice that its followers are gone.
+    if (replica.isQuiescent && replica.isLeader && !this.#deps.leaders.reachesMajority(shard)) return false;
+    return replica.age.currentMs(this.#turn.nowMs()) < READONLY_AGE_MS_MAX;
   }
 
   #write(
