@@ -1,5 +1,6 @@
 import type { ErrorName } from "../errors.ts";
-import type { ClientRequest, ClientResponse, Get } from "../messages.ts";
+import type { ShardId } from "../ids.ts";
+import type { Call, ClientRequest, ClientResponse, Get } from "../messages.ts";
 import type { DirectQuery } from "./direct-query.ts";
 
 /**
@@ -29,6 +30,16 @@ export interface ReplySink {
    * the outcome, so the node keeps trying to learn it.
    */
   isPatient?(requestId: number): boolean;
+  /**
+   * Asked when a write in this node's session of `shard` fails with TIMEOUT. Returns a fence if the sender
+   * must learn when that write can no longer be applied.
+   */
+  fence?(shard: ShardId): Fence | undefined;
+}
+
+/** An empty call that takes over the sequence number of a write, and the receiver of its response. */
+export interface Fence extends ReplySink {
+  readonly request: Call;
 }
 
 /**

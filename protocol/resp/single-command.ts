@@ -32,6 +32,12 @@ const ERROR_CODES: ReadonlyMap<string, ErrorName> = new Map([
   ["WRONGTYPE", "WRONG_TYPE"],
 ]);
 
+/**
+ * The client library gives its Redis connections this name. It has deadlines of its own and moves to another
+ * node, so nodes report an outage to it at once.
+ */
+export const LIBRARY_CONNECTION_NAME = "flotilla-library";
+
 export const INTERNAL_MESSAGE = "the request failed because of an internal error; see the log of the node";
 
 /** Throws `ProtocolError` if the command needs a connection, or would make a node close one. */

@@ -191,11 +191,11 @@ export class Generation {
     // not call `add`, which could discard the blocked clients of a batch that the next generation is
     // committing.
     if (!this.#isOver) this.#waits.add(id, batch.waits, this.#machine.commits.records);
-    const error = await this.#log([...this.#forget(), commit], {
-      timeMs: batch.timeMs,
-      revision: runs.revision,
-      completions,
-    });
+    const error = await this.#log(
+      [...this.#forget(), commit],
+      { timeMs: batch.timeMs, revision: runs.revision, completions },
+      () => runs.list.some(({ pending }) => pending.sink.isPatient?.(pending.requestId)),
+    );
     if (error !== undefined) {
       stats.aborts++;
       for (const { request, sink, requestId } of runs.list.map(({ pending }) => pending))
@@ -238,13 +238,14 @@ export class Generation {
   async #log(
     commands: readonly BatchCommand[],
     commit?: CoordinatorWrite["commit"],
+    isPatient = (): boolean => false,
   ): Promise<ErrorResponse | undefined> {
     if (this.#isOver) return notLeader();
     const write = { kind: "coordinatorWrite", term: this.term, commands, ...(commit && { commit }) } as const;
     const response = await new Promise<ClientResponse>((resolve) =>
       this.replica.locks.write(
         write,
-        { reply: (_id, result) => resolve(result) },
+        { reply: (_id, result) => resolve(result), isPatient },
         0,
         this.#deps.env.clock.nowMs(),
       ),

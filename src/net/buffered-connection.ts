@@ -58,6 +58,8 @@ export interface ConnectionProtocol {
   verdict(nowMs: number): string | undefined;
   /** Handles no further request, and closes the connection once those in flight are answered. */
   quit(): void;
+  /** Called before new bytes are added to `input`. */
+  receiving?(): void;
   /** Handles the next request in the input. Returns `false` if that request is incomplete or has to wait. */
   handleNext(): boolean;
   /** Charges the state that the connection keeps between requests, such as subscriptions. */
@@ -273,6 +275,7 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
     this.lastReceivedMs = this.#env.clock.nowMs();
     this.receivedBytes += bytes.length;
     this.#heardMs = this.#flushQueue.departures.at(this.lastReceivedMs);
+    this.#protocol.receiving?.();
     this.#protocol.input.push(bytes);
     // Some clients send all their commands before they read any reply. Do not disconnect a client for unread
     // replies while it is still sending.

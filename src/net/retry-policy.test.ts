@@ -27,7 +27,6 @@ const BATCHES = combinations<UnfinishedBatch>({
   mayCoordinate: BOTH,
   hasSeveralGroups: BOTH,
   isBlocking: BOTH,
-  isPatient: BOTH,
   staleAttempts: [1, 2],
 });
 const REQUESTS = combinations<QueuedRequest>({
@@ -67,7 +66,7 @@ test("the queue resends a write with an unknown outcome only if a leader would r
   expect(unknown.filter((request) => resendOf("sessionExpired", request))).toEqual([]);
 });
 
-test("later writes pass a restarted one only if its sender orders them, or it is a patient pop", () => {
+test("later writes pass a restarted one only if its sender orders them, or it is patient", () => {
   const unordered = REQUESTS.filter(({ ordersWrites, isPatient }) => !ordersWrites && !isPatient);
   for (const reason of RETRY_REASONS)
     expect(unordered.filter((request) => resendOf(reason, request) === "withNewTimeout")).toEqual([]);

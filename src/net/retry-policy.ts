@@ -97,19 +97,20 @@ export interface UnfinishedBatch {
   readonly mayCoordinate: boolean;
   readonly hasSeveralGroups: boolean;
   readonly isBlocking: boolean;
-  /** Whether a blocking command keeps waiting in an outage. */
-  readonly isPatient: boolean;
   /** How many attempts have had the reason `staleAttempt`, including this one. */
   readonly staleAttempts: number;
 }
 
-/** How a batch is sent again. The last three send only its first command, and queue the others again. */
+/**
+ * How a batch is sent again. `afterOutage` holds only while its client keeps waiting. The last three send
+ * only its first command, and queue the others again.
+ */
 export type Remedy =
   | "repeat"
   | "withScripts"
   | "backlog"
   | "afterRest"
-  | "nextAttempt"
+  | "afterOutage"
   | "atLeader"
   | "atCoordinator"
   | "alone"
@@ -145,15 +146,14 @@ export function remedyOf(reason: RetryReason, batch: UnfinishedBatch): Remedy | 
     case "readFailed":
       // The read may only be too large for one step. Any other error occurs again.
       return "inParts";
+    case "responseDropped":
+      return "afterOutage";
     case "unavailable":
     case "overloaded":
     case "stillEvicting":
     case "blocked":
-    case "responseDropped":
-      return batch.isPatient ? "nextAttempt" : undefined;
     case "timedOut":
-      // A new attempt of a pop could take a second element.
-      return batch.isPatient && batch.isReadOnly ? "nextAttempt" : undefined;
+      return mayOutwait(reason, batch.isReadOnly) ? "afterOutage" : undefined;
     case "tooLate":
     case "sessionExpired":
       return undefined;
@@ -161,6 +161,22 @@ export function remedyOf(reason: RetryReason, batch: UnfinishedBatch): Remedy | 
       return unreachable(reason, "reason to retry");
   }
 }
+
+/**
+ * Whether a new request may replace one that has failed for this reason, and may succeed after an outage.
+ * `isRepeatable`: the request may run twice, as a read may.
+ */
+export function mayOutwait(reason: RetryReason, isRepeatable: boolean): boolean {
+  return reason === "timedOut" ? isRepeatable : REFUSALS.has(reason);
+}
+
+const REFUSALS: ReadonlySet<RetryReason> = new Set([
+  "unavailable",
+  "overloaded",
+  "stillEvicting",
+  "leaderBusy",
+  "blocked",
+]);
 
 /** Whether a sender with `defersReads` must repeat its read, once it has room for a long response. */
 export function needsRoom(outcome: Outcome): boolean {

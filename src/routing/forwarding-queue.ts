@@ -1,3 +1,4 @@
+import { coordinated } from "../../protocol/client/coordinated.ts";
 import { clearMark } from "../../protocol/client/read-mark.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
@@ -66,8 +67,9 @@ const DELAYED_MS = 100;
  * transfer. A retry would then apply A after B. So if both may write the same key, the queue fails A, unless
  * the sender of A orders its own writes.
  *
- * A request fails after `waitMs` without a leader. The exception is a patient write, such as a BLPOP that may
- * have taken an element: the queue resends it until a leader tells its outcome, or its sender stops waiting.
+ * A request fails after `waitMs` without a leader. The exception is a patient write, which may have been
+ * applied: the queue resends it until a leader tells its outcome, or its sender stops waiting. The sender may
+ * then have a `Fence` sent in its place.
  *
  * When the group splits, the queue waits for the requests in flight, and is then replaced by one queue for
  * each new group.
@@ -375,7 +377,10 @@ export class ForwardingQueue {
       usesOwnSession: pending.session !== 0,
       isSessionCrowded: session.isCrowded,
       hasOwnLimit: pending.limit !== undefined,
-      isPatient: pending.isPatient,
+      // Asking begins the client's wait, so the policy must ask only if the answer matters.
+      get isPatient(): boolean {
+        return pending.isPatient;
+      },
       ordersWrites: sink.ordersWrites === true,
       defersReads: sink.defersReads === true,
     });
@@ -403,12 +408,23 @@ export class ForwardingQueue {
   }
 
   #finish(pending: PendingRequest, response: ClientResponse): void {
-    if (pending.session !== 0)
+    const result = pending.mayHaveHappened && isRejection(response) ? UNKNOWN_OUTCOME : response;
+    const isUnknown = result.kind === "error" && result.error === "TIMEOUT";
+    if (pending.session !== 0 && !(isUnknown && this.#fence(pending)))
       this.#deps.sessionOf(pending.shard).finished(pending.session, pending.sequence);
-    this.#deps.respond(
-      pending,
-      pending.mayHaveHappened && isRejection(response) ? UNKNOWN_OUTCOME : response,
-    );
+    this.#deps.respond(pending, result);
+  }
+
+  /**
+   * Gives the place and the sequence number of a write to its sender's fence. Returns `false` without one.
+   */
+  #fence({ shard, request, sink, startedMs, order, session, sequence }: PendingRequest): boolean {
+    const fence = sink.fence?.(shard);
+    if (fence === undefined) return false;
+    const empty = request.isCoordinated ? coordinated(fence.request) : fence.request;
+    const pending = new PendingRequest(shard, empty, fence, 0, 0, startedMs);
+    this.#wait(Object.assign(pending, { order, session, sequence, mayHaveHappened: true }));
+    return true;
   }
 
   #requeue(pending: PendingRequest): void {
@@ -467,8 +483,8 @@ export class ForwardingQueue {
     const startedBeforeMs = this.#deps.expiredBefore(this.#shards.first);
     for (let index = 0; index < this.#waiting.length; ) {
       const pending = this.#waiting[index]!;
+      if (pending.startedMs > startedBeforeMs) return;
       if (pending.isPatient) index++;
-      else if (pending.startedMs > startedBeforeMs) return;
       else {
         this.#failsFast = this.#isCutOff;
         if (index === 0) this.#waiting.shift();

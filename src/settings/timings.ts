@@ -69,8 +69,8 @@ export const TIMING_SETTINGS = {
   },
   blockingOutageMs: {
     ...milliseconds(15_000, 0),
-    help: "how long a blocking Redis command such as BLPOP keeps waiting during an outage; with 0, it fails as early as other commands",
-    cost: "With a longer time, a [blocked client](../failover.md#blocking-commands) learns of an outage later.",
+    help: "how much longer than other requests a Redis command waits during an outage; with --redis-outage errors, only blocking commands such as BLPOP do",
+    cost: "With a longer time, Redis clients learn of an outage later, and stay longer on a node that is cut off.",
     rollingRestart: SAME_ON_ALL_NODES,
   },
   idleMs: {

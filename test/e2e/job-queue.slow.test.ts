@@ -130,10 +130,11 @@ test("the producer adds a job again if the cluster replies that it has no majori
 
 test.each([
   ["TRYAGAIN", "errors"],
-  ["LOADING", "reconnect"],
+  ["LOADING", "wait"],
 ] as const)("the producer adds a job again after %s", async (code, redisOutage) => {
   await using cleanup = new AsyncDisposableStack();
-  const { node, handler, port } = (await startMemoryNodes(1, { redisOutage }))[0]!;
+  const timings = { tickMs: 5, blockingOutageMs: 0 };
+  const { node, handler, port } = (await startMemoryNodes(1, { redisOutage, timings }))[0]!;
   cleanup.defer(() => node.stop());
   using producer = run({ addresses: () => [`127.0.0.1:${port}`] }, "producer.ts", "pipe");
   const { stdin, stderr } = producer.child;

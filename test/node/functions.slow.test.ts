@@ -5,7 +5,7 @@ import * as encoding from "../../src/cluster/system/system-encoding.ts";
 import { LuaStack } from "../../src/redis/lua/lua-values.ts";
 import { FunctionCache } from "../../src/server/redis/functions/function-cache.ts";
 import { eventually } from "../support/eventually.ts";
-import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
+import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 let cleanup = new AsyncDisposableStack();
@@ -18,8 +18,11 @@ const code = (result: number) =>
   `#!lua name=lib\nredis.register_function('f', function(keys) redis.call('incr', keys[1]) return ${result} end)`;
 const load = (client: RespClient, result: number) => client.call("FUNCTION", "LOAD", "REPLACE", code(result));
 
-async function start(count: number): Promise<{ nodes: MemoryNode[]; clients: RespClient[] }> {
-  const nodes = await startMemoryNodes(count, { shards: 4, groups: 4 });
+async function start(
+  count: number,
+  options: MemoryNodeOptions = {},
+): Promise<{ nodes: MemoryNode[]; clients: RespClient[] }> {
+  const nodes = await startMemoryNodes(count, { shards: 4, groups: 4, ...options });
   cleanup.defer(async () => void (await Promise.all(nodes.map(({ node }) => node.stop()))));
   const clients: RespClient[] = [];
   for (const { port } of nodes) {
@@ -85,7 +88,7 @@ test("loading the same code again adds nothing to the log", async () => {
 });
 
 test("if the libraries cannot be read, a pipeline fails after one attempt, and later calls succeed", async () => {
-  const { clients } = await start(1);
+  const { clients } = await start(1, { redisOutage: "errors" });
   await load(clients[0]!, 1);
   using reads = spyOn(FunctionRequests.prototype, "read");
   reads.mockReturnValueOnce(errorResponse("SHUTTING_DOWN", "the leader stops"));

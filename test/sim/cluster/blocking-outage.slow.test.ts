@@ -1,87 +1,17 @@
 /** A blocked client keeps waiting through an outage, and learns the outcome of its pop. */
 import { expect, test } from "bun:test";
-import { nodeId, shardId } from "../../../protocol/ids.ts";
-import { seededRandom } from "../../../src/lib/prng.ts";
-import { testSeed } from "../../support/seed.ts";
 import { keyPerShard } from "../../support/server/groups.ts";
-import { VirtualClock } from "../../support/virtual-clock.ts";
-import { NO_REPLY, RedisConnection } from "../clients/redis-connection.ts";
-import { ErrorReply } from "../clients/redis-replies.ts";
-import { bootFounders } from "../world/boot-founders.ts";
-import type { SimulatedMachine } from "../world/machine.ts";
-import { MemoryNetwork } from "../world/network.ts";
+import { NO_REPLY } from "../clients/redis-connection.ts";
+import { OUTAGE_MS, OutageCluster, RECOVERY_MS, WAITING } from "./outage-cluster.ts";
 
-/** Longer than the timeouts of other requests, and shorter than `--blocking-outage-ms`. */
-const OUTAGE_MS = 8000;
-const RECOVERY_MS = 4000;
-const WAITING = "waiting";
-
-class Cluster {
-  readonly clock = new VirtualClock();
-  readonly #random = seededRandom(testSeed("blocking outage"));
-  readonly #network = new MemoryNetwork(this.clock, this.#random);
-  readonly #machines: readonly SimulatedMachine[];
-  #clients = 0;
-
-  private constructor(nodes: number, groups: number) {
-    const names = Array.from({ length: nodes }, (_, i) => `n${i + 1}`);
-    const choices = { network: this.#network, random: this.#random, shards: groups, groups };
-    this.#machines = bootFounders(names, choices);
-  }
-
-  static async start(nodes = 3, groups = 1): Promise<Cluster> {
-    const cluster = new Cluster(nodes, groups);
-    await cluster.pass(5000);
-    return cluster;
-  }
-
-  /** The leader comes first. */
-  voters(shard = 0): [SimulatedMachine, ...SimulatedMachine[]] {
-    const leader = this.#machines.find((machine) => machine.describe(shardId(shard), 0)?.role === "leader")!;
-    const { voters } = leader.describe(shardId(shard), 0)!;
-    return [leader, ...this.#machines.filter((it) => it !== leader && voters.includes(nodeId(it.name)))];
-  }
-
-  pass(ms: number): Promise<void> {
-    const endMs = this.clock.nowMs() + ms;
-    this.clock.timer(ms, () => {});
-    return this.clock.until(() => this.clock.nowMs() >= endMs);
-  }
-
-  /**
-   * Sends commands on a new connection. `reply` becomes the reply to the last one, or the code of its error.
-   */
-  send({ name }: SimulatedMachine, ...lines: string[]): { reply: unknown; close(): void } {
-    const connection = new RedisConnection({
-      network: this.#network,
-      random: this.#random,
-      host: `client${this.#clients++}`,
-      nodes: [name],
-      port: 7001,
-      fail: (problem) => expect.unreachable(problem),
-    });
-    const result = { reply: WAITING as unknown, close: () => connection.close() };
-    void connection.open().then(async () => {
-      const commands = lines.map((line) => line.split(" "));
-      const reply = (await connection.send(commands, 100_000)).at(-1);
-      result.reply = reply instanceof ErrorReply ? reply.message.split(" ")[0] : reply;
-    });
-    return result;
-  }
-
-  async call(machine: SimulatedMachine, ...lines: string[]): Promise<unknown> {
-    const result = this.send(machine, ...lines);
-    await this.clock.until(() => result.reply !== WAITING);
-    return result.reply;
-  }
-}
-
+/** Blocking commands wait in both modes. In this one, they are the only commands that do. */
+const start = (nodes = 3, groups = 1) => OutageCluster.start(nodes, groups, { redisOutage: "errors" });
 const repliesOf = (results: readonly { reply: unknown }[]): unknown[] => results.map(({ reply }) => reply);
 
 test.each([1, 2])(
   "pops that commit after a stall of the followers reach their clients (%d groups)",
   async (groups) => {
-    const cluster = await Cluster.start(3, groups);
+    const cluster = await start(3, groups);
     const [leader, ...followers] = cluster.voters();
     const [first, second] = keyPerShard(2);
     await cluster.call(leader, "SELECT 1", "RPUSH q a b");
@@ -117,7 +47,7 @@ test.each([1, 2])(
 );
 
 test("idle clients outlast the loss of a majority, and get nil only after a leader has found nothing", async () => {
-  const cluster = await Cluster.start();
+  const cluster = await start();
   const [leader, follower, survivor] = cluster.voters();
   const patient = cluster.send(survivor!, "BLPOP q 0");
   const short = cluster.send(survivor!, "BLPOP empty 3");
@@ -134,24 +64,24 @@ test("idle clients outlast the loss of a majority, and get nil only after a lead
   expect(repliesOf([patient, late])).toEqual([["q", "a"], undefined]);
 });
 
-test("after 15 s, a client gets TIMEOUT if its pop may have happened, and CLUSTERDOWN otherwise", async () => {
-  const cluster = await Cluster.start();
+test("15 s later than others, a client gets TIMEOUT if its pop may have happened, and CLUSTERDOWN otherwise", async () => {
+  const cluster = await start();
   const [leader, ...followers] = cluster.voters();
   await cluster.call(leader, "RPUSH q a");
   for (const machine of followers) machine.pause();
   const proposed = cluster.send(leader, "BLPOP q 0");
   await cluster.pass(3000);
   const unsent = cluster.send(leader, "BLPOP q 0");
-  await cluster.pass(11_500);
+  await cluster.pass(14_000);
   expect(repliesOf([proposed, unsent])).toEqual([WAITING, WAITING]);
-  await cluster.pass(1000);
+  await cluster.pass(1500);
   expect(repliesOf([proposed, unsent])).toEqual(["TIMEOUT", WAITING]);
   await cluster.pass(5500);
   expect(unsent.reply).toBe("CLUSTERDOWN");
 });
 
 test("a client that leaves during an outage takes nothing, and CLIENT UNBLOCK ends a wait", async () => {
-  const cluster = await Cluster.start();
+  const cluster = await start();
   const [leader, ...followers] = cluster.voters();
   await cluster.call(leader, "RPUSH q a");
   const blocked = cluster.send(leader, "CLIENT SETNAME blocked", "BLPOP empty 0");
@@ -170,7 +100,7 @@ test("a client that leaves during an outage takes nothing, and CLIENT UNBLOCK en
 });
 
 test("a stopping node does not wait for the end of an outage", async () => {
-  const cluster = await Cluster.start();
+  const cluster = await start();
   const [leader, ...followers] = cluster.voters();
   await cluster.call(leader, "RPUSH q a");
   for (const machine of followers) machine.pause();
@@ -185,7 +115,7 @@ test("a stopping node does not wait for the end of an outage", async () => {
 });
 
 test("a pop across groups waits for a group that has lost its majority", async () => {
-  const cluster = await Cluster.start(7, 8);
+  const cluster = await start(7, 8);
   const own = cluster.voters();
   let shard = 1;
   while (cluster.voters(shard).some((machine) => own.includes(machine))) shard++;
@@ -201,7 +131,7 @@ test("a pop across groups waits for a group that has lost its majority", async (
 });
 
 test("on a single node, a pop outlasts a stall of the disk, and other writes time out", async () => {
-  const cluster = await Cluster.start(1);
+  const cluster = await start(1);
   const [node] = cluster.voters();
   await cluster.call(node, "RPUSH q a");
   const woken = cluster.send(node, "BLPOP empty 0");

@@ -161,7 +161,11 @@ describe.each([
     ["lost", "a follower", FOLLOWER],
     ["stalled", "a follower", FOLLOWER],
   ])("the majority is %s, and the clients on %s get their errors promptly", async (fault, where, layout) => {
-    const busy = await startBusy(`${name} on ${where}, ${fault} majority`, { ...layout, groups });
+    const busy = await startBusy(`${name} on ${where}, ${fault} majority`, {
+      ...layout,
+      groups,
+      redisOutage: "errors",
+    });
     const { machines, network } = busy.cluster;
     const { outcomes } = await startLoad(busy, load);
     await busy.cluster.wait(2000);

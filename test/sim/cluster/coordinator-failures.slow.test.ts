@@ -17,7 +17,7 @@ const LOCKED = expect.stringMatching(/^CLUSTERDOWN .*locked by a transaction acr
 const PROMPT_MS = 100;
 
 test("while the coordinator's group has no majority, other groups serve unlocked keys at once, and locked keys fail", async () => {
-  const cluster = await SeveralGroups.start(SEED);
+  const cluster = await SeveralGroups.start(SEED, 4, { redisOutage: "errors" });
   const { clock, machines } = cluster;
   const { release } = await cluster.holdCommit(machines[1], ...APPEND_BOTH);
   // More than a session's window, and than a group admits to its queue.
@@ -44,7 +44,7 @@ test("while the coordinator's group has no majority, other groups serve unlocked
 });
 
 test("while a participant has no majority, steps across the other groups go on", async () => {
-  const cluster = await SeveralGroups.start(SEED);
+  const cluster = await SeveralGroups.start(SEED, 4, { redisOutage: "errors" });
   const { clock, machines } = cluster;
   const release = cluster.stall(3);
   const needsIt = cluster.send(machines[1], ["MSET", A, "lost", C, "lost"]);

@@ -132,7 +132,7 @@ test("a majority without data serves nothing, and recovers once the intact node 
   for (const machine of followers) {
     for (const pipeline of ["GET key:1", "READONLY; GET key:1", "SET new 1"]) {
       const send = await cluster.connect(machine);
-      expect(await cluster.run(send(pipeline)).catch(String)).toContain("CLUSTERDOWN");
+      expect(await cluster.run(send(pipeline)).catch(String)).toContain("LOADING");
     }
   }
   leader.boot();

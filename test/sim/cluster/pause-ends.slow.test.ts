@@ -39,7 +39,7 @@ async function pausing({ cluster, clock }: Busy, durationMs: number): Promise<st
 }
 
 test("a large write that fills a follower's disk does not delay later errors", async () => {
-  const busy = await start("filled");
+  const busy = await start("filled", { redisOutage: "errors" });
   const [, n2, n3] = busy.cluster.machines;
   n3.limitDisk(100 * KIB);
   expect((await call(busy, large())).reply).toBe("OK");

@@ -13,6 +13,7 @@ export type Choices = Pick<
       | "sizes"
       | "redisReads"
       | "pipelineOrder"
+      | "redisOutage"
       | "costFactor"
       | "autoRebuild"
       | "repairsLeaderless"

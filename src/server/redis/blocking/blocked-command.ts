@@ -7,8 +7,6 @@ import type { Stalls } from "../../../time/stalls.ts";
 const SLOW_ATTEMPT_MS = 100;
 /** A node that is only busy answers the first attempt within this time. */
 const STUCK_ATTEMPT_MS = 800;
-/** After an attempt has failed, the command is repeated this much later, or when a leader changes. */
-const RETRY_MS = 250;
 const POSTPONED_MS = 25;
 /** The node reads its sockets after each postponement. It may never catch up, if it stalls in every turn. */
 const POSTPONEMENTS_MAX = 6;
@@ -18,8 +16,6 @@ export interface BlockedCommandDependencies {
   readonly stalls: Pick<Stalls, "isCatchingUp" | "awaitPop">;
   readonly node: NodeId;
   readonly client: number;
-  /** How long the command keeps waiting while its attempts get no result. */
-  readonly outageMs: number;
   /** Changes whenever the leader of the command's keys may have lost its waiters. */
   leadership(): string;
   /** A new id for the receipt of an attempt, or `undefined` if the attempt needs none. */
@@ -35,7 +31,7 @@ export interface BlockedCommandDependencies {
  * in flight, so a timeout needs no message. The result of an attempt in flight is always awaited, because it
  * may have taken an element.
  *
- * The command outlasts an outage of `outageMs`. It reports its timeout only if an attempt has found nothing,
+ * During an outage, the command reports its timeout only if an attempt has found nothing,
  * because that reply tells the client that the keys were empty.
  */
 export class BlockedCommand {
@@ -56,13 +52,10 @@ export class BlockedCommand {
   #isWoken = false;
   /** Responds to the leader's wake-up. */
   #respond: ((isPresent: boolean) => void) | undefined;
-  /** When the first attempt since the last result was sent. */
-  #unansweredSinceMs: number | undefined;
 
   constructor(deps: BlockedCommandDependencies) {
     this.#deps = deps;
     this.#startedMs = deps.clock.nowMs();
-    this.#unansweredSinceMs = this.#startedMs;
   }
 
   /** Whether an attempt has found nothing. */
@@ -82,12 +75,6 @@ export class BlockedCommand {
 
   get isInFlight(): boolean {
     return this.#timer === undefined;
-  }
-
-  /** Whether the command should keep waiting for a leader, instead of failing. */
-  get isPatient(): boolean {
-    const { clock, outageMs } = this.#deps;
-    return this.#unansweredSinceMs === undefined || clock.nowMs() - this.#unansweredSinceMs < outageMs;
   }
 
   /**
@@ -119,13 +106,12 @@ export class BlockedCommand {
     if (!this.hasBlocked && timeoutMs > 0) this.#deadlineMs = this.#startedMs + timeoutMs;
     this.#timeoutReply = new Uint8Array(reply);
     this.#order = order;
-    this.#unansweredSinceMs = undefined;
     this.#pause(WAIT_RENEWAL_MS);
   }
 
-  /** The attempt has failed, and has certainly taken nothing. */
-  refused(): void {
-    this.#pause(RETRY_MS);
+  /** The attempt has certainly taken nothing. The next one follows after `pauseMs`, or for a new leader. */
+  refused(pauseMs: number): void {
+    this.#pause(pauseMs);
   }
 
   /**
@@ -177,9 +163,6 @@ export class BlockedCommand {
     this.#timer!.cancel();
     this.#timer = undefined;
     if (hasTimedOut) this.#deps.finish(this.#error ?? this.#timeoutReply!);
-    else {
-      this.#unansweredSinceMs ??= this.#deps.clock.nowMs();
-      this.#deps.repeat();
-    }
+    else this.#deps.repeat();
   }
 }

@@ -12,7 +12,7 @@ import type { ReplyQueue } from "./reply-queue.ts";
 
 /** Call it before the first attempt. Each later attempt sends the command's batch again. */
 export function startBlocking(client: Client, replies: ReplyQueue, pending: PendingCommand): BlockedCommand {
-  const { id, server, database, connection, isHttp } = client;
+  const { id, server, database, connection } = client;
   const { cluster, clock, guard, times, settlements } = server;
   const own = [...new Set((pending.keys ?? [pending.key ?? NO_KEY]).map((key) => shardOf(client, key)))];
   const send = (): void => {
@@ -26,7 +26,6 @@ export function startBlocking(client: Client, replies: ReplyQueue, pending: Pend
     stalls: server.time.stalls,
     node: cluster.self,
     client: id,
-    outageMs: isHttp ? 0 : server.outage.blockingMs,
     leadership: () => {
       // This string identifies the current leaders of the command's groups. When the string changes, the
       // blocked command is sent again, because a new leader may not know that the client is waiting.
@@ -60,6 +59,7 @@ export function waitForElement(
   timeoutReply: Uint8Array,
 ): void {
   if (connection.isClosed) return;
+  pending.stalledMs = undefined;
   if (blocked.args.length > 0) pending.step = blocked.args.map((argument) => new Uint8Array(argument));
   pending.tracking?.blocked();
   pending.blocking!.blocked(blocked, timeoutReply);

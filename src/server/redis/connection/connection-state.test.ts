@@ -90,7 +90,7 @@ test("a binary login gets a temporary error until the node knows its users, and 
 
 test.each(TEMPORARY)("no command runs after a SELECT that failed with %s", async (error) => {
   const clock = pushableClock();
-  const { port, handler } = await start({ forwardMsMax: 5000 }, { clock });
+  const { port, handler } = await start({ forwardMsMax: 5000 }, { clock, redisOutage: "errors" });
   handler.held = [];
   using client = await selectAndWrite(port);
   await waitFor(() => handler.held!.length === 1);
@@ -118,7 +118,7 @@ test.each([
   ["UNWATCH; MULTI; SET a 1; EXEC", "*1\r\n+OK"],
   ["MULTI; EXEC; MULTI; SET a 1; EXEC", "*1\r\n+OK"],
 ])("after a failed WATCH a b: %s", async (commands, reply) => {
-  const { port, handler } = await start();
+  const { port, handler } = await start({}, { redisOutage: "errors" });
   using client = await RespClient.connect(port);
   handler.answer = errorResponse("UNAVAILABLE", "no leader");
   expect(await client.call("WATCH", "a", "b")).toBe("-CLUSTERDOWN no leader");

@@ -7,6 +7,7 @@
 import { INTERNAL_MESSAGE } from "../../../../protocol/resp/single-command.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import { type Command, commandIn } from "../../../redis/command.ts";
+import { namesDatabase } from "../../../redis/environment.ts";
 import { OUT_OF_MEMORY } from "../../../redis/errors.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
 import { isDefaultDatabase } from "../databases/database-search.ts";
@@ -17,6 +18,9 @@ const SETS_STATE =
 
 /** Matches the error replies after which another attempt may succeed. */
 const TEMPORARY = /^(LOADING|CLUSTERDOWN|TRYAGAIN|TIMEOUT|MISCONF|OOM|ERR the command ran for more than) /;
+
+/** Matches the refusals of a database that a program has reason to expect. ioredis ignores them. */
+const REFUSED = /^(NOPERM|ERR SELECT is not allowed) /;
 
 /**
  * Whether a command such as AUTH or SELECT must wait because this node is still loading its users or
@@ -40,17 +44,23 @@ function logsIn(name: string, args: Arguments): boolean {
 }
 
 /**
- * Called when a command has failed. If SELECT, AUTH or the like failed temporarily, closes the connection, so
- * that later commands do not run in the wrong database or as the wrong user.
+ * Called when a command has failed. If SELECT, AUTH or the like failed temporarily, or SELECT was refused,
+ * closes the connection, so that later commands do not run in the wrong database or as the wrong user.
  */
 export function guardState(
   context: CommandContext,
   { command, args }: Pick<PendingCommand, "command" | "args">,
   error: string,
+  close = (): void => context.quit(),
 ): void {
-  if (!SETS_STATE.test(command.name) || !(TEMPORARY.test(error) || error.endsWith(INTERNAL_MESSAGE))) return;
+  if (!SETS_STATE.test(command.name)) return;
+  const isRefused =
+    command.name === "select" &&
+    REFUSED.test(error) &&
+    !namesDatabase(args[1]!, context.database?.name ?? "0");
+  if (!isRefused && !TEMPORARY.test(error) && !error.endsWith(INTERNAL_MESSAGE)) return;
   if (command.name !== "watch") {
-    context.quit();
+    close();
     return;
   }
   // WATCH has failed, so the next EXEC must fail too. Watching the keys with the token `undefined` ensures

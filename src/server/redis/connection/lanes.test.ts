@@ -14,7 +14,7 @@ import { Scheduler } from "./scheduler.ts";
 function connect() {
   const cluster = { groups: new GroupMap(4, [0, 2]), groupsOf: () => cluster.groups };
   const server = { cluster, access: { isOpen: true }, random: seededRandom(1) };
-  const client = { server } as unknown as Client;
+  const client = { server, patience: {} } as unknown as Client;
   const window = { isFull: false, add() {}, remove() {} } as unknown as ReadWindow;
   const events: string[] = [];
   const scheduler = new Scheduler(client, window, {

@@ -3,7 +3,6 @@ import { decodeResult, type Step, sizeOfStep } from "../../../../protocol/client
 import type { LocalCall, LocalPipeline } from "../../../../protocol/client/local-pipeline.ts";
 import { type ClientResponse, type Consistency, NO_SESSION } from "../../../../protocol/messages.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
-import { type Outcome, outcomeOf, outcomeOfResult } from "../../../net/outcome.ts";
 import { errorText, isErrorReply } from "../../../redis/errors.ts";
 
 /** An upper bound on the bytes that encoding adds to a pipeline, and to each script in it. */
@@ -30,16 +29,6 @@ export function localCall(
   return consistency === undefined
     ? { kind: "call", stamp: NO_SESSION, key, commands, protocolVersion, pipeline }
     : { kind: "query", consistency, key, commands, protocolVersion, pipeline };
-}
-
-/** The outcome of a request that `requestOf` has built. */
-export function outcomeOfStep(response: ClientResponse): Outcome {
-  if (response.kind !== "value" || response.value === undefined) return outcomeOf(response);
-  return outcomeOfResult(decodeResult(response.value), {
-    length: 1,
-    isBlocking: false,
-    isDivisibleRead: false,
-  });
 }
 
 /** Returns the RESP2 reply in a response, as borrowed bytes, or the text of an error. */

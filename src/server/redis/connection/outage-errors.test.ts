@@ -11,13 +11,17 @@ import { sendCommands } from "../../../../test/support/server/random/compare.ts"
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
+import { connect } from "../../../client/client.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 
 const startServer = serverPerTest();
+const BEHIND_WRITE = expect.stringMatching(/^-TIMEOUT this command has not run, but a write of its/);
+const PATIENT = { timings: { tickMs: 5 } };
 const LOADING = "-LOADING outage\r\n";
 
-async function start(options: MemoryNodeOptions = { redisOutage: "reconnect" }) {
-  const server = await startServer({}, options);
+/** Starts a node whose commands give up at once, unless the options have other timings. */
+async function start(options: MemoryNodeOptions = {}) {
+  const server = await startServer({}, { timings: { tickMs: 5, blockingOutageMs: 0 }, ...options });
   const client = await RawClient.connect(server.port);
   const send = (...lines: string[]) =>
     sendCommands(
@@ -46,16 +50,16 @@ async function answer(held: HeldRequest[], responses: readonly ClientResponse[])
   }
 }
 
-test("by default, an outage is reported with its own errors", async () => {
-  const { server, send } = await start({ timings: { blockingOutageMs: 0 } });
+test("the mode errors reports an outage with its own errors", async () => {
+  const { server, send } = await start({ redisOutage: "errors" });
   fail(server, "UNAVAILABLE");
   expect(await send("GET a", "BLPOP q 0")).toEqual(Array(2).fill("-CLUSTERDOWN outage\r\n"));
   fail(server, "TIMEOUT");
   expect(await send("SET a 1", "PING")).toEqual(["-TIMEOUT outage\r\n", "+PONG\r\n"]);
 });
 
-test.each(["UNAVAILABLE", "OVERLOADED"] as const)("with reconnect, %s becomes LOADING", async (error) => {
-  const { server, send } = await start({ redisOutage: "reconnect", timings: { blockingOutageMs: 0 } });
+test.each(["UNAVAILABLE", "OVERLOADED"] as const)("after the wait, %s becomes LOADING", async (error) => {
+  const { server, send } = await start();
   fail(server, error);
   const commands = ["GET a", "SET a 1", "LPUSH q x", "EVAL return(1) 0", "KEYS *", "FLUSHALL", "BLPOP q 0"];
   for (const command of commands) expect(await send(command, "PING")).toEqual([LOADING, "+PONG\r\n"]);
@@ -64,54 +68,96 @@ test.each(["UNAVAILABLE", "OVERLOADED"] as const)("with reconnect, %s becomes LO
   expect((await send("MULTI", "INCR a", "CLIENT SETNAME n", "EXEC")).at(-1)).toBe(LOADING);
 });
 
+test("a command of the client library is refused at once, so that it can move to another node", async () => {
+  const { server } = await start(PATIENT);
+  using client = await connect(`127.0.0.1:${server.port}`, { requestTimeoutMs: 500 });
+  await client.command(["INCR", "a"]);
+  fail(server, "UNAVAILABLE");
+  await expect(client.command(["INCR", "a"])).rejects.toMatchObject({ outcome: "notDone" });
+});
+
 test("INFO shows the mode", async () => {
   const { send } = await start();
-  expect((await send("INFO server"))[0]).toContain("flotilla_redis_outage:reconnect\r\n");
+  expect((await send("INFO server"))[0]).toContain("flotilla_redis_outage:wait\r\n");
 });
 
-test("a failed SELECT still closes the connection, so that no write goes to the wrong database", async () => {
+test.each([
+  ["GET a", "$1\r\n1\r\n"],
+  ["INCR a", ":2\r\n"],
+  ["LPUSH q x", ":1\r\n"],
+  ["KEYS a", "*1\r\n$1\r\na\r\n"],
+  ["SELECT 3", "+OK\r\n"],
+  ["WATCH a", "+OK\r\n"],
+  ["FLUSHALL", "+OK\r\n"],
+  ["FUNCTION FLUSH", "+OK\r\n"],
+  ["ACL DELUSER nobody", ":0\r\n"],
+])("%s is repeated after a refusal", async (command, reply) => {
+  const { server, send } = await start(PATIENT);
+  await send("SET a 1");
+  const release = server.handler.release.bind(server.handler);
+  fail(server, "UNAVAILABLE");
+  const refuse = server.handler.release;
+  const refused = new Set<string>();
+  server.handler.release = (held) => {
+    const isFirst = !refused.has(held.request.kind);
+    refused.add(held.request.kind);
+    (isFirst ? refuse : release)(held);
+  };
+  expect(await send(command)).toEqual([reply]);
+});
+
+test("a failed SELECT closes the connection after the replies of its pipeline", async () => {
   const { server, client } = await start();
   fail(server, "SHUTTING_DOWN");
-  client.write("SELECT 1\r\nSET a 1\r\n");
-  expect(await client.end()).toBe(LOADING);
+  client.write("SELECT 1\r\nSET a 1\r\nGET a\r\n");
+  expect(await client.end()).toMatch(/^-LOADING outage\r\n(-LOADING an earlier command .*\r\n){2}$/);
 });
 
-test.each(["SET a 1", "MULTI\r\nINCR a\r\nCLIENT SETNAME n\r\nEXEC"])(
-  "TIMEOUT closes the connection after the earlier replies, and before the later ones: %j",
-  async (command) => {
-    const { server, client } = await start();
-    fail(server, "TIMEOUT", 1);
-    client.write(`GET b\r\n${command}\r\nPING\r\n`);
-    const queued = command.startsWith("MULTI") ? "+OK\r\n+QUEUED\r\n+QUEUED\r\n" : "";
-    expect(await client.end()).toBe(`$-1\r\n${queued}`);
+test("no write follows LOADING in its pipeline, even if the outage has ended", async () => {
+  const { server, send } = await start();
+  const held: HeldRequest[] = [];
+  server.handler.held = held;
+  const replies = send("GET a", "CLIENT SETNAME n", "MULTI", "INCR a", "EXEC", "PUBLISH c m", "FLUSHALL");
+  await waitFor(() => held.length === 1);
+  server.handler.held = undefined;
+  await answer(held, [errorResponse("TIMEOUT", "outage")]);
+  const codes = (await replies).map((reply) => reply.split(/\s/)[0]);
+  expect(codes).toEqual(["-LOADING", "+OK", "+OK", "+QUEUED", "-LOADING", "-LOADING", "-LOADING"]);
+  expect(await send("INCR a")).toEqual([":1\r\n"]);
+});
+
+test.each(["UNAVAILABLE", "RESTORING"] as const)(
+  "behind a write that has run, %s becomes TIMEOUT, and in the next pipeline LOADING",
+  async (error) => {
+    const { server, send } = await start();
+    fail(server, error, 1);
+    const replies = await send("INCR a", "CLIENT SETNAME n", "GET a", "INCR a");
+    expect(replies).toEqual([":1\r\n", "+OK\r\n", BEHIND_WRITE, BEHIND_WRITE]);
+    expect(await send("GET a")).toEqual([LOADING]);
   },
 );
 
-test("TIMEOUT waits for an earlier reply that arrives later", async () => {
-  const { server, client } = await start({ redisOutage: "reconnect", shards: 2, groups: 2 });
+test("behind a write that may have run, a command gets TIMEOUT, and the connection stays open", async () => {
+  const { server, send } = await start(PATIENT);
+  fail(server, "TIMEOUT");
+  const replies = await send("SET a 1", "CLIENT SETNAME n", "GET a", "PING");
+  expect(replies).toEqual(["-TIMEOUT outage\r\n", "+OK\r\n", BEHIND_WRITE, "+PONG\r\n"]);
+});
+
+test("a command gets no LOADING while a later write of its pipeline is in flight", async () => {
+  const { server, send } = await start({ pipelineOrder: "group", shards: 2, groups: 2 });
   const [first, second] = keyPerShard(2);
   const held: HeldRequest[] = [];
   server.handler.held = held;
-  client.write(`INCR ${first}\r\nINCR ${second}\r\nPING\r\n`);
+  const replies = send(`INCR ${first}`, `INCR ${second}`);
   await waitFor(() => held.length === 2);
-  const heldFor = (key: string) =>
-    held.find(({ request }) => "key" in request && fromUtf8(request.key) === key)!;
-  const later = heldFor(second!);
-  later.sink.reply(later.requestId, errorResponse("TIMEOUT", "outage"));
-  server.handler.release(heldFor(first!));
-  expect(await client.end()).toBe(":1\r\n");
-});
-
-test("a command that was applied in part closes the connection", async () => {
-  const { server, client } = await start({ redisOutage: "reconnect", shards: 2, groups: 2 });
-  // FLUSHALL lists the databases, and then clears one shard after the other.
-  fail(server, "UNAVAILABLE", 2);
-  client.write("FLUSHALL\r\nPING\r\n");
-  expect(await client.end()).toBe("");
+  held[0]!.sink.reply(held[0]!.requestId, errorResponse("UNAVAILABLE", "outage"));
+  server.handler.release(held[1]!);
+  expect(await replies).toEqual([BEHIND_WRITE, ":1\r\n"]);
 });
 
 test("ACL DELUSER does not claim that nothing was done after it has deleted a user", async () => {
-  const { server, send } = await start({});
+  const { server, send } = await start();
   const held: HeldRequest[] = [];
   server.handler.held = held;
   const replies = send("ACL DELUSER a b");
@@ -119,11 +165,15 @@ test("ACL DELUSER does not claim that nothing was done after it has deleted a us
   expect(await replies).toEqual(["-TIMEOUT the command may have been applied in part: outage\r\n"]);
 });
 
-test("an unknown outcome does not close a connection that has turned its replies off", async () => {
+test("a connection that has turned its replies off writes again after an outage", async () => {
   const { server, client } = await start();
-  fail(server, "TIMEOUT");
-  client.write("CLIENT REPLY SKIP\r\nSET a 1\r\nPING\r\n");
-  expect(await client.expect("+PONG\r\n")).toBe("+PONG\r\n");
+  const held: HeldRequest[] = [];
+  server.handler.held = held;
+  client.write("CLIENT REPLY OFF\r\nINCR a\r\n");
+  await answer(held, [errorResponse("UNAVAILABLE", "outage")]);
+  server.handler.held = undefined;
+  client.write("INCR a\r\nCLIENT REPLY ON\r\nGET a\r\n");
+  expect(await client.expect("+OK\r\n$1\r\n1\r\n")).toBe("+OK\r\n$1\r\n1\r\n");
 });
 
 test("the errors of scripts are not translated", async () => {
@@ -137,7 +187,7 @@ test("the errors of scripts are not translated", async () => {
 });
 
 test("the command of an HTTP request keeps the ordinary errors and timeouts", async () => {
-  const { server } = await start();
+  const { server } = await start(PATIENT);
   fail(server, "UNAVAILABLE");
   const { promise: reply, resolve } = Promise.withResolvers<string>();
   const ignore = (): void => {};

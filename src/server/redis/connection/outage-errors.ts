@@ -1,31 +1,33 @@
-/**
- * How a Redis connection reports an outage. Redis itself is either unreachable or loading its data, so many
- * libraries retry only after a lost connection or LOADING, and treat any other error as fatal.
- */
+/** The errors with which a Redis connection reports an outage. `patience.ts` decides when it does. */
 
-/** `errors`: CLUSTERDOWN, TRYAGAIN and TIMEOUT. `reconnect`: see `translateOutage`. */
-export type OutageMode = "errors" | "reconnect";
+/** `wait`: see `patience.ts`. `errors`: commands fail early, with CLUSTERDOWN, TRYAGAIN or TIMEOUT. */
+export type OutageMode = "wait" | "errors";
 
 export interface OutageOptions {
   readonly mode: OutageMode;
-  /** How long a blocking command such as BLPOP keeps waiting before it reports the outage. */
-  readonly blockingMs: number;
+  /** How long a command keeps waiting. In the mode `errors`, only blocking commands such as BLPOP wait. */
+  readonly waitMs: number;
+  /** Whether this node reaches the majority of no Raft group. */
+  readonly isCutOff: () => boolean;
 }
 
-/** The connection closes instead of replying. */
-export const CLOSE = Symbol("close");
-
-const NOTHING_DONE = /^(CLUSTERDOWN|TRYAGAIN) /;
+const OUTAGE = /^(CLUSTERDOWN|TRYAGAIN|TIMEOUT) /;
+const BEHIND_WRITE = "this command has not run, but a write of its pipeline may have";
 
 export function isOutage(error: string): boolean {
-  return translateOutage(error) !== undefined;
+  return OUTAGE.test(error);
+}
+
+/** Whether the command of this outage error may have taken effect, or may still do so. */
+export function isUnknown(error: string): boolean {
+  return error.startsWith("TIMEOUT ");
 }
 
 /**
- * Returns what the mode `reconnect` reports for an error of the node, or `undefined` if the error is not an
- * outage. LOADING promises that nothing was done, so an unknown outcome must close the connection instead.
+ * The error of the mode `wait` for a command that has not run. Most libraries retry only after LOADING, but
+ * some then repeat the whole pipeline. No library retries after TIMEOUT.
  */
-export function translateOutage(error: string): string | typeof CLOSE | undefined {
-  if (error.startsWith("TIMEOUT ")) return CLOSE;
-  return NOTHING_DONE.test(error) ? error.replace(NOTHING_DONE, "LOADING ") : undefined;
+export function notRunError(error: string, pipelineHasWritten: boolean): string {
+  const cause = error.slice(error.indexOf(" ") + 1);
+  return pipelineHasWritten ? `TIMEOUT ${BEHIND_WRITE}: ${cause}` : `LOADING ${cause}`;
 }

@@ -269,7 +269,7 @@ test.each([
   ["UNAVAILABLE", 2, "MGET a b; SET b 1", ["-CLUSTERDOWN why", SKIPPED]],
   ["READ_ONLY", 1, "HGET a f; SET b 1", ["-MISCONF why", "+OK"]],
 ] as const)("after %s with %d groups: %s", async (error, shards, pipeline, replies) => {
-  const { port, handler } = await start({}, { shards, pipelineOrder: "group" });
+  const { port, handler } = await start({}, { shards, pipelineOrder: "group", redisOutage: "errors" });
   using client = await RespClient.connect(port);
   using subscriber = await subscribe(port);
   handler.answerAtOnce = () => undefined;

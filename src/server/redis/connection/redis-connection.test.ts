@@ -1,5 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { pipelineOf } from "../../../../protocol/client/local-pipeline.ts";
+import { errorResponse } from "../../../../protocol/errors.ts";
 import { BATCH_KEYS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { testSeed } from "../../../../test/support/seed.ts";
 import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
@@ -306,15 +307,15 @@ test.each(["READONLY", "READWRITE"])(
 );
 
 test("a long MGET that is refused has requested only a part of its values, even after missing keys", async () => {
-  const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 }, { shards: 2 });
+  const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 });
   await server.handler.put("a", new Uint8Array(60_000));
   const held = hold(server);
   const client = await RawClient.connect(server.port);
   const other = await RawClient.connect(server.port);
-  // A stale MGET across groups reads each key separately.
-  client.write("READONLY\r\n");
-  await client.expect("+OK\r\n");
   client.write(`MGET ${"{b}none ".repeat(4)}${"a ".repeat(1000)}\r\n`);
+  // The MGET is too large for a step, so it then reads each key separately.
+  await waitFor(() => held.length === 1);
+  server.handler.release(held.pop()!);
   await waitFor(() => held.length >= 4);
   for (const missing of held.slice(0, 4)) server.handler.release(missing);
   // Each round trip gives the command a turn to send more.
@@ -371,7 +372,8 @@ test.each([
   const execute = handler.execute.bind(handler);
   handler.execute = (request, ...rest) => {
     if (request.kind === "get" && text.startsWith("MGET")) count();
-    execute(request, ...rest);
+    if (request.kind === "query") rest[0].reply(rest[1], errorResponse("TOO_LARGE", "too large for a step"));
+    else execute(request, ...rest);
   };
   const { admit } = Admission.prototype;
   using _counted = spyOn(Admission.prototype, "admit").mockImplementation(function (

@@ -57,7 +57,10 @@ test("a write with an unknown outcome is not sent again, and the reads of its ca
     ...held,
     sink: { reply: (id) => held.sink.reply(id, errorResponse("TIMEOUT", "lost")) },
   });
-  expect([await client.next(), await client.next()]).toEqual(["-TIMEOUT lost", "-TIMEOUT lost"]);
+  expect([await client.next(), await client.next()]).toEqual([
+    "-TIMEOUT lost",
+    expect.stringMatching(/^-TIMEOUT .*lost$/),
+  ]);
   expect(await client.call("LLEN", "list")).toBe(":1");
 });
 

@@ -18,6 +18,7 @@ import { beginSeries } from "./batch-series.ts";
 import { abandonReceipt, waitForElement } from "./blocking-attempts.ts";
 import type { Client } from "./client.ts";
 import { releaseParts, streamReply } from "./long-reads.ts";
+import { RETRY_MS } from "./patience.ts";
 import type { ActiveBatch, PendingCommand } from "./pending-command.ts";
 import { sendsPipelines } from "./plan.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
@@ -119,7 +120,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
         releaseParts(client, query, result?.part?.cursor);
         return;
       }
-      if (outcome.kind === "retry" && this.#retries(outcome)) return;
+      if (outcome.kind === "retry" && this.#retries(outcome, response)) return;
       if (result === undefined) this.#fail(response);
       else this.#finish(outcome, result, value!.length);
     } catch (error) {
@@ -171,7 +172,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
 
   #remedyOf(reason: RetryReason): Remedy | undefined {
     const { client } = this.#owner;
-    const { command, isReadOnly, plan, plannedGroups, position } = this.first;
+    const { command, isReadOnly, plan, plannedGroups } = this.first;
     if (reason === "staleAttempt") this.#staleAttempts++;
     return remedyOf(reason, {
       length: this.length,
@@ -182,13 +183,12 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
       mayCoordinate: plan !== "coordinated" && sendsPipelines(client),
       hasSeveralGroups: (plannedGroups?.count ?? 1) > 1,
       isBlocking: this.isBlocking,
-      isPatient: this.#owner.isPatient(position),
       staleAttempts: this.#staleAttempts,
     });
   }
 
   /** Prepares another attempt, or returns `false` if the policy allows none. */
-  #retries({ reason, restMs }: Retry): boolean {
+  #retries({ reason, restMs }: Retry, response: ClientResponse): boolean {
     const owner = this.#owner;
     const { client } = owner;
     const { first } = this;
@@ -210,10 +210,8 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
         this.hasRested = true;
         client.server.clock.timer(restMs, () => owner.later(first, () => this.#joinBacklog()));
         break;
-      case "nextAttempt":
-        first.tracking?.blocked();
-        first.blocking!.refused();
-        break;
+      case "afterOutage":
+        return this.#waitsForOutage(response);
       case "atLeader":
         owner.later(first, () => this.#request({ ...this.#query!, consistency: "lease" }));
         break;
@@ -236,6 +234,21 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
       default:
         unreachable(remedy, "remedy");
     }
+    return true;
+  }
+
+  #waitsForOutage(response: ClientResponse): boolean {
+    const owner = this.#owner;
+    const { first } = this;
+    if (first.blocking === undefined)
+      return owner.client.patience.repeats(
+        first,
+        () => this.send(),
+        () => this.#fail(response),
+      );
+    if (!owner.isPatient(first.position)) return false;
+    first.tracking?.blocked();
+    first.blocking.refused(RETRY_MS);
     return true;
   }
 
