@@ -3,10 +3,9 @@
 import { counted } from "../../src/lib/counted.ts";
 import { comparisonTable } from "../harness/comparison.ts";
 import { type Effort, flotillaSides, runSuite, type Sides } from "../harness/harness.ts";
-import { startFlotilla } from "../harness/nodes.ts";
+import { type Nodes, startFlotilla } from "../harness/nodes.ts";
 import type { Measured } from "../harness/turns.ts";
 import { redisRow } from "../load/redis-rows.ts";
-import { startRedelivering } from "./stores.ts";
 
 export async function comparePops(effort: Effort): Promise<string> {
   const results: Measured[] = [];
@@ -17,11 +16,19 @@ export async function comparePops(effort: Effort): Promise<string> {
         ...(await runSuite({ sides, rows, title: counted(count, "node"), turnSeconds: 2 }, effort)),
       );
     };
-    await compare("BRPOP with --redeliver", {
-      ours: () => startRedelivering(count, [0]),
-      without: () => startFlotilla(count),
+    await compare("BRPOP with redelivery", {
+      ours: () => startFlotilla(count),
+      without: () => startWithoutRedelivery(count),
     });
     if (effort.checkout !== undefined) await compare("BRPOP", flotillaSides(count, effort));
   }
   return comparisonTable(results);
+}
+
+/** Starts nodes, and does the same as `flotilla keyspace change 0 --no-redeliver`. */
+async function startWithoutRedelivery(count: number): Promise<Nodes> {
+  const nodes = await startFlotilla(count);
+  using client = await nodes.connect();
+  await client.setRedelivery("0", false);
+  return nodes;
 }

@@ -1,9 +1,8 @@
 /** The two stores on which the job queues run. Each has three servers, and clients find one by Sentinel. */
 import { eventually } from "../../test/support/eventually.ts";
-import { type NodeOptions, type Nodes, startFlotilla } from "../harness/nodes.ts";
+import { startFlotilla } from "../harness/nodes.ts";
 import { startRedis } from "../harness/peers.ts";
 import { callRedis, type ServerProcess, type Servers } from "../harness/servers.ts";
-import { LIBRARIES } from "./libraries.ts";
 
 const SERVERS = 3;
 const LOOK_EVERY_MS = 200;
@@ -22,23 +21,10 @@ export interface Roles {
   readonly followers: readonly ServerProcess[];
 }
 
-/** Three nodes with the settings of the manual. */
+/** Three nodes with the default settings. */
 export async function startFlotillaStore(): Promise<Store> {
-  const databases = LIBRARIES.map(({ database }) => database);
-  const servers = await startRedelivering(SERVERS, databases, { flags: ["--redis-outage", "reconnect"] });
+  const servers = await startFlotilla(SERVERS);
   return storeOf(servers, servers.ports, async () => true);
-}
-
-/** Starts nodes, and does the same as `flotilla keyspace change <database> --redeliver`. */
-export async function startRedelivering(
-  count: number,
-  databases: readonly number[],
-  options?: NodeOptions,
-): Promise<Nodes> {
-  const nodes = await startFlotilla(count, options);
-  using client = await nodes.connect();
-  for (const database of databases) await client.setRedelivery(String(database), true);
-  return nodes;
 }
 
 /** A master and two replicas that sync every write, and three sentinels that no fault affects. */
