@@ -3,12 +3,12 @@ import { ErrorReply, type Reply } from "../clients/redis-replies.ts";
 import { historyOf, type JobRequest, type JobRules, problemOfRequest } from "./job-requests.ts";
 
 const PLAIN: JobRules = {
-  reconnects: false,
+  waits: false,
   hasClockJumps: false,
   hasFullDisks: false,
   faultsEndedAtMs: 5000,
 };
-const RECONNECT: JobRules = { ...PLAIN, reconnects: true };
+const WAIT: JobRules = { ...PLAIN, waits: true };
 const SERVING = { endedAtMs: Number.POSITIVE_INFINITY, resumedAtMs: [] };
 const TIMEOUT = new ErrorReply("TIMEOUT the write may have happened");
 const CLUSTERDOWN = new ErrorReply("CLUSTERDOWN no leader");
@@ -49,12 +49,18 @@ test("nil comes only after the pop's timeout", () => {
   expect(problemOfRequest(pop(undefined, 500), PLAIN)).toContain("returned nil");
 });
 
-test("a node closes a connection only in place of TIMEOUT, and only with the setting", () => {
+test("a node closes a connection only after a long outage, and only in the mode wait", () => {
   expect(problemOfRequest(closed("client", 10), PLAIN)).toBeUndefined();
   expect(problemOfRequest(closed("node", 15_000), PLAIN)).toContain("lost its connection");
-  expect(problemOfRequest(closed("node", 15_000), RECONNECT)).toBeUndefined();
-  expect(problemOfRequest(closed("node", 2500), RECONNECT)).toContain("gave up");
-  expect(problemOfRequest(pop(TIMEOUT, 15_000), RECONNECT)).toContain("replaces");
+  expect(problemOfRequest(closed("node", 15_000), { ...WAIT, faultsEndedAtMs: 20_000 })).toBeUndefined();
+  expect(problemOfRequest(closed("node", 2500), WAIT)).toContain("lost its connection");
+});
+
+test("in the mode wait, a push waits too, and no command gets CLUSTERDOWN", () => {
+  const push = pop(TIMEOUT, 2500, { pop: undefined });
+  expect(problemOfRequest(push, PLAIN)).toBeUndefined();
+  expect(problemOfRequest(push, WAIT)).toContain("gave up");
+  expect(problemOfRequest(pop(CLUSTERDOWN, 15_000), WAIT)).toContain("replaces");
 });
 
 test("an unanswered pop may have taken its count from each key, and LOADING has taken nothing", () => {

@@ -1,6 +1,6 @@
 /**
  * Judges the requests of job queues by what the nodes wrote to their sockets. It checks that a connected
- * client learns the outcome of its blocking pop, and decides which replies may be delivered again.
+ * client learns the outcome of its command, and decides which replies may be delivered again.
  * `queue-history.ts` then checks each queue.
  */
 import { elementsOf } from "../clients/queue-forms.ts";
@@ -33,8 +33,8 @@ export interface NodeLife {
 }
 
 export interface JobRules {
-  /** Whether the nodes have `--redis-outage reconnect`. */
-  readonly reconnects: boolean;
+  /** Whether the nodes have `--redis-outage wait`, so that pushes wait too. */
+  readonly waits: boolean;
   /** Whether wall clocks were set, so that sessions and receipts may expire at any time. */
   readonly hasClockJumps: boolean;
   /** A leader with a full disk refuses a resent pop before it consults the session. */
@@ -44,7 +44,7 @@ export interface JobRules {
 
 /** A node's clock may be this much faster than the simulator's. */
 const CLOCK_RATE_MAX = 1.1;
-/** A blocked client waits this long for a leader. */
+/** A client waits this long for a leader. */
 const PATIENCE_MS = 15_000;
 /** A node that can write to a group has repeated a failed confirmation within this time. */
 const CONFIRM_MS = 1000;
@@ -58,24 +58,27 @@ export function problemOfRequest(request: JobRequest, rules: JobRules): string |
   const { name, pop, sentAtMs, written, close, node } = request;
   if (written?.isLate) return undefined;
   const error = written?.reply instanceof ErrorReply ? written.reply.message : undefined;
-  if (rules.reconnects && /^(CLUSTERDOWN|TRYAGAIN|TIMEOUT)/.test(error ?? ""))
-    return `${name} got an error that --redis-outage reconnect replaces: ${error}`;
+  if (rules.waits && /^(CLUSTERDOWN|TRYAGAIN)/.test(error ?? ""))
+    return `${name} got an error that --redis-outage wait replaces: ${error}`;
   const isDropped = written === undefined && close?.by === "node";
   const endedAtMs = isDropped ? close.atMs : written?.atMs;
-  if (pop === undefined || endedAtMs === undefined) return undefined;
+  if ((pop === undefined && !rules.waits) || endedAtMs === undefined) return undefined;
   const waitedMs = endedAtMs - sentAtMs;
   const after = `after ${Math.round(waitedMs)} ms`;
   if (error === undefined && !isDropped) {
-    const isEarly = written!.reply === undefined && waitedMs * CLOCK_RATE_MAX < pop.timeoutMs;
+    const isEarly = written!.reply === undefined && waitedMs * CLOCK_RATE_MAX < (pop?.timeoutMs ?? 0);
     return isEarly && endedAtMs < node.endedAtMs ? `${name} returned nil ${after}` : undefined;
   }
   // A full disk is no outage: the leader refuses the pop.
   if (endedAtMs >= node.endedAtMs || error?.startsWith("MISCONF")) return undefined;
-  if (isDropped && !rules.reconnects) return `${name} lost its connection ${after}`;
-  const isUnknown = isDropped || error!.startsWith("TIMEOUT");
+  // A node that has been cut off for long fails new commands at once, and closes its idle connections.
+  if (rules.waits && Math.min(endedAtMs, rules.faultsEndedAtMs) * CLOCK_RATE_MAX >= PATIENCE_MS)
+    return undefined;
+  if (isDropped) return `${name} lost its connection ${after}`;
+  const isUnknown = error!.startsWith("TIMEOUT");
   if (waitedMs * CLOCK_RATE_MAX >= PATIENCE_MS || (isUnknown && (rules.hasClockJumps || rules.hasFullDisks)))
     return undefined;
-  return `${name} gave up ${after}: ${error ?? "the node closed the connection"}`;
+  return `${name} gave up ${after}: ${error}`;
 }
 
 /**

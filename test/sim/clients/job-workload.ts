@@ -19,6 +19,7 @@ import type { SimulatedMachine } from "../world/machine.ts";
 import type { SimulatedProcess } from "../world/process.ts";
 import { drawJobForm, type JobForm } from "./job-forms.ts";
 import type { NetworkClientOptions } from "./library-client.ts";
+import { NumberedWrites } from "./numbered-writes.ts";
 import { elementsOf } from "./queue-forms.ts";
 import type { RedisConnection } from "./redis-connection.ts";
 import { exchange, RedisLoops } from "./redis-loops.ts";
@@ -39,6 +40,7 @@ type Sent = Pick<JobRequest, "keys" | "pushed" | "pop">;
 const KEYSPACE = "jobs";
 const PRODUCERS = 2;
 const WORKERS = 4;
+const WRITERS = 2;
 const BLOCK_MS_MAX = 800;
 const STALL_MS_MAX = 500;
 const RETRY_MS = 20;
@@ -49,6 +51,7 @@ export class JobWorkload {
   readonly #options: JobWorkloadOptions;
   readonly #loops: RedisLoops;
   readonly #form: JobForm;
+  readonly #numbered: NumberedWrites;
   readonly #keys: readonly string[];
   readonly #lives = new Map<SimulatedProcess, NodeLife & { readonly machine: SimulatedMachine }>();
   /** When each paused process was last seen paused. */
@@ -64,6 +67,7 @@ export class JobWorkload {
     this.#options = options;
     this.#loops = new RedisLoops(random, KEYSPACE);
     this.#form = drawJobForm(random);
+    this.#numbered = new NumberedWrites(random, options.observe);
     // Without a hash tag, most pops of several keys need the coordinator.
     const tag = random.below(4) === 0 ? `{${random.below(100)}}` : "";
     this.#keys = Array.from({ length: 1 + random.below(3) }, (_, i) => `${tag}q${i}.${random.below(100)}`);
@@ -88,6 +92,10 @@ export class JobWorkload {
     await this.#create();
     for (let i = 0; i < PRODUCERS; i++) this.#run(`producer${i}`, (...client) => this.#push(...client));
     for (let i = 0; i < WORKERS; i++) this.#run(`worker${i}`, (...client) => this.#pop(...client));
+    for (let i = 0; i < WRITERS; i++)
+      this.#run(`writer${i}`, (connection, socket) =>
+        this.#whileAlive(connection, socket, this.#numbered.send(connection, NO_TIMEOUT_MS)),
+      );
   }
 
   stop(): void {
@@ -136,6 +144,14 @@ export class JobWorkload {
       this.counts.duplicates += copies.length - new Set(copies).size;
     };
     void this.#loops.repeat(network, () => unread.length === 0, read);
+    let isChecked = !this.#isCreated;
+    void this.#loops.repeat(
+      { ...networkOf("writer-final"), nodes },
+      () => isChecked,
+      async (connection) => {
+        isChecked = await this.#numbered.check(connection);
+      },
+    );
     for (const { pop, written, sentAtMs } of requests) {
       if (pop === undefined) continue;
       this.counts.pops++;
@@ -144,7 +160,7 @@ export class JobWorkload {
     }
   }
 
-  /** Creates the keyspace. A node makes no receipts until it has learned of the option. */
+  /** Creates the keyspace. Each node must learn whether it has redelivery. */
   async #create(): Promise<void> {
     const { random, machines, profile } = this.#options;
     const token = random.below(2 ** 32);
@@ -157,11 +173,10 @@ export class JobWorkload {
     });
     if (created?.kind !== "integer") return;
     this.#isCreated = true;
-    if (!profile.redelivers) return;
     const id = keyspaceId(Number(created.value));
-    await this.#ask({ kind: "setRedelivery", id, isOn: true, forwarded: false });
+    await this.#ask({ kind: "setRedelivery", id, isOn: profile.redelivers, forwarded: false });
     for (const machine of machines)
-      await this.#until(() => machine.components?.keyspaces.redelivers(id) === true);
+      await this.#until(() => machine.components?.keyspaces.redelivers(id) === profile.redelivers);
   }
 
   /** Repeats a request until it succeeds or the clients stop. */
@@ -236,8 +251,7 @@ export class JobWorkload {
     words: readonly string[],
   ): Promise<void> {
     const { clock, observe } = this.#options;
-    const process = socket.process!;
-    const node = this.#lives.get(process)!;
+    const node = this.#lives.get(socket.process!)!;
     const sentAtMs = clock.nowMs();
     const name = `${connection.name}: ${words[0]} ${sent.keys} of ${sentAtMs.toFixed(1)} ms`;
     const index = socket.replies.length;
@@ -249,14 +263,27 @@ export class JobWorkload {
       close: socket.close,
       node,
     }));
-    // Clients have no timeout. Like a TCP keepalive, this timer notices a machine without power.
+    const { outcome, reply } = await this.#whileAlive(
+      connection,
+      socket,
+      exchange(connection, [words], NO_TIMEOUT_MS),
+    );
+    observe(`${name} [${[...sent.pushed, ...elementsOf(reply)]}] ${outcome}`);
+  }
+
+  /** Clients have no timeout. Like a TCP keepalive, this notices a machine without power. */
+  #whileAlive<Result>(
+    connection: RedisConnection,
+    socket: SocketLog,
+    work: Promise<Result>,
+  ): Promise<Result> {
+    const { clock } = this.#options;
+    const process = socket.process!;
     const watch = (): void => {
       if (process.isDead) connection.close();
       else keepalive = clock.timer(KEEPALIVE_MS, watch);
     };
     let keepalive = clock.timer(KEEPALIVE_MS, watch);
-    const { outcome, reply } = await exchange(connection, [words], NO_TIMEOUT_MS);
-    keepalive.cancel();
-    observe(`${name} [${[...sent.pushed, ...elementsOf(reply)]}] ${outcome}`);
+    return work.finally(() => keepalive.cancel());
   }
 }

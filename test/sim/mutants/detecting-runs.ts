@@ -141,6 +141,7 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "client-stays-with-a-node-that-is-cut-off",
   ],
   "--seed 3 --scenario watch --faults transfer --minutes 0.07": ["list-begins-again-without-a-reset"],
+  "--scenario queues": ["unknown-write-is-sent-anew"],
   "--scenario queues --faults none": [
     "unresolved-pop-returns-nil",
     "reply-to-a-departed-client-is-confirmed",

@@ -184,8 +184,10 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "redis-timeout-means-not-done": "every error of the node has its code",
   },
   "src/server/redis/connection/outage-errors.test.ts": {
-    "timeout-becomes-loading": "TIMEOUT waits for an earlier reply",
+    "timeout-becomes-loading": "behind a write that may have run",
+    "loading-follows-a-write": "behind a write that has run",
   },
+  "test/sim/cluster/outage.slow.test.ts": { "write-passes-a-fence": "after TIMEOUT at its group" },
   "src/server/redis/connection/lanes.test.ts": {
     "pipelined-reads-go-back-in-time": "a read waits for the read in flight",
     "read-overtakes-a-double-read": "a read waits for a read across groups",

@@ -1,7 +1,8 @@
-/** Bugs of blocked clients in an outage, and of the receipts of a keyspace with redelivery. */
+/** Bugs of Redis clients in an outage, and of the receipts of a keyspace with redelivery. */
 import { type Mutant, mutant } from "./mutant.ts";
 
 const QUEUE = "src/routing/forwarding-queue.ts";
+const PATIENCE = "src/server/redis/connection/patience.ts";
 const ATTEMPTS = "src/server/redis/connection/blocking-attempts.ts";
 const DELIVERY = "src/server/redis/blocking/delivery.ts";
 const EXECUTOR = "src/replica/write/executor.ts";
@@ -28,10 +29,12 @@ const OUTAGES: readonly Mutant[] = [
   mutant(
     "unresolved-pop-returns-nil",
     "src/server/redis/blocking/blocked-command.ts",
-    "      this.#deps.repeat();\n",
-    `      const leftMs = Math.max(0, this.#deadlineMs - this.#deps.clock.nowMs());
+    "    else this.#deps.repeat();\n",
+    `    else {
+      const leftMs = Math.max(0, this.#deadlineMs - this.#deps.clock.nowMs());
       if (leftMs < 1e6) this.#deps.clock.timer(leftMs, () => this.isInFlight && this.#deps.finish(this.#timeoutReply!));
-      this.#deps.repeat();\n`,
+      this.#deps.repeat();
+    }\n`,
   ),
   mutant(
     "patient-request-stops-others-from-expiring",
@@ -39,12 +42,25 @@ const OUTAGES: readonly Mutant[] = [
     "if (pending.isPatient) index++;",
     "if (pending.isPatient) return;",
   ),
+  mutant("timeout-becomes-loading", PATIENCE, "if (isRepeatable || !isUnknown(error)) return", "return"),
   mutant(
-    "timeout-becomes-loading",
-    "src/server/redis/connection/outage-errors.ts",
-    "return CLOSE;",
-    'return error.replace("TIMEOUT", "LOADING");',
+    "loading-follows-a-write",
+    PATIENCE,
+    "notRunError(error, this.hasWritten)",
+    "notRunError(error, false)",
   ),
+  mutant("write-passes-a-fence", PATIENCE, "this.#fences > 0 && isWrite(request)", "false"),
+  {
+    name: "unknown-write-is-sent-anew",
+    file: QUEUE,
+    edits: [
+      { find: "if (pending.isPatient) index++;", replace: "if (false) index++;" },
+      {
+        find: "pending.mayHaveHappened && isRejection(response) ? UNKNOWN_OUTCOME : response",
+        replace: "response",
+      },
+    ],
+  },
 ];
 
 const SETTLEMENTS: readonly Mutant[] = [

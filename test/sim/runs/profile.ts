@@ -1,6 +1,7 @@
 import type { Random } from "../../../src/lib/prng.ts";
 import type { NodeOptions } from "../../../src/node/node-options.ts";
 import { DEFAULT_SNAPSHOT_SIZES, type SnapshotSizes } from "../../../src/replica/snapshot/snapshot-format.ts";
+import type { OutageMode } from "../../../src/server/redis/connection/outage-errors.ts";
 import type { PipelineOrder } from "../../../src/server/redis/context.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
 import { FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts";
@@ -66,6 +67,7 @@ export interface Profile {
   /** With it, the clients of job queues replace all others. */
   readonly queues?: QueuesProfile;
   readonly pipelineOrder?: PipelineOrder;
+  readonly redisOutage?: OutageMode;
   /** Without it, no request waits for a read from the disk. */
   readonly cold?: ColdProfile;
   /** The links between the nodes. Without it, they have no rate. */

@@ -6,17 +6,15 @@ import { drawSplits } from "./splits-profile.ts";
 export interface QueuesProfile {
   /** Whether the keyspace has the option `redeliver`. */
   readonly redelivers: boolean;
-  /** Whether the nodes have `--redis-outage reconnect`. */
-  readonly reconnects: boolean;
   /** Whether workers disconnect during their pops. Without redelivery, each such pop can explain a loss. */
   readonly hasLeavers: boolean;
   /** For this long, no group can commit. With 0 there is no such outage. */
   readonly outageMs: number;
 }
 
-/** Longer than other requests wait for a leader, and longer than blocked clients do. */
+/** Longer than other requests wait for a leader, and longer than Redis commands do. */
 const SHORT_OUTAGE_MS = 3000;
-const LONG_OUTAGE_MS = 17_000;
+const LONG_OUTAGE_MS = 25_000;
 
 /** How the scenario `queues` changes a drawn profile. It has the small clusters of `splits`, or one node. */
 export function drawQueues(random: Random, drawn: Profile): Partial<Profile> {
@@ -50,7 +48,6 @@ export function drawQueues(random: Random, drawn: Profile): Partial<Profile> {
     isLeaderless: false,
     queues: {
       redelivers,
-      reconnects: random.below(3) === 0,
       hasLeavers: redelivers || random.below(3) === 0,
       outageMs,
     },
