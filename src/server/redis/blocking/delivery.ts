@@ -113,5 +113,8 @@ export function poppedKeyIn(reply: Uint8Array): Uint8Array | undefined {
   let length = 0;
   let at = ARRAY_HEADER_BYTES + 1;
   for (; reply[at] !== CR; at++) length = 10 * length + reply[at]! - 0x30;
-  return new Uint8Array(reply.subarray(at + 2, at + 2 + length));
+  // For a short key, a view costs more than this loop.
+  const key = new Uint8Array(length);
+  for (let i = 0; i < length; i++) key[i] = reply[at + 2 + i]!;
+  return key;
 }

@@ -2,7 +2,7 @@ import type { RequestHandler } from "../../../../protocol/client/request-handler
 import type { KeyspaceId } from "../../../../protocol/ids.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { Settlement } from "../../../data/transaction.ts";
-import type { Clock } from "../../../env/env.ts";
+import type { Clock, Timer } from "../../../env/env.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import { settleStep } from "../../../redis/commands/settle-step.ts";
 import { replyIn, requestOf } from "../connection/local-call.ts";
@@ -31,10 +31,10 @@ interface Batch extends Omit<ReceiptName, "id"> {
 }
 
 /**
- * Settlements are gathered for this long. Sent at once, they would get a log entry and a sync of their own,
- * and the clients' next pops would wait for that sync.
+ * Settlements wait this long for a client's write, whose log entry they can share. With an entry and a sync
+ * of their own, the clients' next pops would wait for that sync.
  */
-const GATHER_MS = 2;
+const GATHER_MS = 5;
 const RETRY_MS = 100;
 /** See `abandonUnknown`. */
 const REPEATS_MS = [1000, 2000, 4000, 8000];
@@ -59,6 +59,8 @@ export class Settlements {
   readonly #pending = new Set<Batch>();
   /** By settlement, keyspace and key: the batch that is being gathered. */
   readonly #unsent = new Map<string, Batch>();
+  /** Set while any batch is being gathered. */
+  #timer: Timer | undefined;
   #issued = 0;
   #isStopped = false;
 
@@ -95,14 +97,22 @@ export class Settlements {
       known.ids.push(id);
       return known;
     }
+    if (known !== undefined) this.#send(known);
     const batch = { keyspace, key, settlement, ids: [id], repeatsMs: [] };
     this.#pending.add(batch);
     this.#unsent.set(name, batch);
-    this.#deps.clock.timer(GATHER_MS, () => {
-      this.#unsent.delete(name);
-      this.#send(batch);
-    });
+    this.#timer ??= this.#deps.clock.timer(GATHER_MS, () => this.flush());
     return batch;
+  }
+
+  /** Sends the gathered settlements. Call it when a client's write is sent. */
+  flush(): void {
+    if (this.#timer === undefined) return;
+    this.#timer.cancel();
+    this.#timer = undefined;
+    const batches = [...this.#unsent.values()];
+    this.#unsent.clear();
+    for (const batch of batches) this.#send(batch);
   }
 
   /** Gives up the pending settlements, because the node has stopped. Their receipts will time out. */

@@ -147,6 +147,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
   #request(request: ClientRequest): void {
     if (request.kind === "query") this.#query = request;
     this.#owner.send(request, this.first.position);
+    if (request.kind === "call") this.#owner.client.server.settlements.flush();
   }
 
   #joinBacklog(): void {
