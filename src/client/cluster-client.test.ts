@@ -66,7 +66,9 @@ describe("keyspaces", () => {
   test("each has its own keys, for every method", async () => {
     const { world, cluster, client } = await connected();
     const { id } = await world.until(client.createKeyspace("orders"));
-    expect(await world.until(client.listKeyspaces())).toEqual([{ id, name: "orders", mode: "raft" }]);
+    expect(await world.until(client.listKeyspaces())).toEqual([
+      { id, name: "orders", mode: "raft", redeliver: true },
+    ]);
     const orders = await world.until(client.keyspace("orders"));
     expect([client.keyspaceName, orders.keyspaceName]).toEqual(["default", "orders"]);
     await world.until(client.put("a", "1"));
