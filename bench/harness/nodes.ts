@@ -30,6 +30,7 @@ import { MIB } from "./usage.ts";
 export interface NodeOptions {
   /** Without `groups`, each of these shards has its own Raft group. */
   readonly shards?: number | undefined;
+  /** Without it and `shards`, more than three nodes get `--groups auto`. */
   readonly groups?: number;
   /** Another source tree to run. */
   readonly checkout?: string | undefined;
@@ -89,7 +90,9 @@ export class Nodes implements Servers {
   }
 
   async bootstrap(count: number): Promise<void> {
-    const { shards, groups = shards, users } = this.options;
+    const { shards, flags, users } = this.options;
+    const { groups = shards ?? (count > 3 && !flags?.includes("--groups") ? "auto" : undefined) } =
+      this.options;
     const ports = freePorts(count);
     const linked = ports.map((port) => this.#link(port));
     await concurrently(count, (own) => {

@@ -129,7 +129,7 @@ describe("replies and exit codes", () => {
       out: "default 0 raft - - - - - -\norders - raft - - - - - -\n",
     });
     const shown = await run("keyspace", "show", "orders", "--json");
-    expect(JSON.parse(shown.out)).toEqual({ id: 1, name: "orders", mode: "raft" });
+    expect(JSON.parse(shown.out)).toEqual({ id: 1, name: "orders", mode: "raft", redeliver: true });
     expect(await run("keyspace", "show", "orders", "--count")).toMatchObject({
       out: "orders (raft)\n1 key\n",
     });

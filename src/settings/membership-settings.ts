@@ -88,7 +88,7 @@ export const MEMBERSHIP_SETTINGS = {
       const names: readonly string[] = text.split(",").map((name) => name.trim());
       return names.every(isKeyspaceName) ? names : undefined;
     }),
-    help: "databases and keyspaces in which the upgrade from 0.9.0 must not turn redelivery on, such as 0,3,locks",
+    help: "databases and keyspaces in which an upgrade must not turn redelivery on, such as 0,3,locks",
     details:
       "When the last node has been upgraded, the cluster turns redelivery on in every database and Raft keyspace that no node names here. " +
       "Give the setting to every node that you upgrade. Afterwards it has no effect, and `flotilla keyspace change` turns redelivery on or off.",

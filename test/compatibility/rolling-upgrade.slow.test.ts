@@ -43,6 +43,8 @@ const PROGRAMS = [
   "large-steps.ts",
   "search.ts",
 ];
+/** The program `documents.ts` turns redelivery off in these keyspaces. */
+const KEEP_OFF = ["--keep-redelivery-off", "old-queues,new-queues"];
 const TRANSFER = "redis.call('decr', KEYS[1]) redis.call('incr', KEYS[2])";
 
 const random = seededRandom(testSeed("rolling upgrade"));
@@ -187,7 +189,7 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, version,
     await takeBackup(client, newBackup);
 
     // The new version leads, and the old version follows.
-    await restart(b, withPriority(2));
+    await restart(b, { flags: [...withPriority(2).flags!, ...KEEP_OFF] });
     await untilLedBy(cluster, b);
     await oldClient.splitGroup(SHARDS / 4);
     await exercise("newleads", b);

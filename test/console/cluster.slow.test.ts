@@ -107,9 +107,9 @@ describe.skipIf(CHROMIUM === null)("cluster", () => {
 
   test("the table of keyspaces shows redelivery", () =>
     withCluster({ nodes: 1, http: true }, async (cluster) => {
-      await (await cluster.connect()).setRedelivery("1", true);
+      await (await cluster.connect()).setRedelivery("1", false);
       await visit(urlOf(cluster.node("n1")), (page) =>
-        shows(region(page, "Keyspaces"), /Redelivery default .* off 1 .* on /),
+        shows(region(page, "Keyspaces"), /Redelivery default .* on 1 .* off /),
       );
     }));
 

@@ -194,7 +194,6 @@ test("an archive and an export hold large data, and a small cluster refuses the 
 
 test("a large element returns to its list if its worker is gone", () =>
   withNodes({ nodes: 1 }, async (cluster, client) => {
-    await cli(cluster.addresses(), "keyspace", "change", "default", "--redeliver");
     await client.commandBytes(["RPUSH", "jobs", LARGEST]);
     const worker = await RespClient.connect(cluster.nodes[0]!.port);
     worker.raw.pause();

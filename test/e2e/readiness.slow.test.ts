@@ -142,7 +142,6 @@ test("the successor of a dead node is ready only with its replicas, and a spare 
   await withCluster({ shards: "default", flags: ["--move-mib-per-second", "4"] }, async (cluster) => {
     const client = await cluster.connect();
     for (let key = 0; key < 32; key++) await client.put(`key${key}`, LARGE);
-    expect(await cli(cluster.addresses(), "auto-split", "off")).toMatchObject({ code: 0 });
     await cluster.node("n3").kill();
     expect(await votersOnceReady(cluster, cluster.joiner("n4", "--replaces", "n3"))).toEqual([
       "n1",

@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
-import { cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { HttpClient } from "../support/http-client.ts";
@@ -20,7 +19,6 @@ test("a follower settles receipts, and the leader's metrics count them", () =>
     const leader = await cluster.busiestLeader();
     const follower = cluster.others(leader)[0]!;
     // Through the follower, so that it knows the option when the command returns.
-    await cli([follower.address], "keyspace", "change", "default", "--redeliver");
     using producer = await RespClient.connect(follower.port);
     expect(await producer.call("ACL", "SETUSER", "default", "on", "nopass", "~*", "&*", "+@all")).toBe("+OK");
     expect(await producer.call("ACL", "SETUSER", "worker", "on", ">a long password", "~jobs", "+brpop")).toBe(

@@ -109,6 +109,7 @@ async function boot(fs: MemoryFileSystem, random: Random): Promise<Booted> {
     dataDirectory: "/data",
     members: [member],
     shards: 2,
+    groups: 2,
     logLevel: "error",
   } as const;
   const node = createNode(env, config, {

@@ -49,7 +49,7 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   "ring key": ["ring key k"],
   explain: ["explain k"],
   rebalance: ["rebalance --dry-run"],
-  split: ["split", "split --at 999"],
+  split: ["split --yes", "split --at 999"],
   replicas: ["replicas", "replicas 3"],
   "auto-split": ["auto-split", "auto-split off"],
   "transfer-leader": ["transfer-leader n1"],

@@ -43,7 +43,16 @@ const nodes = members.map(({ id, port }) =>
       log: consoleLog("error"),
       memoryUse: systemMemoryUse,
     },
-    { id, host, port, dataDirectory: join(directory, id), members, shards, logLevel: "error" },
+    {
+      id,
+      host,
+      port,
+      dataDirectory: join(directory, id),
+      members,
+      shards,
+      groups: shards,
+      logLevel: "error",
+    },
     {
       onFatal: (error) => {
         throw error;

@@ -302,7 +302,7 @@ function describe({ mode, name, quorum, colocated, limit, redeliver }: Keyspace)
 async function describeAll(client: Client): Promise<readonly Described[]> {
   const [created, usages] = await Promise.all([client.listKeyspaces(), usageOrNone(client)]);
   const byName = new Map(
-    usages.map(({ name, limit, redeliver, ...usage }) => [name, { limit, redeliver, usage }]),
+    usages.map(({ name, limit, redeliver = false, ...usage }) => [name, { limit, redeliver, usage }]),
   );
   // The usage has the newest options that any node knows, but needs the permission info.
   const first = defaultKeyspace(byName.get(DEFAULT_KEYSPACE) ?? defaultOptionsOf(await client.topology()));

@@ -30,6 +30,7 @@ import {
   replicaNodesOf,
   type SystemCommand,
 } from "../system/cluster-metadata.ts";
+import { storesDefaults } from "../system/stored-defaults.ts";
 import type { Bootstrap } from "./bootstrap.ts";
 import { commonLevelOf, faultOfProgram, type KnownPrograms, levelCommand } from "./feature-levels.ts";
 import { conflictOfGroups, initialState, offerIn } from "./initial-layout.ts";
@@ -390,12 +391,13 @@ export class Membership {
   }
 
   /**
-   * Whether blocking pops store receipts in a keyspace. `undefined` is the default keyspace. A pop that
-   * arrives before the bootstrap runs after it, so it gets the default.
+   * Whether blocking pops store receipts in a keyspace. `undefined` is the default keyspace. A pop waits
+   * until this node has heard of its cluster and its keyspace, so the default applies before that.
    */
   redelivers(keyspace: KeyspaceId | undefined): boolean {
     const { clusterId, redelivery } = this.#saved;
-    return clusterId === "" || redelivery?.ids.includes(keyspace ?? 0) === true;
+    if (clusterId === "" || redelivery?.ids.includes(keyspace ?? 0)) return true;
+    return (keyspace ?? 0) >= this.#metadata.keyspaces.next && storesDefaults(this.#saved);
   }
 
   get appliedMetadata(): ClusterMetadata | undefined {

@@ -52,10 +52,15 @@ export function decideAutoSplit(
 ): ClientResponse | Proposal {
   // "Off" must be stored, because a node of 0.9.0 reads a missing value as "on".
   const answer = () =>
-    (isOn ? isAutoSplitOn(membership.metadata) : membership.metadata.autoSplit === false) ? DONE : undefined;
+    membership.metadata.autoSplit === isOn || (isOn && isAutoSplitOn(membership.metadata)) ? DONE : undefined;
   // The error is not retryable, because a retry could undo another operator's change.
   const fault = () =>
-    errorResponse("BAD_REQUEST", "another request or a new leader superseded this change; check status");
+    errorResponse(
+      "BAD_REQUEST",
+      isOn && membership.metadata.autoSplit === undefined
+        ? "until all nodes are upgraded, turn auto-split off first, and then on"
+        : "another request or a new leader superseded this change; check status",
+    );
   return answer() ?? { kind: "proposal", command: { kind: "setAutoSplit", isOn }, answer, fault };
 }
 

@@ -90,7 +90,7 @@ export class KeyspaceMeter {
     const isRefusing = refused !== undefined && this.#deps.clock.nowMs() - refused.atMs < REFUSING_MS;
     return {
       ...usage,
-      redeliver: this.#deps.keyspaces.redelivers(id),
+      ...(this.#deps.keyspaces.redelivers(id) && { redeliver: true }),
       evictedKeys: this.#evicted.get(id) ?? 0,
       refusedWrites: refused?.count ?? 0,
       isRefusing,

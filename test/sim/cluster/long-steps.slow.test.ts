@@ -72,8 +72,6 @@ describe.each(LAYOUTS)("%s", (where, layout) => {
 
   test("a long step does not make a delivered element return", async () => {
     const busy = await start(`receipt ${where}`, layout);
-    const request = { kind: "setRedelivery", id: undefined, isOn: true, forwarded: false } as const;
-    await busy.cluster.execute(busy.cluster.machines[0], request);
     await busy.cluster.wait(500);
     const list = keyIn(0, "jobs");
     await call(busy, ["RPUSH", list, "job"]);

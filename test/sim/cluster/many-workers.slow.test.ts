@@ -77,7 +77,6 @@ for (const [where, nodes] of Object.entries({ "a follower": FOLLOWER, "all nodes
 test("workers keep up with jobs that arrive one by one, with redelivery", async () => {
   const { cluster, serve } = await start("BLPOP q 0", ALL_NODES, 150);
   const [leader] = cluster.machines;
-  await cluster.execute(leader, { kind: "setRedelivery", id: undefined, isOn: true, forwarded: false });
   await cluster.wait(500);
   for (const n of numbers(100)) cluster.clock.timer(n, () => void cluster.send(leader, words(push(n))));
   const { roundTrips, ...result } = await serve([["PING"]], 100);

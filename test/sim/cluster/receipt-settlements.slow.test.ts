@@ -15,12 +15,6 @@ const JOB = "j".repeat(100);
 
 async function start(): Promise<SeveralGroups> {
   const cluster = await SeveralGroups.start(testSeed("receipt settlements"), 1);
-  await cluster.execute(cluster.machines[0], {
-    kind: "setRedelivery",
-    id: undefined,
-    isOn: true,
-    forwarded: false,
-  });
   await cluster.wait(500);
   return cluster;
 }

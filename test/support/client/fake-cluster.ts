@@ -143,7 +143,12 @@ export class FakeCluster {
       case "createKeyspace": {
         if (this.keyspaces.some(({ name }) => name === request.name)) return errorResponse("BAD_REQUEST");
         const id = keyspaceId(++this.#lastKeyspace);
-        this.keyspaces.push({ id, name: request.name, mode: request.mode });
+        this.keyspaces.push({
+          id,
+          name: request.name,
+          mode: request.mode,
+          ...(request.mode === "raft" && { redeliver: true }),
+        });
         return { kind: "integer", value: BigInt(id) };
       }
       case "dropKeyspace":
@@ -162,6 +167,7 @@ export class FakeCluster {
             version: 1,
             view: this.view,
             clusterId: this.clusterId,
+            defaultRedeliver: true,
             nodes: this.nodes
               .filter((node) => node.isMember)
               .map(({ id, address }) => topologyNode(id, address)),
