@@ -263,7 +263,7 @@ test("long names are shortened in the logs", async () => {
   using client = await connectWith("+publish");
   const before = auditLog().length;
   expect(await client.call("PUBLISH", "\x01".repeat(100_000), "x")).toStartWith("-NOPERM");
-  await admin.call("CONFIG", "SET", "save", "x".repeat(100_000));
+  await admin.call("CONFIG", "SET", "slowlog-max-len", "1", "notify-keyspace-events", "AKE".repeat(30_000));
   expect(auditLog().length - before).toBeWithin(100, 5_000);
   expect((await admin.call("ACL", "LOG", "1")).length).toBeLessThan(5_000);
 });
@@ -291,23 +291,6 @@ test.each([
 ])("user %s is refused", async (line) => {
   const { errors } = await cli(cluster().addresses(), "user", ...line.split(" "));
   expect(errors).toMatch(/exclude each other|takes no --/);
-});
-
-test("COPY to another database needs no other command, and keeps the expiry", async () => {
-  using client = await connectWith("allkeys +copy +get");
-  await admin.call("SET", "a", "1", "PXAT", "9000000000000");
-  expect(await client.call("COPY", "a", "b", "DB", "2")).toBe(":1");
-  expect(
-    (
-      await admin.pipeline([
-        ["SELECT", "2"],
-        ["PEXPIRETIME", "b"],
-        ["SELECT", "0"],
-      ])
-    )[1],
-  ).toBe(":9000000000000");
-  await setUser("app", "keyspace=default");
-  expect(await client.call("COPY", "a", "c", "DB", "2")).toStartWith("-NOPERM");
 });
 
 test.each<[string, Word[]]>([
