@@ -163,7 +163,34 @@ describe("a target that is used again", () => {
     expect((await findBackup(store)).manifest.id).toBe(ids[3]!);
     await expect(findBackup(store, 1)).rejects.toThrow(`covers 1970-01-01T00:00:00.001Z; it has`);
     await (await openTarget(client, store)).prune(2);
-    expect((await store.list()).toSorted()).toEqual([...ids.slice(2), "notes.txt"]);
+    expect((await store.list()).toSorted()).toEqual([ids[0]!, ...ids.slice(2), "notes.txt"]);
+  });
+
+  test("spares an overlapping backup, and deletes an incomplete one a day later", async () => {
+    using store = new TestStore();
+    const target = await openTarget(client, store);
+    let overlapping: Promise<unknown> | undefined;
+    const slow = new TestStore(store.location);
+    slow.beforeWrite(async (name) => {
+      if (name !== "group-0004") return;
+      overlapping ??= target.take().then(() => target.prune(1));
+      expect(await overlapping).toEqual([]);
+    });
+    await (await takeBackup(client, slow)).files.store.remove("manifest.json");
+    const job = backupJob();
+    const clock = Object.assign(systemClock(), { wallMs: () => Date.now() + 86_400_000 });
+    const { manifest } = await takeBackup(client, store, { ...job, env: { ...job.env, clock } });
+    await target.prune(1);
+    expect(await store.list()).toEqual([manifest.id]);
+  });
+
+  test("deletes nothing if the content of the newest backup is damaged", async () => {
+    using store = new TestStore();
+    const target = await openTarget(client, store);
+    await target.take();
+    writeFileSync(join((await target.take()).files.store.location, "group-0004"), "garbage");
+    await expect(target.prune(1)).rejects.toThrow(/group-0004.*no older backup was deleted/);
+    expect(await store.list()).toHaveLength(2);
   });
 
   test("keeps the latest backup after the clock was set back", async () => {

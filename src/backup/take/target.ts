@@ -1,3 +1,4 @@
+import { basename } from "node:path";
 import { THIS_PROGRAM } from "../../../protocol/feature-level.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import { type Job, JobError } from "../../transfer/job.ts";
@@ -23,7 +24,9 @@ import {
   type Manifest,
   needsArchive,
 } from "../format/manifest.ts";
+import { verifyBackup } from "../format/verify.ts";
 import { type BackupStore, damaged, isDamage } from "../store/store.ts";
+import { beginReading } from "../verify-all.ts";
 import { Archiver, type Pace } from "./archiver.ts";
 import type { ClusterSource } from "./cluster-source.ts";
 import { ArchiveNeeded, type SavedData, saveData } from "./save-data.ts";
@@ -40,6 +43,8 @@ interface Entry {
 
 /** An archive that ended less than this before a snapshot may still be running. */
 const ARCHIVE_LAG_MS = 3_600_000;
+/** An incomplete backup that began less than this before the newest complete one may still be running. */
+const OVERLAP_MS = 24 * 3_600_000;
 /**
  * For the archive of a backup without `--follow`, which ends as soon as all groups have reached the time of
  * the last snapshot.
@@ -201,7 +206,7 @@ export class Target {
    * Deletes what is older than the newest `keep` backups that have all their files, and returns the
    * locations. Spares a backup whose archive may cover later times than these, and one that cannot be read.
    * `followed`: the id of the backup that this process is continuing, which will cover later times than all
-   * older ones.
+   * older ones. Throws `JobError`, and deletes nothing, if the content of the newest backup is damaged.
    */
   async prune(keep: number, followed?: string): Promise<readonly string[]> {
     const deleted: string[] = [];
@@ -217,12 +222,24 @@ export class Target {
         !isOwn &&
         (isBeforeFollowed || (await isSuperseded(entry, kept)))
       ) {
+        if (deleted.length === 0) await this.#verify(kept[0]!);
         await remove(directory);
         deleted.push(directory.location);
       }
       isBeforeFollowed ||= isOwn;
     }
     return deleted;
+  }
+
+  async #verify(backup: Backup): Promise<void> {
+    try {
+      await verifyBackup(backup, beginReading(this.#job, backup));
+    } catch (cause) {
+      if (!isDamage(cause)) throw cause;
+      throw new JobError(cause.code, `${cause.message}; no older backup was deleted`, { cause });
+    } finally {
+      this.#job.progress.end();
+    }
   }
 
   async #entries(): Promise<readonly Entry[]> {
@@ -236,12 +253,11 @@ export class Target {
 /** An incomplete backup with an archive may be that of a `--follow` that is still saving its snapshot. */
 async function isSuperseded({ backup, directory }: Entry, kept: readonly Backup[]): Promise<boolean> {
   if (typeof backup !== "string" && !isFollowed(backup)) return true;
+  const beganMs = timeOfName(basename(directory.location));
+  if (backup === "incomplete" && beganMs + OVERLAP_MS > timeOfName(kept[0]!.manifest.id)) return false;
   const archive = typeof backup === "string" ? await archiveIn(directory) : backup.archive;
   if (archive === undefined) return true;
-  const activeMs = Math.max(
-    archive.untilMs,
-    typeof backup === "string" ? timeOfName(archive.id) : backup.untilMs,
-  );
+  const activeMs = Math.max(archive.untilMs, typeof backup === "string" ? beganMs : backup.untilMs);
   return (
     activeMs + ARCHIVE_LAG_MS <= kept.at(-1)!.fromMs ||
     kept.some((other) => isFollowed(other) && other.untilMs >= activeMs)
