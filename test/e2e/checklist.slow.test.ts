@@ -108,6 +108,7 @@ test.skipIf(usualPeer === undefined)(
     expect(status.nodes.map(({ id }: { id: string }) => id)).toEqual(["n1", "n2", "n4"]);
     expect(onePerGroup(status.shards)).toHaveLength(1);
     expect(status.splitting.autoSplit).toBe(false);
+    for (const node of status.nodes) expect(node.status.settings["redis-outage"]).toBe("wait");
     await visit();
   },
 );

@@ -50,7 +50,7 @@ async function replyTo({ command, type, keyUses, args }: CommandSample): Promise
 }
 
 test("a refused command replies with the error in its row, and every other command can succeed", async () => {
-  // With this preset, SELECT and COPY do not create their database.
+  // With this preset, SELECT does not create its database.
   expect((await cli(cluster().addresses(), "keyspace", "create", "2", "--colocated")).code).toBe(0);
   const wrong: string[] = [];
   for (const sample of COMMAND_SAMPLES) {

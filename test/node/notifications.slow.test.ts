@@ -170,7 +170,7 @@ test("a node that has lost events disconnects their subscribers, and no others",
 });
 
 test("PUBSUB fails instead of leaving out the subscribers of an overloaded node", async () => {
-  const [client, subscriber] = await start(3);
+  const [client, subscriber] = await start(3, { redisOutage: "errors" });
   await subscriber!.call("SUBSCRIBE", "a");
   nodes[0]!.handler.askRedisClients = (_request, sink, requestId) =>
     sink.reply(requestId, errorResponse("OVERLOADED", "too many requests"));

@@ -68,7 +68,7 @@ test("a write to several groups is withdrawn if none of them has a leader", asyn
     leaving.raw.write(`MSET ${keys[0]} 1 ${keys[1]} 1\r\n`);
     leaving.raw.shutdown();
     await eventually("the node closes the connection", () => leaving.raw.over);
-    expect(await leaving.next()).toStartWith("-CLUSTERDOWN");
+    expect(await leaving.next()).toStartWith("-LOADING");
     await others[0]!.start();
     expect(await client.call("EXISTS", ...keys)).toBe(":0");
   });

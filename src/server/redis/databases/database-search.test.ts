@@ -15,7 +15,7 @@ test.each([{ preset: "cluster" }, { redirect: "moved" }] as const)(
     using client = await RespClient.connect(port);
     const run = async (text: string): Promise<string> =>
       (await client.pipeline(text.split("; ").map((command) => command.split(" ")))).at(-1)!;
-    expect(await run("SET k v; COPY k k DB 1")).toStartWith(NOT_CREATED);
+    expect(await run("SET k v; COPY k k DB 1")).toStartWith("-ERR");
     expect(await run("SELECT 16")).toBe("-ERR DB index is out of range");
     const scripts = ["EVAL redis.call('select',1) 0", "EVAL redis.call('copy','k','k','db',1) 0"];
     for (const text of ["MOVE k 1", "SWAPDB 0 1", "MULTI; SELECT 1; EXEC", "MULTI; COPY k k DB 1; EXEC"])

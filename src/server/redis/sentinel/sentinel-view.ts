@@ -76,7 +76,7 @@ export function viewFor(view: SentinelView, remote: string): SentinelView {
   return { ...view, master, replicas: others.length > 0 ? others : [master] };
 }
 
-export function reachesMajority({ replicas, copies }: ShardPlace, isUp: (node: NodeId) => boolean): boolean {
+function reachesMajority({ replicas, copies }: ShardPlace, isUp: (node: NodeId) => boolean): boolean {
   const voters = replicas.filter((node) => !copies.includes(node));
   return 2 * voters.filter(isUp).length > voters.length;
 }
