@@ -4,13 +4,17 @@
  */
 import { expect, test } from "bun:test";
 import { RedisClient } from "bun";
-import { CALL_BYTES_MAX, KEY_BYTES_MAX } from "../../protocol/limits.ts";
+import { FIXED_LIMITS, STEP_MIB_MIN } from "../../protocol/step-limits.ts";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 
+const flags = `--replicas 1 --request-timeout-ms 2000 --redis-outage errors --step-mib ${STEP_MIB_MIN}`.split(
+  " ",
+);
+
 test("a write to an available and an unavailable group does nothing, unless it is divided for its size", () =>
-  withCluster({ nodes: 3, flags: ["--replicas", "1", "--request-timeout-ms", "2000"] }, async (cluster) => {
+  withCluster({ nodes: 3, flags }, async (cluster) => {
     const { shards } = await cluster.untilServing();
     const keys = keyOfEachShard(shards.length, "k");
     const leaderOf = (key: string) => shards[keys.indexOf(key)]!.leader!;
@@ -38,10 +42,8 @@ test("a write to an available and an unavailable group does nothing, unless it i
     expect(await send("GET", up)).toBe("null");
 
     const partial = /^TIMEOUT the command may have been applied in part: /;
-    const long = Array.from({ length: CALL_BYTES_MAX / KEY_BYTES_MAX + 10 }, (_, n) =>
-      `{${up}}${n}`.padEnd(KEY_BYTES_MAX),
-    );
+    const tooMany = Array<string>(FIXED_LIMITS.mutationsMax).fill(up);
     expect(await send("SET", up, "1")).toBe("OK");
-    expect(await send("DEL", up, ...long, down)).toMatch(partial);
+    expect(await send("DEL", up, down, ...tooMany)).toMatch(partial);
     expect(await send("GET", up)).toBe("null");
   }));

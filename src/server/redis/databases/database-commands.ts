@@ -10,9 +10,14 @@ import { SERVER } from "../../../net/access.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import { IMPORT_MARK } from "../../../redis/commands/import-mark.ts";
 import { namesDatabase } from "../../../redis/environment.ts";
-import { CommandError, errorText, notSupported, SYNTAX_ERROR } from "../../../redis/errors.ts";
+import {
+  CommandError,
+  errorText,
+  notSupported,
+  partialWriteText,
+  SYNTAX_ERROR,
+} from "../../../redis/errors.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
-import type { Translation } from "../../../redis/translation.ts";
 import { fanOut, writeOk } from "../../../redis/translation.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import { replyIn, requestOf } from "../connection/local-call.ts";
@@ -123,8 +128,7 @@ function flushAll(context: CommandContext, args: Arguments, position: number): v
 }
 
 /**
- * Deletes all keys of database 0, and then those of `databases`. A step cannot use two databases, and each of
- * `databases` has one shard.
+ * Deletes all keys of database 0, and then those of `databases`. A step cannot use two databases.
  */
 function flush(context: CommandContext, position: number, databases: readonly Keyspace[]): void {
   const { access, clock, cluster, handler } = context.server;
@@ -134,12 +138,11 @@ function flush(context: CommandContext, position: number, databases: readonly Ke
     context.error(position, denial);
     return;
   }
-  const flushOthers = (): Translation => {
-    const targets = databases.flatMap((database) =>
-      new DatabaseScope(context.server, database).shards().map((shard) => ({ keyspace: database.id, shard })),
-    );
-    return fanOut(targets, (target) => ({ kind: "clear", stamp: NO_SESSION, ...target }), writeOk);
-  };
+  const others = databases.flatMap((database) =>
+    new DatabaseScope(context.server, database)
+      .shards()
+      .map((shard) => ({ kind: "clear", stamp: NO_SESSION, keyspace: database.id, shard }) as const),
+  );
   // The server sends the step, because the permission for FLUSHALL does not include FLUSHDB.
   const call = { ...requestOf(NO_KEY, [FLUSHDB]), caller: access.isOpen ? undefined : SERVER };
   const send = (request: ClientRequest): void => {
@@ -149,9 +152,23 @@ function flush(context: CommandContext, position: number, databases: readonly Ke
       // The handler must not be called from within its own response.
       if (hasSplit) clock.endOfTurn(() => send(coordinated(call)));
       else if (typeof result === "string") context.error(position, result);
-      else clock.endOfTurn(() => context.translate(flushOthers, [], position));
+      else clock.endOfTurn(() => flushOthers(context, position, others));
     };
     handler.execute(request, { reply, ordersWrites: true }, 0, "forward");
   };
   send(cluster.groupsOf(undefined).count === 1 ? call : coordinated(call));
+}
+
+/** Database 0 is empty by now, so no error may say that nothing was done. */
+function flushOthers(context: CommandContext, position: number, requests: readonly ClientRequest[]): void {
+  const [request, ...rest] = requests;
+  if (request === undefined) {
+    context.simple(position, "OK");
+    return;
+  }
+  const reply = (_id: number, response: ClientResponse): void => {
+    if (response.kind === "error") context.error(position, partialWriteText(response));
+    else context.server.clock.endOfTurn(() => flushOthers(context, position, rest));
+  };
+  context.execute(request, { reply, ordersWrites: true }, 0);
 }
