@@ -168,6 +168,7 @@ export class Model implements Testbed, Disposable {
       "--peers",
       peers,
       "--allow-anonymous",
+      ...(this.#options.flags?.includes("--groups") ? [] : ["--groups", "auto"]),
       ...(this.#options.flags ?? []),
     ];
     const parsed = parseNodeConfig(flags);

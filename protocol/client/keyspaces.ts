@@ -55,6 +55,11 @@ export const NO_LEADERLESS_LIMIT =
 export const NO_LEADERLESS_REDELIVERY =
   "a leaderless keyspace has no lists or sorted sets, so it has nothing to redeliver; keep queues in a keyspace of the mode raft";
 
+/** Why redelivery cannot simply be turned off below feature level 10. */
+export function howToKeepRedeliveryOff(name: string): string {
+  return `the end of the upgrade would turn redelivery on again; repeat this afterwards, or start the upgraded nodes with --keep-redelivery-off ${name}`;
+}
+
 /** The size limit of a keyspace of the mode `raft`. */
 export interface SizeLimit extends RecordOf<typeof sizeLimit> {}
 const sizeLimit = {

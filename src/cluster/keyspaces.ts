@@ -4,6 +4,7 @@
  */
 
 import {
+  howToKeepRedeliveryOff,
   NO_LEADERLESS_LIMIT,
   NO_LEADERLESS_REDELIVERY,
   type SizeLimits,
@@ -159,10 +160,7 @@ export function keyspaceHandlers(
     const { metadata, programs } = membership;
     if (metadata.clusterId === "" || storesDefaults(metadata) || keepsRedeliveryOff(programs.values(), name))
       return undefined;
-    return errorResponse(
-      "BAD_REQUEST",
-      `the end of the upgrade would turn redelivery on again; to prevent that, start the upgraded nodes with --keep-redelivery-off ${name}`,
-    );
+    return errorResponse("BAD_REQUEST", howToKeepRedeliveryOff(name));
   };
   return {
     createKeyspace: {

@@ -1,8 +1,10 @@
 /** The rise to feature level 10 changes the stored defaults of a cluster of 0.9.0, except the chosen ones. */
 import { describe, expect, test } from "bun:test";
+import { keyspaceId } from "../../protocol/ids.ts";
 import { cli } from "../support/cli.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { askNode } from "../support/raw-connection.ts";
 import { releasedNodes } from "./released-nodes.ts";
 
 const KEEP_OFF = ["--keep-redelivery-off", "0,locks"];
@@ -41,10 +43,21 @@ describe.each(await releasedNodes())("$version", ({ main }) => {
       await cluster.joiner("n4").start(main);
 
       await restart(cluster, "n1", KEEP_OFF);
-      const upgraded = await cluster.connect({ addresses: [cluster.node("n1").address] });
-      await expect(upgraded.setRedelivery("jobs", false)).rejects.toThrow("--keep-redelivery-off jobs");
-      await upgraded.setRedelivery("locks", false);
-      expect((await run("auto-split", "on", "--yes")).errors).toContain("pinned");
+      const turnOff = (id: number) =>
+        askNode(cluster.node("n1").port, {
+          kind: "setRedelivery",
+          id: keyspaceId(id),
+          isOn: false,
+          forwarded: false,
+        });
+      const advice = expect.stringContaining("--keep-redelivery-off jobs");
+      expect(await turnOff(1)).toMatchObject({ kind: "error", message: advice });
+      expect(await turnOff(2)).toMatchObject({ kind: "boolean" });
+      expect(await run("keyspace", "change", "jobs", "--no-redeliver")).toMatchObject({
+        code: 1,
+        output: advice,
+      });
+      expect((await run("auto-split", "on", "--yes")).output).toContain("pinned");
       await restart(cluster, "n1", [], main);
       await restart(cluster, "n1", KEEP_OFF);
       for (const id of ["n2", "n3", "n4"]) await restart(cluster, id);

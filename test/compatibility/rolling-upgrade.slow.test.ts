@@ -183,7 +183,7 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, version,
     };
 
     // The old version leads, and the new version follows.
-    await restart(a);
+    await restart(a, { flags: KEEP_OFF });
     await exercise("oldleads", c);
     await expectEqualReplicas(cluster);
     await takeBackup(client, newBackup);

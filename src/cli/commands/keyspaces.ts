@@ -2,11 +2,13 @@
 import type { KeyspaceUsage } from "../../../protocol/client/keyspace-usage.ts";
 import {
   defaultKeyspace,
+  howToKeepRedeliveryOff,
   NO_LEADERLESS_LIMIT,
   NO_LEADERLESS_REDELIVERY,
 } from "../../../protocol/client/keyspaces.ts";
 import { defaultOptionsOf } from "../../../protocol/client/topology.ts";
 import { isDatabase, isDefaultKeyspace } from "../../../protocol/databases.ts";
+import { THIS_LEVEL } from "../../../protocol/feature-level.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { Keyspace, QuorumSettings } from "../../../protocol/messages.ts";
 import { FlotillaError } from "../../client/client.ts";
@@ -19,7 +21,7 @@ import { quoteIfNeeded } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { bytesOf, levelOf, textOf } from "./arguments.ts";
-import { acceptsWarnings, DECLINED, hasConsent, YES } from "./consent.ts";
+import { acceptsWarnings, DECLINED, hasConsent, refused, YES } from "./consent.ts";
 import {
   doubtAboutSize,
   effectOfLimit,
@@ -140,8 +142,15 @@ function planKeyspace(args: readonly Uint8Array[], options: Options): Action {
   }
   if (action === "list") return async ({ client }) => listReply(await describeAll(client));
   if (action === "show") return ({ client }) => show(client, name!, options.count !== undefined);
-  if (action === "create") return planCreate(name!, options);
-  if (action === "change") return planChange(name!, options);
+  if (action === "create" || action === "change") {
+    const run = (action === "create" ? planCreate : planChange)(name!, options);
+    if (options.noRedeliver === undefined) return run;
+    // Upgraded nodes check this too, but the request may reach a node of 0.9.0.
+    return async (context) => {
+      const { featureLevel = 0 } = await context.client.topology();
+      return featureLevel < THIS_LEVEL.level ? refused(howToKeepRedeliveryOff(name!)) : run(context);
+    };
+  }
   return async (context) => {
     const deletion = `drop the keyspace ${quoteIfNeeded(args[1]!)} and delete all its keys`;
     // The drop of an unknown keyspace fails without a question.
