@@ -6,6 +6,7 @@ const PLAIN: JobRules = {
   waits: false,
   hasClockJumps: false,
   hasFullDisks: false,
+  movesSoleMembers: false,
   faultsEndedAtMs: 5000,
 };
 const WAIT: JobRules = { ...PLAIN, waits: true };
@@ -38,11 +39,14 @@ test("a pop fails only after the outage limit, or once its node has ended", () =
   }
 });
 
-test.each(["hasClockJumps", "hasFullDisks"])("%s explains an unknown outcome, but no refusal", (fault) => {
-  const rules = { ...PLAIN, [fault]: true };
-  expect(problemOfRequest(pop(TIMEOUT, 10), rules)).toBeUndefined();
-  expect(problemOfRequest(pop(CLUSTERDOWN, 10), rules)).toContain("gave up");
-});
+test.each(["hasClockJumps", "hasFullDisks", "movesSoleMembers"])(
+  "%s explains an unknown outcome, but no refusal",
+  (fault) => {
+    const rules = { ...PLAIN, [fault]: true };
+    expect(problemOfRequest(pop(TIMEOUT, 10), rules)).toBeUndefined();
+    expect(problemOfRequest(pop(CLUSTERDOWN, 10), rules)).toContain("gave up");
+  },
+);
 
 test("nil comes only after the pop's timeout", () => {
   expect(problemOfRequest(pop(undefined, 1000), PLAIN)).toBeUndefined();

@@ -39,6 +39,8 @@ export interface JobRules {
   readonly hasClockJumps: boolean;
   /** A leader with a full disk refuses a resent pop before it consults the session. */
   readonly hasFullDisks: boolean;
+  /** The only member of a group uses no session, so it cannot resend a write after the group has moved. */
+  readonly movesSoleMembers: boolean;
   readonly faultsEndedAtMs: number;
 }
 
@@ -75,8 +77,8 @@ export function problemOfRequest(request: JobRequest, rules: JobRules): string |
   if (rules.waits && Math.min(endedAtMs, rules.faultsEndedAtMs) * CLOCK_RATE_MAX >= PATIENCE_MS)
     return undefined;
   if (isDropped) return `${name} lost its connection ${after}`;
-  const isUnknown = error!.startsWith("TIMEOUT");
-  if (waitedMs * CLOCK_RATE_MAX >= PATIENCE_MS || (isUnknown && (rules.hasClockJumps || rules.hasFullDisks)))
+  const mayStayUnknown = rules.hasClockJumps || rules.hasFullDisks || rules.movesSoleMembers;
+  if (waitedMs * CLOCK_RATE_MAX >= PATIENCE_MS || (mayStayUnknown && error!.startsWith("TIMEOUT")))
     return undefined;
   return `${name} gave up ${after}: ${error}`;
 }
