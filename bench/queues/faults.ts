@@ -6,9 +6,7 @@ const OUTAGE_MS = 8000;
 /** Long enough for a failover by Redis Sentinel. */
 const LEADER_DOWN_MS = 4000;
 const FOLLOWER_DOWN_MS = 1000;
-/**
- * The shortest pause exceeds the time for which a node retries a command, and the longest Sidekiq's timeout.
- */
+/** The shortest pause exceeds an election, and the longest the default timeout of Sidekiq. */
 const PAUSE_MS = { min: 3000, max: 9000 };
 
 /** Resolves when all servers run again. */

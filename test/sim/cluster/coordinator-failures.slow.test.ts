@@ -64,7 +64,7 @@ test("while a participant has no majority, steps across the other groups go on",
 });
 
 test("a step of one group whose outcome is unknown is not repeated by the coordinator", async () => {
-  const cluster = await SeveralGroups.start(SEED, 2);
+  const cluster = await SeveralGroups.start(SEED, 2, { redisOutage: "errors" });
   const [n1, n2, n3] = cluster.machines;
   const lastIndexOn = (machine: typeof n1) => machine.describe(shardId(2), 0)!.lastIndex;
   // This opens the sessions, so that the next entry is that of the step.

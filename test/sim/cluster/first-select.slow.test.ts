@@ -97,5 +97,5 @@ test("SELECT succeeds on a leader whose proposal a new leader discards", async (
 test("without a majority, SELECT fails in the end, and the next command does not run", async () => {
   const { leader, followers, run, connect } = await start();
   for (const machine of [leader, followers[1]!]) machine.end("killed");
-  expect(await run(select(await connect(followers[0]!)))).toMatch(/^Error: LOADING /);
+  expect(await run(select(await connect(followers[0]!)))).toMatch(/^Error: LOADING .*,Error: LOADING /);
 });

@@ -458,7 +458,7 @@ test.each([
   const replies = client.pipeline(parse(`HGET a f; ${write}; ${read}`));
   await waitFor(() => enqueue.mock.calls.length === 3 && held.length === 1);
   handler.held = undefined;
-  await split(node, 1, true);
+  await split(node, 1);
   // The node has learned of the split once it sends a write of both groups to the coordinator.
   const requests = requestsOf(node);
   while (!requests().at(-1)?.isCoordinated) await witness.call("MSET", "{a}x", "1", "{b}x", "1");
