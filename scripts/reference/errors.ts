@@ -168,7 +168,7 @@ Both have these three properties:
 - \`retryable\` says whether the same request may succeed later.
 - \`outcome\` says what happened to a write. \`notDone\` means that the write was not applied and never will be. \`unknown\` means that it may have been applied, or may still be.
 
-You can always repeat a read. After the outcome \`unknown\`, repeat a write only if it is idempotent or conditional, or read the key first.
+You can always repeat a read. After the outcome \`unknown\`, repeat a write only if it is idempotent or conditional.
 The table shows the usual outcome of each code. Trust the \`outcome\` of the error itself, which is also \`unknown\` in these cases:
 
 - A write or an administrative change was sent, and got no response.
@@ -176,7 +176,8 @@ The table shows the usual outcome of each code. Trust the \`outcome\` of the err
 - A node failed, or the call was aborted, during a \`command\` of the client library that writes. The library does not repeat such a command.
 - The response to an increment in a leaderless keyspace was lost.
 
-Over HTTP, status 504 always has the outcome \`unknown\`. After status 503, nothing was done, and you can retry after the time in \`Retry-After\`.`;
+Over HTTP, status 504 always has the outcome \`unknown\`. After status 503, nothing was done, and you can retry after the time in \`Retry-After\`.
+Where the table has the Redis prefix \`CLUSTERDOWN\` or \`TRYAGAIN\`, a Redis client by default [waits](../failover.md#errors-during-a-failover), and then gets \`LOADING\`.`;
 
 const CODES_END =
   "The client library checks its arguments before it sends anything. A wrong argument rejects only its own call, with " +
