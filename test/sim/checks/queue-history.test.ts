@@ -1,5 +1,10 @@
 import { expect, test } from "bun:test";
-import { problemOfJobs, problemOfQueue, type QueueOperation } from "./queue-history.ts";
+import {
+  problemOfJobs,
+  problemOfQueue,
+  problemOfRedeliveringQueue,
+  type QueueOperation,
+} from "./queue-history.ts";
 
 /**
  * Each step is a kind, its elements, and `?` for an unknown outcome or `!` for a refusal. `~` marks an open
@@ -81,4 +86,14 @@ test("without redelivery, nil neither hides a taken element nor passes over a qu
   expect(problemOfPlain("push a, take?, take")).toBeUndefined();
   expect(problemOfPlain("push a, take")).toContain("a is lost");
   expect(problemOfPlain("take?, push a, take", "a")).toContain("a was passed over");
+});
+
+test("with redelivery and no record of the sockets, only a take explains a late or repeated element", () => {
+  const problemIn = (steps: string, queued = "", kept = "") =>
+    problemOfRedeliveringQueue(historyOf(steps), { queued: [...queued], kept: [...kept] });
+  expect(problemIn("push ab, take?, keep b, keep a", "", "ba")).toBeUndefined();
+  expect(problemIn("push ab, take a, take b", "a")).toBeUndefined();
+  expect(problemIn("push ab, take b, take?, take a")).toContain("b has overtaken");
+  expect(problemIn("push abc, take?, take c", "ab")).toContain("c has overtaken");
+  expect(problemIn("push a, keep a", "a", "a")).toContain("duplicated");
 });

@@ -41,10 +41,14 @@ interface Absence {
   readonly atMs: number;
 }
 
-/** `history` is in the order of invocation. Returns the first violation. */
+/**
+ * `history` is in the order of invocation. Returns the first violation. With `redelivers`, each `take` of
+ * unknown outcome explains that one element was overtaken.
+ */
 export function problemOfQueue(
   history: readonly QueueOperation[],
   content: QueueContent,
+  redelivers = false,
 ): string | undefined {
   const elements = new Map<string, Element>();
   for (const push of history) {
@@ -75,10 +79,27 @@ export function problemOfQueue(
   const unknown = (kind: QueueOperation["kind"]) =>
     pops.filter((pop) => pop.kind === kind && pop.outcome === "unknown");
   return (
-    problemOfOrder(all, content.queued) ??
+    problemOfOrder(all, content.queued, redelivers ? unknown("take") : []) ??
     problemOfLosses(missing, unknown("take"), all) ??
     problemOfLosses(moved, unknown("keep"), all)
   );
+}
+
+/**
+ * Checks a queue with redelivery by the clients' view alone. A client cannot tell whether its node has
+ * confirmed a delivery, so an element that a `take` has delivered may appear again. `problemOfJobs` checks
+ * that.
+ */
+export function problemOfRedeliveringQueue(
+  history: readonly QueueOperation[],
+  { queued, kept }: QueueContent,
+): string | undefined {
+  const taken = history.flatMap(({ kind, elements }) => (kind === "take" ? elements : []));
+  const all = [...taken, ...queued, ...kept];
+  const repeated = new Set(taken.filter((name) => all.indexOf(name) < all.lastIndexOf(name)));
+  const others = (names: readonly string[]) => names.filter((name) => !repeated.has(name));
+  const rest = history.map((operation) => ({ ...operation, elements: others(operation.elements) }));
+  return problemOfQueue(rest, { queued: others(queued), kept: others(kept) }, true);
 }
 
 /**
@@ -145,19 +166,23 @@ function absencesOf(history: readonly QueueOperation[], queued: readonly string[
   });
 }
 
-function problemOfOrder(all: readonly Element[], queued: readonly string[]): string | undefined {
-  for (const [position, first] of all.entries()) {
-    for (const second of all.slice(position + 1)) {
-      if (!precedes(first, second)) continue;
-      const [rank, laterRank] = [queued.indexOf(first.name), queued.indexOf(second.name)];
-      const isOvertaken =
-        second.pop === undefined
-          ? laterRank >= 0 && laterRank < rank
-          : rank >= 0 || second.pop.returnedAtMs < (first.pop?.invokedAtMs ?? 0);
-      if (isOvertaken) return `element ${second.name} has overtaken element ${first.name}`;
-    }
-  }
-  return undefined;
+function problemOfOrder(
+  all: readonly Element[],
+  queued: readonly string[],
+  holdingPops: readonly QueueOperation[],
+): string | undefined {
+  const absences = all.flatMap((first, position) => {
+    const rank = queued.indexOf(first.name);
+    const overtakers = all.slice(position + 1).filter((second) => {
+      if (!precedes(first, second)) return false;
+      if (second.pop === undefined) return rank > 0 && queued.lastIndexOf(second.name, rank) >= 0;
+      return rank >= 0 || second.pop.returnedAtMs < (first.pop?.invokedAtMs ?? 0);
+    });
+    const atMs = Math.min(Number.MAX_VALUE, ...overtakers.flatMap(({ pop }) => pop?.returnedAtMs ?? []));
+    return overtakers.length === 0 ? [] : { name: first.name, atMs, by: overtakers[0]!.name };
+  });
+  const overtaken = unexplained(absences, holdingPops);
+  return overtaken && `element ${overtaken.by} has overtaken element ${overtaken.name}`;
 }
 
 /**
@@ -179,10 +204,10 @@ function problemOfLosses(
 }
 
 /** The first absence for which no pop of unknown outcome is left that was sent in time. */
-function unexplained(
-  absences: readonly Absence[],
+function unexplained<Found extends Absence>(
+  absences: readonly Found[],
   unknownPops: readonly QueueOperation[],
-): Absence | undefined {
+): Found | undefined {
   return absences
     .toSorted((a, b) => a.atMs - b.atMs)
     .find(({ atMs }, rank) => rank >= unknownPops.length || unknownPops[rank]!.invokedAtMs > atMs);
