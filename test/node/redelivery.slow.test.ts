@@ -38,7 +38,7 @@ async function start(clock = systemClock()): Promise<void> {
     await startMemoryNodes(1, { shards: 2, groups: 2, clock, timings: { requestTimeoutMs: 60_000 } })
   )[0]!;
   admin = await connect({ addresses: [`127.0.0.1:${node.port}`] });
-  await admin.setRedelivery("default", true);
+  await admin.setRedelivery("1", false);
   client = await open();
 }
 

@@ -1,6 +1,6 @@
 /** Producers and blocking consumers of one queue, which record a history of their operations. */
 import type { Random } from "../../../src/lib/prng.ts";
-import { problemOfQueue, type QueueOperation } from "../checks/queue-history.ts";
+import { problemOfQueue, problemOfRedeliveringQueue, type QueueOperation } from "../checks/queue-history.ts";
 import { type CollectionClientOptions, drawPadding, drawPrefix } from "./collection-options.ts";
 import { elementsOf, QUEUE_FORMS, type QueueForm } from "./queue-forms.ts";
 import type { RedisConnection } from "./redis-connection.ts";
@@ -63,7 +63,8 @@ export class QueueClients {
       const { outcome, reply } = await exchange(connection, atomic(this.#form.contents(this.#key)));
       if (outcome !== "committed") return;
       const [queued, kept] = (reply as readonly Reply[]).map(elementsOf);
-      const problem = problemOfQueue(this.#history, { queued: queued!, kept: kept! });
+      const check = this.#form.redelivers ? problemOfRedeliveringQueue : problemOfQueue;
+      const problem = check(this.#history, { queued: queued!, kept: kept! });
       if (problem !== undefined) network.fail(`${this.#key}: ${problem}`);
       isChecked = true;
     };

@@ -14,6 +14,8 @@ export interface QueueForm {
   /** Commands that must take effect together. Later elements have higher numbers. */
   push(key: string, numbers: readonly number[], paddings: readonly string[]): readonly Words[];
   readonly pops: readonly Pop[];
+  /** Whether its pops of the kind `take` store receipts. */
+  readonly redelivers: boolean;
   /** Must succeed before the first push or pop. May be repeated. */
   readonly create?: (key: string) => Words;
   /** Two reads, whose replies have the queued and the kept elements. Reading may consume them. */
@@ -32,6 +34,7 @@ const readGroup = (keys: Words, options: Words, id: string): Words => [
 ];
 
 const LIST: QueueForm = {
+  redelivers: true,
   push: (key, numbers, paddings) => [
     ["RPUSH", key, ...numbers.map((number, at) => `${paddings[at]}e${number}`)],
   ],
@@ -50,6 +53,7 @@ const LIST: QueueForm = {
 };
 
 const SORTED_SET: QueueForm = {
+  redelivers: true,
   push: (key, numbers, paddings) => [
     ["ZADD", key, ...numbers.flatMap((number, at) => [String(number), `${paddings[at]}e${number}`])],
   ],
@@ -64,6 +68,7 @@ const SORTED_SET: QueueForm = {
 };
 
 const STREAM: QueueForm = {
+  redelivers: false,
   push: (key, numbers, paddings) =>
     numbers.map((number, at) => ["XADD", key, "*", "f", `${paddings[at]}e${number}`]),
   pops: [
