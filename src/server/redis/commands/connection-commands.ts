@@ -1,6 +1,7 @@
 /** Commands that set up, test or end the connection. */
 
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
+import { LIBRARY_NAME } from "../../../../protocol/resp/single-command.ts";
 import { parseInt64 } from "../../../data/integer.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
@@ -177,7 +178,8 @@ async function hello(context: CommandContext, args: Arguments, position: number)
   }
   const { version, name } = greeting;
   context.protocolVersion = version;
-  if (name !== undefined) context.name = name;
+  if (name === LIBRARY_NAME) context.libraryName = name;
+  else if (name !== undefined) context.name = name;
   writeHello(context.begin(position), context);
   context.end(position);
 }
