@@ -27,16 +27,18 @@ const ERROR_CODES: ReadonlyMap<string, ErrorName> = new Map([
   ["READONLY", "READ_ONLY_COPY"],
   ["NOAUTH", "UNAUTHENTICATED"],
   ["WRONGPASS", "UNAUTHENTICATED"],
+  ["DENIED", "UNAUTHENTICATED"],
   ["NOPERM", "DENIED"],
   ["CROSSSLOT", "CROSS_SHARD"],
   ["WRONGTYPE", "WRONG_TYPE"],
 ]);
 
 /**
- * The client library gives its Redis connections this name. It has deadlines of its own and moves to another
- * node, so nodes report an outage to it at once.
+ * The `lib-name` of the client library, which has deadlines of its own, and so gets the errors of an outage
+ * at once. The library sends it as the SETNAME of HELLO, because a user may lack the permission for CLIENT
+ * SETINFO.
  */
-export const LIBRARY_CONNECTION_NAME = "flotilla-library";
+export const LIBRARY_NAME = "flotilla-library";
 
 export const INTERNAL_MESSAGE = "the request failed because of an internal error; see the log of the node";
 

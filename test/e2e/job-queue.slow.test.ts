@@ -51,7 +51,7 @@ test.each([
   "every acknowledged job completes while $kills of $nodes nodes are killed in turn",
   async ({ nodes, groups, kills, round }) => {
     const jobs = (kills + 1) * round;
-    await withCluster({ nodes, shards: "default" }, async (cluster) => {
+    await withCluster({ nodes, shards: "default", groups }, async (cluster) => {
       expect((await (await cluster.connect()).topology()).groups).toHaveLength(groups);
       using results = run(cluster, "results.ts");
       using producer = run(cluster, "producer.ts");

@@ -1,6 +1,6 @@
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { RespCommand } from "../../../protocol/resp/resp.ts";
-import { encodeCommand, LIBRARY_CONNECTION_NAME } from "../../../protocol/resp/single-command.ts";
+import { encodeCommand, LIBRARY_NAME } from "../../../protocol/resp/single-command.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { ConnectionEnv, ConnectionOptions } from "../connection.ts";
 import { CommandConnection, type RedisConnectionSetup, type RedisListener } from "./redis-connection.ts";
@@ -28,7 +28,7 @@ export class RedisConnections {
   ) {
     const { login } = options;
     const auth = login === undefined ? [] : [utf8("AUTH"), utf8(login.user), login.password];
-    const commands = [[utf8("HELLO"), utf8("3"), ...auth, utf8("SETNAME"), utf8(LIBRARY_CONNECTION_NAME)]];
+    const commands = [[utf8("HELLO"), utf8("3"), ...auth, utf8("SETNAME"), utf8(LIBRARY_NAME)]];
     if (keyspace !== DEFAULT_KEYSPACE) commands.push([utf8("SELECT"), utf8(keyspace)]);
     const { clock, transport } = env;
     this.#setup = { ...options, ...checks, clock, transport, greeting: commands.map(encodeCommand) };

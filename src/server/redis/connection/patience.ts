@@ -21,13 +21,28 @@ import type { Fence, ReplySink, RequestHandler } from "../../../../protocol/clie
 import { isRead, isWrite } from "../../../../protocol/client/request-kinds.ts";
 import type { ShardId } from "../../../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse } from "../../../../protocol/messages.ts";
-import { LIBRARY_CONNECTION_NAME } from "../../../../protocol/resp/single-command.ts";
+import { LIBRARY_NAME } from "../../../../protocol/resp/single-command.ts";
+import type { Log } from "../../../env/env.ts";
+import type { BufferedConnection } from "../../../net/buffered-connection.ts";
 import { outcomeOf } from "../../../net/outcome.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 import { mayOutwait } from "../../../net/retry-policy.ts";
-import type { Client } from "./client.ts";
+import type { ServerContext } from "../context.ts";
+import type { CommandGuard } from "./command-guard.ts";
+import type { CutOff } from "./cut-off.ts";
 import { isUnknown, notRunError } from "./outage-errors.ts";
 import { FENCED, fenceOf } from "./write-fence.ts";
+
+interface Client {
+  readonly connection: Pick<BufferedConnection, "isOpen" | "isClosed">;
+  readonly isHttp: boolean;
+  readonly libraryName: string;
+  readonly server: Pick<ServerContext, "clock" | "outage" | "shards"> & {
+    readonly cutOff: Pick<CutOff, "isOverdue">;
+    readonly guard: Pick<CommandGuard, "unguarded">;
+    readonly log: Log;
+  };
+}
 
 /** A command or request that may have to wait. */
 export interface Waiter {
@@ -65,8 +80,8 @@ export class Patience implements RequestHandler {
 
   /** Whether the connection has the mode `wait`. HTTP and the client library keep their own deadlines. */
   get waits(): boolean {
-    const { isHttp, name, server } = this.#client;
-    return server.outage.mode === "wait" && !isHttp && name !== LIBRARY_CONNECTION_NAME;
+    const { isHttp, libraryName, server } = this.#client;
+    return server.outage.mode === "wait" && !isHttp && libraryName !== LIBRARY_NAME;
   }
 
   /** Call it when bytes arrive after the client has been sent the replies to all its earlier ones. */
