@@ -134,8 +134,8 @@ const CLIENTS_SUBJECTS = [
  * The `name` of `grantVacancy` and `revokeVacancy` is the sender. `searchCursor` returns the next page of an
  * aggregation. `lostMessages` reports the channels in which the node may have missed messages of the sender
  * `name`, and `stepMessages` says that the sender publishes from scripts or transactions.
- * `pause` carries out the command of the system group in `name`, `commitPause` logs it, and
- * `confirmPause` waits until the node has the metadata version `name` and no writes in flight.
+ * `pause` begins the `StoredPause` in `name`, or ends the pause if `name` is empty, `commitPause` logs it,
+ * and `confirmPause` waits until the node has the metadata version `name` and no writes in flight.
  */
 export interface RedisClients extends RequestOf<typeof redisClients> {}
 const redisClients = adminRequest({

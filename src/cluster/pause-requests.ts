@@ -6,17 +6,19 @@
  * confirm that it knows the pause, and that its earlier writes have ended. It asks twice, because a write
  * that one node has given up on may reach the log of a node that has confirmed already.
  */
+import { decodeObject } from "../../protocol/cbor-object.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ClientResponse, RedisClients } from "../../protocol/messages.ts";
+import { storedPauseSchema } from "../../protocol/stored-pause.ts";
 import type { Clock } from "../env/env.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ReplicaHost } from "../replica/replica-host.ts";
 import type { Membership } from "./membership/membership.ts";
 import { PendingAnswers } from "./pending-answers.ts";
-import { decodeSystemCommand, encodeSystemCommand } from "./system/system-encoding.ts";
+import { encodeSystemCommand } from "./system/system-encoding.ts";
 
 export interface PauseRequestsDependencies {
   readonly clock: Clock;
@@ -56,9 +58,9 @@ export class PauseRequests {
     return true;
   }
 
-  async #change(command: Uint8Array): Promise<ClientResponse> {
+  async #change(encoded: Uint8Array): Promise<ClientResponse> {
     const { host, isReachable, membership } = this.#deps;
-    const begins = "pause" in decodeSystemCommand(command);
+    const begins = encoded.length > 0;
     if (membership.metadata.featureLevel.level < PAUSE_LEVEL) return begins ? TOO_OLD : DONE;
     const missing = begins ? membership.nodes.find(({ id }) => !isReachable(id)) : undefined;
     if (missing !== undefined)
@@ -67,7 +69,7 @@ export class PauseRequests {
         `a pause needs all nodes, and ${missing.id} is not reachable; nothing was paused`,
       );
     const { leader } = host.systemReplica;
-    const committed = leader === undefined ? NO_LEADER : await this.#ask(leader, "commitPause", command);
+    const committed = leader === undefined ? NO_LEADER : await this.#ask(leader, "commitPause", encoded);
     if (committed.kind !== "integer" || !begins) return committed;
     const version = utf8(String(committed.value));
     return (await this.#confirmAll(version)) ?? (await this.#confirmAll(version)) ?? DONE;
@@ -97,11 +99,12 @@ export class PauseRequests {
   }
 
   /** Responds with a version of the metadata that includes the command. */
-  #commit(command: Uint8Array, sink: ReplySink, requestId: number): void {
+  #commit(encoded: Uint8Array, sink: ReplySink, requestId: number): void {
     const { host, membership } = this.#deps;
     const replica = host.systemReplica;
     const { term } = replica;
-    const index = replica.proposeRaw(encodeSystemCommand(decodeSystemCommand(command)));
+    const fields = encoded.length === 0 ? {} : { pause: storedPauseSchema(decodeObject(encoded), "pause") };
+    const index = replica.proposeRaw(encodeSystemCommand({ kind: "pauseClients", ...fields }));
     const answer = (): ClientResponse | undefined => {
       if (index === undefined) return NO_LEADER;
       // In a later term, another entry may have taken the index. The request then times out.

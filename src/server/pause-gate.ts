@@ -1,7 +1,7 @@
 import type { ReplySink, RequestHandler } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
 import { errorResponse, errorWithReason } from "../../protocol/errors.ts";
-import type { StoredPause } from "../cluster/system/stored-pause.ts";
+import type { StoredPause } from "../../protocol/stored-pause.ts";
 import type { Clock } from "../env/env.ts";
 
 const POLL_MS = 20;

@@ -22,6 +22,7 @@ import {
   type RequirementState,
 } from "../../../protocol/requirements.ts";
 import { evenRangeOf, formatRange, type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
+import type { StoredPause } from "../../../protocol/stored-pause.ts";
 import { howToEndReplacement } from "../../health/replacements.ts";
 import { SYSTEM_VOTERS_MAX } from "../../placement/system-voters.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
@@ -36,7 +37,7 @@ import { faultOfUser, type JoinToken, type UserCommand } from "../../security/us
 import { type ClusterSettings, faultOfLabels, faultOfSettings } from "../../settings/cluster-settings.ts";
 import { faultOfRestore, type RestorableMetadata, type RestoreCommand } from "./restore-commands.ts";
 import { NO_FUNCTIONS, type StoredFunctions } from "./stored-functions.ts";
-import type { PauseCommand, StoredPause } from "./stored-pause.ts";
+import type { PauseCommand } from "./stored-pause.ts";
 
 /**
  * `draining`: the node gets no new replicas, and its replicas move to other nodes. `removed`: the same, and

@@ -30,6 +30,7 @@ import {
   whole,
 } from "../../../protocol/schema.ts";
 import { shardRange, widthOf } from "../../../protocol/shard-range.ts";
+import { storedPauseSchema } from "../../../protocol/stored-pause.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
 import { type KeyspaceCommand, keyspaceMetadataSchema } from "../../replica/state/keyspaces.ts";
 import { tokensSchema, type UserCommand, usersSchema } from "../../security/user-facts.ts";
@@ -45,7 +46,6 @@ import { groupsOf } from "./cluster-metadata.ts";
 import { clusterRestoreSchema, type RestoreCommand } from "./restore-commands.ts";
 import { NO_FUNCTIONS, storedFunctionsSchema } from "./stored-functions.ts";
 import { storedIndexesSchema } from "./stored-indexes.ts";
-import { storedPauseSchema } from "./stored-pause.ts";
 
 type Command<Kind extends SystemCommand["kind"]> = Extract<SystemCommand, { kind: Kind }>;
 

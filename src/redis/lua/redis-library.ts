@@ -6,6 +6,7 @@ import type { Library } from "./library.ts";
 import { LuaError } from "./lua-error.ts";
 import { LUA_TYPE } from "./lua-module.ts";
 import type { LuaStack } from "./lua-values.ts";
+import type { ScriptLog } from "./script-limits.ts";
 
 const LOG_LEVEL_MAX = 3;
 /** Redis cuts its messages at this length too. */
@@ -25,9 +26,6 @@ export const REDIS_CONSTANTS = {
   REDIS_VERSION,
   REDIS_VERSION_NUM: REDIS_VERSION.split(".").reduce((number, part) => 256 * number + Number(part), 0),
 } as const;
-
-/** Takes a message of `redis.log`, and one of the levels in `REDIS_CONSTANTS`. */
-export type ScriptLog = (level: number, message: string) => void;
 
 export const redisLibrary = (log?: ScriptLog): Library => ({
   sha1hex: (stack) => {

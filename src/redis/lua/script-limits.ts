@@ -1,9 +1,11 @@
 import { FIXED_LIMITS, type StepLimits } from "../../../protocol/step-limits.ts";
 import { LimitExceeded, type TransactionAborted } from "../../data/errors.ts";
-import type { ScriptLog } from "./redis-library.ts";
 
 /** Which scripts run as JavaScript: the frequent ones, all from their first call, or none. */
 export type ScriptCompilation = "hot" | "always" | "off";
+
+/** Takes a message of `redis.log`, and one of the levels in `REDIS_CONSTANTS`. */
+export type ScriptLog = (level: number, message: string) => void;
 
 export type LuaMemory = Pick<StepLimits, "luaBytesMax" | "remedy">;
 

@@ -77,11 +77,13 @@ export async function fillGates(
     await sleep(3000);
     await send(sharedKeys());
     const startMsMax = 10 << random.below(8);
+    // A pause makes the writes of binary clients fail, so a run has only one of the two.
+    const hasPauses = random.below(3) === 0;
     const run = async (_: unknown, i: number): Promise<void> => {
       await sleep(random.float() * startMsMax);
-      if (random.below(16) === 0)
+      if (hasPauses && random.below(6) === 0)
         await send(redisPipeline([[["CLIENT", "PAUSE", `${random.below(500)}`, "WRITE"], "+OK\r\n"]]));
-      const draw = random.below(5) === 0 ? randomBinaryPipeline : randomRedisPipeline;
+      const draw = !hasPauses && random.below(4) === 0 ? randomBinaryPipeline : randomRedisPipeline;
       await send(draw(random, `own${i}`), drawHabits(random));
     };
     await Promise.all(Array.from({ length: clientCount || 4 + random.below(16) }, run));

@@ -1,12 +1,14 @@
 /** CLIENT PAUSE and CLIENT UNPAUSE. `src/cluster/pause-requests.ts` carries them out. */
 
+import { encodeObject } from "../../../../protocol/cbor-object.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
-import type { StoredPause } from "../../../cluster/system/stored-pause.ts";
-import { encodeSystemCommand } from "../../../cluster/system/system-encoding.ts";
+import type { StoredPause } from "../../../../protocol/stored-pause.ts";
 import { type Arguments, optionName, parseCount } from "../../../redis/arguments.ts";
 import { CommandError, errorText, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import type { CommandContext } from "../context.ts";
 import type { CommandRow } from "./server-command.ts";
+
+const NOTHING = new Uint8Array(0);
 
 export const PAUSE_COMMANDS: NonNullable<CommandRow["subcommands"]> = [
   {
@@ -45,13 +47,13 @@ function pause(context: CommandContext, args: Arguments, position: number): void
 
 function change(context: CommandContext, position: number, pause: StoredPause | undefined): void {
   const { cluster, handler } = context.server;
-  const name = encodeSystemCommand({ kind: "pauseClients", ...(pause && { pause }) });
+  const name = pause === undefined ? NOTHING : new Uint8Array(encodeObject(pause));
   const reply = (_id: number, response: ClientResponse): void => {
     if (response.kind === "error") context.error(position, errorText(response));
     else context.simple(position, "OK");
   };
   handler.execute(
-    { kind: "redisClients", node: cluster.self, subject: "pause", name, content: new Uint8Array(0) },
+    { kind: "redisClients", node: cluster.self, subject: "pause", name, content: NOTHING },
     { reply },
     0,
     "forward",

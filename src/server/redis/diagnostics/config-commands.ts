@@ -8,6 +8,7 @@ import { refusedWith } from "../../../redis/refusal.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { changeSettings, settingNames, settingValues } from "./config-values.ts";
 
 export const CONFIG_COMMAND: CommandRow = {
   name: "config",
@@ -74,12 +75,12 @@ export const CONFIG_COMMAND: CommandRow = {
 
 function get(context: CommandContext, args: Arguments, position: number): void {
   const patterns = Array.from(new Set(args.slice(2).map((pattern) => fromUtf8(pattern).toLowerCase())), utf8);
-  const { settings, work } = context.server;
-  const names = settings.names.filter((name) => {
+  const { work } = context.server;
+  const names = settingNames(context).filter((name) => {
     const text = utf8(name);
     return patterns.some((pattern) => globMatches(pattern, text, work));
   });
-  const found = settings.values(context, names);
+  const found = settingValues(context, names);
   const writer = context.begin(position);
   writer.mapHeader(found.length);
   for (const [name, value] of found) {
@@ -95,12 +96,12 @@ function set(context: CommandContext, args: Arguments, position: number): void {
   const changes = words.flatMap((word, i) =>
     i % 2 === 0 ? [[word.toLowerCase(), words[i + 1]!] as const] : [],
   );
-  const { access, settings, sharing, tracking } = context.server;
-  const refusal = settings.change(context, changes, (index) =>
+  const { access, sharing, tracking } = context.server;
+  const refusal = changeSettings(context, changes, (index) =>
     quotedArgument(args, 2 + 2 * index).toLowerCase(),
   );
   // Any refused value or unknown name may be a password, as in `CONFIG SET requirepass two words`.
-  const names = new Set(settings.names);
+  const names = new Set(settingNames(context));
   const redacted = changes.map(([name]) => [names.has(name) ? name : "(unknown)", "(redacted)"] as const);
   access.audit.record({
     event: "configSet",

@@ -1,13 +1,9 @@
 /**
- * The settings of CONFIG. Programs and tools read and change them as if the node was a Redis server. Five can
- * be changed, and have their effect. Those in `IGNORED_SETTINGS` keep what was set until the node stops.
- * Those in `FIXED_SETTINGS` can't be changed.
+ * The settings that CONFIG SET can change. Five have their effect. Those in `IGNORED_SETTINGS` only keep
+ * their value until the node stops.
  */
 
-import { SIZE_UNITS } from "../../../lib/size-units.ts";
-import type { CommandContext } from "../context.ts";
-import { FIXED_SETTINGS } from "./fixed-settings.ts";
-import { ALIASES, type Form, IGNORED_SETTINGS, YES_NO } from "./ignored-settings.ts";
+import { type Form, IGNORED_SETTINGS } from "./ignored-settings.ts";
 
 interface Setting {
   readonly form: Form;
@@ -31,58 +27,14 @@ export class RedisSettings {
     IGNORED_SETTINGS.map(([name, form, value]) => [name, { form, value }]),
   );
 
-  /** Sorted, and with the older names. */
-  get names(): readonly string[] {
-    return [...this.#changeable().keys(), ...FIXED_SETTINGS.keys(), ...Object.keys(ALIASES)].sort();
-  }
-
-  /** Returns the values of some `names`, without those that have none. */
-  values(context: CommandContext, names: readonly string[]): readonly (readonly [string, string])[] {
-    const changeable = this.#changeable();
-    return names.flatMap((name) => {
-      const value =
-        changeable.get(newName(name))?.value ?? FIXED_SETTINGS.get(newName(name))!.valueIn(context);
-      return value === undefined ? [] : [[name, String(value)] as const];
-    });
-  }
-
-  /**
-   * Changes settings, all or none. Returns the error if one of them can't be changed so. `quote` shows the
-   * unknown name of a change.
-   */
-  change(
-    context: CommandContext,
-    changes: readonly (readonly [name: string, value: string])[],
-    quote: (index: number) => string,
-  ): string | undefined {
-    const changeable = this.#changeable();
-    const values = new Map<string, string>();
-    for (const [index, [name, wanted]] of changes.entries()) {
-      const setting = changeable.get(newName(name)) ?? FIXED_SETTINGS.get(newName(name));
-      if (setting === undefined)
-        return `ERR Unknown option or number of arguments for CONFIG SET - '${quote(index)}'`;
-      const value = storedForm(setting.form, wanted);
-      const fault = values.has(newName(name))
-        ? "duplicate parameter"
-        : typeof value === "object"
-          ? value.fault
-          : refusalOf(context, newName(name), value);
-      if (fault !== undefined) {
-        return `ERR CONFIG SET failed (possibly related to argument '${name}') - ${fault}`;
-      }
-      values.set(newName(name), value as string);
-    }
-    for (const [name, value] of values) this.#set(name, value);
-    return undefined;
-  }
-
-  /** `letters` must be a result of `eventsIn`. */
+  /** `letters` must be in the order of Redis. */
   setKeyEvents(letters: string): void {
     this.keyEvents = letters;
     this.areKeyEventsSet = true;
   }
 
-  #set(name: string, value: string): void {
+  /** `value` must have the form of the setting. */
+  set(name: string, value: string): void {
     const setting = this.#ignored.get(name);
     if (setting !== undefined) this.#ignored.set(name, { ...setting, value });
     else if (name === "slowlog-log-slower-than") this.slowerThanUs = Number(value);
@@ -92,7 +44,7 @@ export class RedisSettings {
     else if (name === "notify-keyspace-events") this.setKeyEvents(value);
   }
 
-  #changeable(): ReadonlyMap<string, Setting> {
+  all(): ReadonlyMap<string, Setting> {
     const integer = (value: number): Setting => ({ form: "integer", value: String(value) });
     return new Map([
       ...this.#ignored,
@@ -104,54 +56,4 @@ export class RedisSettings {
       ["tracking-table-max-keys", { form: "count", value: String(this.trackedKeysMax) }],
     ]);
   }
-}
-
-function newName(name: string): string {
-  return Object.hasOwn(ALIASES, name) ? ALIASES[name]! : name;
-}
-
-/** Why a fixed setting cannot have `value`. `undefined`: the value is true, or the setting is not fixed. */
-function refusalOf(context: CommandContext, name: string, value: string): string | undefined {
-  const setting = FIXED_SETTINGS.get(name);
-  if (setting === undefined) return undefined;
-  const actual = setting.valueIn(context);
-  const isTrue = setting.isMinimum ? Number(value) <= Number(actual) : value === actual?.toString();
-  return isTrue ? undefined : setting.refusal;
-}
-
-/** How a setting of this form stores `wanted`, or why it does not accept it. */
-function storedForm(form: Form, wanted: string): string | { readonly fault: string } {
-  if (form === "text") return wanted;
-  if (form === "integer" || form === "count") {
-    const number = /^-?\d{1,19}$/.test(wanted) ? BigInt(wanted) : undefined;
-    if (number === undefined) return { fault: "argument couldn't be parsed into an integer" };
-    const isInRange = form === "integer" || number >= 0n;
-    return isInRange
-      ? String(number)
-      : { fault: "argument must be between 0 and 9223372036854775807 inclusive" };
-  }
-  if (form === "events") return eventsIn(wanted);
-  if (form === "memory") return bytesOf(wanted) ?? { fault: "argument must be a memory value" };
-  const word = wanted.toLowerCase();
-  if (form.includes(word)) return word;
-  if (form === YES_NO) return { fault: "argument must be 'yes' or 'no'" };
-  return { fault: `argument(s) must be one of the following: ${form.join(", ")}` };
-}
-
-/** The letters in the order of Redis. `A` stands for all kinds but `m` and `n`. */
-function eventsIn(letters: string): string | { readonly fault: string } {
-  if (!/^[Ag$lshzxeKEtmdn]*$/.test(letters)) {
-    return { fault: "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." };
-  }
-  const has = (letter: string): boolean => letters.includes(letter);
-  const kinds = [..."g$lshzxetd"];
-  const found = has("A") || kinds.every(has) ? ["A"] : kinds.filter(has);
-  return [...found, ...[..."nKEm"].filter(has)].join("");
-}
-
-/** The bytes that a size like `100mb` stands for. */
-function bytesOf(size: string): string | undefined {
-  const [, number, unit] = /^(\d{1,12})([a-z]*)$/i.exec(size) ?? [];
-  const factor = SIZE_UNITS[unit?.toLowerCase() ?? "none"];
-  return factor === undefined ? undefined : String(Number(number) * factor);
 }
