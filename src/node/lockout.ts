@@ -24,8 +24,7 @@ export async function requireProof(
     );
   }
   if (config.allowAnonymous === true) return;
-  const here = await onThisMachine(services, others);
-  const remote = others.find((member) => !here.includes(member));
+  const remote = await findRemote(services, others);
   if (remote === undefined) return;
   throw new StartError(
     `${config.id} would refuse ${remote.id}, because ${remote.address} is not on this machine and the nodes have no credentials; ` +
@@ -34,38 +33,63 @@ export async function requireProof(
 }
 
 /**
- * Throws `StartError` if a member gets its first certificate or secret, and the operator has not said whether
- * the other members have theirs.
+ * Throws `StartError` if a member gets its first certificate or secret, and would refuse `others`, unless the
+ * operator has said that they have theirs.
  */
-export function requirePlainChoice(
-  { config, enforcement }: Services,
+export async function requirePlainChoice(
+  services: Services,
   { lastStart, metadata }: Identity,
-): void {
+  others: readonly KnownMember[],
+): Promise<void> {
+  const { config, enforcement, options } = services;
   const before = lastStart?.security;
-  if (before === undefined || metadata.clusterId === "") return;
-  if (config.allowPlain !== undefined || enforcement.has("tls")) return;
-  const isNew =
-    config.tls === undefined
-      ? // With users, all nodes have a secret already.
-        config.clusterSecretFile !== undefined && !before.clusterSecretFile && metadata.users.length === 0
-      : before.tls === undefined;
-  if (!isNew) return;
+  if (before === undefined || metadata.clusterId === "" || others.length === 0) return;
+  if (config.allowPlain === false || enforcement.has("tls") || before.tls !== undefined) return;
+  const hasDefaultSecret = config.clusterSecretFile === undefined && options.secrets !== undefined;
+  // With users, all nodes have a secret already.
+  const hadSecret = before.clusterSecretFile !== undefined || hasDefaultSecret || metadata.users.length > 0;
+  if (config.tls === undefined && (hadSecret || config.clusterSecretFile === undefined)) return;
+  const flags = await missingFlags(services, hadSecret ? [] : others);
+  if (flags === "") return;
   throw new StartError(
     `${config.id} would refuse the nodes that have no ${config.tls === undefined ? "secret" : "certificate"} yet; nothing was changed. ` +
-      "Pass --allow-plain until all nodes have one, or --no-allow-plain if they do",
+      `Pass ${flags} until all nodes have one, or --no-allow-plain if they do`,
   );
 }
 
 /**
- * Throws `StartError` if only one side of a join has a secret, and enforces it. `seed` describes the member
- * that this node has asked. That member has refused a wrong secret already.
+ * Throws `StartError` if only one side of a join has a secret, and would refuse the other. `seed` describes
+ * the member that this node has asked. That member has refused a wrong secret already.
  */
-export function requireSameSecret({ config, enforcement, hasProof }: Services, seed: AccessStatus): void {
+export async function requireSameSecret(
+  services: Services,
+  seed: AccessStatus,
+  others: readonly KnownMember[],
+): Promise<void> {
+  const { config, hasProof } = services;
   if (!hasProof && seed.requires.includes("secret"))
     throw new StartError(`the cluster has a secret: start ${config.id} with its --cluster-secret-file`);
-  if (enforcement.requiresSecret && seed.unproven === undefined) {
-    throw new StartError(
-      `${config.id} would refuse the cluster's nodes, which have no secret: pass --allow-plain until all nodes have one`,
-    );
-  }
+  const flags = hasProof && seed.unproven === undefined ? await missingFlags(services, others) : "";
+  if (flags === "") return;
+  throw new StartError(
+    `${config.id} would refuse the cluster's nodes, which have no secret: pass ${flags} until all nodes have one`,
+  );
+}
+
+/** The flags that this node lacks to accept plain connections, and members without any credentials. */
+async function missingFlags(services: Services, unproven: readonly KnownMember[]): Promise<string> {
+  const { config, enforcement } = services;
+  const flags = enforcement.refusesPlain || enforcement.requiresSecret ? ["--allow-plain"] : [];
+  const isClosed = config.allowAnonymous !== true && unproven.length > 0;
+  if (isClosed && (enforcement.has("auth") || (await findRemote(services, unproven)) !== undefined))
+    flags.push("--allow-anonymous");
+  return flags.join(" and ");
+}
+
+async function findRemote(
+  services: Services,
+  members: readonly KnownMember[],
+): Promise<KnownMember | undefined> {
+  const here = await onThisMachine(services, members);
+  return members.find((member) => !here.includes(member));
 }

@@ -30,7 +30,7 @@ export async function openIdentity(services: Services, isStopping: () => boolean
   const others = members.filter(({ id }) => id !== known.node);
   const hasUsers = known.metadata.users.length > 0;
   await requireProof(services, others, hasUsers);
-  if (others.length > 0) requirePlainChoice(services, known);
+  await requirePlainChoice(services, known, others);
   services.labels = await labelsAmong(services, members);
   const identity = { ...known, promiseMs, lastStart: services.lastStart };
   if (known.promiseMs > promiseMs) await waitOutPromise(services, known.promiseMs);
@@ -117,7 +117,7 @@ async function join(services: Services, identity: Identity, isStopping: () => bo
   const { config, env, options, program } = services;
   const apply: Applicant = async (access, nodes) => {
     const others = nodes.filter(({ id, standing }) => id !== node && standing !== "removed");
-    requireSameSecret(services, access);
+    await requireSameSecret(services, access, others);
     await requireProof(services, others, false);
     if (!hasProof && access.unproven !== undefined)
       env.log.warn(`${node} ${UNPROVEN_CAUSE}. ${UNPROVEN_REMEDY}`);
