@@ -13,7 +13,7 @@ export function shareSecret(directories: readonly string[]): void {
   const secret = known === undefined ? `${randomBytes(32).toString("hex")}\n` : readFileSync(known);
   for (const path of paths) {
     if (existsSync(path)) continue;
-    mkdirSync(dirname(path), { recursive: true });
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     writeFileSync(path, secret, { mode: 0o600 });
   }
 }
