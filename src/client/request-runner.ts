@@ -139,6 +139,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
    * missed, the client learns of it from a redirect.
    */
   #subscribedAt: string | undefined;
+  /** The node that gets all requests while it is up, because another one has demanded a login. */
+  #acceptedAt: string | undefined;
   #refreshedMs = Number.NEGATIVE_INFINITY;
   /** Whether a connection was lost since all nodes were last reached. */
   #hasDownNodes = false;
@@ -270,6 +272,19 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     const isProven = (address: string): boolean =>
       isUsable(address) && this.#connections.get(address)?.wasReady === true;
     return this.#topology.nextAddress(this.#topology.addresses.some(isProven) ? isProven : isUsable);
+  }
+
+  /**
+   * Notes that the node at `address` demands a login. Only the nodes on its own machine accept a client
+   * without one, so the node that sent the topology forwards the requests from now on. Returns whether
+   * another attempt may succeed there.
+   */
+  avoid(address: string): boolean {
+    const accepting = this.#subscribedAt ?? this.#acceptedAt;
+    if (this.#options.login !== undefined || accepting === undefined || accepting === address) return false;
+    this.#acceptedAt = accepting;
+    this.#forwarding.enable(accepting);
+    return true;
   }
 
   /** Closes all connections. Requests in flight fail. */
@@ -577,7 +592,14 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 
   readonly #stateOf = (address: string): ReplicaState | undefined => this.#connections.get(address);
 
-  readonly #isUsable = (address: string): boolean => this.#connections.get(address)?.isDown !== true;
+  readonly #isUsable = (address: string): boolean => {
+    const only = this.#acceptedAt;
+    return this.#isUp(address) && (only === undefined || only === address || !this.#isUp(only));
+  };
+
+  #isUp(address: string): boolean {
+    return this.#connections.get(address)?.isDown !== true;
+  }
 
   #connectionTo(address: string): NodeConnection {
     let connection = this.#connections.get(address);
@@ -598,15 +620,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#redirected(pending, address, response.leader?.address);
       return;
     }
-    const first = this.#subscribedAt ?? address;
-    if (
-      error === "UNAUTHENTICATED" &&
-      pending.slot < 0 &&
-      pending.address === undefined &&
-      first !== address
-    ) {
-      // Until the first user is created, a node that requires authentication accepts only clients on its own
-      // host. Retry at the node that sent the topology (`first`), which is known to accept this client.
+    const first = this.#subscribedAt ?? this.#acceptedAt ?? address;
+    const mayMove = error === "UNAUTHENTICATED" && pending.address === undefined && first !== address;
+    // The initial password is valid on one node only. The node that sent the topology has accepted it.
+    if (mayMove && (this.avoid(address) || pending.slot < 0)) {
       this.#connectionTo(first).send(pending);
       return;
     }
@@ -665,6 +682,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#hasDownNodes = true;
       this.#forwarding.enable(from);
     }
+    if (from === this.#acceptedAt) this.#forwarding.enable(from);
     // Do not follow a redirect to a leader whose connection was lost. Followers keep naming a dead leader
     // until they notice its failure.
     const isLost = leader?.isDown === true && leader.wasReady;

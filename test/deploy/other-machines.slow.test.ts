@@ -152,6 +152,30 @@ describe.skipIf(!canRunContainers())("other machines", () => {
     ]);
   });
 
+  scenario("a node that would refuse an open cluster does not join it", async ([first, second]) => {
+    const joiner = `--id n2 --host ${second.ip} --join ${first.ip}:7001 ${SECRET}`;
+    await first.start(`--id n1 --shards 2 --host ${first.ip} --allow-anonymous`);
+    for (const flags of ["", "--allow-plain"])
+      expect(await second.refusal(`${joiner} ${flags}`)).toContain("--allow-anonymous");
+    await second.start(`${joiner} --allow-plain --allow-anonymous`);
+  });
+
+  scenario("the commands need no login on a node's machine, whichever node leads", async (machines) => {
+    const member = memberFlags(machines);
+    await Promise.all(machines.map((machine, at) => machine.start(`${member(at)} ${SECRET}`)));
+    // At most one of these two machines has the leader.
+    for (const [at, machine] of machines.slice(0, 2).entries()) {
+      const cli = `${FLOTILLA} --addr ${machine.ip}:7001`;
+      await machine.run(`${cli} put key${at} value`);
+      expect(await machine.run(`${cli} scan key${at}`)).toContain("value");
+      expect(await machine.run(`${cli} redis get key${at}`)).toContain("value");
+      const prompt = `${FLOTILLA} repl --redis --addr ${machine.ip}:7001`;
+      expect(await machine.run(`echo get key${at} | ${prompt}`)).toContain("value");
+      await machine.run(`${cli} backup backup${at}; ${cli} export keys${at}.rdb`);
+      await machine.run(`${cli} delete key${at}; ${cli} import keys${at}.rdb`);
+    }
+  });
+
   scenario(
     "a node joins only with TLS and a certificate of the cluster's authority",
     async ([first, second]) => {
@@ -195,6 +219,7 @@ describe.skipIf(!canRunContainers())("other machines", () => {
         const before = contentOf(join(work, "data/n1"));
         expect(await first.refusal(member(0))).toContain("--allow-anonymous");
         expect(await first.refusal(`${member(0)} ${SECRET}`)).toContain("--allow-plain");
+        expect(await first.refusal(`${member(0)} ${SECRET} --allow-plain`)).toContain("--allow-anonymous");
         expect(contentOf(join(work, "data/n1"))).toEqual(before);
 
         for (const at of [0, 1]) await restart(at, "--allow-anonymous");

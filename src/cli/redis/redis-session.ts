@@ -15,6 +15,7 @@ import type { BytesReply } from "../../../protocol/resp/resp-reply.ts";
 import {
   connectionCommandIn,
   encodeCommand,
+  errorCodeOf,
   isWritingScript,
 } from "../../../protocol/resp/single-command.ts";
 import { FlotillaError } from "../../client/client.ts";
@@ -232,7 +233,11 @@ export class RedisSession {
         if (delivery.error.startsWith("NOPERM")) return this.#send(args, transaction);
       }
       const redirect = isWritingScript(args) ? undefined : redirectOf(delivery);
-      const isUnreachable = delivery.kind === "lost" && !delivery.wasSent && this.#failed === connection;
+      // Without a login, only the nodes on this machine accept the client.
+      const isUnreachable =
+        delivery.kind === "refused"
+          ? attempt === 1 && errorCodeOf(delivery.error) === "UNAUTHENTICATED"
+          : delivery.kind === "lost" && !delivery.wasSent && this.#failed === connection;
       if (!mayMove || attempt === ATTEMPTS_MAX || (redirect === undefined && !isUnreachable))
         return { ...delivery, address };
       this.disconnect();

@@ -90,10 +90,13 @@ export class CommandRunner {
       redirect = isScript ? undefined : redirectOf(result);
       if (redirect !== undefined && !wasRedirected) continue;
       let error = failureOf(result, address, isScript);
-      const isAtFault = result.kind === "lost" || result.kind === "expired" || isNodeUnavailable(error);
+      const isAvoided = result.kind === "refused" && this.#avoids(address, result.error);
+      const isAtFault =
+        isAvoided || result.kind === "lost" || result.kind === "expired" || isNodeUnavailable(error);
       if (isAtFault) failed = address;
       if (isAtFault && connections.home === address) connections.home = undefined;
-      const isFinal = this.#isClosed || result.kind === "aborted" || !(error.retryable || redirect);
+      const isFinal =
+        this.#isClosed || result.kind === "aborted" || !(error.retryable || redirect || isAvoided);
       if (error.outcome === "unknown" && !isFinal && (await this.#onlyReads(args, invocation, home())))
         error = failureOf(result, address, false, "notDone");
       // A blocking read may have waited for long, and a repeated XREAD with `$` would miss entries.
@@ -135,6 +138,7 @@ export class CommandRunner {
         connection.close("the node did not answer in time"),
       );
       const done = (delivery: Delivery): void => {
+        if (delivery.kind === "refused") this.#avoids(connection.address, delivery.error);
         // Another attempt would not get the permission to select the keyspace either.
         const denial =
           delivery.kind === "refused" && errorCodeOf(delivery.error) === "DENIED"
@@ -160,12 +164,23 @@ export class CommandRunner {
   ): CommandConnection {
     const isValid = route.address !== undefined && parseAddress(route.address) !== undefined;
     const address = isValid ? route.address : this.#runner.addressFor(homeSlotOf(keyspace), route.failed);
-    return this.#connectionsOf(keyspace).open(address, greeting, listener);
+    return this.#connectionsOf(keyspace).open(address, greeting, {
+      ...listener,
+      closed: (reason) => {
+        this.#avoids(address, reason);
+        listener.closed(reason);
+      },
+    });
   }
 
   close(): void {
     this.#isClosed = true;
     for (const connections of this.#keyspaces.values()) connections.close();
+  }
+
+  /** Calls `RequestRunner.avoid` if the node has refused a greeting for lack of a login. */
+  #avoids(address: string, error: string): boolean {
+    return errorCodeOf(error) === "UNAUTHENTICATED" && this.#runner.avoid(address);
   }
 
   #connectionsOf(keyspace: Keyspace | undefined): RedisConnections {
