@@ -28,7 +28,7 @@ export async function startNode(options?: NodeOptions): Promise<BenchNode> {
   // The node refuses writes while its compactions lag. That wait is part of the result.
   const send = (words: Words): Promise<unknown> =>
     client.send(words[0], words.slice(1)).catch((error: Error) => {
-      if (!error.message.startsWith("TRYAGAIN")) throw error;
+      if (!/^(LOADING|TIMEOUT this command has not run)/.test(error.message)) throw error;
       return Bun.sleep(RETRY_MS).then(() => send(words));
     });
   return {

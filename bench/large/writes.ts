@@ -125,5 +125,5 @@ async function sendPipelines(
 }
 
 function isRefusal({ message }: Error): boolean {
-  return /^(TRYAGAIN|TIMEOUT|CLUSTERDOWN)\b/.test(message);
+  return /^(LOADING|TRYAGAIN|TIMEOUT|CLUSTERDOWN)\b/.test(message);
 }

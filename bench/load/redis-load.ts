@@ -119,7 +119,7 @@ export function pipelineOf(commands: readonly RawCommand[], afterWrites: readonl
 export async function sendPipeline(socket: LoadSocket, pipeline: Pipeline): Promise<void> {
   const replies = new ReplyCounter(pipeline.replies);
   await socket.ask(pipeline.bytes, replies.read);
-  if (replies.problem?.startsWith("TRYAGAIN"))
+  if (/^(LOADING|TRYAGAIN|TIMEOUT this command has not run)/.test(replies.problem ?? ""))
     return Bun.sleep(RETRY_MS).then(() => sendPipeline(socket, pipeline));
   if (replies.problem !== undefined) throw new Error(replies.problem);
   if (pipeline.endsWithWaitaof && replies.trailingPositives < 2)
