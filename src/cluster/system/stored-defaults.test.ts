@@ -70,6 +70,11 @@ test("the rise turns redelivery on, except where a node keeps it off", () => {
     expect(redeliveryIn(after(OLD, raise(name)))).toEqual({ default: false });
 });
 
+test("the rise ignores the stored program of a former member, of which a replica of 0.9.0 has lost a part", () => {
+  const programs = { n4: { ...THIS_PROGRAM, keepRedeliveryOff: ["0"] } };
+  expect(redeliveryIn(after(OLD, { kind: "notePrograms", programs }, raise()))).toEqual({ default: true });
+});
+
 test.each<[string, ClusterMetadata, boolean]>([
   ["one group", OLD, false],
   ["one group, and auto-split turned on", after(OLD, OFF, ON), true],

@@ -31,11 +31,21 @@ export function keepsRedeliveryOff(programs: Iterable<Program | undefined>, name
     .some((kept) => (isDefaultKeyspace(kept) ? DEFAULT_KEYSPACE : kept) === name);
 }
 
-/** `after` is the result of a command that sets the level. Stores the defaults if it has reached level 10. */
-export function withDefaultsOfLevel(before: ClusterMetadata, after: ClusterMetadata): ClusterMetadata {
+/**
+ * `after` is the result of a command that sets the level. Stores the defaults if it has reached level 10.
+ * `programs` must be those of the command. The stored ones can differ between replicas, because 0.9.0 drops
+ * the fields that it does not know.
+ */
+export function withDefaultsOfLevel(
+  before: ClusterMetadata,
+  after: ClusterMetadata,
+  programs: ClusterMetadata["programs"] = {},
+): ClusterMetadata {
   if (storesDefaults(before) || !storesDefaults(after)) return after;
-  const programs = Object.values(after.programs);
-  const keyspaces = withRedelivery(after.keyspaces, (name) => !keepsRedeliveryOff(programs, name));
+  const keyspaces = withRedelivery(
+    after.keyspaces,
+    (name) => !keepsRedeliveryOff(Object.values(programs), name),
+  );
   // Only the sole group of a cluster can be pinned.
   const first = after.shards[0]!;
   return {

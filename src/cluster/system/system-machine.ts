@@ -89,7 +89,7 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
         const range = evenRangeOf(shards.length, settings.shards, initialGroups);
         store(shards, firstSet(range, voters, metadata.version + 1));
       }
-      return withDefaultsOfLevel(metadata, {
+      const founded = {
         ...metadata,
         ...command.start,
         ...(initialGroups < settings.shards && { initialGroups }),
@@ -99,7 +99,8 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
         shards,
         nodes: command.nodes,
         incarnations: command.incarnations,
-      });
+      };
+      return withDefaultsOfLevel(metadata, founded, command.start?.programs);
     }
     case "admit": {
       const { node, incarnation, address, labels, token, replaces } = command;
@@ -158,7 +159,7 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
     case "raiseLevel": {
       const programs = { ...metadata.programs, ...command.programs };
       const raised = withGrammarOfLevel({ ...metadata, featureLevel: command.to, programs });
-      return withDefaultsOfLevel(metadata, raised);
+      return withDefaultsOfLevel(metadata, raised, command.programs);
     }
     case "notePrograms":
       return { ...metadata, programs: { ...metadata.programs, ...command.programs } };
