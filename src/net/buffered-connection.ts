@@ -147,6 +147,8 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
   extraBytes = 0;
   /** When bytes last arrived, on the monotonic clock. */
   lastReceivedMs: number;
+  /** When the node last resumed reading, on the monotonic clock. Infinite while it does not read. */
+  resumedMs = Number.NEGATIVE_INFINITY;
   readonly memory: Holding;
   readonly #connection: Connection;
   readonly #protocol: ConnectionProtocol;
@@ -584,9 +586,10 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
     const pause = this.#phase === "open" && this.#mustPause();
     if (pause === this.#isPaused) return;
     this.#isPaused = pause;
+    this.resumedMs = pause ? Number.POSITIVE_INFINITY : this.#env.clock.nowMs();
     if (pause) this.#connection.pause();
     else {
-      this.#heardMs = this.#flushQueue.departures.at(this.#env.clock.nowMs());
+      this.#heardMs = this.#flushQueue.departures.at(this.resumedMs);
       this.#connection.resume();
     }
   }

@@ -15,6 +15,7 @@ interface HeldWrite {
   readonly sink: ReplySink;
   readonly requestId: number;
   readonly execute: () => void;
+  readonly isCutOff: () => boolean;
 }
 
 /**
@@ -67,8 +68,11 @@ export class PauseGate {
   /**
    * Wraps the handler of Redis clients. Their connections hold back new commands, so this holds only the
    * further requests of a command that has begun, such as the next attempt of a BLPOP.
+   *
+   * A node that has been cut off for long cannot learn of CLIENT UNPAUSE. While `isCutOff` returns `true`,
+   * commands therefore fail instead of waiting, so that their clients move.
    */
-  holding(handler: RequestHandler): RequestHandler {
+  holding(handler: RequestHandler, isCutOff: () => boolean): RequestHandler {
     return wrapped(handler, (request, sink, requestId, routing) => {
       if (!this.isActive || !isWrite(request)) handler.execute(request, sink, requestId, routing);
       else {
@@ -76,6 +80,7 @@ export class PauseGate {
           sink,
           requestId,
           execute: () => handler.execute(request, sink, requestId, routing),
+          isCutOff,
         });
         this.#poll();
       }
@@ -91,8 +96,9 @@ export class PauseGate {
       const { isActive } = this;
       for (const write of this.#held.splice(0)) {
         if (write.sink.withdraws?.(write.requestId, true)) write.sink.reply(write.requestId, WITHDRAWN);
-        else if (isActive) this.#held.push(write);
-        else write.execute();
+        else if (!isActive) write.execute();
+        else if (write.isCutOff()) write.sink.reply(write.requestId, PAUSED);
+        else this.#held.push(write);
       }
       if (!isActive || heldReads !== this.holdsReads) {
         const waiters = [...this.#waiters];

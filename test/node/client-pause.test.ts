@@ -81,6 +81,19 @@ test("a pause of all commands ends by itself, on every node", async () => {
   expect(Date.now() - startMs).toBeGreaterThanOrEqual(290);
 });
 
+test("during a pause of all commands, an operator can log in and end it, and Sentinel answers", async () => {
+  const [{ port }] = (await start(1)) as [MemoryNode];
+  using admin = await RespClient.connect(port);
+  expect(await admin.call("ACL", "SETUSER", "default", "on", ">a-long-password", "+@all", "~*")).toBe("+OK");
+  await admin.call("AUTH", "a-long-password");
+  expect(await admin.call("CLIENT", "PAUSE", LONG)).toBe("+OK");
+  using other = await RespClient.connect(port);
+  expect(await other.call("AUTH", "a-long-password")).toBe("+OK");
+  expect(await other.call("HELLO", "2")).toContain("standalone");
+  expect(await other.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")).toContain(String(port));
+  expect(await other.call("CLIENT", "UNPAUSE")).toBe("+OK");
+});
+
 test("a blocked client pops nothing during a pause", async () => {
   const [{ port, handler }] = (await start(1)) as [MemoryNode];
   using admin = await RespClient.connect(port);

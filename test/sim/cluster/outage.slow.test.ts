@@ -115,6 +115,21 @@ test("in a longer outage, only a pipeline without an effect gets LOADING", async
   expect(b).toBeOneOf(["1", "2"]);
 });
 
+test("a node that is cut off also answers the commands that a pause holds", async () => {
+  const cluster = await OutageCluster.start();
+  const [leader, node] = cluster.voters() as [SimulatedMachine, SimulatedMachine];
+  const blocked = cluster.send(node, "BLPOP q 0");
+  await cluster.pass(100);
+  expect(await cluster.call(leader, "CLIENT PAUSE 1000000")).toBe("OK");
+  const held = [cluster.send(node, "SET k v"), cluster.send(node, "GET k"), blocked];
+  await cluster.pass(100);
+  cluster.network.setLinks(node.name, cluster.machines, "stalled");
+  await cluster.pass(LONG_MS);
+  expect(held.map(({ reply, connection }) => [reply, connection.isOpen])).toEqual(
+    held.map(() => ["LOADING", false]),
+  );
+});
+
 test.each([
   ["its group", `SET ${B} 1`, 1],
   ["the coordinator", `MSET ${A} 1 ${B} 1`, 0],

@@ -2,15 +2,22 @@ import type { PauseGate } from "../../pause-gate.ts";
 
 /** Commands that have no keys to write, and may change something nevertheless. */
 const MAY_WRITE = /^(s?publish|eval|evalsha)$/;
+/**
+ * A restart does not end a pause, so an operator must be able to log in and send CLIENT UNPAUSE. Redis does
+ * not pause its sentinels either.
+ */
+const NEVER_PAUSED = /^(auth|hello|(client|sentinel)\|.*)$/;
 
 /** Decides which commands of this node's Redis clients wait for the end of CLIENT PAUSE. */
 export class ClientPause {
   readonly #gate: PauseGate;
+  readonly #isCutOff: () => boolean;
   readonly #resume: () => void;
 
-  /** `resume`: held commands may be able to continue. */
-  constructor(gate: PauseGate, resume: () => void) {
+  /** For `isCutOff`, see `PauseGate.holding`. `resume`: held commands may be able to continue. */
+  constructor(gate: PauseGate, isCutOff: () => boolean, resume: () => void) {
     this.#gate = gate;
+    this.#isCutOff = isCutOff;
     this.#resume = resume;
   }
 
@@ -18,9 +25,8 @@ export class ClientPause {
     return this.#gate.isActive;
   }
 
-  /** Whether a command has to wait. CLIENT never has to, so that a pause can be ended. */
   holds(pending: PausedCommand): boolean {
-    if (!this.#gate.isActive || pending.command.name.startsWith("client|")) return false;
+    if (!this.#gate.isActive || NEVER_PAUSED.test(pending.command.name) || this.#isCutOff()) return false;
     if (!this.#gate.holdsReads && !mayWrite(pending)) return false;
     this.#gate.wait(this.#resume);
     return true;

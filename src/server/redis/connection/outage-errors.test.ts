@@ -13,6 +13,7 @@ import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { connect } from "../../../client/client.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { DEFAULT_SERVER_LIMITS } from "../../../net/limits.ts";
 
 const startServer = serverPerTest();
 const BEHIND_WRITE = expect.stringMatching(/^-TIMEOUT this command has not run, but a write of its/);
@@ -136,6 +137,19 @@ test.each(["UNAVAILABLE", "RESTORING"] as const)(
     expect(await send("GET a")).toEqual([LOADING]);
   },
 );
+
+test("the part of a long pipeline that the node has not read yet neither runs nor gets LOADING", async () => {
+  const { server, client } = await start();
+  const { requestsInFlightMax } = DEFAULT_SERVER_LIMITS;
+  const held: HeldRequest[] = [];
+  server.handler.held = held;
+  client.write("INCR a\r\n".repeat(requestsInFlightMax));
+  await waitFor(() => held.length === 1);
+  client.write("INCR b\r\nQUIT\r\n");
+  server.handler.held = undefined;
+  await answer(held, [errorResponse("TIMEOUT", "outage")]);
+  expect((await client.end()).split("\r\n")[requestsInFlightMax]).toEqual(BEHIND_WRITE);
+});
 
 test("behind a write that may have run, a command gets TIMEOUT, and the connection stays open", async () => {
   const { server, send } = await start(PATIENT);

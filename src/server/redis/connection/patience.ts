@@ -66,8 +66,8 @@ export class Patience implements RequestHandler {
   hasGivenUp = false;
   /** Whether a write of the current pipeline has run, or may have. */
   hasWritten = false;
-  /** Whether any command of the connection has given up. */
-  hasEverGivenUp = false;
+  /** When a pipeline of the connection last began to give up, if ever. */
+  gaveUpMs: number | undefined = undefined;
   readonly #client: Client;
   readonly #barrier: () => Waiter | undefined;
   #fences = 0;
@@ -175,8 +175,8 @@ export class Patience implements RequestHandler {
 
   /** Gives up the pipeline, and returns what the client gets in place of an outage error. */
   giveUp(error: string, isRepeatable: boolean): string {
+    if (!this.hasGivenUp) this.gaveUpMs = this.#client.server.clock.nowMs();
     this.hasGivenUp = true;
-    this.hasEverGivenUp = true;
     if (isRepeatable || !isUnknown(error)) return notRunError(error, this.hasWritten);
     this.hasWritten = true;
     return error;
