@@ -94,6 +94,18 @@ test("during a pause of all commands, an operator can log in and end it, and Sen
   expect(await other.call("CLIENT", "UNPAUSE")).toBe("+OK");
 });
 
+test("a pause of writes holds a transaction that only publishes", async () => {
+  const [{ port }] = (await start(1)) as [MemoryNode];
+  using admin = await RespClient.connect(port);
+  await admin.call("CLIENT", "PAUSE", LONG, "WRITE");
+  using publisher = await send(port, "MULTI\r\nPUBLISH news m\r\nEXEC");
+  expect([await publisher.next(), await publisher.next()]).toEqual(["+OK", "+QUEUED"]);
+  using subscriber = await RespClient.connect(port);
+  await subscriber.call("SUBSCRIBE", "news");
+  await admin.call("CLIENT", "UNPAUSE");
+  expect(await publisher.next()).toBe("*1\r\n:1");
+});
+
 test("a blocked client pops nothing during a pause", async () => {
   const [{ port, handler }] = (await start(1)) as [MemoryNode];
   using admin = await RespClient.connect(port);

@@ -1,7 +1,6 @@
 import type { PauseGate } from "../../pause-gate.ts";
+import type { PendingCommand } from "./pending-command.ts";
 
-/** Commands that have no keys to write, and may change something nevertheless. */
-const MAY_WRITE = /^(s?publish|eval|evalsha)$/;
 /**
  * A restart does not end a pause, so an operator must be able to log in and send CLIENT UNPAUSE. Redis does
  * not pause its sentinels either.
@@ -25,21 +24,10 @@ export class ClientPause {
     return this.#gate.isActive;
   }
 
-  holds(pending: PausedCommand): boolean {
+  holds(pending: PendingCommand): boolean {
     if (!this.#gate.isActive || NEVER_PAUSED.test(pending.command.name) || this.#isCutOff()) return false;
-    if (!this.#gate.holdsReads && !mayWrite(pending)) return false;
+    if (!this.#gate.holdsReads && !pending.mayChange) return false;
     this.#gate.wait(this.#resume);
     return true;
   }
-}
-
-interface PausedCommand {
-  readonly command: { readonly name: string; readonly row: { readonly flags: readonly string[] } };
-  readonly homeKey: Uint8Array | undefined;
-  readonly isReadOnly: boolean;
-}
-
-function mayWrite({ command: { name, row }, homeKey, isReadOnly }: PausedCommand): boolean {
-  // A script or transaction writes without a flag that says so.
-  return (homeKey !== undefined && !isReadOnly) || row.flags.includes("write") || MAY_WRITE.test(name);
 }
