@@ -5,13 +5,16 @@ import { sharedSettings } from "../settings/shared-settings.ts";
 import { completeTimings, type TimingOptions } from "../settings/timings.ts";
 import { checkSettings } from "./settings.ts";
 
-type Node = (GivenSettings & { readonly timings?: Partial<TimingOptions> }) | "down";
+type Node =
+  | (GivenSettings & { readonly timings?: Partial<TimingOptions>; readonly version?: string })
+  | "down";
 
 /** `keys`: by the name of the keyspace. */
 function causesFor(nodes: readonly Node[], keys: Readonly<Record<string, number>> = {}): string[] {
   const usage = Object.entries(keys).map(([name, keys]) => ({ name, keys }));
   const statusOf = (node: Exclude<Node, "down">) => ({
     keyspaces: { usage },
+    version: node.version,
     settings: sharedSettings({ ...withDefaults(node), ...completeTimings(node.timings) }),
   });
   const cluster = {
@@ -33,6 +36,7 @@ test.each<[string, Node[], string[]]>([
   ["a timing differs", [{}, { timings: { tickMs: 25 } }], ["--tick-ms: 50 on n1; 25 on n2"]],
   ["a node spells the preset out", [CLUSTER, { reportStandalone: false }], []],
   ["settings differ that may differ", [{ memoryMib: 512, logLevel: "debug" }, {}], []],
+  ["an upgrade is incomplete", [{ ...CLUSTER, version: "0.9.0" }, { version: "0.10.0" }], []],
   ["the other node is down", [CLUSTER, "down"], []],
 ])("the disagreements if %s", (_, nodes, expected) => {
   expect(causesFor(nodes)).toEqual(expected.map((text) => `the nodes disagree on ${text}`));

@@ -3,9 +3,12 @@ import { sumUsage } from "../../protocol/client/usage-sums.ts";
 import { isDatabase } from "../../protocol/databases.ts";
 import type { ClusterStatus } from "../../protocol/messages.ts";
 import { type Finding, finding } from "./finding.ts";
+import { upgradeText } from "./upgrade.ts";
 
 export function checkSettings(cluster: ClusterStatus): readonly Finding[] {
-  return [...checkAgreement(cluster), ...checkHiddenDatabases(cluster)];
+  // The defaults of two versions may differ, and doctor reports an incomplete upgrade anyway.
+  const isUpgrading = upgradeText(cluster).length > 0;
+  return [...(isUpgrading ? [] : checkAgreement(cluster)), ...checkHiddenDatabases(cluster)];
 }
 
 /** Whether the findings depend on the number of keys in the databases, which the nodes estimate on demand. */
