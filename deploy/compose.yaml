@@ -22,8 +22,8 @@ x-node: &node
     secret:
       condition: service_completed_successfully
 
+# For Redis Cluster clients, add FLOTILLA_NODE_PRESET: cluster.
 x-environment: &environment
-  # For Redis Cluster clients, add FLOTILLA_NODE_PRESET: cluster.
   FLOTILLA_NODE_PEERS: n1=n1:7001,n2=n2:7001,n3=n3:7001
   FLOTILLA_NODE_CLUSTER_SECRET_FILE: /run/flotilla/cluster-secret
   # The published ports lead to this second port, whose Sentinel and Cluster clients are told the host's addresses.

@@ -8,7 +8,6 @@ const SHARDS = 4;
 const [A, B] = keyPerShard(SHARDS) as [string, string];
 const ONE = "*1\r\n$1\r\n1";
 
-
 test("with several groups, a pattern may name keys of another group", async () => {
   const node = await start({}, { shards: SHARDS, groups: SHARDS });
   using client = await RespClient.connect(node.port);
