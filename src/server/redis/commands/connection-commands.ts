@@ -109,6 +109,7 @@ function reset(context: CommandContext, _args: Arguments, position: number): voi
   context.identity.reset();
   context.name = "";
   context.database = undefined;
+  context.lacksDatabase = false;
   context.readsStale = false;
   context.isNoTouch = false;
   context.transaction = undefined;

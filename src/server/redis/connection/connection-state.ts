@@ -44,8 +44,9 @@ function logsIn(name: string, args: Arguments): boolean {
 }
 
 /**
- * Called when a command has failed. If SELECT, AUTH or the like failed temporarily, or SELECT was refused,
- * closes the connection, so that later commands do not run in the wrong database or as the wrong user.
+ * Called when a command has failed, so that later commands do not run in the wrong database or as the wrong
+ * user. After a temporary failure, it closes the connection. After a refused SELECT the connection stays
+ * open, because a library would reconnect forever without showing the error.
  */
 export function guardState(
   context: CommandContext,
@@ -54,11 +55,9 @@ export function guardState(
   close = (): void => context.quit(),
 ): void {
   if (!SETS_STATE.test(command.name)) return;
-  const isRefused =
-    command.name === "select" &&
-    REFUSED.test(error) &&
-    !namesDatabase(args[1]!, context.database?.name ?? "0");
-  if (!isRefused && !TEMPORARY.test(error) && !error.endsWith(INTERNAL_MESSAGE)) return;
+  if (command.name === "select" && REFUSED.test(error))
+    context.lacksDatabase = !namesDatabase(args[1]!, context.database?.name ?? "0");
+  if (!TEMPORARY.test(error) && !error.endsWith(INTERNAL_MESSAGE)) return;
   if (command.name !== "watch") {
     close();
     return;

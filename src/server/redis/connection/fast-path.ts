@@ -174,7 +174,8 @@ export class FastPath implements ReadSeries, ProbeWaiter {
     const client = this.#client;
     const { keyEvents, memory, monitors, pause } = client.server;
     if (client.transaction !== undefined || client.isSubscribed || client.tracker !== undefined) return false;
-    if (client.isNoTouch || memory.isShort || client.identity.caller === undefined) return false;
+    if (client.isNoTouch || client.lacksDatabase || memory.isShort || client.identity.caller === undefined)
+      return false;
     return !(monitors.areWatching || pause.isActive || keyEvents.wantsMisses);
   }
 

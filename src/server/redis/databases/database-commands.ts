@@ -97,6 +97,7 @@ function select(context: CommandContext, args: Arguments, position: number): voi
     if ("error" in found) context.error(position, found.error);
     else {
       context.database = found.database;
+      context.lacksDatabase = false;
       context.simple(position, "OK");
     }
   });

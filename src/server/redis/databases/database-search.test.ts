@@ -1,12 +1,10 @@
 import { expect, test } from "bun:test";
-import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
-import { waitFor } from "../../../../test/support/server/wait-for.ts";
 
 const start = serverPerTest();
 const NOT_CREATED = "-ERR SELECT is not allowed in cluster mode: database 1 ";
-const LOGIN = "ACL SETUSER app on nopass ~* +@all -select\r\nAUTH app any\r\n";
+const LOGIN = "ACL SETUSER app on nopass ~* +@all -select; AUTH app any; ";
 
 test.each([{ preset: "cluster" }, { redirect: "moved" }] as const)(
   "with %j, no command creates a database that a tool for Redis Cluster would skip",
@@ -34,10 +32,14 @@ test.each([
   "with the preset %s, no write follows a refused SELECT into database 0",
   async (preset, login, error) => {
     const { port, handler } = await start({}, { preset });
-    const client = await RawClient.connect(port);
-    client.write(`${login}SELECT 0\r\nSET before v\r\nSELECT 1\r\nSET after v\r\n`);
-    await waitFor(() => client.over);
-    expect(client.received.toString().split("\r\n").at(-2)).toStartWith(error);
+    using client = await RespClient.connect(port);
+    const lines = `${login}SET before v; SELECT 1; SET after v; GET before; PING; SELECT 0; GET before`;
+    const replies = await client.pipeline(lines.split("; ").map((line) => line.split(" ")));
+    const refused = expect.stringContaining("-ERR the latest SELECT");
+    expect(replies.slice(-6, -2)).toEqual([expect.stringContaining(error), refused, refused, "+PONG"]);
+    expect(replies.at(-1)).toEndWith("v");
     expect(await handler.keys()).toEqual(["before"]);
+    await client.call("SELECT", "1");
+    expect(await client.call("GET", "before")).toEqual(refused);
   },
 );
