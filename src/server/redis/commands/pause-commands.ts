@@ -17,7 +17,7 @@ export const PAUSE_COMMANDS: NonNullable<CommandRow["subcommands"]> = [
     flags: ["admin", "noscript", "loading", "stale"],
     summary: "Holds back all commands of the cluster's Redis clients, or only writes, for some milliseconds.",
     differences: [
-      "The command fails unless every node confirms the pause.",
+      "The command fails unless every node confirms the pause. After `TIMEOUT`, the nodes that have confirmed stay paused.",
       "The client library and HTTP get an error for each write during the pause, and can still read.",
       "The pause outlasts a restart. Keys still expire during it.",
     ],

@@ -54,6 +54,11 @@ export const FIXED_SETTINGS: ReadonlyMap<string, FixedSetting> = new Map(
       "each Raft group serves its keys while it has a majority; check the others with flotilla status",
     ),
     databases: fixed("text", () => DATABASES, IMMUTABLE),
+    "protected-mode": fixed(
+      "text",
+      () => undefined,
+      "to admit other machines without a login, start the node with --allow-anonymous",
+    ),
     dbfilename: fixed("text", () => "", "a node writes no RDB file; for such a file, run flotilla export"),
     "latency-tracking": fixed(YES_NO, () => "yes", ALWAYS_MEASURED),
     "latency-tracking-info-percentiles": fixed("text", () => "50 99 99.9", ALWAYS_MEASURED),
