@@ -94,10 +94,10 @@ export class DurableLog {
     return this.#groupOf(group);
   }
 
-  /** Whether the log stores the members of all its groups. */
+  /** Whether the log has entries of the system group, and stores the members of all its groups. */
   get hasBases(): boolean {
     return (
-      this.group(0).hasBase &&
+      this.group(0).lastIndex > 0 &&
       this.#groups.values().every(({ hasBase, lastIndex }) => hasBase || lastIndex === 0)
     );
   }
