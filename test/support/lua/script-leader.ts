@@ -70,6 +70,7 @@ export function scriptLeader(compilation: ScriptCompilation, options: LeaderOpti
     monitor: (_: unknown, args: Uint8Array[]) => report("monitor", ...args.map(nameOfBytes)),
     isMonitored: () => isMonitored,
     receiversOf: () => 0,
+    isIndexed: () => false,
     failureResponse: (error: unknown) => failureResponse(error, log),
   } as unknown as RunnerDependencies);
 
