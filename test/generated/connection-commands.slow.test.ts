@@ -49,7 +49,9 @@ const LINES = COMMANDS.flatMap((one) => (one.subcommands.size > 0 ? [...one.subc
     return samples.map((sample) => `${words.join(" ")} ${sample}`.trim());
   });
 
-/** What the next command finds, or `undefined` if the connection ends before it. */
+const NOT_RUN = "-LOADING an earlier command of this connection has failed; nothing was done";
+
+/** What the next command finds, or `undefined` if it does not run and the connection ends. */
 async function stateAfter(
   client: RespClient,
   line: string,
@@ -62,6 +64,8 @@ async function stateAfter(
   let reply = "";
   try {
     for (let i = 0; i < (isWatch ? 4 : 2); i++) reply = await client.next();
+    // The end of the connection must follow, and makes this call throw.
+    if (reply === NOT_RUN) await client.next();
   } catch {
     return undefined;
   } finally {

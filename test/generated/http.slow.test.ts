@@ -27,11 +27,12 @@ import {
   KEYSPACE_RULES,
   KEYSPACES,
   keyOf,
+  NODE_FLAGS,
   PermissionFixture,
   SECRET_VALUE,
 } from "./permission-fixture.ts";
 
-const cluster = sharedCluster({ nodes: 1, shards: 2, http: true });
+const cluster = sharedCluster({ nodes: 1, shards: 2, http: true, flags: NODE_FLAGS });
 let http: HttpClient;
 beforeAll(async () => {
   http = await HttpClient.connect(cluster().node("n1"));
@@ -41,6 +42,8 @@ describe("permissions", () => {
   interface RouteSample {
     /** The command that the user needs, if any. */
     readonly command?: string;
+    /** A second command that the user needs. */
+    readonly alsoNeeds?: string;
     readonly keyUse?: KeyUse;
     /** `{key}` stands for the key here and in the body. */
     readonly query?: string;
@@ -57,11 +60,11 @@ describe("permissions", () => {
     ],
     deleteKey: [{ command: "del", keyUse: "write" }],
     scanKeys: [
-      { command: "scan", keyUse: "read", query: "prefix={key}" },
+      { command: "scan", alsoNeeds: "get", keyUse: "read", query: "prefix={key}" },
       { command: "scan", keyUse: "some", query: "prefix={key}&keysOnly=1" },
     ],
     watch: [
-      { command: "scan", keyUse: "read", query: "prefix={key}&initial=1" },
+      { command: "scan", alsoNeeds: "get", keyUse: "read", query: "prefix={key}&initial=1" },
       { command: "get", keyUse: "read", query: "key={key}" },
     ],
     runTransaction: [{ command: "set", keyUse: "write", body: '{"success":[{"put":"{key}","value":"8"}]}' }],
@@ -92,7 +95,7 @@ describe("permissions", () => {
   afterAll(() => fixture.admin.raw.close());
 
   test.each(ROUTES.map((route) => [route.name, route] as const))("%s", async (name, { method, path }) => {
-    for (const { command, keyUse, query = "", body } of SAMPLES[name]!) {
+    for (const { command, alsoNeeds, keyUse, query = "", body } of SAMPLES[name]!) {
       await fixture.setUser("only", `allkeys +${command ?? "echo"}`);
       await fixture.setUser("except", `allkeys +@all -${command ?? "echo"}`);
       const check = async (
@@ -116,6 +119,10 @@ describe("permissions", () => {
           isAllowed && method !== "GET" ? [`${keyspace}/${key}`] : [],
         ]);
       };
+      if (alsoNeeds !== undefined) {
+        await check("only", false, "default");
+        await fixture.admin.call("ACL", "SETUSER", "only", `+${alsoNeeds}`);
+      }
       await check("only", true, "default");
       await check("except", command === undefined, "default");
       if (name === "getSlowCommands") await check("byKeyspace", false, "default");

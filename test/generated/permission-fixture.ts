@@ -23,7 +23,9 @@ export const SECRET_KEY = "own:{t}salary";
 export const FOREIGN_KEYSPACE = "3";
 /** One of each kind: sharded, colocated and leaderless. */
 export const KEYSPACES = ["default", "1", "leaderless"] as const;
-/** Database 2 is the target of COPY. */
+/** Only with this preset do the CLUSTER commands run, and some of them reveal keys. */
+export const NODE_FLAGS = ["--preset", "cluster"];
+/** Database 2 is the target of the samples that name another database. */
 export const KEYSPACE_RULES = [...KEYSPACES, "2"].map((name) => `keyspace=${name}`).join(" ");
 
 export function keyOf(prefix: string, index: number): string {
@@ -48,9 +50,10 @@ export class PermissionFixture {
   }
 
   static async create(cluster: TestCluster): Promise<PermissionFixture> {
-    await (await cluster.connect()).createKeyspace("leaderless", { mode: "quorum" });
+    const client = await cluster.connect();
+    await client.createKeyspace("leaderless", { mode: "quorum" });
+    for (const name of ["1", "2", FOREIGN_KEYSPACE]) await client.createKeyspace(name, { colocated: true });
     const fixture = new PermissionFixture(await RespClient.connect(cluster.node("n1").port));
-    await fixture.admin.call("SELECT", "2");
     await fixture.restore([...KEYSPACES, FOREIGN_KEYSPACE]);
     return fixture;
   }

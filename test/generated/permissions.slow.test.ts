@@ -27,13 +27,14 @@ import {
   KEYSPACE_RULES,
   KEYSPACES,
   keyOf,
+  NODE_FLAGS,
   PermissionFixture,
   SECRET_KEY,
   SECRET_VALUE,
 } from "./permission-fixture.ts";
 import { type RequestSample, requestSamples } from "./request-samples.ts";
 
-const cluster = sharedCluster({ nodes: 1, shards: 2 });
+const cluster = sharedCluster({ nodes: 1, shards: 2, flags: NODE_FLAGS });
 let fixture: PermissionFixture;
 let library: Client;
 
@@ -58,6 +59,8 @@ interface Outcome {
 const REFUSED: Outcome = { status: "refused", changed: [] };
 /** As in Redis, key patterns do not limit these commands. SECURITY.md lists them. */
 const IGNORES_KEY_PATTERNS = /^(scan|keys|randomkey|cluster\|getkeysinslot|slowlog\|get|flushdb|flushall)$/;
+/** A library runs with the permissions of its callers. */
+const NEEDS_ALL_KEYS = /^function\|(load|restore|delete|flush)$/;
 const NEEDS_FOREIGN_KEYSPACE =
   /^(monitor|slowlog\|get|flushall|importmark|function\|(load|restore|delete|flush))$/;
 
@@ -169,7 +172,7 @@ describe("Redis commands", () => {
         expect(outcome.changed, label).toEqual([]);
       else expect(outcome, label).toEqual(REFUSED);
     };
-    await expectRun("byKey", true);
+    await expectRun("byKey", !NEEDS_ALL_KEYS.test(name));
     if (/not allowed|not supported/.test(unlimited.status) && path !== "alone") return;
     // The last variant has a foreign key, which suffices for the other kinds of keyspace.
     const variants = keyVariants(sample).slice(keyspace === "1" ? 0 : -1);
@@ -297,6 +300,10 @@ describe("binary protocol", () => {
         return;
       }
       await limitByCommand(sample.command ?? "echo");
+      if (sample.alsoNeeds !== undefined) {
+        expect(await run(index, "default", "only")).toEqual(REFUSED);
+        await fixture.admin.call("ACL", "SETUSER", "only", `+${sample.alsoNeeds}`);
+      }
       if (sample.needsAll) {
         expect((await run(index, "default", "default")).status).toMatch(/^(ok|BAD_REQUEST)$/);
         for (const user of ["only", "except", "byKey", "byChannel", "byKeyspace"])

@@ -14,6 +14,8 @@ export interface RequestSample<Request = ClientRequest> {
   readonly request: Request;
   /** The command that a user needs; `undefined`: none. */
   readonly command?: string;
+  /** A second command that the user needs. */
+  readonly alsoNeeds?: string;
   /** The access that the key needs. `all`: write access to every key. */
   readonly keyUse?: KeyUse | "all";
   readonly needsAllKeyspaces?: true;
@@ -102,7 +104,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     ttl: [{ request: { ...read, form: "left" }, command: "pttl", keyUse: "read" }],
     explain: [{ request: read, command: "get", keyUse: "read" }],
     scan: [
-      { request: { ...scan, keysOnly: false }, command: "scan", keyUse: "read" },
+      { request: { ...scan, keysOnly: false }, command: "scan", alsoNeeds: "get", keyUse: "read" },
       { request: { ...scan, keysOnly: true }, command: "scan", keyUse: "some" },
     ],
     count: [
@@ -140,6 +142,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
       {
         request: { keyspace, shard, key, isPrefix: true, cursor: utf8("") },
         command: "scan",
+        alsoNeeds: "get",
         keyUse: "read",
       },
     ],
@@ -152,6 +155,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
       {
         request: { ...changes, keyspace, filters: [{ key, isPrefix: true }] },
         command: "scan",
+        alsoNeeds: "get",
         keyUse: "read",
       },
       { request: { ...changes, filters: undefined }, ...BACKUP },
