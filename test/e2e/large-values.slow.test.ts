@@ -65,7 +65,7 @@ test("every protocol writes and reads the largest value through a follower, with
     const http = await HttpClient.connect(follower);
     expect((await http.send("PUT /v1/keys/http", LARGEST)).status).toBeLessThan(300);
     expect(Bun.hash((await http.send("GET /v1/keys/library")).bytes)).toBe(HASH);
-    const scanned = await Array.fromAsync(client.scan(), ({ key, value }) => [
+    const scanned = await Array.fromAsync(client.scan({ withTypes: false }), ({ key, value }) => [
       fromUtf8(key),
       Bun.hash(value!),
     ]);
