@@ -1,9 +1,10 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { eventually } from "../../test/support/eventually.ts";
 import { pushableClock } from "../../test/support/server/pushable-clock.ts";
 import { RespClient } from "../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../test/support/server/test-server.ts";
 import { waitFor } from "../../test/support/server/wait-for.ts";
+import { BufferedConnection } from "./buffered-connection.ts";
 
 const start = serverPerTest();
 const MIB = 1024 * 1024;
@@ -120,4 +121,20 @@ test.each([
   await admin.call("RPUSH", "q", "job");
   expect(await admin.call("LLEN", "q")).toBe(":1");
   expect(await admin.call("EXISTS", "k")).toBe(":0");
+});
+
+test("a client whose second pop waits until it has read the first may exceed the limit", async () => {
+  const { port, server } = await start({ readAheadBytesMax: MIB });
+  using admin = await RespClient.connect(port);
+  using client = await RespClient.connect(port);
+  // As if the socket had not taken the whole reply.
+  using held = spyOn(BufferedConnection.prototype, "hasHandedOver").mockReturnValue(false);
+  await admin.call("RPUSH", "q", "a", "b");
+  client.raw.write(`BLPOP q 0\r\nBLPOP q 0\r\n${ECHO.repeat(4)}`);
+  await eventually("the node stops reading", async () => (await largestInput(admin)) > MIB);
+  server.sweep();
+  held.mockRestore();
+  expect(await client.next()).toEndWith("a");
+  expect(await client.next()).toEndWith("b");
+  await readReplies(client, 4);
 });
