@@ -54,12 +54,14 @@ export class Comparison implements ComparedShards {
 
   async compare(shard: ShardId, kind: PassKind, isCancelled: () => boolean): Promise<Outcome> {
     const { env, host, membership } = this.#deps;
-    const token = env.random.below(2 ** 31);
+    let token = 0;
     const ask = (node: NodeId, action: CompareShard["action"], index = 0) =>
       this.#ask(node, { kind: "compareShard", action, shard, token, index });
     const givesUp = (): boolean => isCancelled() || this.#lacksMajority(shard);
     const waitMsMax = env.clock.nowMs() - this.#gaveUpMs < NEXT_WAIT_MS_MAX ? NEXT_WAIT_MS_MAX : WAIT_MS_MAX;
     const index = await this.#retry(givesUp, waitMsMax, async () => {
+      // An attempt that seems to fail may have logged its command, at which the data was different.
+      token = env.random.below(2 ** 31);
       const leader = host.replicaOf(shard)?.leader;
       const response = leader && (await ask(leader, "begin"));
       return response?.kind === "integer" ? Number(response.value) : undefined;

@@ -198,3 +198,16 @@ test("a replica keeps its rate, and releases a snapshot that is not read", async
   await cluster.pass(20_000);
   expect(await ask("read", 3)).toMatchObject({ kind: "value", value: undefined });
 });
+
+test("an attempt whose reply is lost shares no token with the next, which hashes later data", async () => {
+  const cluster = await start();
+  const { proposeRaw } = Replica.prototype;
+  const tokens: number[] = [];
+  using spy = spyOn(Replica.prototype, "proposeRaw");
+  spy.mockImplementation(function (this: Replica, command) {
+    const index = proposeRaw.call(this, command);
+    return command.kind === "digest" && tokens.push(command.token) === 1 ? undefined : index;
+  });
+  expect(await scrub(cluster)).toEqual(EQUAL);
+  expect(new Set(tokens).size).toBe(3);
+});
