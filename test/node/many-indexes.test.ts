@@ -1,6 +1,7 @@
 /** The work of a node must not grow with the number of indexes that have nothing to do. */
 import { afterAll, expect, mock, spyOn, test } from "bun:test";
 import { shardId } from "../../protocol/ids.ts";
+import { NO_SESSION } from "../../protocol/messages.ts";
 import { GroupIndex } from "../../src/replica/search/group-index.ts";
 import { NodeIndexes } from "../../src/replica/search/node-indexes.ts";
 import { eventually } from "../support/eventually.ts";
@@ -10,7 +11,7 @@ import { startMemoryNodes } from "../support/server/memory-node.ts";
 const TENANTS = 100;
 const GROUPS = 2;
 
-const { node, port } = (await startMemoryNodes(1, { shards: GROUPS, groups: GROUPS }))[0]!;
+const { node, port, handler } = (await startMemoryNodes(1, { shards: GROUPS, groups: GROUPS }))[0]!;
 const { searches } = node.components!;
 const redis = await SearchClient.connect(port);
 afterAll(async () => {
@@ -66,8 +67,12 @@ test("maintenance and the build of another index do not visit a complete part", 
 test("building all indexes again visits each part a few times", async () => {
   using visited = spyOn(NodeIndexes.prototype, "isUsable");
   using listed = spyOn(GroupIndex.prototype, "extend");
-  // A script empties the indexes, and does not drop them.
-  await redis.run("EVAL", "return redis.call('flushdb')", "0");
+  // Unlike FLUSHDB, this request empties the indexes, and does not drop them.
+  for (let shard = 0; shard < GROUPS; shard++)
+    await handler.send(
+      { kind: "clear", stamp: NO_SESSION, keyspace: undefined, shard: shardId(shard) },
+      "boolean",
+    );
   await eventually("all parts are built", () => listed.mock.calls.length >= TENANTS * GROUPS);
   expect(visited.mock.calls.length).toBeLessThan(10 * TENANTS * GROUPS);
 });
