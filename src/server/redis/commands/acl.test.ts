@@ -181,19 +181,26 @@ test("a subscription ends when its user may not have it any more", async () => {
   for (const one of [admin, first, second]) one.close();
 });
 
-test("a node that has just joined serves nothing until it knows the users", async () => {
-  const learn = spyOn(AccessControl.prototype, "learn");
+test.each([
+  ["off", "GET a"],
+  ["-get", "GET a"],
+  ["-set", "SET a 1"],
+  ["-hset", "HSET a f 1"],
+  ["resetkeys", "HSET a f 1"],
+  ["-eval", "EVAL return(1) 0"],
+  ["-flushall", "FLUSHALL"],
+  ["-scan", "SCAN 0"],
+  ["-blpop", "BLPOP a 0.01"],
+])("a node that has just joined serves nothing until it knows the users: %s, %s", async (rule, command) => {
+  using learn = spyOn(AccessControl.prototype, "learn");
   const { port } = await start();
   const access = learn.mock.contexts[0] as AccessControl;
   access.learn([], false);
-  const early = await RawClient.connect(port);
-  early.write("GET a\r\n");
-  expect((await early.take(1)).toString()).toBe("-");
-  const users = afterChange([], "default", ["off"]);
-  access.learn(users, true);
-  await early.take(early.received.length);
-  await converse(early, ["GET a", "-NOAUTH Authentication required.\r\n"]);
-  early.close();
+  using early = await RespClient.connect(port);
+  early.raw.write(`PING\r\n${command}\r\n`);
+  await early.next();
+  access.learn(afterChange([], "default", [rule]), true);
+  expect(await early.next()).toMatch(/^-(NOAUTH|NOPERM) /);
 });
 
 test("without a password, nothing but authentication is possible", async () => {

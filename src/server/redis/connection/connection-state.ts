@@ -33,7 +33,8 @@ export function awaitsStart(
 ): boolean {
   if (!isLoading && access.areUsersKnown) return false;
   const { name } = commandIn(container, args);
-  if (!SETS_STATE.test(name)) return false;
+  // The server runs the step of FLUSHALL, so only its admission checks the permission.
+  if (!SETS_STATE.test(name)) return name === "flushall" && !isLoading;
   if (!access.areUsersKnown && (!access.isOpen || logsIn(name, args))) return true;
   if (name === "select") return args.length === 2 && !isDefaultDatabase(args[1]!);
   return name === "watch" || name === "client|tracking";
