@@ -1,5 +1,4 @@
 import type { PauseGate } from "../../pause-gate.ts";
-import type { PendingCommand } from "./pending-command.ts";
 
 /**
  * A restart does not end a pause, so an operator must be able to log in and send CLIENT UNPAUSE. Redis does
@@ -24,7 +23,7 @@ export class ClientPause {
     return this.#gate.isActive;
   }
 
-  holds(pending: PendingCommand): boolean {
+  holds(pending: { readonly command: { readonly name: string }; readonly mayChange: boolean }): boolean {
     if (!this.#gate.isActive || NEVER_PAUSED.test(pending.command.name) || this.#isCutOff()) return false;
     if (!this.#gate.holdsReads && !pending.mayChange) return false;
     this.#gate.wait(this.#resume);
