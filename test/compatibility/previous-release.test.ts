@@ -33,6 +33,18 @@ async function writeStore(fs: MemoryFileSystem, revision: number, isCollection: 
   return env;
 }
 
+/** The cases whose replies differ because of a change in CHANGELOG.md. */
+const CHANGED_CASES = {
+  REDIS_CASES: [
+    ...["copy c1 c1 db 3", "copy none c1 db 3", "copy c1 c1 db 3", "get c1", "expiretime c1"],
+    ...["copy c1 c1 replace db 3", "getdel c1", "copy '' '' db 0", "getdel ''"],
+    "client no-evict on",
+    ...["config set HZ 20 maxmemory 100mb", "config get hz", "config get maxmemory"],
+    ...["config set maxmemory 0 maxmemory-policy ALLKEYS-LRU", "config get maxmemory-policy"],
+  ],
+  OWN_CASES: ["cluster keyslot foo", "cluster keyslot x{foo}y"],
+};
+
 /** Of an error, only the code is a promise. */
 function withoutErrorText(reply: string): string {
   return reply.startsWith("-") ? reply.split(" ")[0]! : reply;
@@ -82,9 +94,8 @@ for (const { version, commit, root } of await releasedSources()) {
       using client = await RespClient.connect((await startServer()).port);
       // The cases expect an empty slow log, but on a busy machine SLOWLOG RESET itself may be slow.
       await client.call("CONFIG", "SET", "slowlog-log-slower-than", "-1");
+      const changed: string[] = [];
       for (const [command, reply] of released[list]) {
-        // Up to 0.9.0, a node reported a Redis Cluster by default.
-        if (command.startsWith("cluster keyslot")) continue;
         client.raw.write(`${command}\r\n`);
         // A command such as SUBSCRIBE has several replies.
         const expected = Buffer.from(reply);
@@ -92,8 +103,9 @@ for (const { version, commit, root } of await releasedSources()) {
         for (let at = 0; at < expected.length; at = endOfReply(expected, at)!) {
           found += `${Buffer.from(await client.next(), "latin1")}\r\n`;
         }
-        expect([command, withoutErrorText(found)]).toEqual([command, withoutErrorText(reply)]);
+        if (withoutErrorText(found) !== withoutErrorText(reply)) changed.push(command);
       }
+      expect(changed).toEqual(CHANGED_CASES[list]);
     },
   );
 }

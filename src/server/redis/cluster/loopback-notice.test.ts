@@ -10,7 +10,9 @@ test.each([
 ])(
   "a node that advertises a loopback address answers %s from %s with %d warnings",
   async (command, remote, count) => {
-    const { node, server, port, log } = (await startMemoryNodes(1, { preset: "cluster" }))[0]!;
+    const { node, server, port, log } = (
+      await startMemoryNodes(1, { preset: "cluster", allowAnonymous: true })
+    )[0]!;
     await using _ = { [Symbol.asyncDispose]: () => node.stop() };
     // Only the name of the client's address changes.
     const listener = server as unknown as { opened(connection: object): void };

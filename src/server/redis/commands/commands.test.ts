@@ -367,7 +367,7 @@ test("COMMAND DOCS documents every command, its arguments and subcommands", asyn
 });
 
 test("every error of the node has its code", async () => {
-  const server = await start();
+  const server = await start({}, { redisOutage: "errors" });
   const client = await RawClient.connect(server.port);
   const words: Partial<Record<ErrorName, string>> = {
     NOT_LEADER: "CLUSTERDOWN why",
