@@ -21,7 +21,7 @@ test("--wait returns when the node holds no shards, and the handover raises no a
       code: 0,
     });
     expect(await holders()).not.toContain("n3");
-    expect(await cli(cluster.addresses(), "remove", "n4", "--wait")).toMatchObject({ code: 0 });
+    expect(await cli(cluster.addresses(), "remove", "n4", "--wait", "--yes")).toMatchObject({ code: 0 });
     expect(await holders()).not.toContain("n4");
   });
 });
