@@ -8,7 +8,7 @@ import { systemClock } from "../../src/env/system-clock.ts";
 import { CoordinatorRouter } from "../../src/routing/coordinator-router.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyPerShard } from "../support/server/groups.ts";
-import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
+import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 const [A, B, C, D] = keyPerShard(4) as [string, string, string, string];
@@ -24,10 +24,10 @@ afterEach(async () => {
   await Promise.all(nodes.splice(0).map(({ node }) => node.stop()));
 });
 
-async function start(clock = systemClock()): Promise<RespClient> {
+async function start(options: MemoryNodeOptions = {}): Promise<RespClient> {
   // Some tests wait for the request timeout.
   const timings = { tickMs: 5, requestTimeoutMs: 5000 };
-  nodes = await startMemoryNodes(1, { shards: 4, groups: 4, clock, timings });
+  nodes = await startMemoryNodes(1, { shards: 4, groups: 4, timings, ...options });
   return await RespClient.connect(nodes[0]!.port);
 }
 
@@ -148,7 +148,8 @@ test("a write that a full participant cannot lock names the disk, and changes no
 test("slow reads on a full disk expire in the queue, with an error that names the disk", async () => {
   const clock = systemClock();
   const nowMs = clock.nowMs.bind(clock);
-  using client = await start(clock);
+  // By default, the node would repeat an expired read.
+  using client = await start({ clock, redisOutage: "errors" });
   await client.pipeline([
     ["MSET", A, "1", B, "1"],
     ["GET", A],
