@@ -204,9 +204,10 @@ test("an attempt whose reply is lost shares no token with the next, which hashes
   const { proposeRaw } = Replica.prototype;
   const tokens: number[] = [];
   using spy = spyOn(Replica.prototype, "proposeRaw");
-  spy.mockImplementation(function (this: Replica, command) {
-    const index = proposeRaw.call(this, command);
-    return command.kind === "digest" && tokens.push(command.token) === 1 ? undefined : index;
+  spy.mockImplementation(function (this: Replica, ...commands) {
+    const index = proposeRaw.apply(this, commands);
+    const [command] = commands;
+    return command && "token" in command && tokens.push(command.token) === 1 ? undefined : index;
   });
   expect(await scrub(cluster)).toEqual(EQUAL);
   expect(new Set(tokens).size).toBe(3);
