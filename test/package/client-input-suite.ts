@@ -42,7 +42,7 @@ test("a wrong argument rejects its own call, and nothing is sent", async () => {
     ["put", ["k", new Float32Array([1.5])], /value .* found Float32Array/],
     ["put", [new ArrayBuffer(1), "v"], /key .* found ArrayBuffer/],
     ["put", ["k", "v", { condition: "NX" }], /condition .*"ifAbsent".* found string "NX"/],
-    ["put", ["k", "v", "EX", 10], /options must be an object, found string/],
+    ["put", ["k", "v", "EX", 10], /too many arguments; use put\(key, value, options\)/],
     ["compareAndSet", ["k", null, "1"], /expected .* found null/],
     ["putMany", [{ p: "1" }], /entries .* found object/],
     [
@@ -106,18 +106,15 @@ test("loose arguments that released versions handled correctly still work", asyn
   equal(await store.getText("loose"), "6");
 });
 
-test("an unknown option causes one warning that names the right one", async () => {
-  const warnings: string[] = [];
-  process.on("warning", ({ message }) => warnings.push(message));
-  for (const key of ["a", "b"]) equal(await call("put", key, "v", { ttl: 1000 }), true);
-  await keysOf({ gte: "a", lt: "b" });
-  await call("putMany", [["a", "v"]], { ttlMs: 1000 });
-  deepEqual(warnings, [
-    'put: unknown option "ttl"; did you mean ttlMs?',
-    'scan: unknown option "gte"; did you mean start?',
-    'scan: unknown option "lt"; did you mean end?',
-    "putMany: too many arguments; use putMany(entries)",
-  ]);
+test("an unknown option is refused with the name of the right one", async () => {
+  await rejects(call("put", "a", "v", { ttl: 1000 }), {
+    message: 'put: unknown option "ttl"; did you mean ttlMs?',
+  });
+  await rejects(keysOf({ gte: "a" }), { message: 'scan: unknown option "gte"; did you mean start?' });
+  await rejects(call("putMany", [["a", "v"]], { ttlMs: 1000 }), {
+    message: "putMany: too many arguments; use putMany(entries)",
+  });
+  equal(await store.get("a"), undefined);
 });
 
 test("a scan with a prefix also keeps to its start and end", async () => {
