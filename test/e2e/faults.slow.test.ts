@@ -135,7 +135,9 @@ test.each([
 });
 
 test("a partitioned leader serves no stale reads, with lost packets or broken connections", async () => {
-  await withCluster({ shards: SHARDS, proxies: "links" }, async (cluster) => {
+  // Given more time, the node would bypass the proxies through the advertised addresses of its peers.
+  const flags = ["--redis-outage", "errors"];
+  await withCluster({ shards: SHARDS, proxies: "links", flags }, async (cluster) => {
     const workload = startWorkload(await startClients(cluster), { seed: SEED + 3, pauseMsMax });
     const client = await cluster.connect();
     for (const how of ["stall", "cut"] as const) {
