@@ -209,7 +209,8 @@ export class WriteCoordinator {
         this.#giveUp(write);
         continue;
       }
-      if (write.lost !== 0 && write.observer !== undefined && !write.isHeldBack) this.#sendToReturned(write);
+      if (write.lost !== 0 && write.observer !== undefined && !write.isHeldBack)
+        this.#sendToReturned(write, nowMs);
       if (write.isHeldBack || write.sentMs + write.patienceMs > nowMs) continue;
       write.sentMs = nowMs;
       write.patienceMs = longerPatienceMs(write.patienceMs);
@@ -288,13 +289,14 @@ export class WriteCoordinator {
   }
 
   /** A client that waits for a paused replica may get its answer from one that has just restarted. */
-  #sendToReturned(write: PendingWrite): void {
+  #sendToReturned(write: PendingWrite, nowMs: number): void {
     const { isReachable } = this.#context;
     for (const node of write.sets.nodes) {
       const bit = write.sets.bitOf(node);
       if ((write.lost & bit) === 0 || !isReachable(node)) continue;
       write.lost &= ~bit;
       write.failed &= ~bit;
+      write.sentMs = nowMs;
       this.#sendTo(node, write);
     }
   }
