@@ -78,9 +78,10 @@ export async function prepareKeys(connection: RespClient, each: CommandCase): Pr
 export async function expectedOf(redis: RespClient, each: CommandCase): Promise<string[]> {
   const { sample, kind, state, keys } = each;
   if (isLive(state)) await prepareKeys(redis, each);
-  const isSupported =
-    sample.command.name !== "move" && (SUPPORTED[kind]?.some((pattern) => pattern.test(sample.text)) ?? true);
-  const reply = isSupported ? await execute(redis, each, IN_REDIS[sample.command.name]) : "refused";
+  const { name } = sample.command;
+  const isRefused = name === "move" || (name === "object|idletime" && isLive(state));
+  const isSupported = !isRefused && (SUPPORTED[kind]?.some((pattern) => pattern.test(sample.text)) ?? true);
+  const reply = isSupported ? await execute(redis, each, IN_REDIS[name]) : "refused";
   return [reply, ...(await contentsAndExpiry(redis, keys))];
 }
 
