@@ -65,12 +65,19 @@ async function untilLedBy(cluster: ReleasedCluster, leader: number): Promise<voi
   }
 }
 
-/** Moves money between accounts in different groups until it is disposed of. */
-function startTransfers(client: Client): AsyncDisposable {
+/**
+ * Moves money between accounts in different groups until it is disposed of. A Redis command has no session,
+ * so its outcome is unknown if its node ends meanwhile.
+ */
+function startTransfers(client: Client, isRestarting: () => boolean): AsyncDisposable {
   let isStopped = false;
   const done = (async () => {
     for (let at = 0; !isStopped; at++) {
-      await client.command(["EVAL", TRANSFER, 2, ACCOUNTS[at % 100]!, ACCOUNTS[(7 * at + 1) % 100]!]);
+      await client
+        .command(["EVAL", TRANSFER, 2, ACCOUNTS[at % 100]!, ACCOUNTS[(7 * at + 1) % 100]!])
+        .catch((error) => {
+          if (!isRestarting() || !error.message.includes("the node closed the connection")) throw error;
+        });
       await checkedBalances(client);
       await pace(PAUSE_MS_MAX);
     }
@@ -156,7 +163,8 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, version,
     });
     await using load = new AsyncDisposableStack();
     load.defer(() => workload.stop());
-    load.use(startTransfers(oldClient));
+    let isRestarting = false;
+    load.use(startTransfers(oldClient, () => isRestarting));
     const scan = new Scan();
 
     const restart = async (
@@ -164,8 +172,10 @@ describe.each(await releasedNodes())("$version", ({ commit, root, main, version,
       options: StartOptions = {},
       end: "stop" | "kill" = "stop",
     ): Promise<void> => {
+      isRestarting = true;
       await cluster[end]([index]);
       await cluster.start([index], options);
+      isRestarting = false;
       const goal = workload.acknowledged + WRITES;
       await eventually("writes are acknowledged", () => workload.acknowledged >= goal);
     };
