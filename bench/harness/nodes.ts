@@ -5,7 +5,6 @@ import { type Client, type ClientOptions, connect } from "../../src/client/clien
 import { CLI } from "../../test/support/cli.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { freePorts } from "../../test/support/free-port.ts";
-import { initialLogin } from "../../test/support/initial-password.ts";
 import { NodeProcess } from "../../test/support/node-process.ts";
 import { withMemory } from "../../test/support/programs.ts";
 import { nodeFileIn } from "./baseline.ts";
@@ -158,7 +157,6 @@ export class Nodes implements Servers {
     const args = ["--host", "127.0.0.1", "--data", join(this.directory, id), ...membership, ...flags];
     if (http) args.push("--http-port", String(freePorts(1)[0]));
     if (tls) args.push("--require-tls", ...flagsOf(issueCertificate(this.directory, id), "--tls-"));
-    if (users) args.push("--require-auth");
     if (users && !tls) args.push("--cluster-secret-file", writeClusterSecret(this.directory, id));
     const node = new NodeProcess(id, port, args, machineMib ? withMemory(machineMib * MIB) : wrapper);
     this.processes.push(node);
@@ -169,18 +167,16 @@ export class Nodes implements Servers {
   }
 
   async #createUsers(): Promise<void> {
-    const create = (
-      { user }: Login,
-      rules: string,
-      login: Login | ReturnType<typeof initialLogin>,
-    ): Promise<unknown> =>
+    const create = (user: string, rules: string, login?: Login): Promise<unknown> =>
       eventually(`the user ${user} exists`, async () => {
         using client = await connect({ addresses: this.addresses, tls: this.access.tls ?? false, ...login });
         await client.setUser(user, rules.split(" "));
         return true;
       });
-    await create(ADMIN, ADMIN_RULES, initialLogin(this.processes[0]!));
-    await create(APPLICATION, APPLICATION_RULES, ADMIN);
+    await create(ADMIN.user, ADMIN_RULES);
+    await create(APPLICATION.user, APPLICATION_RULES, ADMIN);
+    // Unlike `--require-auth`, this requires a login in the same way in every release.
+    await create("default", "off", ADMIN);
     for (const port of this.ports)
       await eventually("each node knows the users", () => callRedis(port, ["PING"], this.access));
   }
