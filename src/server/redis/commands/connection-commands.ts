@@ -34,7 +34,10 @@ export const CONNECTION_COMMANDS: readonly CommandRow[] = [
     flags: ["loading", "stale", "fast"],
     summary: "Returns its argument.",
     syntax: "message",
-    translate: (args) => (reply) => reply.bulk(args[1]!),
+    // It must be answered in an outage too, because `redis-cli --pipe` waits for it as the end of its
+    // replies.
+    run: (context, args, position) => context.translate(echo, args, position),
+    translate: echo,
   },
   {
     name: "quit",
@@ -84,6 +87,10 @@ const HELLO_WITHOUT_AUTH =
 const NO_PASSWORD_SET =
   "ERR AUTH <password> called without any password configured for the default user. " +
   "Are you sure your configuration is correct?";
+
+function echo(args: Arguments): Translation {
+  return (reply) => reply.bulk(args[1]!);
+}
 
 function pong(args: Arguments): Translation {
   if (args.length > 2) throw new CommandError(wrongArity("ping"));

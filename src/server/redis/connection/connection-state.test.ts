@@ -54,6 +54,19 @@ test("SELECT closes the connection if the node does not start in time", async ()
   expect(await client.raw.end()).toMatch(/^-LOADING [^\n]*\n$/);
 });
 
+test("no write follows LOADING in its pipeline, even if the node has started by then", async () => {
+  const node = await start();
+  const showShards = await hideShards(node);
+  using client = await RespClient.connect(node.port);
+  // WATCH waits for the start.
+  client.raw.write("INCR a\r\nWATCH b\r\nINCR b\r\n");
+  expect(await client.next()).toStartWith("-LOADING ");
+  showShards();
+  expect(await client.next()).toBe("+OK");
+  expect(await client.next()).toStartWith("-LOADING ");
+  expect(await node.handler.keys()).toEqual([]);
+});
+
 /** Starts a node with the user `app`, and makes it forget its users, as if it had just joined. */
 async function startWithoutUsers(expectsUsers: boolean): Promise<{ port: number; learnUsers: () => void }> {
   using learn = spyOn(AccessControl.prototype, "learn");

@@ -64,6 +64,7 @@ test.each(["UNAVAILABLE", "OVERLOADED"] as const)("after the wait, %s becomes LO
   fail(server, error);
   const commands = ["GET a", "SET a 1", "LPUSH q x", "EVAL return(1) 0", "KEYS *", "FLUSHALL", "BLPOP q 0"];
   for (const command of commands) expect(await send(command, "PING")).toEqual([LOADING, "+PONG\r\n"]);
+  expect(await send("SET a 1", "ECHO end")).toEqual([LOADING, "$3\r\nend\r\n"]);
   expect(await send("GET a", "SET a 1")).toEqual([LOADING, expect.stringMatching(/^-LOADING an earlier/)]);
   expect((await send("MULTI", "INCR a", "EXEC")).at(-1)).toBe(LOADING);
   expect((await send("MULTI", "INCR a", "CLIENT SETNAME n", "EXEC")).at(-1)).toBe(LOADING);
@@ -119,18 +120,21 @@ test("a failed SELECT closes the connection after the replies of its pipeline", 
   expect(await client.end()).toMatch(/^-LOADING outage\r\n(-LOADING an earlier command .*\r\n){2}$/);
 });
 
-test("no write follows LOADING in its pipeline, even if the outage has ended", async () => {
-  const { server, send } = await start();
-  const held: HeldRequest[] = [];
-  server.handler.held = held;
-  const replies = send("GET a", "CLIENT SETNAME n", "MULTI", "INCR a", "EXEC", "PUBLISH c m", "FLUSHALL");
-  await waitFor(() => held.length === 1);
-  server.handler.held = undefined;
-  await answer(held, [errorResponse("TIMEOUT", "outage")]);
-  const codes = (await replies).map((reply) => reply.split(/\s/)[0]);
-  expect(codes).toEqual(["-LOADING", "+OK", "+OK", "+QUEUED", "-LOADING", "-LOADING", "-LOADING"]);
-  expect(await send("INCR a")).toEqual([":1\r\n"]);
-});
+test.each(["TIMEOUT", "RESTORING"] as const)(
+  "no write follows LOADING in its pipeline, even if %s has ended",
+  async (error) => {
+    const { server, send } = await start();
+    const held: HeldRequest[] = [];
+    server.handler.held = held;
+    const replies = send("GET a", "CLIENT SETNAME n", "MULTI", "INCR a", "EXEC", "PUBLISH c m", "FLUSHALL");
+    await waitFor(() => held.length === 1);
+    server.handler.held = undefined;
+    await answer(held, [errorResponse(error, "outage")]);
+    const codes = (await replies).map((reply) => reply.split(/\s/)[0]);
+    expect(codes).toEqual(["-LOADING", "+OK", "+OK", "+QUEUED", "-LOADING", "-LOADING", "-LOADING"]);
+    expect(await send("INCR a")).toEqual([":1\r\n"]);
+  },
+);
 
 test.each(["UNAVAILABLE", "RESTORING"] as const)(
   "behind a write that has run, %s becomes TIMEOUT, and in the next pipeline LOADING",
