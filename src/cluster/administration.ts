@@ -117,6 +117,7 @@ export class Administration {
   readonly #systemRequests: SystemRequests;
   readonly #leaderTransfer: LeaderTransfer;
   readonly #handlers: Handlers;
+  #openWrites = 0;
 
   constructor(deps: AdministrationDependencies) {
     this.#deps = deps;
@@ -124,6 +125,11 @@ export class Administration {
     this.#systemRequests = new SystemRequests({ ...deps, pending: this.#pending });
     this.#leaderTransfer = new LeaderTransfer({ ...deps, pending: this.#pending });
     this.#handlers = handlers(deps, this.#pending);
+  }
+
+  /** Whether a change of the functions or the search indexes has no response yet. */
+  get hasWrites(): boolean {
+    return this.#openWrites > 0;
   }
 
   execute(request: AdministrationRequest, sink: ReplySink, requestId: number): void {
@@ -142,8 +148,19 @@ export class Administration {
       sink.reply(requestId, RESTORING);
     else {
       const handler = this.#handlers[request.kind] as SystemRequestHandler;
-      this.#systemRequests.execute(request, handler, sink, requestId);
+      const isWrite = request.kind === "changeFunctions" || request.kind === "changeIndexes";
+      this.#systemRequests.execute(request, handler, isWrite ? this.#counted(sink) : sink, requestId);
     }
+  }
+
+  #counted(sink: ReplySink): ReplySink {
+    this.#openWrites++;
+    return {
+      reply: (requestId, response) => {
+        this.#openWrites--;
+        sink.reply(requestId, response);
+      },
+    };
   }
 
   /** Answers once this node has the change too, so that the user can authenticate here at once. */

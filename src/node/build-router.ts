@@ -139,6 +139,32 @@ export function buildRouter(
     memory: services.memory,
     time: services.time,
   });
+  const administration: Administration = new Administration({
+    log: services.env.log,
+    status,
+    self: id,
+    clock,
+    host,
+    membership,
+    keyspaces,
+    leaders,
+    network: services.peers,
+    placement,
+    recovery,
+    leaderless,
+    administrators,
+    requirements,
+    restores: dependencies.restores,
+    users: new Users({
+      clock,
+      access: services.access,
+      metadata: () => membership.metadata,
+      faultOfPeers: () => validatePeers(services, membership),
+      randomText: () => `${randomId(services.env.random)}${randomId(services.env.random)}`,
+    }),
+    sendToClients: (request, sink) => router.execute(request, sink, 0, "forward"),
+    timeoutMs: services.timings.requestTimeoutMs,
+  });
   const pauses = new PauseRequests({
     clock,
     host,
@@ -146,6 +172,7 @@ export function buildRouter(
     isReachable: services.peerEvents.isUp,
     hasWrites: () =>
       forwarder.hasWrites ||
+      administration.hasWrites ||
       toCoordinator.hasWrites ||
       coordinator.hasWrites ||
       (leaderless.host?.openWrites ?? 0) > 0,
@@ -172,32 +199,7 @@ export function buildRouter(
     snapshots,
     topology: (request) =>
       topology.answer(request, services.clock.isSettled ? services.clock.wallMs() : undefined),
-    administration: new Administration({
-      log: services.env.log,
-      status,
-      self: id,
-      clock,
-      host,
-      membership,
-      keyspaces,
-      leaders,
-      network: services.peers,
-      placement,
-      recovery,
-      leaderless,
-      administrators,
-      requirements,
-      restores: dependencies.restores,
-      users: new Users({
-        clock,
-        access: services.access,
-        metadata: () => membership.metadata,
-        faultOfPeers: () => validatePeers(services, membership),
-        randomText: () => `${randomId(services.env.random)}${randomId(services.env.random)}`,
-      }),
-      sendToClients: (request, sink) => router.execute(request, sink, 0, "forward"),
-      timeoutMs: services.timings.requestTimeoutMs,
-    }),
+    administration,
     access: services.access,
     keyspaces,
     redisClients: (request, sink, requestId) => {

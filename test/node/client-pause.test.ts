@@ -1,6 +1,7 @@
 /** CLIENT PAUSE stops the writes of all nodes and interfaces. */
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, expect, spyOn, test } from "bun:test";
 import { connect } from "../../src/client/client.ts";
+import { SystemRequests } from "../../src/cluster/system/system-requests.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { requestOf } from "../../src/server/redis/connection/local-call.ts";
 import { keyPerShard } from "../support/server/groups.ts";
@@ -52,6 +53,31 @@ test.each([1, 4])("with %d groups, no write takes effect after the reply, and no
   isOver = true;
   await Promise.all(writers);
   expect(replies.filter((reply) => reply.startsWith("-"))).toEqual([]);
+});
+
+test("a pause waits for a change of the functions that has begun", async () => {
+  const nodes = await start(3);
+  using admin = await RespClient.connect(nodes[0]!.port);
+  using loader = await RespClient.connect(nodes[1]!.port);
+  await admin.call("SET", "k", "v");
+  const { execute } = SystemRequests.prototype;
+  let resume: (() => void) | undefined;
+  using _delay = spyOn(SystemRequests.prototype, "execute").mockImplementation(function (
+    this: never,
+    ...args
+  ) {
+    if (args[0].kind !== "changeFunctions" || resume !== undefined) execute.apply(this, args);
+    else resume = () => execute.apply(this, args);
+  });
+  const code = "#!lua name=lib\nredis.register_function('f', function() return 1 end)";
+  const loaded = loader.call("FUNCTION", "LOAD", code);
+  await waitFor(() => resume !== undefined);
+  const listed = admin.call("CLIENT", "PAUSE", LONG, "WRITE").then(() => admin.call("FUNCTION", "LIST"));
+  using other = await RespClient.connect(nodes[2]!.port);
+  for (let i = 0; i < 200; i++) await other.call("GET", "k");
+  resume!();
+  expect(await listed).toContain("lib");
+  expect(await loaded).toBe("$3\r\nlib");
 });
 
 test("the client library and HTTP can read during a pause, but not write", async () => {
