@@ -246,6 +246,14 @@ describe("entity tags", () => {
     expect(await client.getText("tagged")).toBe("same");
   });
 
+  test("a route without a body refuses chunks, unless they are empty", async () => {
+    await write();
+    const head = `DELETE ${PATH} HTTP/1.1\r\nHost: kv.test\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n`;
+    expect(await sendRaw(node.httpPort, `${head}3\r\na=b\r\n0\r\n\r\n`)).toContain("takes no body");
+    expect(await client.getText("tagged")).toBe("same");
+    expect(await sendRaw(node.httpPort, `${head}0\r\n\r\n`)).toStartWith("HTTP/1.1 204");
+  });
+
   test("of concurrent writes with one tag, exactly one succeeds", async () => {
     const conditional = http.with({ "if-match": await write() });
     const statuses = await Promise.all(

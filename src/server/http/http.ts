@@ -82,7 +82,7 @@ class Session implements HttpSession {
           };
         }
         this.#loginDeadlineMs = undefined;
-        refuseUnusedInput(request, route);
+        await refuseUnusedInput(request, route);
       }
       const query = parseQuery(parameters, route.parameters);
       const exchange = new Exchange(node, memory, request, query, caller, this.#connection);

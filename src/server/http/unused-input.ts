@@ -15,9 +15,10 @@ const CONDITIONS = Object.entries({
   "If-Unmodified-Since": "keys have no modification time; use If-Match with the key's ETag",
 });
 
-/** Throws `Problem`. */
-export function refuseUnusedInput(request: HttpRequest, route: Route): void {
-  const fault = faultOfHost(request) ?? faultOfContent(request, route);
+/** Rejects with `Problem`. */
+export async function refuseUnusedInput(request: HttpRequest, route: Route): Promise<void> {
+  const fault =
+    faultOfHost(request) ?? faultOfConditions(request, route) ?? (await faultOfBody(request, route));
   if (fault !== undefined) throw new Problem("BAD_REQUEST", fault);
 }
 
@@ -29,10 +30,17 @@ function faultOfHost({ headers, isHttp11, target }: HttpRequest): string | undef
   return "the host in the request line differs from the Host header; make them equal";
 }
 
-function faultOfContent({ headers }: HttpRequest, route: Route): string | undefined {
+/** Proxies may send an empty body in chunks, so only its first byte tells whether there is one. */
+async function faultOfBody(request: HttpRequest, { body, method, path }: Route): Promise<string | undefined> {
+  if (body !== undefined) return undefined;
+  const hasBody = request.headers.has("transfer-encoding")
+    ? !(await request.readBody((chunk) => chunk.length === 0))
+    : Number(request.headers.get("content-length")) > 0;
+  return hasBody ? `${method} ${path} takes no body; put the parameters into the URL` : undefined;
+}
+
+function faultOfConditions({ headers }: HttpRequest, route: Route): string | undefined {
   const { method, path } = route;
-  if (route.body === undefined && Number(headers.get("content-length")) > 0)
-    return `${method} ${path} takes no body; put the parameters into the URL`;
   if (method === "GET") {
     const isUnused = headers.has("if-match") && route.headers?.["If-Match"] === undefined;
     return isUnused ? `GET ${path} takes no If-Match, because its response has no ETag` : undefined;
