@@ -9,7 +9,7 @@ import {
   pushElement,
   removeElements,
 } from "../../data/list.ts";
-import { storeReceipt } from "../../data/receipts.ts";
+import { type Receipt, storeReceipt } from "../../data/receipts.ts";
 import type { ScoredMember } from "../../data/sorted-set.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Cursor } from "../../data/tree/cursor.ts";
@@ -124,7 +124,7 @@ function pop(name: string, end: ListEnd, summary: string): CollectionRow {
       if (args.length > 3) throw new CommandError(wrongArity(name));
       const count = args.length === 2 ? undefined : integerFrom(0, args[2]!, NOT_POSITIVE);
       const list = openList(transaction, args[1]!);
-      if (count === undefined) return list === undefined ? reply.nullBulk() : popOne(list, end, reply);
+      if (count === undefined) return list === undefined ? reply.nullBulk() : void popOne(list, end, reply);
       return list === undefined ? reply.nullArray() : popSeveral(list, end, count, reply);
     },
   };
@@ -144,7 +144,11 @@ function blockingPop(name: string, end: ListEnd, summary: string): CollectionRow
       if (key === undefined) return reply.nullArray();
       reply.arrayHeader(2);
       reply.bulk(key);
-      popOne(openForPop(transaction, key, end, 1, blocking), end, reply);
+      const list = openList(transaction, key)!;
+      const receipt = receiptOf(list, key, end, 1);
+      const member = popOne(list, end, reply);
+      if (blocking.receipt !== undefined)
+        storeReceipt(transaction, blocking.receipt, receipt, [{ member, score: 0 }]);
     },
   };
 }
@@ -163,27 +167,26 @@ function multiPop(blocks: boolean): Execute {
     if (key === undefined) return reply.nullArray();
     reply.arrayHeader(2);
     reply.bulk(key);
-    return popSeveral(openForPop(transaction, key, end, count, blocking), end, count, reply);
+    const list = openList(transaction, key)!;
+    if (blocking.receipt !== undefined)
+      storeReceipt(
+        transaction,
+        blocking.receipt,
+        receiptOf(list, key, end, count),
+        elementsAt(list, end, count),
+      );
+    return popSeveral(list, end, count, reply);
   };
 }
 
-/** Opens a list that exists. If the pop needs a receipt, stores one for the `count` elements at `end`. */
-function openForPop(
-  transaction: Transaction,
+/** Call it before the `count` elements are popped. */
+function receiptOf(
+  list: Collection,
   key: Uint8Array,
-  end: ListEnd,
+  source: ListEnd,
   count: number,
-  { receipt }: Blocking,
-): Collection {
-  const list = openList(transaction, key)!;
-  if (receipt !== undefined)
-    storeReceipt(
-      transaction,
-      receipt,
-      { key, deadline: count < list.tree.size ? 0 : list.deadline, source: end },
-      elementsAt(list, end, count),
-    );
-  return list;
+): Omit<Receipt, "elements"> {
+  return { key, deadline: count < list.tree.size ? 0 : list.deadline, source };
 }
 
 function* elementsAt(list: Collection, end: ListEnd, count: number): Generator<ScoredMember, void> {
@@ -196,9 +199,11 @@ function cursorAt({ tree }: Collection, end: ListEnd, countMax: number): Cursor 
   return end === "left" ? tree.range(0, count) : tree.range(tree.size - count, tree.size, true);
 }
 
-function popOne(list: Collection, end: ListEnd, reply: Reply): void {
-  reply.bulk(popElement(list, end));
+function popOne(list: Collection, end: ListEnd, reply: Reply): Uint8Array {
+  const element = popElement(list, end);
+  reply.bulk(element);
   list.save(POP_EVENTS[end]);
+  return element;
 }
 
 function* popSeveral(list: Collection, end: ListEnd, countMax: number, reply: Reply): Resumable {

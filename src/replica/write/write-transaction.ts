@@ -503,13 +503,21 @@ export class WriteTransaction implements HotKeyStore {
   }
 
   putReceipt(shard: ShardId, name: string, row: Uint8Array): void {
-    this.add(receiptMutation(shard, this.keyspace, bytesOfName(name), row));
+    this.#changeReceipt(shard, name, row);
   }
 
   settleReceipt(shard: ShardId, name: string, settlement: Settlement): boolean {
     if (!this.#overlay.hasReceipt(shard, this.keyspace, name)) return false;
-    this.add(receiptMutation(shard, this.keyspace, bytesOfName(name), settlement));
+    this.#changeReceipt(shard, name, settlement);
     return true;
+  }
+
+  #changeReceipt(shard: ShardId, name: string, change: Uint8Array | Settlement): void {
+    const key = bytesOfName(name);
+    // In this order, the index converts neither the popped key nor the name.
+    this.#overlay.updateIndex();
+    this.#overlay.knowName(key, name);
+    this.add(receiptMutation(shard, this.keyspace, key, change));
   }
 
   notify(key: Uint8Array, event: EventName): void {
