@@ -1,4 +1,4 @@
-/** Who may use a node from another machine. Each machine is a network namespace with its own address. */
+/** Access to a node from other machines. Each machine is a network namespace with its own address. */
 import { describe, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
