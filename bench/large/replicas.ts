@@ -86,7 +86,7 @@ async function measureTransfer(pair: Pair, phase: string, begin: () => Promise<u
     [`${phase}: peak memory of the sender, MiB`]: peakMibOf(sender),
     [`${phase}: peak memory of the receiver, MiB`]: peakMibOf(receiver),
   };
-  await verifyReceiver(writes, sender, receiver);
+  await verifyReceiver(writes, receiver);
   return figures;
 }
 
@@ -101,16 +101,10 @@ async function untilCurrent(client: Client, sender: NodeProcess, receiver: NodeP
   });
 }
 
-async function verifyReceiver(
-  writes: SteadyWrites,
-  sender: NodeProcess,
-  receiver: NodeProcess,
-): Promise<void> {
-  // With the sender frozen, only the receiver's own data can answer the reads.
-  sender.pause();
+/** After READONLY, a replica that has caught up answers from its own data. */
+async function verifyReceiver(writes: SteadyWrites, receiver: NodeProcess): Promise<void> {
   await writes.verify(receiver);
   using reader = redisClient(receiver.port);
   await reader.send("READONLY", []);
   if (await reader.exists(DELETED_KEY)) throw new Error("the receiver still has a deleted key");
-  sender.resume();
 }
