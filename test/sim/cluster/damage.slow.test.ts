@@ -660,7 +660,7 @@ test("a single node that cannot read its table still reports its status", async 
   const send = await cluster.connect(node);
   // After a flush of the keys, the status must read the import mark from the table again.
   const reply = await cluster.run(send("FLUSHALL")).catch(String);
-  expect(reply).toContain("damaged on the node's disk; the command may have been applied in part");
+  expect(reply).toContain("damaged on the node's disk; nothing was changed");
   await cluster.until("the node asks for help", () => rebuildOf(node)?.needsOperator === true);
 });
 
