@@ -5,7 +5,10 @@ import type { StoredPause } from "../../protocol/stored-pause.ts";
 import type { Clock } from "../env/env.ts";
 
 const POLL_MS = 20;
-const PAUSED = errorWithReason("blocked", "CLIENT PAUSE has paused the cluster's writes; nothing was done");
+const PAUSED = errorWithReason(
+  "blocked",
+  "CLIENT PAUSE has paused the cluster's writes; try again after the pause, or end it with CLIENT UNPAUSE",
+);
 const WITHDRAWN = errorResponse(
   "UNAVAILABLE",
   "the client closed the connection during CLIENT PAUSE; nothing was done",
