@@ -283,7 +283,7 @@ test("the command asks before it evicts, and writes continue while a lowered lim
   const unconfirmed = await flotilla(...change);
   expect([unconfirmed.code, unconfirmed.output + unconfirmed.errors]).toEqual([
     1,
-    expect.stringMatching(/holds 7\.7 MiB, so about 6\.7 MiB in 6962 keys.*--yes/),
+    expect.stringMatching(/holds 7\.7 MiB, so about 6\.7 MiB in 6962 keys.*--yes/s),
   ]);
   expect(await client.call("DBSIZE")).toBe(":8000");
   expect((await flotilla(...change, "--yes")).output).toContain(
@@ -372,13 +372,13 @@ test("the command asks if the keys exceed the share of their group, or if the si
   const change = (size: string) => ["keyspace", "change", "0", "--max-size", size, "--when-full", "evict"];
   expect(await flotilla(...change("2mb"))).toMatchObject({
     code: 1,
-    output: expect.stringContaining("one Raft group"),
+    errors: expect.stringContaining("one Raft group"),
   });
   const { data } = nodes[0]!.node.components!.host.group(groupId(1))!.machine!;
   data.counters.find = () => undefined;
   expect(await flotilla(...change("1gb"))).toMatchObject({
     code: 1,
-    output: expect.stringContaining("not known exactly"),
+    errors: expect.stringContaining("not known exactly"),
   });
   expect(await client.call("EXISTS", "{app}:0")).toBe(":1");
 });

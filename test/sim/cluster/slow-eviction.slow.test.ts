@@ -26,7 +26,8 @@ async function startFull(groups: number, count = 3) {
   const network = new MemoryNetwork(clock, random);
   const machines = bootFounders(
     times(count, (i) => `n${i + 1}`),
-    { network, random, shards: 4, groups },
+    // By default, a Redis connection would repeat the writes that time out.
+    { network, random, shards: 4, groups, redisOutage: "errors" },
   );
   const run = async <Result>(work: Promise<Result>): Promise<Result> => {
     let isDone = false;
