@@ -15,6 +15,8 @@ describe.each([1, 2])("with %d groups", (groups) => {
   beforeAll(async () => {
     nodes = await startMemoryNodes(2, { shards: 4, groups, preset: "cluster" });
     client = await connect(`127.0.0.1:${nodes[0]!.port}`, laneTimeouts().client);
+    // With this preset, SELECT creates no database.
+    for (const name of ["1", "2"]) await client.createKeyspace(name, { mode: "raft", colocated: true });
     redis = await RespClient.connect(nodes[1]!.port);
     await redis.pipeline([
       ["HSET", "{k}h", "f", "v"],

@@ -43,7 +43,13 @@ async function loseVoters(groups: number, learners: Readonly<Record<string, numb
   for (const id of ids) {
     if (!groupsNow()[0]!.desiredVoters.includes(id)) await settle(client.addReplica(id, { shard: SHARD }));
   }
-  await until(() => ids.every((id) => groupsNow()[0]!.current.learners.includes(id)));
+  // A learner with the whole log may be promoted before the other one is added.
+  await until(() => {
+    const { current } = groupsNow()[0]!;
+    return ids.every(
+      (id) => (learners[id] === 3 && current.voters.includes(id)) || current.learners.includes(id),
+    );
+  });
   await pass(500);
   for (const machine of voters) machine.end("powerLost");
   await pass(15_000);
