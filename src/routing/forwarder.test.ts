@@ -761,6 +761,30 @@ test("a patient write keeps its sequence number through an outage, while other r
   expect(answers.at(-1)).toEqual([1, { kind: "boolean", value: true }]);
 });
 
+test("a large patient write rests between its attempts, but follows a new leader at once", () => {
+  const { sent, patient, put, elect, wait } = setUp({ hasSessions: true });
+  patient.add(1);
+  elect("n2");
+  put(1, "k", "v".repeat(60_000));
+  answer(sent[0]!, { kind: "integer", value: 7n });
+  wait(20);
+  answer(sent[1]!, errorResponse("TIMEOUT", "no majority confirmed this write in time"));
+  const attemptsIn = (durationMs: number): number => {
+    const before = sent.length;
+    for (let waitedMs = 0; waitedMs < durationMs; waitedMs += 20) {
+      const known = sent.length;
+      wait(20);
+      if (sent.length > known) answer(sent.at(-1)!, errorResponse("UNAVAILABLE", "no leader"));
+    }
+    return sent.length - before;
+  };
+  expect(attemptsIn(1100)).toBeGreaterThan(40);
+  expect(attemptsIn(10_000)).toBe(5);
+  elect("n3");
+  wait(20);
+  expect(sent.at(-1)!.node).toBe(nodeId("n3"));
+});
+
 test("a write times out when its client stops being patient", () => {
   const { sent, answers, patient, elect, wait } = setUpPatientWrite();
   elect("");

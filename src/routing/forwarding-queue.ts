@@ -10,7 +10,7 @@ import { type ShardRange, shardsIn, widthOf } from "../../protocol/shard-range.t
 import type { Clock } from "../env/env.ts";
 import { outcomeOf, type RetryReason } from "../net/outcome.ts";
 import { type Resend, resendOf } from "../net/retry-policy.ts";
-import { LARGE_STEP_MS } from "../time/pauses.ts";
+import { LARGE_RETRY_MS, LARGE_STEP_MS } from "../time/pauses.ts";
 import { isLargeStep } from "./large-steps.ts";
 import type { Mode } from "./mode.ts";
 import { insertInOrder, PendingRequest, RequestsInFlight } from "./pending-requests.ts";
@@ -161,10 +161,20 @@ export class ForwardingQueue {
     if (this.#waiting.length === 0) return;
     this.#expire();
     if (!this.#hasSplit && this.#nextTarget() === undefined) this.#withdrawDelayed();
-    if (this.#inFlight.count === 0) this.#isSuspended = false;
-    if (this.#hasSplit || this.#nextTarget() !== undefined) this.#sendWaiting();
-    else this.#tryRelay();
+    if (!this.#isResting) {
+      if (this.#inFlight.count === 0) this.#isSuspended = false;
+      if (this.#hasSplit || this.#nextTarget() !== undefined) this.#sendWaiting();
+      else this.#tryRelay();
+    }
     if (this.#waiting.length > 0) this.#deps.scheduleRetry();
+  }
+
+  /** Whether the next request is a large, patient write that has used up its quick retries. */
+  get #isResting(): boolean {
+    const { clock, limits } = this.#deps;
+    const refusals = this.#waiting[0]?.refusals;
+    if (refusals === undefined || refusals.countedMs < limits.waitMs) return false;
+    return clock.nowMs() < refusals.lastMs + LARGE_RETRY_MS;
   }
 
   get #hasSplit(): boolean {
@@ -352,13 +362,13 @@ export class ForwardingQueue {
   #isExpired(pending: PendingRequest): boolean {
     const { clock, limits, expiredBefore } = this.#deps;
     if (pending === this.#opening.get(pending.shard)) return false;
-    if (pending.startedMs <= expiredBefore(pending.shard)) return true;
-    if (pending.bytes <= limits.largeBytes) return false;
+    const hasTimedOut = pending.startedMs <= expiredBefore(pending.shard);
+    if (pending.bytes <= limits.largeBytes) return hasTimedOut;
     const nowMs = clock.nowMs();
     const { lastMs, countedMs } = pending.refusals ?? { lastMs: nowMs, countedMs: 0 };
     const attemptMs = Math.min(nowMs - lastMs, LARGE_STEP_MS);
     pending.refusals = { lastMs: nowMs, countedMs: countedMs + attemptMs };
-    return pending.refusals.countedMs >= limits.waitMs;
+    return hasTimedOut || pending.refusals.countedMs >= limits.waitMs;
   }
 
   /** Records what a failed attempt says about the write and its session, and then asks the policy. */

@@ -25,6 +25,8 @@ const REST_MS = 10_000;
 export const LARGE_BYTES = 16 * 1024 * 1024;
 /** About the time that a large step takes to be replicated and applied. */
 export const LARGE_STEP_MS = 1000;
+/** During an outage, a large request rests this long between attempts, so that the pause of each one ends. */
+export const LARGE_RETRY_MS = 2 * CALM_MS;
 
 export interface PauseOptions {
   /** Pings all peers at once. */

@@ -27,6 +27,7 @@ import type { BufferedConnection } from "../../../net/buffered-connection.ts";
 import { outcomeOf } from "../../../net/outcome.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 import { mayOutwait } from "../../../net/retry-policy.ts";
+import { LARGE_RETRY_MS } from "../../../time/pauses.ts";
 import type { ServerContext } from "../context.ts";
 import type { CommandGuard } from "./command-guard.ts";
 import type { CutOff } from "./cut-off.ts";
@@ -37,7 +38,7 @@ interface Client {
   readonly connection: Pick<BufferedConnection, "isOpen" | "isClosed">;
   readonly isHttp: boolean;
   readonly libraryName: string;
-  readonly server: Pick<ServerContext, "clock" | "outage" | "shards"> & {
+  readonly server: Pick<ServerContext, "clock" | "outage" | "shards" | "time"> & {
     readonly cutOff: Pick<CutOff, "isOverdue">;
     readonly guard: Pick<CommandGuard, "unguarded">;
     readonly log: Log;
@@ -48,6 +49,7 @@ interface Client {
 export interface Waiter {
   /** When it would first have failed, since its last result. */
   stalledMs: number | undefined;
+  readonly chargedBytes?: number;
 }
 
 /** A refused request is repeated this much later. */
@@ -110,7 +112,9 @@ export class Patience implements RequestHandler {
    */
   repeats(waiter: Waiter, repeat: () => void, giveUp: () => void): boolean {
     if (!this.lasts(waiter)) return false;
-    this.#client.server.clock.timer(RETRY_MS, () => (this.lasts(waiter) ? repeat() : giveUp()));
+    const { clock, time } = this.#client.server;
+    const isLarge = (waiter.chargedBytes ?? 0) > time.pauses.largeBytes;
+    clock.timer(isLarge ? LARGE_RETRY_MS : RETRY_MS, () => (this.lasts(waiter) ? repeat() : giveUp()));
     return true;
   }
 
