@@ -762,7 +762,7 @@ test("a patient write keeps its sequence number through an outage, while other r
 });
 
 test("a large patient write rests between its attempts, but follows a new leader at once", () => {
-  const { sent, patient, put, elect, wait } = setUp({ hasSessions: true });
+  const { sent, patient, forwarder, put, elect, wait } = setUp({ hasSessions: true });
   patient.add(1);
   elect("n2");
   put(1, "k", "v".repeat(60_000));
@@ -781,6 +781,7 @@ test("a large patient write rests between its attempts, but follows a new leader
   expect(attemptsIn(1100)).toBeGreaterThan(40);
   expect(attemptsIn(10_000)).toBe(5);
   elect("n3");
+  forwarder.leaderChanged(shardId(0));
   wait(20);
   expect(sent.at(-1)!.node).toBe(nodeId("n3"));
 });
