@@ -1,4 +1,4 @@
-import { type Job, JobError } from "../transfer/job.ts";
+import { type Job, JobError } from "../migration/job.ts";
 import {
   type Backup,
   backupDirectories,

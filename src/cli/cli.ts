@@ -5,7 +5,7 @@ import { utf8 } from "../lib/bytes.ts";
 import { commandPrefix } from "../lib/own-command.ts";
 import { printableJson } from "../lib/printable-text.ts";
 import { withoutUrlPassword } from "../lib/url-password.ts";
-import { JobError } from "../transfer/job.ts";
+import { JobError } from "../migration/job.ts";
 import { UsageError } from "./command.ts";
 import { parseLine, type Settings, shellWord } from "./command-parser.ts";
 import { type AskSecret, clientOptions } from "./connection-options.ts";

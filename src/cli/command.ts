@@ -4,7 +4,7 @@
  */
 
 import type { Client } from "../client/client.ts";
-import type { Job } from "../transfer/job.ts";
+import type { Job } from "../migration/job.ts";
 import type { Reply } from "./reply.ts";
 
 export interface Command<Planned = Action> {

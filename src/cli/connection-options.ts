@@ -8,7 +8,7 @@ import { FileError } from "../env/env.ts";
 import { expandHome } from "../env/home-path.ts";
 import { readSmallFile, readTextFile } from "../env/text-file.ts";
 import { escapeControls } from "../lib/printable-text.ts";
-import type { PemTexts } from "../transfer/job.ts";
+import type { PemTexts } from "../migration/job.ts";
 import { addressesFrom, timeoutFrom } from "./addresses.ts";
 import { UsageError } from "./command.ts";
 import { withEnvFiles } from "./env-files.ts";

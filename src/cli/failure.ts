@@ -4,7 +4,7 @@ import { FileError } from "../env/env.ts";
 import { ownCommand } from "../lib/own-command.ts";
 import { escapeControls } from "../lib/printable-text.ts";
 import { withoutUrlPassword } from "../lib/url-password.ts";
-import { JobError } from "../transfer/job.ts";
+import { JobError } from "../migration/job.ts";
 
 /** Such an error begins with its code, and may end in an argument, so it gets no period. */
 const REDIS_ERROR = /^[A-Z]{3,} /;

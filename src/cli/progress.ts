@@ -5,7 +5,7 @@
 
 import type { Clock, Timer } from "../env/env.ts";
 import { bytes, duration } from "../health/figures.ts";
-import type { Progress, ProgressUnit } from "../transfer/job.ts";
+import type { Progress, ProgressUnit } from "../migration/job.ts";
 
 export interface ProgressOutput {
   /** Whether lines are JSON. */

@@ -5,7 +5,7 @@
 
 import type { Client } from "../client/client.ts";
 import { escapeControls } from "../lib/printable-text.ts";
-import { type JobEnv, JobError } from "../transfer/job.ts";
+import { type JobEnv, JobError } from "../migration/job.ts";
 import type { JobAction, JobContext } from "./command.ts";
 import { ProgressReporter } from "./progress.ts";
 import type { Reply } from "./reply.ts";

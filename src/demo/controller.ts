@@ -2,7 +2,7 @@
 
 import { type Client, type ClientOptions, FlotillaError } from "../client/client.ts";
 import type { Clock } from "../env/env.ts";
-import { pause } from "../transfer/job.ts";
+import { pause } from "../migration/job.ts";
 import { damageLargestTable, followRepair } from "./damage.ts";
 import type { DemoEvent, DemoState } from "./demo-state.ts";
 import { Load } from "./load.ts";

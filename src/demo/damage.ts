@@ -6,7 +6,7 @@ import { INTEGER } from "../client/answers.ts";
 import { Client } from "../client/cluster-client.ts";
 import type { Clock } from "../env/env.ts";
 import { checkFiles } from "../health/damage.ts";
-import { pause } from "../transfer/job.ts";
+import { pause } from "../migration/job.ts";
 import type { SupervisedNode } from "./supervised-node.ts";
 
 const GARBAGE = Buffer.from("DAMAGED!");

@@ -6,7 +6,7 @@
 
 import { type Client, FlotillaError } from "../client/client.ts";
 import type { Clock } from "../env/env.ts";
-import { pause } from "../transfer/job.ts";
+import { pause } from "../migration/job.ts";
 import type { DemoLoad } from "./demo-state.ts";
 import { WriteLedger } from "./write-ledger.ts";
 

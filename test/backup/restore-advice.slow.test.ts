@@ -13,7 +13,7 @@ import { connect } from "../../src/client/client.ts";
 import { Client } from "../../src/client/cluster-client.ts";
 import { FlotillaError } from "../../src/client/errors.ts";
 import { FileError } from "../../src/env/env.ts";
-import { JobError } from "../../src/transfer/job.ts";
+import { JobError } from "../../src/migration/job.ts";
 import { openTarget, TestStore, takeBackup } from "../support/backups.ts";
 import { cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";

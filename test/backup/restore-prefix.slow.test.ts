@@ -16,7 +16,7 @@ import type { CommandArgument } from "../../src/client/bytes.ts";
 import { type Client, connect } from "../../src/client/client.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
-import { stagingName } from "../../src/transfer/import/staging-key.ts";
+import { stagingName } from "../../src/migration/import/staging-key.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";

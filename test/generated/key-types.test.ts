@@ -4,10 +4,10 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { KEY_TYPE_ROWS, KEY_TYPES } from "../../protocol/key-types.ts";
 import { connect } from "../../src/client/client.ts";
+import { typeOfPayload } from "../../src/migration/values.ts";
 import { bodyOf } from "../../src/redis/rdb/dump-payload.ts";
 import { RdbInput } from "../../src/redis/rdb/primitives.ts";
 import { skipValue } from "../../src/redis/rdb/value-skipper.ts";
-import { typeOfPayload } from "../../src/transfer/values.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { COLLECTION_TYPES, contentsOf, createKey } from "./key-types.ts";

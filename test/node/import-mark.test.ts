@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
 import { connect } from "../../src/client/client.ts";
-import { type CopyState, encodeMark } from "../../src/transfer/import/follow/marks.ts";
+import { type CopyState, encodeMark } from "../../src/migration/import/follow/marks.ts";
 import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { codeOf } from "../support/outcome.ts";

@@ -11,7 +11,7 @@ import { Target } from "../../src/backup/take/target.ts";
 import { jobHost } from "../../src/bin/job-host.ts";
 import { Client } from "../../src/client/cluster-client.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
-import type { Job } from "../../src/transfer/job.ts";
+import type { Job } from "../../src/migration/job.ts";
 
 export interface BackupJob extends Job {
   readonly warnings: string[];

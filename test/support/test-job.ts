@@ -1,9 +1,9 @@
 import { tmpdir } from "node:os";
 import { jobHost } from "../../src/bin/job-host.ts";
-import { Source } from "../../src/transfer/import/follow/source.ts";
-import { parseRedisUrl } from "../../src/transfer/import/redis/redis-url.ts";
-import { connectorOf } from "../../src/transfer/import/redis/server-source.ts";
-import type { Job } from "../../src/transfer/job.ts";
+import { Source } from "../../src/migration/import/follow/source.ts";
+import { parseRedisUrl } from "../../src/migration/import/redis/redis-url.ts";
+import { connectorOf } from "../../src/migration/import/redis/server-source.ts";
+import type { Job } from "../../src/migration/job.ts";
 
 export interface TestJob extends Job {
   readonly warnings: string[];

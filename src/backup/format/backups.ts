@@ -2,7 +2,7 @@
  * Finds the backups in a target. Each has its own subdirectory, so that a new backup never touches an earlier
  * one.
  */
-import { JobError } from "../../transfer/job.ts";
+import { JobError } from "../../migration/job.ts";
 import { type BackupStore, damaged, isStoreFailure } from "../store/store.ts";
 import { BlockFiles } from "./block-file.ts";
 import { readJson } from "./json-file.ts";

@@ -3,7 +3,7 @@
 import { record, type Schema, text } from "../../../protocol/schema.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { xxh64 } from "../../lib/hash.ts";
-import { JobError } from "../../transfer/job.ts";
+import { JobError } from "../../migration/job.ts";
 import { type BackupStore, damaged, writeFile } from "../store/store.ts";
 import { count } from "./catalog.ts";
 import { type Archive, hexOf, type Manifest } from "./manifest.ts";

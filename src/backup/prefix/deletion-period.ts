@@ -2,7 +2,7 @@
  * Finds the part of the period of `--since` that one run covers. A run reads one backup, and one keyspace: a
  * keyspace that is dropped and created again has another id, and may have other settings.
  */
-import { type Job, JobError } from "../../transfer/job.ts";
+import { type Job, JobError } from "../../migration/job.ts";
 import { formatTime, successorOf } from "../format/backups.ts";
 import { catalogUntil } from "../restore/moment.ts";
 import type { BackupStore } from "../store/store.ts";

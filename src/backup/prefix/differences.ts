@@ -4,15 +4,15 @@
  */
 import { formatId } from "../../data/stream/id.ts";
 import { concatBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
+import { Vanished } from "../../migration/export/read-collection.ts";
+import { type KeyspaceReading, readKeys } from "../../migration/export/read-keys.ts";
+import { AllFieldsExpired, withLiveFields } from "../../migration/import/live-fields.ts";
+import { type Collection, type KeyItem, Refusal } from "../../migration/items.ts";
+import { checkpoints } from "../../migration/job.ts";
+import { Refusals } from "../../migration/refusals.ts";
+import { isRejection } from "../../migration/retries.ts";
+import { type ElementOf, scoreText } from "../../migration/values.ts";
 import type { FilterChunk, RdbStreamState } from "../../redis/rdb/value.ts";
-import { Vanished } from "../../transfer/export/read-collection.ts";
-import { type KeyspaceReading, readKeys } from "../../transfer/export/read-keys.ts";
-import { AllFieldsExpired, withLiveFields } from "../../transfer/import/live-fields.ts";
-import { type Collection, type KeyItem, Refusal } from "../../transfer/items.ts";
-import { checkpoints } from "../../transfer/job.ts";
-import { Refusals } from "../../transfer/refusals.ts";
-import { isRejection } from "../../transfer/retries.ts";
-import { type ElementOf, scoreText } from "../../transfer/values.ts";
 import type { ScratchMap } from "./scratch-file.ts";
 
 export interface Differences {

@@ -8,9 +8,9 @@ import { hasShard, widthOf } from "../../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../../protocol/slots.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import { bytes } from "../../health/figures.ts";
-import type { KeyItem } from "../../transfer/items.ts";
-import type { Job } from "../../transfer/job.ts";
-import { isRejection, retrying } from "../../transfer/retries.ts";
+import type { KeyItem } from "../../migration/items.ts";
+import type { Job } from "../../migration/job.ts";
+import { isRejection, retrying } from "../../migration/retries.ts";
 
 export interface Eviction {
   readonly limitBytes: number;

@@ -3,7 +3,7 @@ import { DEFAULT_KEYSPACE, type KeyspaceId } from "../../../protocol/ids.ts";
 import { isKeyMutation } from "../../../protocol/log/mutations.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import { startsWith } from "../../lib/bytes.ts";
-import { checkpoints, type Job } from "../../transfer/job.ts";
+import { checkpoints, type Job } from "../../migration/job.ts";
 import { writesUntil } from "../restore/moment.ts";
 import { beginReading, type Verified } from "../verify-all.ts";
 import { joinBursts } from "./bursts.ts";

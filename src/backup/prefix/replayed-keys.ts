@@ -14,7 +14,7 @@ import { usageOf } from "../../data/collection-header.ts";
 import { decodeReceipt, type Receipt } from "../../data/receipts.ts";
 import { writeUint } from "../../lib/big-endian.ts";
 import { startsWith } from "../../lib/bytes.ts";
-import { checkpoints, type Job } from "../../transfer/job.ts";
+import { checkpoints, type Job } from "../../migration/job.ts";
 import type { Backup } from "../format/backups.ts";
 import { ARCHIVE_FILE } from "../format/manifest.ts";
 import { snapshotRows } from "../format/reader.ts";

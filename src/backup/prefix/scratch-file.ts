@@ -9,7 +9,7 @@ import { newBuffer } from "../../data/buffer-pool.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
 import { bytesOfName, nameOfBytes, prefixEnd } from "../../lib/bytes.ts";
-import { JobError } from "../../transfer/job.ts";
+import { JobError } from "../../migration/job.ts";
 
 export type ScratchEntry = Omit<KeyEntry, "revision">;
 

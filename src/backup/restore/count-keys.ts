@@ -1,8 +1,8 @@
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
-import { scanPages } from "../../transfer/export/scan-pages.ts";
-import type { Job } from "../../transfer/job.ts";
+import { scanPages } from "../../migration/export/scan-pages.ts";
+import type { Job } from "../../migration/job.ts";
 
 /**
  * The number of keys in all keyspaces. Archived writes do not tell it, because they may create, replace or

@@ -2,7 +2,7 @@ import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { decodeMutation, encodeMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
 import { TREE_PAGE_BYTES } from "../../data/tree/balance.ts";
-import { JobError } from "../../transfer/job.ts";
+import { JobError } from "../../migration/job.ts";
 import { SendWindow } from "./send-window.ts";
 import type { RestoreTarget } from "./target.ts";
 

@@ -2,8 +2,8 @@
 import { requiredIn } from "../../../protocol/requirements.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
+import { JobError } from "../../migration/job.ts";
 import { restrictedDefault } from "../../security/user-facts.ts";
-import { JobError } from "../../transfer/job.ts";
 import { type Catalog, PROTECTIONS, type Protection, protectionsOf } from "../format/catalog.ts";
 
 const REMEDIES: Readonly<Record<Protection, string>> = {

@@ -4,9 +4,9 @@ import { FUNCTION_LEASE_MS } from "../../../protocol/client/function-libraries.t
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError, outcomeInWords } from "../../client/errors.ts";
+import { type Job, JobError, pause } from "../../migration/job.ts";
 import { DEFAULT_USER_NAME } from "../../security/user.ts";
 import { restrictedDefault } from "../../security/user-facts.ts";
-import { type Job, JobError, pause } from "../../transfer/job.ts";
 import { type Backup, formatTime, isFollowed } from "../format/backups.ts";
 import type { Catalog } from "../format/catalog.ts";
 import { type BackupReport, formatEvent } from "../format/verify.ts";

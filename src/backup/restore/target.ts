@@ -12,8 +12,8 @@ import { BOOLEAN, CLUSTER_STATUS, INTEGER, KEYSPACES, VALUE } from "../../client
 import { FlotillaError } from "../../client/errors.ts";
 import type { Answer, Outgoing, Route } from "../../client/pending-request.ts";
 import type { RequestRunner } from "../../client/request-runner.ts";
-import { type Job, JobError, pause } from "../../transfer/job.ts";
-import { retrying } from "../../transfer/retries.ts";
+import { type Job, JobError, pause } from "../../migration/job.ts";
+import { retrying } from "../../migration/retries.ts";
 
 /** How long a request is repeated while nodes fail over or catch up. */
 const PATIENCE_MS = 60_000;

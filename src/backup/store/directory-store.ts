@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { syncFile } from "../../env/sync-file.ts";
-import { JobError } from "../../transfer/job.ts";
+import { JobError } from "../../migration/job.ts";
 import { attempt, type BackupStore, type FileSink, Overtaken, PIECE_BYTES } from "./store.ts";
 
 /** A backup holds all data and the hashes of passwords, so only its owner may read it. */

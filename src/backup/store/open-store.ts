@@ -1,5 +1,5 @@
 import { withoutUrlPassword } from "../../lib/url-password.ts";
-import { type Job, JobError } from "../../transfer/job.ts";
+import { type Job, JobError } from "../../migration/job.ts";
 import { DirectoryStore } from "./directory-store.ts";
 import { S3Bucket } from "./s3-bucket.ts";
 import { S3Store } from "./s3-store.ts";

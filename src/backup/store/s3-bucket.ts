@@ -5,7 +5,7 @@
 import { AwsV4Signer } from "aws4fetch";
 import type { Timer } from "../../env/env.ts";
 import { shorten } from "../../lib/printable-text.ts";
-import { type Job, JobError, waited } from "../../transfer/job.ts";
+import { type Job, JobError, waited } from "../../migration/job.ts";
 import { S3Conditions } from "./s3-conditions.ts";
 import { isGatewayPage } from "./s3-gateway-page.ts";
 import { S3Xml } from "./s3-xml.ts";

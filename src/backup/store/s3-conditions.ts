@@ -1,4 +1,4 @@
-import type { Job } from "../../transfer/job.ts";
+import type { Job } from "../../migration/job.ts";
 
 /**
  * What a service has shown about conditional writes. A condition is a method and a header, because a service

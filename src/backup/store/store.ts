@@ -1,4 +1,4 @@
-import { JobError } from "../../transfer/job.ts";
+import { JobError } from "../../migration/job.ts";
 
 /** Where backups are kept: a directory, or a prefix in an S3 bucket. */
 export interface BackupStore {

@@ -1,5 +1,5 @@
 import { FlotillaError } from "../../client/errors.ts";
-import { type Job, JobError, pause, waited } from "../../transfer/job.ts";
+import { type Job, JobError, pause, waited } from "../../migration/job.ts";
 import { readLog } from "../../watch/log-reader.ts";
 import { formatTime } from "../format/backups.ts";
 import type { BlockFiles } from "../format/block-file.ts";

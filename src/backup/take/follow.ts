@@ -3,7 +3,7 @@
  * complete.
  */
 
-import { type Job, JobError, waited } from "../../transfer/job.ts";
+import { type Job, JobError, waited } from "../../migration/job.ts";
 import {
   type Backup,
   backupOf,

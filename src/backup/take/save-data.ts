@@ -4,7 +4,7 @@ import { type ShardId, shardId } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import { FlotillaError } from "../../client/errors.ts";
-import type { Job } from "../../transfer/job.ts";
+import type { Job } from "../../migration/job.ts";
 import type { BlockFiles } from "../format/block-file.ts";
 import { encodeRecords } from "../format/blocks.ts";
 import type { Catalog } from "../format/catalog.ts";

@@ -1,7 +1,7 @@
 import { basename } from "node:path";
 import { THIS_PROGRAM } from "../../../protocol/feature-level.ts";
 import { FlotillaError } from "../../client/errors.ts";
-import { type Job, JobError } from "../../transfer/job.ts";
+import { type Job, JobError } from "../../migration/job.ts";
 import {
   type Backup,
   backupDirectories,

@@ -1,7 +1,7 @@
 /** The part of `export` that keeps a copy in a Redis server. */
 import { formatAddress } from "../../lib/address.ts";
-import { isRedisUrl, parseRedisUrl } from "../../transfer/import/redis/redis-url.ts";
-import { detachExport, mirrorExport } from "../../transfer/mirror/mirror-export.ts";
+import { isRedisUrl, parseRedisUrl } from "../../migration/import/redis/redis-url.ts";
+import { detachExport, mirrorExport } from "../../migration/mirror/mirror-export.ts";
 import { type CommandOption, type JobAction, type Options, UsageError } from "../command.ts";
 import { textReply } from "../reply.ts";
 import { completionOf, dialogueOf, expectAllDatabases } from "./following.ts";

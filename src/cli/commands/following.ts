@@ -1,8 +1,8 @@
 /** What `import --follow` and `export --follow` ask and print. */
 import { counted } from "../../lib/counted.ts";
-import { parseRedisUrl } from "../../transfer/import/redis/redis-url.ts";
-import { JobError } from "../../transfer/job.ts";
-import type { MirrorOptions, MirrorResult } from "../../transfer/mirror/mirror.ts";
+import { parseRedisUrl } from "../../migration/import/redis/redis-url.ts";
+import { JobError } from "../../migration/job.ts";
+import type { MirrorOptions, MirrorResult } from "../../migration/mirror/mirror.ts";
 import type { JobContext, Options } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { isConfirmed } from "./consent.ts";

@@ -2,8 +2,8 @@
 
 import { tmpdir } from "node:os";
 import { counted } from "../../lib/counted.ts";
-import { detach, followRedis } from "../../transfer/import/follow/follow.ts";
-import { isRedisUrl } from "../../transfer/import/redis/redis-url.ts";
+import { detach, followRedis } from "../../migration/import/follow/follow.ts";
+import { isRedisUrl } from "../../migration/import/redis/redis-url.ts";
 import { type CommandOption, type JobAction, type JobContext, type Options, UsageError } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { completionOf, dialogueOf, expectAllDatabases } from "./following.ts";

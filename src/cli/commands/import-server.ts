@@ -1,13 +1,13 @@
 /** The options with which a command connects to a running Redis server. */
 import { tmpdir } from "node:os";
-import { Source } from "../../transfer/import/follow/source.ts";
-import { parseRedisUrl } from "../../transfer/import/redis/redis-url.ts";
+import { Source } from "../../migration/import/follow/source.ts";
+import { parseRedisUrl } from "../../migration/import/redis/redis-url.ts";
 import {
   connectorOf,
   readRedisServer,
   type ServerOptions,
-} from "../../transfer/import/redis/server-source.ts";
-import type { ItemPage } from "../../transfer/import/source.ts";
+} from "../../migration/import/redis/server-source.ts";
+import type { ItemPage } from "../../migration/import/source.ts";
 import type { CommandOption, JobContext, Options } from "../command.ts";
 import { readTlsFiles } from "../connection-options.ts";
 import { bytesOf, textOf } from "./arguments.ts";

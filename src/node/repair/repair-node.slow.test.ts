@@ -23,6 +23,8 @@ import { FileError } from "../../env/env.ts";
 import { systemClock } from "../../env/system-clock.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
+import { exportFile } from "../../migration/export/export.ts";
+import { jsonLinesOutput } from "../../migration/export/json-lines.ts";
 import { encodeMeta, readMeta, shardsInMeta } from "../../replica/group-meta.ts";
 import { Participant } from "../../replica/locks/participant.ts";
 import { DATA_PREFIX_BYTES, metaKey, SECTIONS, spanOfShards } from "../../replica/state/engine-keys.ts";
@@ -30,8 +32,6 @@ import { makeDurableDirectory } from "../../storage/files/durable-directory.ts";
 import { readManifest } from "../../storage/manifest/manifest.ts";
 import type { DataEntry } from "../../storage/tools/data-block.ts";
 import { readableEntries } from "../../storage/tools/readable-entries.ts";
-import { exportFile } from "../../transfer/export/export.ts";
-import { jsonLinesOutput } from "../../transfer/export/json-lines.ts";
 
 const LOG = "/data/raft-log";
 const HOUR_MS = 3_600_000;

@@ -2,7 +2,7 @@ import type { BackupStore } from "../../../src/backup/store/store.ts";
 import { Client } from "../../../src/client/cluster-client.ts";
 import { FlotillaError } from "../../../src/client/errors.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
-import { type Job, JobError } from "../../../src/transfer/job.ts";
+import { type Job, JobError } from "../../../src/migration/job.ts";
 import { MemoryFileSystem } from "../../support/memory-fs.ts";
 import { MemoryStore } from "../world/memory-store.ts";
 import { SimulatedProcess } from "../world/process.ts";
