@@ -1,12 +1,13 @@
 import { expect, test } from "bun:test";
-import { utf8 } from "../../lib/bytes.ts";
-import type { RdbValue } from "../../redis/rdb/value.ts";
-import { differenceOf } from "./difference.ts";
+import { utf8 } from "../lib/bytes.ts";
+import type { RdbValue } from "../redis/rdb/value.ts";
+import { type Content, differenceOf, fingerprintOf } from "./difference.ts";
+import type { Collection } from "./items.ts";
 
 const NOW_MS = 1_000_000;
-const stored = (value: RdbValue | undefined, deadlineMs?: number) =>
-  value && { deadlineMs, bytes: 0, open: () => value };
-const compare = (a: ReturnType<typeof stored>, b: ReturnType<typeof stored>, hasExactDeadlines = true) =>
+const stored = (value: RdbValue | undefined, expiresAtMs?: number) => value && { value, expiresAtMs };
+const fingerprint = (key: Content | undefined) => key && fingerprintOf(key, NOW_MS, () => undefined);
+const compare = (a: Content | undefined, b: Content | undefined, hasExactDeadlines = true) =>
   differenceOf(a, b, { clock: { wallMs: () => NOW_MS }, hasExactDeadlines, checkpoint: () => undefined });
 
 const string = (text: string): RdbValue => ({ type: "string", bytes: utf8(text) });
@@ -30,6 +31,9 @@ const filter = (...chunks: [end: number, bytes: number[]][]): RdbValue => ({
     data: Uint8Array.from(data),
   })),
 });
+
+/** The keys differ, but only a fingerprint shows it. */
+const TOLERATED = "tolerated";
 
 test.each<[string, RdbValue | undefined, RdbValue, string | undefined]>([
   ["the order of a list", of("list", "a", "b"), of("list", "b", "a"), "value"],
@@ -59,17 +63,18 @@ test.each<[string, RdbValue | undefined, RdbValue, string | undefined]>([
     undefined,
   ],
   ["a hash that has expired in one store", undefined, hash(["b", "2", NOW_MS]), undefined],
+  ["a field that is about to expire", hash(["a", "1"], ["b", "2", NOW_MS + 1]), hash(["a", "1"]), TOLERATED],
   ["a missing hash", undefined, hash(["b", "2", NOW_MS], ["a", "1"]), "existence"],
-  ["the sign of zero", zset(0), zset(-0), undefined],
+  ["the sign of zero", zset(0), zset(-0), TOLERATED],
   ["the last bit of a score", zset(1), zset(1 + Number.EPSILON), "value"],
-  ["the cached count of a HyperLogLog", string("HYLL0000aaaaaaaa1"), string("HYLL0000bbbbbbbb1"), undefined],
+  ["the cached count of a HyperLogLog", string("HYLL0000aaaaaaaa1"), string("HYLL0000bbbbbbbb1"), TOLERATED],
   ["a register of a HyperLogLog", string("HYLL0000aaaaaaaa1"), string("HYLL0000aaaaaaaa2"), "value"],
   ["the same bytes of another string", string("text0000aaaaaaaa1"), string("text0000bbbbbbbb1"), "value"],
   [
     "the last digit of a float",
     of("json", "[18.172969622537494]"),
     of("json", "[18.172969622537497]"),
-    undefined,
+    TOLERATED,
   ],
   [
     "those digits in a JSON string",
@@ -87,10 +92,27 @@ test.each<[string, RdbValue | undefined, RdbValue, string | undefined]>([
   ["the chunks of a filter", filter([5, [0, 0, 1, 2]]), filter([4, [1]], [5, [2]]), undefined],
   ["the place of a filter's bits", filter([5, [0, 0, 1, 2]]), filter([5, [0, 0, 2, 1]]), "value"],
 ])("%s", async (_, a, b, aspect) => {
-  expect<unknown>([await compare(stored(a), stored(b)), await compare(stored(b), stored(a))]).toEqual([
-    aspect,
-    aspect,
-  ]);
+  const [first, second] = [stored(a), stored(b)];
+  const found = aspect === TOLERATED ? undefined : aspect;
+  expect<unknown>([await compare(first, second), await compare(second, first)]).toEqual([found, found]);
+  expect((await fingerprint(first)) === (await fingerprint(second))).toBe(aspect === undefined);
+});
+
+test("concurrent values count, but not their order", async () => {
+  const key = (newest: string, ...older: string[]): Content => ({
+    value: string(newest),
+    expiresAtMs: undefined,
+    siblings: older.length === 0 ? undefined : older.map((text) => utf8(text)),
+  });
+  expect(await fingerprint(key("a", "b"))).toBe(await fingerprint(key("b", "a")));
+  expect(await compare(key("a", "b"), key("b", "a"))).toBeUndefined();
+  for (const other of [key("a"), key("a", "c")]) {
+    expect(await fingerprint(key("a", "b"))).not.toBe(await fingerprint(other));
+    expect([await compare(key("a", "b"), other), await compare(other, key("a", "b"))]).toEqual([
+      "value",
+      "value",
+    ]);
+  }
 });
 
 test("deadlines must be equal, unless a store has only approximate ones", async () => {
@@ -100,15 +122,19 @@ test("deadlines must be equal, unless a store has only approximate ones", async 
   expect(await compare(at(2 * NOW_MS), at(), false)).toBe("expiry time");
   expect(await compare(at(NOW_MS + 500), undefined)).toBeUndefined();
   expect(await compare(at(NOW_MS + 5000), undefined)).toBe("existence");
+  expect(await fingerprint(at(2 * NOW_MS))).not.toBe(await fingerprint(at(2 * NOW_MS + 1)));
+  expect(await fingerprint(at(NOW_MS + 1))).toBeDefined();
+  expect(await fingerprint(at(NOW_MS))).toBeUndefined();
 });
 
 test("fields that expire while a large hash is read make no difference", async () => {
   let nowMs = NOW_MS;
   const first = stored(hash(["a", "1"], ["b", "2", NOW_MS + 20_000], ["c", "3", NOW_MS + 60_000]));
-  const open = (): RdbValue => {
+  async function* parts(): AsyncGenerator<Collection, void> {
     nowMs += 30_000;
-    return hash(["a", "1"], ["c", "3", NOW_MS + 60_000]);
-  };
+    yield hash(["a", "1"], ["c", "3", NOW_MS + 60_000]) as Collection;
+  }
+  const second: Content = { value: { type: "parts", parts: parts() }, expiresAtMs: undefined };
   const comparison = { clock: { wallMs: () => nowMs }, hasExactDeadlines: true, checkpoint: () => undefined };
-  expect(await differenceOf(first, { ...first!, open }, comparison)).toBeUndefined();
+  expect(await differenceOf(first, second, comparison)).toBeUndefined();
 });
