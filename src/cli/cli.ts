@@ -80,7 +80,10 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
       assert(around.jobHost !== undefined, "a long command needs a host");
       const { ask, askSecret, writeError } = around;
       const parts = { asJson, ask, askSecret, connect, keyspace, variables, warn: say, writeError };
-      const reply = await runJob(parsed.action, await around.jobHost(), { ...parts, show: showAndFlush });
+      const reply = await runJob(parsed.action, parsed.options, await around.jobHost(), {
+        ...parts,
+        show: showAndFlush,
+      });
       if (reply === undefined) return COMMAND_EXIT_CODES.ok;
       show(reply);
       return exitCodeOf(reply);

@@ -235,11 +235,12 @@ function addCommand(
   const added = program.command(command.name).description(command.summary);
   if (command.alias !== undefined) added.alias(command.alias);
   for (const { syntax, summary } of command.arguments) added.argument(syntax, summary);
-  for (const { flags, summary, cliOnly } of command.options) {
+  for (const { flags, summary, cliOnly, isRepeatable } of command.options) {
     if (surface === "repl" && cliOnly === true) continue;
     // `--no-x` is an option of its own, `noX`, so that a command can refuse it together with `--x`.
     const option = Object.assign(new Option(flags, summary), { negate: false });
-    if (option.required) {
+    if (isRepeatable) option.argParser((value, earlier: string[] = []) => [...earlier, value]);
+    else if (option.required) {
       option.argParser((value, earlier) => {
         if (earlier === undefined) return value;
         throw new UsageError(`${option.long} is given twice, and takes only one value.`);
@@ -268,9 +269,12 @@ function settingsOf(options: Record<string, string | true>): Settings {
   );
 }
 
-function optionBytes(options: Record<string, string | true>): Options {
+function optionBytes(options: Record<string, string | string[] | true>): Options {
   return Object.fromEntries(
-    Object.entries(options).map(([name, value]) => [name, value === true ? true : toBytes(value)]),
+    Object.entries(options).map(([name, value]) => [
+      name,
+      value === true || (Array.isArray(value) ? value.map(toBytes) : toBytes(value)),
+    ]),
   );
 }
 

@@ -43,10 +43,12 @@ export interface CommandOption {
   readonly summary: string;
   /** The REPL does not have it. */
   readonly cliOnly?: true;
+  /** It may be given several times, and its value is an array. */
+  readonly isRepeatable?: true;
 }
 
 /** The options of a command line: a flag without a value is `true`. */
-export type Options = Readonly<Record<string, Uint8Array | true | undefined>>;
+export type Options = Readonly<Record<string, Uint8Array | Uint8Array[] | true | undefined>>;
 
 export type Action = (context: CommandContext) => Promise<Reply>;
 

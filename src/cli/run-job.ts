@@ -1,12 +1,14 @@
 /**
  * Runs a long command: it shows progress, stops cleanly after Ctrl-C, and connects only if it needs a
- * cluster.
+ * cluster. The omissions of the job decide its exit code.
  */
 
 import type { Client } from "../client/client.ts";
 import { escapeControls } from "../lib/printable-text.ts";
 import { type JobEnv, JobError } from "../migration/job.ts";
-import type { JobAction, JobContext } from "./command.ts";
+import { Omissions } from "../migration/omissions.ts";
+import type { JobAction, JobContext, Options } from "./command.ts";
+import { acceptedKinds, exclusionsOf } from "./job-options.ts";
 import { ProgressReporter } from "./progress.ts";
 import type { Reply } from "./reply.ts";
 
@@ -25,25 +27,34 @@ interface JobParts
   writeError(text: string): void;
 }
 
-export async function runJob(action: JobAction, host: JobHost, parts: JobParts): Promise<Reply | undefined> {
+export async function runJob(
+  action: JobAction,
+  options: Options,
+  host: JobHost,
+  parts: JobParts,
+): Promise<Reply | undefined> {
   const { asJson, writeError, ...context } = parts;
   const { env, errorColumns } = host;
   const progress = new ProgressReporter(env.clock, { asJson, columns: errorColumns, write: writeError });
+  const warn = (text: string): void => {
+    progress.erase();
+    parts.warn(escapeControls(text));
+  };
+  const omissions = new Omissions(warn, acceptedKinds(options));
   const stop = new AbortController();
   host.onStop((cause) =>
     stop.abort(new JobError("INTERRUPTED", "interrupted; run the command again", { cause })),
   );
   const clients: Client[] = [];
   try {
-    return await action.job({
+    const reply = await action.job({
       ...context,
       env,
       progress,
       signal: stop.signal,
-      warn: (text) => {
-        progress.erase();
-        parts.warn(escapeControls(text));
-      },
+      exclusions: exclusionsOf(options),
+      omissions,
+      warn,
       show: (reply) => {
         progress.erase();
         return parts.show(reply);
@@ -54,8 +65,17 @@ export async function runJob(action: JobAction, host: JobHost, parts: JobParts):
         return client;
       },
     });
+    return omissions.count() === 0 ? reply : withOmissions(reply, omissions);
   } finally {
     progress.end();
     for (const client of clients) client.close();
   }
+}
+
+function withOmissions(reply: Reply | undefined, omissions: Omissions): Reply {
+  return {
+    ok: (reply?.ok ?? true) && omissions.areAccepted,
+    text: (look) => [reply?.text(look), omissions.summary].filter(Boolean).join("\n"),
+    json: () => ({ ...(reply?.json() as object), ...omissions.json() }),
+  };
 }

@@ -1,6 +1,7 @@
 /** The logical records that pass from a source to the importer, and from the exporter to an output format. */
 import type { KeyspaceOptions } from "../client/options.ts";
 import type { RdbValue } from "../redis/rdb/value.ts";
+import type { OmissionKind } from "./omissions.ts";
 
 export type Item = KeyItem | KeyspaceItem | LibraryItem | IndexItem | RefusedItem;
 
@@ -51,12 +52,16 @@ export interface IndexItem {
   readonly aliases: readonly string[];
 }
 
-/** Something that cannot be carried over. The job lists it, goes on, and exits with 1. */
+/** Something that cannot be carried over. The job adds it to its omissions, unless the key is excluded. */
 export interface RefusedItem {
   readonly kind: "refused";
   readonly keyspace?: string | undefined;
   readonly key?: Uint8Array | undefined;
+  /** The type of the key as TYPE names it, if it is known. */
+  readonly type?: string | undefined;
   readonly line?: number | undefined;
+  /** Default: `skipped`. */
+  readonly omission?: OmissionKind | undefined;
   readonly reason: string;
 }
 

@@ -1,6 +1,8 @@
 /** What the long commands `backup`, `restore`, `import` and `export` get from the command line tool. */
 import type { Outcome } from "../client/errors.ts";
 import type { Clock, Env, Transport } from "../env/env.ts";
+import type { Exclusions } from "./exclusions.ts";
+import type { Omissions } from "./omissions.ts";
 
 export interface Job {
   readonly env: JobEnv;
@@ -12,7 +14,14 @@ export interface Job {
   readonly signal: AbortSignal;
   /** The value of `--keyspace`. */
   readonly keyspace?: string | undefined;
-  /** Prints a line on standard error. It escapes control characters. */
+  /** The values of `--exclude` and `--exclude-type`; `undefined`: neither is given. */
+  readonly exclusions?: Exclusions | undefined;
+  /** Takes all that the job has left out, changed or could not check, and decides the exit code. */
+  readonly omissions: Omissions;
+  /**
+   * Prints a line on standard error, and escapes control characters. Lost or changed data goes to
+   * `omissions`.
+   */
   warn(text: string): void;
 }
 

@@ -12,6 +12,7 @@ import { jobHost } from "../../src/bin/job-host.ts";
 import { Client } from "../../src/client/cluster-client.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import type { Job } from "../../src/migration/job.ts";
+import { Omissions } from "../../src/migration/omissions.ts";
 
 export interface BackupJob extends Job {
   readonly warnings: string[];
@@ -26,6 +27,7 @@ export function backupJob(): BackupJob {
     env: jobHost().env,
     progress: { begin: ignore, advance: ignore, setTotal: ignore, end: ignore },
     signal: controller.signal,
+    omissions: new Omissions((text) => void warnings.push(text)),
     warn: (text) => void warnings.push(text),
     warnings,
     stop: () => controller.abort(new Error("interrupted")),

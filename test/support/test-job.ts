@@ -4,6 +4,7 @@ import { Source } from "../../src/migration/import/follow/source.ts";
 import { parseRedisUrl } from "../../src/migration/import/redis/redis-url.ts";
 import { connectorOf } from "../../src/migration/import/redis/server-source.ts";
 import type { Job } from "../../src/migration/job.ts";
+import { Omissions } from "../../src/migration/omissions.ts";
 
 export interface TestJob extends Job {
   readonly warnings: string[];
@@ -19,6 +20,7 @@ export function testJob(): TestJob {
     env: jobHost().env,
     progress: { begin: ignore, advance: ignore, setTotal: ignore, end: ignore },
     signal: stop.signal,
+    omissions: new Omissions((text) => void warnings.push(text)),
     warn: (text) => void warnings.push(text),
     warnings,
     stop,

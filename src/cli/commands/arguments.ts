@@ -29,10 +29,7 @@ export const WRITE_OPTIONS: readonly CommandOption[] = [
 ];
 
 /** How many replicas of a leaderless keyspace have to answer; `undefined`: as the keyspace says. */
-export function levelOf(
-  option: Uint8Array | true | undefined,
-  flag = "--consistency",
-): QuorumLevel | undefined {
+export function levelOf(option: Options[string], flag = "--consistency"): QuorumLevel | undefined {
   const text = textOf(bytesOf(option))?.toLowerCase();
   if (text === undefined || text === "one" || text === "quorum" || text === "all") return text;
   const replicas = /^\d{1,2}$/.test(text) ? Number(text) : 0;
@@ -56,8 +53,8 @@ export function readOptionsOf({ consistency, lease, stale }: Options): ReadOptio
 }
 
 /** The value of an option that takes one. */
-export function bytesOf(option: Uint8Array | true | undefined): Uint8Array | undefined {
-  return option === true ? undefined : option;
+export function bytesOf(option: Options[string]): Uint8Array | undefined {
+  return option instanceof Uint8Array ? option : undefined;
 }
 
 export function textOf(bytes: Uint8Array | undefined): string | undefined {

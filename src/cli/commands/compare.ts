@@ -10,13 +10,14 @@ import { compareStores, type Difference } from "../../migration/mirror/compare.t
 import { describeKey } from "../../migration/mirror/copier.ts";
 import { RedisStore } from "../../migration/mirror/redis-store.ts";
 import { type Command, type JobAction, UsageError } from "../command.ts";
+import { ACCEPT_OPTION, EXCLUDE_OPTIONS } from "../job-options.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { REDIS_OPTIONS, serverOpener } from "./import-server.ts";
 
 export const COMPARE_COMMAND: Command<JobAction> = {
   name: "compare",
   arguments: [{ syntax: "<url>", summary: "the URL of a Redis server" }],
-  options: REDIS_OPTIONS,
+  options: [...EXCLUDE_OPTIONS, ACCEPT_OPTION, ...REDIS_OPTIONS],
   summary: "list the keys that differ from those of Redis",
   details: [
     "The command compares the values, expiry times and consumer groups of all keys in",

@@ -11,6 +11,7 @@ import { withKeyPrefix } from "../../migration/import/key-prefix.ts";
 import { isRedisUrl } from "../../migration/import/redis/redis-url.ts";
 import type { SourceOptions } from "../../migration/import/source.ts";
 import { type Command, type JobAction, type Options, UsageError } from "../command.ts";
+import { ACCEPT_OPTION, EXCLUDE_OPTIONS } from "../job-options.ts";
 import { quoteWithin } from "../layout.ts";
 import type { Reply } from "../reply.ts";
 import { bytesOf, textOf } from "./arguments.ts";
@@ -39,6 +40,8 @@ export const IMPORT_COMMAND: Command<JobAction> = {
       summary: "separator of the columns in a CSV file (default: detected from the header)",
     },
     { flags: "--encoding <name>", summary: "encoding of a text file (default: detected)" },
+    ...EXCLUDE_OPTIONS,
+    ACCEPT_OPTION,
     ...SERVER_OPTIONS,
     ...FOLLOW_OPTIONS,
   ],

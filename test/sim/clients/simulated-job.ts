@@ -3,6 +3,7 @@ import { Client } from "../../../src/client/cluster-client.ts";
 import { FlotillaError } from "../../../src/client/errors.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { type Job, JobError } from "../../../src/migration/job.ts";
+import { Omissions } from "../../../src/migration/omissions.ts";
 import { MemoryFileSystem } from "../../support/memory-fs.ts";
 import { MemoryStore } from "../world/memory-store.ts";
 import { SimulatedProcess } from "../world/process.ts";
@@ -48,6 +49,7 @@ export class SimulatedJob {
       },
       progress: { begin: ignore, advance: ignore, setTotal: ignore, end: ignore },
       signal: this.#controller.signal,
+      omissions: new Omissions((text) => this.#trace(`omits: ${text}`)),
       warn: (text) => this.#trace(`warns: ${text}`),
     };
     const store = new MemoryStore(files, () => this.#process.sleep(random.float() * STORE_MS_MAX));
