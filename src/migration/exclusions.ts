@@ -1,5 +1,6 @@
 import { KEY_TYPE_ROWS, type KeyType } from "../../protocol/key-types.ts";
-import { globMatches } from "../lib/glob.ts";
+import { equalBytes } from "../lib/bytes.ts";
+import { globMatches, globPrefix } from "../lib/glob.ts";
 
 /**
  * The keys that the user leaves behind on purpose, in all keyspaces. They are no omissions. A job neither
@@ -15,7 +16,7 @@ export class Exclusions {
     this.#types = new Set(types.map(canonicalType));
   }
 
-  /** If this is false, the name of a key decides alone, so nobody needs to ask for its type. */
+  /** If this is false, the name of a key decides alone, so a job need not ask for its type. */
   get hasTypes(): boolean {
     return this.#types.size > 0;
   }
@@ -28,6 +29,13 @@ export class Exclusions {
 
   hasName(key: Uint8Array): boolean {
     return this.#patterns.some((pattern) => globMatches(pattern, key));
+  }
+
+  /** `false`: no name that begins with `prefix` is excluded. */
+  mayHavePrefix(prefix: Uint8Array): boolean {
+    return this.#patterns
+      .map(globPrefix)
+      .some((own) => equalBytes(own.subarray(0, prefix.length), prefix.subarray(0, own.length)));
   }
 
   /** `type` is a reply of TYPE, such as `ReJSON-RL` or `vectorset`, or a `KeyType`, such as `json`. */

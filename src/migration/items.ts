@@ -16,6 +16,11 @@ export interface KeyItem {
   readonly value: Value;
   /** Milliseconds since the Unix epoch; `undefined`: never. */
   readonly expiresAtMs: number | undefined;
+  /**
+   * Set if the source gave a time to live instead. `approximate`: a server has just reported it. `fromNow`:
+   * it is in a file, and counts from the import.
+   */
+  readonly deadlineKind?: "approximate" | "fromNow" | undefined;
   /** In a leaderless keyspace, the older values that are concurrent with `value`. */
   readonly siblings?: readonly Uint8Array[] | undefined;
   /** What the key counts toward a size limit, if it comes from a backup. */

@@ -39,6 +39,8 @@ export interface PemTexts {
   readonly ca?: string;
   readonly cert?: string;
   readonly key?: string;
+  /** The name that the server's certificate must have. Default: the host of the connection. */
+  readonly servername?: string;
 }
 
 export type ProgressUnit = "bytes" | "keys" | "writes";

@@ -85,7 +85,10 @@ export class Omissions {
   /** Adds an omission that `withdraw` can take back, unless one with this `id` is held already. */
   hold(id: string, kind: OmissionKind, subject: Subject, reason: string): void {
     if (this.#held.has(id)) return;
-    this.#held.set(id, { problem: this.#report(kind, subject, reason), name: describe(subject) || reason });
+    this.#held.set(id, {
+      problem: this.#report(kind, subject, reason),
+      name: (!subject.isPart && describe(subject)) || reason,
+    });
     if (this.#held.size > HELD_MAX)
       throw new JobError(
         "BAD_INPUT",
@@ -112,9 +115,13 @@ export class Omissions {
     return this.#counts.values().reduce((sum, count) => sum + count, 0);
   }
 
+  accepts(kind: OmissionKind): boolean {
+    return this.#accepted.includes(kind);
+  }
+
   /** Whether the user has accepted all omissions so far. */
   get areAccepted(): boolean {
-    return this.#found.every((kind) => this.#accepted.includes(kind));
+    return this.#found.every((kind) => this.accepts(kind));
   }
 
   /** A line for the end of the output; `undefined`: there are no omissions. */

@@ -2,13 +2,14 @@ import { quoteKey } from "../../../protocol/quote-key.ts";
 import { bytesOfName, fromUtf8 } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
-import { escapeControls } from "../../lib/printable-text.ts";
+import { keyspaceOf } from "../../migration/import/redis/found-items.ts";
 import { isRedisUrl, parseRedisUrl } from "../../migration/import/redis/redis-url.ts";
 import { JobError } from "../../migration/job.ts";
 import { ClusterStore } from "../../migration/mirror/cluster-store.ts";
 import { compareStores, type Difference } from "../../migration/mirror/compare.ts";
 import { describeKey } from "../../migration/mirror/copier.ts";
 import { RedisStore } from "../../migration/mirror/redis-store.ts";
+import { predicateOf } from "../../migration/verdict-text.ts";
 import { type Command, type JobAction, UsageError } from "../command.ts";
 import { ACCEPT_OPTION, EXCLUDE_OPTIONS } from "../job-options.ts";
 import { type Reply, textReply } from "../reply.ts";
@@ -24,9 +25,9 @@ export const COMPARE_COMMAND: Command<JobAction> = {
     "the numbered databases, and the functions. If the URL names a database, it",
     "compares only that one. It ignores the order of sets and hashes.",
     "",
-    "The exit code is 1 if anything differs. Stop the programs that write first,",
-    "because the command reads one key after another. You can pass the password of",
-    "the Redis server in the variable REDISCLI_AUTH.",
+    "The exit code is 1 if anything differs or cannot be compared. Stop the programs",
+    "that write first, because the command reads one key after another. You can pass",
+    "the password of the Redis server in the variable REDISCLI_AUTH.",
   ],
   examples: ["compare redis://127.0.0.1:6379"],
   takesKeys: false,
@@ -49,8 +50,14 @@ export const COMPARE_COMMAND: Command<JobAction> = {
           job,
           { redis, cluster },
           parseRedisUrl(location).database,
-          (difference) => {
-            differences++;
+          async (difference) => {
+            if (difference.kind === "unreadable" && "key" in difference)
+              job.omissions.add(
+                "unchecked",
+                { keyspace: keyspaceOf(difference.database), key: difference.key },
+                difference.reason,
+              );
+            else differences++;
             return job.show(replyOf(difference));
           },
         );
@@ -67,10 +74,4 @@ function replyOf(difference: Difference): Reply {
   const subject = isKey ? describeKey(difference.database, name) : `the function library ${quoteKey(name)}`;
   const json = { event: "difference", ...difference, [isKey ? "key" : "library"]: bytesAsJson(name) };
   return textReply(true, `${subject} ${predicateOf(difference)}`, json);
-}
-
-function predicateOf(difference: Difference): string {
-  if (difference.kind === "differs") return `differs in its ${difference.aspect}`;
-  if (difference.kind === "unreadable") return `cannot be compared: ${escapeControls(difference.reason)}`;
-  return `exists only in ${difference.kind === "onlyInRedis" ? "Redis" : "the cluster"}`;
 }

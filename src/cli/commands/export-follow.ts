@@ -3,6 +3,7 @@ import { formatAddress } from "../../lib/address.ts";
 import { isRedisUrl, parseRedisUrl } from "../../migration/import/redis/redis-url.ts";
 import { detachExport, mirrorExport } from "../../migration/mirror/mirror-export.ts";
 import { type CommandOption, type JobAction, type Options, UsageError } from "../command.ts";
+import { EXCLUDE_OPTIONS } from "../job-options.ts";
 import { textReply } from "../reply.ts";
 import { completionOf, dialogueOf, expectAllDatabases } from "./following.ts";
 import { REDIS_OPTIONS, serverOpener } from "./import-server.ts";
@@ -11,6 +12,7 @@ export const EXPORT_FOLLOW_OPTIONS: readonly CommandOption[] = [
   { flags: "--follow", summary: "keep copying the cluster to a Redis server until Ctrl-C" },
   { flags: "--yes", summary: "allow --follow to delete the keys and functions of the Redis server" },
   { flags: "--detach", summary: "end an unfinished export with --follow, and keep the exported keys" },
+  ...EXCLUDE_OPTIONS,
   ...REDIS_OPTIONS,
 ];
 
@@ -44,7 +46,7 @@ export function planExportFollow(location: string, options: Options): JobAction 
         ...dialogueOf(job, options, name, question),
         openServer: ({ signal }) => openServer(location, { ...job, signal }),
       });
-      return completionOf(result);
+      return completionOf(job, result, true);
     },
   };
 }

@@ -1,7 +1,7 @@
 /** What `import --follow` and `export --follow` ask and print. */
 import { counted } from "../../lib/counted.ts";
 import { parseRedisUrl } from "../../migration/import/redis/redis-url.ts";
-import { JobError } from "../../migration/job.ts";
+import { type Job, JobError } from "../../migration/job.ts";
 import type { MirrorOptions, MirrorResult } from "../../migration/mirror/mirror.ts";
 import type { JobContext, Options } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
@@ -17,7 +17,7 @@ export function expectAllDatabases({ keyspace }: JobContext, location: string): 
 
 /** `question` asks whether the command may empty `target`. */
 export function dialogueOf(
-  { ask, show, warn }: JobContext,
+  { ask, omissions, show, warn }: JobContext,
   options: Options,
   target: string,
   question: string,
@@ -30,15 +30,27 @@ export function dialogueOf(
       warn(reason);
       return await isConfirmed(ask, question);
     },
-    caughtUp: (omitted) => {
-      const caveat = omitted === 0 ? "" : `, except for ${counted(omitted, "item")} that cannot be copied`;
+    caughtUp: () => {
+      const omitted = omissions.count();
+      const caveat = omitted === 0 ? "" : `, except for ${counted(omitted, "item")} that the warnings name`;
       const text = `caught up${caveat}; stop the programs that write, and then press Ctrl-C to complete the copy`;
+      // The user should learn of this before the programs are stopped.
+      if (!omissions.areAccepted) warn(`so far, the copy is ${omissions.summary}`);
       return show(textReply(true, text, { event: "caughtUp", ...(omitted > 0 && { omitted }) }));
     },
   };
 }
 
-export function completionOf({ keys, writes }: MirrorResult): Reply {
-  const text = `the copy is complete; this run has checked ${counted(keys, "key")} and followed ${counted(writes, "change")}`;
-  return textReply(true, text, { event: "complete", keys, writes, mayDiffer: false });
+export function completionOf({ omissions }: Job, { keys, writes }: MirrorResult, isMirrored: boolean): Reply {
+  const work = isMirrored
+    ? `checked ${counted(keys, "key")} and followed ${counted(writes, "change")}`
+    : `loaded ${counted(keys, "key")} and applied ${counted(writes, "write")}`;
+  const mayDiffer = omissions.count() > 0;
+  const outcome = mayDiffer ? "is complete, except for what the warnings name" : "is complete";
+  return textReply(true, `the copy ${outcome}; this run has ${work}`, {
+    event: "complete",
+    keys,
+    writes,
+    mayDiffer,
+  });
 }

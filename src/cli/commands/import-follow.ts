@@ -1,7 +1,6 @@
 /** The part of `import` that follows a Redis server. */
 
 import { tmpdir } from "node:os";
-import { counted } from "../../lib/counted.ts";
 import { detach, followRedis } from "../../migration/import/follow/follow.ts";
 import { isRedisUrl } from "../../migration/import/redis/redis-url.ts";
 import { type CommandOption, type JobAction, type JobContext, type Options, UsageError } from "../command.ts";
@@ -14,7 +13,11 @@ export const FOLLOW_OPTIONS: readonly CommandOption[] = [
   { flags: "--follow", summary: "keep copying the writes of a Redis server until Ctrl-C" },
   {
     flags: "--read-only",
-    summary: "with --follow, make the cluster refuse the writes of other clients until the import ends",
+    summary: "with --follow, refuse the writes of other clients until the import ends (default)",
+  },
+  {
+    flags: "--no-read-only",
+    summary: "with --follow, accept the writes of other clients, and compare all keys at the end",
   },
   { flags: "--yes", summary: "allow --follow to empty the cluster and copy everything again" },
   { flags: "--detach", summary: "end an unfinished import with --follow, and keep the imported keys" },
@@ -37,13 +40,19 @@ const OTHER_OPTIONS = [
 
 /** `undefined`: the options ask for a plain import. Throws `UsageError`. */
 export function planFollow(location: string, options: Options): JobAction | undefined {
-  if (options.readOnly !== undefined && options.follow === undefined)
-    throw new UsageError("--read-only needs --follow.");
+  const isReadOnly = options.noReadOnly === undefined;
+  if (options.readOnly !== undefined && !isReadOnly)
+    throw new UsageError("--read-only and --no-read-only exclude each other.");
+  if ((options.readOnly !== undefined || !isReadOnly) && options.follow === undefined)
+    throw new UsageError(`--${isReadOnly ? "" : "no-"}read-only needs --follow.`);
   if (options.follow === undefined && options.detach === undefined) {
     if (options.yes !== undefined) throw new UsageError("--yes needs --follow.");
     return undefined;
   }
-  if (!isRedisUrl(location)) throw new UsageError("--follow and --detach need the URL of a Redis server.");
+  if (!isRedisUrl(location))
+    throw new UsageError(
+      "--follow and --detach need the URL of a Redis server with a TCP port: redis://host:port.",
+    );
   const other = OTHER_OPTIONS.find((name) => options[name] !== undefined);
   if (other !== undefined)
     throw new UsageError(
@@ -58,16 +67,12 @@ export function planFollow(location: string, options: Options): JobAction | unde
       const result = await withLimitWarnings(job, client, () =>
         followRedis(job, client, {
           ...dialogueOf(job, options, "the cluster", QUESTION),
-          isReadOnly: options.readOnly !== undefined,
+          isReadOnly,
           temporaryDirectory: tmpdir(),
           openServer: ({ signal }) => openServer(location, { ...job, signal }),
         }),
       );
-      if (result.isMirrored) return completionOf(result);
-      const { keys, writes, mayDiffer } = result;
-      const caveat = mayDiffer ? ", but may differ from the source as the warnings above describe" : "";
-      const text = `the copy is complete${caveat}; this run has loaded ${counted(keys, "key")} and applied ${counted(writes, "write")}`;
-      return textReply(true, text, { event: "complete", keys, writes, mayDiffer });
+      return completionOf(job, result, result.isMirrored === true);
     },
   };
 }

@@ -7,9 +7,9 @@ import { warnOfMissingCommands } from "../../migration/import/follow/missing-com
 import { IMPORT_FORMATS } from "../../migration/import/formats.ts";
 import { importItems } from "../../migration/import/import.ts";
 import { ImportTally, type SampleKey } from "../../migration/import/import-tally.ts";
-import { withKeyPrefix } from "../../migration/import/key-prefix.ts";
 import { isRedisUrl } from "../../migration/import/redis/redis-url.ts";
 import type { SourceOptions } from "../../migration/import/source.ts";
+import type { Omissions } from "../../migration/omissions.ts";
 import { type Command, type JobAction, type Options, UsageError } from "../command.ts";
 import { ACCEPT_OPTION, EXCLUDE_OPTIONS } from "../job-options.ts";
 import { quoteWithin } from "../layout.ts";
@@ -33,7 +33,10 @@ export const IMPORT_COMMAND: Command<JobAction> = {
     { flags: "--key-column <name>", summary: "column or field of the keys (default: key)" },
     { flags: "--value-column <name>", summary: "column or field of the values (default: value)" },
     { flags: "--whole-rows", summary: "store each row of CSV or JSON as a hash" },
-    { flags: "--ttl-column <name>", summary: "column or field with each key's time to live, in seconds" },
+    {
+      flags: "--ttl-column <name>",
+      summary: "column or field with each key's time to live in seconds, or its expiry time",
+    },
     { flags: "--omit-nulls", summary: "skip JSON null values, instead of storing the text null" },
     {
       flags: "--delimiter <character>",
@@ -51,14 +54,16 @@ export const IMPORT_COMMAND: Command<JobAction> = {
     "change existing keys, so you can repeat an interrupted import. With --keyspace,",
     "keys of the default keyspace go into the named keyspace instead.",
     "",
-    "If something cannot be imported, the command skips it, lists it on standard",
-    "error, and exits with code 1. You can pass the password of a Redis server in the",
-    "variable REDISCLI_AUTH.",
+    "The exit code is 1 if the copy is not complete: something was skipped, an",
+    "existing key differs, or the source has changed meanwhile. Standard error lists",
+    "each case. You can pass the password of a Redis server in the variable",
+    "REDISCLI_AUTH.",
   ],
   examples: [
     "import dump.rdb",
     "import redis://127.0.0.1:6379",
     "import redis://127.0.0.1:6379 --follow",
+    "import redis://127.0.0.1:6379 --exclude 'cache:*' --exclude-type vectorset",
     "import users.csv --key-column id --value-column email --dry-run",
     "import users.csv --key-column id --whole-rows --key-prefix user:",
   ],
@@ -85,10 +90,15 @@ export const IMPORT_COMMAND: Command<JobAction> = {
         const client = await job.connect();
         const keyspace = chosenKeyspace(job) ?? DEFAULT_KEYSPACE;
         const tally = new ImportTally(job);
-        const found = source(expandHome(location), job, sourceOptions);
-        const itemPages = keyPrefix === undefined ? found : withKeyPrefix(found, keyPrefix);
+        const itemPages = source(expandHome(location), job, sourceOptions);
         try {
-          const settings = { keyspace, replaces: options.replace === true, isDryRun };
+          const settings = {
+            keyspace,
+            replaces: options.replace === true,
+            isDryRun,
+            keyPrefix,
+            comparesExisting: true,
+          };
           await withLimitWarnings(job, client, () => importItems(job, client, itemPages, settings, tally));
         } catch (error) {
           if (tally.written > 0 && !isDryRun)
@@ -97,7 +107,7 @@ export const IMPORT_COMMAND: Command<JobAction> = {
         }
         if (isDryRun && format === undefined)
           await warnOfMissingCommands(job, client, location, serverOptions(options)(job));
-        return importReply(tally, isDryRun);
+        return importReply(tally, job.omissions, isDryRun);
       },
     };
   },
@@ -128,8 +138,8 @@ const NOUNS: Readonly<Record<string, readonly [one: string, several?: string]>> 
   bloom: ["Bloom filter"],
 };
 
-function importReply(tally: ImportTally, isDryRun: boolean): Reply {
-  const { written, existing, repeated, expired, libraries, indexes, keyspaces, sample, refusals } = tally;
+function importReply(tally: ImportTally, omissions: Omissions, isDryRun: boolean): Reply {
+  const { written, existing, repeated, expired, excluded, libraries, indexes, keyspaces, sample } = tally;
   const lines = [`${isDryRun ? "would import" : "imported"} ${counted(written, "key")}`];
   if (libraries.written > 0)
     lines[0] += ` and ${counted(libraries.written, "function library", "function libraries")}`;
@@ -154,9 +164,9 @@ function importReply(tally: ImportTally, isDryRun: boolean): Reply {
   if (indexes.existing > 0)
     lines.push(`${kept} ${counted(indexes.existing, "existing search index", "existing search indexes")}`);
   if (expired > 0) lines.push(`left out ${counted(expired, "expired key")}`);
-  if (refusals.count > 0) lines.push(`skipped ${counted(refusals.count, "item")} that cannot be imported`);
+  if (excluded > 0) lines.push(`left out ${counted(excluded, "excluded key")}`);
   return {
-    ok: refusals.count === 0,
+    ok: true,
     text: () => lines.join("\n"),
     json: () => ({
       dryRun: isDryRun,
@@ -164,11 +174,11 @@ function importReply(tally: ImportTally, isDryRun: boolean): Reply {
       existing,
       repeated,
       expired,
+      excluded,
       libraries,
       indexes,
       keyspaces: Object.fromEntries(keyspaces),
-      skipped: refusals.count,
-      problems: refusals.listed,
+      ...omissions.json(),
       sample: isDryRun
         ? sample.map((one) => ({
             ...one,

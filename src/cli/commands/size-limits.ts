@@ -99,10 +99,10 @@ function lossOf(usage: KeyspaceUsage, { bytes: limit, whenFull }: SizeLimit): st
 
 /**
  * Runs a job that loads data, and then warns of the keyspaces that are above their limits or have evicted
- * keys meanwhile.
+ * keys meanwhile. Evictions are omissions, because the loaded keys may be among them.
  */
 export async function withLimitWarnings<Result>(
-  { warn }: Pick<JobContext, "warn">,
+  { warn, omissions }: Pick<JobContext, "warn" | "omissions">,
   client: Client,
   load: () => Promise<Result>,
 ): Promise<Result> {
@@ -116,13 +116,15 @@ export async function withLimitWarnings<Result>(
       const evicted = evictedKeys - (earlier?.evictedKeys ?? 0);
       if (limit === undefined || (evicted <= 0 && (peakBytes < limit.bytes || size === earlier?.bytes)))
         continue;
-      const effect =
-        limit.whenFull === "refuse"
-          ? "it refuses writes"
-          : `it evicts keys${evicted > 0 ? `, ${evicted} so far` : ""}`;
-      warn(
-        `warning: the data of keyspace ${name} exceeds its limit of ${bytes(limit.bytes)}${unevenNote(usage)}, so ${effect}`,
-      );
+      const excess = `exceeds its limit of ${bytes(limit.bytes)}${unevenNote(usage)}`;
+      if (limit.whenFull === "refuse")
+        warn(`warning: the data of keyspace ${name} ${excess}, so it refuses writes`);
+      else
+        omissions.add(
+          "skipped",
+          { keyspace: name, isPart: true },
+          `the data ${excess}, so it evicts keys${evicted > 0 ? `, ${evicted} so far` : ""}`,
+        );
     }
   }
 }

@@ -24,6 +24,7 @@ export class ImportTally {
   /** The part of `existing` that repeats an earlier key of the file. */
   repeated = 0;
   expired = 0;
+  excluded = 0;
   readonly libraries = { written: 0, existing: 0 };
   readonly indexes = { written: 0, existing: 0 };
   /** The written keys by keyspace and type. */

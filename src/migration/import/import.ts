@@ -9,10 +9,11 @@ import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { StepLimits } from "../../../protocol/step-limits.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { bytesOf, decodeLayout } from "../../data/bloom/layout.ts";
-import { fromUtf8 } from "../../lib/bytes.ts";
+import { equalBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { encodePayload, resultOf } from "../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE } from "../../redis/rdb/value.ts";
-import { askerOf } from "../index-info.ts";
+import { field } from "../export/read-stream.ts";
+import { askerOf, describeIndex } from "../index-info.ts";
 import { type IndexItem, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
 import { isRejection, retrying } from "../retries.ts";
@@ -20,6 +21,7 @@ import { type Chunk, checkedSize, chunksOf, typeOfPayload, unpack } from "../val
 import { createIndex } from "./create-index.ts";
 import { type Destination, Destinations } from "./destinations.ts";
 import type { ImportTally } from "./import-tally.ts";
+import { checkKeptKey } from "./kept-keys.ts";
 import { warnOfWrongLength, writeInChunks } from "./large-collection.ts";
 import { AllFieldsExpired, withLiveFields } from "./live-fields.ts";
 import { isKept, type WriteSettings } from "./small-writes.ts";
@@ -31,6 +33,10 @@ export interface ImportOptions {
   readonly keyspace: string;
   readonly replaces: boolean;
   readonly isDryRun: boolean;
+  /** Reports each existing key that is kept, and differs from that of the source. */
+  readonly comparesExisting?: boolean;
+  /** Precedes each key of the source. */
+  readonly keyPrefix?: Uint8Array | undefined;
   /** Whether the values come from a cluster of Flotilla, so that no element is too large. */
   readonly isWithinLimits?: boolean;
 }
@@ -69,7 +75,9 @@ class Importer {
       ...options,
       job,
       done: ({ name }, { item, type }, isWritten) => tally.count(name, item, type, isWritten),
-      failed: ({ name }, { item }, error) => tally.refusals.addError({ ...item, keyspace: name }, error),
+      check: (destination, write, earlier) =>
+        options.comparesExisting ? checkKeptKey(job, destination, write, earlier) : undefined,
+      failed: ({ name }, { item }, error) => job.omissions.addError({ ...item, keyspace: name }, error),
     };
     this.#destinations = new Destinations(job, client, options.isDryRun);
     this.#queue = new ImportQueue(this.#settings);
@@ -99,21 +107,38 @@ class Importer {
   }
 
   #take(item: Item): Promise<unknown> | undefined {
+    const { keyPrefix } = this.#options;
+    if (this.#isExcluded(item)) return void this.#tally.excluded++;
     switch (item.kind) {
       case "key":
-        return this.#takeKey(item);
+        return this.#takeKey(keyPrefix ? { ...item, key: Buffer.concat([keyPrefix, item.key]) } : item);
       case "keyspace":
         return this.#destinations.open(item.name, item.options).then((found) => {
-          if (typeof found === "string") this.#tally.refusals.add({ keyspace: item.name }, found);
+          if (typeof found === "string") this.#job.omissions.add("keyspaces", { keyspace: item.name }, found);
         });
       case "library":
         return this.#loadLibrary(item.code);
       case "index":
         return this.#createIndex(item);
       case "refused":
-        this.#tally.refusals.add(item, item.reason);
+        this.#job.omissions.add(item.omission ?? "skipped", item, item.reason);
         return undefined;
     }
+  }
+
+  /** `#excludes` checks the type of a payload or of parts, which is known only later. */
+  #isExcluded(item: Item): boolean {
+    const { exclusions } = this.#job;
+    if (exclusions === undefined || (item.kind !== "key" && item.kind !== "refused")) return false;
+    if (item.key !== undefined && exclusions.hasName(item.key)) return true;
+    return exclusions.hasType(item.kind === "key" ? item.value.type : item.type);
+  }
+
+  /** Counts the key if its type is excluded. */
+  #excludes(type: string): boolean {
+    const isExcluded = this.#job.exclusions?.hasType(type) === true;
+    if (isExcluded) this.#tally.excluded++;
+    return isExcluded;
   }
 
   #keyspaceOf({ keyspace = DEFAULT_KEYSPACE }: KeyItem | IndexItem): string {
@@ -134,7 +159,7 @@ class Importer {
     }
     this.#tally.repeats.note(keyspace, item);
     const refuse = (error: unknown): undefined =>
-      void this.#tally.refusals.addError({ ...item, keyspace }, error);
+      void this.#job.omissions.addError({ ...item, keyspace }, error);
     try {
       if (typeof destination === "string") throw new Refusal(destination);
       if (key.length > KEY_BYTES_MAX)
@@ -142,6 +167,7 @@ class Importer {
       let { value } = item;
       if (value.type === "payload" && value.payload[0] === RDB_TYPE.string) value = unpack(value);
       if (value.type !== "string") return this.#takeCollection(destination, item, value).catch(refuse);
+      if (this.#excludes("string")) return undefined;
       checkedSize(value.bytes, "the value", destination.conflicts === undefined ? this.#limits : undefined);
       if (item.siblings !== undefined && destination.conflicts !== "siblings")
         throw new Refusal("the key has concurrent values, but the keyspace does not keep siblings");
@@ -152,6 +178,7 @@ class Importer {
   }
 
   async #takeCollection(destination: Destination, item: KeyItem, value: Value): Promise<void> {
+    if (value.type === "payload" && this.#excludes(typeOfPayload(value))) return;
     if (destination.conflicts !== undefined) throw new Refusal("a leaderless keyspace holds only strings");
     if (value.type === "payload" && value.payload.length <= PAYLOAD_BYTES_MAX)
       return this.#queue.add(destination, { item, type: typeOfPayload(value), value });
@@ -159,6 +186,7 @@ class Importer {
     const chunks = chunksOf({ type: "parts", parts }, this.#limits);
     try {
       const first = (await chunks.next()).value as Chunk;
+      if (this.#excludes(first.type)) return;
       const payload =
         first.isLast && first.bytes <= VALUE_BYTES_MAX && !isLargeFilter(first)
           ? resultOf(encodePayload(first, 11))
@@ -182,9 +210,13 @@ class Importer {
     first: Chunk,
     rest: AsyncIterable<Chunk>,
   ): Promise<void> {
-    const { replaces, isDryRun, isWithinLimits } = this.#options;
+    const { replaces, isDryRun, isWithinLimits, comparesExisting } = this.#options;
     await this.#queue.flush();
     let isWritten = !(await isKept(this.#settings, destination, item.key));
+    if (!isWritten && comparesExisting) {
+      const value = { type: "parts", parts: joined(first, rest) } as const;
+      await checkKeptKey(this.#job, destination, { item, type: first.type, value });
+    }
     // A dry run reads the elements to find those that are too large.
     if (isWritten && isDryRun && !isWithinLimits) for await (const _ of rest) await this.#checkpoint();
     if (isWritten && !isDryRun)
@@ -194,7 +226,10 @@ class Importer {
 
   async #createIndex(index: IndexItem): Promise<void> {
     const keyspace = this.#keyspaceOf(index);
-    const refuse = (reason: string): void => this.#tally.refusals.add({ keyspace, isPart: true }, reason);
+    const refuse = (reason: string): void =>
+      this.#job.omissions.add("indexes", { keyspace, isPart: true }, reason);
+    if (this.#options.keyPrefix !== undefined)
+      return refuse(`${describeIndex(index.name)}: --key-prefix renames the keys that it covers`);
     const destination = await this.#destinations.open(keyspace);
     if (typeof destination === "string") return refuse(destination);
     const ask = destination.client && askerOf(this.#job, destination.client);
@@ -204,17 +239,30 @@ class Importer {
 
   async #loadLibrary(code: Uint8Array): Promise<void> {
     const { replaces, isDryRun } = this.#options;
+    const { omissions } = this.#job;
     const name = /name=(\w+)/i.exec(fromUtf8(code))?.[1] ?? "";
-    const command = isDryRun
-      ? ["FUNCTION", "LIST", "LIBRARYNAME", name]
-      : ["FUNCTION", "LOAD", ...(replaces ? ["REPLACE"] : []), code];
+    const run = <Reply>(...args: (string | Uint8Array)[]): Promise<Reply> =>
+      retrying(this.#job, () => this.#client.commandBytes<Reply>(["FUNCTION", ...args]));
     try {
-      const reply = await retrying(this.#job, () => this.#client.command<unknown[]>(command));
-      this.#tally.libraries[isDryRun && !replaces && reply.length > 0 ? "existing" : "written"]++;
+      const isLoaded =
+        !isDryRun &&
+        (await run("LOAD", ...(replaces ? ["REPLACE"] : []), code).then(
+          () => true,
+          (error) => {
+            if (isRejection(error) && /^ERR Library .* already exists/.test(error.message)) return false;
+            throw error;
+          },
+        ));
+      const kept =
+        isLoaded || replaces
+          ? []
+          : await run<Map<Uint8Array, unknown>[]>("LIST", "LIBRARYNAME", name, "WITHCODE");
+      this.#tally.libraries[kept.length === 0 && (isLoaded || isDryRun) ? "written" : "existing"]++;
+      if (kept.length > 0 && !kept.some((library) => equalBytes(field(library, "library_code"), code)))
+        omissions.add("existing", {}, `the existing function library ${name} has other code`);
     } catch (error) {
       if (!isRejection(error)) throw error;
-      if (/^ERR Library .* already exists/.test(error.message)) this.#tally.libraries.existing++;
-      else this.#tally.refusals.add({}, `a function library: ${error.message}`);
+      omissions.add("skipped", {}, `a function library: ${error.message}`);
     }
   }
 }

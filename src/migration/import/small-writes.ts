@@ -28,6 +28,8 @@ export interface WriteSettings {
   readonly isDryRun: boolean;
   /** `isWritten` is false if the key exists, and was kept. */
   done(destination: Destination, write: SmallWrite, isWritten: boolean): void;
+  /** Checks a key that was kept. `earlier`: the write of the same key that takes its place. */
+  check(destination: Destination, write: SmallWrite, earlier?: SmallWrite): Promise<void> | undefined;
   /** Throws if the error ends the import. */
   failed(destination: Destination, write: SmallWrite, error: unknown): void;
 }
@@ -45,13 +47,17 @@ export async function writeAll(
   destination: Destination,
   writes: Iterable<SmallWrite>,
 ): Promise<void> {
+  const done = (write: SmallWrite, isWritten: boolean): Promise<void> | undefined => {
+    settings.done(destination, write, isWritten);
+    return isWritten ? undefined : settings.check(destination, write);
+  };
   const one = (write: SmallWrite): Promise<void> =>
     writeOne(settings, destination, write).then(
-      (isWritten) => settings.done(destination, write, isWritten),
+      (isWritten) => done(write, isWritten),
       (error) => settings.failed(destination, write, error),
     );
-  const { keys, conflicts } = destination;
-  if (keys === undefined || settings.isDryRun || conflicts !== undefined) {
+  const { keys } = destination;
+  if (keys === undefined || looksFirst(settings, destination)) {
     const waiting = Array.from(writes);
     while (waiting.length > 0) await settled(waiting.splice(0, SINGLE_REQUESTS_MAX).map(one));
     return;
@@ -67,13 +73,11 @@ export async function writeAll(
       restoreCommand(item, value as Payload, settings.replaces),
     );
     const replies = await Client.pipeline(destination.client!, batch[0]!.item.key, commands);
-    const repeated: SmallWrite[] = [];
-    for (const [at, write] of batch.entries()) {
-      if (replies[at] === "OK" || isBusy(replies[at]))
-        settings.done(destination, write, replies[at] === "OK");
-      else repeated.push(write);
-    }
-    await settled(repeated.map(one));
+    await settled(
+      batch.map((write, at) =>
+        replies[at] === "OK" || isBusy(replies[at]) ? done(write, replies[at] === "OK") : one(write),
+      ),
+    );
   };
   const running: Promise<void>[] = [];
   for (const ofShard of Map.groupBy(writes, ({ item }) =>
@@ -114,13 +118,22 @@ async function writeBatch(
   }
 }
 
-/** Whether the import must leave `key` as it is. */
+/** Whether `isKept` must be asked before each write. */
+function looksFirst({ job, replaces, isDryRun }: WriteSettings, { conflicts }: Destination): boolean {
+  // Leaderless keyspaces have no conditional writes.
+  return isDryRun || conflicts !== undefined || (replaces && job.exclusions?.hasTypes === true);
+}
+
+/** Whether the import must leave `key` as it is. It never replaces a key of an excluded type. */
 export async function isKept(
   { job, replaces }: WriteSettings,
-  { client }: Destination,
+  { client, conflicts }: Destination,
   key: Uint8Array,
 ): Promise<boolean> {
-  return !replaces && client !== undefined && retrying(job, () => client.exists(key));
+  if (client === undefined) return false;
+  if (!replaces) return retrying(job, () => client.exists(key));
+  if (!job.exclusions?.hasTypes || conflicts !== undefined) return false;
+  return job.exclusions.hasType(await retrying(job, () => client.command<string>(["TYPE", key])));
 }
 
 async function writeOne(
@@ -131,8 +144,7 @@ async function writeOne(
   const { job, replaces, isDryRun } = settings;
   const { key, expiresAtMs } = item;
   const { conflicts } = destination;
-  // Leaderless keyspaces have no conditional writes.
-  if ((isDryRun || conflicts !== undefined) && (await isKept(settings, destination, key))) return false;
+  if (looksFirst(settings, destination) && (await isKept(settings, destination, key))) return false;
   if (isDryRun) return true;
   const client = destination.client!;
   if (!(value instanceof Uint8Array)) return restore(settings, client, item, value);

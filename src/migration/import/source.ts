@@ -19,7 +19,7 @@ export interface SourceOptions {
   /** The names of the columns of CSV, or of the fields of JSON records. */
   readonly keyColumn?: string | undefined;
   readonly valueColumn?: string | undefined;
-  /** The column or field with the seconds until a key expires. */
+  /** The column or field that says when a key expires. */
   readonly ttlColumn?: string | undefined;
   /** A JSON null is left out, instead of being stored as text. */
   readonly omitsNulls?: boolean | undefined;

@@ -48,7 +48,7 @@ export class ImportQueue {
     if (earlier !== undefined) {
       const { replaces } = this.#settings;
       this.#settings.done(destination, replaces ? earlier : write, replaces);
-      if (!replaces) return undefined;
+      if (!replaces) return this.#settings.check(destination, write, earlier);
     }
     round.writes.set(name, write);
     this.#openBytes += item.key.length + (value instanceof Uint8Array ? value : value.payload).length;

@@ -7,6 +7,7 @@ import type { Source } from "../import/follow/source.ts";
 import { Target } from "../import/follow/target.ts";
 import { askerOf, describeIndex, indexNames } from "../index-info.ts";
 import { type Job, JobError } from "../job.ts";
+import type { OmissionKind, Subject } from "../omissions.ts";
 import { retrying } from "../retries.ts";
 import { Channel } from "./channel.ts";
 import { ClusterFeed } from "./cluster-feed.ts";
@@ -44,7 +45,7 @@ export async function mirrorExport(
   const idOfCluster = async (): Promise<string> => (await retrying(job, () => client.status())).clusterId;
   const clusterId = await idOfCluster();
   const own = { clusterId, run: runner.drawToken().toString(36) };
-  const warnOfOmissions = omissionWarnerOf(job, client);
+  const reportOmissions = omissionReporterOf(job, client);
   let isMarked = false;
   const open: OpenSides = async (attempt, backlog, resources) => {
     if ((await idOfCluster()) !== clusterId)
@@ -58,8 +59,8 @@ export async function mirrorExport(
     if (isMarked) await writer.verify();
     else await mark(attempt, target, writer, clusterId, options);
     isMarked = true;
-    await warnOfOmissions();
-    return { source, feed, target, writer, copyIndexes: warnOfOmissions };
+    await reportOmissions();
+    return { source, feed, target, writer, copyIndexes: reportOmissions };
   };
   const result = await mirror(cutOver, open, options);
   using channel = new Channel(await server.connect(0));
@@ -105,22 +106,30 @@ async function mark(
   await writer.takeOver(state);
 }
 
-/** Each call of the result names the keyspaces and search indexes that no earlier call has named. */
-function omissionWarnerOf(job: Job, client: Client): () => Promise<void> {
-  const warnings = new Set<string>();
-  const warn = (text: string): void => {
-    if (!warnings.has(text)) job.warn(text);
-    warnings.add(text);
-  };
+/**
+ * Each call of the result brings the omissions up to date with the cluster's keyspaces and search indexes.
+ */
+function omissionReporterOf(job: Job, client: Client): () => Promise<void> {
+  let held = new Set<string>();
   return async () => {
+    const current = new Set<string>();
+    const hold = (kind: OmissionKind, subject: Subject, reason: string): void => {
+      const id = `keyspace ${subject.keyspace}: ${reason}`;
+      current.add(id);
+      job.omissions.hold(id, kind, subject, reason);
+    };
     const names = (await retrying(job, () => client.listKeyspaces())).map(({ name }) => name);
-    for (const name of [DEFAULT_KEYSPACE, ...names]) {
-      if (name !== DEFAULT_KEYSPACE && !isDatabase(name)) {
-        warn(`left out keyspace ${name}: Redis has only numbered databases`);
+    for (const keyspace of [DEFAULT_KEYSPACE, ...names]) {
+      if (keyspace !== DEFAULT_KEYSPACE && !isDatabase(keyspace)) {
+        hold("keyspaces", { keyspace }, "Redis has only numbered databases");
         continue;
       }
-      for (const index of await indexNames(askerOf(job, await retrying(job, () => client.keyspace(name)))))
-        warn(`left out ${describeIndex(index)} of keyspace ${name}: run FT.CREATE again in Redis`);
+      for (const index of await indexNames(
+        askerOf(job, await retrying(job, () => client.keyspace(keyspace))),
+      ))
+        hold("indexes", { keyspace, isPart: true }, `${describeIndex(index)}: run FT.CREATE again in Redis`);
     }
+    for (const id of held.difference(current)) job.omissions.withdraw(id);
+    held = current;
   };
 }

@@ -125,15 +125,25 @@ async function noteRestart(
  */
 function indexCopierOf(job: Job, client: Client, source: Source): () => Promise<void> {
   const ask = askerOf(job, client);
-  const refuse = (reason: string): void => job.warn(`skipped: ${reason}`);
   let known: readonly (IndexItem | RefusedItem)[] | undefined;
+  /** The omissions of each known index. */
+  const reasons = new Map<string, string[]>();
+  const nameOf = (index: IndexItem | RefusedItem): string =>
+    index.kind === "index" ? index.name : index.reason;
   return async () => {
     const indexes = await source.indexes(known === undefined ? job : { ...job, warn: () => undefined });
     const lacks = (list: typeof known, index: IndexItem | RefusedItem): boolean =>
       !list?.some((other) => Bun.deepEquals(other, index));
-    for (const index of known ?? [])
-      if (index.kind === "index" && lacks(indexes, index)) await dropIndex(ask, index.name);
+    for (const index of known?.filter((index) => lacks(indexes, index)) ?? []) {
+      if (index.kind === "index") await dropIndex(ask, index.name);
+      for (const reason of reasons.get(nameOf(index)) ?? []) job.omissions.withdraw(reason);
+      reasons.delete(nameOf(index));
+    }
     for (const index of indexes.filter((index) => lacks(known, index))) {
+      const refuse = (reason: string): void => {
+        reasons.set(nameOf(index), [...(reasons.get(nameOf(index)) ?? []), reason]);
+        job.omissions.hold(reason, "indexes", {}, reason);
+      };
       if (index.kind === "refused") refuse(index.reason);
       else await createIndex(ask, index, false, refuse);
     }

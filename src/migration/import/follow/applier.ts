@@ -36,6 +36,7 @@ const SLOT_COMMANDS = ["RESTORE-ASKING", "CLUSTER", "TRIMSLOTS", "SFLUSH", "FLUS
 const START_AGAIN =
   "The import cannot get past this command; to start again, end it with --detach, and run FLUSHALL and FUNCTION FLUSH on the cluster";
 const CHANGE_PROGRAMS = `Change the programs that send it first, or it will end the next import too. ${START_AGAIN}`;
+const EXCLUDE_KEYS = `Leave its keys behind with --exclude or --exclude-type, or change the programs that send it. ${START_AGAIN}`;
 const TRANSFERS = ["RENAME", "COPY"];
 const NAMED_KEYS_MAX = 20;
 
@@ -79,8 +80,7 @@ export class Applier {
     const key = `${database} ${nameOfBytes(write.args[1]!)}`;
     if (named.has(key)) return;
     named.add(key);
-    this.#target.mayDiffer = true;
-    this.#job.warn(`${describeWrite(write, database)} ${difference}`);
+    this.#target.omit("altered", `${describeWrite(write, database)} ${difference}`);
     if (named.size === NAMED_KEYS_MAX) this.#job.warn("further keys that may differ are not named");
   }
 
@@ -188,7 +188,9 @@ export class Applier {
     if (write.name === "FUNCTION") await this.#changeFunctions(unit);
     else if (isIndexCommand(write.name)) {
       const ask = askerOf(this.#job, (await this.#databaseOf(unit)).client);
-      await applyIndexCommand(this.#job, ask, write.name, write.args.slice(1).map(nameOfBytes));
+      await applyIndexCommand(ask, write.name, write.args.slice(1).map(nameOfBytes), (reason) =>
+        target.omit("indexes", reason),
+      );
     } else if (write.name === "FLUSHDB" || write.name === "FLUSHALL") {
       this.#expectNoCluster(write, unit.database);
       const databases =
@@ -205,7 +207,7 @@ export class Applier {
         unit.database,
         "the source must replicate the effects of scripts; set lua-replicate-commands to yes",
       );
-    else throw cannotApply(write, unit.database, "Flotilla does not have this command", CHANGE_PROGRAMS);
+    else throw cannotApply(write, unit.database, "Flotilla does not have this command", EXCLUDE_KEYS);
     await this.#record(unit);
   }
 

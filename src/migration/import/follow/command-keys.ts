@@ -4,6 +4,8 @@
  */
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { findKeys, type KeySpec } from "../../../redis/key-specs.ts";
+import type { RedisLink } from "../redis/redis-link.ts";
+import { listOf, textOf } from "../redis/redis-server.ts";
 import { upper, type Words } from "./units.ts";
 
 export interface CommandKeys {
@@ -31,6 +33,30 @@ export function keyFinderOf(commands: readonly CommandInfo[]): KeyFinder {
     const keys: Uint8Array[] = [];
     for (const spec of specs ?? []) if (spec !== undefined) findKeys(spec, args, keys);
     return keys.length === 0 ? undefined : { keys, usesOthers: specs!.includes(undefined) };
+  };
+}
+
+/**
+ * Finds the keys of the commands that only the source has, such as VADD. It finds none if their positions
+ * vary, or if the source refuses COMMAND.
+ */
+export async function sourceKeyFinderOf(link: RedisLink): Promise<(args: Words) => Words> {
+  const reply = await link.call("COMMAND");
+  const specs = new Map<string, KeySpec>();
+  for (const info of Array.isArray(reply) ? reply : []) {
+    const [name, , flags, ...positions] = listOf(link, info);
+    const [first, last, step] = positions as [number, number, number];
+    if (first > 0 && step > 0 && !listOf(link, flags).some((flag) => textOf(link, flag) === "movablekeys"))
+      specs.set(textOf(link, name).toUpperCase(), {
+        first,
+        last: last < 0 ? last : last - first,
+        step,
+        flags: [],
+      });
+  }
+  return (args) => {
+    const spec = specs.get(upper(args[0]));
+    return spec === undefined ? [] : findKeys(spec, args);
   };
 }
 

@@ -11,6 +11,7 @@
  * 4. If the import is killed, the next run reads the marks of all shards, asks for the stream from 650, and
  *    skips 700.
  */
+import { quoteKey } from "../../../../protocol/quote-key.ts";
 import type { Client } from "../../../client/cluster-client.ts";
 import type { FileHandle } from "../../../env/env.ts";
 import { formatAddress } from "../../../lib/address.ts";
@@ -20,23 +21,29 @@ import { type Job, JobError } from "../../job.ts";
 import { expectNoExport } from "../../mirror/export-mark.ts";
 import type { MirrorOptions } from "../../mirror/mirror.ts";
 import { mirrorImport, type Start } from "../../mirror/mirror-import.ts";
+import type { OmissionKind } from "../../omissions.ts";
 import { createIndex } from "../create-index.ts";
 import { isUnreachable } from "../redis/redis-link.ts";
 import { openTemporaryFile } from "../redis/temporary-file.ts";
 import { Applier } from "./applier.ts";
-import { type CommandInfo, keyFinderOf } from "./command-keys.ts";
+import { type CommandInfo, type KeyFinder, keyFinderOf, sourceKeyFinderOf } from "./command-keys.ts";
+import { type WriteFilter, writeFilterOf } from "./excluded-writes.ts";
 import { CHANGED_DEFAULTS, encodeFilterDefaults } from "./filter-defaults.ts";
 import { Follower } from "./follower.ts";
-import { dropIndexes } from "./index-commands.ts";
+import { compareCopy, compareLibraries } from "./foreign-writes.ts";
+import { dropIndexes, isIndexCommand } from "./index-commands.ts";
 import type { CopyState, FoundCopy, Mark, Position } from "./marks.ts";
 import { BacklogLost, RedisReplica, ReplicationRefused } from "./replica.ts";
 import { checkSnapshot, loadSnapshot, streamDatabaseOf } from "./snapshot.ts";
 import { SLOTS_MOVED, type Source } from "./source.ts";
 import { DATABASE_DROPPED, databaseDropped, notEmpty, Target } from "./target.ts";
-import { wordsOf } from "./units.ts";
+import { upper, wordsOf } from "./units.ts";
 
 export interface FollowOptions extends MirrorOptions {
-  /** The cluster refuses the writes of other clients until the import ends. A mirror always asks for that. */
+  /**
+   * The cluster refuses the writes of other clients until the import ends. Otherwise the cut-over compares
+   * all keys. A mirror always refuses them.
+   */
   readonly isReadOnly: boolean;
   readonly temporaryDirectory: string;
 }
@@ -45,14 +52,11 @@ export interface FollowResult {
   /** The keys of the snapshots and the writes of the streams that this run has applied. */
   keys: number;
   writes: number;
-  /** Whether this run or an earlier one has warned that the copy may differ from the source. */
-  mayDiffer: boolean;
   /** The source has refused replication, so the counts are those of `MirrorResult`. */
   readonly isMirrored?: true;
 }
 
-const EARLIER_WARNINGS =
-  "an earlier run warned that the copy may differ from the source; its output describes the affected keys";
+const EARLIER_WARNINGS = "an earlier run has warned of this; its output has the details";
 const CAUGHT_UP_MS = 1000;
 /** After this time, an interrupted load counts as abandoned, and the cluster may be in other use. */
 const ABANDONED_MS = 10 * 60_000;
@@ -64,12 +68,12 @@ const ABANDONED_MS = 10 * 60_000;
 export async function followRedis(outer: Job, client: Client, options: FollowOptions): Promise<FollowResult> {
   const outcome = await replicate(outer, client, options);
   if (typeof outcome === "object") return outcome;
-  return { ...(await mirrorImport(outer, client, outcome, options)), mayDiffer: false, isMirrored: true };
+  return { ...(await mirrorImport(outer, client, outcome, options)), isMirrored: true };
 }
 
 /** Returns how a mirror must start if the source refuses replication. */
 async function replicate(outer: Job, client: Client, options: FollowOptions): Promise<FollowResult | Start> {
-  const result = { keys: 0, writes: 0, mayDiffer: false };
+  const result = { keys: 0, writes: 0 };
   for (let loss: BacklogLost | undefined; ; ) {
     using run = new Run(outer, client, options, result);
     try {
@@ -91,7 +95,7 @@ export async function detach(job: Job, client: Client): Promise<boolean> {
     job.warn("the copy was not completed, so its keys may come from different moments");
   if (found === "broken") job.warn("the import marks are incomplete, so the copy may lack keys");
   if (!(await target.hasAllDatabases())) job.warn(`${DATABASE_DROPPED}, so its keys are missing`);
-  if (target.mayDiffer) job.warn(EARLIER_WARNINGS);
+  if (target.omitted.size > 0) job.warn("an earlier run has warned that the copy may differ from the source");
   await target.release();
   return found !== "none";
 }
@@ -100,10 +104,13 @@ export async function detach(job: Job, client: Client): Promise<boolean> {
 class Run {
   readonly #cutOver: CutOver;
   readonly #job: Job;
+  readonly #client: Client;
   readonly #options: FollowOptions;
   readonly #result: FollowResult;
   readonly #target: Target;
   readonly #replicas: RedisReplica[] = [];
+  /** The results of `checkSnapshot`. */
+  readonly #omitted: (readonly [reason: string, kind: OmissionKind])[] = [];
   #haveDefaultsChanged = false;
   /** Whether the user has allowed the import to empty the cluster. Otherwise existing indexes stay. */
   #mayEmpty = false;
@@ -111,6 +118,7 @@ class Run {
   constructor(outer: Job, client: Client, options: FollowOptions, result: FollowResult) {
     this.#cutOver = new CutOver(outer);
     this.#job = this.#cutOver.job;
+    this.#client = client;
     this.#options = options;
     this.#result = result;
     this.#target = new Target(this.#job, client);
@@ -129,13 +137,21 @@ class Run {
       await this.#expectPermission(
         `the cluster holds an unfinished import of another server, or ${source.name} has restarted since`,
       );
+    // The keys that only one of the runs excludes would be missing, or would stay as they were.
+    const hasOtherKeys =
+      earlier?.phase === "following" && earlier.exclusions !== this.#job.exclusions?.fingerprint;
+    if (hasOtherKeys && !isOtherCopy)
+      await this.#expectPermission("the unfinished import has other values of --exclude or --exclude-type");
+    const startsAgain = isOtherCopy || hasOtherKeys;
     const marked = await target.takeOver();
     const found = (await target.hasAllDatabases()) ? marked : "broken";
     if (typeof found === "object" && found.state.phase === "complete") {
       const time = new Date(found.state.savedMs).toISOString();
-      this.#job.warn(`an earlier run completed the copy at ${time}; it lacks any later writes of the source`);
-      if (target.mayDiffer) this.#job.warn(EARLIER_WARNINGS);
-      return void (await this.#finish());
+      this.#job.warn(`an earlier run completed the copy at ${time}; comparing it with the source`);
+      this.#repeatOmissions();
+      await compareCopy(this.#job, this.#client, source);
+      this.#job.omissions.expectAccepted();
+      return void (await target.release());
     }
     if (source.isCluster)
       this.#job.warn(
@@ -146,16 +162,18 @@ class Run {
       found.state.phase === "following" &&
       found.state.layout === source.layout &&
       loss === undefined &&
-      !isOtherCopy;
+      !startsAgain;
     const applier = new Applier(this.#job, target, source, continues ? found.applied : []);
     if (continues) await this.#continue(source, found);
     else {
       const wasEmpty = await target.isEmpty();
-      if (!wasEmpty && !isOtherCopy) await this.#expectConsent(source, found, loss);
+      if (!wasEmpty && !startsAgain) await this.#expectConsent(source, found, loss);
+      // A new snapshot makes up for the omissions of the former copy.
+      for (const id of this.#job.omissions.heldIds) this.#job.omissions.withdraw(id);
       const files = await this.#receive(source);
-      if (files === undefined) return wasEmpty && !isOtherCopy ? "empty" : "replace";
+      if (files === undefined) return wasEmpty && !startsAgain ? "empty" : "replace";
       // A snapshot may take minutes to arrive, and clients may have written meanwhile.
-      if (wasEmpty && !isOtherCopy && !(await target.isEmpty()))
+      if (wasEmpty && !startsAgain && !(await target.isEmpty()))
         await this.#expectConsent(source, found, loss);
       await this.#load(source, files, applier);
     }
@@ -163,8 +181,9 @@ class Run {
     if (await source.haveSlotsMoved())
       throw new JobError("UNAVAILABLE", `${SLOTS_MOVED}; run the command again`);
     if (!(await target.hasAllDatabases())) throw databaseDropped();
+    this.#job.omissions.expectAccepted();
     await target.complete();
-    return void (await this.#finish());
+    return void (await target.release());
   }
 
   [Symbol.dispose](): void {
@@ -172,9 +191,8 @@ class Run {
     for (const replica of this.#replicas) replica.close();
   }
 
-  #finish(): Promise<void> {
-    this.#result.mayDiffer = this.#target.mayDiffer;
-    return this.#target.release();
+  #repeatOmissions(): void {
+    for (const kind of this.#target.omitted) this.#job.omissions.hold(kind, kind, {}, EARLIER_WARNINGS);
   }
 
   async #attach(source: Source, from: readonly Position[] | undefined): Promise<void> {
@@ -203,7 +221,7 @@ class Run {
     // An interrupted run may have made only some of the marks read-only.
     if (this.#target.isReadOnly) await this.#target.saveEverywhere();
     this.#job.warn("continuing the import");
-    if (this.#target.mayDiffer) this.#job.warn(EARLIER_WARNINGS);
+    this.#repeatOmissions();
   }
 
   /** Returns if the import may empty the target. */
@@ -239,7 +257,15 @@ class Run {
     }
     const files = await Promise.all(replicas.map(({ snapshot }) => snapshot!));
     for (const [primary, file] of files.entries())
-      await checkSnapshot(job, file, formatAddress(source.primaries[primary]!));
+      this.#omitted.push(...(await checkSnapshot(job, file, formatAddress(source.primaries[primary]!))));
+    // The stream does not tell the type of a key that it deletes or replaces.
+    const key = job.exclusions?.hasTypes ? await this.#target.findKey("ofExcludedType") : undefined;
+    if (key !== undefined)
+      throw new JobError(
+        "NOT_EMPTY",
+        `the cluster's key ${quoteKey(key)} has an excluded type, but a write of the source could replace it; exclude such keys by name too, with --exclude`,
+        { outcome: "notDone" },
+      );
     return files;
   }
 
@@ -255,6 +281,7 @@ class Run {
       layout: source.layout,
       savedMs: 0,
       filterDefaults: encodeFilterDefaults(source.filterDefaults),
+      exclusions: job.exclusions?.fingerprint,
       positions,
     };
     target.isReadOnly ||= this.#options.isReadOnly;
@@ -262,13 +289,14 @@ class Run {
     if (this.#mayEmpty)
       for (const { client } of await target.existingDatabases()) await dropIndexes(askerOf(job, client));
     await target.begin({ ...state, phase: "loading" });
+    for (const [reason, kind] of this.#omitted) target.omit(kind, reason);
     this.#result.keys = 0;
     for (const [primary, file] of files.entries()) {
       this.#result.keys += await loadSnapshot(job, file, applier);
       replicas[primary]!.closeSnapshot();
     }
     const ask = askerOf(job, (await target.database(0)).client);
-    const refuse = (reason: string): void => job.warn(`skipped: ${reason}`);
+    const refuse = (reason: string): void => target.omit("indexes", reason);
     for (const index of indexes) {
       if (index.kind === "refused") refuse(index.reason);
       else await createIndex(ask, index, false, refuse);
@@ -289,6 +317,7 @@ class Run {
       applier,
       replicas,
       findKeys,
+      filter: await this.#filterOf(source, findKeys),
     });
     job.progress.begin("following", "writes", undefined, () => follower.lagMs);
     for (const replica of replicas) replica.acknowledge(replica.firstOffset);
@@ -302,12 +331,19 @@ class Run {
     this.#cutOver.hasCaughtUp = true;
     await this.#options.caughtUp(0);
     while (!this.#cutOver.isRequested) await follower.round();
+    const expectQuiet = async (): Promise<void> => {
+      if (!(await follower.isSourceQuiet()))
+        throw new JobError("UNAVAILABLE", `${source.name} still takes writes; stop the programs that write`);
+    };
     try {
       if ((await source.facts(0)).isStale)
         throw new JobError("UNAVAILABLE", `${source.name} is a replica without a primary`);
       await follower.catchUp();
-      if (!(await follower.isSourceQuiet()))
-        throw new JobError("UNAVAILABLE", `${source.name} still takes writes; stop the programs that write`);
+      await expectQuiet();
+      if (this.#target.wasWritable) {
+        await compareCopy(job, this.#client, source);
+        await expectQuiet();
+      } else await compareLibraries(job, this.#client, source);
       await this.#checkFilterDefaults(source);
     } catch (cause) {
       if (!isUnreachable(cause)) throw cause;
@@ -315,6 +351,17 @@ class Run {
       throw new JobError(cause.code, `cannot complete the copy: ${cause.message}. ${advice}`, { cause });
     }
     this.#result.writes = follower.writes;
+  }
+
+  async #filterOf(source: Source, findKeys: KeyFinder): Promise<WriteFilter | undefined> {
+    const { exclusions } = this.#job;
+    if (exclusions === undefined) return undefined;
+    using link = await source.connect(0);
+    const findOtherKeys = await sourceKeyFinderOf(link);
+    // The source may describe the name of an index as a key.
+    return writeFilterOf(exclusions, (args) =>
+      isIndexCommand(upper(args[0])) ? [] : (findKeys(args)?.keys ?? findOtherKeys(args)),
+    );
   }
 
   /** Compares the settings at the start of the copy, at the start of this run, and on each primary now. */
@@ -327,8 +374,8 @@ class Run {
     const first = this.#target.state!.filterDefaults ?? used;
     this.#haveDefaultsChanged = [first, ...current.map(encodeFilterDefaults)].some((other) => other !== used);
     if (!this.#haveDefaultsChanged) return;
-    this.#job.warn(CHANGED_DEFAULTS);
-    this.#target.mayDiffer = true;
+    this.#target.omit("altered", CHANGED_DEFAULTS);
+    await this.#target.save();
   }
 }
 

@@ -6,6 +6,7 @@ import { type Job, JobError, waited } from "../../job.ts";
 import type { Applier } from "./applier.ts";
 import type { KeyFinder } from "./command-keys.ts";
 import { dueTimeOf } from "./due-time.ts";
+import type { WriteFilter } from "./excluded-writes.ts";
 import type { Position } from "./marks.ts";
 import type { RedisReplica } from "./replica.ts";
 import { SLOTS_MOVED, type Source } from "./source.ts";
@@ -21,6 +22,8 @@ export interface FollowerParts {
   readonly applier: Applier;
   readonly replicas: readonly RedisReplica[];
   readonly findKeys: KeyFinder;
+  /** `undefined`: no key is excluded. */
+  readonly filter: WriteFilter | undefined;
 }
 
 /** Shorter rounds would give each write a block and a mark of its own. */
@@ -51,7 +54,7 @@ export class Follower {
   constructor(parts: FollowerParts) {
     this.#parts = parts;
     this.#readers = parts.target.state!.positions.map(
-      (position, primary) => new UnitReader(primary, position, parts.findKeys),
+      (position, primary) => new UnitReader(primary, position, parts.findKeys, parts.filter),
     );
     if (parts.source.isCluster) void this.#watchSlots();
   }

@@ -4,7 +4,6 @@
  */
 import { type Ask, describeIndex, ignoring, indexNames } from "../../index-info.ts";
 import { Refusal } from "../../items.ts";
-import type { Job } from "../../job.ts";
 import { createIndex } from "../create-index.ts";
 
 /** Redis replicates `FT.CREATE` as `FT._CREATEIFNX`, and a node of a Redis Cluster may prepend `_`. */
@@ -15,15 +14,14 @@ export function isIndexCommand(name: string): boolean {
   return INDEX_COMMAND.test(name);
 }
 
-/** The words are byte strings. A refusal is only a warning, because the keys of the copy stay exact. */
+/** The words are byte strings. A refusal does not end the import, because the keys of the copy stay exact. */
 export async function applyIndexCommand(
-  job: Job,
   ask: Ask,
   command: string,
   [name = "", ...args]: readonly string[],
+  refuse: (reason: string) => void,
 ): Promise<void> {
   const action = INDEX_COMMAND.exec(command)![1]!;
-  const refuse = (reason: string): void => job.warn(`skipped: ${reason}`);
   try {
     if (action === "CREATE") await createIndex(ask, { name, args, added: [], aliases: [] }, false, refuse);
     // The source sends a DEL for each document that it deletes with an index.

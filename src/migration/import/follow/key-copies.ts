@@ -29,6 +29,8 @@ export async function* piecesOfCopy(
   const reader = readerOf(target, database, key);
   const deadlineMs = Math.max(0, await reader.commandBytes<number>(["PEXPIRETIME", key]));
   const payload = await reader.commandBytes<Uint8Array | null>(["DUMP", key]).catch(ignoreRefusal);
+  // The source had the key, so it had an excluded type, which `to` now has too.
+  if (payload === null && job.exclusions?.hasTypes) return yield [wordsOf("DEL", to)];
   if (payload === null) throw new Refusal("the key is missing from the copy");
   if (payload !== undefined) return yield [restoring(to, payload, deadlineMs)];
   const type = keyTypeNamed(await reader.commandBytes<string>(["TYPE", key]));

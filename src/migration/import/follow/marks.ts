@@ -1,5 +1,6 @@
 /** The content of the import marks, and what the marks of all shards say together. */
 import { JobError } from "../../job.ts";
+import type { OmissionKind } from "../../omissions.ts";
 import type { AppliedRange } from "./applied-ranges.ts";
 import type { StreamPosition } from "./unit-reader.ts";
 
@@ -23,8 +24,14 @@ export interface CopyState {
   readonly keyspaces?: readonly number[];
   /** The result of `encodeFilterDefaults` when the copy began. Missing from marks before version 0.6.0. */
   readonly filterDefaults?: string;
-  /** Whether a run has warned that the copy may differ from the source. Missing before version 0.6.0. */
+  /** Whether a run has reported an omission of the kind `altered`. Missing before version 0.6.0. */
   readonly mayDiffer?: boolean;
+  /** The other kinds of omissions that the runs have reported. */
+  readonly omitted?: readonly OmissionKind[];
+  /** Whether the cluster has accepted the writes of other clients at some time. */
+  readonly wasWritable?: boolean;
+  /** See `Exclusions.fingerprint`. */
+  readonly exclusions?: string | undefined;
   /** By primary: all writes before this position are applied. */
   readonly positions: readonly Position[];
 }

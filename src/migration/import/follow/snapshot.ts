@@ -13,7 +13,7 @@ import { openValue } from "../../../redis/rdb/found-value.ts";
 import { RdbInput } from "../../../redis/rdb/primitives.ts";
 import { RDB_TYPE, RdbError } from "../../../redis/rdb/value.ts";
 import { checkpoints, type Job, JobError } from "../../job.ts";
-import { Refusals } from "../../refusals.ts";
+import type { OmissionKind } from "../../omissions.ts";
 import { keyspaceOf, valueOfFound } from "../redis/found-items.ts";
 import type { Applier } from "./applier.ts";
 import { ROUND_WEIGHT, type Unit, unitOfValue, type Words, weightOfUnit, wordsOf } from "./units.ts";
@@ -23,11 +23,17 @@ const EMPTY_ZIPLIST_BYTES = 11;
 
 /**
  * Throws if the snapshot is damaged, or has keys that Flotilla cannot store. A plain import leaves such keys
- * out, but here a later write would create a part of one, or derive a wrong value from it.
+ * out, but here a later write would create a part of one, or derive a wrong value from it. Returns what else
+ * the snapshot has that Flotilla cannot store.
  */
-export async function checkSnapshot(job: Job, file: ReadableFile, primary: string): Promise<void> {
+export async function checkSnapshot(
+  job: Job,
+  file: ReadableFile,
+  primary: string,
+): Promise<ReadonlyMap<string, OmissionKind>> {
   const checkpoint = checkpoints(job);
-  const refusals = new Refusals(job);
+  const others = new Map<string, OmissionKind>();
+  let refused = 0;
   job.progress.begin("checking", "bytes", file.size());
   try {
     for (const bytes of checkFile(file)) {
@@ -38,12 +44,19 @@ export async function checkSnapshot(job: Job, file: ReadableFile, primary: strin
     for (let record = reader.next(); record !== undefined; record = reader.next()) {
       const waiting = checkpoint();
       if (waiting !== undefined) await waiting;
-      if (record.kind === "library") continue;
+      if (record.kind === "library" || isExcluded(job, record)) continue;
       const reason = record.kind === "key" ? refusalOfKey(record) : record.cause;
+      const omission = record.kind === "key" ? undefined : record.omission;
       // The import asks the source for the definitions of its search indexes instead.
-      if (reason === undefined || (record.database === undefined && reason.includes("ft_index0"))) continue;
-      if (record.database === undefined) job.warn(`skipped: ${reason}`);
-      else refusals.add({ keyspace: keyspaceOf(record.database), key: record.key }, reason);
+      if (reason === undefined || omission === "indexes") continue;
+      if (record.database === undefined) others.set(reason, "skipped");
+      else if (omission === "altered") {
+        others.set("the snapshot has keys that the copy cannot hold exactly", omission);
+        job.omissions.add(omission, { keyspace: keyspaceOf(record.database), key: record.key }, reason);
+      } else {
+        refused++;
+        job.omissions.add("skipped", { keyspace: keyspaceOf(record.database), key: record.key }, reason);
+      }
     }
   } catch (error) {
     if (!(error instanceof RdbError)) throw error;
@@ -51,10 +64,19 @@ export async function checkSnapshot(job: Job, file: ReadableFile, primary: strin
       cause: error,
     });
   }
-  if (refusals.count === 0) return;
+  if (refused === 0) return others;
   throw new JobError(
     "BAD_INPUT",
-    `${primary} has ${counted(refusals.count, "key")} that Flotilla cannot store, so nothing was written; remove them, or import without --follow`,
+    `${primary} has ${counted(refused, "key")} that Flotilla cannot store, so nothing was written; leave them behind with --exclude or --exclude-type`,
+  );
+}
+
+function isExcluded({ exclusions }: Job, record: RdbRecord): boolean {
+  if (exclusions === undefined || record.kind === "library") return false;
+  if (record.key !== undefined && exclusions.hasName(record.key)) return true;
+  return (
+    exclusions.hasTypes &&
+    exclusions.hasType(record.kind === "key" ? openValue(record.value).type : record.type)
   );
 }
 
@@ -71,6 +93,10 @@ export async function loadSnapshot(job: Job, file: ReadableFile, applier: Applie
   let applying: Promise<void> = Promise.resolve();
   let [keys, weight, reported] = [0, 0, 0];
   for (let record = reader.next(); record !== undefined; record = reader.next()) {
+    if (isExcluded(job, record)) {
+      await checkpoint();
+      continue;
+    }
     for (const unit of unitsOf(record)) {
       round.push(unit);
       weight += weightOfUnit(unit);

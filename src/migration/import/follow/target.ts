@@ -16,10 +16,12 @@ import type { RequestRunner } from "../../../client/request-runner.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { MARK_CHANGED } from "../../../redis/commands/import-mark.ts";
 import { type Job, JobError } from "../../job.ts";
+import type { OmissionKind } from "../../omissions.ts";
 import { retrying, settled } from "../../retries.ts";
 import { Destinations } from "../destinations.ts";
 import { keyspaceOf } from "../redis/found-items.ts";
 import { type AppliedRange, withRanges } from "./applied-ranges.ts";
+import { type RunAll, type SortedKeys, sortedKeys } from "./excluded-keys.ts";
 import type { Placement } from "./lanes.ts";
 import {
   beyond,
@@ -94,8 +96,10 @@ export class Target {
    * Whether the next marks make the cluster refuse other writes. Such a mark of an earlier run sets it too.
    */
   isReadOnly = false;
-  /** See `CopyState.mayDiffer`. The mark of any shard may be the only one that has recorded it. */
-  mayDiffer = false;
+  /** See `CopyState.wasWritable`. The mark of any shard may be the only one that has recorded it. */
+  wasWritable = false;
+  /** The kinds of omissions of this copy, also those of earlier runs. */
+  omitted = new Set<OmissionKind>();
   readonly #job: Job;
   readonly #runner: RequestRunner;
   readonly #default: Database;
@@ -141,11 +145,30 @@ export class Target {
     return Promise.all([0, ...numbers].map((number) => this.#databases.get(number) ?? this.#open(number)));
   }
 
-  /** Whether the databases have no keys, and the cluster has no functions. */
+  /** Reports an omission once. Later runs of the same copy learn its kind. */
+  omit(kind: OmissionKind, reason: string): void {
+    this.omitted.add(kind);
+    this.#job.omissions.hold(reason, kind, {}, reason);
+  }
+
+  /** Whether the databases have no keys except excluded ones, and the cluster has no functions. */
   async isEmpty(): Promise<boolean> {
-    for (const { client } of await this.existingDatabases())
-      if ((await retrying(this.#job, () => client.commandBytes(["RANDOMKEY"]))) !== null) return false;
+    if (this.#job.exclusions === undefined) {
+      for (const { client } of await this.existingDatabases())
+        if ((await retrying(this.#job, () => client.commandBytes(["RANDOMKEY"]))) !== null) return false;
+    } else if ((await this.findKey("copied")) !== undefined) return false;
     return (await this.run<unknown[]>(wordsOf("FUNCTION", "LIST"))).length === 0;
+  }
+
+  /** Any key of this sort. The job must have exclusions. */
+  async findKey(sort: keyof SortedKeys): Promise<Uint8Array | undefined> {
+    for (const { client } of await this.existingDatabases()) {
+      const run: RunAll = (commands) =>
+        settled(commands.map((command) => retrying(this.#job, () => client.commandBytes(command))));
+      for await (const page of sortedKeys(this.#job.exclusions!, run))
+        if (page[sort].length > 0) return page[sort][0];
+    }
+    return undefined;
   }
 
   /** For a command that may be repeated, and that no transaction can hold. */
@@ -169,10 +192,12 @@ export class Target {
         if (version === "") return undefined;
         const found = decodeMark(text);
         mark.applied = found.applied;
+        this.wasWritable ||= found.state.wasWritable === true || !version.startsWith(READ_ONLY_VERSION);
+        for (const kind of found.state.omitted ?? []) this.omitted.add(kind);
+        if (found.state.mayDiffer) this.omitted.add("altered");
         if ((await this.#swap(this.#markOnly(key), mark, text)).kind === "applied") return found;
       }
     });
-    this.mayDiffer = marks.some((mark) => mark?.state.mayDiffer);
     const found = copyOf(marks);
     if (typeof found === "string" || found.state.phase === "complete") return found;
     for (const id of marks.flatMap((mark) => mark?.state.keyspaces ?? [])) this.#keyspaces.add(id);
@@ -184,19 +209,31 @@ export class Target {
     return this.#keyspaces.isSubsetOf(new Set((await this.#listKeyspaces()).map(({ id }) => id)));
   }
 
-  /** Begins a new copy: marks all shards, and deletes all keys and functions. */
+  /** Begins a new copy: marks all shards, and deletes all functions, and all keys that are not excluded. */
   async begin(state: CopyState): Promise<void> {
     this.state = state;
     for (const mark of this.#marks) mark.applied = [];
     this.#keyspaces.clear();
-    this.mayDiffer = false;
+    this.omitted.clear();
+    this.wasWritable = !this.isReadOnly;
     await this.saveEverywhere();
     for (const database of await this.existingDatabases()) await this.flush(database);
     await this.run(wordsOf("FUNCTION", "FLUSH"));
   }
 
-  /** Deletes the keys of a database shard by shard. */
+  /** Deletes the keys of a database, except excluded ones. */
   async flush(database: Database): Promise<void> {
+    const { exclusions } = this.#job;
+    if (exclusions !== undefined) {
+      // Only the blocks of the import see the expired keys, which a later write must not find.
+      const run: RunAll = async (commands) => {
+        const block = { database, key: database.shardKeys[0]!, commands, applied: [] };
+        return (await this.require(block)) ?? run(commands);
+      };
+      for await (const { copied } of sortedKeys(exclusions, run))
+        if (copied.length > 0) await run([wordsOf("DEL").concat(copied)]);
+      return;
+    }
     await settled(
       database.shardKeys.map((key) =>
         this.require({ database, key, commands: [clearing(key)], applied: [] }),
@@ -243,7 +280,14 @@ export class Target {
     const result = mark.lastWrite.then(async () => {
       this.#job.signal.throwIfAborted();
       const savedMs = Math.round(this.#job.env.clock.wallMs());
-      const state = { ...this.state!, savedMs, keyspaces: [...this.#keyspaces], mayDiffer: this.mayDiffer };
+      const state = {
+        ...this.state!,
+        savedMs,
+        keyspaces: [...this.#keyspaces],
+        mayDiffer: this.omitted.has("altered"),
+        omitted: [...this.omitted].filter((kind) => kind !== "altered"),
+        wasWritable: this.wasWritable,
+      };
       const applied = withRanges(beyond(state.positions, mark.applied), block.applied);
       const outcome = await this.#swap(block, mark, encodeMark({ state, applied }));
       if (outcome.kind === "overtaken") throw overtaken();

@@ -7,7 +7,8 @@ import { JobError } from "../../job.ts";
 import { formsOf } from "./command-forms.ts";
 import type { KeyFinder } from "./command-keys.ts";
 import { CommandReader, type StreamCommand } from "./command-reader.ts";
-import { filterItemsOf, type Unit, upper, type Words, type Write } from "./units.ts";
+import type { WriteFilter } from "./excluded-writes.ts";
+import { filterItemsOf, isCopyToDatabase, type Unit, upper, type Words, type Write } from "./units.ts";
 
 /** A place in a stream at which a reader can begin. */
 export interface StreamPosition {
@@ -30,7 +31,7 @@ const SPECIAL = new Set(["FLUSHALL", "FUNCTION", "MOVE", "EVAL", "EVALSHA"]);
 const FIRST_KEY: ReadonlyMap<string, number> = new Map([
   ["EVAL", 3],
   ["EVALSHA", 3],
-  ...["SWAPDB", "FLUSHALL", "FUNCTION"].map((name) => [name, Number.POSITIVE_INFINITY] as const),
+  ...["SWAPDB", "FLUSHDB", "FLUSHALL", "FUNCTION"].map((name) => [name, Number.POSITIVE_INFINITY] as const),
 ]);
 
 export class UnitReader {
@@ -38,6 +39,7 @@ export class UnitReader {
   position: StreamPosition;
   readonly #primary: number;
   readonly #findKeys: KeyFinder;
+  readonly #filter: WriteFilter | undefined;
   readonly #commands: CommandReader;
   #database: number;
   #isInTransaction = false;
@@ -49,10 +51,11 @@ export class UnitReader {
    */
   #keyCount = 0;
 
-  constructor(primary: number, position: StreamPosition, findKeys: KeyFinder) {
+  constructor(primary: number, position: StreamPosition, findKeys: KeyFinder, filter?: WriteFilter) {
     this.position = position;
     this.#primary = primary;
     this.#findKeys = findKeys;
+    this.#filter = filter;
     this.#commands = new CommandReader(position.offset);
     this.#database = position.database;
   }
@@ -96,14 +99,17 @@ export class UnitReader {
         );
       this.#database = Number(upper(args[1]));
     } else if (!IGNORED.has(name)) {
-      for (const [piece, form] of formsOf(name, args, receivedMs).entries())
+      const forms = formsOf(name, args, receivedMs);
+      for (const [piece, form] of (this.#filter ? forms.flatMap(this.#filter) : forms).entries())
         this.#add(form === args ? name : upper(form[0]), form, start + piece);
     }
   }
 
   #add(name: string, args: Words, id: number): void {
     const place = { primary: this.#primary, database: this.#database };
-    const found = SPECIAL.has(name) || isCopyToDatabase(name, args) ? undefined : this.#findKeys(args);
+    // A flush that spares the excluded keys takes many steps.
+    const isSpecial = SPECIAL.has(name) || (name === "FLUSHDB" && this.#filter !== undefined);
+    const found = isSpecial || isCopyToDatabase(name, args) ? undefined : this.#findKeys(args);
     this.#keyCount += filterItemsOf({ name, args }) || found?.keys.length || 1;
     if (found === undefined) {
       const at = FIRST_KEY.get(name) ?? 1;
@@ -124,8 +130,4 @@ export class UnitReader {
     if (found.usesOthers) unit.kind = "exclusive";
     unit.writes.push({ name, args, keys: found.keys, id });
   }
-}
-
-function isCopyToDatabase(name: string, args: Words): boolean {
-  return name === "COPY" && args.slice(3).some((option) => upper(option) === "DB");
 }

@@ -73,6 +73,10 @@ export function upper(word: Uint8Array | undefined): string {
   return word === undefined ? "" : fromUtf8(word.subarray(0, 64)).toUpperCase();
 }
 
+export function isCopyToDatabase(name: string, args: Words): boolean {
+  return name === "COPY" && args.slice(3).some((option) => upper(option) === "DB");
+}
+
 /** For messages: `LPUSH on the key "jobs" in database 0`. */
 export function describeWrite({ name, keys: [key] }: Write, database: number): string {
   return `${shorten(name)}${key === undefined ? "" : ` on the key ${quoteKey(key)}`} in database ${database}`;
