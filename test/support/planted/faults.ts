@@ -1,0 +1,282 @@
+/** The faults that a copy may meet, and the copies to which each applies. */
+import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
+import { connect } from "../../../src/client/client.ts";
+import { run } from "../server/redis-peers.ts";
+import { RespClient } from "../server/resp-client.ts";
+import { DATABASES, NAMED_KEYSPACE } from "./contents.ts";
+import { type COPIES, FOLLOWED, type Scene } from "./copies.ts";
+import type { Edit } from "./relay.ts";
+import { ALLOWED_KEYS, PASSWORD, type Side, USER, write } from "./sides.ts";
+
+type CopyName = keyof typeof COPIES;
+
+export interface Fault {
+  readonly name: string;
+  readonly copies: readonly CopyName[];
+  /** Runs after the sides were filled. */
+  plant(scene: Scene): Promise<Planted | void> | Planted | void;
+}
+
+/** Runs after the commands, and tells whether they have met the fault. */
+type Planted = () => boolean | Promise<boolean>;
+
+const SCANS: readonly CopyName[] = ["import", "import as a mirror", "compare"];
+const FROM_SERVER: readonly CopyName[] = [...SCANS, "import as a replica"];
+const FOLLOWING: readonly CopyName[] = ["import as a replica", "import as a mirror", "export to a server"];
+const EXPORTS: readonly CopyName[] = ["export to an RDB file", "export and import of JSON Lines"];
+const SAVES: readonly CopyName[] = [...EXPORTS, "backup and restore"];
+const FILES: readonly CopyName[] = ["import of an RDB file", "export and import of JSON Lines", "backup and restore"];
+
+/** A key outside `ALLOWED_KEYS`. */
+const FORBIDDEN = { database: 0, key: "forbidden" };
+/** The name and the value of a string. In a snapshot and in a payload, its type and its length precede it. */
+const STRANGE = "strange value";
+const UNKNOWN_RDB_TYPE = "\x63";
+
+export const FAULTS: readonly Fault[] = [
+  {
+    name: "a database that the source's INFO hides",
+    copies: SCANS,
+    plant: (scene) => hideDatabase(scene, scene.source),
+  },
+  {
+    name: "a database that the target's INFO hides",
+    copies: ["export to a server"],
+    plant: async (scene) => {
+      await hideDatabase(scene, scene.target);
+    },
+  },
+  {
+    name: "a database above 15",
+    copies: [...FROM_SERVER, "import of an RDB file"],
+    plant: async ({ source, random, victim }) => {
+      await write(source, { ...victim, database: 16 + random.below(DATABASES - 16) }, "above");
+    },
+  },
+  {
+    name: "a named keyspace",
+    copies: [...SAVES, "export to a server"],
+    plant: async ({ source, victim }) => {
+      using client = await connect(source.address);
+      await client.createKeyspace(NAMED_KEYSPACE);
+      await write(source, { ...victim, database: NAMED_KEYSPACE }, "named");
+    },
+  },
+  {
+    name: "a key that the source refuses to the user",
+    copies: [...SCANS, ...SAVES],
+    plant: (scene) => forbidKey(scene, scene.source),
+  },
+  {
+    name: "a key that the target refuses to the user",
+    copies: ["import", "export to a server", "compare"],
+    plant: (scene) => forbidKey(scene, scene.target),
+  },
+  {
+    name: "a key that the source cannot dump",
+    copies: SCANS,
+    plant: async ({ source, victim }) => {
+      await write(source, victim, "not in the target");
+      const dump = `*2\r\n${bulk("DUMP")}${bulk(victim.key)}`;
+      return editing(source, (text) => text.replaceAll(dump, `*1\r\n${bulk("DUMP")}`));
+    },
+  },
+  {
+    name: "a key that is too long for the target",
+    copies: [...FROM_SERVER, "import of an RDB file"],
+    plant: async ({ source, victim }) => {
+      await write(source, { ...victim, key: victim.key.padEnd(KEY_BYTES_MAX + 1, "x") }, "long");
+    },
+  },
+  {
+    name: "a type that Flotilla does not know",
+    copies: FROM_SERVER,
+    plant: async ({ source, victim }) => {
+      await write(source, { ...victim, key: STRANGE }, STRANGE);
+      const rest = String.fromCharCode(STRANGE.length) + STRANGE;
+      return editing(source, (text) => text.replaceAll(`\0${rest}`, UNKNOWN_RDB_TYPE + rest));
+    },
+  },
+  {
+    name: "a type that Redis does not know",
+    copies: ["export to a server"],
+    plant: async ({ source }) => {
+      await run(source.client, [["JSON.SET", "data:document", "$", "[1]"]]);
+    },
+  },
+  {
+    name: "an unknown type in the file",
+    copies: ["export and import of JSON Lines"],
+    plant: (scene) => changeFile(scene, (text) => text.replace('"type":"set"', '"type":"cuckoo"')),
+  },
+  {
+    name: "a lost notification",
+    copies: ["import as a mirror"],
+    plant: (scene) => {
+      const { source, victim } = scene;
+      scene.whileFollowing = () => write(source, victim, "not announced");
+      const message = new RegExp(`\\*4\r\n\\$8\r\npmessage\r\n(?:.*\r\n){5}${victim.key}\r\n`, "g");
+      return editing(source, (text) => text.replaceAll(message, ""));
+    },
+  },
+  {
+    name: "another value in the target",
+    copies: ["import", "import of an RDB file", "export and import of JSON Lines", "backup and restore", "compare"],
+    plant: async ({ target, victim }) => {
+      await write(target, victim, "foreign");
+    },
+  },
+  {
+    name: "a write to the target",
+    copies: [...FOLLOWING, "import as a replica with --no-read-only"],
+    plant: (scene) => {
+      scene.whileFollowing = () => write(scene.target, scene.victim, "foreign");
+    },
+  },
+  {
+    name: "a write to a key that was read",
+    copies: ["import", "import as a mirror"],
+    plant: async ({ source, victim }) => {
+      await write(source, victim, STRANGE);
+      let isWritten = false;
+      source.relay.edit = async (text) => {
+        if (!isWritten && text.includes(STRANGE)) isWritten = (await write(source, victim, "new")) === "+OK";
+        return text;
+      };
+      return () => isWritten;
+    },
+  },
+  { name: "transactions across the groups", copies: SAVES, plant: writeTransactions },
+  {
+    name: "a dropped connection to the source",
+    copies: [...FROM_SERVER, ...SAVES, "export to a server"],
+    plant: ({ source, victim }) => cutAt(source, victim.key),
+  },
+  {
+    name: "a dropped connection to the target",
+    copies: [...FROM_SERVER, "export to a server", "backup and restore"],
+    plant: ({ target, victim }) => cutAt(target, victim.key),
+  },
+  {
+    name: "a connection to the source that drops with a later write",
+    copies: FOLLOWING,
+    plant: ({ source }) => cutAt(source, FOLLOWED.key),
+  },
+  {
+    name: "a connection to the target that drops with a later write",
+    copies: FOLLOWING,
+    plant: ({ target }) => cutAt(target, FOLLOWED.key),
+  },
+  {
+    name: "a truncated file",
+    copies: FILES,
+    plant: (scene) => onRandomFile(scene, (path) => truncateSync(path, scene.random.below(statSync(path).size))),
+  },
+  {
+    name: "a file that lacks its last lines",
+    copies: ["export and import of JSON Lines"],
+    plant: (scene) =>
+      changeFile(scene, (text) => {
+        const lines = text.split(/(?<=\n)/);
+        return lines.slice(0, 1 + scene.random.below(lines.length - 2)).join("");
+      }),
+  },
+  {
+    name: "zeros in a file",
+    copies: FILES,
+    plant: (scene) =>
+      changeFile(scene, (text) => {
+        const at = scene.random.below(text.length);
+        return text.slice(0, at) + "\0".repeat(16) + text.slice(at + 16);
+      }),
+  },
+  {
+    // JSON Lines has no checksum, because users edit it.
+    name: "a flipped bit in a file",
+    copies: ["import of an RDB file", "backup and restore"],
+    plant: (scene) =>
+      changeFile(scene, (text) => {
+        const at = scene.random.below(text.length);
+        const flipped = String.fromCharCode(text.charCodeAt(at) ^ (1 << scene.random.below(8)));
+        return text.slice(0, at) + flipped + text.slice(at + 1);
+      }),
+  },
+  { name: "a missing file", copies: ["backup and restore"], plant: (scene) => onRandomFile(scene, rmSync) },
+];
+
+const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
+
+function editing({ relay }: Side, edit: (text: string) => Awaited<ReturnType<Edit>>): Planted {
+  let isMet = false;
+  relay.edit = (text) => {
+    const edited = edit(text);
+    isMet ||= edited !== text;
+    return edited;
+  };
+  return () => isMet;
+}
+
+/** Breaks the first connection that carries the key, in either direction. */
+function cutAt(side: Side, key: string): Planted {
+  const isMet = editing(side, (text) => (!isMet() && text.includes(key) ? undefined : text));
+  return isMet;
+}
+
+/** Renames the database's line, so that the reply keeps its length. */
+async function hideDatabase({ data, victim }: Scene, side: Side): Promise<Planted> {
+  const database = data.emptyDatabase;
+  await write(side, { ...victim, database }, "hidden");
+  return editing(side, (text) => text.replaceAll(`\ndb${database}:keys=`, `\nxx${database}:keys=`));
+}
+
+async function forbidKey(scene: Scene, side: Side): Promise<void> {
+  await write(scene.source, FORBIDDEN, "private");
+  await run(side.client, [["ACL", "SETUSER", USER, "on", `>${PASSWORD}`, "+@all", "resetkeys", ...ALLOWED_KEYS]]);
+  scene.loginAt = side;
+}
+
+/**
+ * Sets keys of all groups to the same new number before each message of the command. At the end, the source
+ * returns to the moment that the target's first key shows.
+ */
+async function writeTransactions({ source, target }: Scene): Promise<Planted> {
+  const keys = Array.from({ length: 16 }, (_, at) => `data:account:${at}`);
+  const setAll = (client: RespClient, value: string): Promise<unknown> =>
+    run(client, [
+      ["SELECT", "0"],
+      ["MSET", ...keys.flatMap((key) => [key, value])],
+    ]);
+  let moment = 0;
+  let writing = setAll(source.client, "0");
+  source.relay.edit = async (text) => {
+    writing = writing.then(() => setAll(source.client, `${++moment}`));
+    await writing;
+    return text;
+  };
+  await writing;
+  return async () => {
+    source.relay.edit = (text) => text;
+    await writing;
+    using reader = await RespClient.connect(target.port);
+    await setAll(source.client, (await reader.call("GET", keys[0]!)).split("\r\n").at(-1)!);
+    return moment > 0;
+  };
+}
+
+/** `change` gets the file, or a random file of the backup. */
+function onRandomFile(scene: Scene, change: (path: string) => void): Planted {
+  let isMet = false;
+  scene.onFile = (path) => {
+    const names = statSync(path).isFile() ? [""] : readdirSync(path, { recursive: true, encoding: "utf8" });
+    const files = names.map((name) => join(path, name)).filter((file) => statSync(file).isFile());
+    change(files.sort()[scene.random.below(files.length)]!);
+    isMet = true;
+  };
+  return () => isMet;
+}
+
+function changeFile(scene: Scene, change: (text: string) => string): Planted {
+  return onRandomFile(scene, (path) => writeFileSync(path, change(readFileSync(path, "latin1")), "latin1"));
+}
