@@ -36,6 +36,9 @@ export interface S3Response {
   readonly body: Uint8Array;
 }
 
+/** The headers with the hashes of a request's body. */
+type Digests = Readonly<Record<string, string>>;
+
 /** The service has answered with an error. */
 export class S3Error extends Error {
   override readonly name = "S3Error";
@@ -147,11 +150,11 @@ export class S3Bucket {
 
   async #persist(request: S3Request, interrupted: AbortSignal): Promise<S3Response> {
     const { clock, random } = this.#job.env;
-    const bodyHash = Bun.SHA256.hash(request.body ?? "", "hex");
+    const digests = digestsOf(request);
     let firstFailureMs: number | undefined;
     for (let attempts = 1; ; attempts++) {
       try {
-        return await this.#attempt(request, bodyHash, interrupted);
+        return await this.#attempt(request, digests, interrupted);
       } catch (error) {
         interrupted.throwIfAborted();
         if (!isTransient(error)) throw error;
@@ -174,11 +177,11 @@ export class S3Bucket {
       : `; ${new URL(this.#url).origin} has never answered, so check AWS_ENDPOINT_URL`;
   }
 
-  async #attempt(request: S3Request, bodyHash: string, interrupted: AbortSignal): Promise<S3Response> {
+  async #attempt(request: S3Request, digests: Digests, interrupted: AbortSignal): Promise<S3Response> {
     const { clock } = this.#job.env;
     const { method, body, silenceMs = SILENCE_MS } = request;
     const url = this.#urlOf(request);
-    const headers = await this.#signedHeaders(request, url, bodyHash);
+    const headers = await this.#signedHeaders(request, url, digests);
     const timedOut = new AbortController();
     const watch = (delayMs: number): Timer =>
       clock.timer(delayMs, () =>
@@ -216,15 +219,14 @@ export class S3Bucket {
     }
   }
 
-  /** The service compares the body with `bodyHash`, so it also detects damage in transit. */
-  async #signedHeaders({ method, headers }: S3Request, url: URL, bodyHash: string): Promise<Headers> {
+  async #signedHeaders({ method, headers }: S3Request, url: URL, digests: Digests): Promise<Headers> {
     const signed = await new AwsV4Signer({
       ...this.#credentials,
       service: "s3",
       cache: this.#signingKeys,
       method,
       url: url.href,
-      headers: { "x-amz-content-sha256": bodyHash },
+      headers: digests,
       datetime: new Date(this.#job.env.clock.wallMs()).toISOString().replaceAll(/[-:]|\.\d+/g, ""),
     }).sign();
     return new Headers({ ...headers, ...signed.headers.toJSON() });
@@ -245,6 +247,15 @@ export class S3Bucket {
     url.search = parameters.join("&");
     return url;
   }
+}
+
+/**
+ * The service compares the body with these, so it detects damage in transit. A bucket with Object Lock
+ * refuses an object or a part without the MD5 hash.
+ */
+function digestsOf({ method, body = new Uint8Array(0) }: S3Request): Digests {
+  const signed = { "x-amz-content-sha256": Bun.SHA256.hash(body, "hex") };
+  return method === "PUT" ? { ...signed, "content-md5": Bun.MD5.hash(body, "base64") } : signed;
 }
 
 /**

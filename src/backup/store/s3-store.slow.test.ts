@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { type Fault, MockS3, s3Error, XML_PROLOG } from "../../../test/support/mock-s3.ts";
 import { BUCKET } from "../../../test/support/s3-server.ts";
 import { testJob } from "../../../test/support/test-job.ts";
@@ -56,6 +56,16 @@ async function get(store: BackupStore, name: string): Promise<Buffer> {
 function failureOf(promise: Promise<unknown>): Promise<unknown> {
   return promise.catch((error: unknown) => error);
 }
+
+test("objects and parts have the MD5 hash that a bucket with Object Lock requires", async () => {
+  using mock = openMock();
+  const hashes: unknown[] = [];
+  mock.s3.fault = ({ method, headers }) => void (method === "PUT" && hashes.push(headers.get("content-md5")));
+  await put(mock.store, "large", TWO_PARTS);
+  await put(mock.store, "empty", utf8(""));
+  const bodies = [TWO_PARTS.subarray(0, -1), TWO_PARTS.subarray(-1), ""];
+  expect(hashes.sort()).toEqual(bodies.map((body) => createHash("md5").update(body).digest("base64")).sort());
+});
 
 /** Applies the fault to every other request. */
 function alternating(fault: Fault): Fault {
@@ -171,7 +181,7 @@ test("a request is signed with the region, the session token and the hash of its
   await put(openStore(`s3://${BUCKET}`, variables, testJob()), "file", utf8("abc"));
   expect(sent.toJSON()).toMatchObject({
     authorization: expect.stringMatching(
-      /Credential=dummy\/\d{8}\/eu-west-1\/s3\/aws4_request, SignedHeaders=host;x-amz-content-sha256;x-amz-date;x-amz-security-token,/,
+      /Credential=dummy\/\d{8}\/eu-west-1\/s3\/aws4_request, SignedHeaders=content-md5;host;x-amz-content-sha256;x-amz-date;x-amz-security-token,/,
     ),
     "x-amz-content-sha256": "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad",
     "x-amz-security-token": "a/b+c=",
