@@ -1,11 +1,14 @@
 import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { temporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { connectSettings } from "./connect-options.ts";
 
 const ca = "-----BEGIN CERTIFICATE-----";
 
 function settingsOf([target, more]: readonly unknown[]): object {
-  const { options, database } = connectSettings(target, more, "fallback:1");
+  const { options, database } = connectSettings(target, more, { FLOTILLA_ADDR: "fallback:1" });
   return { ...options, database };
 }
 
@@ -57,4 +60,28 @@ test.each<[unknown[], string]>([
 ])("connect rejects %j without showing a secret", (args, message) => {
   expect(() => settingsOf(args)).toThrow(message);
   expect(() => settingsOf(args)).not.toThrow("secret");
+});
+
+test("the variables of the command line tool apply only if the arguments name no cluster", () => {
+  using directory = temporaryDirectory();
+  const path = join(directory.path, "ca.crt");
+  const variables = {
+    FLOTILLA_ADDR: "a:1",
+    FLOTILLA_USER: "ada",
+    FLOTILLA_PASSWORD: "pw",
+    FLOTILLA_TLS_CA: path,
+  };
+  const optionsOf = (target?: unknown, more = {}): object =>
+    connectSettings(target, undefined, { ...variables, ...more }).options;
+  expect(optionsOf).toThrow("FLOTILLA_TLS_CA: cannot read");
+  writeFileSync(path, ca);
+  expect(optionsOf()).toEqual({ addresses: ["a:1"], user: "ada", password: "pw", tls: { ca } });
+  expect(optionsOf("b:2")).toEqual({ addresses: ["b:2"], tls: false });
+  expect(optionsOf({ user: "bob", tls: false })).toMatchObject({ user: "bob", password: "pw", tls: false });
+  expect(optionsOf(undefined, { FLOTILLA_ADDR: "redis://:own@a:1" })).toEqual({
+    addresses: ["a:1"],
+    password: utf8("own"),
+    tls: { ca },
+  });
+  expect(() => optionsOf(undefined, { FLOTILLA_PASSWORD: "" })).toThrow("needs FLOTILLA_PASSWORD");
 });

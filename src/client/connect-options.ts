@@ -1,4 +1,7 @@
 /** Turns the arguments of `connect` into the options of a client. */
+import { FileError } from "../env/env.ts";
+import { expandHome } from "../env/home-path.ts";
+import { readTextFile } from "../env/text-file.ts";
 import { parseAddress } from "../lib/address.ts";
 import {
   ArgumentError,
@@ -14,7 +17,7 @@ import {
 } from "../lib/arguments.ts";
 import { bytes, describeAddress, identifier, milliseconds } from "./argument-types.ts";
 import { type ClusterUrl, parseClusterUrl } from "./cluster-url.ts";
-import type { ClientOptions, ConnectOptions } from "./options.ts";
+import type { ClientOptions, ClientTls, ConnectOptions } from "./options.ts";
 
 /** The cluster that `flotilla start` runs. */
 export const DEFAULT_ADDRESSES = "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003";
@@ -24,6 +27,7 @@ export interface ConnectSettings {
   readonly database: string | undefined;
 }
 
+type Variables = Readonly<Record<string, string | undefined>>;
 type Location = Partial<ClusterUrl> & Pick<ClusterUrl, "addresses">;
 
 const METHOD = "connect";
@@ -92,8 +96,11 @@ const PARSERS: OptionParsers<ConnectOptions> = {
 };
 const parseOptions = optionsOf(PARSERS, SYNONYMS);
 
-/** `fallback`: the cluster to use if the arguments name none. Throws `ArgumentError`. */
-export function connectSettings(target: unknown, options: unknown, fallback: string): ConnectSettings {
+/**
+ * `variables` apply only if the arguments name no cluster, so that a login never goes to another cluster.
+ * Throws `ArgumentError`.
+ */
+export function connectSettings(target: unknown, options: unknown, variables: Variables): ConnectSettings {
   const isOptionsOnly = typeName(target) === "object";
   const parsed = {
     ...(isOptionsOnly ? parseOptions(target, "options", METHOD) : undefined),
@@ -103,20 +110,46 @@ export function connectSettings(target: unknown, options: unknown, fallback: str
   const named = isOptionsOnly ? undefined : target;
   if (named !== undefined && named !== null && parsed.addresses !== undefined)
     throw new ArgumentError("the first argument and the option addresses both name the nodes; omit one");
-  const location = locationOf(named ?? parsed.addresses ?? fallback);
+  const given = named ?? parsed.addresses ?? undefined;
+  const defaults = given === undefined ? variables : {};
+  const location = locationOf(given ?? (defaults.FLOTILLA_ADDR || DEFAULT_ADDRESSES));
   if (location.requiresTls && parsed.tls === false)
     throw new ArgumentError("tls", "enabled for a rediss:// URL", "false");
-  const { user = location.user, password = location.password, tls = location.requiresTls ?? false } = parsed;
+  const login = location.password === undefined ? defaults : {};
+  const {
+    user = location.user ?? (login.FLOTILLA_USER || undefined),
+    password = location.password ?? (login.FLOTILLA_PASSWORD || undefined),
+    tls = tlsOf(defaults) ?? location.requiresTls ?? false,
+  } = parsed;
   if (user !== undefined && password === undefined) {
     throw new ArgumentError(
-      'the option user needs a password, which is "" for a user with nopass; with a client certificate, omit user',
+      parsed.user === undefined
+        ? "FLOTILLA_USER needs FLOTILLA_PASSWORD, or the option password"
+        : 'the option user needs a password, which is "" for a user with nopass; with a client certificate, omit user',
     );
   }
-  const login = { ...(user === undefined ? {} : { user }), ...(password === undefined ? {} : { password }) };
+  const credentials = {
+    ...(user === undefined ? {} : { user }),
+    ...(password === undefined ? {} : { password }),
+  };
   return {
-    options: { ...parsed, ...login, tls, addresses: location.addresses },
+    options: { ...parsed, ...credentials, tls, addresses: location.addresses },
     database: location.database,
   };
+}
+
+/** `undefined`: no variable names a file. */
+function tlsOf(variables: Variables): ClientTls | undefined {
+  const texts = ["ca", "cert", "key"].flatMap((part) => {
+    const name = `FLOTILLA_TLS_${part.toUpperCase()}`;
+    const path = variables[name];
+    try {
+      return path ? [[part, readTextFile(expandHome(path))]] : [];
+    } catch (error) {
+      throw error instanceof FileError ? new ArgumentError(`${name}: ${error.message}`) : error;
+    }
+  });
+  return texts.length === 0 ? undefined : (tlsOptions(Object.fromEntries(texts), "tls", METHOD) as ClientTls);
 }
 
 function locationOf(given: unknown): Location {

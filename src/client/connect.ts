@@ -4,7 +4,7 @@ import { systemClock } from "../env/system-clock.ts";
 import { systemRandom } from "../env/system-random.ts";
 import { rejectionFor } from "./checked-methods.ts";
 import { Client } from "./cluster-client.ts";
-import { connectSettings, DEFAULT_ADDRESSES } from "./connect-options.ts";
+import { connectSettings } from "./connect-options.ts";
 import type { ConnectionEnv } from "./connection.ts";
 import type { ClientOptions, ClusterLocation, ConnectOptions } from "./options.ts";
 import { selectDatabase } from "./select-database.ts";
@@ -28,11 +28,7 @@ export async function connect(
 ): Promise<Client> {
   let client: Client | undefined;
   try {
-    const { options, database } = connectSettings(
-      target,
-      more,
-      process.env.FLOTILLA_ADDR || DEFAULT_ADDRESSES,
-    );
+    const { options, database } = connectSettings(target, more, process.env);
     const env = { clock: systemClock(), transport: transportFor(options), random: systemRandom() };
     client = await Client.open(options, env);
     return database === undefined ? client : await selectDatabase(client, database);

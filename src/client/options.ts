@@ -9,7 +9,11 @@ import type { Bytes } from "./bytes.ts";
 export type ClusterLocation = string | readonly string[];
 
 export interface ConnectOptions extends Omit<ClientOptions, "addresses"> {
-  /** Default: the environment variable `FLOTILLA_ADDR`, or else the local cluster of `flotilla start`. */
+  /**
+   * Default: the environment variable `FLOTILLA_ADDR`, or else the local cluster of `flotilla start`. Only
+   * then do `FLOTILLA_USER`, `FLOTILLA_PASSWORD`, `FLOTILLA_TLS_CA`, `FLOTILLA_TLS_CERT` and
+   * `FLOTILLA_TLS_KEY` stand in for the options `user`, `password` and `tls`.
+   */
   readonly addresses?: ClusterLocation | undefined;
 }
 

@@ -64,7 +64,7 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
     "src/env/home-path.ts",
   ],
   "src/watch/": [PROTOCOL, LIB],
-  "src/client/": ["src/watch/", PROTOCOL, LIB, ENV],
+  "src/client/": ["src/watch/", PROTOCOL, LIB, ENV, "src/env/text-file.ts", "src/env/home-path.ts"],
   "src/memory/": [LIB, ENV],
   "src/time/": [PROTOCOL, LIB, ENV],
   "src/server/": [
