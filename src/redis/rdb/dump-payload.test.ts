@@ -8,6 +8,7 @@ import { nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { CommandError } from "../errors.ts";
 import { BAD_FOOTER, decodePayload, encodePayload, resultOf, withFooter } from "./dump-payload.ts";
+import { OPCODE } from "./file-header.ts";
 import { encodeListpack } from "./listpack.ts";
 import { RDB_TYPE, type RdbValue } from "./value.ts";
 
@@ -208,6 +209,13 @@ test.each<[string, PayloadPart]>([
   ["a pending entry with two consumers", withGroups(group([1], ["c", 1], ["d", 1]))],
 ])("a payload with %s is refused", (_name, parts) => {
   expect(read(payloadOf(parts))).toBe(BAD_DATA);
+});
+
+test("a property after the value is ignored, as KeyDB writes one", () => {
+  const property = [OPCODE.property, "mvcc-tstamp", "1798224475490000001"];
+  expect(read(payloadOf(RDB_TYPE.string, "hello", property))).toEqual(["hello"]);
+  expect(read(payloadOf(RDB_TYPE.set, 1, "a", property))).toEqual(["a"]);
+  expect(read(payloadOf(RDB_TYPE.set, 1, "a", property.slice(0, 2)))).toBe(BAD_DATA);
 });
 
 test("the refusal of a valid payload names its cause", () => {

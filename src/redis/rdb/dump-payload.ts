@@ -8,6 +8,7 @@ import type { Work } from "../../data/work-meter.ts";
 import { CommandError } from "../errors.ts";
 import { ArraySource, viewOf } from "./byte-source.ts";
 import { CHECKSUM_BYTES, crc64 } from "./crc64.ts";
+import { OPCODE } from "./file-header.ts";
 import { RdbInput, writeLittleEndian } from "./primitives.ts";
 import { malformed, RdbError, type RdbValue } from "./value.ts";
 import { readValue } from "./value-reader.ts";
@@ -47,7 +48,12 @@ export function decodePayload<Result>(
     const input = new RdbInput(source, Math.max(CALL_BYTES_MAX, valueBytesMax), work);
     const value = readValue(input, source.byte(), isOfValkey(payload));
     const result = take(withExactLength(value));
-    return source.remaining === 0 ? result : malformed("bytes follow the value");
+    // KeyDB appends a property with the time of the key's last change.
+    while (source.remaining > 0) {
+      if (source.byte() !== OPCODE.property) malformed("bytes follow the value");
+      for (let i = 0; i < 2; i++) input.skipString();
+    }
+    return result;
   } catch (error) {
     if (!(error instanceof RdbError)) throw error;
     throw new CommandError(error.kind === "malformed" ? "ERR Bad data format" : `ERR ${error.message}`);
