@@ -24,6 +24,10 @@ export function chosenFormat<Chosen extends Format>(
   options: Options,
 ): Chosen {
   if (location === "-") throw new UsageError("standard input and output are not supported; name a file.");
+  if (/^(\w+\+)?unix:|\.sock$/i.test(location))
+    throw new UsageError(
+      "Unix sockets are not supported; give the server a TCP port, and name redis://host:port.",
+    );
   if (/^[a-z][\w+.-]*:\/\//i.test(location))
     throw new UsageError("this URL is not supported; name a local file, and copy it with another tool.");
   const wanted = textOf(bytesOf(options.format))?.toLowerCase();

@@ -57,11 +57,15 @@ export async function* csvSource(
   try {
     const start = await peek(pieces, ({ length }) => length >= HEADER_CHARACTERS_MAX);
     const header = withTtlColumn(findHeader(start, options), options);
-    const used = new Set([...header.used, header.databaseAt]);
-    const unused = header.names.filter((name, at) => name !== "" && !used.has(at));
-    if (unused.length > 0)
-      job.warn(`without --whole-rows, these columns are not imported: ${shorten(unused.join(", "))}`);
-    yield* readRows(startingWith(start.slice(header.end), pieces), header, job);
+    const unused = [...header.names.keys()].filter(
+      (at) => at !== header.databaseAt && !header.used.includes(at),
+    );
+    // With --value-column, the user has chosen to leave the other columns out.
+    const chosen =
+      options.valueColumn === undefined ? [] : unused.splice(0).flatMap((at) => header.names[at] || []);
+    if (chosen.length > 0)
+      job.warn(`without --whole-rows, these columns are not imported: ${shorten(chosen.join(", "))}`);
+    yield* readRows(startingWith(start.slice(header.end), pieces), header, new Set(unused), job);
   } finally {
     await pieces.return();
   }
@@ -152,17 +156,17 @@ function columnOf(names: readonly string[], wanted: string, line: number): numbe
   return names.findIndex(matches);
 }
 
+/** Each `unused` column is reported once it has text, because lines often end with delimiters. */
 async function* readRows(
   pieces: AsyncIterable<string>,
   header: Header,
+  unused: Set<number>,
   job: Job,
 ): AsyncGenerator<ItemPage, void> {
   const items: Item[] = [];
   const databases = new DatabaseColumn(job);
   let line = header.line + 1;
   let hasSpacedKey = false;
-  // Lines often end with delimiters, so a column without a name is reported only once it has text.
-  const unnamed = new Set([...header.names.keys()].filter((at) => header.names[at] === ""));
   let last: { readonly cells: readonly string[]; readonly line: number } | undefined;
   let failure: JobError | undefined;
   const parser = new Parser({
@@ -193,10 +197,10 @@ async function* readRows(
         hasSpacedKey = true;
         job.warn(`line ${line}: the key begins or ends with a space; spaces are kept, also in later keys`);
       }
-      for (const at of header.valueAt === undefined && item?.kind === "key" ? unnamed : []) {
+      for (const at of item?.kind === "key" ? unused : []) {
         if (!record[at]?.trim()) continue;
-        unnamed.delete(at);
-        job.warn(`line ${line}: column ${at + 1} has no name in the header, so it is not imported`);
+        unused.delete(at);
+        job.omissions.add("skipped", { line }, reasonOfUnused(header.names[at]!, at));
       }
       line++;
       for (const cell of record) line += lineBreaksIn(cell);
@@ -219,6 +223,12 @@ async function* readRows(
     job.warn(
       `line ${last.line}: the last row looks like a row of totals, but is imported as the key "${shorten(last.cells[header.keyAt]!)}"`,
     );
+}
+
+function reasonOfUnused(name: string, at: number): string {
+  return name === ""
+    ? `column ${at + 1} has no name in the header, so it is not imported`
+    : `the column "${shorten(name)}" is not imported; --whole-rows imports it, --ttl-column reads expiry times from it, and --value-column value leaves it out`;
 }
 
 /**

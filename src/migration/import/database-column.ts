@@ -9,7 +9,6 @@ export const DATABASE_COLUMN = "db";
 export class DatabaseColumn {
   readonly #job: Job;
   #first: string | undefined;
-  #hasWarned = false;
 
   constructor(job: Job) {
     this.#job = job;
@@ -24,11 +23,8 @@ export class DatabaseColumn {
     const text = typeof cell === "string" ? cell : JSON.stringify(cell);
     const number = /^\s*(?:db)?0*(\d{1,9})(?:\.0+)?\s*$/i.exec(text)?.[1];
     if (number === undefined) {
-      if (!this.#hasWarned)
-        this.#job.warn(
-          `line ${line}: "${shorten(text)}" is not the number of a database, so it is not imported, and such keys all go into one keyspace`,
-        );
-      this.#hasWarned = true;
+      const reason = `"${shorten(text)}" is not the number of a database, so it is not imported, and such keys all go into one keyspace`;
+      this.#job.omissions.hold("file: database", "skipped", { line }, reason);
       return undefined;
     }
     if (this.#job.keyspace === undefined) return number === "0" ? DEFAULT_KEYSPACE : number;

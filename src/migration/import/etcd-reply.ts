@@ -38,7 +38,11 @@ export async function* keysOfEtcd(
     );
   const noteField = (member: string): void => {
     if (/^"more"\s*:\s*true/.test(member))
-      job.warn("etcd has more keys than the file; to get them all, run etcdctl without --limit");
+      job.omissions.add(
+        "skipped",
+        {},
+        "etcd has more keys than the file; to get them all, run etcdctl without --limit",
+      );
   };
   yield* keysOfPairs(membersOfFile(pieces, { from: label.length, noteField }), job);
 }
@@ -66,7 +70,18 @@ export function areEncodedPairs(records: readonly JsonRecord[]): boolean {
 
 export async function* keysOfPairs(pages: Pages, job: Job): AsyncGenerator<ItemPage, void> {
   const rules = new JsonRules(job, {});
-  for await (const page of pages) yield page.values().map((record) => keyOf(record, rules));
+  let hasValue: boolean | undefined;
+  for await (const page of pages) {
+    for (const { json } of page) hasValue ||= json.includes('"value"');
+    yield page.values().map((record) => keyOf(record, rules));
+  }
+  // etcd omits an empty value, so a single key without one has lost nothing.
+  if (hasValue === false)
+    job.omissions.add(
+      "altered",
+      {},
+      "no key has a value, so all are stored empty; do not pass --keys-only to etcdctl",
+    );
 }
 
 function isBase64(text: unknown): boolean {
@@ -78,18 +93,7 @@ function keyOf({ json, line }: JsonRecord, rules: JsonRules): Item {
     const fields = new JsonFields(json, PAIR_FIELDS);
     const key = bytesOf({ base64: fields.get("key") });
     if (fields.has("lease"))
-      rules.notice(
-        "lease",
-        line,
-        "the file lacks the time to live of leases, so keys with a lease never expire",
-      );
-    // etcd omits an empty value.
-    if (!fields.has("value"))
-      rules.notice(
-        "empty",
-        line,
-        "a key has no value, so it is stored empty; do not pass --keys-only to etcdctl",
-      );
+      rules.noteLoss(line, "the file lacks the time to live of leases, so keys with a lease never expire");
     const value = { type: "string", bytes: bytesOf({ base64: fields.get("value") ?? "" }) } as const;
     return { kind: "key", keyspace: undefined, key, value, expiresAtMs: undefined, line };
   } catch (error) {

@@ -1,10 +1,13 @@
-/** Text files in the forms that other programs write. */
+/** Files in the forms that other programs write. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type PayloadPart, payloadOf } from "../../../test/support/server/rdb-payloads.ts";
 import { testJob } from "../../../test/support/test-job.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
+import { OPCODE } from "../../redis/rdb/file-header.ts";
+import { RDB_TYPE } from "../../redis/rdb/value.ts";
 import type { Item } from "../items.ts";
 import { chunksOf } from "../values.ts";
 import { IMPORT_FORMATS } from "./formats.ts";
@@ -16,7 +19,12 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const NOW_MS = 1_000_000;
 
 /** `keyspace`: the value of `--keyspace`. */
-async function read(format: string, content: string, options: SourceOptions = {}, keyspace?: string) {
+async function read(
+  format: string,
+  content: string | Uint8Array,
+  options: SourceOptions = {},
+  keyspace?: string,
+) {
   const path = join(directory, "file");
   writeFileSync(path, content);
   const real = testJob();
@@ -30,6 +38,8 @@ async function read(format: string, content: string, options: SourceOptions = {}
 
 /** A key as in `1/name string "Ada" for 60000`, with its keyspace and its milliseconds to live. */
 async function textOf(item: Item): Promise<string> {
+  if (item.kind === "refused" && item.omission !== undefined)
+    return `${item.omission} ${fromUtf8(item.key!)}`;
   if (item.kind !== "key") return item.kind === "refused" ? `line ${item.line}: ${item.reason}` : item.kind;
   const { keyspace, key, value, expiresAtMs } = item;
   const chunks = value.type === "string" ? [] : await Array.fromAsync(chunksOf(value));
@@ -111,7 +121,7 @@ describe("the records of the gem redis-dump", () => {
   test("cause a warning if they have replaced bytes, unlike other records", async () => {
     const value = "\ufffd";
     expect((await read("jsonl", lines({ ...string, value }, { key: "own", value }))).warnings).toEqual([
-      expect.stringContaining('"s" contains U+FFFD'),
+      expect.stringContaining('altered line 1, key "s": it contains U+FFFD'),
     ]);
   });
 
@@ -122,9 +132,123 @@ describe("the records of the gem redis-dump", () => {
   test("are the only ones whose ttl needs no --ttl-column", async () => {
     expect(await read("jsonl", lines({ key: "k", value: "v", ttl: 60 }))).toEqual({
       found: ['k string "v"'],
-      warnings: ['line 1: the field "ttl" is not imported'],
+      warnings: [expect.stringMatching(/^skipped line 1: the field "ttl" is not imported.*--ttl-column/)],
     });
   });
+});
+
+describe("the records of other tools that dump Redis", () => {
+  const timeMs = Date.UTC(2030, 0, 1);
+  const life = ` for ${timeMs - NOW_MS}`;
+  const string = { key: "s", type: "string", value: "v" };
+
+  test.each<[string, object]>([
+    ["rdb", { db: 0, size: 8, encoding: "string", expiration: "2030-01-01T08:00:00.00+08:00" }],
+    ["redis-rdb-cli", { db: 0, expiry: timeMs }],
+    ["RIOT", { event: "scan", timestamp: 5, ttl: timeMs }],
+  ])("keep the expiry time that %s writes, and report replaced bytes", async (_, more) => {
+    const { found, warnings } = await read(
+      "json",
+      lines([
+        { ...string, ...more },
+        { ...string, ...more, value: "\ufffd" },
+      ]),
+    );
+    expect(found[0]).toEndWith(`s string "v"${life}`);
+    expect(warnings).toEqual([expect.stringMatching(/^altered .*U\+FFFD/)]);
+  });
+
+  test("may have the collections of RIOT", async () => {
+    const records = [
+      { key: "z", type: "zset", value: [{ value: "m", score: 1.5 }] },
+      { key: "x", type: "stream", value: [{ stream: "x", id: "1-0", body: { f: "v" } }] },
+      { key: "j", type: "ReJSON-RL", value: '{"a":[1]}' },
+      { key: "other", type: "zset", value: [{ name: "m", points: 1 }] },
+    ];
+    expect(await read("json", lines(records.map((record) => ({ ...record, ttl: -1 }))))).toEqual({
+      found: [
+        'z zset [{"member":"m","score":1.5}]',
+        expect.stringMatching(/^x stream .*"fields":\["f","v"\]/),
+        `j json ${JSON.stringify(['{"a":[1]}'])}`,
+        expect.stringContaining('expected the fields "value" and "score"'),
+      ],
+      warnings: [],
+    });
+  });
+
+  test("point to the RDB file if the value has another field", async () => {
+    const { found } = await read("jsonl", lines({ db: 0, key: "l", type: "list", values: ["a"] }));
+    expect(found).toEqual([expect.stringContaining("import the RDB file")]);
+  });
+
+  test("cause an omission if the unit of their ttl is unknown", async () => {
+    const { warnings } = await read("jsonl", lines({ ...string, ttl: -1 }, { ...string, ttl: 60 }));
+    expect(warnings).toEqual([expect.stringMatching(/^skipped line 2: the field "ttl"/)]);
+  });
+});
+
+describe("--ttl-column", () => {
+  test("takes a time with a zone, or in milliseconds, but none that could be a time to live", async () => {
+    const cells = [
+      "2030-01-01 00:00:00Z",
+      "1893456000000",
+      "1893456000",
+      "2030-01-01T00:00:00",
+      "2030-13-01T00:00Z",
+    ];
+    const content = `key,value,until\n${cells.map((cell) => `k,v,${cell}\n`).join("")}`;
+    expect((await read("csv", content, { ttlColumn: "until" })).found).toEqual([
+      ...Array(2).fill(`k string "v" for ${Date.UTC(2030, 0, 1) - NOW_MS}`),
+      ...Array(3).fill(expect.stringContaining("the time to live is")),
+    ]);
+  });
+
+  test.each([true, false])(
+    "causes an omission only if no record has the field (%#)",
+    async (hasWholeRows) => {
+      const options = { ttlColumn: "ttl", hasWholeRows };
+      const record = { key: "k", value: "v" };
+      expect((await read("jsonl", lines(record, { ...record, ttl: 5 }, record), options)).warnings).toEqual(
+        [],
+      );
+      expect((await read("jsonl", lines(record), options)).warnings).toEqual([
+        expect.stringMatching(/^altered: no record/),
+      ]);
+    },
+  );
+});
+
+test.each([
+  ["csv", "key,value,note,empty,\nk,v,text,,\n"],
+  ["jsonl", '{"key":"k","value":"v","note":"text"}'],
+])(
+  "an unused column of a %s file is an omission, unless the user has chosen the value",
+  async (format, content) => {
+    expect((await read(format, content)).warnings).toEqual([expect.stringMatching(/^skipped .*"note"/)]);
+    const { warnings } = await read(format, content, { valueColumn: "value" });
+    expect(warnings).toEqual([expect.stringMatching(/^(?!skipped).*note/)]);
+  },
+);
+
+test("KeyDB's deadlines are kept for the fields of a hash, and reported for other members", async () => {
+  const expiring = (member: string, atMs: number): PayloadPart => [
+    [OPCODE.property, "keydb-subexpire-key", member],
+    [OPCODE.property, "keydb-subexpire-when", `${atMs}`],
+  ];
+  const body = payloadOf(
+    [RDB_TYPE.hash, "tokens", 3, "t1", "a", "t2", "b", "t3", "c", expiring("t1", 4e12), expiring("t2", 5)],
+    [RDB_TYPE.hash, "plain", 1, "t1", "a", OPCODE.property, "mvcc-tstamp", "1"],
+    [RDB_TYPE.set, "set", 2, "a", "b", expiring("a", 4e12), expiring("b", 4e12)],
+    OPCODE.end,
+  ).subarray(0, -10);
+  expect(
+    (await read("rdb", Buffer.concat([Buffer.from("REDIS0009"), body, new Uint8Array(8)]))).found,
+  ).toEqual([
+    'default/tokens hash [["t1","a",4000000000000],["t2","b",5],["t3","c"]]',
+    'default/plain hash [["t1","a"]]',
+    'default/set set ["a","b"]',
+    "altered set",
+  ]);
 });
 
 describe("an object that describes keys", () => {
@@ -138,7 +262,7 @@ describe("an object that describes keys", () => {
     };
     expect(await read("json", write(dump))).toEqual({
       found: ['u hash [["a","b"]] for 60000', 'l list ["1","2"]', 'z zset [{"member":"12","score":7}]'],
-      warnings: [notice, expect.stringContaining("cuts scores")],
+      warnings: [notice, expect.stringMatching(/^altered .*cuts scores/)],
     });
   });
 
@@ -160,7 +284,7 @@ describe("an object that describes keys", () => {
     ]);
   });
 
-  test("names the first keys in which the tool has replaced bytes", async () => {
+  test("names the keys in which the tool has replaced bytes", async () => {
     const dump = lines({
       text: { type: "string", value: "\\ufffd" },
       bin: { type: "string", value: "\ufffd\x04" },
@@ -170,9 +294,9 @@ describe("an object that describes keys", () => {
       ),
     });
     const { found, warnings } = await read("json", dump.replace("?", "\\uFFFD"));
-    expect([found.length, warnings.length]).toEqual([33, 22]);
+    expect([found.length, warnings.length]).toEqual([33, 33]);
     expect([...warnings.slice(1, 4), warnings.at(-1)]).toEqual(
-      [/"bin" contains U\+FFFD.*RDB/, /"escaped"/, /"\ufffd0"/, /more keys/].map(expect.stringMatching),
+      [/"bin": it contains U\+FFFD.*RDB/, /"escaped"/, /"\ufffd0"/, /"\ufffd29"/].map(expect.stringMatching),
     );
   });
 
@@ -210,12 +334,17 @@ describe("a reply of etcd", () => {
     expect(await read(format, content)).toEqual({ found: ['/a string "one"'], warnings: [] });
   });
 
-  test("causes a notice for each thing that it lacks", async () => {
+  test("causes an omission for each thing that it lacks", async () => {
     const kvs = [{ ...pair, lease: 7 }, { key: btoa("b") }, { key: btoa("c"), lease: 7 }, { key: "!" }];
     expect(await read("json", lines({ header, kvs, more: true, count: 9 }))).toEqual({
       found: ['/a string "one"', 'b string ""', 'c string ""', expect.stringContaining("base64")],
-      warnings: [/--limit/, /lease/, /--keys-only/].map(expect.stringMatching),
+      warnings: [/^skipped.*--limit/, /^altered.*lease/].map(expect.stringMatching),
     });
+  });
+
+  test("causes an omission if no key has a value", async () => {
+    const { warnings } = await read("json", lines({ header, kvs: [{ key: pair.key }] }));
+    expect(warnings).toEqual([expect.stringMatching(/^altered.*--keys-only/)]);
   });
 
   test("is decoded if it was reduced to a single record", async () => {

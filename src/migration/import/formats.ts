@@ -18,6 +18,6 @@ export const IMPORT_FORMATS: readonly ImportFormat[] = [
   { name: "jsonl", pattern: /\.(jsonl|ndjson)$/i, source: jsonSource("jsonl") },
   { name: "json", pattern: /\.json$/i, source: jsonSource("json") },
   { name: "csv", pattern: /\.(csv|tsv)$/i, source: csvSource },
-  // The source explains what to do with a compressed or an append-only file.
-  { name: "rdb", pattern: /\.(rdb|aof)(\.[\w.-]+)?$/i, source: readRdbFile },
+  // The source explains what to do with a compressed file, or one of commands.
+  { name: "rdb", pattern: /\.(rdb|aof)(\.[\w.-]+)?$|\.(redis|resp)$/i, source: readRdbFile },
 ];

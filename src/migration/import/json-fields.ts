@@ -51,6 +51,12 @@ export class JsonFields {
     return this.has(name) ? (this.#record[this.#nameOf(name)] ?? undefined) : undefined;
   }
 
+  /** The field as a cell of CSV would have it. It is empty if the field is missing or null. */
+  cell(name: string): string {
+    const value = this.get(name) ?? "";
+    return typeof value === "string" ? value : JSON.stringify(value);
+  }
+
   isLong(name: string): boolean {
     return this.#longText(name) !== undefined;
   }

@@ -9,7 +9,15 @@ import { equalBytes, nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { uncheckedDocument } from "../../redis/rdb/module-codec.ts";
 import { EXPORT_FORMAT, EXPORT_VERSIONS } from "../export/json-lines.ts";
-import { type Collection, type IndexItem, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
+import {
+  type Collection,
+  type IndexItem,
+  type Item,
+  type KeyItem,
+  Refusal,
+  type RefusedItem,
+  type Value,
+} from "../items.ts";
 import { type Job, JobError } from "../job.ts";
 import { plainName } from "./csv.ts";
 import { DATABASE_COLUMN, DatabaseColumn } from "./database-column.ts";
@@ -18,11 +26,13 @@ import type { JsonRecord } from "./json-pages.ts";
 import { JsonRules } from "./json-rules.ts";
 import { Oversized } from "./json-size.ts";
 import { arrayOf, bytesOf, collectionOf, DEPTHS, integerOf, unexpected } from "./json-values.ts";
-import { dumpedExpiryOf, GEM_FIELDS } from "./redis-dump.ts";
+import { DUMP_STATISTICS, deadlineFieldOf, dumpedExpiryOf, GEM_FIELDS, isDumpRecord } from "./redis-dump.ts";
 import { hasNamedColumns, type ItemPage, type SourceOptions } from "./source.ts";
 import { badInput } from "./text-file.ts";
+import { expiryOf } from "./time-to-live.ts";
 
 const KNOWN_FIELDS = ["keyspace", "type", "expiresAtMs", "siblings", "stream", "more", DATABASE_COLUMN];
+const DOCUMENT_TYPE = KEY_TYPE_ROWS.json.redisName;
 const UNUSED_FIELDS_MAX = 20;
 const CONTINUED = /"more"\s*:\s*true/i;
 
@@ -36,12 +46,15 @@ export class RecordReader {
   readonly #valueField: string;
   readonly #isForeign: boolean;
   readonly #hasTtlColumn: boolean;
+  readonly #hasValueColumn: boolean;
   readonly #usedFields: ReadonlyMap<string, string>;
   readonly #unused = new Set<string>();
   #page: readonly JsonRecord[] = [];
   #at = 0;
   #line = 0;
   #expectsEnd = false;
+  /** What is known of the latest record, so that the user can exclude it. */
+  #subject: Pick<RefusedItem, "key" | "type"> | undefined;
   /** The collection whose next record must follow. */
   #continued: KeyItem | undefined;
 
@@ -55,6 +68,7 @@ export class RecordReader {
     this.#valueField = plainName(valueColumn ?? "value");
     this.#isForeign = hasNamedColumns(options);
     this.#hasTtlColumn = ttlColumn !== undefined;
+    this.#hasValueColumn = valueColumn !== undefined;
     const used = [this.#keyField, this.#valueField, ...(this.#isForeign ? [] : KNOWN_FIELDS)];
     this.#usedFields = expectedNames(ttlColumn === undefined ? used : [...used, ttlColumn]);
   }
@@ -66,6 +80,7 @@ export class RecordReader {
       while (this.#continued !== undefined) await this.#nextPart(this.#continued);
     }
     if (this.#expectsEnd) throw badInput(this.#line, "the export is incomplete: its last line is missing");
+    this.#rules.finish();
   }
 
   async #hasRecords(): Promise<boolean> {
@@ -81,6 +96,7 @@ export class RecordReader {
   *#items(): Generator<Item, void> {
     while (this.#at < this.#page.length && this.#continued === undefined) {
       let item: Item | undefined;
+      this.#subject = undefined;
       try {
         item = this.#itemOf(this.#nextFields());
       } catch (error) {
@@ -88,7 +104,7 @@ export class RecordReader {
         // The damaged line may be the first part of a collection, whose other parts would pass for all of it.
         const isPart = !this.#isForeign && CONTINUED.test(this.#page[this.#at - 1]!.json);
         if (this.#expectsEnd || isPart) throw badInput(this.#line, error.message);
-        item = { kind: "refused", line: this.#line, reason: error.message };
+        item = { kind: "refused", ...this.#subject, line: this.#line, reason: error.message };
       }
       if (item !== undefined) yield item;
     }
@@ -102,25 +118,38 @@ export class RecordReader {
 
   #itemOf(fields: JsonFields): Item | undefined {
     if (!fields.has(this.#keyField)) return this.#otherItemOf(fields);
-    if (!fields.has(this.#valueField)) throw missing(this.#valueField, "--value-column", fields);
-    const key = this.#rules.keyOf(fields, this.#keyField, this.#line);
-    const isDumped = GEM_FIELDS.every(fields.has, fields);
-    this.#noteUnused(fields, isDumped);
-    if (isDumped) this.#rules.noteDamage(key, this.#page[this.#at - 1]!);
     const own = (name: string): unknown => (this.#isForeign ? undefined : fields.get(name));
+    const isOfGem = GEM_FIELDS.every(fields.has, fields);
+    const isDumped = isOfGem || (!this.#isForeign && isDumpRecord(fields));
+    if (!fields.has(this.#valueField) && !isDumped) throw missing(this.#valueField, "--value-column", fields);
+    const key = this.#rules.keyOf(fields, this.#keyField, this.#line);
+    this.#subject = { key, type: own("type")?.toString() };
+    if (!fields.has(this.#valueField))
+      throw new Refusal(
+        `the record has no field "${this.#valueField}"; import the RDB file or the server that the dump comes from`,
+      );
+    const deadlineField = isOfGem
+      ? "ttl"
+      : isDumped && !this.#hasTtlColumn
+        ? deadlineFieldOf(fields)
+        : undefined;
+    this.#noteUnused(fields, isDumped, deadlineField);
+    if (isDumped) this.#rules.noteDamage(key, this.#page[this.#at - 1]!);
     const type = own("type") === undefined ? "string" : typeOf(fields);
     const deadline = own("expiresatms");
     const isWhole = type === "string" || type === "json";
     const isContinued = !isWhole && own("more") === true;
     const hasParts = !isWhole && (isContinued || fields.isLong(this.#valueField));
-    const keyspace = this.#isForeign && !isDumped ? undefined : this.#keyspaceOf(fields);
+    const keyspace = this.#isForeign && !isOfGem ? undefined : this.#keyspaceOf(fields);
     let content: unknown;
     try {
-      if (type === "json") content = fields.text(this.#valueField);
+      // A dump has the text of a document as a string.
+      if (own("type") === DOCUMENT_TYPE && typeof own("value") === "string") content = own("value");
+      else if (type === "json") content = fields.text(this.#valueField);
       else if (!hasParts) content = fields.exact(this.#valueField, type);
     } catch (error) {
       if (!(error instanceof Oversized)) throw error;
-      return { kind: "refused", keyspace, key, line: this.#line, reason: error.message };
+      return { kind: "refused", keyspace, key, type, line: this.#line, reason: error.message };
     }
     if ((type === "string" || this.#rules.omitsNulls) && !this.#keeps(content)) return undefined;
     const { omittedNulls } = this.#rules;
@@ -139,7 +168,8 @@ export class RecordReader {
       keyspace,
       key,
       value,
-      expiresAtMs: deadline === undefined ? this.#expiryOf(fields, isDumped) : integerOf(deadline),
+      expiresAtMs:
+        deadline === undefined ? this.#expiryOf(fields, isOfGem, deadlineField) : integerOf(deadline),
       siblings:
         own("siblings") === undefined
           ? undefined
@@ -150,11 +180,10 @@ export class RecordReader {
     return item;
   }
 
-  /** In other records than those of redis-dump, the unit of a field `ttl` is unknown. */
-  #expiryOf(fields: JsonFields, isDumped: boolean): number | undefined {
-    return isDumped && !this.#hasTtlColumn
-      ? dumpedExpiryOf(fields, this.#job)
-      : this.#rules.expiryOf(fields, this.#line);
+  /** Only in the records of the gem is a small `ttl` known to count seconds. */
+  #expiryOf(fields: JsonFields, isOfGem: boolean, deadlineField: string | undefined): number | undefined {
+    if (this.#hasTtlColumn || deadlineField === undefined) return this.#rules.expiryOf(fields);
+    return isOfGem ? dumpedExpiryOf(fields, this.#job) : expiryOf(fields.cell(deadlineField), this.#job);
   }
 
   #keyspaceOf(fields: JsonFields): string | undefined {
@@ -208,14 +237,19 @@ export class RecordReader {
     return undefined;
   }
 
-  #noteUnused(fields: JsonFields, isDumped: boolean): void {
+  /** With `--value-column`, the user has chosen to leave the other fields out. */
+  #noteUnused(fields: JsonFields, isDumped: boolean, deadlineField: string | undefined): void {
     for (const name of fields.names) {
       if (this.#usedFields.has(name) || this.#unused.has(name) || this.#unused.size >= UNUSED_FIELDS_MAX)
         continue;
-      if (isDumped && ["db", "ttl", "size"].includes(name)) continue;
-      if (this.#usedFields.has(plainName(name))) continue;
+      const plain = plainName(name);
+      if (this.#usedFields.has(plain) || plain === deadlineField) continue;
+      if (isDumped && (plain === DATABASE_COLUMN || DUMP_STATISTICS.includes(plain))) continue;
       this.#unused.add(name);
-      this.#job.warn(`line ${this.#line}: the field "${shorten(name)}" is not imported`);
+      const reason = `the field "${shorten(name)}" is not imported`;
+      const advice = "--whole-rows imports it, and --ttl-column reads expiry times from it";
+      if (this.#hasValueColumn) this.#job.warn(`line ${this.#line}: ${reason}`);
+      else this.#job.omissions.add("skipped", { line: this.#line }, `${reason}; ${advice}`);
       if (name === "mod_revision")
         this.#job.warn(
           "the records come from etcd, and are stored as they are; if they are still in base64, import the unchanged output of etcdctl",
@@ -239,6 +273,7 @@ function indexOf(fields: JsonFields, keyspace: string | undefined): IndexItem {
 
 function typeOf(fields: JsonFields): KeyType {
   const type = fields.get("type");
+  if (type === DOCUMENT_TYPE) return "json";
   const name = typeof type === "string" ? plainName(type) : "";
   return Object.hasOwn(DEPTHS, name)
     ? (name as KeyType)

@@ -56,6 +56,7 @@ export async function* rows(
 ): AsyncGenerator<ItemPage, void> {
   const rules = new JsonRules(job, options);
   for await (const page of pages) yield rowsOf(page, rules, options, hasNames);
+  rules.finish();
 }
 
 function* rowsOf(
@@ -85,7 +86,7 @@ function* rowsOf(
         keyspace: undefined,
         key,
         value,
-        expiresAtMs: rules.expiryOf(fields, line),
+        expiresAtMs: rules.expiryOf(fields),
         line,
       };
     } catch (error) {

@@ -1,4 +1,3 @@
-import { quoteKey } from "../../../protocol/quote-key.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
@@ -11,11 +10,10 @@ import { expiryOf } from "./time-to-live.ts";
 
 /** U+FFFD in JSON text, as it is or escaped. */
 const REPLACEMENT_CHARACTER = /\ufffd|(?<!\\)(?:\\\\)*\\ufffd/i;
-const NAMED_KEYS_MAX = 20;
 
 /**
  * The rules for keys, nulls and times to live in one JSON file. A result that may surprise the user causes a
- * notice at its first line.
+ * notice at its first line, and lost data is an omission.
  */
 export class JsonRules {
   readonly omitsNulls: boolean;
@@ -23,7 +21,7 @@ export class JsonRules {
   readonly #job: Job;
   readonly #options: SourceOptions;
   readonly #notices = new Set<string>();
-  #damagedKeys = 0;
+  #hasTtlField: boolean | undefined;
 
   constructor(job: Job, options: SourceOptions) {
     this.#job = job;
@@ -54,24 +52,32 @@ export class JsonRules {
   }
 
   /** The expiry time from the field of `--ttl-column`. Throws `Refusal`. */
-  expiryOf(fields: JsonFields, line: number): number | undefined {
+  expiryOf(fields: JsonFields): number | undefined {
     const { ttlColumn } = this.#options;
     if (ttlColumn === undefined) return undefined;
     const name = plainName(ttlColumn);
-    if (!fields.has(name))
-      this.notice("ttl", line, `the record has no field "${ttlColumn}", so it gets no time to live`);
-    const value = fields.get(name) ?? "";
-    return expiryOf(typeof value === "string" ? value : JSON.stringify(value), this.#job);
+    this.#hasTtlField ||= fields.has(name);
+    return expiryOf(fields.cell(name), this.#job);
   }
 
-  /** Warns if the tool that has dumped a key seems to have replaced bytes that are not UTF-8. */
+  /** Call it after the last record. Only keys that expire need the field of `--ttl-column`. */
+  finish(): void {
+    if (this.#hasTtlField !== false) return;
+    const reason = `no record has the field "${this.#options.ttlColumn}" of --ttl-column, so no key expires`;
+    this.#job.omissions.add("altered", {}, reason);
+  }
+
+  /** Reports a key in which the tool that has dumped it seems to have replaced bytes that are not UTF-8. */
   noteDamage(key: Uint8Array, { json, line }: JsonRecord): void {
-    if (!REPLACEMENT_CHARACTER.test(json)) return;
-    if (++this.#damagedKeys > NAMED_KEYS_MAX) this.notice("damage", line, "more keys contain U+FFFD");
-    else
-      this.#job.warn(
-        `line ${line}: the key ${quoteKey(key)} contains U+FFFD, so the dump has probably lost binary data; an RDB file has the exact bytes`,
-      );
+    if (!REPLACEMENT_CHARACTER.test(json) || this.#job.exclusions?.hasName(key)) return;
+    const reason =
+      "it contains U+FFFD, so the dump has probably lost binary data; an RDB file has the exact bytes";
+    this.#job.omissions.add("altered", { line, key }, reason);
+  }
+
+  /** Reports a loss that may concern many keys, at the first of them. */
+  noteLoss(line: number, reason: string): void {
+    this.#job.omissions.hold(`file: ${reason}`, "altered", { line }, reason);
   }
 
   /** Warns only once of each kind. */

@@ -77,14 +77,14 @@ export function collectionOf(
       return { type, elements, hasDeadlines: elements.some((field) => field.length === 3) };
     }
     case "zset": {
-      const pairs = items.map(pairOf).filter(([member]) => keeps(member));
+      const pairs = items.map(scoredOf).filter(([member]) => keeps(member));
       return {
         type,
         elements: pairs.map(([member, score]) => ({ member: bytesOf(member), score: scoreOf(score) })),
       };
     }
     case "stream":
-      return streamOf(items.map(pairOf), stream, keeps);
+      return streamOf(items.map(identifiedOf), stream, keeps);
     case "bloom": {
       const chunks = items
         .map(pairOf)
@@ -121,6 +121,42 @@ export function arrayOf(value: unknown): unknown[] {
 
 function pairOf(value: unknown): unknown[] {
   return Array.isArray(value) && value.length === 2 ? value : unexpected("a pair", value);
+}
+
+/** RIOT writes an element as an object, which `exactValue` has turned into pairs. */
+function namedPartsOf(element: unknown): Fields | undefined {
+  return Array.isArray(element) && Array.isArray(element[0]) && element.every(Array.isArray)
+    ? Object.fromEntries(element)
+    : undefined;
+}
+
+/** A member and its score. */
+function scoredOf(element: unknown): unknown[] {
+  const parts = namedPartsOf(element);
+  if (parts === undefined) return pairOf(element);
+  const isKnown = "value" in parts && "score" in parts && Object.keys(parts).length === 2;
+  return isKnown
+    ? [parts.value, parts.score]
+    : unexpected('the fields "value" and "score"', Object.keys(parts));
+}
+
+/** The id of a stream entry, and its fields. */
+function identifiedOf(element: unknown): unknown[] {
+  const parts = namedPartsOf(element);
+  if (parts === undefined) return pairOf(element);
+  const { id, body } = parts;
+  return typeof body === "string" && isObjectText(body)
+    ? [id, exactValue(body, 2)]
+    : unexpected('the fields "id" and "body"', Object.keys(parts));
+}
+
+/** A string of the file may look like the start of an object too. */
+function isObjectText(text: string): boolean {
+  try {
+    return text.startsWith("{") && typeof JSON.parse(text) === "object";
+  } catch {
+    return false;
+  }
 }
 
 /** A pair, which the deadline of the field may follow. */

@@ -89,8 +89,9 @@ async function* rowsOfObject(
     hasOthers = true;
   };
   yield* rows(job, membersOfFile(pieces, { from: at + label.length, noteField }), options);
-  if (hasOthers)
-    job.warn(`the rows are in the field ${shorten(name!)}; the file's other fields are not imported`);
+  if (!hasOthers) return;
+  const reason = `the rows are in the field ${shorten(name!)}; the file's other fields are not imported`;
+  job.omissions.add("skipped", {}, reason);
 }
 
 /** Each field of the file's one object is a key. Warns if the user has probably meant something else. */

@@ -1,6 +1,6 @@
 /**
- * The JSON of three tools that dump Redis. The Ruby gem redis-dump writes records, which `RecordReader`
- * reads:
+ * The JSON of tools that dump Redis. The Ruby gem redis-dump writes records, which `RecordReader` reads.
+ * RIOT, redis-rdb-cli and the Go program `rdb` write similar ones:
  *
  *     {"db":0,"key":"u","ttl":60,"type":"hash","value":{"a":"b"},"size":2}
  *
@@ -16,11 +16,17 @@ import type { JsonRecord } from "./json-pages.ts";
 import type { JsonRules } from "./json-rules.ts";
 import { arrayOf, bytesOf, collectionOf, integerOf, unexpected } from "./json-values.ts";
 import type { ItemPage } from "./source.ts";
+import { isUnambiguous } from "./time-to-live.ts";
 
 /** The start of a record of the gem. */
 export const GEM_START =
   /^\s*\{\s*"db"\s*:\s*\d+\s*,\s*"key"\s*:\s*".*?"\s*,\s*"ttl"[^,]*,\s*"type"[^,]*,\s*"value"/;
 export const GEM_FIELDS = ["db", "ttl", "type", "size"];
+/** What the tools add to a record, although it is no part of the key. */
+export const DUMP_STATISTICS = ["size", "encoding", "event", "time", "timestamp", "memoryusage"];
+const DEADLINE_FIELDS = ["ttl", "expiry", "expiration"];
+/** An export of Flotilla has none of these. */
+const DUMP_SIGNS = ["db", "ttl", "event", "memoryusage"];
 
 const DESCRIPTION_FIELDS = expectedNames(["type", "value", "ttl", "expireat"]);
 const TYPES = ["string", "list", "set", "hash", "zset"] as const;
@@ -30,6 +36,15 @@ const SCORE_FIRST = /^\[\s*\[\s*[^\s"{]/;
 const STRING_OR_INFINITY = /"[^"\\]*(?:\\.[^"\\]*)*"|-?Infinity/g;
 
 type DumpType = (typeof TYPES)[number];
+
+export function isDumpRecord(fields: JsonFields): boolean {
+  return fields.has("type") && DUMP_SIGNS.some(fields.has, fields);
+}
+
+/** The field of a dump's record that says when the key expires, unless its unit is unknown. */
+export function deadlineFieldOf(fields: JsonFields): string | undefined {
+  return DEADLINE_FIELDS.find((name) => fields.has(name) && isUnambiguous(fields.cell(name)));
+}
 
 /**
  * Whether the first fields of an object all describe keys. A user's own object may look the same, so a notice
@@ -126,11 +141,7 @@ async function* partsOf(
 ): AsyncGenerator<Collection, void> {
   const isScoreFirst = type === "zset" && SCORE_FIRST.test(fields.text("value"));
   if (isScoreFirst)
-    rules.notice(
-      "score",
-      line,
-      "npm's redis-dump cuts scores to whole numbers; an RDB file has exact scores",
-    );
+    rules.noteLoss(line, "npm's redis-dump cuts scores to whole numbers; an RDB file has exact scores");
   for (const content of fields.exactParts("value", type)) {
     const elements = isScoreFirst ? arrayOf(content).map((pair) => arrayOf(pair).toReversed()) : content;
     yield collectionOf(type, elements, undefined, (value) => rules.keeps(value, line));

@@ -122,8 +122,10 @@ async function detectEncoding(file: FileHandle, job: Job): Promise<string> {
       invalidLine,
       "the line is not valid UTF-8, although the file has UTF-8; correct it, or choose one encoding with --encoding",
     );
-  job.warn(
-    `line ${invalidLine} is not UTF-8, so the file is read as Windows-1252; --encoding names another encoding`,
+  job.omissions.add(
+    "unchecked",
+    { line: invalidLine },
+    "the line is not UTF-8, so the file is read as Windows-1252; confirm that with --encoding windows-1252, or name another encoding",
   );
   return "windows-1252";
 }

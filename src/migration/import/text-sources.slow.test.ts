@@ -70,7 +70,7 @@ describe("CSV", () => {
     const options = { keyColumn: "id", valueColumn: "price" };
     expect(await read("csv", latin1("ID,note,price\na ,,5 \x80\n"), options)).toEqual({
       found: [["a ", "5 €"]],
-      warnings: [/^line 2 .*Windows-1252/, /not imported: note$/, /^line 2: .* space/].map(
+      warnings: [/^cannot check line 2: .*Windows-1252/, /not imported: note$/, /^line 2: .* space/].map(
         expect.stringMatching,
       ),
     });

@@ -4,10 +4,12 @@ import type { Job } from "../job.ts";
 
 /** A program may write `60.0` or `6.0E+01`, but `3.000` may mean three thousand. */
 const NUMBER = /^\d+(\.00?|(\.\d+)?e\+?\d+)?$/i;
-/** A larger number is almost certainly a timestamp. */
+/** A larger number may be a time in seconds, or a time to live in milliseconds. */
 const SECONDS_MAX = 999_999_999;
 /** -1 is the reply of `TTL` for a key that does not expire. */
 const NEVER = /^(-1(\.00?)?|null)?$/i;
+const MILLISECONDS_SINCE_EPOCH = /^\d{13}$/;
+const TIME_WITH_ZONE = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/i;
 
 /**
  * The expiry time for a cell of `--ttl-column`. Throws `Refusal`, also for 0, which means "never" to some
@@ -16,10 +18,22 @@ const NEVER = /^(-1(\.00?)?|null)?$/i;
 export function expiryOf(cell: string, job: Job): number | undefined {
   const text = cell.trim();
   if (NEVER.test(text)) return undefined;
+  const timeMs = timeOf(text);
+  if (timeMs !== undefined) return timeMs;
   const seconds = NUMBER.test(text) ? Number(text) : 0;
   if (Number.isInteger(seconds) && seconds >= 1 && seconds <= SECONDS_MAX)
     return job.env.clock.wallMs() + seconds * 1000;
   throw new Refusal(
-    `the time to live is "${shorten(text, 40)}"; write 1 to ${SECONDS_MAX} seconds, or nothing for a key that does not expire`,
+    `the time to live is "${shorten(text, 40)}"; write 1 to ${SECONDS_MAX} seconds, a time such as 2030-01-31T12:00:00Z or its milliseconds since 1970, or nothing for a key that does not expire`,
   );
+}
+
+/** Whether `expiryOf` needs no unit to read the text. */
+export function isUnambiguous(text: string): boolean {
+  return NEVER.test(text) || timeOf(text) !== undefined;
+}
+
+function timeOf(text: string): number | undefined {
+  if (MILLISECONDS_SINCE_EPOCH.test(text)) return Number(text);
+  return (TIME_WITH_ZONE.test(text) && Date.parse(text)) || undefined;
 }

@@ -7,6 +7,8 @@ import type { ByteSource } from "./byte-source.ts";
 import { RdbError } from "./value.ts";
 
 export const OPCODE = {
+  /** Redis 8.12 does not evict the next key. No data follows. */
+  noEviction: 241,
   /** In Valkey, this announces a migration of hash slots. */
   moduleMetadata: 243,
   slotSizes: 244,
@@ -32,8 +34,13 @@ export const AOF_ADVICE = "start Redis with it, run SAVE, and import the dump.rd
 const OTHER_FILES: readonly (readonly [start: RegExp, cause: string])[] = [
   [/^$/, "the file is empty"],
   [/^(REDIS|VALKEY)\d*$/, "the file is truncated: it ends within the header"],
-  [/^(\*\d+|#TS:\d+)\r?\n/, `the file is an append-only file (AOF) or holds Redis commands; ${AOF_ADVICE}`],
+  [/^#TS:\d+\r?\n/, `the file is an append-only file (AOF) with timestamps; ${AOF_ADVICE}`],
+  [
+    /^(\xef\xbb\xbf)?\s*(\*\d+\r?\n|(SELECT|DEL|H?M?SET(EX|NX)?|(S|Z|X|GEO)ADD|[LR]PUSH|(FT|JSON)\.\w+) )/i,
+    "the file holds Redis commands, as an append-only file (AOF) does; send them to a node with redis-cli -p <port> --pipe < <file>",
+  ],
   [/^file \S+ seq \d+/, `the file is the manifest of an append-only file (AOF); ${AOF_ADVICE}`],
+  [/^VCS[^ -~]/, "Valkey has compressed the whole file; set its rdbcompression to yes, and save it again"],
   [/^.\x8b/s, "the file is compressed with gzip; decompress it first"],
   [/^\(\xb5\/\xfd/, "the file is compressed with zstd; decompress it first"],
   [/^\xfd7zXZ/, "the file is compressed with xz; decompress it first"],

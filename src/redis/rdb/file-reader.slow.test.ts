@@ -25,7 +25,7 @@ import { OPCODE } from "./file-header.ts";
 import { RdbFileReader, type RdbRecord } from "./file-reader.ts";
 import type { ReadableFile } from "./file-source.ts";
 import { largestElement, openValue } from "./found-value.ts";
-import { RDB_TYPE, RdbError } from "./value.ts";
+import { RDB_TYPE, RdbError, TYPE_NAMES } from "./value.ts";
 
 const NAMES = ["redis-6.2", "redis-8.8", "valkey-9.1"];
 const saved = (name: string): Buffer => readFileSync(`${import.meta.dir}/testdata/${name}.rdb`);
@@ -141,6 +141,10 @@ test("rare records are passed over, and the next key is read", () => {
   expect(read("REDIS0011", RDB_TYPE.module, "k", documentId(3), 5, "[]", 0)).toEqual(["0 k undefined"]);
   expect(read("REDIS0011", RDB_TYPE.module, "k", documentId(3), 5, "[", 0)[0]).toMatch(/^k: cannot store/);
   expect(read("REDIS0011", OPCODE.property, "aof-base", "1")[0]).toMatch(/lacks the later changes/);
+  expect(read("REDIS0016", OPCODE.deadlineSeconds, [2, 0, 0, 0], OPCODE.noEviction, 0, "k", "v")).toEqual([
+    "0 k 2000",
+  ]);
+  expect(read("REDIS0009", OPCODE.property, "search-index", "books ON HASH")[0]).toMatch(/search indexes/);
   expect(read("REDIS0009", OPCODE.deadlineSeconds, [2, 0, 0, 0], 0, "k", "v")).toEqual(["0 k 2000"]);
   expect(read("REDIS0009", RDB_TYPE.hashZipmap, "k", "zipmap")[0]).toMatch(/Redis 2.4/);
   expect(read("REDIS0011", 0, new Uint8Array(65_536), "v")[0]).toMatch(/a key has 65536 bytes/);
@@ -169,10 +173,26 @@ test("a record of an unknown type need not begin with a key, and the refusal nam
     expect(failureOf(madeFile("REDIS0015", type, countPart(5000)))).toMatch(/running server.*HIMPORT/);
 });
 
-test("an unknown type is damage, unless the version is newer", () => {
-  expect(failureOf(madeFile("REDIS0011", 40, "k", "v"))).toBe(
-    "the file is damaged in the record at offset 9: the type 40 is unknown",
-  );
+test("a refusal has the type of its key", () => {
+  const types = recordsOf(saved("redis-8.8")).flatMap((it) => (it.kind === "refusal" && it.type) || []);
+  expect(types.sort()).toEqual(["array", "array", "vectorset"]);
+  const names = [
+    RDB_TYPE.intset,
+    RDB_TYPE.zsetListpack,
+    RDB_TYPE.hashListpack,
+    RDB_TYPE.earlyHashListpackWithDeadlines,
+    RDB_TYPE.setListpack,
+  ];
+  expect(names.map((type) => TYPE_NAMES.get(type))).toEqual(["set", "zset", "hash", "hash", "set"]);
+});
+
+test("an unknown type is damage or belongs to another server, unless the version is newer", () => {
+  for (const type of [22, 30, 64])
+    expect(failureOf(madeFile("REDIS0009", type, "k", "v"))).toMatch(
+      new RegExp(
+        `offset 9: the type ${type} is unknown, so the file is damaged, or .*Dragonfly.*while it runs`,
+      ),
+    );
   expect(failureOf(madeFile("REDIS0015", 40, "k", "v"))).toContain("RDB version 15 is newer");
   expect(failureOf(madeFile("VALKEY081", 23, "k", "v"))).toContain("RDB version 81 is newer");
   expect(failureOf(madeFile("REDIS0015", 0, "k", "v"))).toBeUndefined();
@@ -182,7 +202,10 @@ test.each<[string, string | Uint8Array, string]>([
   ["an empty file", "", "the file is empty"],
   ["gzip", Bun.gzipSync(new Uint8Array(saved("redis-6.2"))), "gzip"],
   ["zstd", Bun.zstdCompressSync(saved("redis-6.2")), "zstd"],
-  ["an AOF", "*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n", "append-only file"],
+  ["Valkey's compression", "VCS\x01\x01\x00\x01", "rdbcompression"],
+  ["an AOF", "*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n", "--pipe"],
+  ["an AOF with timestamps", "#TS:1700000000\r\n", "run SAVE"],
+  ["a command on each line", 'HSET movie:1 title "Up"\n', "--pipe"],
   [
     "an AOF with a snapshot",
     Buffer.concat([saved("redis-6.2"), utf8("*1\r\n$4\r\nPING\r\n")]),

@@ -1,8 +1,10 @@
 /** A value in a file or a payload whose end is known, and that Flotilla can store. */
 import { LARGE_VALUE_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
 import type { ByteSource } from "./byte-source.ts";
+import { readModuleId } from "./module-codec.ts";
 import { RdbInput } from "./primitives.ts";
-import { RDB_TYPE, RdbError, type RdbValue } from "./value.ts";
+import { RDB_TYPE, RdbError, type RdbField, type RdbValue, TYPE_NAMES } from "./value.ts";
 import { readValue } from "./value-reader.ts";
 import { skipValue } from "./value-skipper.ts";
 
@@ -20,6 +22,8 @@ export interface FoundValue {
   readonly isValkey: boolean;
   /** The encoded value. It is independent of the source in which it was found. */
   readonly body: ByteSource;
+  /** The deadlines that KeyDB stores after a hash, by the `nameOfBytes` of their fields. */
+  readonly fieldDeadlines?: ReadonlyMap<string, number>;
 }
 
 /**
@@ -50,7 +54,20 @@ export function findValue(input: RdbInput, type: number, isValkey: boolean): Fou
 
 /** Each call reads the value from its start. This function and the iteration throw `RdbError`. */
 export function openValue(found: FoundValue): RdbValue {
-  return readValue(inputOf(found), found.type, found.isValkey);
+  const value = readValue(inputOf(found), found.type, found.isValkey);
+  const { fieldDeadlines } = found;
+  if (fieldDeadlines === undefined || value.type !== "hash") return value;
+  const elements = Iterator.from(value.elements).map(([name, bytes]): RdbField => {
+    const deadlineMs = fieldDeadlines.get(nameOfBytes(name));
+    return deadlineMs === undefined ? [name, bytes] : [name, bytes, deadlineMs];
+  });
+  return { type: "hash", elements, hasDeadlines: true };
+}
+
+/** The reply of TYPE for an encoded value, also for one that Flotilla cannot store. */
+export function typeNameOf(type: number, body: ByteSource): string | undefined {
+  if (type === RDB_TYPE.module) return readModuleId(new RdbInput(body, Number.POSITIVE_INFINITY)).name;
+  return TYPE_NAMES.get(type);
 }
 
 /** Reads all of a value. */

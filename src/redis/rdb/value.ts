@@ -128,6 +128,14 @@ export const RDB_TYPE = {
   moduleMetadata: 243,
 } as const;
 
+/** The replies of TYPE, by `RDB_TYPE`, whose names contain them. A module names its own type. */
+export const TYPE_NAMES: ReadonlyMap<number, string | undefined> = new Map(
+  Object.entries(RDB_TYPE).map(([name, type]) => [
+    type,
+    /string|list|zset|set|hash|stream|array/.exec(name.toLowerCase())?.[0],
+  ]),
+);
+
 /** The byte before each item that a module writes. */
 export const MODULE_TAG = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4, string: 5 } as const;
 

@@ -12,8 +12,8 @@ const PAYLOAD_BYTES_MAX = 64 * 1024;
 export function valueOfFound(found: FoundValue): Value {
   const { type, body } = found;
   // The importer must see the deadlines of fields, to leave out those that have passed.
-  if (type === RDB_TYPE.string || isHashWithDeadlines(type) || body.remaining > PAYLOAD_BYTES_MAX)
-    return openValue(found);
+  const hasDeadlines = isHashWithDeadlines(type) || found.fieldDeadlines !== undefined;
+  if (type === RDB_TYPE.string || hasDeadlines || body.remaining > PAYLOAD_BYTES_MAX) return openValue(found);
   const payload = withFooter((writer) => {
     writer.u8(type);
     writer.append(body.bytes(body.remaining));

@@ -77,7 +77,10 @@ function itemOf(record: RdbRecord): Item {
   if (record.kind === "library") return record;
   const { database, key } = record;
   const keyspace = database === undefined ? undefined : keyspaceOf(database);
-  if (record.kind === "refusal") return { kind: "refused", keyspace, key, reason: record.cause };
+  if (record.kind === "refusal") {
+    const { cause, type, omission } = record;
+    return { kind: "refused", keyspace, key, reason: cause, type, omission };
+  }
   return {
     kind: "key",
     keyspace,
