@@ -11,7 +11,7 @@ import type { Job, JobError } from "../job.ts";
 import { DATABASE_COLUMN, DatabaseColumn } from "./database-column.ts";
 import { hasNamedColumns, type ItemPage, mayHaveRows, type SourceOptions } from "./source.ts";
 import { badInput, lineBreaksIn, peek, readText, startingWith } from "./text-file.ts";
-import { expiryOf } from "./time-to-live.ts";
+import { expiryOf, NO_EXPIRY } from "./time-to-live.ts";
 
 interface Header {
   readonly names: readonly string[];
@@ -271,13 +271,13 @@ function itemOf(
   const key = cells[keyAt]!;
   if (key === "") return refused("the key is empty");
   try {
-    const expiresAtMs = ttlAt === undefined ? undefined : expiryOf(cells[ttlAt]!, job);
+    const expiry = ttlAt === undefined ? NO_EXPIRY : expiryOf(cells[ttlAt]!, job);
     return {
       kind: "key",
       keyspace: databaseAt < 0 ? undefined : databases.keyspaceOf(cells[databaseAt], line),
       key: utf8(key),
       value: valueOfRow(cells, header),
-      expiresAtMs,
+      ...expiry,
       line,
     };
   } catch (error) {

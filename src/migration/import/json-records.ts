@@ -29,7 +29,7 @@ import { arrayOf, bytesOf, collectionOf, DEPTHS, integerOf, unexpected } from ".
 import { DUMP_STATISTICS, deadlineFieldOf, dumpedExpiryOf, GEM_FIELDS, isDumpRecord } from "./redis-dump.ts";
 import { hasNamedColumns, type ItemPage, type SourceOptions } from "./source.ts";
 import { badInput } from "./text-file.ts";
-import { expiryOf } from "./time-to-live.ts";
+import { type Expiry, expiryOf } from "./time-to-live.ts";
 
 const KNOWN_FIELDS = ["keyspace", "type", "expiresAtMs", "siblings", "stream", "more", DATABASE_COLUMN];
 const DOCUMENT_TYPE = KEY_TYPE_ROWS.json.redisName;
@@ -96,7 +96,6 @@ export class RecordReader {
   *#items(): Generator<Item, void> {
     while (this.#at < this.#page.length && this.#continued === undefined) {
       let item: Item | undefined;
-      this.#subject = undefined;
       try {
         item = this.#itemOf(this.#nextFields());
       } catch (error) {
@@ -113,6 +112,7 @@ export class RecordReader {
   #nextFields(): JsonFields {
     const { json, line } = this.#page[this.#at++]!;
     this.#line = line;
+    this.#subject = undefined;
     return new JsonFields(json, this.#usedFields);
   }
 
@@ -168,8 +168,9 @@ export class RecordReader {
       keyspace,
       key,
       value,
-      expiresAtMs:
-        deadline === undefined ? this.#expiryOf(fields, isOfGem, deadlineField) : integerOf(deadline),
+      ...(deadline === undefined
+        ? this.#expiryOf(fields, isOfGem, deadlineField)
+        : { expiresAtMs: integerOf(deadline) }),
       siblings:
         own("siblings") === undefined
           ? undefined
@@ -181,7 +182,7 @@ export class RecordReader {
   }
 
   /** Only in the records of the gem is a small `ttl` known to count seconds. */
-  #expiryOf(fields: JsonFields, isOfGem: boolean, deadlineField: string | undefined): number | undefined {
+  #expiryOf(fields: JsonFields, isOfGem: boolean, deadlineField: string | undefined): Expiry {
     if (this.#hasTtlColumn || deadlineField === undefined) return this.#rules.expiryOf(fields);
     return isOfGem ? dumpedExpiryOf(fields, this.#job) : expiryOf(fields.cell(deadlineField), this.#job);
   }

@@ -86,7 +86,7 @@ function* rowsOf(
         keyspace: undefined,
         key,
         value,
-        expiresAtMs: rules.expiryOf(fields),
+        ...rules.expiryOf(fields),
         line,
       };
     } catch (error) {

@@ -6,7 +6,7 @@ import type { JsonFields } from "./json-fields.ts";
 import type { JsonRecord } from "./json-pages.ts";
 import { bytesOf } from "./json-values.ts";
 import type { SourceOptions } from "./source.ts";
-import { expiryOf } from "./time-to-live.ts";
+import { type Expiry, expiryOf, NO_EXPIRY } from "./time-to-live.ts";
 
 /** U+FFFD in JSON text, as it is or escaped. */
 const REPLACEMENT_CHARACTER = /\ufffd|(?<!\\)(?:\\\\)*\\ufffd/i;
@@ -52,9 +52,9 @@ export class JsonRules {
   }
 
   /** The expiry time from the field of `--ttl-column`. Throws `Refusal`. */
-  expiryOf(fields: JsonFields): number | undefined {
+  expiryOf(fields: JsonFields): Expiry {
     const { ttlColumn } = this.#options;
-    if (ttlColumn === undefined) return undefined;
+    if (ttlColumn === undefined) return NO_EXPIRY;
     const name = plainName(ttlColumn);
     this.#hasTtlField ||= fields.has(name);
     return expiryOf(fields.cell(name), this.#job);

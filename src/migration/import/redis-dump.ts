@@ -16,7 +16,7 @@ import type { JsonRecord } from "./json-pages.ts";
 import type { JsonRules } from "./json-rules.ts";
 import { arrayOf, bytesOf, collectionOf, integerOf, unexpected } from "./json-values.ts";
 import type { ItemPage } from "./source.ts";
-import { isUnambiguous } from "./time-to-live.ts";
+import { type Expiry, expiryAfter, isUnambiguous, NO_EXPIRY } from "./time-to-live.ts";
 
 /** The start of a record of the gem. */
 export const GEM_START =
@@ -78,7 +78,7 @@ export function* describedKeys(members: readonly JsonRecord[], rules: JsonRules,
           type === "string"
             ? { type, bytes: bytesOf(content) }
             : { type: "parts", parts: partsOf(fields, type, rules, line) },
-        expiresAtMs: dumpedExpiryOf(fields, job),
+        ...dumpedExpiryOf(fields, job),
         line,
       };
       rules.noteDamage(item.key, { json, line });
@@ -94,13 +94,13 @@ export function* describedKeys(members: readonly JsonRecord[], rules: JsonRules,
  * `ttl` is the reply of `TTL`, so 0 and -2 stand for a key that has expired by now. redis-dump-load adds
  * `expireat`, and gives both a fraction. Throws `Refusal`.
  */
-export function dumpedExpiryOf(fields: JsonFields, job: Job): number | undefined {
+export function dumpedExpiryOf(fields: JsonFields, job: Job): Expiry {
   const ttl = fields.get("ttl") ?? -1;
-  if (ttl === -1 || ttl === "-1") return undefined;
+  if (ttl === -1 || ttl === "-1") return NO_EXPIRY;
   const deadline = fields.get("expireat");
   const given = deadline ?? ttl;
   const seconds = typeof given === "number" ? given : integerOf(given);
-  return Math.round(seconds * 1000) + (deadline === undefined ? job.env.clock.wallMs() : 0);
+  return deadline === undefined ? expiryAfter(seconds, job) : { expiresAtMs: Math.round(seconds * 1000) };
 }
 
 function isDescription({ json }: JsonRecord): boolean {
