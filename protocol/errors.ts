@@ -70,7 +70,7 @@ export const ERRORS = {
   BLOCKED: { code: 31, retryable: true, outcome: "notDone" },
   /** The write could add data to a keyspace that is at its size limit. */
   KEYSPACE_FULL: { code: 32, retryable: false, outcome: "notDone" },
-  /** Only `import --follow --read-only` may write until its cut-over. */
+  /** Only `import --follow` may write until its cut-over. */
   READ_ONLY_COPY: { code: 33, retryable: false, outcome: "notDone" },
   INTERNAL: { code: 16, retryable: false, outcome: "unknown" },
 } as const satisfies Record<string, { code: number; retryable: boolean; outcome: "notDone" | "unknown" }>;

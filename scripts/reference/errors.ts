@@ -52,7 +52,7 @@ const OF_CLIENTS = {
     "The write could add data to a keyspace that is at its [size " +
     "limit](../caches.md). Delete keys, or raise the limit.",
   READ_ONLY_COPY:
-    "`flotilla import --follow` is copying data into the cluster, with `--read-only` or as a mirror. Other clients may write " +
+    "`flotilla import --follow` is copying data into the cluster. Other clients may write " +
     "after the cut-over.",
 } as const satisfies Partial<Record<ErrorName, string>>;
 
@@ -104,8 +104,7 @@ const OF_REDIS: Readonly<Record<string, string>> = {
     "retry the transaction after a pause.",
   MISCONF:
     "A [disk is full](../operations.md#a-disk-is-full), and the write was refused. A single node still serves reads.",
-  READONLY:
-    "`flotilla import --follow --read-only` is copying data into the cluster, and the write was refused.",
+  READONLY: "`flotilla import --follow` is copying data into the cluster, and the write was refused.",
   MOVED:
     "Another node leads the key. Only a node with `--redirect moved` sends this error, and cluster " +
     "clients follow it.",

@@ -95,7 +95,7 @@ for (const [name, { families, before, after, warnings }] of Object.entries(SOURC
     const random = seededRandom(SEED);
     await using source = await startPeer(program!, ...SOURCE_OPTIONS);
     await run(source.client, before);
-    await using follow = new FollowProcess(cluster(), source.url);
+    await using follow = new FollowProcess(cluster(), source.url, "--accept", "altered");
     await follow.caughtUp();
     for (let i = 0; i < PIPELINES; i++)
       for (const next of families)
@@ -112,7 +112,7 @@ for (const [name, { families, before, after, warnings }] of Object.entries(SOURC
     await follow.complete();
     const named = follow.err.match(/on the key \S+ in database \d+ trims with ACKED/g) ?? [];
     expect([named.length, new Set(named).size]).toEqual([warnings, warnings]);
-    expect(follow.out.includes("complete, but may differ from the source")).toBe(warnings > 0);
+    expect(follow.out.includes("complete, except for")).toBe(warnings > 0);
     for (const call of commandsOf("FCALL first 0", "FCALL second 0"))
       expect(await client.call(...call)).toBe(await source.client.call(...call));
     // The comparison loads an export into Redis, which refuses such libraries.

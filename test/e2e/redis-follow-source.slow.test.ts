@@ -217,22 +217,22 @@ describe.each(programs.map((program) => [program.name, program] as const))("foll
 });
 
 test.skipIf(usualPeer === undefined)(
-  "--read-only lasts until the cut-over or --detach, also across a restart",
+  "the protection from other writers lasts until the cut-over or --detach, also across a restart",
   async () => {
     await using redis = await startPeer(usualPeer!, ...SOURCE_OPTIONS);
     const [node] = cluster().nodes;
     const write = (): Promise<string> => ask(node!.port, "INCRBY", "visits", "500");
     await run(redis.client, [["SET", "visits", "1"]]);
     {
-      await using follow = new FollowProcess(cluster(), redis.url, "--read-only");
+      await using follow = new FollowProcess(cluster(), redis.url);
       await follow.caughtUp();
       expect(await write()).toStartWith("-READONLY");
     }
     await node!.kill();
     await node!.start();
     expect(await write()).toStartWith("-READONLY");
-    // A run without the option does not end the protection.
-    await using again = new FollowProcess(cluster(), redis.url);
+    // A later run cannot end the protection.
+    await using again = new FollowProcess(cluster(), redis.url, "--no-read-only");
     await run(redis.client, [
       ["INCR", "visits"],
       ["SET", "later", "1"],
@@ -257,7 +257,7 @@ test.skipIf(usualPeer === undefined)(
     await using redis = await startPeer(usualPeer!, ...SOURCE_OPTIONS, "--repl-backlog-size", "16kb");
     await run(redis.client, [["SET", "a", "1"]]);
     {
-      await using follow = new FollowProcess(cluster(), redis.url);
+      await using follow = new FollowProcess(cluster(), redis.url, "--no-read-only");
       await follow.caughtUp();
     }
     await run(redis.client, Array(100).fill(["SET", "large", "x".repeat(10_000)]));
@@ -272,7 +272,7 @@ test.skipIf(usualPeer === undefined)(
   async () => {
     await using redis = await startPeer(usualPeer!, ...SOURCE_OPTIONS);
     {
-      await using follow = new FollowProcess(cluster(), redis.url);
+      await using follow = new FollowProcess(cluster(), redis.url, "--no-read-only");
       await follow.caughtUp();
     }
     using client = await RespClient.connect(cluster().nodes[0]!.port);

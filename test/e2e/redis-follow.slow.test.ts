@@ -82,11 +82,11 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
 
   test("stops at a command that Flotilla lacks, and at one that fails, also in the next run", async () => {
     await using redis = await start();
-    await using first = await following(redis.url);
+    await using first = await following(redis.url, "--no-read-only");
     await ask("SET", "jobs", "written by another program");
     await run(redis.client, [["MULTI"], ["INCR", "n"], ["LPUSH", "jobs", "x"], ["EXEC"]]);
     await expectFailure(first, /LPUSH on the key "jobs" in database 0: the cluster replied WRONGTYPE/);
-    await expectFailure(new FollowProcess(cluster(), redis.url), /LPUSH on the key "jobs"/);
+    await expectFailure(new FollowProcess(cluster(), redis.url, "--no-read-only"), /LPUSH on the key "jobs"/);
     expect(await ask("EXISTS", "n")).toBe(":0");
     await ask("DEL", "jobs");
     await run(redis.client, [
@@ -95,7 +95,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     ]);
     await expectFailure(
       new FollowProcess(cluster(), redis.url),
-      /SWAPDB in database 0: Flotilla does not have this command. Change the programs that send it first/,
+      /SWAPDB in database 0: Flotilla does not have this command. .* change the programs that send it/,
     );
     expect(await ask("GET", "n")).toBe("$1\r\n1");
     expect((await cli(cluster().addresses(), "import", redis.url, "--detach")).output).toContain(
@@ -337,7 +337,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await using redis = await start();
     const key = keyPerShard(4)[3]!;
     await run(redis.client, [["SET", key, "1"]]);
-    await using follow = await following(redis.url);
+    await using follow = await following(redis.url, "--no-read-only");
     // With --redirect moved, FLUSHDB does this to the shards of one node.
     const [version] = (await ask("IMPORTMARK", key, "GET")).split("\r\n")[1]!.split(" ");
     await ask("IMPORTMARK", key, "CLEAR");

@@ -77,7 +77,7 @@ async function followed(
   const job = testJob();
   await followRedis(job, client, {
     ...serverAt(primary.url),
-    isReadOnly: false,
+    isReadOnly: true,
     mayEmpty: async () => false,
     caughtUp: async () => job.stop.abort(new Error("interrupted")),
   });
@@ -444,7 +444,7 @@ test.each([
     const follow = (job: ReturnType<typeof testJob>, signal: string, rateAtSignal: string) =>
       followRedis(job, copy.client, {
         ...serverAt(primary.url),
-        isReadOnly: false,
+        isReadOnly: true,
         mayEmpty: async () => false,
         caughtUp: async () => {
           settings["bf-error-rate"] = rateAtSignal;
@@ -453,7 +453,12 @@ test.each([
       });
     await expect(follow(testJob(), "SIGTERM", between)).rejects.toThrow("interrupted");
     const job = testJob();
-    expect((await follow(job, "SIGINT", last)).mayDiffer).toBe(mayDiffer);
+    expect(
+      await follow(job, "SIGINT", last).then(
+        () => "complete",
+        ({ code }) => code,
+      ),
+    ).toBe(mayDiffer ? "INCOMPLETE" : "complete");
     expect(job.warnings).toEqual([
       "continuing the import",
       ...(mayDiffer ? [expect.stringMatching(/bf-\* settings .* may lack items/)] : []),
@@ -470,15 +475,13 @@ test.each(["continues", "detaches"])("a run that %s the import recalls earlier w
   const follow = (job: ReturnType<typeof testJob>, signal: string) =>
     followRedis(job, copy.client, {
       ...serverAt(primary.url),
-      isReadOnly: false,
+      isReadOnly: true,
       mayEmpty: async () => false,
       caughtUp: async () => job.stop.abort(new Error("interrupted", { cause: signal })),
     });
   for (let run = 0; run < 2; run++) await expect(follow(testJob(), "SIGTERM")).rejects.toThrow("interrupted");
   const job = testJob();
   if (action === "detaches") await detach(job, copy.client);
-  else expect((await follow(job, "SIGINT")).mayDiffer).toBe(true);
-  expect(job.warnings).toContainEqual(
-    expect.stringContaining("an earlier run warned that the copy may differ"),
-  );
+  else await expect(follow(job, "SIGINT")).rejects.toThrow("--accept altered");
+  expect(job.warnings).toContainEqual(expect.stringContaining("an earlier run has warned"));
 });

@@ -158,7 +158,7 @@ test("--follow copies the indexes, and applies their changes, also if they are r
     "FT._DROPIFX older KEEPDOCS",
   ];
   redis.replicate(CREATE_BOOKS, ...changes.flatMap((line) => [line, line]), ...changes);
-  await using follow = new FollowProcess(cluster(), redis.url, "--read-only");
+  await using follow = new FollowProcess(cluster(), redis.url, "--accept", "indexes");
   await follow.caughtUp();
   expect(follow.err).not.toContain("skipped");
   redis.replicate("FT._CREATEIFNX brief TEMPORARY 9 SCHEMA a TAG", "FT._CREATEIFNX mine SCHEMA other TAG");

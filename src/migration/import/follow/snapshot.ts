@@ -23,8 +23,8 @@ const EMPTY_ZIPLIST_BYTES = 11;
 
 /**
  * Throws if the snapshot is damaged, or has keys that Flotilla cannot store. A plain import leaves such keys
- * out, but here a later write would create a part of one, or derive a wrong value from it. Returns what else
- * the snapshot has that Flotilla cannot store.
+ * out, but here a later write would create a part of one, or derive a wrong value from it. Returns the
+ * reasons and kinds of the omissions that do not stop the import.
  */
 export async function checkSnapshot(
   job: Job,

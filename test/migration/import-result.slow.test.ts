@@ -1,0 +1,362 @@
+/**
+ * An import exits with 0 only if the cluster equals its source, apart from the keys that the user excludes.
+ */
+import { afterAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { jobHost } from "../../src/bin/job-host.ts";
+import { runOnce } from "../../src/cli/cli.ts";
+import { connect } from "../../src/client/client.ts";
+import { fromUtf8 } from "../../src/lib/bytes.ts";
+import { seededRandom } from "../../src/lib/prng.ts";
+import { eventually } from "../support/eventually.ts";
+import { endExpiry, randomWrites, SOURCE_OPTIONS } from "../support/followed-redis.ts";
+import { startNode, type TestNode, writeModuleKeys } from "../support/module-keys.ts";
+import { testSeed } from "../support/seed.ts";
+import {
+  everyEncoding,
+  furtherPeers,
+  LIBRARY,
+  type Peer,
+  run,
+  startPeer,
+  usualPeer,
+} from "../support/server/redis-peers.ts";
+
+const SEED = testSeed(import.meta.file);
+const directory = mkdtempSync(join(tmpdir(), "flotilla-import-result-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+interface Ended {
+  readonly code: number;
+  /** Standard output and standard error. */
+  readonly text: string;
+}
+
+/**
+ * Runs a command in this process. With --follow, it runs `meanwhile` once it has caught up, and then presses
+ * Ctrl-C.
+ */
+async function flotilla(node: TestNode, args: string[], meanwhile?: () => Promise<unknown>): Promise<Ended> {
+  let text = "";
+  let stop = (_signal: string): void => {};
+  let acting: Promise<unknown> | undefined;
+  const code = await runOnce(["--addr", node.address, ...args], {
+    variables: {},
+    look: { tables: false, colors: false },
+    connect,
+    readInput: async () => new Uint8Array(),
+    writeOut: (bytes) => {
+      text += fromUtf8(bytes);
+    },
+    writeError: (line) => {
+      text += line;
+    },
+    flush: async () => {
+      if (!text.includes("caught up")) return;
+      acting ??= Promise.resolve(meanwhile?.()).then(
+        (signal) => stop(signal === "SIGTERM" ? signal : "SIGINT"),
+        (error) => {
+          stop("SIGTERM");
+          return error;
+        },
+      );
+    },
+    wait: async () => {},
+    jobHost: async () => ({
+      env: jobHost().env,
+      errorColumns: () => undefined,
+      onStop: (listener) => {
+        stop = listener;
+      },
+    }),
+  });
+  expect(await acting).toBeUndefined();
+  return { code, text };
+}
+
+function expectEnd({ code, text }: Ended, wanted: number, pattern?: RegExp): void {
+  expect(code, text).toBe(wanted);
+  if (pattern !== undefined) expect(text).toMatch(pattern);
+}
+
+function fileOf(name: string, ...lines: unknown[]): string {
+  const path = join(directory, name);
+  writeFileSync(
+    path,
+    lines.map((line) => (typeof line === "string" ? line : JSON.stringify(line))).join("\n"),
+  );
+  return path;
+}
+
+const keysOf = async ({ client }: TestNode): Promise<string[]> =>
+  (await client.command<string[]>(["KEYS", "*"])).sort();
+const commandsOf = (text: string): string[][] => text.split(", ").map((line) => line.split(" "));
+const write = ({ client }: Peer, text: string): Promise<unknown> => run(client, commandsOf(text));
+const startRedis = (program = usualPeer!): Promise<Peer> => startPeer(program, ...SOURCE_OPTIONS);
+
+describe("an import of a file", () => {
+  test.each([
+    ["value", ["SET", "s", "other"]],
+    ["value", ["HSET", "h", "f", "other"]],
+    ["value", ["LSET", "large", 7000, "other"]],
+    ["type", ["RENAME", "h", "s"]],
+    ["expiry time", ["PEXPIREAT", "s", 4_000_000_000_001]],
+  ])("fails if a kept key differs in its %s after %p", async (aspect, command) => {
+    await using node = await startNode();
+    const path = fileOf(
+      "keys.jsonl",
+      { key: "s", value: "v", expiresAtMs: 4_000_000_000_000 },
+      { key: "h", type: "hash", value: { f: "v" } },
+      { key: "large", type: "list", value: Array.from({ length: 12_000 }, (_, at) => `${at}`) },
+    );
+    for (let time = 0; time < 2; time++) expectEnd(await flotilla(node, ["import", path]), 0);
+    await node.client.command(command);
+    const message = new RegExp(
+      `differs in its ${aspect}\n.*1 existing item that differs.*--accept existing`,
+      "s",
+    );
+    expectEnd(await flotilla(node, ["import", path, "--dry-run"]), 1, message);
+    expectEnd(await flotilla(node, ["import", path]), 1, message);
+    expectEnd(await flotilla(node, ["import", path, "--accept", "skipped"]), 1);
+    expectEnd(await flotilla(node, ["import", path, "--accept", "skipped,existing"]), 0, /accepted: 1/);
+    expectEnd(await flotilla(node, ["import", path, "--accept", "all"]), 2, /--accept takes skipped, /);
+    expectEnd(await flotilla(node, ["import", path, "--replace"]), 0);
+    expectEnd(await flotilla(node, ["import", path]), 0);
+  });
+
+  test("needs no flag to be repeated, with any type, keyspace or time to live", async () => {
+    await using node = await startNode();
+    await writeModuleKeys(node.client);
+    await node.client.createKeyspace("carts", { mode: "quorum", conflicts: "siblings" });
+    const carts = await node.client.keyspace("carts");
+    for (const value of ["a", "b"]) await carts.put("cart", value);
+    const path = join(directory, "all.jsonl");
+    expectEnd(await flotilla(node, ["export", path]), 0);
+    expectEnd(await flotilla(node, ["import", path]), 0, /kept 10 existing keys/);
+    const rows = ["import", fileOf("rows.csv", "key,value,ttl", "row,v,1000"), "--ttl-column", "ttl"];
+    expectEnd(await flotilla(node, rows), 0);
+    await node.client.command(["EXPIRE", "row", 900]);
+    expectEnd(await flotilla(node, rows), 0);
+    await node.client.command(["PERSIST", "row"]);
+    expectEnd(await flotilla(node, rows), 1);
+  });
+
+  test("fails if a repeated key has another value", async () => {
+    await using node = await startNode();
+    const path = fileOf("repeats.csv", "key,value", "a,1", "a,1", "b,1", "b,2");
+    const { code, text } = await flotilla(node, ["import", path, "--json"]);
+    expect([code, JSON.parse(text.trim().split("\n").at(-1)!)]).toMatchObject([
+      1,
+      { skipped: 1, problems: [{ kind: "existing", key: "b", line: 5 }] },
+    ]);
+  });
+
+  test("leaves excluded keys behind, and never replaces one", async () => {
+    await using node = await startNode();
+    const path = fileOf(
+      "excluded.jsonl",
+      ...["a", "tmp:1", "cache:1", "own"].map((key) => ({ key, value: "v" })),
+      { key: "h", type: "hash", value: { f: "v" } },
+      { key: "tmp:2", type: "unknown", value: 1 },
+    );
+    await node.client.command(["HSET", "own", "f", "v"]);
+    const flags = ["--exclude", "tmp:*", "--exclude", "cache:*", "--exclude-type", "zset,HASH", "--replace"];
+    expectEnd(
+      await flotilla(node, ["import", path, ...flags]),
+      1,
+      /"own".*type\n.*4 excluded keys.*--accept existing\n/s,
+    );
+    expect([await keysOf(node), await node.client.command(["TYPE", "own"])]).toEqual([["a", "own"], "hash"]);
+  });
+});
+
+describe.skipIf(usualPeer === undefined)("an import of a server", () => {
+  test.each(furtherPeers())("from $name can be repeated until the source has changed", async (program) => {
+    await using node = await startNode();
+    await using redis = await startRedis(program);
+    await redis.client.pipeline(everyEncoding(SEED, 600));
+    for (const source of [redis.url, redis.url, await redis.save()])
+      expectEnd(
+        await flotilla(node, [
+          "import",
+          source,
+          ...(program.version < 7 && source !== redis.url ? ["--replace"] : []),
+        ]),
+        0,
+      );
+    await write(redis, "SELECT 0, SET counter 1");
+    await node.client.put("counter", "2");
+    expectEnd(await flotilla(node, ["import", redis.url]), 1, /kept key "counter"/);
+  });
+
+  test("fails if a kept function library has other code", async () => {
+    await using node = await startNode();
+    await using redis = await startRedis();
+    await run(redis.client, [["FUNCTION", "LOAD", LIBRARY]]);
+    await node.client.command(["FUNCTION", "LOAD", LIBRARY.replace("hello", "bye")]);
+    expectEnd(await flotilla(node, ["import", redis.url]), 1, /library greetings has other code/);
+  });
+});
+
+describe.skipIf(usualPeer === undefined)("a following import", () => {
+  test("refuses other writers by default, and notices changed functions", async () => {
+    await using node = await startNode();
+    await using redis = await startRedis();
+    await write(redis, "SET n 2");
+    const follow = ["import", redis.url, "--follow"];
+    const ended = await flotilla(node, follow, async () => {
+      await expect(node.client.command(["INCRBY", "n", 10])).rejects.toThrow("READONLY");
+      await node.client.command(["FUNCTION", "LOAD", LIBRARY]);
+    });
+    expectEnd(ended, 1, /functions differ/);
+    await node.client.command(["FUNCTION", "FLUSH"]);
+    expectEnd(await flotilla(node, follow), 0, /the copy is complete;/);
+  });
+
+  test("with --no-read-only compares the copy, also in a later run without that flag", async () => {
+    await using node = await startNode();
+    await using redis = await startRedis();
+    await write(redis, "SET n 2");
+    const follow = ["import", redis.url, "--follow"];
+    const ended = await flotilla(node, [...follow, "--no-read-only"], () =>
+      node.client.command(["INCRBY", "n", 10]),
+    );
+    expectEnd(ended, 1, /"n": it differs in its value/);
+    expect(ended.text).not.toContain("is complete");
+    expectEnd(await flotilla(node, follow), 1, /"n": it differs in its value/);
+    expectEnd(await flotilla(node, follow, () => write(redis, "SET n 3")), 0, /the copy is complete;/);
+  });
+
+  test("remembers that the copy may differ, until the user accepts that", async () => {
+    await using node = await startNode();
+    await using redis = await startRedis();
+    const follow = ["import", redis.url, "--follow"];
+    const hidden = "BITFIELD bits OVERFLOW FAIL SET u8 0 1";
+    expectEnd(
+      await flotilla(node, follow, () => write(redis, hidden)),
+      1,
+      /OVERFLOW FAIL.*--accept altered/s,
+    );
+    expectEnd(await flotilla(node, follow), 1, /an earlier run/);
+    expectEnd(await flotilla(node, [...follow, "--accept", "altered"]), 0, /is complete, except for/);
+  });
+
+  test.each(["FLUSHALL", "FLUSHDB", "MULTI, SET b 1, FLUSHDB, EXEC"])(
+    "keeps the cluster's excluded keys, but no expired one, at %s",
+    async (flush) => {
+      await using node = await startNode({ shards: 4, groups: 2 });
+      await using redis = await startRedis();
+      await node.client.put("x:own", "mine");
+      const many = Array.from({ length: 1500 }, (_, at) => `k${at} 1`).join(" ");
+      await write(redis, `DEBUG SET-ACTIVE-EXPIRE 0, MSET x:own theirs x:2 2 ${many}`);
+      const ended = await flotilla(node, ["import", redis.url, "--follow", "--exclude", "x:*"], async () => {
+        await write(redis, "RPUSH list old, PEXPIRE list 20, SET last 1");
+        await eventually(
+          "the list expires in the copy",
+          async () => (await node.client.exists("last")) && !(await node.client.exists("list")),
+        );
+        await write(
+          redis,
+          `MOVE x:2 1, DEL x:own, ${flush}, RPUSH list new, MULTI, SET x:own 1, SET a 1, EXEC`,
+        );
+      });
+      expectEnd(ended, 0, /the copy is complete;/);
+      expect(await keysOf(node)).toEqual(["a", "list", "x:own"]);
+      expect([
+        await node.client.getText("x:own"),
+        await node.client.command(["LRANGE", "list", 0, -1]),
+      ]).toEqual(["mine", ["new"]]);
+    },
+  );
+
+  test("stops at a command that reads an excluded key, and starts again with other patterns", async () => {
+    await using node = await startNode();
+    await using redis = await startRedis();
+    await node.client.put("x:own", "mine");
+    const follow = ["import", redis.url, "--follow", "--exclude"];
+    const rename = "SET x:1 v, MULTI, SET b 1, RENAME x:1 a, EXEC";
+    expectEnd(
+      await flotilla(node, [...follow, "x:*"], () => write(redis, rename)),
+      1,
+      /"a" from the excluded key "x:1"/,
+    );
+    expectEnd(await flotilla(node, [...follow, "x:own"]), 1, /other values of --exclude/);
+    expectEnd(await flotilla(node, [...follow, "x:own", "--yes"]), 0);
+    expect(await keysOf(node)).toEqual(["a", "b", "x:own"]);
+  });
+
+  test("refuses a cluster whose key of an excluded type the stream could replace", async () => {
+    await using node = await startNode();
+    await using redis = await startRedis();
+    await node.client.command(["HSET", "own", "f", "v"]);
+    const follow = ["import", redis.url, "--follow", "--exclude-type", "hash", "--yes"];
+    expectEnd(await flotilla(node, follow), 1, /"own" has an excluded type/);
+    expectEnd(
+      await flotilla(node, [...follow, "--exclude", "own"], () => write(redis, "DEL own, FLUSHALL")),
+      0,
+    );
+    expect(await keysOf(node)).toEqual(["own"]);
+  });
+
+  const newest = furtherPeers().filter(({ name }) => name.startsWith("Redis 8"));
+  test.each(
+    newest.flatMap((program) => [
+      ["--exclude", "v*", program] as const,
+      ["--exclude-type", "vectorset", program] as const,
+    ]),
+  )("leaves vector sets behind with %s %s", async (flag, value, program) => {
+    await using node = await startNode();
+    await using redis = await startRedis(program);
+    await write(redis, "VADD v1 VALUES 2 1 1 e, SET a 1");
+    for (const source of [redis.url, await redis.save()]) {
+      expectEnd(await flotilla(node, ["import", source]), 1, /skipped key "v1"/);
+      expectEnd(await flotilla(node, ["import", source, flag, value]), 0, /1 excluded key/);
+    }
+    await node.client.command(["FLUSHALL"]);
+    const stream = "VADD v1 VALUES 2 1 2 f, SET v2 1, COPY v1 v2 REPLACE, SET v3 1, RENAME v1 v3, SET b 1";
+    expectEnd(
+      await flotilla(node, ["import", redis.url, "--follow", flag, value], () => write(redis, stream)),
+      0,
+    );
+    expect(await keysOf(node)).toEqual(["a", "b"]);
+  });
+
+  test.each(["string", "hash", "list", "set", "zset", "stream"])(
+    "follows random writes without the type %s",
+    async (type) => {
+      await using node = await startNode();
+      await using redis = await startRedis();
+      const [random, next] = [seededRandom(SEED), randomWrites(usualPeer!)];
+      const writeRandomly = async (): Promise<void> => {
+        for (let round = 0; round < 400; round++)
+          await redis.client.pipeline(
+            next(random).filter(
+              (words) => !words.some((word) => /^(SORT|Z[A-Z]+STORE|EVAL)$/i.test(`${word}`)),
+            ),
+          );
+        await endExpiry(redis);
+      };
+      await writeRandomly();
+      const follow = ["import", redis.url, "--follow", "--exclude-type", type, "--accept", "altered"];
+      expectEnd(await flotilla(node, follow, writeRandomly), 0);
+      // The comparison does not know the exclusion, so it also finds excluded keys in the copy.
+      const remove =
+        "for _, key in ipairs(redis.call('KEYS', '*')) do if redis.call('TYPE', key).ok == ARGV[1] then redis.call('DEL', key) end end";
+      for (const database of ["0", "1", "7"])
+        await run(redis.client, [
+          ["SELECT", database],
+          ["EVAL", remove, "0", type],
+        ]);
+      const { text } = await flotilla(node, ["compare", redis.url]);
+      // Redis does not replicate all changes of consumers.
+      expect(
+        text
+          .trim()
+          .split("\n")
+          .filter((line) => !/consumer groups|pending entries/.test(line)),
+      ).toEqual([expect.stringMatching(/^compared [1-9]/)]);
+    },
+  );
+});
