@@ -134,7 +134,7 @@ describe("an import of a file", () => {
     for (const value of ["a", "b"]) await carts.put("cart", value);
     const path = join(directory, "all.jsonl");
     expectEnd(await flotilla(node, ["export", path]), 0);
-    expectEnd(await flotilla(node, ["import", path]), 0, /kept 10 existing keys/);
+    expectEnd(await flotilla(node, ["import", path]), 0, /kept 9 existing keys/);
     const rows = ["import", fileOf("rows.csv", "key,value,ttl", "row,v,1000"), "--ttl-column", "ttl"];
     expectEnd(await flotilla(node, rows), 0);
     await node.client.command(["EXPIRE", "row", 900]);
@@ -315,7 +315,8 @@ describe.skipIf(usualPeer === undefined)("a following import", () => {
       expectEnd(await flotilla(node, ["import", source, flag, value]), 0, /1 excluded key/);
     }
     await node.client.command(["FLUSHALL"]);
-    const stream = "VADD v1 VALUES 2 1 2 f, SET v2 1, COPY v1 v2 REPLACE, SET v3 1, RENAME v1 v3, SET b 1";
+    const stream =
+      "VADD v1 VALUES 2 1 2 f, SET v2 1, VADD v4 VALUES 2 1 2 f, RENAME v4 v2, SET v3 1, RENAME v1 v3, SET b 1";
     expectEnd(
       await flotilla(node, ["import", redis.url, "--follow", flag, value], () => write(redis, stream)),
       0,

@@ -47,6 +47,19 @@ test.each([A, B])(
   },
 );
 
+test("a block lists the keys of its shard with their types, also expired ones", async () => {
+  await block(A, "", "v1", ["SET", A, "5", "PXAT", PAST], ["SADD", `{${A}}:set`, "m"], ["SET", B, "1"]);
+  const listed = await block(A, "v1", "v2", ["IMPORTMARK", A, "LIST", ""]);
+  expect(listed.split("\r\n").filter((line) => !/^[*$]/.test(line))).toEqual([
+    "+OK",
+    A,
+    "+string",
+    `{${A}}:set`,
+    "+set",
+  ]);
+  expect(await client.call("IMPORTMARK", A, "LIST", "~")).toBe("*0");
+});
+
 test("watchers learn the real type of a key whose count an import caches", async () => {
   using library = await connect(`127.0.0.1:${node.port}`);
   await client.call("PFADD", A, "element");

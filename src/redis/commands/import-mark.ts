@@ -2,6 +2,8 @@
  * The command with which `flotilla import --follow` stores its position atomically with its writes
  * (`docs/internals/decisions/following-redis.md`).
  */
+import type { ShardId } from "../../../protocol/ids.ts";
+import { KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { equalBytes, utf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
@@ -14,13 +16,22 @@ import type { Reply } from "../reply.ts";
 export const MARK_CHANGED = "ERR the import mark has another version";
 
 const SPACE = 0x20;
+const LISTED_KEYS = 500;
+const ARGUMENT_COUNTS: ReadonlyMap<string, number> = new Map([
+  ["GET", 3],
+  ["CLEAR", 3],
+  ["LIST", 4],
+  ["SET", 5],
+]);
 const NO_MARK = new Uint8Array(0);
 const FLUSHDB = [utf8("flushdb")];
 
 /**
  * The key only names a shard. The version of a mark is its first word, and the empty string stands for no
  * mark. SET replaces the mark if it has that version, and makes the rest of its transaction a step of the
- * import (`Environment.beginImport`). CLEAR deletes the keys of the shard, and keeps the mark.
+ * import (`Environment.beginImport`). CLEAR deletes the keys of the shard, and keeps the mark. LIST returns
+ * the shard's next keys from `start` on, each followed by its type, and nothing at the end. Unlike SCAN, it
+ * stays in one Raft group, and so sees the expired keys in a step of the import.
  */
 export const IMPORT_MARK: CommandRow = {
   name: "importmark",
@@ -34,15 +45,20 @@ export const IMPORT_MARK: CommandRow = {
     "This command is for the internal use of `flotilla import --follow`. Do not send it from your " +
       "programs.",
   ],
-  syntax: "key (GET | CLEAR | SET version mark)",
+  syntax: "key (GET | CLEAR | LIST start | SET version mark)",
   execute: importMark,
 };
 
 function importMark(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): void {
   const action = optionName(args[2]!);
-  if (args.length !== (action === "SET" ? 5 : 3) || !["GET", "SET", "CLEAR"].includes(action))
-    throw new CommandError(SYNTAX_ERROR);
+  if (args.length !== ARGUMENT_COUNTS.get(action)) throw new CommandError(SYNTAX_ERROR);
   const shard = transaction.scope.shardOf(args[1]!);
+  if (action === "LIST") {
+    if (!environment.mayReadAllKeys())
+      throw new CommandError("NOPERM listing the keys of a shard needs the permission to read all keys");
+    listKeys(transaction, shard, args[3]!, reply);
+    return;
+  }
   const mark = transaction.importMark(shard);
   if (action === "GET") {
     if (mark === undefined) reply.nullBulk();
@@ -62,6 +78,16 @@ function importMark(transaction: Transaction, args: Arguments, reply: Reply, env
     transaction.setImportMark(shard, args[4]!.length === 0 ? undefined : args[4]);
   }
   reply.simple("OK");
+}
+
+function listKeys(transaction: Transaction, shard: ShardId, start: Uint8Array, reply: Reply): void {
+  const range = { start, end: undefined, limit: LISTED_KEYS, keysOnly: true, withTypes: true };
+  const { entries } = transaction.scan(shard, range);
+  reply.arrayHeader(2 * entries.length);
+  for (const { key, type = "string" } of entries) {
+    reply.bulk(key);
+    reply.simple(KEY_TYPE_ROWS[type].redisName);
+  }
 }
 
 function versionOf(mark: Uint8Array): Uint8Array {

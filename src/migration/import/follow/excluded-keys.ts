@@ -1,31 +1,29 @@
 /** Tells the excluded keys of the cluster, which an import must leave alone, from the keys of its copy. */
-import { fromUtf8 } from "../../../lib/bytes.ts";
+import { keyAfter } from "../../../../protocol/key-after.ts";
 import type { Exclusions } from "../../exclusions.ts";
 import { type Words, wordsOf } from "./units.ts";
 
-/** Runs commands in one database, and returns their replies. */
-export type RunAll = (commands: readonly Words[]) => Promise<readonly unknown[]>;
-
 export interface SortedKeys {
-  readonly copied: Words;
+  readonly copied: Uint8Array[];
   /** The keys that have an excluded type, but no excluded name. */
-  readonly ofExcludedType: Words;
+  readonly ofExcludedType: Uint8Array[];
 }
 
-const PAGE_KEYS = 500;
-
-/** Scans a database. The caller may delete the keys of a page before it takes the next one. */
-export async function* sortedKeys(exclusions: Exclusions, run: RunAll): AsyncGenerator<SortedKeys, void> {
-  let cursor = "0";
-  do {
-    const [[next, page]] = (await run([wordsOf("SCAN", cursor, "COUNT", PAGE_KEYS)])) as [
-      [Uint8Array, Words],
-    ];
-    cursor = fromUtf8(next);
-    const keys = page.filter((key) => !exclusions.hasName(key));
-    const types =
-      exclusions.hasTypes && keys.length > 0 ? await run(keys.map((key) => wordsOf("TYPE", key))) : [];
-    const hasType = (_: unknown, at: number): boolean => exclusions.hasType(types[at] as string | undefined);
-    yield { copied: keys.filter((key, at) => !hasType(key, at)), ofExcludedType: keys.filter(hasType) };
-  } while (cursor !== "0");
+/** Lists the shard of `shardKey` in pages. `run` returns the reply to a command. */
+export async function* sortedKeys(
+  exclusions: Exclusions,
+  shardKey: Uint8Array,
+  run: (command: Words) => Promise<unknown>,
+): AsyncGenerator<SortedKeys, void> {
+  for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
+    const listed = (await run(wordsOf("IMPORTMARK", shardKey, "LIST", start))) as (Uint8Array | string)[];
+    if (listed.length === 0) return;
+    const page: SortedKeys = { copied: [], ofExcludedType: [] };
+    for (let at = 0; at < listed.length; at += 2) {
+      const [key, type] = listed.slice(at, at + 2) as [Uint8Array, string];
+      if (!exclusions.hasName(key)) page[exclusions.hasType(type) ? "ofExcludedType" : "copied"].push(key);
+    }
+    yield page;
+    start = keyAfter(listed.at(-2) as Uint8Array);
+  }
 }

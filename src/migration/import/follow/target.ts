@@ -21,7 +21,7 @@ import { retrying, settled } from "../../retries.ts";
 import { Destinations } from "../destinations.ts";
 import { keyspaceOf } from "../redis/found-items.ts";
 import { type AppliedRange, withRanges } from "./applied-ranges.ts";
-import { type RunAll, type SortedKeys, sortedKeys } from "./excluded-keys.ts";
+import { type SortedKeys, sortedKeys } from "./excluded-keys.ts";
 import type { Placement } from "./lanes.ts";
 import {
   beyond,
@@ -162,11 +162,16 @@ export class Target {
 
   /** Any key of this sort. The job must have exclusions. */
   async findKey(sort: keyof SortedKeys): Promise<Uint8Array | undefined> {
-    for (const { client } of await this.existingDatabases()) {
-      const run: RunAll = (commands) =>
-        settled(commands.map((command) => retrying(this.#job, () => client.commandBytes(command))));
-      for await (const page of sortedKeys(this.#job.exclusions!, run))
-        if (page[sort].length > 0) return page[sort][0];
+    for (const { client, shardKeys } of await this.existingDatabases()) {
+      for (const key of shardKeys) {
+        const run = async (command: Words): Promise<unknown> => {
+          const [reply] = await this.#send(client, key, [command]);
+          if (reply instanceof Error) throw refusal(reply.message);
+          return reply;
+        };
+        for await (const page of sortedKeys(this.#job.exclusions!, key, run))
+          if (page[sort].length > 0) return page[sort][0];
+      }
     }
     return undefined;
   }
@@ -221,24 +226,18 @@ export class Target {
     await this.run(wordsOf("FUNCTION", "FLUSH"));
   }
 
-  /** Deletes the keys of a database, except excluded ones. */
+  /** Deletes the keys of a database shard by shard, except excluded ones. */
   async flush(database: Database): Promise<void> {
     const { exclusions } = this.#job;
-    if (exclusions !== undefined) {
+    const flushShard = async (key: Uint8Array): Promise<void> => {
+      const apply = (command: Words) => this.require({ database, key, commands: [command], applied: [] });
+      if (exclusions === undefined) return void (await apply(clearing(key)));
       // Only the blocks of the import see the expired keys, which a later write must not find.
-      const run: RunAll = async (commands) => {
-        const block = { database, key: database.shardKeys[0]!, commands, applied: [] };
-        return (await this.require(block)) ?? run(commands);
-      };
-      for await (const { copied } of sortedKeys(exclusions, run))
-        if (copied.length > 0) await run([wordsOf("DEL").concat(copied)]);
-      return;
-    }
-    await settled(
-      database.shardKeys.map((key) =>
-        this.require({ database, key, commands: [clearing(key)], applied: [] }),
-      ),
-    );
+      const run = async (command: Words): Promise<unknown> => (await apply(command))?.[0] ?? run(command);
+      for await (const { copied } of sortedKeys(exclusions, key, run))
+        if (copied.length > 0) await apply(wordsOf("DEL").concat(copied));
+    };
+    await settled(database.shardKeys.map(flushShard));
   }
 
   /** Stores `state`, and records writes that no block has recorded. */
