@@ -84,6 +84,8 @@ const accessStatus = {
   isOpen: boolean,
   /** Other machines can reach the node. With `isOpen`, they too need no password. */
   isExposed: boolean,
+  /** The node runs with `--allow-anonymous`, so other machines can be any user that has no password. */
+  allowsAnonymous: optional(boolean),
   /** The requirements that the node enforces: `auth`, `tls`, and `secret` for other nodes. */
   requires: list(text),
   /**

@@ -26,7 +26,7 @@ export function protectionsOf({ access, tls }: NodeStatus): readonly Protection[
   const has = {
     auth: access.requires.includes("auth"),
     tls: tls?.isRequired === true,
-    remote: !(access.isOpen && access.isExposed),
+    remote: !(access.isExposed && (access.isOpen || access.allowsAnonymous)),
   };
   return PROTECTIONS.filter((name) => has[name]);
 }

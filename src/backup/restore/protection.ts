@@ -3,7 +3,8 @@ import { requiredIn } from "../../../protocol/requirements.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import { JobError } from "../../migration/job.ts";
-import { restrictedDefault } from "../../security/user-facts.ts";
+import { DEFAULT_USER_NAME } from "../../security/user.ts";
+import { restrictedDefault, userNamed } from "../../security/user-facts.ts";
 import { type Catalog, PROTECTIONS, type Protection, protectionsOf } from "../format/catalog.ts";
 
 const REMEDIES: Readonly<Record<Protection, string>> = {
@@ -23,7 +24,10 @@ export async function expectProtection(client: Client, saved: Catalog, original?
     if (!(error instanceof FlotillaError) || error.code !== "DENIED") throw error;
   });
   if (status === undefined || status.clusterId === original) return;
-  const needed: readonly string[] = [...requiredIn(saved.requirements), ...(saved.protections ?? [])];
+  const needed: string[] = [...requiredIn(saved.requirements), ...(saved.protections ?? [])];
+  // If every user has a password, even a node with --allow-anonymous demands a login.
+  const users = [userNamed(saved.users, DEFAULT_USER_NAME)!, ...saved.users];
+  if (!users.some(({ isOn, needsPassword }) => isOn && !needsPassword)) needed.push("remote");
   const losesUsers = original !== undefined && restrictedDefault(saved.users) !== undefined;
   const faults = PROTECTIONS.flatMap((name) => {
     const lacking = status.nodes.filter(
