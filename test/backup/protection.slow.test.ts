@@ -1,13 +1,15 @@
 /** A restore keeps the protection and reports the settings of the original cluster. */
 import { afterAll, expect, test } from "bun:test";
+import { protectionsOf } from "../../src/backup/format/catalog.ts";
 import { expectProtection } from "../../src/backup/restore/protection.ts";
 import { restore } from "../../src/backup/restore/restore.ts";
-import type { Client } from "../../src/client/client.ts";
+import { type Client, connect } from "../../src/client/client.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { TestCertificates } from "../support/certificates.ts";
 import { cli, type Ran } from "../support/cli.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { testJob } from "../support/test-job.ts";
 import { tlsFlags } from "../support/tls-flags.ts";
 
@@ -95,6 +97,55 @@ test("a node that admits other machines is refused, and so is one without the re
     await expectProtection(exposed, { ...catalog, protections: [] });
     await expectProtection(exposed, catalog, status.clusterId);
   }));
+
+test("--allow-anonymous counts, however the user default is limited", async () => {
+  /** A node on the loopback address that reports that other machines can reach it. */
+  const startExposed = async (allowAnonymous: boolean, rules: readonly string[]) => {
+    const { node, port } = (await startMemoryNodes(1, { allowAnonymous }))[0]!;
+    await using _stopping = { [Symbol.asyncDispose]: () => node.stop() };
+    using store = new TestStore();
+    using client = await connect(`127.0.0.1:${port}`);
+    await client.setUser("default", rules);
+    const status = await client.status();
+    const own = status.nodes[0]!.status!;
+    Object.assign(own.access, { isExposed: allowAnonymous || !own.access.isOpen });
+    const catalog = {
+      ...(await takeBackup(client, store)).manifest.catalog,
+      protections: protectionsOf(own),
+    };
+    return { catalog, client: { status: async () => status } as Client };
+  };
+  const limited = ["-flushall"];
+  const [closed, open] = [await startExposed(false, limited), await startExposed(true, limited)];
+  const [fresh, withPassword] = [await startExposed(true, ["on"]), await startExposed(true, [">secret"])];
+  for (const { catalog } of [closed, withPassword])
+    for (const original of [undefined, "another cluster"])
+      await expect(expectProtection(open.client, catalog, original)).rejects.toThrow(
+        "without --allow-anonymous",
+      );
+  await expectProtection(closed.client, closed.catalog);
+  await expectProtection(open.client, open.catalog);
+  await expectProtection(fresh.client, open.catalog);
+});
+
+test("a restore names a user whose rules it does not restore", async () => {
+  using store = new TestStore();
+  const withUsers = (reader: string, run: (client: Client, addresses: string[]) => Promise<unknown>) =>
+    withCluster(ONE_NODE, async (cluster) => {
+      const client = await cluster.connect();
+      await client.setUser("reader", ["on", ">secret", "allkeys", reader]);
+      await client.setUser("writer", ["on", ">secret", "allkeys", "+set"]);
+      await run(client, cluster.addresses());
+    });
+  await withUsers("+get", (client) => takeBackup(client, store));
+  await withUsers("+@all", async (_, addresses) => {
+    const { code, output } = await cli(addresses, "restore", store.location, "--yes", "--json");
+    expect([code, JSON.parse(output).problems]).toEqual([
+      1,
+      [{ kind: "existing", reason: "the user reader has other rules than in the backup" }],
+    ]);
+  });
+});
 
 test("a restore names the settings that differ from the original's", async () => {
   using store = new TestStore();

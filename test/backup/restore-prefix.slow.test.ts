@@ -102,7 +102,9 @@ async function stateOf(client: Client, prefix: string): Promise<Record<string, u
   return state;
 }
 
-/** The preview ignores when the consumers of a stream were last seen. The restored state must have it. */
+/**
+ * A comparison ignores when the consumers of a stream were last seen. A written key must have those times.
+ */
 function differs(a: unknown, b: unknown): boolean {
   const withoutSeenTimes = (state: unknown): unknown =>
     JSON.parse(JSON.stringify(state, (name, value) => (name === "seen-time" ? undefined : value)));
@@ -202,23 +204,31 @@ test.each([
     let before = await stateOf(live.client, "");
     for (const [untilMs, state] of moments) {
       const keys = Object.keys(state);
-      const replace = keys.filter((key) => key in before).length;
-      expect(await restored(store, live.client, { prefix: utf8("in:"), untilMs })).toMatchObject({
-        create: keys.length - replace,
+      const create = keys.filter((key) => !(key in before)).length;
+      const replace = keys.filter((key) => key in before && differs(before[key], state[key])).length;
+      const extra = Object.keys(before).filter((key) => key.startsWith("in:") && !(key in state));
+      const [options, job] = [{ prefix: utf8("in:"), untilMs, deletesExtra: true }, testJob()];
+      expect(await restored(store, live.client, options, job)).toMatchObject({
+        create,
         replace,
-        differences: {
-          count: keys.filter((key) => key in before && differs(before[key], state[key])).length,
-        },
-        written: keys.length,
+        kept: keys.length - create - replace,
+        written: create + replace,
+        deleted: extra.length,
       });
-      const again = await restored(store, live.client, {
-        prefix: utf8("in:"),
-        untilMs,
-        confirm: () => false,
+      expect(await restored(store, live.client, options, job)).toMatchObject({
+        kept: keys.length,
+        written: undefined,
       });
-      expect(again).toMatchObject({ replace: keys.length, differences: { count: 0, sample: [] } });
+      expect(job.warnings).toEqual([]);
       const after = await stateOf(live.client, "");
-      expect(after).toEqual({ ...before, ...state });
+      const unwritten = Object.entries(before).filter(
+        ([key]) => key in state && !differs(before[key], state[key]),
+      );
+      expect(after).toEqual({
+        "out:string:a": [undefined, -1, "2"],
+        ...state,
+        ...Object.fromEntries(unwritten),
+      });
       before = after;
     }
   },
@@ -357,10 +367,11 @@ test.each([1, 4])(
     const since = ["--only-missing", "--since", new Date(sinceMs).toISOString(), "--yes"];
     const again = (prefix: string) =>
       cli(node.addresses, "restore", store.location, "--prefix", prefix, ...since);
-    expect(await again("in:")).toMatchObject({
-      code: 0,
-      output: expect.stringContaining("no key is missing"),
-    });
+    for (const prefix of ["in:old:list", "in:later"])
+      expect(await again(prefix)).toMatchObject({
+        code: 0,
+        output: expect.stringContaining("no key is missing"),
+      });
     expect(await again("in:never")).toMatchObject({
       code: 1,
       output: expect.stringContaining("no keys to restore"),
@@ -380,18 +391,16 @@ test.each([1, 4])(
   },
 );
 
-/** Repeats a restore with `--since` as long as the archive has the time that it names for another run. */
+/** Repeats a restore with `--since` as long as an omission names the time for another run. */
 async function restoredInTurn(store: BackupStore, client: Client, options: Partial<PrefixOptions>) {
   const results: PrefixResult[] = [];
-  const endMs = (await findBackup(store)).untilMs;
   for (let { sinceMs } = options; sinceMs !== undefined; ) {
     const run = { ...options, sinceMs, isOnlyMissing: true };
     sinceMs = undefined;
-    const warn = (text: string): void => {
-      const nextMs = Date.parse(/--since (\S+)$/.exec(text)?.[1] ?? "");
-      if (nextMs <= endMs) sinceMs = nextMs;
-    };
-    results.push(await restored(store, client, run, { ...testJob(), warn }));
+    const job = testJob();
+    results.push(await restored(store, client, run, job));
+    for (const { reason } of job.omissions.json().problems)
+      sinceMs ??= Date.parse(/--since (\S+)$/.exec(reason)?.[1] ?? "") || undefined;
   }
   return results;
 }
@@ -412,7 +421,8 @@ test("--since restores only the deletions that the archive has, and says where i
     await client.command(line.split(" "));
   await moment();
   const flags = ["--prefix", "", "--only-missing", "--since", since, "--yes"];
-  const { errors } = await cli(node.addresses, "restore", store.location, ...flags);
+  const { code, errors } = await cli(node.addresses, "restore", store.location, ...flags);
+  expect(code).toBe(0);
   expect(Object.keys(await stateOf(client, "")).sort()).toEqual(["deleted", "final"]);
   const endMs = (await findBackup(store)).untilMs;
   expect(errors).toContain(
@@ -426,9 +436,10 @@ test("--since restores only the deletions that the archive has, and says where i
   await next[Symbol.asyncDispose]();
   const { files, fromMs, manifest } = await findBackup(later);
   cpSync(files.store.location, join(store.location, manifest.id), { recursive: true });
-  expect((await cli(node.addresses, "restore", store.location, ...flags)).errors).toContain(
-    `a gap from ${formatTime(endMs)} to ${formatTime(fromMs)}`,
-  );
+  expect(await cli(node.addresses, "restore", store.location, ...flags)).toMatchObject({
+    code: 1,
+    errors: expect.stringContaining(`a gap from ${formatTime(endMs)} to ${formatTime(fromMs)}`),
+  });
 });
 
 test("--since takes a later deleted value if the first one has expired", async () => {
@@ -525,14 +536,17 @@ test("--since lists the keys that exist again: once, before it writes, and also 
       since,
       ...flags,
     );
-  const list = /( {2}"counter:\d+"\n){40}left alone: 40 deleted keys/;
-  expect((await run("counter", "--yes")).output).toMatch(list);
+  const list = /^[^\n]*\n(kept key "counter:\d+": it exists again.*\n){40}(?!kept)/;
+  const incomplete = { code: 1, errors: expect.stringMatching(list) };
+  expect(await run("counter", "--yes")).toMatchObject(incomplete);
   // The list precedes the question, and so the first write.
-  expect(await run("")).toMatchObject({ code: 1, errors: expect.stringMatching(list) });
+  expect(await run("")).toMatchObject(incomplete);
   expect(await run("", "--yes")).toMatchObject({
-    errors: expect.stringMatching(list),
-    output: "restored 1 key\n",
+    ...incomplete,
+    output: expect.stringMatching(/^restored 1 key\n/),
   });
+  // The restored key is equal to its deleted value.
+  expect(await run("", "--accept", "existing")).toMatchObject({ ...incomplete, code: 0 });
 });
 
 test("--since reads one backup of an archive, and names the time for the next", async () => {
@@ -672,9 +686,11 @@ test("the question counts and shows the keys that differ", async () => {
   const run = (...args: string[]) => cli(node.addresses, "restore", store.location, "--prefix", "", ...args);
   const differing = async () => JSON.parse((await run("--dry-run", "--json")).output);
   await client.put("only live", "1");
-  expect((await run()).errors).toContain("no existing key differs");
+  expect((await run()).errors).toContain('kept key "only live"');
+  await client.delete("only live");
+  expect(await run()).toMatchObject({ code: 0, output: expect.stringContaining("40 keys are equal") });
   expect(await run("--only-missing", "--yes")).toMatchObject({
-    code: 1,
+    code: 0,
     output: expect.stringContaining("no key is missing"),
   });
   const changes: CommandArgument[][] = [
@@ -692,10 +708,10 @@ test("the question counts and shows the keys that differ", async () => {
   }
   await client.delete("string:3");
   expect((await run()).errors).toMatch(
-    /1 key to create, 39 to replace\n7 existing keys differ .*\n( +".*"\n){5} +and 2 more\n.*--only-missing/,
+    /1 key to create, 7 to replace, 32 to leave alone\n7 existing keys differ .*\n( +".*"\n){5} +and 2 more\n.*--only-missing/,
   );
   await client.setUser("default", ["-scan", "-scanprefix", "-scanrange"]);
-  expect(await differing()).toMatchObject({ replace: 39, different: 39, differentKeys: [], skipped: 0 });
+  expect(await differing()).toMatchObject({ replace: 39, different: 39, problems: [{ kind: "unchecked" }] });
 });
 
 test("fields keep their deadlines, and those that have expired since are left out", async () => {
@@ -782,9 +798,8 @@ test("databases, dropped keyspaces and leaderless keyspaces return one at a time
     expect(await settings()).toEqual(original.slice(0, at));
     expect(await restored(store, client, options)).toMatchObject({ create: 1, written: 1 });
     expect(await restored(store, client, options)).toMatchObject({
-      replace: 1,
-      differences: { count: 0 },
-      written: 1,
+      kept: 1,
+      written: undefined,
     });
     await expectOnlyMissing({ create: 0, kept: 1 });
     const keyspace = await client.keyspace(name);
@@ -803,6 +818,7 @@ test("a user who may not check for keys is told so, and not that the backup has 
   await using node = await startNode(1, 1);
   await node.client.put("a", "1");
   await takeBackup(node.client, store);
+  await node.client.delete("a");
   await node.client.setUser("default", ["-exists"]);
   expect(await cli(node.addresses, "restore", store.location, "--prefix", "a", "--yes")).toMatchObject({
     code: 1,
@@ -860,7 +876,7 @@ test("the command line takes binary and empty prefixes, and refuses options that
     output: "restored 1 key\n",
   });
   expect([await client.getText(binary), await client.getText("")]).toEqual(["binary", undefined]);
-  expect(await run("--prefix", "", "--yes")).toMatchObject({ code: 0, output: "restored 2 keys\n" });
+  expect(await run("--prefix", "", "--yes")).toMatchObject({ code: 0, output: "restored 1 key\n" });
   expect(await client.getText("")).toBe("");
   await client.createKeyspace("orders");
   await takeBackup(client, store);
@@ -931,7 +947,10 @@ test("a second run completes an interrupted one across a failover, and a large k
     const failing = restoreJobThat(() => {
       exit = leader.kill("SIGKILL");
     });
-    expect(await restored(store, client, options, failing)).toMatchObject({ replace: done, written: count });
+    expect(await restored(store, client, options, failing)).toMatchObject({
+      kept: done,
+      written: count - done,
+    });
     expect(await exit).toMatchObject({ signal: "SIGKILL" });
     const entries = await Array.fromAsync(client.scan({ prefix: "" }));
     expect(entries.filter(({ key, value }) => fromUtf8(key) === `in:${fromUtf8(value)}`)).toHaveLength(count);

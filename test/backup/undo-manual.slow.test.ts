@@ -17,9 +17,9 @@ import { commandsOf, isShown, type ShownCommand } from "../support/shell-session
 import { onTerminal, PASSWORD, type Running } from "../support/terminal-session.ts";
 
 const KEYS = 5000;
-const [LIST, RESTORE] = [
+const [LIST, RESTORE, , ROLL_BACK] = [
   ...readFileSync(join(ROOT, "docs/backup.md"), "utf8").matchAll(/^```console\n(.*?)^```$/gms),
-].flatMap(([, block]) => commandsOf(block!)) as [ShownCommand, ShownCommand];
+].flatMap(([, block]) => commandsOf(block!)) as [ShownCommand, ShownCommand, ShownCommand, ShownCommand];
 
 test("the manual's steps undo a deletion in a secure cluster", async () => {
   using store = new TestStore();
@@ -82,7 +82,7 @@ test("the manual's steps undo a deletion in a secure cluster", async () => {
   const withTime = (text: string): string => text.replace(/\d{4}-\S+Z/, until);
   expect(await run(withTime(RESTORE.command), 1, "n")).toContain("nothing was changed");
   expect(await client.exists("customer:7")).toBe(false);
-  const restored = await run(withTime(RESTORE.command));
+  const restored = await run(withTime(RESTORE.command), 1);
   expect(isShown(restored, `...\n${withTime(RESTORE.output)}`, false), restored).toBe(true);
   expect(await client.command<string[]>(["MGET", "customer:1", "customer:7", "other"])).toEqual([
     "written since",
@@ -90,6 +90,10 @@ test("the manual's steps undo a deletion in a secure cluster", async () => {
     "new",
   ]);
   expect(await client.command<string>(["HGET", "customer:hash", "a"])).toBe("1");
+
+  await client.command(["MSET", "customer:1", "name 1", "customer:7", "bad", "customer:test", "bad"]);
+  const rollBack = await run(withTime(ROLL_BACK.command));
+  expect(isShown(rollBack, `...\n${withTime(ROLL_BACK.output)}`, false), rollBack).toBe(true);
 
   // The application's user has neither RESTORE nor the keys of others.
   await client.command(["DEL", "shop:cart", "other"]);

@@ -16,7 +16,7 @@ export interface DeletionPeriod {
   readonly isDropped: boolean;
 }
 
-/** Warns if later deletions need another run. Throws `JobError`. */
+/** Reports the later deletions that need another run. Throws `JobError`. */
 export async function deletionPeriod(
   job: Job,
   source: BackupStore,
@@ -41,15 +41,19 @@ export async function deletionPeriod(
   // A second run over the same deletions would revive restored keys that were popped or renamed since.
   const repeat = (nextMs: number): string =>
     `for later deletions, repeat the command with --since ${formatTime(nextMs)}`;
+  const omit = (reason: string): void => job.omissions.add("unchecked", { keyspace }, reason);
   if (dropMs !== undefined && live.some(({ name }) => name === keyspace)) {
-    job.warn(`the keyspace ${keyspace} was dropped and created again; ${repeat(dropMs + 1)}`);
+    omit(`it was dropped and created again; ${repeat(dropMs + 1)}`);
   } else if (untilMs === undefined) {
-    const nextMs = (await successorOf(source, backup))?.fromMs ?? 0;
-    job.warn(
-      nextMs > backup.untilMs + 1
-        ? `the archive has a gap from ${end} to ${formatTime(nextMs)}. For keys deleted in it, use --until ${end} instead of --since; ${repeat(nextMs)}`
-        : `the backup ${id} ends at ${end}; ${repeat(backup.untilMs + 1)}`,
-    );
+    const nextMs = (await successorOf(source, backup))?.fromMs;
+    const ending = `the backup ${id} ends at ${end}; ${repeat(backup.untilMs + 1)}`;
+    // The end of the newest backup is the end of what any restore can know.
+    if (nextMs === undefined) job.warn(ending);
+    else if (nextMs <= backup.untilMs + 1) omit(ending);
+    else
+      omit(
+        `the archive has a gap from ${end} to ${formatTime(nextMs)}. For keys deleted in it, use --until ${end} instead of --since; ${repeat(nextMs)}`,
+      );
   }
   return { sinceMs, lastMs: dropMs ?? endMs, isDropped: dropMs !== undefined };
 }

@@ -4,6 +4,7 @@ import { isKeyMutation } from "../../../protocol/log/mutations.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import { startsWith } from "../../lib/bytes.ts";
 import { checkpoints, type Job } from "../../migration/job.ts";
+import { isFollowed } from "../format/backups.ts";
 import { writesUntil } from "../restore/moment.ts";
 import { beginReading, type Verified } from "../verify-all.ts";
 import { joinBursts } from "./bursts.ts";
@@ -47,8 +48,13 @@ export async function findKeyChanges(job: Job, verified: Verified, filter: KeyFi
     name === DEFAULT_KEYSPACE ? [undefined] : named.map(({ id }) => id),
   );
   if (ids.size === 0) job.warn(`the backup ${backup.manifest.id} has no keyspace ${JSON.stringify(name)}`);
-  if (named.some(({ mode }) => mode === "quorum"))
-    job.warn(`the keyspace ${name} is leaderless, so its writes are not archived`);
+  if (isFollowed(backup) && named.some(({ mode }) => mode === "quorum"))
+    job.omissions.hold(
+      "leaderless",
+      "unchecked",
+      { keyspace: name },
+      "it is leaderless, so its writes are not archived",
+    );
   const byEvent = new Map<string, EventRows>();
   const hasBursts = (event: string): boolean => !isExact && event === "del";
   const checkpoint = checkpoints(job);

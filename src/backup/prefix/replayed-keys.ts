@@ -23,7 +23,7 @@ import { SavedReceipts } from "../restore/saved-receipts.ts";
 import { mutationOf } from "../restore/send-data.ts";
 import { damaged } from "../store/store.ts";
 import { beginReading } from "../verify-all.ts";
-import { DeletedValues } from "./deleted-values.ts";
+import { DeletedValues, type EmptiedKey } from "./deleted-values.ts";
 import type { DeletionPeriod } from "./deletion-period.ts";
 import type { ScratchEntry, ScratchFile, ScratchMap } from "./scratch-file.ts";
 
@@ -76,12 +76,18 @@ export class ReplayedKeys {
     this.#origins = file.createMap();
     this.#needed = file.createMap();
     this.#remaining = file.createMap();
-    this.#deleted = selection.deleted && new DeletedValues(file.createMap(), this.#values, nowMs);
+    this.#deleted = selection.deleted && new DeletedValues(file, this.#values, nowMs);
   }
 
   /** Includes keys that have expired. */
   entries(shard: ShardId): Iterable<readonly [key: Uint8Array, entry: ScratchEntry]> {
     return this.#values.entries(valueName(shard, NO_BYTES));
+  }
+
+  /** The keys that vanished in the period of deletions, but that no command has deleted. */
+  *emptied(): Generator<EmptiedKey, void> {
+    for (let shard = 0 as ShardId; shard < this.#selection.backup.manifest.shards; shard++)
+      yield* this.#deleted?.emptied(valueName(shard, NO_BYTES)) ?? [];
   }
 
   /**
@@ -133,7 +139,7 @@ export class ReplayedKeys {
       this.#receipts.observe(mutation);
       if (mutation.keyspace === this.#selection.keyspace) this.#applyToValues(mutation, deleted);
     }
-    deleted?.endRecord();
+    deleted?.endRecord(timeMs);
   }
 
   #applyToValues(mutation: Mutation, deleted: DeletedValues | undefined): void {

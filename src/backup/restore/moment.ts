@@ -1,5 +1,6 @@
 /** What belongs to the state of a backup at one time. A flush or a drop at exactly that time is left out. */
-import { type Backup, wholeUntilMs } from "../format/backups.ts";
+import type { Job } from "../../migration/job.ts";
+import { type Backup, formatTime, wholeUntilMs } from "../format/backups.ts";
 import type { ArchivedEffects } from "../format/blocks.ts";
 import type { Catalog } from "../format/catalog.ts";
 import { archivedChanges, type OnBytes } from "../format/reader.ts";
@@ -29,6 +30,13 @@ export function endOfChanges({ backup, report }: Verified, untilMs: number): Cha
 export function catalogUntil({ report }: Verified, untilMs: number): Catalog {
   const dropsAtEnd = report.events.some(({ kind, timeMs }) => kind === "drop" && timeMs === untilMs);
   return report.catalogAt(dropsAtEnd ? untilMs - 1 : untilMs);
+}
+
+/** An archive lacks the writes of a leaderless keyspace, so that cannot be restored to a later time. */
+export function reportLeaderless(job: Job, { fromMs }: Backup, keyspace: string, untilMs: number): void {
+  if (untilMs <= fromMs) return;
+  const reason = `it is leaderless, so it is as old as the snapshot of ${formatTime(fromMs)}`;
+  job.omissions.add("inconsistent", { keyspace }, reason);
 }
 
 /** The archived writes up to an end, block by block. */

@@ -7,12 +7,13 @@ import { FlotillaError, outcomeInWords } from "../../client/errors.ts";
 import { type Job, JobError, pause } from "../../migration/job.ts";
 import { DEFAULT_USER_NAME } from "../../security/user.ts";
 import { restrictedDefault } from "../../security/user-facts.ts";
+import { lineOf } from "../../security/user-text.ts";
 import { type Backup, formatTime, isFollowed } from "../format/backups.ts";
 import type { Catalog } from "../format/catalog.ts";
 import { type BackupReport, formatEvent } from "../format/verify.ts";
 import type { BackupStore } from "../store/store.ts";
 import { beginReading, findVerified, type Verified } from "../verify-all.ts";
-import { type ChangesEnd, catalogUntil, endOfChanges } from "./moment.ts";
+import { type ChangesEnd, catalogUntil, endOfChanges, reportLeaderless } from "./moment.ts";
 import { MutationSender } from "./mutation-sender.ts";
 import { expectProtection } from "./protection.ts";
 import { SavedReceipts } from "./saved-receipts.ts";
@@ -125,6 +126,8 @@ async function prepare(
   }
   const saved = catalogUntil({ backup, report }, untilMs);
   if (!options.skipsUsers) await expectProtection(client, saved);
+  reportOmissions(job, { backup, report }, saved, options.untilMs ?? backup.untilMs);
+  if (!options.skipsUsers) await reportOwnUsers(job, client, saved);
   const warnings = await warningsAbout(client, backup, report, saved, untilMs);
   const closes = !options.skipsUsers && (await restrictsDefaultUser(client, saved));
   if (closes) {
@@ -133,7 +136,7 @@ async function prepare(
     );
   }
   for (const warning of warnings) job.warn(warning);
-  if (warnings.length > 0 && (await confirm?.()) === false)
+  if ((warnings.length > 0 || !job.omissions.areAccepted) && (await confirm?.()) === false)
     throw new JobError("DECLINED", "nothing was changed");
   const locksOut = closes && (await client.command(["ACL", "WHOAMI"])) === DEFAULT_USER_NAME;
   return { backup, report, catalog: catalogFor(backup, saved, options), locksOut };
@@ -180,10 +183,41 @@ function catalogFor({ manifest }: Backup, saved: Catalog, { skipsUsers }: Restor
   };
 }
 
+/** Reports where the restored data will differ from the original's at `untilMs`. */
+function reportOmissions(job: Job, { backup, report }: Verified, saved: Catalog, untilMs: number): void {
+  for (const { mode, name } of saved.keyspaces.live)
+    if (mode === "quorum") reportLeaderless(job, backup, name, untilMs);
+  // Unlike those of keys, these deadlines lie in pages, which a restore copies unchanged.
+  const aheadSeconds = Math.floor(
+    Math.max(...backup.manifest.groups.map(({ clockMs, wallMs }) => clockMs - wallMs)) / 1000,
+  );
+  if (report.hasFieldDeadlines && aheadSeconds > 0)
+    job.omissions.add(
+      "altered",
+      {},
+      `the log time of the original was ${aheadSeconds} s ahead of its clock, so hash fields may expire up to that much too late`,
+    );
+}
+
+/**
+ * Reports the users of the backup that the cluster's own users of the same names override. A secure cluster
+ * cannot be restored without an own administrator, and `expectProtection` and the nodes check `default`.
+ */
+async function reportOwnUsers(job: Job, client: Client, { users }: Catalog): Promise<void> {
+  if (users.length === 0) return;
+  const exempt = [DEFAULT_USER_NAME, await client.command(["ACL", "WHOAMI"])];
+  // Password hashes are salted, so they cannot be compared.
+  const rulesOf = (line: string): string => line.replaceAll(/ #\S+/g, "");
+  const own = new Map((await client.listUsers()).map((line) => [line.split(" ")[1], rulesOf(line)]));
+  for (const user of users.filter(({ name }) => own.has(name) && !exempt.includes(name)))
+    if (own.get(user.name) !== rulesOf(lineOf(user)))
+      job.omissions.add("existing", {}, `the user ${user.name} has other rules than in the backup`);
+}
+
 async function warningsAbout(
   client: Client,
   backup: Backup,
-  { events, hasFieldDeadlines }: BackupReport,
+  { events }: BackupReport,
   saved: Catalog,
   untilMs: number,
 ): Promise<string[]> {
@@ -194,16 +228,6 @@ async function warningsAbout(
       `this includes ${untilMs <= last.endMs ? "a part of " : ""}the ${formatEvent(last)}; to leave it out, use --until ${formatTime(last.timeMs)}. After this restore, another attempt needs a new cluster`,
     );
   }
-  if (isFollowed(backup) && saved.keyspaces.live.some(({ mode }) => mode === "quorum"))
-    warnings.push(`leaderless keyspaces are as old as the snapshot of ${formatTime(backup.fromMs)}`);
-  // Unlike those of keys, these deadlines lie in pages, which a restore copies unchanged.
-  const aheadSeconds = Math.floor(
-    Math.max(...backup.manifest.groups.map(({ clockMs, wallMs }) => clockMs - wallMs)) / 1000,
-  );
-  if (hasFieldDeadlines && aheadSeconds > 0)
-    warnings.push(
-      `the log time of the original was ${aheadSeconds} s ahead of its clock, so hash fields may expire up to that much too late`,
-    );
   const { settings } = await client.status({ scope: "node" });
   const differing = Object.entries(saved.settings ?? {})
     .filter(([flag, value]) => (settings[flag] ?? value) !== value)

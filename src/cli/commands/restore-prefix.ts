@@ -3,15 +3,11 @@
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { formatTime } from "../../backup/format/backups.ts";
 import { evictionText } from "../../backup/prefix/growth.ts";
-import {
-  type PrefixOptions,
-  type PrefixResult,
-  type Preview,
-  restorePrefix,
-} from "../../backup/prefix/restore-prefix.ts";
+import { type PrefixOptions, type Preview, restorePrefix } from "../../backup/prefix/restore-prefix.ts";
 import { openStore } from "../../backup/store/open-store.ts";
 import { counted } from "../../lib/counted.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
+import type { Job } from "../../migration/job.ts";
 import type { JobAction, Options } from "../command.ts";
 import { quoteWithin } from "../layout.ts";
 import { quote } from "../quoting.ts";
@@ -30,10 +26,11 @@ export function planPrefixRestore(
   { sinceMs, untilMs }: Pick<PrefixOptions, "sinceMs" | "untilMs">,
   options: Options,
 ): JobAction {
-  const { dryRun, skipUsers, onlyMissing } = options;
+  const { dryRun, skipUsers, onlyMissing, deleteExtra } = options;
   const acceptsUnprotected = skipUsers !== undefined;
   const isDryRun = dryRun !== undefined;
   const isOnlyMissing = onlyMissing !== undefined;
+  const deletesExtra = deleteExtra !== undefined;
   return {
     job: async (job) => {
       job.env.guardMemory?.(MEMORY_BYTES_MAX);
@@ -44,17 +41,29 @@ export function planPrefixRestore(
           : `, deleted since ${formatTime(sinceMs)}${untilMs === undefined ? "" : ` until ${formatTime(endMs)}`}`;
       const subject = (preview: Preview): string =>
         `prefix ${quote(prefix)} in keyspace ${keyspace}${period(preview.untilMs)}`;
-      const plan = (preview: Preview): string[] => [
-        `${subject(preview)}: ${counted(preview.create, "key")} to create, ${isOnlyMissing ? `${preview.kept} to leave alone` : `${preview.replace} to replace`}`,
-        ...differenceLines(preview),
-        ...(preview.eviction === undefined ? [] : [`warning: ${evictionText(keyspace, preview.eviction)}`]),
-      ];
-      let keptShown = 0;
-      const confirm = (preview: Preview): boolean | Promise<boolean> => {
+      const plan = (preview: Preview): string[] => {
+        const { create, replace, kept, extra, eviction } = preview;
+        const counts = [
+          `${counted(create, "key")} to create`,
+          ...(isOnlyMissing ? [] : [`${replace} to replace`]),
+          ...(deletesExtra ? [`${extra} to delete`] : []),
+          `${kept} to leave alone`,
+        ];
+        return [
+          `${subject(preview)}: ${counts.join(", ")}`,
+          ...differenceLines(preview),
+          ...(extra === 0 || deletesExtra
+            ? []
+            : [
+                `${counted(extra, "key")} that the backup lacks would stay; to delete such keys, add --delete-extra`,
+              ]),
+          ...(eviction === undefined ? [] : [`warning: ${evictionText(keyspace, eviction)}`]),
+        ];
+      };
+      const confirm: PrefixOptions["confirm"] = (preview, toDelete) => {
+        for (const key of toDelete) job.warn(`to delete: ${quote(key)}`);
         if (isDryRun) return false;
-        // After an interruption, the next run could not tell these keys from the restored ones.
-        keptShown = preview.kept;
-        for (const line of [...recreatedLines(preview), ...plan(preview)]) job.warn(line);
+        for (const line of plan(preview)) job.warn(line);
         return hasConsent(job, options, "continue");
       };
       const store = openStore(location, job.variables, job);
@@ -66,77 +75,68 @@ export function planPrefixRestore(
           sinceMs,
           untilMs,
           isOnlyMissing,
+          deletesExtra,
           acceptsUnprotected,
           confirm,
         }),
       );
-      const { backup, create, replace, kept, keptKeys, differences, expired, written, refusals } = result;
-      const hasKeys = create + replace > 0;
+      const { backup, create, replace, differentKeys, kept, keptKeys, extra, extraKeys } = result;
+      const { expired, written, deleted } = result;
+      const hasWork = create + replace > 0 || (deletesExtra && extra > 0);
       let outcome = "nothing was changed";
-      if (written !== undefined) outcome = `restored ${counted(written, "key")}`;
-      else if (!hasKeys) outcome = `${subject(result)}: ${reasonForNoKeys(result)}`;
+      if (written !== undefined)
+        outcome = `restored ${counted(written, "key")}${deletesExtra ? `, and deleted ${deleted}` : ""}`;
+      else if (!hasWork) outcome = `${subject(result)}: ${reasonForNoKeys(result, isOnlyMissing, job)}`;
       else if (isDryRun) outcome = plan(result).join("\n");
-      const isDone = hasKeys ? isDryRun || written !== undefined : keptKeys.length > 0;
-      const ok = isDone && refusals.count === 0;
-      const listed = kept === keptShown ? [] : recreatedLines(result);
-      return textReply(ok, [...listed, outcome, ...notesOn(result, prefix)].join("\n"), {
+      // A prefix that selects no key on either side is probably mistyped.
+      const isEmpty = !hasWork && kept + extra + expired + job.omissions.count() === 0;
+      const ok = hasWork ? isDryRun || written !== undefined : !isEmpty;
+      const notes = [
+        ...(expired > 0 ? [`left out ${counted(expired, "key")} whose deadline has passed`] : []),
+        ...(isEmpty ? [adviceForNoKeys(prefix)] : []),
+      ];
+      return textReply(ok, [outcome, ...notes].join("\n"), {
         backup,
         until: formatTime(result.untilMs),
         keyspace,
         dryRun: isDryRun,
         create,
         replace,
-        different: differences.count,
-        differentKeys: differences.sample.map(bytesAsJson),
+        different: replace,
+        differentKeys: differentKeys.map(bytesAsJson),
         kept,
         keptKeys: keptKeys.map(bytesAsJson),
+        extra,
+        extraKeys: extraKeys.map(bytesAsJson),
         written: written ?? 0,
+        deleted,
         expired,
-        skipped: refusals.count,
-        problems: refusals.listed,
+        ...job.omissions.json(),
       });
     },
   };
 }
 
-function differenceLines({ replace, differences: { count, sample } }: Preview): string[] {
+function differenceLines({ replace, differentKeys }: Preview): string[] {
   if (replace === 0) return [];
-  if (count === 0) return ["no existing key differs from the backup"];
-  const keys = sample.map((key) => `  ${quoteWithin(key, KEY_COLUMNS)}`);
   return [
-    `${counted(count, "existing key differs", "existing keys differ")} from the backup, and would lose later changes${keys.length > 0 ? ":" : ""}`,
-    ...keys,
-    ...(keys.length > 0 && count > keys.length ? [`  and ${count - keys.length} more`] : []),
+    `${counted(replace, "existing key differs", "existing keys differ")} from the backup, and would lose later changes:`,
+    ...differentKeys.map((key) => `  ${quoteWithin(key, KEY_COLUMNS)}`),
+    ...(replace > differentKeys.length ? [`  and ${replace - differentKeys.length} more`] : []),
     "to restore only the deleted keys, use --only-missing",
   ];
 }
 
-function recreatedLines({ kept, keptKeys }: Preview): string[] {
-  if (keptKeys.length === 0) return [];
-  return [
-    ...keptKeys.map((key) => `  ${quote(key)}`),
-    ...(kept > keptKeys.length ? [`  and ${kept - keptKeys.length} more`] : []),
-    `left alone: ${counted(kept, "deleted key")}, listed above, which a client or an earlier restore has created again`,
-  ];
+function reasonForNoKeys({ kept }: Preview, isOnlyMissing: boolean, { omissions }: Job): string {
+  if (omissions.count("skipped") > 0) return "no key can be restored, for the reasons above";
+  if (kept === 0) return "no keys to restore";
+  return isOnlyMissing
+    ? `no key is missing; the cluster has all ${kept}`
+    : `nothing to write; ${counted(kept, "key is", "keys are")} equal to the backup`;
 }
 
-function reasonForNoKeys({ kept, refusals }: Preview): string {
-  if (refusals.count > 0) return "no key can be restored, for the reasons above";
-  return kept > 0 ? `no key is missing; the cluster has all ${kept}` : "no keys to restore";
-}
-
-function notesOn(
-  { create, replace, keptKeys, expired, refusals }: PrefixResult,
-  prefix: Uint8Array,
-): string[] {
-  const notes: string[] = [];
-  if (expired > 0) notes.push(`left out ${counted(expired, "key")} whose deadline has passed`);
-  if (refusals.count > 0) notes.push(`skipped ${counted(refusals.count, "item")} that cannot be restored`);
-  if (notes.length === 0 && create + replace + keptKeys.length === 0)
-    notes.push(
-      prefix.at(-1) === STAR
-        ? "a prefix is not a pattern; leave out the *"
-        : "backup --verify with --prefix lists the times of changes; --keyspace selects another keyspace",
-    );
-  return notes;
+function adviceForNoKeys(prefix: Uint8Array): string {
+  return prefix.at(-1) === STAR
+    ? "a prefix is not a pattern; leave out the *"
+    : "backup --verify with --prefix lists the times of changes; --keyspace selects another keyspace";
 }

@@ -6,6 +6,7 @@ import { openStore } from "../../backup/store/open-store.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
 import { type Command, type JobAction, type Options, UsageError } from "../command.ts";
+import { ACCEPT_OPTION } from "../job-options.ts";
 import { quote } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { hasConsent } from "./consent.ts";
@@ -35,12 +36,17 @@ export const RESTORE_COMMAND: Command<JobAction> = {
       summary:
         "with --only-missing, restore the keys that were deleted after this time, with the values that they had when they were deleted",
     },
+    {
+      flags: "--delete-extra",
+      summary: "with --prefix, also delete the keys that the backup lacks, unless they change meanwhile",
+    },
     { flags: "--dry-run", summary: "with --prefix, count the keys, and write nothing" },
     {
       flags: "--skip-users",
       summary:
         "do not restore users, and accept a cluster that lacks the required login or TLS of the original",
     },
+    ACCEPT_OPTION,
     { flags: "--yes", summary: "do not ask for confirmation" },
     { flags: "--abandon", summary: "delete what an interrupted restore wrote" },
   ],
@@ -50,8 +56,11 @@ export const RESTORE_COMMAND: Command<JobAction> = {
     "original cluster. It refuses clients until the restore is complete.",
     "If the original required a login or TLS, the cluster must require them too.",
     "",
-    "With --prefix, the command creates or replaces keys in one keyspace, and deletes",
-    "no keys. It asks for confirmation, so a script must pass --yes.",
+    "With --prefix, the command writes the keys of one keyspace that differ from the",
+    "backup. It lists the keys that the backup lacks, and --delete-extra deletes them.",
+    "It asks for confirmation, so a script must pass --yes.",
+    "",
+    "The exit code is 1 if anything is left out, differs or cannot be checked.",
     "",
     "If a restore is interrupted, run the command again. Write times in ISO 8601. A",
     "time without a zone is local time. backup --verify lists the time of each flush",
@@ -62,6 +71,7 @@ export const RESTORE_COMMAND: Command<JobAction> = {
     "restore /var/backups/flotilla",
     "restore s3://backups/prod --until 2026-03-01T14:30:00Z",
     "restore archive --prefix user: --only-missing --since 2026-03-01T14:30:00Z",
+    "restore archive --prefix user: --until 2026-03-01T14:30:00Z --delete-extra",
   ],
   takesKeys: false,
   plan: ([source], options) =>
@@ -76,6 +86,11 @@ function planRestore(source: Uint8Array | undefined, options: Options): JobActio
     throw new UsageError("--since needs --prefix and --only-missing");
   if (sinceMs !== undefined && untilMs !== undefined && untilMs < sinceMs)
     throw new UsageError("--until must not be earlier than --since");
+  if (
+    options.deleteExtra !== undefined &&
+    (options.prefix === undefined || options.onlyMissing !== undefined)
+  )
+    throw new UsageError("--delete-extra needs --prefix, and cannot be combined with --only-missing");
   const prefix = keyOption(options.prefix, options);
   if (prefix !== undefined) return planPrefixRestore(fromUtf8(source), prefix, { sinceMs, untilMs }, options);
   if (options.dryRun !== undefined) throw new UsageError("--dry-run needs --prefix");
@@ -98,9 +113,10 @@ function planRestore(source: Uint8Array | undefined, options: Options): JobActio
 
 function planAbandon(
   source: Uint8Array | undefined,
-  { since, until, prefix, dryRun, onlyMissing }: Options,
+  { since, until, prefix, dryRun, onlyMissing, deleteExtra }: Options,
 ): JobAction {
   if (onlyMissing !== undefined) throw new UsageError("--abandon takes no --only-missing");
+  if (deleteExtra !== undefined) throw new UsageError("--abandon takes no --delete-extra");
   if (prefix !== undefined || dryRun !== undefined)
     throw new UsageError("--abandon takes neither --prefix nor --dry-run");
   if (source !== undefined || since !== undefined || until !== undefined)
