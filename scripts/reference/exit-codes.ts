@@ -77,7 +77,7 @@ function commandSection(): string {
     codeTable(COMMAND_EXIT_CODES, {
       ok: ["The command succeeded.", NOTHING],
       failed: [
-        "The request failed, or its result is negative. Negative results include a missing key, a nil reply, an unmet condition and a shard without a leader.",
+        "The request failed, or its result is negative. Negative results include a missing key, a nil reply, an unmet condition, a shard without a leader, and a copy that is [not complete](../moving-data.md#the-result-of-a-command).",
         "Read the output. If the request failed, `--json` prints its [error code](errors.md), and says whether the request may have taken effect.",
       ],
       usage: [
@@ -89,7 +89,7 @@ function commandSection(): string {
         "Run the command again.",
       ],
     }),
-    `Ctrl-C is the normal way to end \`backup --follow\`, and to end an \`import --follow\` or \`export --follow\` that has caught up. These commands then exit with code ${COMMAND_EXIT_CODES.ok}.`,
+    `Ctrl-C is the normal way to end \`backup --follow\`, and to end an \`import --follow\` or \`export --follow\` that has caught up. These commands then exit with code ${COMMAND_EXIT_CODES.ok}, unless they have omitted something.`,
   );
 }
 

@@ -8,6 +8,7 @@ import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { FollowProcess } from "../support/followed-redis.ts";
 import { startNode } from "../support/module-keys.ts";
+import { empty } from "../support/redis-round-trip.ts";
 import { definitionsOf, runLines, totalOf } from "../support/search/definitions.ts";
 import { MockRediSearch, type Reply } from "../support/search/mock-redisearch.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
@@ -17,7 +18,7 @@ const directory = mkdtempSync(join(tmpdir(), "flotilla-indexes-"));
 const pathOf = (name: string): string => join(directory, name);
 const run = (...args: string[]) => cli(cluster().addresses(), ...args);
 const namesIn = async (client: Client): Promise<string[]> => Object.keys(await definitionsOf(client)).sort();
-afterEach(async () => runLines(await cluster().connect(), "FLUSHALL"));
+afterEach(() => empty(cluster()));
 afterAll(() => rmSync(directory, { recursive: true }));
 
 const SOURCE = [

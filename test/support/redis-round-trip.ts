@@ -1,9 +1,13 @@
 /** For tests that move data from a Redis server into a cluster and back. */
+import { detach } from "../../src/migration/import/follow/follow.ts";
 import type { TestCluster } from "./cluster.ts";
 import { type Peer, run } from "./server/redis-peers.ts";
 import { RespClient } from "./server/resp-client.ts";
+import { testJob } from "./test-job.ts";
 
+/** Also ends an unfinished import, which makes the cluster read-only. */
 export async function empty(cluster: TestCluster): Promise<void> {
+  await detach(testJob(), await cluster.connect());
   using client = await RespClient.connect(cluster.nodes[0]!.port);
   await run(client, [["FLUSHALL"], ["FUNCTION", "FLUSH"]]);
 }

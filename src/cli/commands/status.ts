@@ -134,7 +134,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
 
 function planStatus(_args: readonly Uint8Array[], { watch }: Options): Action {
   if (watch === undefined) return async ({ client }) => statusReply(await settledStatus(client));
-  const text = watch === true ? String(WATCH_SECONDS) : fromUtf8(watch);
+  const text = watch === true ? String(WATCH_SECONDS) : fromUtf8(watch as Uint8Array);
   const afterMs = Number(text) * 1000;
   if (!/^\d+(\.\d+)?$/.test(text) || afterMs < 100 || afterMs > 3_600_000) {
     throw new UsageError(`--watch is "${text}": it must be a number of seconds from 0.1 to 3600.`);

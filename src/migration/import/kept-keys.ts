@@ -101,9 +101,10 @@ async function readValue(
     const value = await readCollection(job, client!, key, type as Collection["type"], size ?? 0);
     return value && { value };
   }
-  const [bytes, ...siblings] =
-    conflicts === "siblings"
-      ? (await retrying(job, () => client!.getSiblings(key))).values
-      : [await retrying(job, () => client!.get(key))];
+  if (conflicts !== "siblings") {
+    const bytes = await retrying(job, () => client!.get(key));
+    return bytes && { value: { type: "string", bytes } };
+  }
+  const [bytes, ...siblings] = (await retrying(job, () => client!.getSiblings(key))).values;
   return bytes && { value: { type: "string", bytes }, siblings: siblings.length > 0 ? siblings : undefined };
 }

@@ -81,7 +81,7 @@ function importMark(transaction: Transaction, args: Arguments, reply: Reply, env
 }
 
 function listKeys(transaction: Transaction, shard: ShardId, start: Uint8Array, reply: Reply): void {
-  const range = { start, end: undefined, limit: LISTED_KEYS, keysOnly: true, withTypes: true };
+  const range = { start, end: undefined, limit: LISTED_KEYS, keysOnly: true, withTypes: true } as const;
   const { entries } = transaction.scan(shard, range);
   reply.arrayHeader(2 * entries.length);
   for (const { key, type = "string" } of entries) {

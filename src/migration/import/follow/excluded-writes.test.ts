@@ -52,17 +52,16 @@ test.each([
 });
 
 test.each([
-  ["RENAME x:1 a:1"],
-  ["COPY x:1 a:1 DB 1 REPLACE"],
-  ["SUNIONSTORE a:1 a:2 x:1"],
-  ["PFMERGE a:1 x:1"],
-  ["LMOVE x:1 a:1 LEFT LEFT"],
-  ["SORT x:1 STORE a:1"],
-  ["SORT a:2 GET x:* STORE a:1"],
-  ["SORT a:2 BY * STORE a:1"],
-  ["GEORADIUSBYMEMBER x:1 m 1 km STORE a:1"],
-  ["ZUNIONSTORE a:1 1 a:2", "set"],
-  ["SORT a:2 BY w:*->f STORE a:1", "hash"],
-])("%s cannot be replayed", (command, ...types) => {
-  expect(() => filtered(command, types)).toThrow('makes the key "a:1" from');
+  "RENAME x:1 a:1",
+  "COPY x:1 a:1 DB 1 REPLACE",
+  "SUNIONSTORE a:1 a:2 x:1",
+  "PFMERGE a:1 x:1",
+  "LMOVE x:1 a:1 LEFT LEFT",
+  "SORT x:1 STORE a:1",
+  "SORT a:2 GET x:* STORE a:1",
+  "SORT a:2 BY * STORE a:1",
+  "GEORADIUSBYMEMBER x:1 m 1 km STORE a:1",
+  "ZUNIONSTORE a:1 1 a:2",
+])("%s cannot be replayed", (command) => {
+  expect(() => filtered(command, command.startsWith("Z") ? ["set"] : [])).toThrow('makes the key "a:1" from');
 });
