@@ -54,15 +54,17 @@ export FLOTILLA_TEST_PEERS=$cache/peers
 for package in redis-server=6.2 redis-server=8.8 valkey-server=9.1; do
   retry install_conda "$FLOTILLA_TEST_PEERS/${package/=/-}" redis-server "$package"
 done
+# Only the test of all types and sizes uses the oldest Valkey, so only its program of this name goes on the PATH.
+valkey=$cache/valkey-9.0
+retry install_conda "$valkey" valkey-server valkey-server=9.0
+mkdir -p "$valkey/programs"
+ln -sf "$valkey/bin/valkey-server" "$valkey/programs"
+retry install_conda "$cache/kvrocks" kvrocks kvrocks=2.14
 # SeaweedFS is the S3 service for the tests of backups.
 retry install_conda "$cache/seaweedfs" weed seaweedfs=4.18
 # Celery and RQ have their own Python, so that the other tests keep the redis-py of Debian.
 retry install_conda "$cache/job-queues" celery python=3.13 celery=5.6 kombu=5.6 rq=2.4 redis-py=7.4
-export PATH=$redis/programs:$PATH:$cache/seaweedfs/bin:$cache/job-queues/bin
-if runs_benchmarks; then
-  retry install_conda "$cache/kvrocks" kvrocks kvrocks=2.14
-  PATH=$PATH:$cache/kvrocks/bin
-fi
+export PATH=$redis/programs:$PATH:$cache/seaweedfs/bin:$cache/job-queues/bin:$valkey/programs:$cache/kvrocks/bin
 # Installs Bun and the dependencies.
 retry sh scripts/with-bun.sh --version
 

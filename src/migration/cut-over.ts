@@ -1,4 +1,5 @@
 import { type Job, JobError } from "./job.ts";
+import { patiently } from "./retries.ts";
 
 /**
  * Gives Ctrl-C its two meanings for a command that follows a store. Until the copy has caught up, it stops
@@ -13,7 +14,7 @@ export class CutOver {
 
   constructor(outer: Job) {
     this.#outer = outer;
-    this.job = { ...outer, signal: this.#stop.signal };
+    this.job = patiently({ ...outer, signal: this.#stop.signal });
     outer.signal.throwIfAborted();
     outer.signal.addEventListener("abort", this.#interrupted);
   }

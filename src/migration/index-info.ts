@@ -29,6 +29,19 @@ const VECTOR_OPTIONS = ["data_type", "dim", "distance_metric", "M", "ef_construc
 /** FT.CREATE would take a field with such a name for an option of the previous field. */
 const FIELD_OPTION =
   /^(CASESENSITIVE|INDEX(EMPTY|MISSING)|NO(INDEX|STEM)|PHONETIC|SEPARATOR|SORTABLE|UNF|WEIGHT|WITHSUFFIXTRIE)$/i;
+/** The second wording is that of Upstash. */
+const UNKNOWN_COMMAND = /^ERR (unknown|command (is )?not available)/i;
+/** The settings of an index of valkey-search that Flotilla lacks, each with its option and its default. */
+const VALKEY_OPTIONS = [
+  ["punctuation", "PUNCTUATION", ",.<>{}[]\"':;!@#$%^&*()-+=~/\\|?"],
+  ["min_stem_size", "MINSTEMSIZE", "4"],
+] as const;
+/** By their names in FT.INFO, where they have the value 0 or 1. */
+const VALKEY_FLAGS = {
+  CASESENSITIVE: "CASESENSITIVE",
+  NO_STEM: "NOSTEM",
+  WITH_SUFFIX_TRIE: "WITHSUFFIXTRIE",
+};
 
 export async function readIndexes(
   ask: Ask,
@@ -38,32 +51,50 @@ export async function readIndexes(
   try {
     for (const name of await indexNames(ask)) {
       const index = await readIndex(ask, name);
-      if (index !== undefined) items.push({ ...index, keyspace });
+      if (index === undefined) continue;
+      // Kvrocks describes the fields in a form of its own.
+      const reason = `${describeIndex(name)}: FT.INFO does not describe its fields; run FT.CREATE again`;
+      const hasFields = index.args.at(-1) !== "SCHEMA";
+      items.push(
+        hasFields ? { ...index, keyspace } : { kind: "refused", keyspace, omission: "indexes", reason },
+      );
     }
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     const reason = `search indexes, if there are any: ${shorten(error.message)}`;
-    items.push({ kind: "refused", keyspace, reason });
+    items.push({ kind: "refused", keyspace, omission: "indexes", reason });
   }
   return items;
 }
 
 /** A server or a keyspace without search has no indexes. */
 export async function indexNames(ask: Ask): Promise<readonly string[]> {
-  return listOf(await ask("FT._LIST").catch(ignoring(/^ERR (unknown|search )/))).map(String);
+  const names = ask("FT._LIST")
+    .catch(ignoring(UNKNOWN_COMMAND))
+    .catch(ignoring(/^ERR search /));
+  return listOf(await names).map(String);
+}
+
+/** Whether an error reply says that the server lacks the command. */
+export function isUnknownCommand(error: string): boolean {
+  return UNKNOWN_COMMAND.test(error);
 }
 
 /** `name` may be an alias. Returns `undefined` if there is no such index. */
 export async function readIndex(ask: Ask, name: string): Promise<IndexItem | undefined> {
   const reply = await ask("FT.INFO", name).catch(
-    ignoring(/unknown index name|no such index|index not found/i),
+    ignoring(/unknown index name|no such index|index (with name .* )?not found/is),
   );
   if (reply === undefined) return undefined;
   const info = mapOf(reply);
   const definition = mapOf(info.get("index_definition"));
   const groups = [[...optionsOf(definition), ...listOf(info.get("index_options")).map(String)]];
-  groups[0]!.push(...withCount("STOPWORDS", info.get("stopwords_list")), "SCHEMA");
-  for (const [at, field] of listOf(info.get("attributes")).map(fieldOf).entries()) {
+  for (const [setting, option, standard] of VALKEY_OPTIONS)
+    if ((info.get(setting) ?? standard) !== standard) groups[0]!.push(option, String(info.get(setting)));
+  groups[0]!.push(...withCount("STOPWORDS", info.get("stopwords_list") ?? info.get("stop_words")), "SCHEMA");
+  const attributes = listOf(info.get("attributes"));
+  const fields = (info.has("backfill_in_progress") ? attributes.map(fromValkey) : attributes).map(fieldOf);
+  for (const [at, field] of fields.entries()) {
     if (at > 0 && FIELD_OPTION.test(field[0]!)) groups.push([]);
     groups.at(-1)!.push(...field);
   }
@@ -101,6 +132,31 @@ function fieldOf(attribute: Plain): string[] {
   ]);
   const flags = options.filter((word) => word === "INDEXMISSING");
   return [...head, ...withCount(String(all.get("algorithm") ?? "FLAT"), space), ...flags];
+}
+
+/** Brings a field of valkey-search into the form of RediSearch, and drops its statistics. */
+function fromValkey(attribute: Plain): Plain {
+  const all = mapOf(attribute);
+  const space = mapOf(all.get("index"));
+  const algorithm = mapOf(space.get("algorithm"));
+  const settings = {
+    ...Object.fromEntries(
+      ["identifier", "attribute", "type", "SEPARATOR", "WEIGHT"].map((key) => [key, all.get(key)]),
+    ),
+    algorithm: algorithm.get("name"),
+    data_type: space.get("data_type"),
+    dim: space.get("dimensions"),
+    distance_metric: space.get("distance_metric"),
+    M: algorithm.get("m"),
+    ef_construction: algorithm.get("ef_construction"),
+  };
+  return [
+    ...Object.entries(settings).flatMap(([key, value]) => (value === undefined ? [] : [key, value])),
+    // Before version 1.2, a flag had no value.
+    ...Object.entries(VALKEY_FLAGS).flatMap(([key, flag]) =>
+      all.has(key) && all.get(key) !== "0" ? [flag] : [],
+    ),
+  ];
 }
 
 function withCount(option: string, words: Plain | undefined): string[] {

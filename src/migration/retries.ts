@@ -9,7 +9,14 @@ export interface RetryPolicy {
   shouldRetry(error: FlotillaError): boolean;
 }
 
+/** See `patiently`. */
+export interface PatientJob extends Job {
+  readonly retryPolicy?: RetryPolicy;
+}
+
 const RETRY_DELAY_MS = 200;
+const PATIENCE_MS = 5 * 60_000;
+const WARN_EVERY_MS = 10_000;
 
 const TRANSIENT: readonly ErrorName[] = [
   "TIMEOUT",
@@ -33,9 +40,9 @@ const OF_ONE_KEY: readonly ErrorName[] = [
 
 /** An earlier attempt may have taken effect when `isRepeated` is true. */
 export async function retrying<Result>(
-  job: Job,
+  job: PatientJob,
   attempt: (isRepeated: boolean) => Promise<Result>,
-  { patienceMs, shouldRetry } = ACROSS_FAILOVER,
+  { patienceMs, shouldRetry } = job.retryPolicy ?? ACROSS_FAILOVER,
 ): Promise<Result> {
   const { clock } = job.env;
   let deadlineMs: number | undefined;
@@ -50,6 +57,20 @@ export async function retrying<Result>(
       await pause(clock, RETRY_DELAY_MS);
     }
   }
+}
+
+/** Returns a job that repeats a failed request for minutes, because its failure would cost far more work. */
+export function patiently(job: Job): PatientJob {
+  let warnedMs = Number.NEGATIVE_INFINITY;
+  const shouldRetry = (error: FlotillaError): boolean => {
+    if (!ACROSS_FAILOVER.shouldRetry(error)) return false;
+    if (job.env.clock.nowMs() >= warnedMs + WARN_EVERY_MS) {
+      warnedMs = job.env.clock.nowMs();
+      job.warn(`repeating a request: ${error.message}`);
+    }
+    return true;
+  };
+  return { ...job, retryPolicy: { patienceMs: PATIENCE_MS, shouldRetry } };
 }
 
 export function isRejection(error: unknown): error is FlotillaError {

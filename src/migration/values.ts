@@ -5,7 +5,7 @@ import { FIXED_LIMITS, HIGHEST_LIMITS, remedyFor } from "../../protocol/step-lim
 import { utf8 } from "../lib/bytes.ts";
 import { bodyOf, isOfValkey } from "../redis/rdb/dump-payload.ts";
 import { RdbInput } from "../redis/rdb/primitives.ts";
-import { RDB_TYPE, type RdbEntry, type RdbField, type RdbValue } from "../redis/rdb/value.ts";
+import { type RdbEntry, type RdbField, type RdbValue, TYPE_NAMES } from "../redis/rdb/value.ts";
 import { readValue } from "../redis/rdb/value-reader.ts";
 import { type Collection, type Payload, Refusal, type Value } from "./items.ts";
 
@@ -27,14 +27,6 @@ export interface Addition {
   readonly isRepeatable: boolean;
 }
 
-/** By `RDB_TYPE`, whose names begin with the type. */
-const TYPES = new Map<number, KeyType | undefined>(
-  Object.entries(RDB_TYPE).map(([name, code]) => [
-    code,
-    /^(?:int)?(list|set|hash|zset|stream)/.exec(name)?.[1] as KeyType | undefined,
-  ]),
-);
-
 const CHUNK_BYTES = 1024 * 1024;
 const CHUNK_ELEMENTS = 5000;
 
@@ -47,7 +39,8 @@ export function unpack({ payload }: Payload): RdbValue {
 
 /** Reads only the first byte of the common encodings. */
 export function typeOfPayload(value: Payload): KeyType {
-  return TYPES.get(value.payload[0]!) ?? unpack(value).type;
+  const name = TYPE_NAMES.get(value.payload[0]!);
+  return name === undefined || name === "array" ? unpack(value).type : (name as KeyType);
 }
 
 /** `value` must be a collection. */

@@ -12,7 +12,6 @@ import {
   everyEncoding,
   LIBRARY,
   type Peer,
-  peerNamed,
   run,
   startPeer,
   usualPeer,
@@ -67,7 +66,7 @@ describe.skipIf(usualPeer === undefined)("export --follow", () => {
       ["SELECT", "4"],
       ["SET", "dropped", "1"],
     ]);
-    await using follow = await following(redis.url);
+    await using follow = await following(redis.url, "--accept", "keyspaces,indexes");
     await write([
       ["FLUSHDB"],
       ["FUNCTION", "LOAD", LIBRARY],
@@ -95,8 +94,9 @@ describe.skipIf(usualPeer === undefined)("export --follow", () => {
     await expectCopyOf(usualPeer!, [redis], cluster());
     expect(await redis.client.call("FCALL", "greet", "0")).toBe("$5\r\nhello");
     expect(follow.err).toContain("left out keyspace named");
-    expect(follow.err).toContain('left out the search index "books"');
+    expect(follow.err).toContain('the search index "books": run FT.CREATE again');
     await write([["FT.DROPINDEX", "books"]]);
+    await cli(cluster().addresses(), "keyspace", "drop", "named", "--yes");
   });
 
   test("never overwrites the write of another client, in this run or the next", async () => {
@@ -156,58 +156,16 @@ describe.skipIf(usualPeer === undefined)("export --follow", () => {
     ]);
     await using follow = await following(redis.url);
     follow.process.kill("SIGINT");
-    await follow.fails(/not complete: the warnings above name 3 keys/);
+    await follow.fails(/not complete: the warnings name 3 skipped items/);
     for (const text of [
       "unknown command 'JSON.SET'",
       "unknown command 'BF.LOADCHUNK'",
-      '"far" in database 5',
+      'keyspace 5, key "far"',
     ])
       expect(follow.err).toContain(text);
     expect(follow.err).not.toContain("secret");
     await cli(cluster().addresses(), "export", redis.url, "--detach");
     expect(await redis.client.call("KEYS", "*")).toBe("*1\r\n$1\r\nk");
-  });
-
-  test.each(["Redis 8.8", "Valkey 9.1"])("copies large keys of each type to %s", async (name) => {
-    const program = peerNamed(name);
-    if (program === undefined) return;
-    const fill = (command: string) =>
-      numbers(5).map((part) => [
-        "EVAL",
-        `for i = ${part}001, ${part}999 do local v = redis.sha1hex(i):rep(25) redis.call(${command}) end`,
-        "0",
-      ]);
-    await write([
-      ...[
-        "'RPUSH', 'list', v",
-        "'SADD', 'set', v",
-        "'HSET', 'hash', i, v",
-        "'ZADD', 'zset', i / 7, v",
-        "'XADD', 'stream', i, 'f', v",
-      ].flatMap(fill),
-      ["HPEXPIREAT", "hash", `${DEADLINE_MS}`, "FIELDS", "1", "4999"],
-      ["XGROUP", "CREATE", "stream", "g", "0"],
-      ["XREADGROUP", "GROUP", "g", "c", "COUNT", "100", "STREAMS", "stream", ">"],
-      ["XDEL", "stream", "50"],
-      ["SETRANGE", "string", `${8 * 2 ** 20 - 1}`, "x"],
-      // Redis 8.8 cannot RESTORE an entry of this length from the cluster's payload.
-      ["XADD", "disputed", "1", "f", "x".repeat(16_378)],
-      ...["list", "string", "stream"].map((key) => ["PEXPIREAT", key, `${DEADLINE_MS}`]),
-    ]);
-    await using redis = await startPeer(program);
-    await using follow = await following(redis.url);
-    await write([
-      ["LPOP", "list"],
-      ["XACK", "stream", "g", "7"],
-    ]);
-    await follow.complete();
-    expect((await cli(cluster().addresses(), "compare", redis.url)).output).toMatch(
-      /^compared 7 keys .* no differences/,
-    );
-    expect(await redis.client.call("XREVRANGE", "disputed", "+", "-")).toEndWith("x".repeat(16_378));
-    await write([["DEL", "disputed"]]);
-    await run(redis.client, [["DEL", "disputed"]]);
-    await expectCopyOf(program, [redis], cluster());
   });
 
   test("follows a split, and scans again when the history no longer reaches back", async () => {

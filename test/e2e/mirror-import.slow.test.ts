@@ -206,18 +206,18 @@ describe.skipIf(usualPeer === undefined)("import --follow without replication", 
       ["SELECT", "0"],
     ]);
     await using follow = await following(redis.url);
-    expect(follow.out).toContain("except for 1 item that cannot be copied");
+    expect(follow.out).toContain("except for 1 item that the warnings name");
     await run(redis.client, [
       ["SETRANGE", "grows", `${9 * 2 ** 20}`, "x"],
       ["SELECT", "17"],
       ["DEL", "far"],
     ]);
     follow.process.kill("SIGINT");
-    await follow.fails(/not complete: the warnings above name 1 key or function library/);
+    await follow.fails(/not complete: the warnings name 1 skipped item/);
     expect(follow.err).toMatch(
-      /cannot copy the key "far" in database 17: .* the last database is 15.*"far" in database 17 no longer differs/s,
+      /skipped keyspace 17, key "far": .* the last database is 15.*no longer a problem: keyspace 17, key "far"/s,
     );
-    expect(follow.err).toMatch(/cannot copy the key "grows" in database 0: .* limit/);
+    expect(follow.err).toMatch(/skipped key "grows": .* limit/);
     expect([await ask("EXISTS", "grows"), await ask("EXISTS", "kept")]).toEqual([":0", ":1"]);
   });
 
@@ -273,7 +273,7 @@ describe.skipIf(usualPeer === undefined)("import --follow without replication", 
       ["VADD", "vectors", "VALUES", "2", "1", "0", "e"],
       ["SET", "k".repeat(70_000), "1"],
     ]);
-    await follow.says(/cannot copy the key "vectors"/);
+    await follow.says(/skipped key "vectors"/);
     await follow.says(/a key may have at most 65535 bytes/);
     await run(redis.client, [["FLUSHDB"]]);
     await follow.complete();

@@ -102,7 +102,7 @@ async function move(
   await load[Symbol.asyncDispose]();
   await last.complete();
   expect(last.err).toContain("continuing the");
-  expect(last.err).not.toContain("cannot copy");
+  expect(last.err).not.toContain("skipped");
 }
 
 /** PFCOUNT stores its result in a HyperLogLog without a notification, so a copy may lack that cache. */

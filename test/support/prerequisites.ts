@@ -31,7 +31,7 @@ export function pythonWithDjango(): string | undefined {
 
 export const hasJobQueues = onPath("sidekiq", "celery", "rq", "setpriv");
 
-/** `missingPrerequisites` omits etcd, Kvrocks and zstd, because CI installs them for one stage only. */
+/** `missingPrerequisites` omits etcd and zstd, because CI installs them for one stage only. */
 export const hasBenchPrograms =
   hasRedis72 && hasJobQueues && CHROMIUM !== null && onPath("etcd", "kvrocks", "zstd", "redis-cli", "node");
 
@@ -76,6 +76,8 @@ export function missingPrerequisites(): string[] {
       (name) =>
         [`${name} in FLOTILLA_TEST_PEERS`, peers.includes(name), "imports, exports and comparisons"] as const,
     ),
+    ["Redis 7.0 on the PATH, as Debian has it", peers.includes("Redis 7.0"), "exports to the oldest Redis"],
+    ["valkey-server 9.0 and kvrocks", onPath("valkey-server", "kvrocks"), "copies of all types and sizes"],
     ["redis-py", pythonWithRedis() !== undefined, "cluster and Sentinel clients"],
     ["SeaweedFS' weed", WEED !== null, "backups to S3"],
     ["prometheus and promtool", onPath("prometheus", "promtool"), "the alerts and the dashboard"],

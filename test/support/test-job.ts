@@ -1,8 +1,8 @@
 import { tmpdir } from "node:os";
 import { jobHost } from "../../src/bin/job-host.ts";
 import { Source } from "../../src/migration/import/follow/source.ts";
+import { connectorOf } from "../../src/migration/import/redis/connector.ts";
 import { parseRedisUrl } from "../../src/migration/import/redis/redis-url.ts";
-import { connectorOf } from "../../src/migration/import/redis/server-source.ts";
 import type { Job } from "../../src/migration/job.ts";
 import { Omissions } from "../../src/migration/omissions.ts";
 

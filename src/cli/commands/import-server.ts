@@ -1,12 +1,9 @@
 /** The options with which a command connects to a running Redis server. */
 import { tmpdir } from "node:os";
 import { Source } from "../../migration/import/follow/source.ts";
+import { connectorOf } from "../../migration/import/redis/connector.ts";
 import { parseRedisUrl } from "../../migration/import/redis/redis-url.ts";
-import {
-  connectorOf,
-  readRedisServer,
-  type ServerOptions,
-} from "../../migration/import/redis/server-source.ts";
+import { readRedisServer, type ServerOptions } from "../../migration/import/redis/server-source.ts";
 import type { ItemPage } from "../../migration/import/source.ts";
 import type { CommandOption, JobContext, Options } from "../command.ts";
 import { readTlsFiles } from "../connection-options.ts";
@@ -53,5 +50,6 @@ export function serverOptions(options: Options, role: Role = "source"): (job: Jo
     tls,
     temporaryDirectory: tmpdir(),
     hasKeyspace: job.keyspace !== undefined,
+    isDryRun: options.dryRun === true,
   });
 }

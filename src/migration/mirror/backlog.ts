@@ -49,6 +49,8 @@ const PENDING_BYTES = 160;
 export class MirrorBacklog {
   /** The types whose keys may have changed without a report, or `ALL_KEYS`, each with its cause. */
   readonly scans = new Map<string, string>();
+  /** Why the cut-over must check all keys, if it must. */
+  doubt: string | undefined;
   /** Describes the last write of the source's clients; `writes` counts them. */
   lastWrite = (): string => "";
   writes = 0;

@@ -1,12 +1,15 @@
 import { nameOfBytes } from "../../lib/bytes.ts";
+import type { Job } from "../job.ts";
 import type { MirrorBacklog } from "./backlog.ts";
 import { describeKey } from "./copier.ts";
+import { hasIncludedName } from "./selection.ts";
 
 /**
  * Returns a listener for the events of one primary or log. It lists each key in the backlog, and counts the
  * writes of clients, which expiry is not.
  */
 export function changeListenerOf(
+  job: Job,
   backlog: MirrorBacklog,
 ): (database: number, key: Uint8Array, event: string) => void {
   /**
@@ -15,7 +18,7 @@ export function changeListenerOf(
   let expiring: string | undefined;
   return (database, key, event) => {
     // The mirror's own reads of missing keys cause this event.
-    if (event === "keymiss") return;
+    if (event === "keymiss" || !hasIncludedName(job, key)) return;
     const isOfExpiry = (event === "del" || event === "") && expiring === `${database} ${nameOfBytes(key)}`;
     if (event === "hexpired") expiring = `${database} ${nameOfBytes(key)}`;
     else if (event !== "" || !isOfExpiry) expiring = undefined;

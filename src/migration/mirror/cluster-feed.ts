@@ -17,7 +17,6 @@ import { ALL_KEYS, type MirrorBacklog } from "./backlog.ts";
 import { changeListenerOf } from "./change-listener.ts";
 import type { ClusterStore } from "./cluster-store.ts";
 import type { Feed } from "./sides.ts";
-import { isOwnKey } from "./store.ts";
 
 /** An idle group reports its position this often. */
 const IDLE_MS = 200;
@@ -78,14 +77,13 @@ export class ClusterFeed implements Feed {
   }
 
   async #follow(start: TokenContent, backlog: MirrorBacklog): Promise<void> {
-    const listener = changeListenerOf(backlog);
+    const listener = changeListenerOf(this.#job, backlog);
     for await (const { records, next, completeMs } of readLog(this.#source, start, this.#job.signal)) {
       for (const mutation of records.flatMap(({ mutations }) => mutations)) {
         if (!this.#databases.has(mutation.keyspace)) await this.#learn(mutation.keyspace!);
         const database = this.#databases.get(mutation.keyspace);
         if (database === undefined) continue;
-        if (isKeyMutation(mutation) && !isOwnKey(mutation.key))
-          listener(database, mutation.key, mutation.event);
+        if (isKeyMutation(mutation)) listener(database, mutation.key, mutation.event);
         if (mutation.kind !== "clear") continue;
         backlog.scans.set(ALL_KEYS, `database ${database} was flushed`);
         backlog.wrote(() => `a flush of database ${database}`);

@@ -17,9 +17,10 @@ import { upper, type Words } from "../import/follow/units.ts";
 import { Refusal } from "../items.ts";
 import { type Job, JobError } from "../job.ts";
 import { keyRunnerOf } from "../key-runner.ts";
+import { Omissions } from "../omissions.ts";
 import { isRejection, retrying, settled } from "../retries.ts";
 import { sizesOf } from "./sizes.ts";
-import { deadlineOf, type Found, isOwnKey, readSmall, type Store, TOO_LARGE } from "./store.ts";
+import { deadlineOf, type Found, readSmall, type Store, TOO_LARGE } from "./store.ts";
 
 interface Database {
   readonly client: Client;
@@ -28,6 +29,7 @@ interface Database {
 }
 
 const PAGE_KEYS = 1000;
+const BATCH_KEYS_MIN = 16;
 /** A key that takes more memory is read in pages. */
 const DUMPED_BYTES_MAX = 4 * 1024 * 1024;
 const OF_ONE_KEY = /^(ERR |WRONGTYPE |NOPERM .* to access )/;
@@ -75,7 +77,7 @@ export class ClusterStore implements Store {
   }
 
   async estimateKeys(): Promise<number> {
-    const usage = await this.#client.keyspaceUsage();
+    const usage = await retrying(this.#job, () => this.#client.keyspaceUsage());
     return usage.reduce(
       (sum, { name, keys }) => sum + (name === DEFAULT_KEYSPACE || isDatabase(name) ? keys : 0),
       0,
@@ -90,7 +92,7 @@ export class ClusterStore implements Store {
       PAGE_KEYS,
       true,
     ))
-      yield page.map(({ key }) => key).filter((key) => !isOwnKey(key));
+      yield page.map(({ key }) => key);
   }
 
   async ask(number: number, keys: Words, commands: readonly Words[]): Promise<(readonly unknown[])[]> {
@@ -103,18 +105,28 @@ export class ClusterStore implements Store {
       const shard = shardOfSlot(placement.slotOf(keys[at]!), runner.shards);
       return runner.scanRanges.findIndex(({ end }) => shard < end);
     };
-    const askGroup = async (indexes: readonly number[]): Promise<void> => {
+    const left = new Set(keys.keys().filter((at) => keys[at]!.length <= KEY_BYTES_MAX));
+    const askBatch = async (indexes: readonly number[]): Promise<void> => {
       const sent = indexes.flatMap((at) => commands.map((command) => [...command, keys[at]!]));
       const received = await sendOnce(database.client, keys[indexes[0]!]!, sent, "read from");
       for (const [position, at] of indexes.entries())
         replies[at] = commands.map((command, i) =>
           ofOneKey(command, received[position * commands.length + i]),
         );
+      for (const at of indexes) left.delete(at);
     };
-    const sendable = [...keys.keys()].filter((at) => keys[at]!.length <= KEY_BYTES_MAX);
+    let batchKeys = keys.length;
+    const askGroup = async (indexes: readonly number[]): Promise<void> => {
+      for (let from = 0; from < indexes.length; from += batchKeys)
+        await askBatch(indexes.slice(from, from + batchKeys));
+    };
     await retrying(this.#job, async (isRepeated) => {
-      if (isRepeated) await runner.refresh();
-      await settled([...Map.groupBy(sendable, groupOf).values()].map(askGroup));
+      if (isRepeated) {
+        // A busy node may never answer the whole batch in time.
+        batchKeys = Math.max(BATCH_KEYS_MIN, batchKeys >> 1);
+        await runner.refresh();
+      }
+      await settled([...Map.groupBy(left, groupOf).values()].map(askGroup));
     });
     return replies;
   }
@@ -133,8 +145,9 @@ export class ClusterStore implements Store {
       const type = keyTypeNamed(await run<string>("TYPE"));
       const deadlineMs = deadlineOf(await run("PEXPIRETIME"));
       if (type === undefined) return undefined;
-      // A key that changes between two pages is copied again, so the warning of that would mislead.
-      const job = { ...this.#job, warn: () => undefined };
+      // A key that changes between two pages is copied again, so that is no omission.
+      const ignore = (): void => {};
+      const job = { ...this.#job, warn: ignore, omissions: new Omissions(ignore) };
       if (type !== "string")
         return {
           deadlineMs,

@@ -12,6 +12,7 @@ import { isRejection, retrying, settled } from "../retries.ts";
 import type { KeyWrite, Writer } from "./sides.ts";
 
 export class ClusterWriter implements Writer {
+  readonly payloadVersion = 11;
   readonly #job: Job;
   readonly #client: Client;
   readonly #target: Target;

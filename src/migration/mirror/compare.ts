@@ -1,17 +1,35 @@
 /**
  * `flotilla compare`: finds the keys and function libraries in which a Redis server and the cluster differ.
+ * It scans every database that either side has, also one that seems empty, and looks up each key on the other
+ * side. A server's own count of keys must not exceed what the scan has found.
  */
 import { concatBytes } from "../../lib/bytes.ts";
+import { counted } from "../../lib/counted.ts";
 import { RdbError } from "../../redis/rdb/value.ts";
+import {
+  type Aspect,
+  type Comparison,
+  type Content,
+  differenceOf,
+  differingLibraries,
+} from "../difference.ts";
 import { Vanished } from "../export/read-collection.ts";
 import { SeenMembers } from "../export/seen-members.ts";
 import type { Words } from "../import/follow/units.ts";
 import { Refusal } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
 import { isRejection } from "../retries.ts";
-import { type Aspect, type Comparison, differenceOf, differingLibraries } from "./difference.ts";
+import { hasIncludedName, standingsOf } from "./selection.ts";
 import { inBatches, sizesOf } from "./sizes.ts";
-import { extraKeys, type Found, readSmall, SMALL_BYTES_MAX, type Store, TOO_LARGE } from "./store.ts";
+import {
+  extraKeys,
+  type Found,
+  readSmall,
+  SMALL_BYTES_MAX,
+  type Store,
+  type StoredKey,
+  TOO_LARGE,
+} from "./store.ts";
 
 /** `unreadable`: the reason says why the key cannot be compared. */
 export type Verdict =
@@ -36,18 +54,28 @@ export async function compareStores(
 ): Promise<number> {
   const { redis, cluster } = stores;
   const reported = new SeenMembers();
-  const compare = async (database: number, keys: Words): Promise<void> => {
-    for await (const [key, verdict] of verdictsOf(job, stores, database, keys))
+  const compare = async (database: number, page: Words): Promise<number> => {
+    const keys = page.filter((key) => hasIncludedName(job, key));
+    const standings = await standingsOf(job, redis, cluster, database, keys);
+    const included = keys.filter((_, at) => standings[at] !== "excluded");
+    for await (const [key, verdict] of verdictsOf(job, stores, database, included))
       if (reported.add(concatBytes([Uint8Array.of(database >> 8, database), key])))
         await report({ database, key, ...verdict });
+    return included.length;
   };
   let count = 0;
   job.progress.begin("comparing", "keys", only === undefined ? await redis.estimateKeys() : undefined);
   for (const database of only === undefined ? await redis.databases() : [only]) {
+    let scanned = 0;
     for await (const keys of redis.scan(database)) {
-      await compare(database, keys);
-      count += keys.length;
+      count += await compare(database, keys);
+      scanned += keys.length;
       job.progress.advance(keys.length);
+    }
+    const unseen = ((await redis.countLastingKeys?.(database)) ?? 0) - scanned;
+    if (unseen > 0) {
+      const reason = `${counted(unseen, "key")} in database ${database}, which ${redis.name} counts but has not listed`;
+      job.omissions.add("unchecked", {}, reason);
     }
   }
   job.progress.end();
@@ -124,10 +152,15 @@ export async function compareFound(
   if (a instanceof Refusal) return a;
   if (b instanceof Refusal) return b;
   try {
-    return await differenceOf(a, b, comparison);
+    return await differenceOf(a && contentOf(a), b && contentOf(b), comparison);
   } catch (error) {
     return refusalOf(error);
   }
+}
+
+function contentOf(stored: StoredKey): Content {
+  const value = "open" in stored ? stored.open() : ({ type: "parts", parts: stored.pages() } as const);
+  return { value, expiresAtMs: stored.deadlineMs };
 }
 
 /** Throws `error` again unless it says that one value cannot be read. */

@@ -3,15 +3,17 @@ import { quoteKey } from "../../../protocol/quote-key.ts";
 import { bytes as formatBytes } from "../../health/figures.ts";
 import { isDisputed } from "../../redis/rdb/listpack.ts";
 import { RDB_TYPE } from "../../redis/rdb/value.ts";
+import type { RdbVersion } from "../../redis/rdb/value-writer.ts";
 import { inBlocks } from "../import/follow/blocks.ts";
 import { piecesOfPages } from "../import/follow/key-copies.ts";
 import { type Words, weightOf, wordsOf } from "../import/follow/units.ts";
 import { commandsOfValue, restoring } from "../import/follow/value-commands.ts";
+import { keyspaceOf } from "../import/redis/found-items.ts";
 import { Refusal } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
 import { BUSY_BYTES_MAX, databaseOf, keyOf, type MirrorBacklog, type Pending } from "./backlog.ts";
 import { compareFound, comparisonOf, refusalOf } from "./compare.ts";
-import type { Omissions } from "./omissions.ts";
+import { standingsOf } from "./selection.ts";
 import type { Sides } from "./sides.ts";
 import { inBatches, sizesOf } from "./sizes.ts";
 import { type Found, readSmall, SMALL_BYTES_MAX, type StoredKey, TOO_LARGE } from "./store.ts";
@@ -30,30 +32,39 @@ const RESTORED_BYTES_MAX = 1024 * 1024;
 /** A key whose copy differs this often is named as one that cannot be copied. */
 const FAILURES_MAX = 3;
 const NAMED_KEYS_MAX = 20;
+/** Begins the ids of the omissions of keys. */
+const KEY_ID = "key ";
 const DEL = wordsOf("DEL")[0]!;
 
 export class Copier {
   readonly #job: Job;
   readonly #sides: Sides;
   readonly #backlog: MirrorBacklog;
-  readonly #omissions: Omissions;
   /** The very large keys that a warning has named. */
   readonly #named = new Set<string>();
 
-  constructor(job: Job, sides: Sides, backlog: MirrorBacklog, omissions: Omissions) {
+  constructor(job: Job, sides: Sides, backlog: MirrorBacklog) {
     this.#job = job;
     this.#sides = sides;
     this.#backlog = backlog;
-    this.#omissions = omissions;
+  }
+
+  /** The `Pending.name` of each key that cannot be copied at present. */
+  get omittedNames(): string[] {
+    return this.#job.omissions.heldIds
+      .filter((id) => id.startsWith(KEY_ID))
+      .map((id) => id.slice(KEY_ID.length));
   }
 
   /** Returns the keys that turn out to be large to the backlog. */
   async copySmall(taken: readonly Pending[]): Promise<void> {
-    for (const group of Map.groupBy(
+    for (const all of Map.groupBy(
       taken,
       (pending) => `${databaseOf(pending)} ${pending.checksFirst}`,
     ).values()) {
-      const database = databaseOf(group[0]!);
+      const database = databaseOf(all[0]!);
+      const group = await this.#finishExcluded(all);
+      if (group.length === 0) continue;
       await this.#measure(group);
       const { small = [], large = [] } = Object.groupBy(group, ({ bytes }) =>
         bytes > SMALL_BYTES_MAX ? "large" : "small",
@@ -69,11 +80,23 @@ export class Copier {
   }
 
   async copyLarge(pending: Pending): Promise<void> {
+    if ((await this.#finishExcluded([pending])).length === 0) return;
     await this.#measure([pending]);
     if (this.#backlog.putOff(pending)) return this.#warnOfDelay(pending);
     const read: Read = (store, keys) =>
       Promise.all(keys.map((key) => store.readLarge(databaseOf(pending), key)));
     await this.#copy([pending], read, Number.POSITIVE_INFINITY);
+  }
+
+  /** Returns the other keys. All must have the same database. */
+  async #finishExcluded(group: readonly Pending[]): Promise<Pending[]> {
+    const { source, target } = this.#sides;
+    const standings = await standingsOf(this.#job, source, target, databaseOf(group[0]!), group.map(keyOf));
+    const problem = `${target.name} has a key of this name whose type is excluded`;
+    for (const [at, pending] of group.entries())
+      if (standings[at] !== "included")
+        this.#finish(pending, standings[at] === "blocked" ? problem : undefined);
+    return group.filter((_, at) => standings[at] === "included");
   }
 
   /** The keys must agree in their database and in `checksFirst`. */
@@ -178,7 +201,7 @@ export class Copier {
   async #writePieces(database: number, key: Uint8Array, stored: StoredKey): Promise<string | undefined> {
     const checkpoint = checkpoints(this.#job);
     try {
-      for await (const pieces of piecesOf(key, stored)) {
+      for await (const pieces of piecesOf(key, stored, this.#sides.writer.payloadVersion)) {
         for (const commands of inBlocks(pieces, (args) => weightOf({ name: "", args }))) {
           const [error] = await this.#sides.writer.write(database, [{ key, commands }]);
           if (error !== undefined) return `${this.#sides.target.name} refused it: ${error}`;
@@ -200,7 +223,16 @@ export class Copier {
   #finish(pending: Pending, problem?: string): void {
     this.#backlog.finish(pending);
     this.#job.progress.advance(1);
-    this.#omissions.note(pending.name, problem, () => describeKey(databaseOf(pending), keyOf(pending)));
+    const { omissions } = this.#job;
+    const id = KEY_ID + pending.name;
+    if (problem === undefined) omissions.withdraw(id);
+    else
+      omissions.hold(
+        id,
+        "skipped",
+        { keyspace: keyspaceOf(databaseOf(pending)), key: keyOf(pending) },
+        problem,
+      );
   }
 
   #warnOfDelay(pending: Pending): void {
@@ -237,11 +269,15 @@ function singleCommandOf(key: Uint8Array, stored: StoredKey | undefined): Words 
   return restoring(key, payload, deadlineMs ?? 0);
 }
 
-async function* piecesOf(key: Uint8Array, stored: StoredKey): AsyncGenerator<Iterable<Words>, void> {
+async function* piecesOf(
+  key: Uint8Array,
+  stored: StoredKey,
+  version: RdbVersion,
+): AsyncGenerator<Iterable<Words>, void> {
   if ("open" in stored) {
     yield [[DEL, key]];
-    return yield commandsOfValue(key, stored.open, stored.deadlineMs);
+    return yield commandsOfValue(key, stored.open, stored.deadlineMs, version);
   }
-  yield* piecesOfPages(key, stored.pages());
+  yield* piecesOfPages(key, stored.pages(), version);
   if (stored.deadlineMs !== undefined) yield [wordsOf("PEXPIREAT", key, stored.deadlineMs)];
 }

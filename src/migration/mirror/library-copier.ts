@@ -1,12 +1,15 @@
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import { bytesOfName } from "../../lib/bytes.ts";
+import { differingLibraries } from "../difference.ts";
 import { wordsOf } from "../import/follow/units.ts";
 import { JobError } from "../job.ts";
-import { differingLibraries } from "./difference.ts";
-import type { Omissions } from "./omissions.ts";
+import type { Omissions } from "../omissions.ts";
 import type { Sides } from "./sides.ts";
 
 type Libraries = ReadonlyMap<string, Uint8Array>;
+
+/** Begins the ids of the omissions of libraries. */
+const LIBRARY_ID = "library ";
 
 /** Outlasts the connections of a mirror. */
 export interface CopiedLibraries {
@@ -55,9 +58,12 @@ export class LibraryCopier {
     this.#known = libraries;
     this.#copied.ofTarget = await target.libraries();
     const left = differingLibraries(libraries, this.#copied.ofTarget);
-    for (const name of [...changed, ...differing]) {
-      const problem = left.includes(name) ? `${target.name} refused it: ${errors.get(name)}` : undefined;
-      this.#omissions.note(name, problem, () => `the function library ${quoteKey(bytesOfName(name))}`);
+    const ids = left.map((name) => LIBRARY_ID + name);
+    for (const id of this.#omissions.heldIds)
+      if (id.startsWith(LIBRARY_ID) && !ids.includes(id)) this.#omissions.withdraw(id);
+    for (const [at, name] of left.entries()) {
+      const reason = `the function library ${quoteKey(bytesOfName(name))}: ${target.name} refused it: ${errors.get(name)}`;
+      this.#omissions.hold(ids[at]!, "skipped", {}, reason);
     }
     return known !== undefined;
   }

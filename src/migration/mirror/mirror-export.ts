@@ -16,8 +16,8 @@ import { EXPORT_MARK } from "./export-mark.ts";
 import { type MirrorOptions, type MirrorResult, mirror } from "./mirror.ts";
 import { RedisStore } from "./redis-store.ts";
 import { isUntouched, RedisWriter } from "./redis-writer.ts";
+import { hasKeys } from "./selection.ts";
 import type { OpenSides } from "./sides.ts";
-import { hasKeys } from "./store.ts";
 
 /** Resolves when the copy is complete. */
 export async function mirrorExport(
@@ -96,7 +96,7 @@ async function mark(
   let state = await writer.read();
   const isOwn = state.mark?.clusterId === clusterId;
   if (isOwn && isUntouched(state)) job.warn("continuing the export; checking all keys");
-  else if ((await hasKeys(target)) || (await target.libraries()).size > 0) {
+  else if ((await hasKeys(job, target)) || (await target.libraries()).size > 0) {
     const reason = isOwn
       ? `another client has written to ${target.name} since the last export, or it has restarted or failed over`
       : `${target.name} has keys or functions`;

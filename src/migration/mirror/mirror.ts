@@ -12,7 +12,6 @@
  * A scan only lists keys in the same backlog, so each key is in at most one copy at a time.
  */
 import { FlotillaError } from "../../client/errors.ts";
-import { counted } from "../../lib/counted.ts";
 import type { Consent, CutOver } from "../cut-over.ts";
 import type { Source } from "../import/follow/source.ts";
 import { isUnreachable } from "../import/redis/redis-link.ts";
@@ -20,15 +19,15 @@ import { type Job, JobError, waited } from "../job.ts";
 import { ALL_KEYS, MirrorBacklog } from "./backlog.ts";
 import { Copier } from "./copier.ts";
 import { type CopiedLibraries, LibraryCopier } from "./library-copier.ts";
-import { Omissions } from "./omissions.ts";
+import { hasIncludedName, hasKeys } from "./selection.ts";
 import type { OpenSides, Sides } from "./sides.ts";
-import { extraKeys, hasKeys } from "./store.ts";
+import { extraKeys } from "./store.ts";
 
 export interface MirrorOptions extends Consent {
   /** Finds the primaries of the Redis server. Their links end with the signal of `job`. */
   openServer(job: Job): Promise<Source>;
-  /** Called once, when all keys are copied and checked. `omitted`: how many cannot be copied. */
-  caughtUp(omitted: number): Promise<void>;
+  /** Called once, when all keys are copied and checked. */
+  caughtUp(): Promise<void>;
 }
 
 type Reporter = Pick<MirrorOptions, "caughtUp">;
@@ -120,8 +119,6 @@ class Attempt {
   readonly #backlog: MirrorBacklog;
   readonly #cutOver: CutOver;
   readonly #options: Reporter;
-  readonly #omittedKeys: Omissions;
-  readonly #omittedLibraries: Omissions;
   readonly #copier: Copier;
   readonly #libraries: LibraryCopier;
   /** The entry of `MirrorBacklog.scans` that is running. */
@@ -146,16 +143,14 @@ class Attempt {
     this.#sides = sides;
     this.#backlog = backlog;
     this.#cutOver = cutOver;
-    this.#omittedKeys = new Omissions(job);
-    this.#omittedLibraries = new Omissions(job);
-    this.#copier = new Copier(job, sides, backlog, this.#omittedKeys);
-    this.#libraries = new LibraryCopier(sides, this.#omittedLibraries, copied);
+    this.#copier = new Copier(job, sides, backlog);
+    this.#libraries = new LibraryCopier(sides, job.omissions, copied);
   }
 
   /** Returns the number of keys. `stop` aborts the job. No write is in flight when this settles. */
   async run(stop: AbortController): Promise<number> {
     const { source, target } = this.#sides;
-    const isTargetEmpty = !(await hasKeys(target));
+    const isTargetEmpty = !(await hasKeys(this.#job, target));
     this.#scan = ALL_KEYS;
     const tasks = [
       this.#followUntilComplete(),
@@ -177,10 +172,6 @@ class Attempt {
     }
   }
 
-  get #omitted(): number {
-    return this.#omittedKeys.count + this.#omittedLibraries.count;
-  }
-
   get #lagMs(): number {
     const nowMs = this.#job.env.clock.nowMs();
     return Math.round(Math.max(this.#backlog.lagMs, nowMs - (this.#askedMs ?? nowMs)));
@@ -194,7 +185,7 @@ class Attempt {
     await this.#sides.copyIndexes();
     const isFirst = !cutOver.hasCaughtUp;
     cutOver.hasCaughtUp = true;
-    if (isFirst) await this.#options.caughtUp(this.#omitted);
+    if (isFirst) await this.#options.caughtUp();
     else this.#job.warn("caught up again");
     await this.#until(() => cutOver.isRequested);
     await this.#complete();
@@ -215,20 +206,26 @@ class Attempt {
       );
     };
     backlog.isUrgent = true;
-    const isDone = (): boolean =>
-      isQuiet() && this.#scan === undefined && backlog.scans.size === 0 && backlog.isEmpty;
+    const isDone = (): boolean => {
+      this.#settleDoubt();
+      return isQuiet() && this.#scan === undefined && backlog.scans.size === 0 && backlog.isEmpty;
+    };
     await this.#until(isDone);
     await this.#sides.copyIndexes();
     await heard(Math.max(quietMs, clock.nowMs()));
     await this.#verify();
     // A key that is written in pieces must not be cut off.
     await this.#until(isDone);
-    const count = this.#omitted;
-    if (count === 0) return;
-    throw new JobError(
-      "BAD_INPUT",
-      `the copy is not complete: the warnings above name ${counted(count, "key or function library", "keys or function libraries")} that cannot be copied. All others are copied and checked. To accept that, run the command with --detach in place of --follow`,
-    );
+    this.#job.omissions.expectAccepted();
+  }
+
+  /** A user who accepts what is unchecked keeps the cut-over short. */
+  #settleDoubt(): void {
+    const [backlog, { omissions }] = [this.#backlog, this.#job];
+    if (backlog.doubt === undefined) return;
+    if (omissions.accepts("unchecked")) omissions.hold("doubt", "unchecked", {}, backlog.doubt);
+    else backlog.scans.set(ALL_KEYS, backlog.doubt);
+    backlog.doubt = undefined;
   }
 
   async #scanWhenNeeded(isTargetEmpty: boolean): Promise<never> {
@@ -258,7 +255,8 @@ class Attempt {
       checksFirst: boolean,
     ): Promise<number> => {
       let count = 0;
-      for await (const keys of pages) {
+      for await (const page of pages) {
+        const keys = page.filter((key) => hasIncludedName(this.#job, key));
         count += keys.length;
         for (const key of keys) backlog.addScanned(database, key, checksFirst);
         await this.#until(() => backlog.scanned < SCANNED_KEYS_MAX);
@@ -273,7 +271,7 @@ class Attempt {
     );
     this.#scannedKeys = 0;
     // A flush may have deleted these, and no scan would find them.
-    for (const name of this.#omittedKeys.names) backlog.addNamed(name);
+    for (const name of this.#copier.omittedNames) backlog.addNamed(name);
     for (const database of await source.databases())
       this.#scannedKeys += await list(database, source.scan(database), !isTargetEmpty);
     // A copy that began before a flush of the source may still write its key.

@@ -6,6 +6,7 @@ import {
   type RedisLink,
   type RedisReply,
 } from "../import/redis/redis-link.ts";
+import { isUnknownCommand } from "../index-info.ts";
 import { type Job, JobError, waited } from "../job.ts";
 import { Channel } from "./channel.ts";
 import { isOwnKey } from "./store.ts";
@@ -103,16 +104,17 @@ export class Notifications {
     const key = this.#probeKey;
     const probes = this.#probes;
     this.#probed.clear();
+    // No command is without an effect, so that the audit of events finds one for each. The string expires.
     const commands = probes.flatMap(([, [name, ...args]]): RedisCommand[] => [
-      ["DEL", key],
       [name, key, ...args],
+      ["DEL", key],
     ]);
-    const replies = await writer.ask(commands);
+    const replies = await writer.ask(commands.slice(0, -1));
     const errorOf = (at: number): string | undefined => {
       const error = replies.slice(2 * at, 2 + 2 * at).find((reply) => reply instanceof ErrorReply);
       return error?.text;
     };
-    this.#probes = probes.filter(([letter], at) => letter !== "d" || !errorOf(at)?.startsWith("ERR unknown"));
+    this.#probes = probes.filter(([letter], at) => letter !== "d" || !isUnknownCommand(errorOf(at) ?? ""));
     const error = probes
       .map((probe, at) => (this.#probes.includes(probe) ? errorOf(at) : undefined))
       .find(Boolean);
@@ -129,7 +131,10 @@ export class Notifications {
     const missing = expected.filter(([, event]) => !this.#probed.has(event!)).map(([letter]) => letter);
     if (missing.length === 0) return undefined;
     // A flush or an eviction may have removed the key before it expired.
-    if (attempt < ATTEMPTS_MAX) return this.#probe(attempt + 1);
+    if (attempt < ATTEMPTS_MAX) {
+      await writer.ask([["DEL", key]]);
+      return this.#probe(attempt + 1);
+    }
     const which =
       missing.length === expected.length
         ? "no keyspace notifications"
@@ -158,8 +163,8 @@ export class Notifications {
       const [, kind, database, rest] = CHANNEL.exec(nameOfBytes(channel)) ?? [];
       if (kind === undefined) continue;
       const [key, event] = kind === "event" ? [message, rest!] : [bytesOfName(rest!), nameOfBytes(message)];
-      if (!isOwnKey(key)) this.#listener(Number(database), key, event);
-      else if (nameOfBytes(key) === this.#probeKey) this.#probed.add(event).add(kind);
+      this.#listener(Number(database), key, event);
+      if (isOwnKey(key) && nameOfBytes(key) === this.#probeKey) this.#probed.add(event).add(kind);
     }
   }
 }

@@ -1,6 +1,7 @@
 /**
  * The changes of a Redis server that refuses replication. Most send a keyspace notification. The others show
- * only in the counters of INFO, which tell the command but not its key.
+ * only in the counters of INFO, which tell the command but not its key. After a write command that the
+ * feed does not know, or if a notification may be lost, the cut-over checks all keys.
  */
 import { utf8 } from "../../lib/bytes.ts";
 import { type Words, wordsOf } from "../import/follow/units.ts";
@@ -9,14 +10,19 @@ import { type Job, JobError, waited } from "../job.ts";
 import { ALL_KEYS, type MirrorBacklog } from "./backlog.ts";
 import { changeListenerOf } from "./change-listener.ts";
 import { type Channel, callCountsOf, counterOf, slotsMoved } from "./channel.ts";
+import { EventAudit, isReported } from "./event-audit.ts";
 import { lacksNotifications, Notifications } from "./notifications.ts";
 import type { RedisStore } from "./redis-store.ts";
 import type { Feed } from "./sides.ts";
 import { OWN_PREFIX, type Store } from "./store.ts";
+import { WriteFlags } from "./write-flags.ts";
 
 interface Primary {
   readonly channel: Channel;
   readonly notifications: Notifications;
+  readonly audit: EventAudit;
+  /** `undefined`: the primary refuses to describe its commands. */
+  writeFlags: WriteFlags | undefined;
   /** The last reply to INFO. */
   info: string;
   /** Whether an eviction was ever reported. No probe can cause one. */
@@ -36,10 +42,12 @@ const UNREPORTED: readonly (readonly [commands: RegExp, type: string])[] = [
   [/^topk\.reserve$/, "TopK-TYPE"],
   [/^tdigest\.(create|merge)$/, "TDIS-TYPE"],
 ];
+/** The mirror reads the functions and the definitions of indexes again by itself. */
+const OF_DEFINITIONS = /^(function\b|_?ft\._?(create|alter|drop|alias))/;
 /** With a time in the past, Valkey reports these writes only as an expiry. */
 const MAY_EXPIRE = /^h?(p?expire(at)?|getex|setex)$/;
 const XINFO_GROUPS = wordsOf("XINFO", "GROUPS");
-const SECTIONS = ["commandstats", "stats", "replication"];
+const SECTIONS = ["commandstats", "stats", "replication", "persistence"];
 /** An operator may change the setting of notifications at any time. */
 const PROBE_EVERY_MS = 10_000;
 /** The cut-over waits this long for a probe. */
@@ -72,23 +80,35 @@ export class RedisFeed implements Feed {
       const info = await channel.info(...SECTIONS);
       expectPrimary(channel, info);
       const connect = async () => resources.use(await store.source.connect(index, job.signal));
-      const listener = changeListenerOf(backlog);
+      const listener = changeListenerOf(job, backlog);
+      const audit = new EventAudit();
       const notifications = new Notifications(
         job,
         [await connect(), await connect()],
         probeKeyOf(job, store, index),
         (database, key, event) => {
           if (event === "evicted") primary.reportsEvictions = true;
+          audit.note(event);
           listener(database, key, event);
         },
       );
-      const primary = { channel, notifications, info, reportsEvictions: false };
+      const primary: Primary = {
+        channel,
+        notifications,
+        audit,
+        writeFlags: new WriteFlags(channel),
+        info,
+        reportsEvictions: false,
+      };
       await notifications.subscribe();
+      audit.beginEnding();
       primary.info = await channel.info(...SECTIONS);
+      // The events of the first probe belong to no period.
+      audit.end(primary.info, primary.info);
       if (callCountsOf(primary.info).size === 0)
         throw new JobError(
           "BAD_INPUT",
-          `${channel.link.name} has no INFO commandstats, so the import could not notice a flush`,
+          `${channel.link.name} has no INFO commandstats, so the import could not notice a flush; stop the programs that write, and import without --follow`,
         );
       feed.#primaries.push(primary);
     }
@@ -100,7 +120,11 @@ export class RedisFeed implements Feed {
     if (isFinal || nowMs >= this.#askedForSlotsMs + SLOTS_EVERY_MS) {
       this.#askedForSlotsMs = nowMs;
       // After a failover, this also ends the connections to the former primary.
-      if (await this.#store.source.haveSlotsMoved()) throw slotsMoved();
+      const haveMoved = await this.#store.source.haveSlotsMoved().catch((error) => {
+        // No notification is lost while the nodes are only slow.
+        if (isFinal || !(error instanceof JobError && error.code === "TIMEOUT")) throw error;
+      });
+      if (haveMoved) throw slotsMoved();
     }
     if (isFinal || nowMs >= this.#probedMs + PROBE_EVERY_MS) {
       this.#probedMs = nowMs;
@@ -111,7 +135,7 @@ export class RedisFeed implements Feed {
   }
 
   async *keysOfType(database: number, type: string, target: Store): AsyncGenerator<Words, void> {
-    for await (const keys of this.#store.scan(database, type)) {
+    for await (const keys of this.#scan(database, type)) {
       const stores = type === "stream" && keys.length > 0 ? [this.#store, target] : [];
       const [own, copied] = await Promise.all(
         stores.map((store) => store.ask(database, keys, [XINFO_GROUPS])),
@@ -124,25 +148,65 @@ export class RedisFeed implements Feed {
     }
   }
 
+  /** Valkey refuses the names of Redis' module types, although its modules have the same commands. */
+  async *#scan(database: number, type: string): AsyncGenerator<Words, void> {
+    try {
+      yield* this.#store.scan(database, type);
+    } catch (error) {
+      if (!(error instanceof JobError && error.code === "BAD_REQUEST")) throw error;
+      this.#doubt(`${this.#store.name} cannot list its keys of the type ${type}`);
+    }
+  }
+
   async #catchUpWith(primary: Primary): Promise<void> {
-    const { channel, notifications, info: before } = primary;
+    const { channel, notifications, audit, info: before } = primary;
     const { name } = channel.link;
+    audit.beginEnding();
     const info = await channel.info(...SECTIONS);
     expectPrimary(channel, info);
     await notifications.catchUp();
     primary.info = info;
+    const suspect = audit.end(before, info)?.toUpperCase();
+    if (suspect !== undefined)
+      this.#doubt(`${name} has run ${suspect} more often than it has reported`, suspect);
     const hasRisen = (counter: string): boolean => counterOf(info, counter) > counterOf(before, counter);
     if (hasRisen("evicted_keys") && !primary.reportsEvictions)
       throw lacksNotifications(name, "no notifications of the keys that it evicts");
     if (counterOf(info, "total_commands_processed") < counterOf(before, "total_commands_processed"))
       this.#backlog.scans.set(ALL_KEYS, `the statistics of ${name} were reset`);
     const earlier = callCountsOf(before);
+    const others: string[] = [];
     for (const [command, calls] of callCountsOf(info)) {
       if (calls === (earlier.get(command) ?? 0) || calls === 0) continue;
       const type = UNREPORTED.find(([commands]) => commands.test(command))?.[1];
+      if (this.#job.exclusions?.hasType(type)) continue;
       if (type !== undefined) this.#backlog.scans.set(type, `${name} has run ${command.toUpperCase()}`);
       if (type !== undefined || MAY_EXPIRE.test(command)) this.#backlog.wrote(() => command.toUpperCase());
+      else if (!isReported(command) && !OF_DEFINITIONS.test(command)) others.push(command);
     }
+    await this.#doubtWrites(primary, others);
+  }
+
+  /** `commands` have run, and are not known to report their changes. */
+  async #doubtWrites(primary: Primary, commands: readonly string[]): Promise<void> {
+    const { name } = primary.channel.link;
+    try {
+      const write = (await primary.writeFlags?.writesAmong(commands))?.[0]?.toUpperCase();
+      if (write !== undefined) this.#doubt(`${name} has run ${write}, which may send no notification`, write);
+    } catch (error) {
+      if (!(error instanceof JobError && ["DENIED", "BAD_REQUEST"].includes(error.code))) throw error;
+      primary.writeFlags = undefined;
+      this.#doubt(`${name} refuses COMMAND INFO, which tells whether a command writes`);
+    }
+  }
+
+  /** During the cut-over, `write` also counts as a write of a client, or the checks might never end. */
+  #doubt(reason: string, write?: string): void {
+    const backlog = this.#backlog;
+    if (write !== undefined && backlog.isUrgent) backlog.wrote(() => write);
+    if (backlog.doubt !== undefined) return;
+    backlog.doubt = reason;
+    if (!backlog.isUrgent) this.#job.warn(`${reason}, so the cut-over will check all keys`);
   }
 }
 

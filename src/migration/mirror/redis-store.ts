@@ -2,19 +2,30 @@
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { ArraySource } from "../../redis/rdb/byte-source.ts";
 import { FileSource } from "../../redis/rdb/file-source.ts";
+import { unknownType } from "../../redis/rdb/value-skipper.ts";
 import type { Source } from "../import/follow/source.ts";
 import { upper, type Words } from "../import/follow/units.ts";
+import { errorOfKey } from "../import/redis/database-scan.ts";
+import { type Databases, noteDenial } from "../import/redis/databases.ts";
 import { ErrorReply, type RedisCommand, type RedisReply, SpooledReply } from "../import/redis/redis-link.ts";
 import { factsOf, fieldOf, listOf, type ServerFacts, textOf } from "../import/redis/redis-server.ts";
+import { readByType } from "../import/redis/typed-reads.ts";
+import { isUnknownCommand } from "../index-info.ts";
 import { Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { Channel } from "./channel.ts";
-import { baseMsOf, type Found, isOwnKey, readingCommands, type Store, storedKeyOf } from "./store.ts";
+import {
+  baseMsOf,
+  deadlineOf,
+  type Found,
+  NO_KEY,
+  readingCommands,
+  type Store,
+  storedKeyOf,
+} from "./store.ts";
 
 /** Redis serves no other client while it collects the keys of a page. */
 const PAGE_KEYS = "500";
-const NO_DATABASE = /^ERR (DB index is out of range|SELECT is not allowed)/;
-const OF_ONE_KEY = /^(ERR |WRONGTYPE |NOPERM .* to access )/;
 
 export class RedisStore implements Store {
   readonly name: string;
@@ -29,7 +40,7 @@ export class RedisStore implements Store {
   readonly #resources: DisposableStack;
   /** Until a connection has left database 0, it needs no permission for SELECT. */
   readonly #haveSelected = new Set<Channel>();
-  readonly #existing = new Set([0]);
+  #databases: Promise<Databases> | undefined;
   #refusesMemory = false;
 
   private constructor(
@@ -61,15 +72,26 @@ export class RedisStore implements Store {
   }
 
   get hasExactDeadlines(): boolean {
-    return this.facts.isRedis7;
+    return this.facts.hasExactDeadlines;
   }
 
   async databases(): Promise<readonly number[]> {
-    return [...new Set((await this.#keyCounts()).map(([database]) => database))];
+    const databases = await this.#existing();
+    noteDenial(this.#job, databases);
+    return databases.numbers;
   }
 
   async estimateKeys(): Promise<number> {
-    return (await this.#keyCounts()).reduce((sum, [, keys]) => sum + keys, 0);
+    return (await this.#keyCounts()).reduce((sum, { keys }) => sum + keys, 0);
+  }
+
+  async countLastingKeys(number: number): Promise<number> {
+    // Servers that do not count their changes, such as Kvrocks, report outdated numbers or estimates.
+    const counts = this.facts.changes === undefined ? [] : await this.#keyCounts();
+    return counts.reduce(
+      (sum, { database, keys, expires }) => sum + (database === number ? keys - expires : 0),
+      0,
+    );
   }
 
   /** `type`: yields only the keys of this type. */
@@ -85,7 +107,7 @@ export class RedisStore implements Store {
         cursor = textOf(link, next);
         if (!listOf(link, keys).every((key) => key instanceof Uint8Array))
           throw channel.refusal("SCAN", "a key is too long");
-        yield (keys as Words).filter((key) => !isOwnKey(key));
+        yield keys as Words;
       } while (cursor !== "0");
     }
   }
@@ -104,9 +126,11 @@ export class RedisStore implements Store {
         replies[at] = commands.map((command, i) => {
           const reply = received[position * commands.length + i]!;
           if (!(reply instanceof ErrorReply)) return reply;
-          if (isMemory && /^(ERR unknown|NOPERM .* to run )/.test(reply.text)) this.#refusesMemory = true;
-          else if (!OF_ONE_KEY.test(reply.text) || reply.text.startsWith("ERR unknown"))
-            throw channel.refusal(upper(command[0]), reply.text);
+          const name = upper(command[0]);
+          const isUnknown = isUnknownCommand(reply.text);
+          if (isMemory && (isUnknown || /^NOPERM .* to run /.test(reply.text))) this.#refusesMemory = true;
+          else if (errorOfKey(reply) === undefined || (isUnknown && name !== "DUMP"))
+            throw channel.refusal(name, reply.text);
           return new Error(reply.text);
         });
     };
@@ -119,22 +143,34 @@ export class RedisStore implements Store {
     const commands = readingCommands(this).map((command) => [...command, key]);
     const [payload = null, time] = (await this.#askIn(channel, database, commands)) ?? [];
     const baseMs = baseMsOf(this, this.#job.env.clock);
-    if (payload instanceof ErrorReply && OF_ONE_KEY.test(payload.text)) return new Refusal(payload.text);
-    if (channel.accepted("DUMP", payload) === null) return undefined;
-    channel.accepted("PEXPIRETIME", time!);
-    if (payload instanceof SpooledReply)
-      return storedKeyOf(new FileSource(payload.file, 0, payload.length), undefined, time, baseMs);
-    if (!(payload instanceof Uint8Array)) throw channel.link.unexpected();
-    return storedKeyOf(new ArraySource(payload), payload, time, baseMs);
+    let problem = errorOfKey(payload);
+    if (problem === undefined && channel.accepted("DUMP", payload) === null) return undefined;
+    if (errorOfKey(time) !== undefined) return new Refusal(errorOfKey(time));
+    if (channel.accepted("PEXPIRETIME", time!) === NO_KEY) return undefined;
+    if (problem === undefined) {
+      if (!(payload instanceof Uint8Array || payload instanceof SpooledReply))
+        throw channel.link.unexpected();
+      const found =
+        payload instanceof SpooledReply
+          ? storedKeyOf(new FileSource(payload.file, 0, payload.length), undefined, time, baseMs)
+          : storedKeyOf(new ArraySource(payload), payload, time, baseMs);
+      if (typeof found !== "number") return found;
+      problem = unknownType(found).message;
+    }
+    const call = async (...words: RedisCommand): Promise<RedisReply> =>
+      (await this.#askIn(channel, database, [words]))![0]!;
+    const value = await readByType({ link: channel.link, call }, this.#job.env.clock, key, problem);
+    if (value === undefined || value instanceof Refusal) return value;
+    return { ...value, deadlineMs: deadlineOf(time, baseMs), bytes: 0 };
   }
 
   /** All primaries of a Redis Cluster are expected to have the libraries of the first. */
   async libraries(): Promise<ReadonlyMap<string, Uint8Array>> {
     const [channel] = this.channels as [Channel];
     const { link } = channel;
-    const [reply] = this.facts.isRedis7 ? await channel.ask([["FUNCTION", "LIST", "WITHCODE"]]) : [[]];
+    const [reply] = await channel.ask([["FUNCTION", "LIST", "WITHCODE"]]);
     // A service without the command has no functions either.
-    if (reply instanceof ErrorReply && reply.text.startsWith("ERR unknown")) return new Map();
+    if (reply instanceof ErrorReply && isUnknownCommand(reply.text)) return new Map();
     return new Map(
       listOf(link, channel.accepted("FUNCTION LIST", reply!)).map((library) => {
         const [name, code] = [fieldOf(link, library, "library_name"), fieldOf(link, library, "library_code")];
@@ -152,31 +188,35 @@ export class RedisStore implements Store {
     this.#resources.dispose();
   }
 
-  /** Returns `undefined` if the server lacks the database. The commands may then have run in another one. */
+  /** Returns `undefined` if the server lacks the database. */
   async #askIn(
     channel: Channel,
     database: number,
     commands: readonly RedisCommand[],
   ): Promise<RedisReply[] | undefined> {
     if (database === 0 && !this.#haveSelected.has(channel)) return channel.ask(commands);
-    // SELECT of a missing database makes Flotilla create it, or close the connection.
-    if (this.facts.isFlotilla && !this.#existing.has(database)) {
-      for (const number of await this.databases()) this.#existing.add(number);
-      if (!this.#existing.has(database)) return undefined;
-    }
+    const { numbers, denial } = await this.#existing();
+    if (denial === undefined && !numbers.includes(database)) return undefined;
     this.#haveSelected.add(channel);
     const replies = await channel.ask([["SELECT", `${database}`], ...commands]);
-    const selection = replies.shift()!;
-    if (selection instanceof ErrorReply && NO_DATABASE.test(selection.text)) return undefined;
-    channel.accepted("SELECT", selection);
+    channel.accepted("SELECT", replies.shift()!);
     return replies;
   }
 
-  async #keyCounts(): Promise<(readonly [database: number, keys: number])[]> {
+  #existing(): Promise<Databases> {
+    this.#databases ??= this.source.databases(this.#job.signal);
+    return this.#databases;
+  }
+
+  async #keyCounts(): Promise<Record<"database" | "keys" | "expires", number>[]> {
     const texts = await Promise.all(this.channels.map((channel) => channel.info("keyspace")));
     return Array.from(
-      texts.join("").matchAll(/^db(\d+):keys=(\d+)/gm),
-      ([, database, keys]) => [Number(database), Number(keys)] as const,
+      texts.join("").matchAll(/^db(\d+):keys=(\d+)(?:,expires=(\d+))?/gm),
+      ([, database, keys, expires = keys]) => ({
+        database: Number(database),
+        keys: Number(keys),
+        expires: Number(expires),
+      }),
     );
   }
 }

@@ -5,11 +5,12 @@
  */
 import { upper, type Words } from "../import/follow/units.ts";
 import { ErrorReply, type RedisCommand, type RedisReply } from "../import/redis/redis-link.ts";
-import { listOf, textOf } from "../import/redis/redis-server.ts";
+import { textOf } from "../import/redis/redis-server.ts";
 import { JobError } from "../job.ts";
 import { type Channel, callCountsOf, counterOf } from "./channel.ts";
 import { decodeExportMark, EXPORT_MARK, type ExportMark, encodeExportMark } from "./export-mark.ts";
 import type { KeyWrite, Writer } from "./sides.ts";
+import { WriteFlags } from "./write-flags.ts";
 
 /** What Redis holds before a transaction. */
 export interface ServerState {
@@ -21,13 +22,15 @@ export interface ServerState {
 
 /** Redis serves no other client during a transaction, and WATCH takes quadratic time. */
 const BLOCK_KEYS = 500;
+const KEYS_OF_MANY_SLOTS = "abcdefgh";
 const OF_ONE_COMMAND = /^(ERR|WRONGTYPE|BUSYKEY|NOGROUP) /;
 
 export class RedisWriter implements Writer {
+  /** Redis 7.0 reads no later version. */
+  readonly payloadVersion = 10;
   readonly #channel: Channel;
   readonly #own: Pick<ExportMark, "clusterId" | "run">;
-  /** By name: whether a command writes. */
-  readonly #isWrite = new Map<string, boolean>();
+  readonly #writeFlags: WriteFlags;
   #evictedKeys: number | undefined;
   /** WATCH belongs to the connection, so transactions take turns. */
   #lastTurn: Promise<unknown> = Promise.resolve();
@@ -36,6 +39,7 @@ export class RedisWriter implements Writer {
   constructor(channel: Channel, own: Pick<ExportMark, "clusterId" | "run">) {
     this.#channel = channel;
     this.#own = own;
+    this.#writeFlags = new WriteFlags(channel);
   }
 
   async read(): Promise<ServerState> {
@@ -46,6 +50,7 @@ export class RedisWriter implements Writer {
    * Sets the mark, which shuts out all other exports. Throws unless the server is still in the state `seen`.
    */
   async takeOver(seen: ServerState): Promise<void> {
+    await this.#expectOneShard();
     await this.#transact(0, [], (state) => {
       if (!Bun.deepEquals(state, seen)) throw this.#hasOtherWriters();
     });
@@ -80,6 +85,15 @@ export class RedisWriter implements Writer {
     }
     if (!isUntouched(state)) throw this.#hasOtherWriters();
   };
+
+  /** A proxy may hide the shards of a database, and then refuses transactions across hash slots. */
+  async #expectOneShard(): Promise<void> {
+    const reads = [...KEYS_OF_MANY_SLOTS].map((key) => ["EXISTS", key]);
+    const replies = await this.#channel.ask([["MULTI"], ...reads, ["EXEC"]]);
+    if (!replies.flat().some((reply) => reply instanceof ErrorReply && /CROSSSLOT/.test(reply.text))) return;
+    const message = `${this.#channel.link.name} is a sharded database, but the export needs a single server; export an RDB file instead`;
+    throw new JobError("BAD_INPUT", message, { outcome: "notDone" });
+  }
 
   #hasOtherWriters(): JobError {
     return new JobError(
@@ -184,22 +198,14 @@ export class RedisWriter implements Writer {
 
   async #countWrites(info: string): Promise<number> {
     const channel = this.#channel;
-    const counts = [...callCountsOf(info)];
-    if (counts.length === 0)
+    const counts = callCountsOf(info);
+    if (counts.size === 0)
       throw new JobError(
         "BAD_INPUT",
-        `${channel.link.name} has no INFO commandstats, so the export could not notice other writers`,
+        `${channel.link.name} has no INFO commandstats, so the export could not notice other writers; export an RDB file instead`,
       );
-    const unknown = counts.map(([name]) => name).filter((name) => !this.#isWrite.has(name));
-    const infos =
-      unknown.length === 0 ? [] : listOf(channel.link, await channel.call("COMMAND", "INFO", ...unknown));
-    for (const [at, name] of unknown.entries()) {
-      const described = infos[at];
-      // A renamed command has no description. Those that the export sends are not renamed.
-      const flags = Array.isArray(described) ? listOf(channel.link, described[2]) : [];
-      this.#isWrite.set(name, flags.includes("write"));
-    }
-    return counts.reduce((sum, [name, calls]) => sum + (this.#isWrite.get(name) ? calls : 0), 0);
+    const writes = await this.#writeFlags.writesAmong([...counts.keys()]);
+    return writes.reduce((sum, name) => sum + counts.get(name)!, 0);
   }
 }
 

@@ -1,4 +1,5 @@
 /** What each direction of a mirror provides. */
+import type { RdbVersion } from "../../redis/rdb/value-writer.ts";
 import type { Words } from "../import/follow/units.ts";
 import type { Job } from "../job.ts";
 import type { MirrorBacklog } from "./backlog.ts";
@@ -15,7 +16,7 @@ export interface Sides {
   readonly feed: Feed;
   readonly target: Store;
   readonly writer: Writer;
-  /** Copies the definitions of search indexes, or warns that they are left out. */
+  /** Copies the definitions of search indexes, or reports that they are left out. */
   copyIndexes(): Promise<void>;
 }
 
@@ -34,6 +35,8 @@ export interface Feed {
 
 /** All methods throw if the mirror has lost its right to write. */
 export interface Writer {
+  /** The newest version of payloads that the target is known to read. */
+  readonly payloadVersion: RdbVersion;
   /** Returns the error of each write that the target has refused. Such a write may be applied in part. */
   write(database: number, writes: readonly KeyWrite[]): Promise<(string | undefined)[]>;
   /** Runs a FUNCTION command, and returns its error. */

@@ -4,7 +4,6 @@ import { nameOfBytes } from "../../lib/bytes.ts";
 import { ArraySource, type ByteSource } from "../../redis/rdb/byte-source.ts";
 import { openValue } from "../../redis/rdb/found-value.ts";
 import type { RdbValue } from "../../redis/rdb/value.ts";
-import { unknownType } from "../../redis/rdb/value-skipper.ts";
 import { type Words, wordsOf } from "../import/follow/units.ts";
 import { findInPayload } from "../import/redis/database-scan.ts";
 import { type Collection, Refusal } from "../items.ts";
@@ -14,10 +13,12 @@ export interface Store {
   readonly name: string;
   /** `false`: the store predates PEXPIRETIME, so its deadlines are only approximate. */
   readonly hasExactDeadlines: boolean;
-  /** The databases that may have keys. */
+  /** The databases that exist, with or without keys. */
   databases(): Promise<readonly number[]>;
   estimateKeys(): Promise<number>;
-  /** Yields each key that exists during the whole scan at least once, except those of `isOwnKey`. */
+  /** How many keys without an expiry time the store counts; 0 if it has no exact count. */
+  countLastingKeys?(database: number): Promise<number>;
+  /** Yields each key that exists during the whole scan at least once. */
   scan(database: number): AsyncIterable<Words>;
   /**
    * Sends each of `commands` for each key, with the key as the last argument. Returns the replies by key. An
@@ -48,7 +49,9 @@ export type StoredKey = {
   readonly payload?: Uint8Array | undefined;
 } & ({ open(): RdbValue } | { pages(): AsyncIterable<Collection> });
 
-/** The result of `readSmall` for a key that needs `Store.readLarge`. */
+/**
+ * The result of `readSmall` for a key that needs `Store.readLarge`: a large one, or one without a payload.
+ */
 export const TOO_LARGE = Symbol("too large");
 /** A key that takes more memory than this is read alone. */
 export const SMALL_BYTES_MAX = 256 * 1024;
@@ -57,14 +60,16 @@ export const OWN_PREFIX = "flotilla:mirror:";
 
 /** Flotilla lowers later deadlines. */
 const DEADLINE_MS_MAX = 2 ** 52;
-const NO_KEY = -2;
+export const NO_KEY = -2;
+const OWN_KEY = new RegExp(`^${OWN_PREFIX}(export|probe:[0-9a-z]{1,7})$`);
 const DUMP = wordsOf("DUMP");
 const PEXPIRETIME = wordsOf("PEXPIRETIME");
 const PTTL = wordsOf("PTTL");
 const EXISTS = wordsOf("EXISTS");
 
+/** The export mark, or a probe key. */
 export function isOwnKey(key: Uint8Array): boolean {
-  return key[0] === OWN_PREFIX.charCodeAt(0) && nameOfBytes(key).startsWith(OWN_PREFIX);
+  return key[0] === OWN_PREFIX.charCodeAt(0) && OWN_KEY.test(nameOfBytes(key));
 }
 
 export async function readSmall(
@@ -78,7 +83,8 @@ export async function readSmall(
   return replies.map(([payload, time]) => {
     if (payload === null) return undefined;
     if (!(payload instanceof Uint8Array)) return TOO_LARGE;
-    return storedKeyOf(new ArraySource(payload), payload, time, baseMs);
+    const found = storedKeyOf(new ArraySource(payload), payload, time, baseMs);
+    return typeof found === "number" ? TOO_LARGE : found;
   });
 }
 
@@ -92,18 +98,17 @@ export function baseMsOf({ hasExactDeadlines }: Store, clock: Clock): number {
   return hasExactDeadlines ? 0 : Math.ceil(clock.wallMs()) + 1;
 }
 
-/** `time` is the reply to the second of `readingCommands`. */
+/** `time` is the reply to the second of `readingCommands`. A number is an unknown RDB type. */
 export function storedKeyOf(
   source: ByteSource,
   payload: Uint8Array | undefined,
   time: unknown,
   baseMs: number,
-): Found {
+): Found | number {
   if (time instanceof Error) return new Refusal(time.message);
   if (time === NO_KEY) return undefined;
   const found = findInPayload(source);
-  if (typeof found !== "object")
-    return new Refusal(typeof found === "string" ? found : unknownType(found).message);
+  if (typeof found !== "object") return typeof found === "string" ? new Refusal(found) : found;
   return {
     deadlineMs: deadlineOf(time, baseMs),
     bytes: source.remaining,
@@ -122,10 +127,4 @@ export async function* extraKeys(store: Store, other: Store, database: number): 
     const replies = await other.ask(database, keys, [EXISTS]);
     yield keys.filter((_, at) => replies[at]![0] !== 1);
   }
-}
-
-export async function hasKeys(store: Store): Promise<boolean> {
-  for (const database of await store.databases())
-    for await (const keys of store.scan(database)) if (keys.length > 0) return true;
-  return false;
 }

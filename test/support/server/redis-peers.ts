@@ -13,7 +13,7 @@ export interface PeerProgram {
   readonly version: number;
 }
 
-function programAt(path: string): PeerProgram {
+export function programAt(path: string): PeerProgram {
   const [, name, version] = /^(\w+) server v=(\d+\.\d+)/.exec(
     Bun.spawnSync([path, "--version"]).stdout.toString(),
   )!;

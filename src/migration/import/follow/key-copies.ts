@@ -2,6 +2,7 @@
 
 import { keyTypeNamed } from "../../../../protocol/key-types.ts";
 import type { RdbEntry, RdbStream } from "../../../redis/rdb/value.ts";
+import type { RdbVersion } from "../../../redis/rdb/value-writer.ts";
 import { pagesOf } from "../../export/read-collection.ts";
 import { type Collection, Refusal } from "../../items.ts";
 import type { Job } from "../../job.ts";
@@ -51,6 +52,7 @@ export async function* piecesOfCopy(
 export async function* piecesOfPages(
   to: Uint8Array,
   pages: AsyncIterable<Collection>,
+  version?: RdbVersion,
 ): AsyncGenerator<Iterable<Words>, void> {
   yield [wordsOf("DEL", to)];
   const held: RdbEntry[] = [];
@@ -64,20 +66,20 @@ export async function* piecesOfPages(
     if (needsClaims(page.state())) held.push(...page.elements);
     else
       yield [
-        ...(stream === undefined ? withoutEntries(to, page).slice(0, -1) : []),
+        ...(stream === undefined ? withoutEntries(to, page, version).slice(0, -1) : []),
         ...entryCommands(to, page.elements),
       ];
     stream = { ...page, elements: held };
   }
   if (stream === undefined) return;
   yield needsClaims(stream.state())
-    ? commandsOfValue(to, () => stream, undefined)
+    ? commandsOfValue(to, () => stream, undefined, version)
     : withoutEntries(to, stream).slice(-1);
 }
 
 /** The commands that create the groups of a stream. The last one sets its counters. */
-function withoutEntries(key: Uint8Array, stream: RdbStream): Words[] {
-  return [...commandsOfValue(key, () => ({ ...stream, elements: [] }), undefined)];
+function withoutEntries(key: Uint8Array, stream: RdbStream, version?: RdbVersion): Words[] {
+  return [...commandsOfValue(key, () => ({ ...stream, elements: [] }), undefined, version)];
 }
 
 /** Reads in blocks of the import, for which no key or field has expired. */

@@ -9,10 +9,10 @@ import { fromUtf8 } from "../../../lib/bytes.ts";
 import { shorten } from "../../../lib/printable-text.ts";
 import { REFUSED_COMMANDS } from "../../../redis/commands/refused.ts";
 import { type Job, JobError } from "../../job.ts";
+import { type ConnectionOptions, connectorOf } from "../redis/connector.ts";
 import type { RedisLink } from "../redis/redis-link.ts";
 import { accepted, listOf, textOf } from "../redis/redis-server.ts";
 import { parseRedisUrl } from "../redis/redis-url.ts";
-import { connectorOf, type ServerOptions } from "../redis/server-source.ts";
 import { Source } from "./source.ts";
 
 /** The cluster also documents the commands that it always refuses, such as SWAPDB. */
@@ -23,7 +23,7 @@ export async function warnOfMissingCommands(
   job: Job,
   client: Pick<Client, "commandBytes">,
   location: string,
-  options: ServerOptions,
+  options: ConnectionOptions,
 ): Promise<void> {
   const url = parseRedisUrl(location);
   const warnings = new Set<string>();

@@ -4,6 +4,8 @@ import type { Clock } from "../../../env/env.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";
 import type { IndexItem, RefusedItem } from "../../items.ts";
 import { type Job, JobError } from "../../job.ts";
+import type { Connect } from "../redis/connector.ts";
+import { type Databases, databasesOf } from "../redis/databases.ts";
 import type { RedisLink } from "../redis/redis-link.ts";
 import {
   type ClusterLayout,
@@ -13,7 +15,6 @@ import {
   type NodeAddress,
   type ServerFacts,
 } from "../redis/redis-server.ts";
-import type { Connect } from "../redis/server-source.ts";
 import { type FilterDefaults, filterDefaultsOf } from "./filter-defaults.ts";
 
 export const SLOTS_MOVED = "hash slots of the Redis Cluster have moved, so the copy may lack keys";
@@ -88,6 +89,12 @@ export class Source {
   async facts(primary: number): Promise<ServerFacts> {
     using link = await this.connect(primary);
     return await factsOf(link);
+  }
+
+  /** All primaries have the same ones. */
+  async databases(signal: AbortSignal): Promise<Databases> {
+    using link = await this.connect(0, signal);
+    return await databasesOf(link, await factsOf(link), this.#connect);
   }
 
   /** Redis has search indexes only in database 0, and all primaries have the same ones. */

@@ -11,6 +11,7 @@ import type {
   RdbStreamState,
   RdbValue,
 } from "../../../redis/rdb/value.ts";
+import type { RdbVersion } from "../../../redis/rdb/value-writer.ts";
 import { additionOf, loadingCommands, unpack } from "../../values.ts";
 import { upper, type Words, wordsOf } from "./units.ts";
 
@@ -19,18 +20,22 @@ const PIECE_BYTES = 512 * 1024;
 /** RESTORE takes this many pending entries of a stream well within its limits. */
 const RESTORED_PENDING_MAX = 50_000;
 
-/** The key must not exist. Each call of `open` reads the value from its start. */
+/**
+ * The key must not exist. Each call of `open` reads the value from its start. `version`: the newest version
+ * of payloads that the target reads.
+ */
 export function* commandsOfValue(
   key: Uint8Array,
   open: () => RdbValue,
   deadlineMs: number | undefined,
+  version: RdbVersion = 11,
 ): Generator<Words, void> {
   const value = open();
   if (value.type === "string") {
     yield wordsOf("SET", key, value.bytes, ...(deadlineMs === undefined ? [] : ["PXAT", deadlineMs]));
     return;
   }
-  if (value.type === "stream") yield* commandsOfStream(key, open as () => RdbStream);
+  if (value.type === "stream") yield* commandsOfStream(key, open as () => RdbStream, version);
   else if (value.type === "json" || value.type === "bloom") yield* loadingCommands(key, value);
   else {
     const { command, items } = additionOf(value);
@@ -89,7 +94,11 @@ export function* inPieces<Item>(
 /**
  * The groups come first, because only RESTORE sets the times of consumers, or makes a deleted entry pending.
  */
-function* commandsOfStream(key: Uint8Array, open: () => RdbStream): Generator<Words, void> {
+function* commandsOfStream(
+  key: Uint8Array,
+  open: () => RdbStream,
+  version: RdbVersion,
+): Generator<Words, void> {
   const { lastId, entriesAdded, maxDeletedId, groups } = stateOf(open());
   const { claimed, trimmed } = claimedEntries(groups, open);
   const restored = groups.map((group) => ({
@@ -99,12 +108,14 @@ function* commandsOfStream(key: Uint8Array, open: () => RdbStream): Generator<Wo
       pending: one.pending.filter(({ id }) => !claimed.has(formatId(id))),
     })),
   }));
-  const state = { lastId: MIN_ID, maxDeletedId: MIN_ID, entriesAdded: 0, groups: restored };
+  // From Redis 8.10 on, no group may have read more entries than were added. XSETID corrects the count.
+  const read = groups.reduce((most, { entriesRead }) => Math.max(most, entriesRead), 0);
+  const state = { lastId: MIN_ID, maxDeletedId: MIN_ID, entriesAdded: read, groups: restored };
   yield wordsOf(
     "RESTORE",
     key,
     0,
-    resultOf(encodePayload({ type: "stream", elements: [], state: () => state }, 11)),
+    resultOf(encodePayload({ type: "stream", elements: [], state: () => state }, version)),
   );
   for (const id of trimmed) yield wordsOf("XADD", key, formatId(id), "", "");
   let length = 0;

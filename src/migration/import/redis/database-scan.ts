@@ -3,10 +3,11 @@ import { shorten } from "../../../lib/printable-text.ts";
 import { ArraySource, type ByteSource } from "../../../redis/rdb/byte-source.ts";
 import { FOOTER_BYTES, isOfValkey } from "../../../redis/rdb/dump-payload.ts";
 import { FileSource } from "../../../redis/rdb/file-source.ts";
-import { type FoundValue, findValue, MODULE_METADATA } from "../../../redis/rdb/found-value.ts";
+import { type FoundValue, findValue, MODULE_METADATA, openValue } from "../../../redis/rdb/found-value.ts";
 import { RdbInput } from "../../../redis/rdb/primitives.ts";
 import { isNewerType, RDB_TYPE, RdbError } from "../../../redis/rdb/value.ts";
-import type { Item, Value } from "../../items.ts";
+import { unknownType } from "../../../redis/rdb/value-skipper.ts";
+import { type Item, type KeyItem, Refusal, type RefusedItem, type Value } from "../../items.ts";
 import type { Job } from "../../job.ts";
 import type { ItemPage } from "../source.ts";
 import { valueOfFound } from "./found-items.ts";
@@ -19,63 +20,84 @@ import {
 } from "./redis-link.ts";
 import { accepted, listOf, textOf } from "./redis-server.ts";
 import type { ResumingLink } from "./resuming-link.ts";
-import { type NewerKey, scanHashes } from "./scanned-hashes.ts";
+import type { SourceChecksum } from "./source-checksum.ts";
+import { readByType } from "./typed-reads.ts";
+
+/** One database. The link must have selected it. */
+export interface Scan {
+  readonly job: Job;
+  readonly reads: ResumingLink;
+  readonly keyspace: string | undefined;
+  readonly hasExactDeadlines: boolean;
+  /** Takes each key that the scan reads. */
+  readonly checksum?: SourceChecksum | undefined;
+}
+
+/** A key that DUMP could not read, and the reason. */
+type Undumped = readonly [
+  place: Pick<KeyItem, "keyspace" | "key" | "expiresAtMs" | "deadlineKind">,
+  problem: string,
+];
 
 /** Redis buffers the payloads of a whole page, so the number of keys follows their size. */
 const PAGE_BYTES = 2 * 1024 * 1024;
 const PAGE_KEYS_MAX = 1000;
+/** The sizes of keys without a payload are unknown, so fewer of them are read at a time. */
+const UNDUMPED_KEYS_MAX = 100;
 const NO_KEY = -2;
 
-/** `isRedis7`: the server has PEXPIRETIME. The link must have selected the database. */
-export async function* scanDatabase(
-  reads: ResumingLink,
-  keyspace: string | undefined,
-  isRedis7: boolean,
-  { progress }: Job,
-): AsyncGenerator<ItemPage, void> {
-  const deadlineCommand = isRedis7 ? "PEXPIRETIME" : "PTTL";
+export async function* scanDatabase(scan: Scan): AsyncGenerator<ItemPage, void> {
+  const { job, reads, keyspace, hasExactDeadlines, checksum } = scan;
+  const deadlineCommand = hasExactDeadlines ? "PEXPIRETIME" : "PTTL";
+  const deadlineKind = hasExactDeadlines ? undefined : ("approximate" as const);
   let pageKeys = 1;
   // Only for its name in errors.
   const { link } = reads;
-  reads.send([["SCAN", "0", "COUNT", "1"]]);
-  let [scanned] = await reads.receive(1);
-  for (let cursor = ""; cursor !== "0"; ) {
-    const page = listOf(link, accepted(link, "SCAN", scanned!));
-    cursor = textOf(link, page[0]);
-    const keys = listOf(link, page[1]).filter((key) => key instanceof Uint8Array);
-    if (keys.length < listOf(link, page[1]).length)
-      yield [{ kind: "refused", keyspace, reason: "a key is too long" }];
+  // Kvrocks 2.14 ends the scan if a page ends with the empty key, which comes first.
+  let scanned = await reads.call("SCAN", "0", "COUNT", "2");
+  for (;;) {
+    const { cursor, keys, refused } = await keysOf(scan, scanned);
+    job.progress.advance(refused.length);
     const commands = keys.flatMap((key): RedisCommand[] => [
       ["DUMP", key],
       [deadlineCommand, key],
     ]);
     reads.send(cursor === "0" ? commands : [...commands, ["SCAN", cursor, "COUNT", `${pageKeys}`]]);
 
-    let itemPage: Item[] = [];
-    const newer: NewerKey[] = [];
+    let itemPage: Item[] = refused;
+    const undumped: Undumped[] = [];
     let itemBytes = 0;
     let pageBytes = 1;
     for (const key of keys) {
       const [payload, deadline] = (await reads.receive(2)) as [RedisReply, RedisReply];
-      const baseMs = isRedis7 ? 0 : reads.sentMs;
-      progress.advance(1);
-      if (payload instanceof ErrorReply && /^NOPERM .* to access /.test(payload.text)) {
-        itemPage.push({ kind: "refused", keyspace, key, reason: shorten(payload.text) });
+      const baseMs = hasExactDeadlines ? 0 : reads.sentMs;
+      job.progress.advance(1);
+      if (deadline instanceof ErrorReply && /^(NOPERM .* to access |ERR (?!unknown))/.test(deadline.text)) {
+        itemPage.push({ kind: "refused", keyspace, key, reason: shorten(deadline.text) });
         continue;
       }
-      accepted(link, "DUMP", payload);
+      const error = errorOfKey(payload);
+      if (error === undefined) accepted(link, "DUMP", payload);
       const time = accepted(link, deadlineCommand, deadline);
       if (typeof time !== "number") throw link.unexpected();
       if (payload === null || time === NO_KEY) continue;
+      const place = { keyspace, key, expiresAtMs: time < 0 ? undefined : baseMs + time, deadlineKind };
+      if (error !== undefined) {
+        undumped.push([place, error]);
+        continue;
+      }
       const source = sourceOf(link, payload);
       itemBytes += source.remaining;
       pageBytes += source.remaining;
       const found = findInPayload(source);
-      const expiresAtMs = time < 0 ? undefined : baseMs + time;
-      const value = typeof found === "object" ? valueOrReason(found) : found;
-      if (typeof value === "number") newer.push({ keyspace, key, expiresAtMs, type: value });
-      else if (typeof value === "string") itemPage.push({ kind: "refused", keyspace, key, reason: value });
-      else itemPage.push({ kind: "key", keyspace, key, value, expiresAtMs });
+      if (typeof found === "number") undumped.push([place, unknownType(found).message]);
+      else if (typeof found === "string") itemPage.push({ kind: "refused", keyspace, key, reason: found });
+      else {
+        const bytes = payload instanceof Uint8Array ? payload : undefined;
+        const added = checksum?.add(place, { open: () => openValue(found) }, bytes);
+        if (added !== undefined) await added;
+        itemPage.push(itemOf(place, () => valueOfFound(found)));
+      }
       // A spooled payload is larger than this, so the importer reads it before the next one arrives.
       if (itemBytes < PAGE_BYTES) continue;
       yield itemPage;
@@ -83,11 +105,68 @@ export async function* scanDatabase(
       itemBytes = 0;
     }
     yield itemPage;
-    if (cursor !== "0") [scanned] = await reads.receive(1);
-    if (newer.length > 0) yield await scanHashes(reads, newer);
+    if (cursor !== "0") scanned = (await reads.receive(1))[0]!;
+    // The link is idle now, so the importer may read further pages of these keys.
+    while (undumped.length > 0) {
+      const items = undumped.splice(0, UNDUMPED_KEYS_MAX).map((one) => readUndumped(scan, one));
+      yield (await Promise.all(items)).flat();
+    }
+    if (cursor === "0") return;
     const fitting = Math.ceil((PAGE_BYTES * Math.max(1, keys.length)) / pageBytes);
     pageKeys = Math.min(fitting, 2 * pageKeys, PAGE_KEYS_MAX);
   }
+}
+
+/** Counts the keys that are not excluded. */
+export async function countKeys(scan: Scan): Promise<number> {
+  let count = 0;
+  let cursor = "0";
+  do {
+    const page = await keysOf(scan, await scan.reads.call("SCAN", cursor, "COUNT", `${PAGE_KEYS_MAX}`));
+    count += page.keys.length;
+    scan.job.progress.advance(page.keys.length + page.refused.length);
+    cursor = page.cursor;
+  } while (cursor !== "0");
+  return count;
+}
+
+/** Divides the keys of a reply to SCAN. The importer counts an excluded key, and does not report it. */
+async function keysOf(
+  { job: { exclusions }, reads, keyspace }: Scan,
+  scanned: RedisReply,
+): Promise<{ cursor: string; keys: Uint8Array[]; refused: RefusedItem[] }> {
+  const { link } = reads;
+  const [cursor, list] = listOf(link, accepted(link, "SCAN", scanned));
+  const all = listOf(link, list).filter((key) => key instanceof Uint8Array);
+  const refused: RefusedItem[] = [];
+  if (all.length < listOf(link, list).length)
+    refused.push({ kind: "refused", keyspace, reason: "a key is too long" });
+  reads.send(exclusions?.hasTypes ? all.map((key) => ["TYPE", key]) : []);
+  const types = await reads.receive(exclusions?.hasTypes ? all.length : 0);
+  const keys = all.filter((key, at) => {
+    const reply = types[at];
+    const isKnown = reply !== undefined && errorOfKey(reply) === undefined;
+    const type = isKnown ? textOf(link, accepted(link, "TYPE", reply)) : undefined;
+    if (!exclusions?.hasName(key) && !exclusions?.hasType(type)) return true;
+    refused.push({ kind: "refused", keyspace, key, type, reason: "excluded" });
+    return false;
+  });
+  return { cursor: textOf(link, cursor), keys, refused };
+}
+
+async function readUndumped({ job, reads, checksum }: Scan, [place, problem]: Undumped): Promise<Item[]> {
+  const value = await readByType(reads, job.env.clock, place.key, problem);
+  if (value === undefined) return [];
+  if (value instanceof Refusal)
+    return [{ kind: "refused", keyspace: place.keyspace, key: place.key, reason: value.message }];
+  await checksum?.add(place, value);
+  return [itemOf(place, () => ("open" in value ? value.open() : { type: "parts", parts: value.pages() }))];
+}
+
+/** The text of an error reply after which other commands or other keys may work. */
+export function errorOfKey(reply: unknown): string | undefined {
+  const isOfKey = reply instanceof ErrorReply && /^(ERR |WRONGTYPE |NOPERM .* to access )/.test(reply.text);
+  return isOfKey ? shorten(reply.text) : undefined;
 }
 
 function sourceOf(link: RedisLink, payload: RedisReply): ByteSource {
@@ -111,11 +190,11 @@ export function findInPayload(payload: ByteSource): FoundValue | string | number
   }
 }
 
-function valueOrReason(found: FoundValue): Value | string {
+function itemOf({ keyspace, key, expiresAtMs, deadlineKind }: Undumped[0], open: () => Value): Item {
   try {
-    return valueOfFound(found);
+    return { kind: "key", keyspace, key, value: open(), expiresAtMs, deadlineKind };
   } catch (error) {
-    return reasonOf(error);
+    return { kind: "refused", keyspace, key, reason: reasonOf(error) };
   }
 }
 

@@ -3,7 +3,7 @@ import { SLOTS } from "../../../../protocol/limits.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";
 import { bytesOfName, fromUtf8 } from "../../../lib/bytes.ts";
 import { shorten } from "../../../lib/printable-text.ts";
-import { type Ask, plainOf, readIndexes } from "../../index-info.ts";
+import { type Ask, isUnknownCommand, plainOf, readIndexes } from "../../index-info.ts";
 import { type IndexItem, type Item, Refusal, type RefusedItem } from "../../items.ts";
 import { type Job, JobError } from "../../job.ts";
 import { ErrorReply, type RedisLink, type RedisReply } from "./redis-link.ts";
@@ -11,8 +11,11 @@ import { ErrorReply, type RedisLink, type RedisReply } from "./redis-link.ts";
 export interface ServerFacts {
   readonly isCluster: boolean;
   readonly isFlotilla: boolean;
-  /** Redis 7.0 brought functions and PEXPIRETIME. */
+  readonly isValkey: boolean;
+  readonly isKeyDb: boolean;
   readonly isRedis7: boolean;
+  /** Whether the server has PEXPIRETIME, which Redis 7.0 brought. */
+  readonly hasExactDeadlines: boolean;
   /** A replica that has lost its primary. */
   readonly isStale: boolean;
   /** The server has paused writes, and waits for its replicas before it exits. */
@@ -21,8 +24,10 @@ export interface ServerFacts {
   readonly wallMs: number;
   /** Changes when the server restarts. */
   readonly runId: string;
-  /** The number of keys in each database that has any. */
+  /** The numbers of keys by database. They may be estimates, and databases may be missing. */
   readonly keys: ReadonlyMap<number, number>;
+  /** Only for a primary that counts each change of its keys. Expiry is no change. */
+  readonly changes: ChangeCount | undefined;
   /**
    * `formerId` and `forkOffset`: the id before its last change, as in a failover, and how much of the stream
    * the server had then.
@@ -33,6 +38,12 @@ export interface ServerFacts {
     readonly offset: number;
     readonly forkOffset: number;
   };
+}
+
+export interface ChangeCount {
+  readonly count: number;
+  /** Two counts are comparable only in the same period, because a save or a restart resets the count. */
+  readonly period: string;
 }
 
 export async function logIn(
@@ -67,16 +78,23 @@ export async function factsOf(link: RedisLink): Promise<ServerFacts> {
     throw new JobError("UNAVAILABLE", `${link.name} is still loading its data; try again later`);
   }
   const databases = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)];
+  const isRedis7 = Number(/^redis_version:(\d+)/m.exec(info)?.[1]) >= 7;
+  // Kvrocks has the command, although it reports Redis 4.
+  const deadline = isRedis7 ? undefined : await link.call("PEXPIRETIME", "");
   return {
     // A Flotilla node that forwards commands serves all keys, whatever it reports.
     isCluster: mode === "cluster" && !/^flotilla_redirect:forward/m.test(info),
     isFlotilla: /^flotilla_version:/m.test(info),
-    isRedis7: Number(/^redis_version:(\d+)/m.exec(info)?.[1]) >= 7,
+    isValkey: /^valkey_version:/m.test(info),
+    isKeyDb: /^mvcc_depth:/m.test(info),
+    isRedis7,
+    hasExactDeadlines: !(deadline instanceof ErrorReply && /^(ERR|NOPERM) /.test(deadline.text)),
     isStale: /^master_link_status:down/m.test(info),
     isShuttingDown: /^shutdown_in_milliseconds:/m.test(info),
     wallMs: Number(/^server_time_usec:(\d+)/m.exec(info)?.[1] ?? 0) / 1000,
     runId: /^run_id:(\w+)/m.exec(info)?.[1] ?? "",
     keys: new Map(databases.map(([, database, keys]) => [Number(database), Number(keys)])),
+    changes: changeCountOf(info),
     replication: {
       id: /^master_replid:(\w+)/m.exec(info)?.[1] ?? "",
       formerId: /^master_replid2:(\w+)/m.exec(info)?.[1] ?? "",
@@ -84,6 +102,14 @@ export async function factsOf(link: RedisLink): Promise<ServerFacts> {
       forkOffset: Number(/^second_repl_offset:(\d+)/m.exec(info)?.[1] ?? 1) - 1,
     },
   };
+}
+
+/** `info` must have the sections Persistence and Replication. A node of Flotilla counts only its own logs. */
+export function changeCountOf(info: string): ChangeCount | undefined {
+  const count = /^rdb_changes_since_last_save:(\d+)/m.exec(info)?.[1];
+  if (count === undefined || !/^role:master/m.test(info) || /^flotilla_/m.test(info)) return undefined;
+  const period = info.match(/^(run_id|rdb_last_save_time|rdb_saves|evicted_keys):\w+/gm)?.join();
+  return period === undefined ? undefined : { count: Number(count), period };
 }
 
 /** `hostname`: the `cluster-announce-hostname` of a node of a Redis Cluster. */
@@ -134,7 +160,7 @@ export async function librariesOf(link: RedisLink): Promise<Item[]> {
   const reply = await link.call("FUNCTION", "LIST", "WITHCODE");
   if (reply instanceof ErrorReply) {
     // A service without the command has no functions either.
-    if (reply.text.startsWith("ERR unknown")) return [];
+    if (isUnknownCommand(reply.text)) return [];
     return [{ kind: "refused", reason: `function libraries, if there are any: ${shorten(reply.text)}` }];
   }
   return listOf(link, reply).map((library) => {

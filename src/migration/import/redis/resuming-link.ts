@@ -17,6 +17,7 @@ export class ResumingLink {
   readonly #job: Job;
   readonly #open: () => Promise<RedisLink>;
   #unanswered: RedisCommand[] = [];
+  #lastCall: Promise<unknown> = Promise.resolve();
 
   /** `open` returns a link in the same state as `link`. */
   constructor(job: Job, link: RedisLink, open: () => Promise<RedisLink>) {
@@ -29,6 +30,14 @@ export class ResumingLink {
     this.#unanswered = this.#unanswered.concat(commands);
     this.sentMs = Math.round(this.#job.env.clock.wallMs());
     this.link.send(commands);
+  }
+
+  /** Several calls may be in flight, but no reply to `send` may be outstanding. */
+  call(...words: RedisCommand): Promise<RedisReply> {
+    this.send([words]);
+    const reply = this.#lastCall.then(async () => (await this.receive(1))[0]!);
+    this.#lastCall = reply;
+    return reply;
   }
 
   /** The next `count` replies. They all come from one connection. */

@@ -1,16 +1,20 @@
 /**
  * The source for `redis://` and `rediss://`. It reads key by key, because managed services refuse SYNC, and
  * because SYNC makes a server fork and may overwrite its RDB file. So each key is read at one moment, but
- * different keys at different moments.
+ * different keys at different moments. The copy shows one moment only if the server has not changed, which
+ * its count of changes or a second reading must prove.
  */
 import { DATABASES } from "../../../../protocol/databases.ts";
 import { formatAddress } from "../../../lib/address.ts";
 import type { Item } from "../../items.ts";
-import { type Job, JobError, type PemTexts } from "../../job.ts";
+import { checkpoints, type Job, JobError } from "../../job.ts";
+import { Omissions } from "../../omissions.ts";
 import type { ItemPage } from "../source.ts";
-import { scanDatabase } from "./database-scan.ts";
+import { type Connect, type ConnectionOptions, connectorOf } from "./connector.ts";
+import { countKeys, scanDatabase } from "./database-scan.ts";
+import { databasesOf, noteDenial } from "./databases.ts";
 import { keyspaceOf, refusalOfDatabase } from "./found-items.ts";
-import { isUnreachable, RedisLink } from "./redis-link.ts";
+import type { RedisLink } from "./redis-link.ts";
 import {
   accepted,
   type ClusterLayout,
@@ -18,28 +22,35 @@ import {
   indexesOf,
   layoutOf,
   librariesOf,
-  logIn,
+  listOf,
   type NodeAddress,
   type ServerFacts,
+  textOf,
 } from "./redis-server.ts";
 import { parseRedisUrl, type RedisUrl } from "./redis-url.ts";
 import { openPatiently, ResumingLink } from "./resuming-link.ts";
+import { SourceChecksum } from "./source-checksum.ts";
 
-export interface ServerOptions {
-  /** For a URL without a password. */
-  readonly password: string | undefined;
-  /** For `rediss://`. */
-  readonly tls: PemTexts | undefined;
-  readonly temporaryDirectory: string;
+export interface ServerOptions extends ConnectionOptions {
   /** The user chose a keyspace, which then takes the database of the URL. */
   readonly hasKeyspace: boolean;
+  /** Nothing is written, so the source may change. */
+  readonly isDryRun?: boolean;
 }
 
-/** Opens a connection, and logs in. Once `signal` is aborted, the link throws its reason. */
-export type Connect = (address: NodeAddress, signal?: AbortSignal) => Promise<RedisLink>;
+/** What an import reads. Each step has its own connection, because services close idle ones. */
+interface Reading {
+  readonly job: Job;
+  readonly url: RedisUrl;
+  readonly connect: Connect;
+  /** The keys of the URL's database go to the keyspace that the user chose. */
+  readonly isRedirected: boolean;
+}
 
 interface Server extends ServerFacts {
   readonly address: NodeAddress;
+  /** The databases to read. */
+  readonly databases: readonly number[];
 }
 
 /** The servers that hold the data. `layout`: that of a Redis Cluster. */
@@ -50,29 +61,51 @@ interface Survey {
   readonly layout: ClusterLayout | undefined;
 }
 
+/** The clocks of the server and of the import may differ by this much. */
+const CLOCK_ERROR_MS = 1000;
+const KEYDB_DEADLINES = "the expiry times of EXPIREMEMBER, which only the RDB file of KeyDB has";
+const NAMED_KEYSPACE = "a URL of Redis reaches only numbered databases; use flotilla export, or a backup";
+
 export async function* readRedisServer(
   location: string,
   job: Job,
   options: ServerOptions,
 ): AsyncGenerator<ItemPage, void> {
   const url = parseRedisUrl(location);
-  // Each step has its own connection, because services close idle ones.
-  const connect = connectorOf(url, job, options);
   const isRedirected = url.database !== undefined && options.hasKeyspace;
-  const { servers, definitions, layout } = await survey(url, isRedirected, connect, job);
-  const databasesOf = ({ keys }: Server): [database: number, keys: number][] =>
-    url.database === undefined ? [...keys] : [[url.database, keys.get(url.database) ?? 0]];
-  const total = servers.flatMap(databasesOf).reduce((sum, [, keys]) => sum + keys, 0);
-  job.progress.begin("importing", "keys", total);
+  const reading = { job, url, connect: connectorOf(url, job, options), isRedirected };
+  const found = await survey(reading);
+  const isChecked = !options.isDryRun && !job.omissions.accepts("inconsistent");
+  const checksum = isChecked ? new SourceChecksum(job, job.env.clock.wallMs()) : undefined;
+  yield* readServers(reading, found, "importing", checksum);
+  if (checksum !== undefined && (await hasChanged(reading, found, checksum)))
+    job.omissions.add(
+      "inconsistent",
+      {},
+      `${formatAddress(url.address)} has changed during the import; stop the programs that write, empty the cluster and import again, or use --follow`,
+    );
+}
+
+async function* readServers(
+  { job, url, connect, isRedirected }: Reading,
+  { servers, definitions, layout }: Survey,
+  phase: string,
+  checksum: SourceChecksum | undefined,
+): AsyncGenerator<ItemPage, void> {
+  const counts = servers.flatMap(({ databases, keys }) => databases.map((number) => keys.get(number) ?? 0));
+  job.progress.begin(phase, "keys", counts.reduce((sum, keys) => sum + keys, 0) || undefined);
   yield definitions;
   for (const server of servers) {
-    for (const [database, keys] of databasesOf(server)) {
-      using link = await openDatabase(job, connect, server, database);
-      if (database < DATABASES || isRedirected) {
-        yield* scanDatabase(link, isRedirected ? undefined : keyspaceOf(database), server.isRedis7, job);
-      } else {
-        job.progress.advance(keys);
-        yield [refusalOfDatabase(database, keys)];
+    const { hasExactDeadlines } = server;
+    if (!hasExactDeadlines) checksum?.approximateDeadlines();
+    for (const database of server.databases) {
+      using reads = await openDatabase(job, connect, server, database);
+      const keyspace = isRedirected ? undefined : keyspaceOf(database);
+      const scan = { job, reads, keyspace, hasExactDeadlines, checksum };
+      if (database < DATABASES || isRedirected) yield* scanDatabase(scan);
+      else {
+        const keys = await countKeys(scan);
+        if (keys > 0) yield [refusalOfDatabase(database, keys)];
       }
     }
   }
@@ -87,6 +120,33 @@ export async function* readRedisServer(
       "hash slots of the Redis Cluster moved, so keys may be missing; run the command again",
     );
   }
+}
+
+/**
+ * A count of changes that has risen does not decide, because it includes the databases and keys that the
+ * import leaves behind.
+ */
+async function hasChanged(reading: Reading, before: Survey, checksum: SourceChecksum): Promise<boolean> {
+  const ignore = (): void => {};
+  const job = { ...reading.job, warn: ignore, omissions: new Omissions(ignore) };
+  const after = await openPatiently(job, () => survey({ ...reading, job }));
+  const rises = before.servers.map(({ changes }, at) => {
+    const later = after.servers[at]?.changes;
+    return changes !== undefined && changes.period === later?.period
+      ? later.count - changes.count
+      : undefined;
+  });
+  if (rises.every((rise) => rise === 0)) return false;
+  const isWhole = reading.url.database === undefined && job.exclusions === undefined;
+  // A second reading would not notice new deadlines in such a server.
+  if (isWhole && rises.some((rise, at) => rise && !before.servers[at]!.hasExactDeadlines)) return true;
+  const definitionsOf = ({ definitions }: Survey): Set<Item> => new Set(definitions);
+  if (!Bun.deepEquals(definitionsOf(before), definitionsOf(after))) return true;
+  const again = new SourceChecksum(job, checksum.startMs);
+  const checkpoint = checkpoints(job);
+  const aheadMs = Math.max(0, ...after.servers.map(({ wallMs }) => wallMs - job.env.clock.wallMs()));
+  for await (const _ of readServers({ ...reading, job }, after, "checking", again)) await checkpoint();
+  return !checksum.equals(again, job.env.clock.wallMs() + aheadMs + CLOCK_ERROR_MS);
 }
 
 async function openDatabase(
@@ -122,59 +182,62 @@ async function openDatabase(
   return new ResumingLink(job, await openPatiently(job, open), open);
 }
 
-export function connectorOf(url: RedisUrl, job: Job, options: ServerOptions): Connect {
-  if (options.tls !== undefined && !url.isEncrypted) {
-    throw new JobError(
-      "BAD_INPUT",
-      "certificates for the Redis server need a URL that begins with rediss://",
-    );
-  }
-  const transport = url.isEncrypted ? job.env.transportWithTls(options.tls ?? {}) : job.env.transport;
-  const connect: Connect = async (address, own) => {
-    const signal = own === undefined ? job.signal : AbortSignal.any([job.signal, own]);
-    const link = new RedisLink(address, transport, { ...job, signal }, options.temporaryDirectory);
-    try {
-      await logIn(link, url.user, url.password ?? options.password);
-      return link;
-    } catch (error) {
-      link[Symbol.dispose]();
-      // The nodes of a Redis Cluster are listed by their IP addresses, which certificates often lack.
-      if (!(isUnreachable(error) && error.message.includes("ERR_TLS_CERT_ALTNAME_INVALID"))) throw error;
-      if (address.hostname === undefined) throw error;
-      return connect({ host: address.hostname, port: address.port }, own);
-    }
-  };
-  return connect;
-}
-
-async function survey(
-  { address, database }: RedisUrl,
-  isRedirected: boolean,
-  connect: Connect,
-  job: Job,
-): Promise<Survey> {
-  using link = await connect(address);
+async function survey(reading: Reading): Promise<Survey> {
+  const { job, url, connect, isRedirected } = reading;
+  using link = await connect(url.address);
   const facts = await factsOf(link);
-  const definitions = facts.isRedis7 ? await librariesOf(link) : [];
-  for (const number of database === undefined ? new Set([0, ...facts.keys.keys()]) : [database]) {
-    // Redis has indexes only in database 0, but lists them in every database.
-    if (number !== 0 && !facts.isFlotilla) continue;
+  const definitions = await librariesOf(link);
+  if (facts.isKeyDb) job.omissions.add("unchecked", {}, KEYDB_DEADLINES);
+  // Redis has indexes only in database 0, but lists them in every database.
+  const hasIndexesEverywhere = facts.isFlotilla || facts.isValkey;
+  const addIndexes = async (number: number): Promise<void> => {
     if (number !== 0) accepted(link, "SELECT", await link.call("SELECT", `${number}`));
     const keyspace = isRedirected ? undefined : keyspaceOf(number);
     definitions.push(...(await indexesOf(job, link, keyspace, facts.isFlotilla)));
+  };
+  if (!url.database) await addIndexes(0);
+  const layout = facts.isCluster ? await layoutOf(link, url.address.host) : undefined;
+  const all = url.database === undefined ? await databasesOf(link, facts, connect) : undefined;
+  if (all !== undefined) noteDenial(job, all);
+  for (const keyspace of all?.named ?? [])
+    definitions.push({ kind: "refused", omission: "keyspaces", keyspace, reason: NAMED_KEYSPACE });
+  const numbers = all?.numbers ?? [url.database!];
+  for (const number of numbers) if (number !== 0 && hasIndexesEverywhere) await addIndexes(number);
+  if (layout === undefined) {
+    if (facts.isStale)
+      job.omissions.add(
+        "inconsistent",
+        {},
+        `${link.name} is a replica without a primary, so its data may be stale`,
+      );
+    const databases = await withKeys(link, numbers);
+    return { servers: [{ address: url.address, ...facts, databases }], definitions, layout };
   }
-  if (!facts.isCluster) {
-    if (facts.isStale) job.warn(`${link.name} is a replica without a primary, so its data may be stale`);
-    return { servers: [{ address, ...facts }], definitions, layout: undefined };
-  }
-  const layout = await layoutOf(link, address.host);
   job.warn(
     `${link.name} belongs to a Redis Cluster; reading from ${layout.primaries.map(formatAddress).join(", ")}`,
   );
   const servers: Server[] = [];
-  for (const primary of layout.primaries) {
-    using other = await connect(primary);
-    servers.push({ address: primary, ...(await factsOf(other)) });
+  for (const address of layout.primaries) {
+    using other = await connect(address);
+    servers.push({ address, ...(await factsOf(other)), databases: await withKeys(other, numbers) });
   }
   return { servers, definitions, layout };
+}
+
+/** Leaves out the empty ones of several databases, so that they need no connections of their own. */
+async function withKeys(link: RedisLink, databases: readonly number[]): Promise<readonly number[]> {
+  if (databases.length === 1) return databases;
+  link.send(
+    databases.flatMap((number) => [
+      ["SELECT", `${number}`],
+      ["SCAN", "0", "COUNT", "1"],
+    ]),
+  );
+  const found: number[] = [];
+  for (const number of databases) {
+    accepted(link, "SELECT", await link.receive());
+    const [cursor, keys] = listOf(link, accepted(link, "SCAN", await link.receive()));
+    if (textOf(link, cursor) !== "0" || listOf(link, keys).length > 0) found.push(number);
+  }
+  return found;
 }

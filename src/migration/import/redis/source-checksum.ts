@@ -1,0 +1,114 @@
+/** Tells whether two readings of a server have found the same keys, apart from those that expire. */
+import { utf8 } from "../../../lib/bytes.ts";
+import { xxh64 } from "../../../lib/hash.ts";
+import { RDB_TYPE, RdbError, type RdbValue } from "../../../redis/rdb/value.ts";
+import { fingerprintOf } from "../../difference.ts";
+import { type Collection, type KeyItem, Refusal } from "../../items.ts";
+import { checkpoints, type Job } from "../../job.ts";
+import type { TypedValue } from "./typed-reads.ts";
+
+type Place = Pick<KeyItem, "keyspace" | "key" | "expiresAtMs">;
+
+/** An import is assumed to end within this time, so all later deadlines share one sum. */
+const SECONDS_MAX = 24 * 3600;
+/**
+ * An approximate deadline may fall into another second in each reading. So the sums count as equal if they
+ * agree from one of this many seconds on.
+ */
+const APPROXIMATE_SECONDS = 10;
+/** The payloads of these types change only with their values. Others depend on hash tables and on time. */
+const STABLE_TYPES: ReadonlySet<number> = new Set([
+  RDB_TYPE.string,
+  RDB_TYPE.intset,
+  RDB_TYPE.zset,
+  RDB_TYPE.zsetZiplist,
+  RDB_TYPE.hashZiplist,
+  RDB_TYPE.listOfZiplists,
+  RDB_TYPE.hashListpack,
+  RDB_TYPE.zsetListpack,
+  RDB_TYPE.listOfListpacks,
+  RDB_TYPE.setListpack,
+]);
+
+export class SourceChecksum {
+  /** Both readings must have the same start. */
+  readonly startMs: number;
+  readonly #checkpoint: () => Promise<void> | undefined;
+  /** Sums of the hashes of keys and hash fields, by the seconds from the start to their deadlines. */
+  readonly #sums = new Map<number, bigint>();
+  #hasExactDeadlines = true;
+
+  constructor(job: Job, startMs: number) {
+    this.startMs = startMs;
+    this.#checkpoint = checkpoints(job);
+  }
+
+  /** From now on, only the existence of a key's deadline counts. */
+  approximateDeadlines(): void {
+    this.#hasExactDeadlines = false;
+  }
+
+  /** `payload`: the result of DUMP, if it is in memory. Returns a promise if it must read the value. */
+  add(place: Place, value: TypedValue, payload?: Uint8Array): Promise<void> | undefined {
+    const { keyspace, key, expiresAtMs = Number.POSITIVE_INFINITY } = place;
+    const deadline = this.#hasExactDeadlines ? expiresAtMs : Number.isFinite(expiresAtMs);
+    const seed = xxh64(key, xxh64(utf8(`${keyspace} ${deadline}`)));
+    if (payload !== undefined && STABLE_TYPES.has(payload[0]!))
+      return void this.#include(xxh64(payload, seed), expiresAtMs);
+    return this.#addValue(seed, value, expiresAtMs).catch((error) => {
+      // The importer meets the same error, and reports it.
+      if (!(error instanceof Refusal || error instanceof RdbError)) throw error;
+    });
+  }
+
+  /** Ignores what expires up to `endMs`. */
+  equals(other: SourceChecksum, endMs: number): boolean {
+    const first = this.#secondOf(endMs) + 1;
+    const length = this.#hasExactDeadlines ? 1 : APPROXIMATE_SECONDS;
+    return Array.from({ length }, (_, at) => Math.min(first + at, SECONDS_MAX)).some(
+      (second) => this.#sumFrom(second) === other.#sumFrom(second),
+    );
+  }
+
+  async #addValue(seed: bigint, value: TypedValue, expiresAtMs: number): Promise<void> {
+    const opened = "open" in value ? value.open() : undefined;
+    const parts = this.#withoutFields(seed, "open" in value ? [opened!] : value.pages(), expiresAtMs);
+    const rest = opened?.type === "string" ? opened : ({ type: "parts", parts } as const);
+    const fingerprint = await fingerprintOf({ value: rest, expiresAtMs: undefined }, 0, this.#checkpoint);
+    if (fingerprint !== undefined) this.#include(xxh64(utf8(fingerprint), seed), expiresAtMs);
+  }
+
+  /** Adds each field of a hash on its own, because it may expire before its key. */
+  async *#withoutFields(
+    seed: bigint,
+    parts: Iterable<RdbValue> | AsyncIterable<Collection>,
+    expiresAtMs: number,
+  ): AsyncGenerator<Collection, void> {
+    for await (const part of parts) {
+      if (part.type !== "hash") {
+        yield part as Collection;
+        continue;
+      }
+      for (const [field, bytes, deadlineMs] of part.elements) {
+        const hash = xxh64(bytes, xxh64(field, seed ^ BigInt(deadlineMs ?? 0)));
+        this.#include(hash, Math.min(expiresAtMs, deadlineMs ?? expiresAtMs));
+        const pause = this.#checkpoint();
+        if (pause !== undefined) await pause;
+      }
+      yield { type: "hash", elements: [] };
+    }
+  }
+
+  #include(hash: bigint, deadlineMs: number): void {
+    const second = this.#secondOf(deadlineMs);
+    this.#sums.set(second, (this.#sums.get(second) ?? 0n) + hash);
+  }
+
+  #secondOf(ms: number): number {
+    return Math.max(0, Math.min(Math.ceil((ms - this.startMs) / 1000), SECONDS_MAX));
+  }
+
+  #sumFrom(first: number): bigint {
+    return this.#sums.entries().reduce((total, [second, sum]) => (second < first ? total : total + sum), 0n);
+  }
+}
