@@ -387,6 +387,18 @@ const requests: Record<string, ClientRequest> = {
     after: undefined,
     forwarded: false,
   },
+  openMoment: { kind: "openMoment", isBackup: false, forwarded: false },
+  holdGroup: { kind: "holdGroup", shard: shardId(0), end: 4, moment: 9, user: "u", forwarded: true },
+  keepMoment: { kind: "keepMoment", node: N1, moment: 9, action: "renew" },
+  readMoment: {
+    kind: "readMoment",
+    node: N1,
+    moment: 9,
+    id: undefined,
+    prefix: utf8("k"),
+    from: { shard: shardId(3), key: utf8("k"), page: undefined },
+  },
+  streamMoment: { kind: "streamMoment", node: N1, moment: 9, shard: shardId(0), stream: 5 },
   readCatalog: { kind: "readCatalog", known: 5, forwarded: false },
   'watchStart of the prefix "k"': {
     kind: "watchStart",

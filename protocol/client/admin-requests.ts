@@ -7,6 +7,7 @@ import type { RequestOf } from "./declare-request.ts";
 import { FUNCTION_REQUESTS } from "./function-requests.ts";
 import { KEYSPACE_REQUESTS } from "./keyspace-requests.ts";
 import { MEMBER_REQUESTS } from "./member-requests.ts";
+import { MOMENT_REQUESTS } from "./moment-requests.ts";
 import { NODE_REQUESTS } from "./node-requests.ts";
 import { PARTICIPANT_REQUESTS } from "./participant-requests.ts";
 import { CHANGE_RESTORE } from "./restore-requests.ts";
@@ -18,6 +19,7 @@ export const ADMIN_REQUESTS = {
   ...ACCESS_REQUESTS,
   ...FUNCTION_REQUESTS,
   ...BACKUP_REQUESTS,
+  ...MOMENT_REQUESTS,
   ...DAMAGE_REQUESTS,
   ...PARTICIPANT_REQUESTS,
   changeRestore: CHANGE_RESTORE,

@@ -56,6 +56,7 @@ export class Coordinator {
   #stepsAtMinutes: readonly [number, number] = [0, 0];
   #minuteEndMs = 0;
   #openWrites = 0;
+  #isPaused = false;
 
   constructor(deps: CoordinatorDependencies) {
     const send: CoordinatorDependencies["send"] = (request, sink) =>
@@ -87,6 +88,17 @@ export class Coordinator {
   /** Whether a write waits for its response. */
   get hasWrites(): boolean {
     return this.#openWrites > 0;
+  }
+
+  /** Whether no batch of this node holds locks. */
+  get isIdle(): boolean {
+    return this.#generation?.isIdle ?? true;
+  }
+
+  /** While the coordinator is paused, requests wait in its queue. */
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.#generation?.setPaused(isPaused);
   }
 
   execute(request: AtomicRequest, sink: ReplySink, requestId: number): void {
@@ -193,7 +205,10 @@ export class Coordinator {
   }
 
   #start(replica: Replica): Generation {
-    this.#generation ??= new Generation(this.#deps, replica, replica.machine!, this.stats, this.#waits);
+    if (this.#generation === undefined) {
+      this.#generation = new Generation(this.#deps, replica, replica.machine!, this.stats, this.#waits);
+      this.#generation.setPaused(this.#isPaused);
+    }
     return this.#generation;
   }
 }

@@ -59,6 +59,7 @@ export class Generation {
   readonly #queue: RequestQueue;
   readonly #waits: KeptWaits;
   #isOver = false;
+  #isPaused = false;
   /** Resumes `#serve` while it waits for work. */
   #wake: (() => void) | undefined;
   /** The number of requests in the current batch. */
@@ -93,6 +94,17 @@ export class Generation {
   /** The number of requests without a response. */
   get waiting(): number {
     return this.#queue.length + this.#running;
+  }
+
+  /** Whether no batch runs, and all groups have acknowledged the outcomes of the earlier ones. */
+  get isIdle(): boolean {
+    return this.#running === 0 && this.finisher.awaited.size === 0;
+  }
+
+  /** While the generation is paused, it begins no batch. */
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.#wake?.();
   }
 
   add(request: AtomicRequest, sink: ReplySink, requestId: number): void {
@@ -152,7 +164,7 @@ export class Generation {
 
   #takeRequests(mayOverlap: boolean): PendingRequest[] {
     const isReady = (mayOverlap || !this.finisher.isBusy) && this.finisher.bytes <= RECORD_BYTES_MAX;
-    return isReady ? this.#queue.take(this.#machine.sessions) : [];
+    return isReady && !this.#isPaused ? this.#queue.take(this.#machine.sessions) : [];
   }
 
   /**

@@ -26,6 +26,12 @@ import { collectClusterStatus, readNodeStatus } from "./status-sources.ts";
 
 type RouterParts = "router" | "status" | "backups" | "coordinator";
 
+/**
+ * A moment holds writes for at most this share of the request timeout. After half of it, they may be
+ * returned.
+ */
+const HOLD_SHARE = 2 / 5;
+
 export function buildRouter(
   services: Services,
   dependencies: Omit<Parts, RouterParts | "reconciler" | "lock">,
@@ -126,7 +132,7 @@ export function buildRouter(
     ]);
   const memberStatus = (): NodeStatus => ({ ...status(), ...recentLoad(services, keyspaces, steps.samples) });
   const topology = topologyOf(host, membership, leaders, view);
-  const backups = new BackupService({
+  const backups: BackupService = new BackupService({
     self: id,
     clock,
     log: services.env.log,
@@ -138,6 +144,11 @@ export function buildRouter(
     network: services.peers,
     memory: services.memory,
     time: services.time,
+    random: services.env.random,
+    access: services.access,
+    coordinator,
+    send: (request, sink) => router.execute(request, sink, 0, "forward"),
+    holdMsMax: HOLD_SHARE * services.timings.requestTimeoutMs,
   });
   const administration: Administration = new Administration({
     log: services.env.log,

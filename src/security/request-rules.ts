@@ -130,6 +130,13 @@ export const REQUEST_RULES: {
   readRecords: BACKUP,
   readCatalog: BACKUP,
   recordBackup: BACKUP,
+  streamMoment: BACKUP,
+  // The user's other permissions select the libraries, indexes and keys in the responses to these two.
+  openMoment: { command: ({ isBackup }) => (isBackup ? "manage|backup" : "scan") },
+  readMoment: { command: "scan", readsValues: () => true, manages: ({ id }) => id ?? DEFAULT_KEYSPACE },
+  // Only the client that has opened a moment knows its random id.
+  keepMoment: ANYONE,
+  holdGroup: { command: undefined, isInternal: true },
 };
 
 /** Why a user may not do what a request asks for. */

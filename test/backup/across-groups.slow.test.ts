@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { LOWEST_LEVEL } from "../../protocol/feature-level.ts";
 import { type Backup, findBackup } from "../../src/backup/format/backups.ts";
 import { writeJson } from "../../src/backup/format/json-file.ts";
 import { ARCHIVE_FILE, segmentName } from "../../src/backup/format/manifest.ts";
@@ -23,7 +24,7 @@ const [A, B, C, D] = keyPerShard(SHARDS) as [string, string, string, string];
 const ITEMS = Array.from({ length: 300 }, (_, n) => `item ${n}`.padEnd(60, "."));
 
 async function startNode(groups = SHARDS) {
-  const { node, port } = (await startMemoryNodes(1, { shards: SHARDS, groups }))[0]!;
+  const { handler, node, port } = (await startMemoryNodes(1, { shards: SHARDS, groups }))[0]!;
   const client = await connect(`127.0.0.1:${port}`, laneTimeouts().client);
   const redis = await RespClient.connect(port);
   const multi = async (...commands: string[][]): Promise<void> =>
@@ -32,6 +33,7 @@ async function startNode(groups = SHARDS) {
     );
   return {
     client,
+    handler,
     redis,
     multi,
     transfer: () => multi(["DECR", A], ["INCR", D]),
@@ -47,32 +49,37 @@ async function startNode(groups = SHARDS) {
 test.each([
   ["the first one of the cluster", 0],
   ["not the first one", 1],
-])("a backup completes a transaction between its snapshots that is %s", async (_, earlier) => {
-  await using original = await startNode();
-  using store = new TestStore();
-  if (earlier > 0) await original.transfer();
-  let transfers = earlier;
-  store.beforeWrite(async (name, writes) => {
-    if (name !== "group-0001" || writes > 0) return;
-    await original.transfer();
-    transfers++;
-  });
-  const backup = await takeBackup(original.client, store);
-  const saved = await savedStrings(backup);
-  expect([saved.get(A), saved.get(D)]).toEqual([`${1 - transfers}`, `${transfers}`]);
-  expect(backup.untilMs).toBe(backup.fromMs);
-  expect(backup.archive!.untilMs).toBeGreaterThanOrEqual(backup.fromMs);
-  const { location } = backup.files.store;
-  expect(JSON.parse(readFileSync(join(location, "manifest.json"), "utf8")).format).toBe(4);
+])(
+  "below level 10, a backup completes a transaction between its snapshots that is %s",
+  async (_, earlier) => {
+    await using original = await startNode();
+    using store = new TestStore();
+    if (earlier > 0) await original.transfer();
+    let transfers = earlier;
+    store.beforeWrite(async (name, writes) => {
+      if (name !== "group-0001" || writes > 0) return;
+      await original.transfer();
+      transfers++;
+    });
+    const { handler } = original;
+    handler.topology = { ...(await handler.ownTopology()), featureLevel: LOWEST_LEVEL.level };
+    const backup = await takeBackup(original.client, store);
+    const saved = await savedStrings(backup);
+    expect([saved.get(A) ?? "0", saved.get(D)]).toEqual([`${1 - transfers}`, `${transfers}`]);
+    expect(backup.untilMs).toBe(backup.fromMs);
+    expect(backup.archive!.untilMs).toBeGreaterThanOrEqual(backup.fromMs);
+    const { location } = backup.files.store;
+    expect(JSON.parse(readFileSync(join(location, "manifest.json"), "utf8")).format).toBe(4);
 
-  await using restored = await startNode(2);
-  await restore(store, restored.client, backupJob());
-  expect(await restored.balances()).toEqual([`${-transfers}`, `${transfers}`]);
+    await using restored = await startNode(2);
+    await restore(store, restored.client, backupJob());
+    expect(await restored.balances()).toEqual([`${-transfers}`, `${transfers}`]);
 
-  // The snapshots alone are not intact.
-  rmSync(join(location, segmentName(1)));
-  expect(await verifyAll(backupJob(), store)).toMatchObject([{ state: "damaged", intact: undefined }]);
-});
+    // The snapshots alone are not intact.
+    rmSync(join(location, segmentName(1)));
+    expect(await verifyAll(backupJob(), store)).toMatchObject([{ state: "damaged", intact: undefined }]);
+  },
+);
 
 test("collections of the coordinator survive two restores, and new ones get other ids", async () => {
   const lists = [A, B, C].map((key) => ITEMS.map((item) => key + item));

@@ -48,7 +48,10 @@ test("a backup survives a split and the loss of the node that serves it, and kee
   try {
     const job = backupJob();
     const backup = await takeBackup(client, store, job);
-    expect(job.warnings).toEqual([expect.stringContaining("saving the group of shard 0 again")]);
+    expect(job.warnings).toEqual([
+      expect.stringContaining("saving the group of shard 0 again"),
+      expect.stringContaining("starting the backup again"),
+    ]);
     expect(backup.manifest.groups.map(({ shards }) => shards.end as number)).toEqual([2, 4]);
     const saved = await savedStrings(backup);
     expect(saved.size).toBe(3 * SHARDS);

@@ -129,8 +129,8 @@ test("a keyspace that is dropped during the backup is saved whole or not at all"
   });
   const job = backupJob();
   const { manifest } = await takeBackup(client, store, job);
-  expect(manifest.catalog.keyspaces.live.map(({ name }) => name)).toEqual(["late"]);
-  expect(job.warnings).toEqual(["keyspace leaderless was dropped during the backup, and is left out"]);
+  expect(manifest.catalog.keyspaces.live.map(({ name }) => name)).toEqual(["early", "late"]);
+  expect(job.warnings).toEqual(["left out keyspace leaderless: it was dropped during the backup"]);
 });
 
 describe("a target that is used again", () => {

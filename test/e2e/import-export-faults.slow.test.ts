@@ -113,8 +113,8 @@ test("an import and an export survive the loss of leaders", () =>
 
 /** Calls `fault` before the hundredth item. */
 function interrupted(fault: () => Promise<unknown>): OutputFormat {
-  return (file) => {
-    const output = jsonLinesOutput(file);
+  return (file, job) => {
+    const output = jsonLinesOutput(file, job);
     let count = 0;
     return {
       ...output,
@@ -131,7 +131,7 @@ function keysIn(path: string): string[] {
   return records.flatMap(({ key, more }) => (key === undefined || more ? [] : [key])).sort();
 }
 
-test("an export continues after a split, and leaves out a large key that is deleted", () =>
+test("an export continues after a split, and keeps a large key that is deleted meanwhile", () =>
   withCluster({ nodes: 1, shards: "default" }, async (cluster) => {
     const client = await cluster.connect();
     await client.putMany(numbers(20_000).map((key) => [key, key]));
@@ -148,7 +148,7 @@ test("an export continues after a split, and leaves out a large key that is dele
       keyspace: undefined,
       prefix: undefined,
     });
-    expect(keysIn(path)).toEqual(numbers(20_000).sort());
+    expect(keysIn(path)).toEqual([...numbers(20_000), "101 list"].sort());
   }));
 
 test("after Ctrl-C, a kill or a full disk, no part passes for the whole, and the command runs again", () =>

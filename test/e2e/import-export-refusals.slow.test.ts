@@ -11,7 +11,6 @@ import type { OutputFormat } from "../../src/migration/export/output.ts";
 import { importItems } from "../../src/migration/import/import.ts";
 import { ImportTally } from "../../src/migration/import/import-tally.ts";
 import type { KeyItem, Value } from "../../src/migration/items.ts";
-import { partsOf } from "../../src/migration/values.ts";
 import { resultOf, withFooter } from "../../src/redis/rdb/dump-payload.ts";
 import { writeCount } from "../../src/redis/rdb/primitives.ts";
 import { RDB_TYPE } from "../../src/redis/rdb/value.ts";
@@ -110,6 +109,7 @@ test.each([1, 2000, 6000])(
 test("an export that may read nothing keeps the old file, and suggests a prefix", async () => {
   const client = await cluster().connect();
   await client.createKeyspace("second");
+  await client.put("not for the app", "1");
   await client.setUser("app", ["on", ">secret", "~app:*", "+@all"]);
   const path = file("old.jsonl", "old");
   const login = ["--user", "app", "--password-file", file("password", "secret")];
@@ -119,9 +119,9 @@ test("an export that may read nothing keeps the old file, and suggests a prefix"
 
 test("an export keeps a file that appears while it runs", async () => {
   const path = join(directory, "late.jsonl");
-  const format: OutputFormat = (handle) => {
+  const format: OutputFormat = (handle, job) => {
     file("late.jsonl", "other");
-    return jsonLinesOutput(handle);
+    return jsonLinesOutput(handle, job);
   };
   const options = { path, format, keyspace: undefined, prefix: undefined };
   const outcome = await exportFile(testJob(), await cluster().connect(), options).catch(({ code }) => code);
@@ -137,26 +137,6 @@ test("an RDB file does not drop concurrent values silently", async () => {
   expect([code, errors]).toEqual([1, expect.stringMatching(/key "cart": .*concurrent values/)]);
 });
 
-test("an export warns of a large list that shifts between its pages", async () => {
-  const client = await cluster().connect();
-  await client.command(["RPUSH", "queue", ...[..."abcde"].map((letter) => letter.repeat(1e6))]);
-  const warningsOf = async (change: string[]): Promise<string[]> => {
-    const format: OutputFormat = (handle) => ({
-      ...jsonLinesOutput(handle),
-      write: async (item) => {
-        if (item.kind === "key") for await (const _ of partsOf(item.value)) await client.command(change);
-      },
-    });
-    const job = testJob();
-    const path = join(directory, "queue.jsonl");
-    await exportFile(job, client, { path, format, keyspace: "default", prefix: utf8("queue") });
-    return job.warnings;
-  };
-  expect(await warningsOf(["RPUSH", "queue", "f"])).toEqual([]);
-  expect(await warningsOf(["LPUSH", "queue", "g"])).toEqual([
-    expect.stringContaining('list "queue" changed'),
-  ]);
-});
 
 test.each([
   '{"key":"parts","type":"list","value":["a"],"expiresAtMs":"soon","more":true}',

@@ -238,6 +238,20 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     readRecords: [{ request: { shard, id: managed.id, after: key, forwarded }, ...BACKUP }],
     readCatalog: [{ request: { known: undefined, forwarded }, ...BACKUP }],
     recordBackup: [{ request: { timeMs: 1, forwarded }, ...BACKUP }],
+    openMoment: [
+      { request: { isBackup: false, forwarded }, command: "scan" },
+      { request: { isBackup: true, forwarded }, ...BACKUP },
+    ],
+    holdGroup: [{ request: { shard, end: 1, moment: undefined, user: "", forwarded }, isInternal: true }],
+    keepMoment: [{ request: { node, moment: 1, action: "renew" } }],
+    readMoment: [
+      {
+        request: { node, moment: 1, id: managed.id, prefix: key, from: { shard, key, page: undefined } },
+        command: "scan",
+        alsoNeeds: "get",
+      },
+    ],
+    streamMoment: [{ request: { node, moment: 1, shard, stream: 1 }, ...BACKUP }],
     authenticate: [{ request: { user: "default", password: value } }],
     changeUser: [
       { request: { user: "sample", rules: ["off"], forwarded }, command: "acl|setuser" },

@@ -1,12 +1,13 @@
 import { FlotillaError } from "../../client/errors.ts";
 import { type Job, JobError, pause, waited } from "../../migration/job.ts";
+import { isTransient } from "../../migration/moment.ts";
 import { readLog } from "../../watch/log-reader.ts";
 import { formatTime } from "../format/backups.ts";
 import type { BlockFiles } from "../format/block-file.ts";
 import { encodeCompletion } from "../format/blocks.ts";
 import { readJson, updateJson } from "../format/json-file.ts";
 import { ARCHIVE_FILE, type Archive, archiveSchema, chained, segmentName } from "../format/manifest.ts";
-import { type ClusterSource, isTransient } from "./cluster-source.ts";
+import type { ClusterSource } from "./cluster-source.ts";
 import { PendingChanges } from "./pending-changes.ts";
 
 export interface Pace {
@@ -105,7 +106,7 @@ export class Archiver {
           : "a group does not respond or has locked keys (see flotilla doctor)";
         throw new FlotillaError(
           "UNAVAILABLE",
-          `cannot complete the transactions in the backup: ${cause}`,
+          `cannot bring the groups in the backup to the same time: ${cause}`,
           "notDone",
         );
       }

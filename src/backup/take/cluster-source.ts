@@ -1,14 +1,13 @@
 import { decodeObject } from "../../../protocol/cbor-object.ts";
-import { BACKUP_LEASE_MS } from "../../../protocol/client/backup-requests.ts";
+import { BACKUP_LEASE_MS, BACKUP_WINDOW } from "../../../protocol/client/backup-requests.ts";
+import type { Moment, MomentGroup } from "../../../protocol/client/moment-requests.ts";
 import { type KeyspaceId, logIndex, type NodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
-import { SLOTS } from "../../../protocol/limits.ts";
 import { node, record, text } from "../../../protocol/schema.ts";
 import { BOOLEAN, ENTRIES, VALUE } from "../../client/answers.ts";
-import { FlotillaError } from "../../client/errors.ts";
-import type { Route } from "../../client/pending-request.ts";
 import type { RequestRunner } from "../../client/request-runner.ts";
 import { feedSources } from "../../client/watch/feed-source.ts";
 import { type Job, JobError } from "../../migration/job.ts";
+import { askKeeper, isTransient, routeTo } from "../../migration/moment.ts";
 import { retrying } from "../../migration/retries.ts";
 import type { FeedSource } from "../../watch/feed-source.ts";
 import type { RecordBlock } from "../format/blocks.ts";
@@ -77,7 +76,15 @@ export class ClusterSource {
   /** Reads the cluster's catalog. Resolves to `undefined` if the catalog still has the version `known`. */
   async changedCatalog(known: number | undefined): Promise<CatalogVersion | undefined> {
     const found = await readCatalog(this.runner, known);
-    if (found === undefined || found.clusterId === this.clusterId) return found;
+    return found && this.#ofThisCluster(found);
+  }
+
+  catalogOf(moment: Moment): Catalog {
+    return this.#ofThisCluster(versionSchema(moment.catalog, "catalog")).catalog;
+  }
+
+  #ofThisCluster(found: CatalogVersion): CatalogVersion {
+    if (found.clusterId === this.clusterId) return found;
     throw new JobError(
       "OTHER_CLUSTER",
       `the address now leads to cluster ${found.clusterId}, not ${this.clusterId}`,
@@ -103,11 +110,26 @@ export class ClusterSource {
   /** Takes a snapshot of the group that begins at `shard`. */
   async openSnapshot(shard: ShardId): Promise<OpenSnapshot> {
     const { runner } = this;
-    const [route, stream] = [this.#routeTo(shard), runner.drawToken()];
+    const stream = runner.drawToken();
     const opened = await this.#persist(() =>
-      runner.run({ kind: "openBackup", shard, stream, forwarded: false }, VALUE, route),
+      runner.run({ kind: "openBackup", shard, stream, forwarded: false }, VALUE, routeTo(runner, shard)),
     );
     const { node, window, ...head } = openedSchema(decodeObject(opened!), "snapshot");
+    return this.#snapshotOf(head, node, stream, window);
+  }
+
+  /** Opens the snapshot that a moment has of a group. */
+  async openMomentGroup(moment: Moment, { node, ...head }: MomentGroup): Promise<OpenSnapshot> {
+    const { runner } = this;
+    const [shard, stream] = [head.shards.first, runner.drawToken()];
+    const request = { kind: "streamMoment", node, moment: moment.id, shard, stream } as const;
+    await askKeeper(this.#job, () => runner.run(request, BOOLEAN, routeTo(runner, shard)));
+    return this.#snapshotOf({ ...head, isPinned: false }, node, stream, BACKUP_WINDOW);
+  }
+
+  #snapshotOf(head: GroupHead, node: NodeId, stream: number, window: number): OpenSnapshot {
+    const { runner } = this;
+    const route = routeTo(runner, head.shards.first);
     const release = { kind: "readBackup", node, stream, part: undefined } as const;
     let isNodeSilent = false;
     const noteFailure = (): void => {
@@ -139,7 +161,7 @@ export class ClusterSource {
           this.runner.run(
             { kind: "readRecords", shard, id, after, forwarded: false },
             ENTRIES,
-            this.#routeTo(shard),
+            routeTo(this.runner, shard),
           ),
         );
         if (page.entries.length > 0) yield { shard, records: page.entries };
@@ -162,14 +184,6 @@ export class ClusterSource {
     this.#job.signal.throwIfAborted();
     return retrying(this.#job, call, { patienceMs: PATIENCE_MS, shouldRetry: isTransient });
   }
-
-  #routeTo(shard: ShardId): Route {
-    return { slot: Math.ceil((shard * SLOTS) / this.shards) };
-  }
-}
-
-export function isTransient(error: unknown): error is FlotillaError {
-  return error instanceof FlotillaError && (error.retryable || error.code === "SNAPSHOT_GONE");
 }
 
 async function readCatalog(

@@ -4,6 +4,7 @@
  */
 
 import { type Job, JobError, waited } from "../../migration/job.ts";
+import { isTransient } from "../../migration/moment.ts";
 import {
   type Backup,
   backupOf,
@@ -14,7 +15,7 @@ import {
 } from "../format/backups.ts";
 import { isStoreFailure } from "../store/store.ts";
 import { Archiver } from "./archiver.ts";
-import { type ClusterSource, isTransient } from "./cluster-source.ts";
+import type { ClusterSource } from "./cluster-source.ts";
 import type { Followed, Target } from "./target.ts";
 
 export interface FollowOptions {

@@ -1,15 +1,15 @@
 /** Writes the snapshots and leaderless records of one backup. */
 import { firstShardOf } from "../../../protocol/client/backup-rows.ts";
-import { type ShardId, shardId } from "../../../protocol/ids.ts";
+import { shardId } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
-import { widthOf } from "../../../protocol/shard-range.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import type { Job } from "../../migration/job.ts";
+import { atOneMoment, isTransient } from "../../migration/moment.ts";
 import type { BlockFiles } from "../format/block-file.ts";
 import { encodeRecords } from "../format/blocks.ts";
 import type { Catalog } from "../format/catalog.ts";
 import type { Manifest, SavedGroup, SavedRecords } from "../format/manifest.ts";
-import { type ClusterSource, isTransient } from "./cluster-source.ts";
+import type { ClusterSource, OpenSnapshot } from "./cluster-source.ts";
 
 export type SavedData = Pick<Manifest, "catalog" | "groups" | "leaderless">;
 
@@ -17,25 +17,45 @@ const ATTEMPTS_MAX = 5;
 const SLOW_LINK = "if a value needs over a minute to arrive, run the backup closer to the cluster";
 const SLOW_REPLICAS = "if the links between the nodes are slow, raise --request-timeout-ms on the nodes";
 
-/**
- * The cluster has transactions across groups, so its snapshots are of no use without an archive that began
- * before them.
- */
-export class ArchiveNeeded extends Error {}
+/** Saves all groups and the catalog as they were at one moment. */
+export async function saveMoment(job: Job, source: ClusterSource, files: BlockFiles): Promise<SavedData> {
+  const saved = await atOneMoment(job, source.runner, "backup", async (moment) => {
+    const catalog = source.catalogOf(moment);
+    const saver = new GroupSaver(job, source, files);
+    const groups: SavedGroup[] = [];
+    for (const group of moment.groups)
+      groups.push(await saver.save(() => source.openMomentGroup(moment, group)));
+    return { catalog, groups };
+  });
+  return withRecords(job, source, files, saved);
+}
 
-export async function saveData(
+/**
+ * Takes and saves the snapshot of one group after the other. Only an archive can bring them to the same
+ * time. Unlike a moment, they need not be taken again when a node fails.
+ */
+export async function saveInTurn(job: Job, source: ClusterSource, files: BlockFiles): Promise<SavedData> {
+  const saver = new GroupSaver(job, source, files);
+  const groups: SavedGroup[] = [];
+  // It is read right after the last snapshot is taken, so every keyspace in it has its keys in all snapshots.
+  let catalog: Catalog | undefined;
+  const opened = async ({ head }: OpenSnapshot): Promise<void> => {
+    if (head.shards.end === source.shards) ({ catalog } = await source.current());
+  };
+  // Each snapshot says where its group ends, so a split in between leaves no shard out.
+  for (let first = shardId(0); first < source.shards; first = groups.at(-1)!.shards.end)
+    groups.push(await saver.save(() => source.openSnapshot(first), opened));
+  return withRecords(job, source, files, { catalog: catalog!, groups });
+}
+
+/** Adds the leaderless keyspaces. */
+async function withRecords(
   job: Job,
   source: ClusterSource,
   files: BlockFiles,
-  hasArchive: boolean,
+  { catalog, groups }: Omit<SavedData, "leaderless">,
 ): Promise<SavedData> {
-  const saver = new GroupSaver(job, source, files, hasArchive);
-  const groups: SavedGroup[] = [];
-  job.progress.begin("saving", "bytes");
-  // Each snapshot says where its group ends, so a split in between leaves no shard out.
-  for (let first = shardId(0); first < source.shards; first = groups.at(-1)!.shards.end)
-    groups.push(await saver.save(first));
-  const { keyspaces } = saver.catalog!;
+  const { keyspaces } = catalog;
   const leaderless: SavedRecords[] = [];
   const live: Keyspace[] = [];
   for (const keyspace of keyspaces.live) {
@@ -48,33 +68,32 @@ export async function saveData(
   }
   job.progress.end();
   const drops = keyspaces.drops + keyspaces.live.length - live.length;
-  return { catalog: { ...saver.catalog!, keyspaces: { ...keyspaces, drops, live } }, groups, leaderless };
+  return { catalog: { ...catalog, keyspaces: { ...keyspaces, drops, live } }, groups, leaderless };
 }
 
 class GroupSaver {
-  /** As of the last group's snapshot: every keyspace in it has its keys in all snapshots. */
-  catalog: Catalog | undefined;
   readonly #job: Job;
   readonly #source: ClusterSource;
   readonly #files: BlockFiles;
-  readonly #hasArchive: boolean;
   #bytes = 0;
 
-  constructor(job: Job, source: ClusterSource, files: BlockFiles, hasArchive: boolean) {
-    this.#hasArchive = hasArchive;
+  constructor(job: Job, source: ClusterSource, files: BlockFiles) {
+    job.progress.begin("saving", "bytes");
     this.#job = job;
     this.#source = source;
     this.#files = files;
   }
 
-  async save(first: ShardId): Promise<SavedGroup> {
+  async save(
+    open: () => Promise<OpenSnapshot>,
+    opened?: (snapshot: OpenSnapshot) => Promise<void>,
+  ): Promise<SavedGroup> {
     const bytesBefore = this.#bytes;
     for (let attempt = 1; ; attempt++) {
-      await using snapshot = await this.#source.openSnapshot(first);
+      await using snapshot = await open();
+      await opened?.(snapshot);
       const { head } = snapshot;
-      if (head.hasBatches && !this.#hasArchive && widthOf(head.shards) < this.#source.shards)
-        throw new ArchiveNeeded();
-      if (head.shards.end === this.#source.shards) this.catalog = (await this.#source.current()).catalog;
+      const { first } = head.shards;
       try {
         const name = `group-${String(first).padStart(4, "0")}`;
         return { ...head, file: await this.#files.write(name, this.#counted(snapshot.parts())) };
@@ -106,7 +125,7 @@ class GroupSaver {
 
 /** `undefined`: the keyspace was dropped meanwhile. */
 async function saveRecords(
-  { progress, warn }: Job,
+  { omissions, progress }: Job,
   source: ClusterSource,
   files: BlockFiles,
   { id, name }: Keyspace,
@@ -128,7 +147,7 @@ async function saveRecords(
     if (!(error instanceof FlotillaError)) throw error;
     if (error.retryable) throw withAdvice(error, `${SLOW_REPLICAS}; ${SLOW_LINK}`);
     if (error.code !== "NO_KEYSPACE") throw error;
-    warn(`keyspace ${name} was dropped during the backup, and is left out`);
+    omissions.add("keyspaces", { keyspace: name }, "it was dropped during the backup");
     return undefined;
   }
 }

@@ -2,6 +2,7 @@ import { basename } from "node:path";
 import { THIS_PROGRAM } from "../../../protocol/feature-level.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import { type Job, JobError } from "../../migration/job.ts";
+import { hasMoments } from "../../migration/moment.ts";
 import {
   type Backup,
   backupDirectories,
@@ -22,14 +23,13 @@ import {
   archiveSchema,
   MANIFEST_FILE,
   type Manifest,
-  needsArchive,
 } from "../format/manifest.ts";
 import { verifyBackup } from "../format/verify.ts";
 import { type BackupStore, damaged, isDamage } from "../store/store.ts";
 import { beginReading } from "../verify-all.ts";
 import { Archiver, type Pace } from "./archiver.ts";
 import type { ClusterSource } from "./cluster-source.ts";
-import { ArchiveNeeded, type SavedData, saveData } from "./save-data.ts";
+import { type SavedData, saveInTurn, saveMoment } from "./save-data.ts";
 
 export interface Followed {
   readonly backup: Backup;
@@ -46,8 +46,8 @@ const ARCHIVE_LAG_MS = 3_600_000;
 /** An incomplete backup that began less than this before the newest complete one may still be running. */
 const OVERLAP_MS = 24 * 3_600_000;
 /**
- * For the archive of a backup without `--follow`, which ends as soon as all groups have reached the time of
- * the last snapshot.
+ * Below feature level 10, the nodes cannot fix a moment. A backup without `--follow` then has an archive,
+ * which ends as soon as all groups have reached the time of the last snapshot.
  */
 const ONE_MOMENT: Pace = { intervalMs: 60_000, pollMs: 250 };
 
@@ -106,14 +106,15 @@ export class Target {
 
   /** Takes a backup of one moment. A failure leaves nothing of it. */
   async take(): Promise<Backup> {
+    if (!(await hasMoments(this.#job, this.#source.runner)))
+      return (await this.takeWithArchive(ONE_MOMENT)).backup;
     const files = await this.#newFiles();
     try {
-      return await this.#complete(files, await saveData(this.#job, this.#source, files, false));
+      return await this.#complete(files, await saveMoment(this.#job, this.#source, files));
     } catch (error) {
       await this.#discard(files);
-      if (!(error instanceof ArchiveNeeded)) throw error;
+      throw error;
     }
-    return (await this.takeWithArchive(ONE_MOMENT)).backup;
   }
 
   /**
@@ -142,7 +143,7 @@ export class Target {
         { ...empty, positions: await source.positions() },
         pace,
       );
-      const data = await saveData(job, source, files, true);
+      const data = await saveInTurn(job, source, files);
       // A recovery reuses log indexes, so the archived changes would not fit the snapshots.
       if ((await source.current()).history !== history)
         throw new FlotillaError(
@@ -150,7 +151,7 @@ export class Target {
           "the cluster was recovered or restored during the snapshot",
           "notDone",
         );
-      if (needsArchive(data)) await archiver.reach(earliestTimeOf(data));
+      if (data.groups.length > 1) await archiver.reach(earliestTimeOf(data));
       const isOneMoment = pace === ONE_MOMENT;
       if (isOneMoment) await archiver.stop(0);
       check?.();

@@ -13,8 +13,10 @@ import { bytes } from "../../health/figures.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { escapeControls } from "../../lib/printable-text.ts";
 import { type Command, type JobAction, type JobContext, type Options, UsageError } from "../command.ts";
+import { ACCEPT_OPTION } from "../job-options.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { backupJson, verifyReply } from "../views/backups.ts";
+import { leaderlessNotes } from "../views/leaderless-notes.ts";
 import { bytesOf, numberOf } from "./arguments.ts";
 import { parseDuration } from "./duration.ts";
 import { ESCAPED, keyOption } from "./escaped-key.ts";
@@ -48,12 +50,13 @@ export const BACKUP_COMMAND: Command<JobAction> = {
       summary: "with --verify, list the times at which keys with this prefix changed",
     },
     ESCAPED,
+    ACCEPT_OPTION,
   ],
   summary: "save the running cluster, or check backups",
   details: [
     "The command saves all keyspaces, users and functions into a new subdirectory of",
-    "the target. If you pass --follow, restore --until can later restore any moment",
-    "after that first snapshot. For S3, set AWS_ACCESS_KEY_ID and",
+    "the target, as they were at one moment. If you pass --follow, restore --until",
+    "can later restore any moment after that. For S3, set AWS_ACCESS_KEY_ID and",
     "AWS_SECRET_ACCESS_KEY. Also set either AWS_REGION or AWS_ENDPOINT_URL.",
   ],
   examples: [
@@ -136,9 +139,17 @@ async function backUp(
 }
 
 function savedReply(backup: Backup, deleted: readonly string[]): Reply {
+  const leaderless = backup.manifest.catalog.keyspaces.live
+    .filter(({ mode }) => mode === "quorum")
+    .map(({ name }) => name);
   const lines = [
     `saved ${backup.files.store.location}: ${bytes(backup.bytes)}, covers ${formatCoverage(backup)}`,
+    ...leaderlessNotes(leaderless),
     ...deleted.map((location) => `deleted ${location}`),
   ];
-  return textReply(true, lines.map(escapeControls).join("\n"), { ...backupJson(backup), deleted });
+  return textReply(true, lines.map(escapeControls).join("\n"), {
+    ...backupJson(backup),
+    deleted,
+    leaderless,
+  });
 }

@@ -7,7 +7,9 @@ import { exportFile } from "../../migration/export/export.ts";
 import { EXPORT_FORMATS } from "../../migration/export/formats.ts";
 import { JobError } from "../../migration/job.ts";
 import type { Command, JobAction } from "../command.ts";
+import { ACCEPT_OPTION } from "../job-options.ts";
 import { textReply } from "../reply.ts";
+import { leaderlessNotes } from "../views/leaderless-notes.ts";
 import { bytesOf } from "./arguments.ts";
 import { EXPORT_FOLLOW_OPTIONS, planExportFollow } from "./export-follow.ts";
 import { chosenFormat, chosenKeyspace, formatOption } from "./file-formats.ts";
@@ -19,6 +21,7 @@ export const EXPORT_COMMAND: Command<JobAction> = {
     formatOption(EXPORT_FORMATS),
     { flags: "--prefix <prefix>", summary: "export only the keys that begin with this prefix" },
     { flags: "--replace", summary: "overwrite the file if it exists" },
+    ACCEPT_OPTION,
     ...EXPORT_FOLLOW_OPTIONS,
   ],
   summary: "write all keys into a file or to Redis",
@@ -27,9 +30,9 @@ export const EXPORT_COMMAND: Command<JobAction> = {
     "key. JSON Lines also holds the definitions of search indexes. With --keyspace,",
     "the file has only that keyspace, as if it were the default keyspace.",
     "",
-    "The command reads one key after another, so the file is not a snapshot of one",
-    "moment. The file appears only when it is complete. The exit code is 1 if",
-    "something could not be read.",
+    "The file shows one moment, except for leaderless keyspaces, and appears only",
+    "when it is complete. The exit code is 1 if something is left out, such as keys",
+    "that the user may not read.",
     "",
     "With --follow, the command copies the databases 0 to 15 and the functions to a",
     "running Redis or Valkey, and then each key that changes. You can pass the",
@@ -56,7 +59,7 @@ export const EXPORT_COMMAND: Command<JobAction> = {
             throw new JobError("EEXIST", `${path} exists; --replace overwrites it`);
         }
         const settings = { path, format, keyspace: chosenKeyspace(job), prefix: bytesOf(options.prefix) };
-        const { refusals, ...result } = await exportFile(job, await job.connect(), settings);
+        const result = await exportFile(job, await job.connect(), settings);
         const libraries =
           result.libraries === 0
             ? ""
@@ -65,15 +68,9 @@ export const EXPORT_COMMAND: Command<JobAction> = {
           result.indexes === 0 ? "" : ` and ${counted(result.indexes, "search index", "search indexes")}`;
         const lines = [
           `exported ${counted(result.keys, "key")}${libraries}${indexes} (${bytes(result.bytes)})`,
-          ...result.omitted.map(({ keyspace, reason }) => `left out keyspace ${keyspace}: ${reason}`),
+          ...leaderlessNotes(result.leaderless),
         ];
-        if (refusals.count > 0)
-          lines.push(`skipped ${counted(refusals.count, "item")} that could not be read`);
-        return textReply(refusals.count === 0, lines.join("\n"), {
-          ...result,
-          skipped: refusals.count,
-          problems: refusals.listed,
-        });
+        return textReply(true, lines.join("\n"), { ...result, ...job.omissions.json() });
       },
     };
   },

@@ -42,7 +42,7 @@ function setUp(rows = ROWS, valueBytes = 1000) {
   };
   const streams = new BackupStreams({ clock, memory, log: new MemoryLog(), time });
   const open = (id: number) =>
-    streams.open(id, () => ({ opened: OPENED, cursor: new RowCursor(space, [], 0) }));
+    streams.open(id, () => ({ opened: OPENED, cursor: new RowCursor(space.freeze(), [], 0) }));
   const read = (stream: number, part: number | undefined, firstMissing = part ?? 0) =>
     new Promise<ClientResponse>((resolve) => streams.read({ stream, part, firstMissing }, resolve));
   return { clock, time, memory, open, read };

@@ -42,7 +42,6 @@ export class ReadinessCheck {
   readonly #deps: ReadinessDependencies;
   /** When each replica last had all committed entries. */
   readonly #currentAtMs = new WeakMap<Replica, number>();
-  #wasCaughtUp = false;
   #wasReady = false;
   #isStopping = false;
 
@@ -56,7 +55,6 @@ export class ReadinessCheck {
   observe(): void {
     const nowMs = this.#deps.clock.nowMs();
     for (const shard of this.#deps.host.replicas) this.#observe(shard, nowMs);
-    this.#wasCaughtUp ||= this.hasCaughtUp;
   }
 
   /** The node has begun to stop. */
@@ -75,12 +73,6 @@ export class ReadinessCheck {
   /** Whether the node is ready, apart from its search indexes. */
   get hasCaughtUp(): boolean {
     return this.#obstacle() === undefined;
-  }
-
-  /** Whether the node has never caught up since its start, and waiting may let it do so. */
-  get isCatchingUp(): boolean {
-    this.#wasCaughtUp ||= this.#wasReady || this.hasCaughtUp;
-    return !this.#isStopping && !this.#wasCaughtUp;
   }
 
   check(): Readiness {

@@ -1,21 +1,28 @@
 /**
- * Writes the keys, functions and search indexes of a running cluster into a file. It reads them one after
- * another, not at one moment.
+ * Writes the keys, functions and search indexes of a running cluster into a file, as they were at one moment.
+ * Only leaderless keyspaces have no such moment, and are read one key after another.
  */
 import { dirname } from "node:path";
+import type { Moment } from "../../../protocol/client/moment-requests.ts";
+import { ADDED_FIELDS, type SearchIndex } from "../../../protocol/client/search-indexes.ts";
+import { isDefaultKeyspace } from "../../../protocol/databases.ts";
+import { THIS_LEVEL } from "../../../protocol/feature-level.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
-import type { Client } from "../../client/cluster-client.ts";
+import { Client } from "../../client/cluster-client.ts";
 import type { KeyspaceOptions } from "../../client/options.ts";
-import { askerOf, describeIndex, readIndexes } from "../index-info.ts";
+import type { FileHandle } from "../../env/env.ts";
+import { bytesOfName } from "../../lib/bytes.ts";
+import { describeIndex } from "../index-info.ts";
+import type { IndexItem } from "../items.ts";
 import { checkpoints, type Job, JobError } from "../job.ts";
-import { Refusals } from "../refusals.ts";
+import { atOneMoment, hasMoments } from "../moment.ts";
 import { isRejection, retrying } from "../retries.ts";
-import type { Output, OutputFormat } from "./output.ts";
-import { Vanished } from "./read-collection.ts";
+import { CollectionPages } from "./collection-pages.ts";
+import { HIDDEN_KEYS, momentKeys } from "./moment-keys.ts";
+import type { ExportedKey, Output, OutputFormat } from "./output.ts";
 import { readKeys } from "./read-keys.ts";
-import { field } from "./read-stream.ts";
 import { scanPages } from "./scan-pages.ts";
 
 export interface ExportOptions {
@@ -33,112 +40,251 @@ export interface ExportResult {
   bytes: number;
   /** The keyspaces that the format cannot hold. */
   readonly omitted: { readonly keyspace: string; readonly reason: string }[];
-  readonly refusals: Refusals;
+  /** The exported keyspaces whose keys may come from different moments. */
+  readonly leaderless: string[];
 }
 
 /** A keyspace to export, and its name in the file. */
 interface Selected {
   readonly name: string;
-  readonly client: Client;
+  /** `undefined`: the default keyspace. */
   readonly settings: Keyspace | undefined;
 }
-
-const NEEDS_PREFIX =
-  "the user may read only some keys; name them with --prefix, such as app: for the pattern ~app:*";
 
 /** The file gets its name only when it is complete and durable. */
 export async function exportFile(job: Job, client: Client, options: ExportOptions): Promise<ExportResult> {
   const { fs, random } = job.env;
   const { path } = options;
-  const result: ExportResult = {
-    keys: 0,
-    libraries: 0,
-    indexes: 0,
-    bytes: 0,
-    omitted: [],
-    refusals: new Refusals(job),
-  };
   const temporary = `${path}.${random.below(2 ** 30).toString(36)}.partial`;
   const isNew = !fs.exists(path);
-  const file = fs.open(temporary, "create");
-  try {
-    const output = options.format(file, job);
-    await writeAll(job, client, options, output, result);
-    await output.finish();
-    await file.sync();
-    result.bytes = file.size();
-    job.signal.throwIfAborted();
-    if (isNew && fs.exists(path))
-      throw new JobError("EEXIST", `another program created ${path} during the export; choose another name`);
-    fs.rename(temporary, path);
-    await fs.syncDirectory(dirname(path));
-    return result;
-  } finally {
-    file.close();
-    fs.remove(temporary);
-  }
+  using files = new DisposableStack();
+  const create = (name: string): FileHandle =>
+    files.adopt(fs.open(name, "create"), (handle) => {
+      handle.close();
+      fs.remove(name);
+    });
+  const file = create(temporary);
+  const result = await writeAll(
+    job,
+    client,
+    options,
+    file,
+    new CollectionPages(() => create(`${temporary}.pages`)),
+  );
+  // A file without any key must not replace an earlier export just because the user may read nothing.
+  if (result.keys === 0 && job.omissions.count("skipped") > 0) job.omissions.expectAccepted();
+  await file.sync();
+  result.bytes = file.size();
+  job.signal.throwIfAborted();
+  if (isNew && fs.exists(path))
+    throw new JobError("EEXIST", `another program created ${path} during the export; choose another name`);
+  fs.rename(temporary, path);
+  await fs.syncDirectory(dirname(path));
+  return result;
 }
 
 async function writeAll(
   job: Job,
   client: Client,
   options: ExportOptions,
-  output: Output,
-  result: ExportResult,
-): Promise<void> {
-  const selected = await selectKeyspaces(job, client, options, output, result);
-  job.progress.begin("exporting", "keys");
-  const prefix = options.prefix ?? new Uint8Array();
-  const over = new AbortController();
-  void countKeys({ ...job, signal: over.signal }, selected, prefix);
+  file: FileHandle,
+  pages: CollectionPages,
+): Promise<ExportResult> {
+  const runner = Client.runnerOf(client);
+  if (!(await hasMoments(job, runner)))
+    throw new JobError(
+      "BAD_REQUEST",
+      `an export needs Flotilla ${THIS_LEVEL.since} on all nodes; until then, run the program of the earlier version`,
+    );
+  let writer: ExportWriter | undefined;
   try {
-    if (options.keyspace === undefined && options.prefix === undefined)
-      await writeLibraries(job, client, output, result);
-    let unread = 0;
-    for (const keyspace of selected) {
-      try {
-        await writeKeyspace(job, keyspace, prefix, output, result);
-        if (options.prefix === undefined) await writeIndexes(job, keyspace, output, result);
-      } catch (error) {
-        if (!isRejection(error)) throw error;
-        const reason = error.message.includes("may scan only") ? NEEDS_PREFIX : error.message;
-        // A file without any keyspace must not replace an earlier export.
-        if (++unread === selected.length) throw new JobError(error.code, reason);
-        result.refusals.add({ keyspace: keyspace.name }, reason);
-      }
-    }
+    await atOneMoment(job, runner, "export", (moment) => {
+      writer?.stopCounting();
+      file.truncate(0);
+      writer = new ExportWriter(job, client, options, options.format(file, job), moment);
+      return writer.writeMoment(pages);
+    });
+    return await writer!.finish();
   } finally {
-    over.abort();
+    writer?.stopCounting();
   }
 }
 
-async function selectKeyspaces(
-  job: Job,
-  client: Client,
-  { keyspace: only }: ExportOptions,
-  output: Output,
-  { omitted }: ExportResult,
-): Promise<Selected[]> {
-  const all = await retrying(job, () => client.listKeyspaces());
-  const open = (name: string): Promise<Client> => retrying(job, () => client.keyspace(name));
-  if (only !== undefined)
-    return [
-      { name: DEFAULT_KEYSPACE, client: await open(only), settings: all.find(({ name }) => name === only) },
-    ];
-  const selected: Selected[] = [{ name: DEFAULT_KEYSPACE, client, settings: undefined }];
-  for (const settings of all) {
-    const { name } = settings;
-    const reason = output.reasonToOmit(settings);
-    if (reason === undefined) selected.push({ name, client: await open(name), settings });
-    else omitted.push({ keyspace: name, reason });
+/** One attempt to write the file. */
+class ExportWriter {
+  readonly #job: Job;
+  readonly #client: Client;
+  readonly #options: ExportOptions;
+  readonly #output: Output;
+  readonly #moment: Moment;
+  readonly #prefix: Uint8Array;
+  readonly #result: ExportResult = {
+    keys: 0,
+    libraries: 0,
+    indexes: 0,
+    bytes: 0,
+    omitted: [],
+    leaderless: [],
+  };
+  readonly #selected: readonly Selected[];
+  readonly #counting = new AbortController();
+
+  constructor(job: Job, client: Client, options: ExportOptions, output: Output, moment: Moment) {
+    this.#job = job;
+    this.#client = client;
+    this.#options = options;
+    this.#output = output;
+    this.#moment = moment;
+    this.#prefix = options.prefix ?? new Uint8Array();
+    this.#selected = this.#select();
   }
-  return selected;
+
+  async writeMoment(pages: CollectionPages): Promise<void> {
+    const [job, client, moment, prefix] = [this.#job, this.#client, this.#moment, this.#prefix];
+    job.progress.begin("exporting", "keys");
+    void countKeys({ ...job, signal: this.#counting.signal }, client, this.#selected, prefix);
+    if (this.#options.keyspace === undefined && this.#options.prefix === undefined)
+      await this.#writeLibraries();
+    for (const selected of this.#selected) {
+      const { name: keyspace, settings } = selected;
+      if (settings?.mode === "quorum") continue;
+      const keys = momentKeys({ job, client, moment, keyspace, settings, prefix, pages });
+      if ((await this.#writeKeyspace(selected, keys)) && this.#options.prefix === undefined)
+        this.#writeIndexes(selected);
+    }
+  }
+
+  /** Adds the leaderless keyspaces, for which the nodes need not keep their snapshots, and ends the file. */
+  async finish(): Promise<ExportResult> {
+    const [job, prefix, result] = [this.#job, this.#prefix, this.#result];
+    for (const selected of this.#selected) {
+      const { name: keyspace, settings } = selected;
+      if (settings?.mode !== "quorum") continue;
+      const client = await retrying(job, () => this.#client.keyspace(settings.name));
+      // A leaderless keyspace holds only strings, so no value comes in parts.
+      const keys = readKeys({ job, client, keyspace, prefix, settings }) as AsyncIterable<ExportedKey[]>;
+      if (await this.#writeKeyspace(selected, keys)) result.leaderless.push(settings.name);
+    }
+    this.stopCounting();
+    for (const { keyspace, reason } of result.omitted) job.omissions.add("keyspaces", { keyspace }, reason);
+    await this.#output.finish();
+    return result;
+  }
+
+  stopCounting(): void {
+    this.#counting.abort();
+  }
+
+  #select(): Selected[] {
+    const { keyspace: only } = this.#options;
+    const { keyspaces } = this.#moment;
+    if (only !== undefined && !isDefaultKeyspace(only)) {
+      const settings = keyspaces.find(({ name }) => name === only);
+      if (settings === undefined)
+        throw new JobError("NO_KEYSPACE", `there is no keyspace ${JSON.stringify(only)}`);
+      return [{ name: DEFAULT_KEYSPACE, settings }];
+    }
+    const selected: Selected[] = [{ name: DEFAULT_KEYSPACE, settings: undefined }];
+    for (const settings of only === undefined ? keyspaces : []) {
+      const reason = this.#output.reasonToOmit(settings);
+      if (reason === undefined) selected.push({ name: settings.name, settings });
+      else this.#result.omitted.push({ keyspace: settings.name, reason });
+    }
+    return selected;
+  }
+
+  async #writeLibraries(): Promise<void> {
+    const { hidesLibraries, libraries } = this.#moment;
+    if (hidesLibraries)
+      this.#job.omissions.add(
+        "skipped",
+        {},
+        "the function libraries: the user has no permission for function|list",
+      );
+    for (const { code } of libraries) await this.#output.write({ kind: "library", code: bytesOfName(code) });
+    this.#result.libraries = libraries.length;
+  }
+
+  #writeIndexes({ name, settings }: Selected): void {
+    const { omissions } = this.#job;
+    const subject = { keyspace: name, isPart: true };
+    if (this.#moment.hidesIndexesOf.includes(settings?.id ?? 0))
+      omissions.add(
+        "indexes",
+        subject,
+        "the search indexes that the user may not read with FT._LIST and FT.INFO",
+      );
+    for (const index of this.#moment.indexes) {
+      if (index.keyspace !== settings?.id) continue;
+      if (this.#output.writeIndex === undefined)
+        omissions.add("indexes", subject, `${describeIndex(index.name)}: only JSON Lines can hold it`);
+      else {
+        this.#output.writeIndex(itemOfIndex(index, name));
+        this.#result.indexes++;
+      }
+    }
+  }
+
+  /** Resolves to `false` if the user may not read the keyspace. */
+  async #writeKeyspace(
+    { name, settings }: Selected,
+    batches: AsyncIterable<Iterable<ExportedKey>>,
+  ): Promise<boolean> {
+    const { omissions, progress } = this.#job;
+    const { mode = "raft", colocated, quorum } = settings ?? {};
+    await this.#output.write({
+      kind: "keyspace",
+      name,
+      options: { mode, colocated, ...quorum } as KeyspaceOptions,
+    });
+    const checkpoint = checkpoints(this.#job);
+    try {
+      for await (const items of batches) {
+        const keysBefore = this.#result.keys;
+        for (const item of items) {
+          try {
+            const written = this.#output.write(item);
+            if (written !== undefined) await written;
+            this.#result.keys++;
+          } catch (error) {
+            omissions.addError(item, error);
+          }
+        }
+        // `readKeys` reports its own progress.
+        if (mode === "raft") progress.advance(this.#result.keys - keysBefore);
+        await checkpoint();
+      }
+      return true;
+    } catch (error) {
+      if (!isRejection(error)) throw error;
+      omissions.add(
+        "skipped",
+        { keyspace: name },
+        error.message.includes("may scan only") ? HIDDEN_KEYS : error.message,
+      );
+      return false;
+    }
+  }
+}
+
+function itemOfIndex({ name, args: words, aliases = [] }: SearchIndex, keyspace: string): IndexItem {
+  const groups: string[][] = [[]];
+  for (const word of words) {
+    if (word === ADDED_FIELDS) groups.push([]);
+    else groups.at(-1)!.push(word);
+  }
+  return { kind: "index", keyspace, name, args: groups[0]!, added: groups.slice(1), aliases };
 }
 
 /** Only the time left depends on the total, so the export neither waits for it nor fails with it. */
-async function countKeys(job: Job, selected: readonly Selected[], prefix: Uint8Array): Promise<void> {
+async function countKeys(
+  job: Job,
+  client: Client,
+  selected: readonly Selected[],
+  prefix: Uint8Array,
+): Promise<void> {
   let total = 0;
-  for (const { client, settings } of selected) {
+  for (const { settings } of selected) {
     try {
       for await (const page of scanPages({ job, client, settings, prefix }, SCAN_ENTRIES_MAX, true)) {
         if (job.signal.aborted) return;
@@ -149,60 +295,4 @@ async function countKeys(job: Job, selected: readonly Selected[], prefix: Uint8A
     }
   }
   job.progress.setTotal(total);
-}
-
-async function writeLibraries(job: Job, client: Client, output: Output, result: ExportResult): Promise<void> {
-  let libraries: Map<Uint8Array, unknown>[] = [];
-  try {
-    libraries = await retrying(job, () => client.commandBytes(["FUNCTION", "LIST", "WITHCODE"]));
-  } catch (error) {
-    if (!isRejection(error)) throw error;
-    result.refusals.add({}, `the function libraries: ${error.message}`);
-  }
-  for (const library of libraries)
-    await output.write({ kind: "library", code: field(library, "library_code") });
-  result.libraries = libraries.length;
-}
-
-async function writeIndexes(
-  job: Job,
-  { name, client, settings }: Selected,
-  output: Output,
-  result: ExportResult,
-): Promise<void> {
-  if (settings?.mode === "quorum") return;
-  for (const item of await readIndexes(askerOf(job, client), name)) {
-    if (item.kind === "refused") result.refusals.add(item, item.reason);
-    else if (output.writeIndex === undefined)
-      job.warn(`left out ${describeIndex(item.name)} of keyspace ${name}: only JSON Lines can hold it`);
-    else {
-      output.writeIndex(item);
-      result.indexes++;
-    }
-  }
-}
-
-async function writeKeyspace(
-  job: Job,
-  { name, client, settings }: Selected,
-  prefix: Uint8Array,
-  output: Output,
-  result: ExportResult,
-): Promise<void> {
-  const { mode = "raft", colocated, quorum } = settings ?? {};
-  await output.write({ kind: "keyspace", name, options: { mode, colocated, ...quorum } as KeyspaceOptions });
-  const { refusals } = result;
-  const checkpoint = checkpoints(job);
-  for await (const items of readKeys({ job, client, keyspace: name, prefix, settings, refusals })) {
-    for (const item of items) {
-      try {
-        const written = output.write(item);
-        if (written !== undefined) await written;
-        result.keys++;
-      } catch (error) {
-        if (!(error instanceof Vanished)) refusals.addError(item, error);
-      }
-    }
-    await checkpoint();
-  }
 }

@@ -9,6 +9,7 @@ import { bytesOfName, fromUtf8 } from "../../lib/bytes.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import type { RdbStreamState } from "../../redis/rdb/value.ts";
 import type { KeyItem } from "../items.ts";
+import { checkpoints, type Job } from "../job.ts";
 import { type Chunk, chunksOf, scoreText } from "../values.ts";
 import type { Output } from "./output.ts";
 
@@ -26,7 +27,8 @@ export const EXPORT_VERSIONS = {
 
 const BUFFERED_CHARACTERS = 256 * 1024;
 
-export function jsonLinesOutput(file: FileHandle): Output {
+export function jsonLinesOutput(file: FileHandle, job: Job): Output {
+  const checkpoint = checkpoints(job);
   const lines = new LineWriter(file);
   const header = { format: EXPORT_FORMAT, version: EXPORT_VERSIONS.first as number };
   lines.add(header);
@@ -39,7 +41,7 @@ export function jsonLinesOutput(file: FileHandle): Output {
           ? undefined
           : lines.add({ keyspace: item.name, options: item.options });
       if (item.value.type !== "string") {
-        return writeCollection(lines, item).then((version) => {
+        return writeCollection(lines, item, checkpoint).then((version) => {
           header.version = Math.max(header.version, version);
         });
       }
@@ -80,7 +82,11 @@ function headOf({ keyspace, key, expiresAtMs }: KeyItem) {
 }
 
 /** Returns the version that the value needs. */
-async function writeCollection(lines: LineWriter, item: KeyItem): Promise<number> {
+async function writeCollection(
+  lines: LineWriter,
+  item: KeyItem,
+  checkpoint: () => Promise<void> | undefined,
+): Promise<number> {
   const head = headOf(item);
   let start: number | undefined;
   let version: number = EXPORT_VERSIONS.first;
@@ -94,6 +100,7 @@ async function writeCollection(lines: LineWriter, item: KeyItem): Promise<number
         lines.add({ ...head, type, value: elementsAsJson(chunk), stream, more: isLast ? undefined : true });
       if (type === "hash" && chunk.hasDeadlines) version = EXPORT_VERSIONS.withFieldDeadlines;
       if (isModuleType(type)) version = EXPORT_VERSIONS.withModuleTypes;
+      if (!isLast) await checkpoint();
     }
     return version;
   } catch (error) {

@@ -1,7 +1,12 @@
 import type { Keyspace } from "../../../protocol/messages.ts";
 import type { FileHandle } from "../../env/env.ts";
+import type { RdbValue } from "../../redis/rdb/value.ts";
 import type { IndexItem, KeyItem, KeyspaceItem, LibraryItem } from "../items.ts";
 import type { Job } from "../job.ts";
+
+export interface ExportedKey extends KeyItem {
+  readonly value: RdbValue;
+}
 
 /**
  * Starts to write a format into a new, empty file. The exporter syncs, closes and renames the file, or
@@ -14,10 +19,10 @@ export interface Output {
   reasonToOmit(keyspace: Keyspace): string | undefined;
   /**
    * Libraries come first. Then each keyspace, the default one first, has a `KeyspaceItem` and its keys. If
-   * reading `Parts` throws, the output takes back what it has written of that key and throws the same error;
-   * the exporter may then go on.
+   * a key cannot be written, the output takes back what it has written of that key and throws; the exporter
+   * may then go on.
    */
-  write(item: KeyItem | KeyspaceItem | LibraryItem): void | Promise<void>;
+  write(item: ExportedKey | KeyspaceItem | LibraryItem): void | Promise<void>;
   /** Follows the keys of the index's keyspace. Missing if the format cannot hold a search index. */
   writeIndex?(index: IndexItem): void;
   /** Writes the end of the file, and all that is buffered. */

@@ -9,17 +9,19 @@ import { checkFile } from "../../redis/rdb/file-check.ts";
 import { RdbFileReader, type RdbKey } from "../../redis/rdb/file-reader.ts";
 import { openValue } from "../../redis/rdb/found-value.ts";
 import type { RdbHash } from "../../redis/rdb/value.ts";
-import { type Collection, type KeyItem, Refusal } from "../items.ts";
+import { type Collection, Refusal } from "../items.ts";
+import type { ExportedKey } from "./output.ts";
 import { RdbOutput } from "./rdb-output.ts";
 
-/** Each part has two elements of 100 kB. */
-function list(key: string, keyspace: string, partCount: number, failure?: Error): KeyItem {
-  async function* parts(): AsyncGenerator<Collection> {
-    for (let i = 0; i < partCount; i++)
-      yield { type: "list", elements: Array(2).fill(new Uint8Array(100_000)) };
-    if (failure !== undefined) throw failure;
-  }
-  return { kind: "key", keyspace, key: utf8(key), expiresAtMs: 5, value: { type: "parts", parts: parts() } };
+function* failingAfter<Element>(elements: readonly Element[], failure?: Error): Generator<Element> {
+  yield* elements;
+  if (failure !== undefined) throw failure;
+}
+
+/** Each element has 100 kB. */
+function list(key: string, keyspace: string, length: number, failure?: Error): ExportedKey {
+  const elements = failingAfter(Array(length).fill(new Uint8Array(100_000)), failure);
+  return { kind: "key", keyspace, key: utf8(key), expiresAtMs: 5, value: { type: "list", elements } };
 }
 
 function newOutput() {
@@ -33,11 +35,11 @@ function newOutput() {
 
 test("a collection gets its count afterwards, or is taken back, whether it is buffered or already in the file", async () => {
   const { file, output } = newOutput();
-  const failure = new Refusal("the key changed");
-  await output.write(list("small", "default", 1));
+  const failure = new Refusal("the value cannot be written");
+  await output.write(list("small", "default", 2));
   await expect(output.write(list("lost", "1", 1, failure))).rejects.toBe(failure);
-  await output.write(list("large", "1", 12));
-  await expect(output.write(list("lost", "2", 12, failure))).rejects.toBe(failure);
+  await output.write(list("large", "1", 24));
+  await expect(output.write(list("lost", "2", 24, failure))).rejects.toBe(failure);
   await output.finish();
 
   Array.from(checkFile(file));
@@ -55,29 +57,23 @@ test("a collection gets its count afterwards, or is taken back, whether it is bu
   file.close();
 });
 
-/** Each part has one field of 600 kB, with one of these deadlines. */
-function hash(deadlines: readonly (number | undefined)[], failure?: Error): KeyItem {
-  async function* parts(): AsyncGenerator<Collection> {
-    for (const [at, deadlineMs] of deadlines.entries()) {
-      const field = [utf8(`${at}`), new Uint8Array(600_000)] as const;
-      yield {
-        type: "hash",
-        elements: [deadlineMs === undefined ? field : ([...field, deadlineMs] as const)],
-        hasDeadlines: deadlineMs !== undefined,
-      };
-    }
-    if (failure !== undefined) throw failure;
-  }
-  return { ...list("h", "default", 0), value: { type: "parts", parts: { [Symbol.asyncIterator]: parts } } };
+/** Each field has 600 kB, and one of these deadlines. */
+function hash(deadlines: readonly (number | undefined)[], failure?: Error): ExportedKey {
+  const fields = deadlines.map((deadlineMs, at) => {
+    const field = [utf8(`${at}`), new Uint8Array(600_000)] as const;
+    return deadlineMs === undefined ? field : ([...field, deadlineMs] as const);
+  });
+  const hasDeadlines = deadlines.some((deadlineMs) => deadlineMs !== undefined);
+  return { ...list("h", "default", 0), value: { type: "hash", elements: failingAfter(fields, failure), hasDeadlines } };
 }
 
 test.each([
   [[undefined, undefined], 10],
   [[7, undefined], 12],
   [[undefined, undefined, undefined, 2 ** 45, undefined], 12],
-])("a hash in parts with the deadlines %j makes a file of version %d", async (deadlines, version) => {
+])("a hash with the deadlines %j makes a file of version %d", async (deadlines, version) => {
   const { job, file, output } = newOutput();
-  const failure = new Refusal("the key changed");
+  const failure = new Refusal("the value cannot be written");
   await expect(output.write(hash([undefined, 7], failure))).rejects.toBe(failure);
   await output.write(hash(deadlines));
   await output.finish();

@@ -8,11 +8,9 @@ import { DATABASES, isDatabase } from "../../../protocol/databases.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { FileHandle } from "../../env/env.ts";
-import { assert } from "../../lib/assert.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { Resumable } from "../../redis/command.ts";
 import { CHECKSUM_BYTES } from "../../redis/rdb/crc64.ts";
-import { FOOTER_BYTES } from "../../redis/rdb/dump-payload.ts";
 import { OPCODE } from "../../redis/rdb/file-header.ts";
 import { checksumOfFile } from "../../redis/rdb/file-source.ts";
 import { writeCount, writeLittleEndian, writeString, writeWideCount } from "../../redis/rdb/primitives.ts";
@@ -20,7 +18,7 @@ import { RDB_TYPE } from "../../redis/rdb/value.ts";
 import { CollectionWriter, typeByteOf, versionFor } from "../../redis/rdb/value-writer.ts";
 import { type Collection, type KeyItem, type KeyspaceItem, type LibraryItem, Refusal } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
-import type { Output } from "./output.ts";
+import type { ExportedKey, Output } from "./output.ts";
 
 const VERSION = 10;
 const BUFFER_BYTES = 1024 * 1024;
@@ -47,7 +45,7 @@ export class RdbOutput implements Output {
     return isDatabase(name) ? undefined : `an RDB file holds only the databases 0 to ${DATABASES - 1}`;
   }
 
-  write(item: KeyItem | KeyspaceItem | LibraryItem): void | Promise<void> {
+  write(item: ExportedKey | KeyspaceItem | LibraryItem): void | Promise<void> {
     const buffer = this.#buffer;
     if (buffer.length >= BUFFER_BYTES) this.#flush();
     if (item.kind === "keyspace") return;
@@ -63,11 +61,7 @@ export class RdbOutput implements Output {
     if (value.type === "string") {
       this.#beginKey(item, RDB_TYPE.string);
       writeString(buffer, value.bytes);
-    } else if (value.type === "payload") {
-      this.#beginKey(item, value.payload[0]!);
-      buffer.appendRange(value.payload, 1, value.payload.length - FOOTER_BYTES);
-      this.#version = versionFor(value.payload[0]!, this.#version);
-    } else return this.#writeCollection(item, value.type === "parts" ? value.parts : [value]);
+    } else return this.#writeCollection(item, value);
   }
 
   /**
@@ -112,44 +106,22 @@ export class RdbOutput implements Output {
     writeString(this.#buffer, key);
   }
 
-  /**
-   * The first part decides the `type`. If only a later part of a hash has deadlines, the hash is read again
-   * and written with their type.
-   */
-  async #writeCollection(
-    item: KeyItem,
-    parts: AsyncIterable<Collection> | Iterable<Collection>,
-    type?: number,
-  ): Promise<void> {
+  async #writeCollection(item: KeyItem, value: Collection): Promise<void> {
     const start = this.#position();
-    let collection: CollectionWriter | undefined;
-    let countPosition = 0;
-    let last: Collection | undefined;
+    const type = typeByteOf(value, VERSION);
+    const collection = new CollectionWriter(type);
+    this.#beginKey(item, type);
+    collection.writeStart(this.#buffer);
+    const countPosition = this.#position();
+    if (collection.hasCount) writeWideCount(this.#buffer, 0);
     try {
-      for await (const part of parts) {
-        const needed = typeByteOf(part, VERSION);
-        type ??= needed;
-        if (needed === RDB_TYPE.hashWithDeadlines && type !== needed) {
-          this.#truncate(start);
-          return await this.#writeCollection(item, parts, needed);
-        }
-        if (collection === undefined) {
-          this.#beginKey(item, type);
-          collection = new CollectionWriter(type);
-          collection.writeStart(this.#buffer);
-          countPosition = this.#position();
-          if (collection.hasCount) writeWideCount(this.#buffer, 0);
-        }
-        last = part;
-        await this.#drain(collection.writeElements(this.#buffer, part));
-      }
-      assert(collection !== undefined && last !== undefined, "cannot write a collection without parts");
-      await this.#drain(collection.writeEnd(this.#buffer, last, VERSION));
+      await this.#drain(collection.writeElements(this.#buffer, value));
+      await this.#drain(collection.writeEnd(this.#buffer, value, VERSION));
     } catch (error) {
       this.#truncate(start);
       throw error;
     }
-    this.#version = versionFor(type!, this.#version);
+    this.#version = versionFor(type, this.#version);
     if (collection.hasDisputedString) {
       this.#job.warn(
         `the stream ${quoteKey(item.key)} has a field or value of 16,378 or 2,097,146 bytes, which Redis 7.0 to 8.6 read, ` +
@@ -164,8 +136,8 @@ export class RdbOutput implements Output {
   }
 
   /**
-   * Runs a function that writes into the buffer, and flushes the buffer whenever it is full. One part of a
-   * filter may stand for gigabytes of zeros.
+   * Runs a function that writes into the buffer, and flushes the buffer whenever it is full. A filter
+   * may stand for gigabytes of zeros.
    */
   async #drain(writing: Resumable): Promise<void> {
     for (const _ of writing) {

@@ -1,11 +1,10 @@
 /** Reads a collection: at once with DUMP, or in pages if it is large. */
 
 import { type CollectionType, KEY_TYPE_ROWS } from "../../../protocol/key-types.ts";
-import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { CommandArgument } from "../../client/bytes.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import { bytesOf, decodeLayout, type Layout } from "../../data/bloom/layout.ts";
-import { equalBytes, fromUtf8 } from "../../lib/bytes.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
 import { parseDouble } from "../../redis/arguments.ts";
 import type { RdbField } from "../../redis/rdb/value.ts";
 import { type Collection, Refusal, type Value } from "../items.ts";
@@ -19,7 +18,7 @@ import { SeenMembers } from "./seen-members.ts";
 type Page = Collection & { readonly elements: readonly unknown[] };
 type Run = <Reply>(...command: CommandArgument[]) => Promise<Reply>;
 
-/** A larger collection is read in pages, when the output gets to it. */
+/** A larger collection is read in pages, when its consumer gets to it. */
 export const DUMPED_BYTES_MAX = 4 * 1024 * 1024;
 
 const SCAN_COMMANDS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
@@ -66,7 +65,7 @@ export async function readCollection(
 
 /**
  * Clients may change the key between any two requests. The parts are still a valid value, or the iteration
- * throws.
+ * throws. But a list whose indexes shift may lose or repeat elements, so the caller must notice such changes.
  */
 export async function* pagesOf(
   job: Job,
@@ -88,7 +87,7 @@ export async function* pagesOf(
     if (type === "stream") yield* streamParts(job, client, key, count);
     else {
       let isEmpty = true;
-      let pages = type === "list" ? listPages(job, run, key, length, count) : scanned(run, key, type, count);
+      let pages = type === "list" ? listPages(run, key, length, count) : scanned(run, key, type, count);
       if (type === "hash") pages = withDeadlines(job, run, key, pages);
       for await (const page of pages) {
         isEmpty &&= page.elements.length === 0;
@@ -138,24 +137,13 @@ function mayGrowInto(earlier: Layout, later: Layout): boolean {
 }
 
 async function* listPages(
-  job: Job,
   run: Run,
   key: Uint8Array,
   length: number,
   count: number,
 ): AsyncGenerator<Page, void> {
-  // Each page repeats the last element of the one before it, which shows whether the indexes have shifted.
-  let previous: Uint8Array | undefined;
-  let hasShifted = false;
-  for (let at = 0; at < length; at += count) {
-    const elements = await run<Uint8Array[]>("LRANGE", key, Math.max(0, at - 1), at + count - 1);
-    const repeated = at === 0 ? undefined : elements.shift();
-    hasShifted ||= previous !== undefined && (repeated === undefined || !equalBytes(repeated, previous));
-    previous = elements.at(-1);
-    yield { type: "list", elements };
-  }
-  if (hasShifted)
-    job.warn(`the list ${quoteKey(key)} changed while it was read, so elements may be missing or repeated`);
+  for (let at = 0; at < length; at += count)
+    yield { type: "list", elements: await run<Uint8Array[]>("LRANGE", key, at, at + count - 1) };
 }
 
 /** Yields each member once, with the value or score that it had when the scan first returned it. */
@@ -206,9 +194,8 @@ async function* withDeadlines(
     } catch (error) {
       if (!isReply(error, "NOPERM")) throw error;
       isDenied = true;
-      job.warn(
-        `the hash ${quoteKey(key)} is exported without any deadlines of its fields, because the user may not run HPEXPIRETIME`,
-      );
+      const reason = "any deadlines of its fields are missing, because the user may not run HPEXPIRETIME";
+      job.omissions.add("altered", { key }, reason);
     }
     const elements = fields.flatMap(([name, value], at): RdbField[] => {
       const time = times?.[at] ?? NO_DEADLINE;

@@ -1,16 +1,14 @@
-/** Reads the keys of one keyspace with their values and deadlines. */
+/** Reads the current keys of one keyspace with their values and deadlines, one key after another. */
 import type { KeyValue } from "../../../protocol/messages.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import type { KeyItem, Value } from "../items.ts";
-import type { Refusals } from "../refusals.ts";
 import { isRejection, retrying, settled } from "../retries.ts";
 import { DUMPED_BYTES_MAX, readCollection } from "./read-collection.ts";
 import { type ScannedKeys, scanPages } from "./scan-pages.ts";
 
 export interface KeyspaceReading extends ScannedKeys {
-  /** The name in the file. */
+  /** The name in the items and in omissions. */
   readonly keyspace: string;
-  readonly refusals: Refusals;
 }
 
 const PAGE_KEYS = 2048;
@@ -28,7 +26,7 @@ export async function* readKeys(reading: KeyspaceReading): AsyncGenerator<KeyIte
         bytes += Math.min(sizes[to]!, DUMPED_BYTES_MAX);
       const items = page.slice(from, to).map((entry, at) =>
         itemOf(reading, entry, sizes[from + at]!).catch((error) => {
-          return void reading.refusals.addError({ keyspace: reading.keyspace, key: entry.key }, error);
+          return void reading.job.omissions.addError({ keyspace: reading.keyspace, key: entry.key }, error);
         }),
       );
       yield (await settled(items)).filter((item) => item !== undefined);

@@ -4,8 +4,8 @@ const WORDS = 3;
 const FIRST_SLOTS = 1024;
 
 /**
- * The members of a collection that an export has read. A scan may repeat members, and Redis refuses a file in
- * which one collection has a member twice. The members may be larger than memory, so this is a hash table of
+ * The members of a collection that a scan has returned. A scan may repeat members, and Redis refuses a
+ * value that has a member twice. The members may be larger than memory, so this is a hash table of
  * their fingerprints. With 95 bits, the chance that two of a billion members share one is about 10⁻¹¹.
  */
 export class SeenMembers {

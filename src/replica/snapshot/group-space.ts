@@ -3,6 +3,7 @@ import type { Engine, EngineIterator, Snapshot, WriteBatch } from "../../storage
 import { unlessDamaged } from "../../storage/storage-error.ts";
 import type { Bank, EngineKeys } from "../state/engine-keys.ts";
 import { BankWriter } from "./bank-writer.ts";
+import { FrozenSpace } from "./frozen-space.ts";
 
 interface Group {
   readonly shards: ShardRange;
@@ -81,6 +82,12 @@ export class GroupSpace {
   snapshot(): Snapshot {
     this.#group.writeBack();
     return this.#engine.snapshot();
+  }
+
+  /** Call this method only between turns. */
+  freeze(): FrozenSpace {
+    this.#group.writeBack();
+    return new FrozenSpace(this.shards, this.#engine, this.#keys);
   }
 
   /**

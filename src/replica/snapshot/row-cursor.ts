@@ -1,21 +1,18 @@
 import type { RowWriter, SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import { type ShardId, shardId } from "../../../protocol/ids.ts";
 import { bytesOfName } from "../../lib/bytes.ts";
-import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
+import type { EngineIterator } from "../../storage/engine.ts";
 import { DATA_PREFIX_BYTES, pagePartsOf, partsOf, SECTIONS } from "../state/engine-keys.ts";
 import { receiptsOf } from "../state/hidden-keyspaces.ts";
 import { keyspaceAt, shardAt } from "../state/keyspace-shards.ts";
 import type { ReceiptsDump } from "../state/open-receipts.ts";
-import type { GroupSpace } from "./group-space.ts";
+import type { FrozenSpace } from "./frozen-space.ts";
 
 const IN_ENGINE = new Uint8Array(0);
 
-/**
- * Reads the open receipts, values and pages of a group for a backup, as they were at the moment of
- * construction.
- */
+/** Reads the open receipts, values and pages of a group for a backup. `close` releases its `space`. */
 export class RowCursor {
-  readonly #snapshot: Snapshot;
+  readonly #space: FrozenSpace;
   /**
    * By shard. All are opened at the start, because the engine may later drop keys that expire after the
    * snapshot.
@@ -23,14 +20,12 @@ export class RowCursor {
   readonly #iterators: readonly EngineIterator[];
   /** By shard: the receipts that are still to be read, the oldest last. */
   readonly #receipts: ReadonlyMap<ShardId, SnapshotRow[]>;
-  readonly #first: ShardId;
   #offset = 0;
 
-  constructor(space: GroupSpace, receipts: ReceiptsDump, logTimeMs: number) {
+  constructor(space: FrozenSpace, receipts: ReceiptsDump, logTimeMs: number) {
     this.#receipts = Map.groupBy(receipts.map(rowOfReceipt).reverse(), ({ shard }) => shard);
-    this.#first = space.shards.first;
-    this.#snapshot = space.snapshot();
-    this.#iterators = space.iterate(this.#snapshot, logTimeMs);
+    this.#space = space;
+    this.#iterators = space.iterate(logTimeMs);
   }
 
   /**
@@ -42,7 +37,7 @@ export class RowCursor {
     for (let rows = 0; rows < rowsMax && writer.byteLength < end; rows++) {
       const iterator = this.#iterators[this.#offset];
       if (iterator === undefined) return false;
-      const shard = shardId(this.#first + this.#offset);
+      const shard = shardId(this.#space.shards.first + this.#offset);
       const row = this.#receipts.get(shard)?.pop() ?? (iterator.next() ? rowOf(shard, iterator) : undefined);
       if (row === undefined) {
         iterator.close();
@@ -55,7 +50,7 @@ export class RowCursor {
 
   close(): void {
     for (const iterator of this.#iterators.slice(this.#offset)) iterator.close();
-    this.#snapshot.release();
+    this.#space.release();
   }
 }
 

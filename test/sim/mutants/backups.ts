@@ -48,7 +48,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   mutant(
     "backup-does-not-wait-for-its-archive",
     "src/backup/take/target.ts",
-    "if (needsArchive(data)) await archiver.reach(earliestTimeOf(data));",
+    "if (data.groups.length > 1) await archiver.reach(earliestTimeOf(data));",
     "",
   ),
 ];

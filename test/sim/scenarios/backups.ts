@@ -7,7 +7,6 @@ import type { KeyspaceId } from "../../../protocol/ids.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { type Backup, backupDirectories, openBackup } from "../../../src/backup/format/backups.ts";
-import { needsArchive } from "../../../src/backup/format/manifest.ts";
 import { archivedChanges } from "../../../src/backup/format/reader.ts";
 import { ClusterSource } from "../../../src/backup/take/cluster-source.ts";
 import { follow } from "../../../src/backup/take/follow.ts";
@@ -186,12 +185,11 @@ export class SimulatedBackups {
 }
 
 /**
- * Without transactions across groups, a backup is complete as soon as its snapshots are. If the command is
- * killed then, the archive may end before the last snapshot, and the groups are saved at different moments,
- * as without `--follow`.
+ * The backup of a single group is complete as soon as its snapshot is. If the command is killed then, the
+ * archive may end before the snapshot.
  */
 function completeMsOf({ archive, manifest, untilMs }: Backup): number {
-  return archive === undefined || needsArchive(manifest) ? untilMs : archive.untilMs;
+  return archive === undefined || manifest.groups.length > 1 ? untilMs : archive.untilMs;
 }
 
 async function archivedWrites(backup: Backup): Promise<readonly DatedWrite[]> {

@@ -2,13 +2,13 @@ import type { Keyspace } from "../../../../protocol/messages.ts";
 
 /** How many keys each database has, as commands see it. `key-counts.ts` counts them. */
 export interface DatabaseCounts {
-  /** The result of the last count. */
+  /** The last result of `latest`. */
   readonly cached: readonly DatabaseCount[];
   /**
-   * The current counts, or the last ones while counting is slow. With `needsList`, a node that has just
-   * started waits up to the request timeout until it knows which databases have keys.
+   * The current counts, or the last ones while counting is slow. Only the databases that a leader has found
+   * empty are missing.
    */
-  latest(needsList?: boolean): Promise<readonly DatabaseCount[]>;
+  latest(): Promise<readonly DatabaseCount[]>;
   /** The size of a whole database with a size limit, or `undefined` if a replica does not answer soon. */
   bytesOf(database: Keyspace | undefined): Promise<number | undefined>;
 }

@@ -28,14 +28,14 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
         "replicas at each call. For a larger database, `keys` is an estimate, which may be off by a tenth " +
         "or more. A recently overwritten key may count several times. Use `DBSIZE` for the exact number.",
       "After many deletions, `keys` is an estimate until compaction has removed the deleted values. For a " +
-        "large leaderless database, the estimate may be far too low. Just after a node has started, " +
-        "`INFO` may omit a database unless the command names the section `keyspace`. That form waits " +
-        "for the node to catch up with its log, for up to 5 seconds or `--request-timeout-ms`, whichever is " +
-        "longer. After that, it may omit a database too. Until the first count has ended, `avg_ttl` is 0.",
+        "large leaderless database, the estimate may be far too low. Until the first count has ended, " +
+        "`avg_ttl` is 0.",
+      "`INFO` omits a database only if its leaders confirm within half a second that it is empty. Otherwise " +
+        "it lists the database with at least one key. So a node without a majority lists all 16 databases.",
       "With more than 64 keys, `expires` and `avg_ttl` are estimates. With more than 64 hashes, " +
         "`subexpiry` is an estimate.",
-      "`INFO keyspace` returns the previous counts if counting takes more than half a second, and inside a " +
-        "transaction or script.",
+      "`INFO keyspace` returns the previous counts if counting takes more than half a second. Inside a " +
+        "transaction or script, it returns the databases and counts of the node's last `INFO` outside of one.",
       "`keyspace_hits` and `keyspace_misses` count only reads of strings, such as `GET`, `MGET` and `STRLEN`. " +
         "The leader counts pipelined reads, and the client's node counts a single `GET`.",
       "If the connection's database has a size limit, `maxmemory` is that limit, and `used_memory` is" +
@@ -168,9 +168,7 @@ async function info(context: CommandContext, args: Arguments, position: number):
   }
   const hidesRole = sections.length === 0 && server.sentinel.isReadyCheck(context);
   const { database } = context;
-  // Client libraries send a plain INFO when they connect, so that must not wait long.
-  const needsList = sections.includes("keyspace");
-  const databases = isWanted("Keyspace", sections) ? await server.keyCounts.latest(needsList) : [];
+  const databases = isWanted("Keyspace", sections) ? await server.keyCounts.latest() : [];
   const response = requestOwnStatus(server);
   if (response?.kind === "error") {
     context.error(position, errorText(response));
