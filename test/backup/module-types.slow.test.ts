@@ -48,7 +48,7 @@ test("a snapshot is restored whole or by keys", async () => {
   await copy.client.command(["JSON.SET", "document", "$.z", 2]);
   await copy.client.command(["BF.ADD", "filter:large", "new"]);
   await copy.client.command(["DEL", "document:large", "filter"]);
-  expect(await restoreKeys(store, copy.client)).toMatchObject({ create: 2, differences: { count: 2 } });
+  expect(await restoreKeys(store, copy.client)).toMatchObject({ create: 2, replace: 2 });
   expect(await stateOf(copy.client)).toEqual(state);
 });
 

@@ -255,6 +255,9 @@ test("a restore warns of the user default, and fails if its own user loses permi
     await expect(restore(store, client, testJob())).rejects.toThrow("all commands, keys");
     const job = testJob();
     await restore(store, open, job);
-    expect(job.warnings[0]).toMatch(/user default.*--skip-users/);
+    expect(job.warnings).toEqual([
+      expect.stringContaining("the user admin has other rules"),
+      expect.stringMatching(/user default.*--skip-users/),
+    ]);
   });
 });

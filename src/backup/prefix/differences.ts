@@ -8,7 +8,6 @@ import { readKeys } from "../../migration/export/read-keys.ts";
 import type { ScannedKeys } from "../../migration/export/scan-pages.ts";
 import { checkpoints, type Job } from "../../migration/job.ts";
 import { Omissions } from "../../migration/omissions.ts";
-import { Refusals } from "../../migration/refusals.ts";
 import { KeyTable } from "./key-table.ts";
 import type { SavedKeys } from "./saved-keys.ts";
 import type { ScratchFile } from "./scratch-file.ts";
@@ -59,15 +58,11 @@ export async function findDifferences(
 
 /** Stores each key's fingerprint and its time. Returns the first reason why a key cannot be read. */
 async function readFingerprints(live: ScannedKeys, table: KeyTable): Promise<string | undefined> {
-  let failure: string | undefined;
-  const warn = (text: string): void => {
-    failure ??= text;
-  };
   // A key that cannot be read is still restored, so it must not be reported as skipped.
-  const job = { ...live.job, warn, omissions: new Omissions(warn) };
+  const job = { ...live.job, omissions: new Omissions(() => {}) };
   const checkpoint = checkpoints(job);
   try {
-    for await (const page of readKeys({ ...live, job, keyspace: "", refusals: new Refusals(job) })) {
+    for await (const page of readKeys({ ...live, job, keyspace: "" })) {
       for (const item of page) {
         await checkpoint();
         const nowMs = job.env.clock.wallMs();
@@ -80,5 +75,5 @@ async function readFingerprints(live: ScannedKeys, table: KeyTable): Promise<str
   } catch (error) {
     job.omissions.addError({}, error);
   }
-  return failure && job.omissions.json().problems[0]?.reason;
+  return job.omissions.json().problems[0]?.reason;
 }

@@ -1,25 +1,20 @@
 /** Turns the keys of a backup into items for the importer. */
 
-import type { ShardId } from "../../../protocol/ids.ts";
 import { shardsIn } from "../../../protocol/shard-range.ts";
-import { newBuffer } from "../../data/buffer-pool.ts";
 import { storedBytesOf } from "../../data/collection-header.ts";
 import { deadlineInLog, deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import { endOf } from "../../data/field-expiry.ts";
-import type { Transaction } from "../../data/transaction.ts";
-import { UNMETERED } from "../../data/work-meter.ts";
 import { decodeRecord } from "../../leaderless/core/record-format.ts";
 import { liveValueOf } from "../../leaderless/read-results.ts";
 import { nameOfBytes, startsWith } from "../../lib/bytes.ts";
+import { valueOfStored } from "../../migration/export/stored-value.ts";
 import { isStagingName } from "../../migration/import/staging-key.ts";
 import type { KeyItem } from "../../migration/items.ts";
 import type { Job } from "../../migration/job.ts";
-import { loadValue } from "../../redis/rdb/stored-value.ts";
 import type { Backup } from "../format/backups.ts";
 import { leaderlessRecords } from "../format/reader.ts";
 import type { ReplayedKeys, Selection } from "./replayed-keys.ts";
 import { withReturned } from "./returned-elements.ts";
-import type { ScratchEntry } from "./scratch-file.ts";
 
 /**
  * The keys that existed at the log time `atMs`, with the elements of their open receipts. The importer leaves
@@ -43,11 +38,8 @@ export function* replayedItems(
       for (const [key, entry] of keys.entries(shard)) {
         // A staging key holds a part of a collection that an import or an earlier restore was writing.
         if (hasExpired(endOf(entry), atMs) || (entry.isCollection && isStagingName(key))) continue;
-        const stored = loadValue(
-          readerOf(keys, shard, entry, { nowMs, wallMs, expiredMs: atMs }),
-          key,
-          Number.POSITIVE_INFINITY,
-        )!;
+        const page = (id: number, number: number): Uint8Array => keys.page(shard, id, number);
+        const stored = valueOfStored({ shard, key, entry, page }, { nowMs, wallMs, expiredMs: atMs });
         const value = withReturned(stored, receipts.get(nameOfBytes(key)) ?? []);
         receipts.delete(nameOfBytes(key));
         const storedBytes = key.length + storedBytesOf(entry);
@@ -61,27 +53,6 @@ export function* replayedItems(
       }
     }
   }
-}
-
-/** The part of a transaction that reading one key needs. */
-function readerOf(
-  keys: ReplayedKeys,
-  shard: ShardId,
-  entry: ScratchEntry,
-  times: Pick<Transaction, "nowMs" | "wallMs" | "expiredMs">,
-): Transaction {
-  const reader: Partial<Transaction> = {
-    scope: { shardOf: (_key) => shard } as Transaction["scope"],
-    buffers: { take: newBuffer },
-    work: UNMETERED,
-    ...times,
-    get: () => ({ ...entry, revision: 0 }),
-    getPage: (_shard, id, page) => keys.page(shard, id, page),
-    findKept: () => undefined,
-    keep: () => {},
-    touch: () => {},
-  };
-  return reader as Transaction;
 }
 
 /** The keys of a leaderless keyspace, as the snapshot has them. */
