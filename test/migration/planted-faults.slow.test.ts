@@ -31,11 +31,18 @@ async function check(name: string, copy: Copy, fault?: Fault): Promise<void> {
   const victim = data.places[random.below(data.places.length)]!;
   const scene: Scene = { random, data, victim, source, target, directory: directory.path, output: [] };
   try {
-    const isMet = await fault?.plant(scene);
+    await fault?.plant(scene);
     const code = await copy.run(scene);
-    expect(await isMet?.(), "the commands have met the fault").not.toBe(false);
+    expect(await scene.wasMet?.(), "the commands have met the fault").not.toBe(false);
     expect(fault === undefined ? [0] : [0, 1]).toContain(code!);
-    if (code === 0) expect(await contentsOf(target.port)).toEqual(await contentsOf(source.port));
+    const mustArrive =
+      copy.skipsKeys && fault?.sparesData ? data.places.filter((place) => place !== victim) : [];
+    // After a failure, a node may refuse to be read.
+    if (code !== 0 && mustArrive.length === 0) return;
+    const [found, wanted] = [await contentsOf(target.port), await contentsOf(source.port)];
+    if (code === 0) expect(found).toEqual(wanted);
+    for (const place of mustArrive.map(({ database, key }) => `${database} ${key}`))
+      expect(found[place], place).toEqual(wanted[place]);
   } catch (error) {
     console.error(scene.output.join("\n"));
     throw error;

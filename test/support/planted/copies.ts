@@ -26,6 +26,8 @@ export interface Scene {
   whileFollowing?: () => Promise<unknown>;
   /** Runs between the writing and the reading of a file or a backup. */
   onFile?: (path: string) => void;
+  /** Runs after the commands, and tells whether they have met the fault. */
+  wasMet?: () => boolean | Promise<boolean>;
 }
 
 export interface Copy {
@@ -33,6 +35,8 @@ export interface Copy {
   startTarget(): Promise<Side>;
   /** Whether the target has the data from the start. */
   readonly isFilled?: boolean;
+  /** Whether the other keys must arrive if one key cannot. */
+  readonly skipsKeys?: boolean;
   /** Resolves to the first exit code other than 0, or to 0. */
   run(scene: Scene): Promise<number | null>;
 }
@@ -49,17 +53,18 @@ export const COPIES = {
   import: {
     startSource: startRedis,
     startTarget: startNode,
+    skipsKeys: true,
     run: (scene) => finish(scene, scene.target, "import", urlOf(scene.source)),
   },
   "import of an RDB file": {
     startSource: startRedis,
     startTarget: startNode,
+    skipsKeys: true,
     run: async (scene) => {
       const path = join(scene.directory, "dump.rdb");
       await run(scene.source.client, [["SAVE"]]);
       cpSync(await rdbPathOf(scene.source), path);
-      scene.onFile?.(path);
-      return finish(scene, scene.target, "import", path);
+      return fromFile(scene, path, "import");
     },
   },
   "import as a replica": {
@@ -75,11 +80,13 @@ export const COPIES = {
   "import as a mirror": {
     startSource: startManaged,
     startTarget: startNode,
+    skipsKeys: true,
     run: (scene) => follow(scene, scene.target, "import", urlOf(scene.source)),
   },
   "export to a server": {
     startSource: startNode,
     startTarget: startRedis,
+    skipsKeys: true,
     run: (scene) => follow(scene, scene.source, "export", urlOf(scene.target)),
   },
   "export to an RDB file": {
@@ -101,6 +108,32 @@ export const COPIES = {
     startTarget: startNode,
     run: (scene) => throughFile(scene, "backups", "backup", "restore"),
   },
+  "backup --follow and restore": {
+    startSource: startNode,
+    startTarget: startNode,
+    run: async (scene) => {
+      const path = join(scene.directory, "archive");
+      const code = await withCommand(scene, scene.source, ["backup", path, "--follow"], async (command) => {
+        await command.says(/following into/);
+        await write(scene.source, FOLLOWED, "written later");
+        command.process.kill("SIGINT");
+      });
+      return code === 0 ? fromFile(scene, path, "restore") : code;
+    },
+  },
+  "restore --prefix": {
+    startSource: startNode,
+    startTarget: startNode,
+    isFilled: true,
+    run: async (scene) => {
+      const { database, key } = scene.victim;
+      const path = join(scene.directory, "backups");
+      const code = await finish(scene, scene.source, "backup", path);
+      await write(scene.target, scene.victim, "a mistake");
+      const flags = ["--prefix", key.slice(0, -3), "--keyspace", `${database}`, "--yes"];
+      return code === 0 ? fromFile(scene, path, "restore", ...flags) : code;
+    },
+  },
   compare: {
     startSource: startRedis,
     startTarget: startNode,
@@ -120,9 +153,12 @@ async function rdbPathOf({ client }: Side): Promise<string> {
 async function throughFile(scene: Scene, name: string, save: string, load: string): Promise<number | null> {
   const path = join(scene.directory, name);
   const code = await finish(scene, scene.source, save, path);
-  if (code !== 0) return code;
+  return code === 0 ? fromFile(scene, path, load) : code;
+}
+
+function fromFile(scene: Scene, path: string, load: string, ...flags: string[]): Promise<number | null> {
   scene.onFile?.(path);
-  return finish(scene, scene.target, load, path);
+  return finish(scene, scene.target, load, path, ...flags);
 }
 
 function finish(scene: Scene, node: Side, ...args: string[]): Promise<number | null> {

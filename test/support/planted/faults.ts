@@ -7,7 +7,6 @@ import { run } from "../server/redis-peers.ts";
 import { RespClient } from "../server/resp-client.ts";
 import { DATABASES, NAMED_KEYSPACE } from "./contents.ts";
 import { type COPIES, FOLLOWED, type Scene } from "./copies.ts";
-import type { Edit } from "./relay.ts";
 import { ALLOWED_KEYS, PASSWORD, type Side, USER, write } from "./sides.ts";
 
 type CopyName = keyof typeof COPIES;
@@ -15,19 +14,23 @@ type CopyName = keyof typeof COPIES;
 export interface Fault {
   readonly name: string;
   readonly copies: readonly CopyName[];
+  /** Whether the fault spares all keys of the data except the victim. */
+  readonly sparesData?: boolean;
   /** Runs after the sides were filled. */
-  plant(scene: Scene): Promise<Planted | void> | Planted | void;
+  plant(scene: Scene): unknown;
 }
-
-/** Runs after the commands, and tells whether they have met the fault. */
-type Planted = () => boolean | Promise<boolean>;
 
 const SCANS: readonly CopyName[] = ["import", "import as a mirror", "compare"];
 const FROM_SERVER: readonly CopyName[] = [...SCANS, "import as a replica"];
 const FOLLOWING: readonly CopyName[] = ["import as a replica", "import as a mirror", "export to a server"];
 const EXPORTS: readonly CopyName[] = ["export to an RDB file", "export and import of JSON Lines"];
 const SAVES: readonly CopyName[] = [...EXPORTS, "backup and restore"];
-const FILES: readonly CopyName[] = ["import of an RDB file", "export and import of JSON Lines", "backup and restore"];
+const BACKUPS: readonly CopyName[] = [
+  "backup and restore",
+  "backup --follow and restore",
+  "restore --prefix",
+];
+const FILES: readonly CopyName[] = ["import of an RDB file", "export and import of JSON Lines", ...BACKUPS];
 
 /** A key outside `ALLOWED_KEYS`. */
 const FORBIDDEN = { database: 0, key: "forbidden" };
@@ -44,12 +47,11 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "a database that the target's INFO hides",
     copies: ["export to a server"],
-    plant: async (scene) => {
-      await hideDatabase(scene, scene.target);
-    },
+    plant: (scene) => hideDatabase(scene, scene.target),
   },
   {
     name: "a database above 15",
+    sparesData: true,
     copies: [...FROM_SERVER, "import of an RDB file"],
     plant: async ({ source, random, victim }) => {
       await write(source, { ...victim, database: 16 + random.below(DATABASES - 16) }, "above");
@@ -66,25 +68,30 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "a key that the source refuses to the user",
+    sparesData: true,
     copies: [...SCANS, ...SAVES],
     plant: (scene) => forbidKey(scene, scene.source),
   },
   {
     name: "a key that the target refuses to the user",
+    sparesData: true,
     copies: ["import", "export to a server", "compare"],
     plant: (scene) => forbidKey(scene, scene.target),
   },
   {
     name: "a key that the source cannot dump",
+    sparesData: true,
     copies: SCANS,
-    plant: async ({ source, victim }) => {
+    plant: async (scene) => {
+      const { source, victim } = scene;
       await write(source, victim, "not in the target");
       const dump = `*2\r\n${bulk("DUMP")}${bulk(victim.key)}`;
-      return editing(source, (text) => text.replaceAll(dump, `*1\r\n${bulk("DUMP")}`));
+      scene.wasMet = editing(source, (text) => text.replaceAll(dump, `*1\r\n${bulk("DUMP")}`));
     },
   },
   {
     name: "a key that is too long for the target",
+    sparesData: true,
     copies: [...FROM_SERVER, "import of an RDB file"],
     plant: async ({ source, victim }) => {
       await write(source, { ...victim, key: victim.key.padEnd(KEY_BYTES_MAX + 1, "x") }, "long");
@@ -92,15 +99,18 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "a type that Flotilla does not know",
+    sparesData: true,
     copies: FROM_SERVER,
-    plant: async ({ source, victim }) => {
+    plant: async (scene) => {
+      const { source, victim } = scene;
       await write(source, { ...victim, key: STRANGE }, STRANGE);
       const rest = String.fromCharCode(STRANGE.length) + STRANGE;
-      return editing(source, (text) => text.replaceAll(`\0${rest}`, UNKNOWN_RDB_TYPE + rest));
+      scene.wasMet = editing(source, (text) => text.replaceAll(`\0${rest}`, UNKNOWN_RDB_TYPE + rest));
     },
   },
   {
     name: "a type that Redis does not know",
+    sparesData: true,
     copies: ["export to a server"],
     plant: async ({ source }) => {
       await run(source.client, [["JSON.SET", "data:document", "$", "[1]"]]);
@@ -118,12 +128,19 @@ export const FAULTS: readonly Fault[] = [
       const { source, victim } = scene;
       scene.whileFollowing = () => write(source, victim, "not announced");
       const message = new RegExp(`\\*4\r\n\\$8\r\npmessage\r\n(?:.*\r\n){5}${victim.key}\r\n`, "g");
-      return editing(source, (text) => text.replaceAll(message, ""));
+      scene.wasMet = editing(source, (text) => text.replaceAll(message, ""));
     },
   },
   {
     name: "another value in the target",
-    copies: ["import", "import of an RDB file", "export and import of JSON Lines", "backup and restore", "compare"],
+    sparesData: true,
+    copies: [
+      "import",
+      "import of an RDB file",
+      "export and import of JSON Lines",
+      "backup and restore",
+      "compare",
+    ],
     plant: async ({ target, victim }) => {
       await write(target, victim, "foreign");
     },
@@ -138,41 +155,43 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "a write to a key that was read",
     copies: ["import", "import as a mirror"],
-    plant: async ({ source, victim }) => {
+    plant: async (scene) => {
+      const { source, victim } = scene;
       await write(source, victim, STRANGE);
       let isWritten = false;
       source.relay.edit = async (text) => {
         if (!isWritten && text.includes(STRANGE)) isWritten = (await write(source, victim, "new")) === "+OK";
         return text;
       };
-      return () => isWritten;
+      scene.wasMet = () => isWritten;
     },
   },
   { name: "transactions across the groups", copies: SAVES, plant: writeTransactions },
   {
     name: "a dropped connection to the source",
     copies: [...FROM_SERVER, ...SAVES, "export to a server"],
-    plant: ({ source, victim }) => cutAt(source, victim.key),
+    plant: (scene) => cutAt(scene, scene.source, scene.victim.key),
   },
   {
     name: "a dropped connection to the target",
-    copies: [...FROM_SERVER, "export to a server", "backup and restore"],
-    plant: ({ target, victim }) => cutAt(target, victim.key),
+    copies: [...FROM_SERVER, "export to a server", "backup and restore", "restore --prefix"],
+    plant: (scene) => cutAt(scene, scene.target, scene.victim.key),
   },
   {
     name: "a connection to the source that drops with a later write",
-    copies: FOLLOWING,
-    plant: ({ source }) => cutAt(source, FOLLOWED.key),
+    copies: [...FOLLOWING, "backup --follow and restore"],
+    plant: (scene) => cutAt(scene, scene.source, FOLLOWED.key),
   },
   {
     name: "a connection to the target that drops with a later write",
     copies: FOLLOWING,
-    plant: ({ target }) => cutAt(target, FOLLOWED.key),
+    plant: (scene) => cutAt(scene, scene.target, FOLLOWED.key),
   },
   {
     name: "a truncated file",
     copies: FILES,
-    plant: (scene) => onRandomFile(scene, (path) => truncateSync(path, scene.random.below(statSync(path).size))),
+    plant: (scene) =>
+      onRandomFile(scene, (path) => truncateSync(path, scene.random.below(statSync(path).size))),
   },
   {
     name: "a file that lacks its last lines",
@@ -195,7 +214,7 @@ export const FAULTS: readonly Fault[] = [
   {
     // JSON Lines has no checksum, because users edit it.
     name: "a flipped bit in a file",
-    copies: ["import of an RDB file", "backup and restore"],
+    copies: ["import of an RDB file", ...BACKUPS],
     plant: (scene) =>
       changeFile(scene, (text) => {
         const at = scene.random.below(text.length);
@@ -203,12 +222,13 @@ export const FAULTS: readonly Fault[] = [
         return text.slice(0, at) + flipped + text.slice(at + 1);
       }),
   },
-  { name: "a missing file", copies: ["backup and restore"], plant: (scene) => onRandomFile(scene, rmSync) },
+  { name: "a missing file", copies: BACKUPS, plant: (scene) => onRandomFile(scene, rmSync) },
 ];
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 
-function editing({ relay }: Side, edit: (text: string) => Awaited<ReturnType<Edit>>): Planted {
+/** The result tells whether `edit` has changed anything. */
+function editing({ relay }: Side, edit: (text: string) => string | undefined): () => boolean {
   let isMet = false;
   relay.edit = (text) => {
     const edited = edit(text);
@@ -219,29 +239,32 @@ function editing({ relay }: Side, edit: (text: string) => Awaited<ReturnType<Edi
 }
 
 /** Breaks the first connection that carries the key, in either direction. */
-function cutAt(side: Side, key: string): Planted {
+function cutAt(scene: Scene, side: Side, key: string): void {
   const isMet = editing(side, (text) => (!isMet() && text.includes(key) ? undefined : text));
-  return isMet;
+  scene.wasMet = isMet;
 }
 
 /** Renames the database's line, so that the reply keeps its length. */
-async function hideDatabase({ data, victim }: Scene, side: Side): Promise<Planted> {
+async function hideDatabase({ data, victim }: Scene, side: Side): Promise<void> {
   const database = data.emptyDatabase;
   await write(side, { ...victim, database }, "hidden");
-  return editing(side, (text) => text.replaceAll(`\ndb${database}:keys=`, `\nxx${database}:keys=`));
+  editing(side, (text) => text.replaceAll(`\ndb${database}:keys=`, `\nxx${database}:keys=`));
 }
 
 async function forbidKey(scene: Scene, side: Side): Promise<void> {
   await write(scene.source, FORBIDDEN, "private");
-  await run(side.client, [["ACL", "SETUSER", USER, "on", `>${PASSWORD}`, "+@all", "resetkeys", ...ALLOWED_KEYS]]);
+  await run(side.client, [
+    ["ACL", "SETUSER", USER, "on", `>${PASSWORD}`, "+@all", "resetkeys", ...ALLOWED_KEYS],
+  ]);
   scene.loginAt = side;
 }
 
 /**
- * Sets keys of all groups to the same new number before each message of the command. At the end, the source
- * returns to the moment that the target's first key shows.
+ * Sets keys of all groups to the same new number while the requests of the command pass. At the end, the
+ * source returns to the moment that the target's first key shows.
  */
-async function writeTransactions({ source, target }: Scene): Promise<Planted> {
+async function writeTransactions(scene: Scene): Promise<void> {
+  const { source, target } = scene;
   const keys = Array.from({ length: 16 }, (_, at) => `data:account:${at}`);
   const setAll = (client: RespClient, value: string): Promise<unknown> =>
     run(client, [
@@ -250,13 +273,14 @@ async function writeTransactions({ source, target }: Scene): Promise<Planted> {
     ]);
   let moment = 0;
   let writing = setAll(source.client, "0");
-  source.relay.edit = async (text) => {
-    writing = writing.then(() => setAll(source.client, `${++moment}`));
+  source.relay.pieceBytesMax = 32;
+  source.relay.edit = async (text, isRequest) => {
+    if (isRequest) writing = writing.then(() => setAll(source.client, `${++moment}`));
     await writing;
     return text;
   };
   await writing;
-  return async () => {
+  scene.wasMet = async () => {
     source.relay.edit = (text) => text;
     await writing;
     using reader = await RespClient.connect(target.port);
@@ -266,7 +290,7 @@ async function writeTransactions({ source, target }: Scene): Promise<Planted> {
 }
 
 /** `change` gets the file, or a random file of the backup. */
-function onRandomFile(scene: Scene, change: (path: string) => void): Planted {
+function onRandomFile(scene: Scene, change: (path: string) => void): void {
   let isMet = false;
   scene.onFile = (path) => {
     const names = statSync(path).isFile() ? [""] : readdirSync(path, { recursive: true, encoding: "utf8" });
@@ -274,9 +298,9 @@ function onRandomFile(scene: Scene, change: (path: string) => void): Planted {
     change(files.sort()[scene.random.below(files.length)]!);
     isMet = true;
   };
-  return () => isMet;
+  scene.wasMet = () => isMet;
 }
 
-function changeFile(scene: Scene, change: (text: string) => string): Planted {
-  return onRandomFile(scene, (path) => writeFileSync(path, change(readFileSync(path, "latin1")), "latin1"));
+function changeFile(scene: Scene, change: (text: string) => string): void {
+  onRandomFile(scene, (path) => writeFileSync(path, change(readFileSync(path, "latin1")), "latin1"));
 }
