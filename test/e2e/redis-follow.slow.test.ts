@@ -337,11 +337,11 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await using redis = await start();
     const key = keyPerShard(4)[3]!;
     await run(redis.client, [["SET", key, "1"]]);
-    await using follow = await following(redis.url, "--no-read-only");
+    await using follow = await following(redis.url);
     // With --redirect moved, FLUSHDB does this to the shards of one node.
     const [version] = (await ask("IMPORTMARK", key, "GET")).split("\r\n")[1]!.split(" ");
-    await ask("IMPORTMARK", key, "CLEAR");
     expect(await ask("IMPORTMARK", key, "SET", version!, "")).toBe("+OK");
+    expect(await ask("IMPORTMARK", key, "CLEAR")).toBe("+OK");
     follow.process.kill("SIGINT");
     await expectFailure(follow, /the cluster was flushed/);
   });

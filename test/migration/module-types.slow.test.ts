@@ -23,6 +23,7 @@ import { ClusterStore } from "../../src/migration/mirror/cluster-store.ts";
 import { ClusterWriter } from "../../src/migration/mirror/cluster-writer.ts";
 import { mirror } from "../../src/migration/mirror/mirror.ts";
 import type { OpenSides } from "../../src/migration/mirror/sides.ts";
+import { Omissions } from "../../src/migration/omissions.ts";
 import { DOCUMENT, startNode, stateOf, writeModuleKeys } from "../support/module-keys.ts";
 import { scriptedPrimary } from "../support/server/scripted-primary.ts";
 import { serverAt, testJob } from "../support/test-job.ts";
@@ -74,7 +75,8 @@ async function followed(
   settings?: Record<string, string>,
 ): Promise<readonly string[]> {
   using primary = scriptedPrimary(readFileSync(snapshot), stream, settings);
-  const job = testJob();
+  const base = testJob();
+  const job = { ...base, omissions: new Omissions(base.warn, ["altered"]) };
   await followRedis(job, client, {
     ...serverAt(primary.url),
     isReadOnly: true,

@@ -1,6 +1,5 @@
 import type { KeyItem } from "../items.ts";
 import type { Job } from "../job.ts";
-import { Refusals } from "../refusals.ts";
 import { RepeatedKeys } from "./repeated-keys.ts";
 
 export interface SampleKey {
@@ -31,13 +30,11 @@ export class ImportTally {
   readonly keyspaces = new Map<string, Record<string, number>>();
   /** The first written keys. */
   readonly sample: SampleKey[] = [];
-  readonly refusals: Refusals;
   readonly repeats: RepeatedKeys;
   readonly #onKey: KeyListener | undefined;
 
   constructor(job: Job, onKey?: KeyListener) {
     this.#onKey = onKey;
-    this.refusals = new Refusals(job);
     this.repeats = new RepeatedKeys(job);
   }
 

@@ -5,12 +5,9 @@
 import { quoteKey } from "../../../../protocol/quote-key.ts";
 import { lastOptionValue } from "../../../redis/key-specs.ts";
 import { ArraySource } from "../../../redis/rdb/byte-source.ts";
-import { readModuleId } from "../../../redis/rdb/module-codec.ts";
-import { RdbInput } from "../../../redis/rdb/primitives.ts";
-import { RDB_TYPE } from "../../../redis/rdb/value.ts";
+import { typeNameOf } from "../../../redis/rdb/found-value.ts";
 import type { Exclusions } from "../../exclusions.ts";
 import { JobError } from "../../job.ts";
-import { typeOfPayload } from "../../values.ts";
 import { isCopyToDatabase, upper, type Words, wordsOf } from "./units.ts";
 
 /** The commands that have the effect of one command on the keys that are not excluded. Throws `JobError`. */
@@ -78,9 +75,7 @@ export function writeFilterOf(exclusions: Exclusions, keysOf: (args: Words) => W
 function typeOf(name: string, args: Words): string | undefined {
   if (name !== "RESTORE") return TYPES.find(([pattern]) => pattern.test(name))?.[1];
   const payload = args[3]!;
-  if (payload[0] === RDB_TYPE.array) return "array";
-  if (payload[0] !== RDB_TYPE.module) return typeOfPayload({ type: "payload", payload });
-  return readModuleId(new RdbInput(new ArraySource(payload.subarray(1)), Number.POSITIVE_INFINITY)).name;
+  return typeNameOf(payload[0]!, new ArraySource(payload.subarray(1)));
 }
 
 /** The key that gets a value from the other keys. `undefined`: the command derives no key from another. */

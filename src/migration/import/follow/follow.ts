@@ -329,7 +329,7 @@ class Run {
       startMs = job.env.clock.nowMs();
     job.signal.throwIfAborted();
     this.#cutOver.hasCaughtUp = true;
-    await this.#options.caughtUp(0);
+    await this.#options.caughtUp();
     while (!this.#cutOver.isRequested) await follower.round();
     const expectQuiet = async (): Promise<void> => {
       if (!(await follower.isSourceQuiet()))
