@@ -9,6 +9,7 @@ import {
   DEADLINE_MS,
   LIBRARY,
   type Peer,
+  peerNamed,
   run,
   startPeer,
   usualPeer,
@@ -132,6 +133,67 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     expect(await read(`redis://limited:wrong@${at}`)).toBe(
       `cannot log in to ${at}: the user or the password is wrong`,
     );
+  });
+
+  const FAR = `${DEADLINE_MS}`;
+  const SAVE = ["SAVE"];
+  /** A save resets the server's count of changes, so only a second reading can tell. */
+  test.each<[string, boolean, string[][]]>([
+    ["nothing but a save", false, [SAVE]],
+    ["a write that changes nothing", false, [["SET", "k", "v"]]],
+    [
+      "a write to another database",
+      false,
+      [
+        ["SELECT", "1"],
+        ["SET", "k", "other"],
+      ],
+    ],
+    ["a new value", true, [["SET", "k", "w"], SAVE]],
+    ["a new member", true, [["SADD", "set", "new"], SAVE]],
+    ["a new field", true, [["HSET", "hash", "new", "v"], SAVE]],
+    ["a deletion", true, [["DEL", "k"], SAVE]],
+    ["a new expiry time", true, [["PEXPIREAT", "k", FAR], SAVE]],
+    ["a new function", true, [["FUNCTION", "LOAD", LIBRARY], SAVE]],
+  ])("after %s, the import reports a changed source: %p", async (_, isChanged, commands) => {
+    await using redis = await start();
+    const words = Array.from({ length: 1200 }, (_, i) => `word ${i}`);
+    await run(redis.client, [
+      ["SET", "k", "v"],
+      ["SADD", "set", ...words],
+      ["HSET", "hash", ...words],
+    ]);
+    const job = testJob();
+    let keys = 0;
+    for await (const page of readRedisServer(`${redis.url}/0`, job, OPTIONS)) {
+      const count = [...page].length;
+      keys += count;
+      if (count > 0 && keys === 3) await run(redis.client, commands);
+    }
+    expect(job.omissions.count("inconsistent")).toBe(isChanged ? 1 : 0);
+  });
+
+  test("a quiet server is read once, and expiry is no change", async () => {
+    const program = peerNamed("Redis 8.8");
+    if (program === undefined) return;
+    await using redis = await startPeer(program);
+    await run(redis.client, [["HSET", "hash", "brief", "1", "lasting", "2"]]);
+    const job = testJob();
+    await read(redis.url, {}, job);
+    expect(await redis.client.call("INFO", "commandstats")).toContain("cmdstat_dump:calls=1,");
+    await run(redis.client, [
+      ["SET", "brief", "1", "PX", "2000"],
+      ["HPEXPIRE", "hash", "2000", "FIELDS", "1", "brief"],
+    ]);
+    for await (const page of readRedisServer(redis.url, job, OPTIONS)) {
+      if ([...page].length === 0) continue;
+      await eventually(
+        "the expiry",
+        async () => (await redis.client.call("HEXISTS", "hash", "brief")) === ":0",
+      );
+      await redis.save();
+    }
+    expect(job.warnings).toEqual([]);
   });
 
   test("large values pass through a temporary file that leaves no trace", async () => {
@@ -260,7 +322,10 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     expect(await read(redis.url)).toMatch(/3 times at the same key.*client-output-buffer-limit/);
   });
 
-  test("the nodes of a Redis Cluster may have certificates for their announced names", async () => {
+  test.each([
+    ["their announced names", "localhost"],
+    ["the host of the URL", ""],
+  ])("the nodes of a Redis Cluster may have certificates for %s", async (_, hostname) => {
     const [cert, key] = [join(certificateDirectory, "cert.pem"), join(certificateDirectory, "key.pem")];
     const request = "req -x509 -nodes -newkey rsa:2048 -subj /CN=redis -addext subjectAltName=DNS:localhost";
     expect(Bun.spawnSync(["openssl", ...request.split(" "), "-out", cert, "-keyout", key]).exitCode).toBe(0);
@@ -286,7 +351,7 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
         "--cluster-port",
         `${bus}`,
       ],
-      ...["--cluster-announce-ip", "127.0.0.1", "--cluster-announce-hostname", "localhost"],
+      ...["--cluster-announce-ip", "127.0.0.1", "--cluster-announce-hostname", hostname],
     );
     await run(redis.client, [["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]]);
     await eventually("a working cluster", async () => (await redis.client.call("SET", "k", "v")) === "+OK");

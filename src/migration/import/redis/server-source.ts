@@ -224,9 +224,9 @@ async function survey(reading: Reading): Promise<Survey> {
   return { servers, definitions, layout };
 }
 
-/** Leaves out the empty ones of several databases, so that they need no connections of their own. */
+/** Leaves out the empty databases, so that they need no connections. Database 0 alone needs no SELECT. */
 async function withKeys(link: RedisLink, databases: readonly number[]): Promise<readonly number[]> {
-  if (databases.length === 1) return databases;
+  if (databases.every((number) => number === 0)) return databases;
   link.send(
     databases.flatMap((number) => [
       ["SELECT", `${number}`],
