@@ -20,5 +20,6 @@ test("a command that follows a store repeats a request through minutes of timeou
       result = outcome;
     });
   await clock.until(() => result !== undefined, 200_000);
-  expect([result, outer.warnings]).toEqual(["answered", Array(12).fill("repeating a request: timed out")]);
+  expect([result, outer.warnings.length]).toEqual(["answered", 11]);
+  expect(outer.warnings[0]).toBe("still trying after 10 seconds: timed out");
 });

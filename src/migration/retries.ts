@@ -6,7 +6,8 @@ import { type Job, pause } from "./job.ts";
 export interface RetryPolicy {
   /** Counts from the first failure. */
   readonly patienceMs: number;
-  shouldRetry(error: FlotillaError): boolean;
+  /** `failingMs`: the time since the first failure. */
+  shouldRetry(error: FlotillaError, failingMs: number): boolean;
 }
 
 /** See `patiently`. */
@@ -16,6 +17,7 @@ export interface PatientJob extends Job {
 
 const RETRY_DELAY_MS = 200;
 const PATIENCE_MS = 5 * 60_000;
+/** A failover is over sooner, and causes no warning. */
 const WARN_EVERY_MS = 10_000;
 
 const TRANSIENT: readonly ErrorName[] = [
@@ -45,15 +47,16 @@ export async function retrying<Result>(
   { patienceMs, shouldRetry } = job.retryPolicy ?? ACROSS_FAILOVER,
 ): Promise<Result> {
   const { clock } = job.env;
-  let deadlineMs: number | undefined;
+  let failedMs: number | undefined;
   for (;;) {
     try {
-      return await attempt(deadlineMs !== undefined);
+      return await attempt(failedMs !== undefined);
     } catch (error) {
-      if (!(error instanceof FlotillaError && shouldRetry(error))) throw error;
+      failedMs ??= clock.nowMs();
+      const failingMs = clock.nowMs() - failedMs;
+      if (!(error instanceof FlotillaError && shouldRetry(error, failingMs))) throw error;
       job.signal.throwIfAborted();
-      deadlineMs ??= clock.nowMs() + patienceMs;
-      if (clock.nowMs() >= deadlineMs) throw error;
+      if (failingMs >= patienceMs) throw error;
       await pause(clock, RETRY_DELAY_MS);
     }
   }
@@ -62,11 +65,11 @@ export async function retrying<Result>(
 /** Returns a job that repeats a failed request for minutes, because its failure would cost far more work. */
 export function patiently(job: Job): PatientJob {
   let warnedMs = Number.NEGATIVE_INFINITY;
-  const shouldRetry = (error: FlotillaError): boolean => {
-    if (!ACROSS_FAILOVER.shouldRetry(error)) return false;
-    if (job.env.clock.nowMs() >= warnedMs + WARN_EVERY_MS) {
+  const shouldRetry = (error: FlotillaError, failingMs: number): boolean => {
+    if (!TRANSIENT.includes(error.code)) return false;
+    if (failingMs >= WARN_EVERY_MS && job.env.clock.nowMs() >= warnedMs + WARN_EVERY_MS) {
       warnedMs = job.env.clock.nowMs();
-      job.warn(`repeating a request: ${error.message}`);
+      job.warn(`still trying after ${Math.round(failingMs / 1000)} seconds: ${error.message}`);
     }
     return true;
   };

@@ -106,6 +106,15 @@ test("the databases of a Flotilla node are found without INFO, and none is creat
   });
 });
 
+test.skipIf(usualPeer === undefined)("an import from KeyDB says what DUMP omits there", async () => {
+  await using redis = await start();
+  using service = await imitate(redis, (text) => text.replace("\nprocess_id:", "\nmvcc_depth:"));
+  expect(await flotilla("import", service.url)).toMatchObject({
+    code: 1,
+    errors: expect.stringContaining("cannot check: the expiry times of EXPIREMEMBER"),
+  });
+});
+
 describe.skipIf(usualPeer === undefined)("compare", () => {
   test("notices keys that the scan does not list, and keys that look like those of a mirror", async () => {
     await using redis = await start();
@@ -198,6 +207,23 @@ describe.skipIf(usualPeer === undefined)("a mirror", () => {
     await run(valkey.client, [["SUBSTR", "k", "0", "1"]]);
     await follow.complete();
     expect(follow.err).toContain("cannot list its keys of the type MBbloom--; checking all keys");
+  });
+
+  test("names the search indexes in the other databases of Valkey", async () => {
+    const program = peerNamed("Valkey 9.1");
+    if (program === undefined) return;
+    await using valkey = await startPeer(program, ...MANAGED_OPTIONS);
+    await run(valkey.client, [
+      ["SELECT", "4"],
+      ["SADD", "indexes", "books"],
+    ]);
+    using service = await imitate(valkey, (text) =>
+      text.replace("*1\r\n$8\r\nFT._LIST\r\n", "*2\r\n$8\r\nSMEMBERS\r\n$7\r\nindexes\r\n"),
+    );
+    await using follow = new FollowProcess(cluster(), service.url);
+    await follow.caughtUp();
+    follow.process.kill("SIGINT");
+    await follow.fails(/the search index "books" of database 4.*--accept indexes/s);
   });
 
   test("names the alternative if the server has no statistics of commands", async () => {

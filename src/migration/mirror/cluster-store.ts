@@ -17,7 +17,6 @@ import { upper, type Words } from "../import/follow/units.ts";
 import { Refusal } from "../items.ts";
 import { type Job, JobError } from "../job.ts";
 import { keyRunnerOf } from "../key-runner.ts";
-import { Omissions } from "../omissions.ts";
 import { isRejection, retrying, settled } from "../retries.ts";
 import { sizesOf } from "./sizes.ts";
 import { deadlineOf, type Found, readSmall, type Store, TOO_LARGE } from "./store.ts";
@@ -145,14 +144,11 @@ export class ClusterStore implements Store {
       const type = keyTypeNamed(await run<string>("TYPE"));
       const deadlineMs = deadlineOf(await run("PEXPIRETIME"));
       if (type === undefined) return undefined;
-      // A key that changes between two pages is copied again, so that is no omission.
-      const ignore = (): void => {};
-      const job = { ...this.#job, warn: ignore, omissions: new Omissions(ignore) };
       if (type !== "string")
         return {
           deadlineMs,
           bytes,
-          pages: () => pagesOf(job, client, key, type, bytes),
+          pages: () => pagesOf(this.#job, client, key, type, bytes),
         };
       const value = await run<Uint8Array | null>("GET");
       return value === null ? undefined : { deadlineMs, bytes, open: () => ({ type, bytes: value }) };

@@ -2,18 +2,22 @@
 import { slotOf } from "../../../../protocol/slots.ts";
 import type { Clock } from "../../../env/env.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";
+import { describeIndex } from "../../index-info.ts";
 import type { IndexItem, RefusedItem } from "../../items.ts";
 import { type Job, JobError } from "../../job.ts";
 import type { Connect } from "../redis/connector.ts";
-import { type Databases, databasesOf } from "../redis/databases.ts";
-import type { RedisLink } from "../redis/redis-link.ts";
+import { type Databases, databasesOf, noteDenial } from "../redis/databases.ts";
+import { ErrorReply, type RedisLink } from "../redis/redis-link.ts";
 import {
+  accepted,
   type ClusterLayout,
   factsOf,
   indexesOf,
   layoutOf,
+  listOf,
   type NodeAddress,
   type ServerFacts,
+  textOf,
 } from "../redis/redis-server.ts";
 import { type FilterDefaults, filterDefaultsOf } from "./filter-defaults.ts";
 
@@ -97,10 +101,25 @@ export class Source {
     return await databasesOf(link, await factsOf(link), this.#connect);
   }
 
-  /** Redis has search indexes only in database 0, and all primaries have the same ones. */
+  /**
+   * All primaries have the same search indexes. Redis has them only in database 0. Those in the other
+   * databases of Valkey are refused.
+   */
   async indexes(job: Job): Promise<(IndexItem | RefusedItem)[]> {
     using link = await this.connect(0);
-    return await indexesOf(job, link, undefined, false);
+    const items = await indexesOf(job, link, undefined, false);
+    const facts = await factsOf(link);
+    if (!facts.isValkey || (await link.call("FT._LIST")) instanceof ErrorReply) return items;
+    const databases = await databasesOf(link, facts, this.#connect);
+    noteDenial(job, databases);
+    for (const number of databases.numbers.slice(1)) {
+      if ((await link.call("SELECT", `${number}`)) !== "OK") continue;
+      for (const name of listOf(link, accepted(link, "FT._LIST", await link.call("FT._LIST")))) {
+        const reason = `${describeIndex(textOf(link, name))} of database ${number}: run FT.CREATE again`;
+        items.push({ kind: "refused", omission: "indexes", reason });
+      }
+    }
+    return items;
   }
 
   async currentFilterDefaults(primary: number): Promise<FilterDefaults> {
