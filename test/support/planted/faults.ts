@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import { connect } from "../../../src/client/client.ts";
 import { run } from "../server/redis-peers.ts";
-import { RespClient } from "../server/resp-client.ts";
 import { DATABASES, NAMED_KEYSPACE } from "./contents.ts";
 import { type COPIES, FOLLOWED, type Scene } from "./copies.ts";
 import { ALLOWED_KEYS, PASSWORD, type Side, USER, write } from "./sides.ts";
@@ -166,7 +165,8 @@ export const FAULTS: readonly Fault[] = [
       scene.wasMet = () => isWritten;
     },
   },
-  { name: "transactions across the groups", copies: SAVES, plant: writeTransactions },
+  { name: "transactions across the groups", copies: SAVES, plant: (scene) => writeRounds(scene, true) },
+  { name: "writes to the groups in turn", copies: SAVES, plant: (scene) => writeRounds(scene, false) },
   {
     name: "a dropped connection to the source",
     copies: [...FROM_SERVER, ...SAVES, "export to a server"],
@@ -260,22 +260,21 @@ async function forbidKey(scene: Scene, side: Side): Promise<void> {
 }
 
 /**
- * Sets keys of all groups to the same new number while the requests of the command pass. At the end, the
- * source returns to the moment that the target's first key shows.
+ * While the requests of the command pass, sets keys of all groups to the number of the round, either at once
+ * or in their order. At the end, the source returns to the only moment that can match the target.
  */
-async function writeTransactions(scene: Scene): Promise<void> {
+async function writeRounds(scene: Scene, isAtomic: boolean): Promise<void> {
   const { source, target } = scene;
-  const keys = Array.from({ length: 16 }, (_, at) => `data:account:${at}`);
-  const setAll = (client: RespClient, value: string): Promise<unknown> =>
-    run(client, [
-      ["SELECT", "0"],
-      ["MSET", ...keys.flatMap((key) => [key, value])],
-    ]);
-  let moment = 0;
-  let writing = setAll(source.client, "0");
+  const keys = Array.from({ length: 6 }, (_, at) => `data:account:${at}`);
+  async function setAll(round: number, some = keys): Promise<void> {
+    for (const batch of isAtomic ? [some] : some.map((key) => [key]))
+      await run(source.client, [["MSET", ...batch.flatMap((key) => [key, `${round}`])]]);
+  }
+  let rounds = 0;
+  let writing = setAll(rounds);
   source.relay.pieceBytesMax = 32;
   source.relay.edit = async (text, isRequest) => {
-    if (isRequest) writing = writing.then(() => setAll(source.client, `${++moment}`));
+    if (isRequest) writing = writing.then(() => setAll(++rounds));
     await writing;
     return text;
   };
@@ -283,9 +282,12 @@ async function writeTransactions(scene: Scene): Promise<void> {
   scene.wasMet = async () => {
     source.relay.edit = (text) => text;
     await writing;
-    using reader = await RespClient.connect(target.port);
-    await setAll(source.client, (await reader.call("GET", keys[0]!)).split("\r\n").at(-1)!);
-    return moment > 0;
+    const replies = await run(target.client, [["SELECT", "0"], ...keys.map((key) => ["GET", key])]);
+    const found = replies.slice(1).map((reply) => Number(reply.split("\r\n")[1]));
+    const newest = found[0]!;
+    await setAll(newest - 1);
+    await setAll(newest, isAtomic ? keys : keys.slice(0, found.filter((round) => round === newest).length));
+    return rounds > 0;
   };
 }
 
