@@ -96,7 +96,7 @@ test("an import and an export survive the loss of leaders", () =>
       { keyspace: "default", replaces: false, isDryRun: false },
       tally,
     );
-    expect([tally.written + tally.existing, tally.refusals.listed]).toEqual([20_002, []]);
+    expect([tally.written + tally.existing, job.omissions.json().problems]).toEqual([20_002, []]);
     expect(await client.command<string[]>(["LRANGE", "list", 0, -1])).toEqual(numbers(14_000, 1));
     expect(await client.command<number>(["XLEN", "stream"])).toBe(14_000);
 

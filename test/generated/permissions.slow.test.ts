@@ -270,8 +270,11 @@ describe("binary protocol", () => {
   async function check(sample: RequestSample, index: number, keyspace: string): Promise<void> {
     const { command, keyUse, needsAllKeyspaces } = sample;
     const unlimited = await run(index, keyspace, "default");
+    // The sample of `readMoment` names no existing moment.
     const mustSucceed =
-      keyspace === "default" && !/members|join|replicas|recovery|backup/.test(command ?? "");
+      keyspace === "default" &&
+      sample.request.kind !== "readMoment" &&
+      !/members|join|replicas|recovery|backup/.test(command ?? "");
     expect(unlimited.status).toMatch(mustSucceed ? /^ok$/ : /^(?!refused|INTERNAL)/);
     for (const user of ["only", "byChannel", "byKeyspace"]) {
       const isRefused = needsAllKeyspaces && user === "byKeyspace";

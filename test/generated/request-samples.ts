@@ -243,7 +243,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
       { request: { isBackup: true, forwarded }, ...BACKUP },
     ],
     holdGroup: [{ request: { shard, end: 1, moment: undefined, user: "", forwarded }, isInternal: true }],
-    keepMoment: [{ request: { node, moment: 1, action: "renew" } }],
+    keepMoment: [{ request: { node: nodeId("n1"), moment: 1, action: "release" } }],
     readMoment: [
       {
         request: { node, moment: 1, id: managed.id, prefix: key, from: { shard, key, page: undefined } },

@@ -1,5 +1,5 @@
 /** JSON documents and Bloom filters in exports and imports. */
-import { afterAll, expect, spyOn, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +12,7 @@ import { CutOver } from "../../src/migration/cut-over.ts";
 import { exportFile } from "../../src/migration/export/export.ts";
 import { EXPORT_FORMATS } from "../../src/migration/export/formats.ts";
 import { RdbOutput } from "../../src/migration/export/rdb-output.ts";
+import { pagesOf, Vanished } from "../../src/migration/export/read-collection.ts";
 import { detach, followRedis } from "../../src/migration/import/follow/follow.ts";
 import { Target } from "../../src/migration/import/follow/target.ts";
 import { IMPORT_FORMATS } from "../../src/migration/import/formats.ts";
@@ -24,6 +25,9 @@ import { ClusterWriter } from "../../src/migration/mirror/cluster-writer.ts";
 import { mirror } from "../../src/migration/mirror/mirror.ts";
 import type { OpenSides } from "../../src/migration/mirror/sides.ts";
 import { Omissions } from "../../src/migration/omissions.ts";
+import type { CommandSender } from "../../src/migration/stream-entries.ts";
+import { loadingCommands } from "../../src/migration/values.ts";
+import type { RdbFilter } from "../../src/redis/rdb/value.ts";
 import { DOCUMENT, startNode, stateOf, writeModuleKeys } from "../support/module-keys.ts";
 import { scriptedPrimary } from "../support/server/scripted-primary.ts";
 import { serverAt, testJob } from "../support/test-job.ts";
@@ -220,85 +224,62 @@ test("a filter for a billion items moves through JSON Lines without its zeros", 
   expect(await node.client.command<boolean[]>(["BF.MEXISTS", "huge", "a", "b"])).toEqual([true, false]);
 });
 
-test.each(["changing.jsonl", "changing.rdb"])(
-  "%s keeps the items of a filter that grows, and lacks one that is deleted",
-  async (name) => {
-    await using node = await startNode();
-    const { client } = node;
-    for (const key of ["grows", "deleted"])
-      await client.command(["BF.INSERT", key, "CAPACITY", 2, "ITEMS", "a"]);
-    await client.command(["ACL", "SETUSER", "default", "-dump"]);
-    const send = client.commandBytes.bind(client);
-    const changing = spyOn(client, "commandBytes").mockImplementation(async (command) => {
-      const [word, key, iterator] = command;
-      if (word === "BF.SCANDUMP" && iterator === 1) {
-        await send(["BF.MADD", "grows", "b", "c", "d"]);
-        if (Buffer.from(key as Uint8Array).toString() === "deleted") await send(["DEL", "deleted"]);
-      }
-      return send(command);
-    });
-    const path = await exported(client, name, "grows");
-    const empty = await exported(client, `empty-${name}`, "deleted");
-    changing.mockRestore();
-    await client.command(["FLUSHALL"]);
-    expect([await imported(client, path), await imported(client, empty)]).toEqual([[], []]);
-    expect(await client.command<string[]>(["KEYS", "*"])).toEqual(["grows"]);
-    expect(await client.command<boolean>(["BF.EXISTS", "grows", "a"])).toBe(true);
-  },
-);
+/** Reads a filter as a mirror does, and runs `change` before each command. */
+function pagesDuring(client: Client, key: string, change: (command: readonly unknown[]) => Promise<void>) {
+  const commandBytes = async (command: Parameters<Client["commandBytes"]>[0]): Promise<unknown> => {
+    await change(command);
+    return client.commandBytes(command);
+  };
+  return Array.fromAsync(pagesOf(testJob(), { commandBytes } as CommandSender, Buffer.from(key), "bloom", 0));
+}
 
-test("an export reads a small filter at one moment, and skips a large one that is replaced meanwhile", async () => {
+test("the pages of a filter that grows keep its items, and those of a deleted one fail", async () => {
   await using node = await startNode();
   const { client } = node;
-  for (const [key, capacity] of Object.entries({ small: 100, large: 10_000_000 })) {
-    await client.command(["BF.INSERT", `{${key}}`, "CAPACITY", capacity, "ITEMS", "old"]);
-    await client.command(["BF.INSERT", `next{${key}}`, "CAPACITY", capacity, "ITEMS", "new", "newer"]);
-  }
-  const send = client.commandBytes.bind(client);
-  const rotating = spyOn(client, "commandBytes").mockImplementation(async (command) => {
-    const key =
-      command[0] === "BF.SCANDUMP" && Number(command[2]) > 1 && Buffer.from(command[1] as Uint8Array);
-    if (key && (await client.exists(`next${key}`))) await send(["RENAME", `next${key}`, key]);
-    return send(command);
+  for (const key of ["grows", "deleted"])
+    await client.command(["BF.INSERT", key, "CAPACITY", 2, "ITEMS", "a"]);
+  const beforeBits =
+    (change: string[]) =>
+    async ([word, , iterator]: readonly unknown[]) => {
+      if (word === "BF.SCANDUMP" && iterator === 1) await client.command(change);
+    };
+  await expect(pagesDuring(client, "deleted", beforeBits(["DEL", "deleted"]))).rejects.toBeInstanceOf(
+    Vanished,
+  );
+  let hasHeader = false;
+  const pages = await pagesDuring(client, "grows", async (command) => {
+    if (hasHeader) await beforeBits(["BF.MADD", "grows", "b", "c", "d"])(command);
+    hasHeader ||= command[2] === 0;
   });
-  const job = testJob();
-  const path = join(directory, "rotated.jsonl");
-  const { output } = EXPORT_FORMATS.find(({ pattern }) => pattern.test(path))!;
-  await exportFile(job, client, { path, format: output, keyspace: undefined, prefix: Buffer.from("{") });
-  rotating.mockRestore();
-  expect(job.warnings).toEqual(['skipped key "{large}": the filter was replaced while it was read']);
-  expect(await client.exists("next{small}")).toBe(true);
-  await client.command(["FLUSHALL"]);
-  await imported(client, path);
-  expect(await client.command<string[]>(["KEYS", "*"])).toEqual(["{small}"]);
-  expect(await client.command<boolean>(["BF.EXISTS", "{small}", "old"])).toBe(true);
+  for (const page of pages)
+    for (const command of loadingCommands(Buffer.from("copy"), page as RdbFilter))
+      await client.command(command);
+  expect(await client.command<boolean>(["BF.EXISTS", "copy", "a"])).toBe(true);
 });
 
 test.each([
+  [
+    "was large",
+    ["BF.INSERT", "{f}", "CAPACITY", 10_000_000, "ITEMS", "old"],
+    ["CAPACITY", 10_000_000, "ITEMS", "new", "newer"],
+  ],
   ["was empty", ["BF.RESERVE", "{f}", 0.01, 4_000_000], ["CAPACITY", 5_000_000, "ITEMS", "a"]],
   [
     "had the same first bits",
     ["BF.INSERT", "{f}", "CAPACITY", 1, "EXPANSION", 2, "ITEMS", "a", "b"],
     ["CAPACITY", 1, "EXPANSION", 1000, "ITEMS", "a", "b"],
   ],
-])("an export skips a replaced filter that %s", async (_what, creation, replacement) => {
+])("reading in pages refuses a replaced filter that %s", async (_what, creation, replacement) => {
   await using node = await startNode();
   const { client } = node;
   await client.command(creation);
   await client.command(["BF.INSERT", "next{f}", ...replacement]);
-  await client.command(["ACL", "SETUSER", "default", "-dump"]);
-  const send = client.commandBytes.bind(client);
   let hasReadHeader = false;
-  using _rotating = spyOn(client, "commandBytes").mockImplementation(async (command) => {
-    if (hasReadHeader && (await client.exists("next{f}"))) await send(["RENAME", "next{f}", "{f}"]);
-    hasReadHeader ||= command[0] === "BF.SCANDUMP" && command[2] === 0;
-    return send(command);
+  const pages = pagesDuring(client, "{f}", async ([word, , iterator]) => {
+    if (hasReadHeader && (await client.exists("next{f}"))) await client.command(["RENAME", "next{f}", "{f}"]);
+    hasReadHeader ||= word === "BF.SCANDUMP" && iterator === 0;
   });
-  const job = testJob();
-  const path = join(directory, "replaced.jsonl");
-  const { output } = EXPORT_FORMATS.find(({ pattern }) => pattern.test(path))!;
-  await exportFile(job, client, { path, format: output, keyspace: undefined, prefix: Buffer.from("{") });
-  expect(job.warnings).toEqual(['skipped key "{f}": the filter was replaced while it was read']);
+  await expect(pages).rejects.toThrow("the filter was replaced while it was read");
 });
 
 test("an RDB export can be interrupted while it writes the zeros of a filter", async () => {

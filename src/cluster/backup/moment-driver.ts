@@ -47,7 +47,8 @@ export interface MomentDriverDependencies {
 
 /** After an attempt, the next one waits this many times as long, so that writes run most of the time. */
 const REST_FACTOR = 4;
-const POLL_MS = 1;
+const TURN_POLL_MS = 10;
+const IDLE_POLL_MS = 1;
 
 const NOT_UPGRADED = errorResponse(
   "BAD_REQUEST",
@@ -81,37 +82,40 @@ export class MomentDriver {
   async open(request: OpenMoment, permissions: Permissions | undefined): Promise<ClientResponse> {
     const { clock, coordinator, holdMsMax, log, membership } = this.#deps;
     if (membership.metadata.featureLevel.level < THIS_LEVEL.level) return NOT_UPGRADED;
+    for (
+      const giveUpMs = clock.nowMs() + holdMsMax;
+      clock.nowMs() < this.#nextMs;
+      await this.#sleep(TURN_POLL_MS)
+    )
+      if (clock.nowMs() >= giveUpMs) return RESTING;
+    this.#nextMs = Number.POSITIVE_INFINITY;
+    let pausedAtMs: number | undefined;
     try {
-      this.#expectRested();
       const readyByMs = clock.nowMs() + holdMsMax;
-      const holds = this.#holdRequests(request, undefined);
-      await Promise.all([catalogRequest(request), ...holds].map((each) => this.#ask(each, readyByMs)));
-      this.#expectRested();
-      const startedMs = clock.nowMs();
-      this.#nextMs = Number.POSITIVE_INFINITY;
+      const rehearsals = [catalogRequest(request), ...this.#holdRequests(request, undefined)];
+      await Promise.all(rehearsals.map((each) => this.#ask(each, readyByMs)));
+      pausedAtMs = clock.nowMs();
       coordinator.setPaused(true);
-      try {
-        const moment = await this.#fix(request, permissions);
-        return { kind: "value", value: new Uint8Array(encodeObject(moment)), ageMs: 0 };
-      } finally {
-        coordinator.setPaused(false);
-        this.#nextMs = clock.nowMs() + REST_FACTOR * (clock.nowMs() - startedMs);
-      }
+      const moment = await this.#fix(request, permissions);
+      return { kind: "value", value: new Uint8Array(encodeObject(moment)), ageMs: 0 };
     } catch (error) {
       return error instanceof Failure ? error.response : failureResponse(error, log);
+    } finally {
+      coordinator.setPaused(false);
+      const nowMs = clock.nowMs();
+      this.#nextMs = nowMs + REST_FACTOR * (nowMs - (pausedAtMs ?? nowMs));
     }
   }
 
-  #expectRested(): void {
-    if (this.#deps.clock.nowMs() < this.#nextMs) throw new Failure(RESTING);
+  #sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.#deps.clock.timer(delayMs, resolve));
   }
 
   async #fix(request: OpenMoment, permissions: Permissions | undefined): Promise<Moment> {
     const { clock, coordinator, holdMsMax, random, send } = this.#deps;
     const startedMs = clock.nowMs();
     // A coordinator may wait forever for a group with a full disk, although no key is locked.
-    while (!coordinator.isIdle && clock.nowMs() < startedMs + holdMsMax / 2)
-      await new Promise<void>((resolve) => clock.timer(POLL_MS, resolve));
+    while (!coordinator.isIdle && clock.nowMs() < startedMs + holdMsMax / 2) await this.#sleep(IDLE_POLL_MS);
     const endMs = startedMs + holdMsMax;
     const id = random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32);
     const nodes = new Set<NodeId>();

@@ -73,6 +73,7 @@ export function* readableKeys(
     using values = space.values(shard, keyspace, prefix, resumes ? from.key : prefix);
     while (values.next()) {
       const key = values.key.slice(prefixBytesOf(keyspace));
+      // The position may name a hidden key, as SCAN would.
       if (isFull() || keys++ === MOMENT_PAGE_KEYS_MAX) return pageUntil({ shard, key, page: undefined });
       if (++rows % SLICE_ROWS === 0 || values.shouldYield) yield;
       if (hasExpired(endOf(values), nowMs)) continue;
