@@ -86,7 +86,7 @@ test("JSON Lines carries indexes and aliases in version 4, and an import can be 
   expect([again.code, again.output]).toEqual([0, expect.stringContaining("kept 3 existing search indexes")]);
 });
 
-test("an export of one keyspace has its indexes, one of a prefix has none, and an RDB file warns", async () => {
+test("an export of one keyspace has its indexes, one of a prefix has none, and an RDB file omits them", async () => {
   await using source = await startSource();
   await cli([source.address], "--keyspace", "3", "export", pathOf("one.jsonl"));
   const prefixed = await run("import", pathOf("one.jsonl"), "--key-prefix", "old:");
@@ -98,7 +98,7 @@ test("an export of one keyspace has its indexes, one of a prefix has none, and a
     '{"format":"flotilla-export","version":1}',
   );
   const { code, errors } = await cli([source.address], "export", pathOf("all.rdb"));
-  expect([code, errors]).toEqual([0, expect.stringContaining('left out the search index "books"')]);
+  expect([code, errors]).toEqual([1, expect.stringContaining('the search index "books": only JSON Lines')]);
 });
 
 test("an import from Flotilla copies the indexes of each database", async () => {
