@@ -191,6 +191,8 @@ describe("--ttl-column", () => {
   test("takes a time with a zone, or in milliseconds, but none that could be a time to live", async () => {
     const cells = [
       "2030-01-01 00:00:00Z",
+      "2030-01-01T01:00:00+0100",
+      "2029-12-31 19:00:00.000000-05",
       "1893456000000",
       "1893456000",
       "2030-01-01T00:00:00",
@@ -198,7 +200,7 @@ describe("--ttl-column", () => {
     ];
     const content = `key,value,until\n${cells.map((cell) => `k,v,${cell}\n`).join("")}`;
     expect((await read("csv", content, { ttlColumn: "until" })).found).toEqual([
-      ...Array(2).fill(`k string "v" for ${Date.UTC(2030, 0, 1) - NOW_MS}`),
+      ...Array(4).fill(`k string "v" for ${Date.UTC(2030, 0, 1) - NOW_MS}`),
       ...Array(3).fill(expect.stringContaining("the time to live is")),
     ]);
   });

@@ -13,7 +13,7 @@ const SECONDS_MAX = 999_999_999;
 /** -1 is the reply of `TTL` for a key that does not expire. */
 const NEVER = /^(-1(\.00?)?|null)?$/i;
 const MILLISECONDS_SINCE_EPOCH = /^\d{13}$/;
-const TIME_WITH_ZONE = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/i;
+const TIME_WITH_ZONE = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d(:?\d\d)?)$/i;
 
 /**
  * The expiry time for a cell of `--ttl-column`. Throws `Refusal`, also for 0, which means "never" to some
