@@ -7,7 +7,7 @@ import { type Bank, DATA_PREFIX_BYTES, type EngineKeys } from "../state/engine-k
 const BANK_OFFSET = DATA_PREFIX_BYTES - 1;
 
 /**
- * One group's data as it was at the construction. It stays readable if the group splits, receives a Raft
+ * One group's data in a snapshot of the engine. It stays readable if the group splits, receives a Raft
  * snapshot or leaves the node. It pins tables and memtables until each of its owners has released it.
  */
 export class FrozenSpace {
@@ -18,12 +18,12 @@ export class FrozenSpace {
   readonly #snapshot: Snapshot;
   #owners = 1;
 
-  constructor(shards: ShardRange, engine: Engine, keys: EngineKeys) {
+  constructor(shards: ShardRange, engine: Engine, keys: EngineKeys, snapshot: Snapshot) {
     this.shards = shards;
     this.#engine = engine;
     this.#keys = keys;
     this.#bank = keys.bank(shards.first);
-    this.#snapshot = engine.snapshot();
+    this.#snapshot = snapshot;
   }
 
   /** Adds an owner. */

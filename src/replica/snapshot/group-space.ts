@@ -86,8 +86,7 @@ export class GroupSpace {
 
   /** Call this method only between turns. */
   freeze(): FrozenSpace {
-    this.#group.writeBack();
-    return new FrozenSpace(this.shards, this.#engine, this.#keys);
+    return new FrozenSpace(this.shards, this.#engine, this.#keys, this.snapshot());
   }
 
   /**
