@@ -241,6 +241,23 @@ describe.skipIf(usualPeer === undefined)("a mirror", () => {
     expect(await redis.client.call("DBSIZE")).toBe(":0");
   });
 
+  test("names a key that the server denies, and exports the others", async () => {
+    await using redis = await start();
+    await run(redis.client, [
+      ["ACL", "SETUSER", "app", "on", ">pw", "+@all", "~app:*", "~flotilla:mirror:*"],
+    ]);
+    await ask(["MSET", "denied", "1", ...["1", "2", "3", "4"].flatMap((i) => [`app:${i}`, i])]);
+    await using follow = new ExportProcess(
+      cluster(),
+      redis.url.replace("//", "//app:pw@"),
+      "--accept",
+      "skipped",
+    );
+    await follow.complete();
+    expect(follow.err).toMatch(/^skipped key "denied": .*NOPERM/m);
+    expect(await redis.client.call("DBSIZE")).toBe(":4");
+  });
+
   test("neither copies, deletes nor compares excluded keys", async () => {
     const flags = ["--exclude", "cache:*", "--exclude-type", "list"];
     await using redis = await start();

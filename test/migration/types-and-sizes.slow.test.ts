@@ -31,11 +31,11 @@ afterEach(async () => {
 /** By the path that a key of this size takes: the number of its elements, and their bytes. */
 const SIZES = {
   "packed encoding": [5, 8],
-  "payload passed on": [600, 70],
-  "payload decoded": [1200, 100],
-  "read alone": [1200, 400],
-  "written in pieces": [6000, 250],
-  "read in pages": [2400, 2000],
+  "payload passed on": [520, 70],
+  "payload decoded": [200, 500],
+  "read alone": [200, 1500],
+  "written in pieces": [2100, 520],
+  "read in pages": [600, 7500],
 } as const;
 
 /** The commands that create a key of these elements. */
@@ -100,7 +100,7 @@ function commandsFor(source: PeerProgram | undefined): Word[][] {
     for (const [type, create] of Object.entries(TYPES)) {
       const key = `${type} ${size}`;
       commands.push(...create(key, elements));
-      if (count === 1200 || bytes === 2000) commands.push(["PEXPIREAT", key, `${DEADLINE_MS}`]);
+      if (count === 200 || count === 600) commands.push(["PEXPIREAT", key, `${DEADLINE_MS}`]);
       if (type === "hash" && (source?.version ?? 0) >= 7.4)
         commands.push(...create(`expiring ${key}`, elements), [
           "HPEXPIREAT",

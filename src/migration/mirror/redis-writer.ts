@@ -23,7 +23,8 @@ export interface ServerState {
 /** Redis serves no other client during a transaction, and WATCH takes quadratic time. */
 const BLOCK_KEYS = 500;
 const KEYS_OF_MANY_SLOTS = "abcdefgh";
-const OF_ONE_COMMAND = /^(ERR|WRONGTYPE|BUSYKEY|NOGROUP) /;
+const OF_ONE_COMMAND = /^(ERR|WRONGTYPE|BUSYKEY|NOGROUP|NOPERM .* to access) /;
+const DENIED_KEY = /^NOPERM .* to access /;
 
 export class RedisWriter implements Writer {
   /** Redis 7.0 reads no later version. */
@@ -64,9 +65,7 @@ export class RedisWriter implements Writer {
   async write(database: number, writes: readonly KeyWrite[]): Promise<(string | undefined)[]> {
     const errors: (string | undefined)[] = [];
     for (let from = 0; from < writes.length; from += BLOCK_KEYS)
-      errors.push(
-        ...(await this.#transact(database, writes.slice(from, from + BLOCK_KEYS), this.#expectOwn)),
-      );
+      errors.push(...(await this.#writeBlock(database, writes.slice(from, from + BLOCK_KEYS))));
     return errors;
   }
 
@@ -76,6 +75,15 @@ export class RedisWriter implements Writer {
 
   verify(): Promise<void> {
     return this.#inTurn(async () => this.#expectOwn(await this.read()));
+  }
+
+  /** WATCH does not say which key it denies, so a block is divided until that key is alone. */
+  async #writeBlock(database: number, writes: readonly KeyWrite[]): Promise<(string | undefined)[]> {
+    const errors = await this.#transact(database, writes, this.#expectOwn);
+    if (writes.length === 1 || !errors.every((error) => DENIED_KEY.test(error ?? ""))) return errors;
+    const half = writes.length >> 1;
+    const first = await this.#writeBlock(database, writes.slice(0, half));
+    return [...first, ...(await this.#writeBlock(database, writes.slice(half)))];
   }
 
   readonly #expectOwn = (state: ServerState): void => {
@@ -166,7 +174,8 @@ export class RedisWriter implements Writer {
   }
 
   /**
-   * Selects the database, and watches the keys and the mark. Returns the error if the database is missing.
+   * Selects the database, and watches the keys and the mark. Returns the error if the database is missing, or
+   * a key is denied.
    */
   async #watch(database: number, keys: Words): Promise<ServerState | string> {
     const channel = this.#channel;
@@ -181,7 +190,9 @@ export class RedisWriter implements Writer {
     ]);
     if (selected instanceof ErrorReply && selected.text.startsWith("ERR DB index")) return selected.text;
     channel.accepted("SELECT", selected!);
-    for (const reply of [watched, watchedKeys]) channel.accepted("WATCH", reply!);
+    channel.accepted("WATCH", watched!);
+    if (watchedKeys instanceof ErrorReply && DENIED_KEY.test(watchedKeys.text)) return watchedKeys.text;
+    channel.accepted("WATCH", watchedKeys!);
     const text = textOf(channel.link, channel.accepted("INFO", info!));
     this.#evictedKeys ??= counterOf(text, "evicted_keys");
     if (counterOf(text, "evicted_keys") > this.#evictedKeys)
