@@ -124,8 +124,9 @@ test("an export without deadlines has the lower format versions, and a user who 
   await run(node.client, [["HSETEX", "h", "EX", "1000", "FIELDS", "1", "a", "1"]]);
   expect(await startOf("small.rdb")).toStartWith("REDIS0012");
   expect(await startOf("small.jsonl")).toContain('"version":2}');
-  await node.limit("-dump", "-hpexpiretime");
-  expect(await startOf("small.rdb", ...AS_LIMITED)).toMatch(/^REDIS0010.*may not run HPEXPIRETIME/s);
+  await node.limit("-dump", "-hpexpiretime", "-hpttl");
+  const { code, errors } = await node.command("export", join(directory, "limited.rdb"), ...AS_LIMITED);
+  expect([code, errors]).toEqual([1, expect.stringContaining("no permission for hpexpiretime")]);
   await run(node.client, [["HPERSIST", "h", "FIELDS", "1", "a"]]);
   expect(await startOf("small.rdb")).toStartWith("REDIS0010");
   expect(await startOf("small.jsonl")).toContain('"version":1}');

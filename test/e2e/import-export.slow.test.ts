@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
@@ -132,7 +132,7 @@ test("existing keys stay, the first duplicate wins, and --replace reverses both"
   await keyspace.command(["SADD", "7", "a set"]);
   const records = range(10_000).map((at) => ({ key: at % 9000, value: at }));
   const path = file("kept.jsonl", [{ key: 0, value: "first" }, ...records]);
-  expect(await run("import", path, "--keyspace", "kept")).toMatchObject({
+  expect(await run("import", path, "--keyspace", "kept", "--accept", "existing")).toMatchObject({
     code: 0,
     written: 8999,
     existing: 1002,
@@ -219,9 +219,12 @@ test("a user with one key pattern and no dangerous commands imports and exports 
     problems: [{ key: "other" }],
   });
   const out = pathOf("shop-out.jsonl");
-  expect(await run("export", out, ...login)).toMatchObject({ code: 1, error: { code: "DENIED" } });
-  expect(readdirSync(directory).filter((name) => name.startsWith("shop-out"))).toEqual([]);
-  expect(await run("export", out, "--prefix", "app:", ...login)).toMatchObject({ code: 0, keys: 4 });
+  await keyspace.put("other", "1");
+  expect(await run("export", out, ...login)).toMatchObject({ code: 1, keys: 4, skipped: 1 });
+  expect(await run("export", out, "--replace", "--prefix", "app:", ...login)).toMatchObject({
+    code: 0,
+    keys: 4,
+  });
   // Without RESTORE, consumers get the time of the import.
   const text = readFileSync(out, "utf8").replace(/"(seen|active)Ms":\d+/g, '"$1Ms":5');
   expect(

@@ -142,8 +142,10 @@ async function replace(job: Job, target: Target, options: FollowOptions, old: Fo
   await old.archiver.stop(next.backup.fromMs);
   const { untilMs } = latest(old);
   if (untilMs < next.backup.fromMs)
-    job.warn(
-      `warning: no backup covers the times between ${formatTime(untilMs)} and ${formatTime(next.backup.fromMs)}`,
+    job.omissions.add(
+      "skipped",
+      {},
+      `no backup covers the times between ${formatTime(untilMs)} and ${formatTime(next.backup.fromMs)}`,
     );
   await prune(job, target, options, next);
   return next;
