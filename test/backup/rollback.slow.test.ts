@@ -5,6 +5,7 @@ import { formatTime } from "../../src/backup/format/backups.ts";
 import { type PrefixOptions, restorePrefix } from "../../src/backup/prefix/restore-prefix.ts";
 import type { CommandArgument } from "../../src/client/bytes.ts";
 import { type Client, connect } from "../../src/client/client.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { cli } from "../support/cli.ts";
@@ -15,6 +16,7 @@ import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { type TestJob, testJob } from "../support/test-job.ts";
 
 const LATER_MS = 4_000_000_000_000;
+const HOUR_MS = 3_600_000;
 const NUMBERS = Array.from({ length: 6000 }, (_, n) => n);
 
 /** For each kind of key, the command that creates it, and a small change. `%` stands for the key. */
@@ -51,9 +53,9 @@ function create(client: Client, prefix: string, step: 0 | 1 = 0): Promise<void> 
 
 const change = (client: Client, prefix: string): Promise<void> => create(client, prefix, 1);
 
-async function start() {
+async function start(clock = systemClock()) {
   const store = new TestStore();
-  const { node, port } = (await startMemoryNodes(1, { shards: 8, groups: 4 }))[0]!;
+  const { node, port } = (await startMemoryNodes(1, { shards: 8, groups: 4, clock }))[0]!;
   const addresses = [`127.0.0.1:${port}`];
   const client = await connect({ addresses, requestTimeoutMs: 30_000 });
   return {
@@ -189,7 +191,8 @@ test("no acknowledged write is lost while the keys are deleted", async () => {
     for (let at = keys.length; at > 0; at -= 50)
       await Promise.all(keys.slice(at - 50, at).map((key) => client.command(["RPUSH", key, "later"])));
   };
-  const confirm = (): boolean => {
+  const confirm = async (): Promise<boolean> => {
+    await client.command(["RPUSH", keys[0]!, "later"]);
     pushes = push();
     return true;
   };
@@ -260,24 +263,24 @@ test("values that are read in pages are compared, replaced and deleted", async (
 });
 
 test("a key whose saved deadline has passed does not belong to the restored state", async () => {
-  await using node = await start();
+  let aheadMs = 0;
+  const clock = Object.assign(systemClock(), { wallMs: () => Date.now() + aheadMs });
+  await using node = await start(clock);
   const { client } = node;
-  const endMs = Date.now() + 3000;
+  const endMs = Date.now() + HOUR_MS;
   await run(client, `SET renewed a PXAT ${endMs}`, `SET expired a PXAT ${endMs}`);
   await run(client, "HSET fields a 1 b 2", `HPEXPIREAT fields ${endMs} FIELDS 1 a`, "SET changed a");
   await takeBackup(client, node.store);
   await run(client, "PERSIST renewed", "SET changed b");
   // The deadlines pass between the two comparisons.
-  const confirm = () => eventually("the deadlines have passed", () => Date.now() > endMs + 50);
-  const job = testJob();
+  const confirm = async (): Promise<boolean> => {
+    aheadMs = HOUR_MS;
+    return eventually("the key has expired", async () => !(await client.exists("expired")));
+  };
+  const job = Object.assign(testJob(), { env: { ...testJob().env, clock } });
   expect(await node.rollBack(job, { confirm })).toMatchObject({ written: 1, deleted: 0 });
+  expect(await node.rollBack(job, {})).toMatchObject({ expired: 2, deleted: 1, kept: 2 });
   expect(job.omissions.json().problems).toMatchObject([{ kind: "existing", key: "renewed" }]);
-  expect(await node.restore("", "--delete-extra")).toMatchObject({
-    code: 0,
-    expired: 2,
-    deleted: 1,
-    kept: 2,
-  });
 });
 
 test("a limited user rolls back its own keys, and is told what it may not do", async () => {
