@@ -157,8 +157,8 @@ test("a restore keeps the limits and every key, and it and an import report data
       );
       const imported = await cli(cluster.addresses(), "--keyspace", "1", "import", file);
       expect([imported.code, imported.errors]).toEqual([
-        0,
-        expect.stringMatching(/keyspace 1 exceeds its limit of 256 KiB, so it evicts keys/),
+        1,
+        expect.stringMatching(/keyspace 1: the data exceeds its limit of 256 KiB, so it evicts keys/),
       ]);
     });
   } finally {

@@ -91,7 +91,8 @@ describe.skipIf(usualPeer === undefined)("a followed server", () => {
           expect(follow.err).not.toContain("dividing");
           await node?.start();
         }
-        await using follow = new FollowProcess(cluster, redis.url);
+        // The writes include BITFIELD with OVERFLOW FAIL.
+        await using follow = new FollowProcess(cluster, redis.url, "--accept", "altered");
         await write(PIPELINES);
         await endExpiry(redis);
         await follow.complete();
