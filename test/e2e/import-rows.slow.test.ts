@@ -127,7 +127,7 @@ test.each([
 
 test("a repeated key is reported with both lines", async () => {
   const { code, errors, stored, result } = await load("again.csv", "key,value\n1,a\n1,b\n");
-  expect([code, stored, result.repeated]).toEqual([0, { 1: "a" }, 1]);
+  expect([code, stored, result.repeated]).toEqual([1, { 1: "a" }, 1]);
   expect(errors).toContain("line 3 repeats the key of line 2");
 });
 
