@@ -314,7 +314,10 @@ describe("an object that describes keys", () => {
   });
 
   test.each([
-    [{ a: { type: "string", value: "x" }, b: { type: "number", value: 1 } }, [notice]],
+    [
+      { a: { type: "string", value: "x" }, b: { type: "number", value: 1 } },
+      [expect.stringMatching(/^cannot check/)],
+    ],
     [{ a: { type: "string", value: "x", label: "A" } }, []],
   ])("is not confused with %j", async (object, warnings) => {
     const found = Object.entries(object).map(
@@ -351,6 +354,10 @@ describe("a reply of etcd", () => {
 
   test("is decoded if it was reduced to a single record", async () => {
     expect((await read("json", indented(pair))).found).toEqual(['/a string "one"']);
+  });
+
+  test("is refused if its keys precede its header", async () => {
+    await expect(read("json", lines({ count: 1, kvs: [pair], header }))).rejects.toThrow("jq .kvs");
   });
 
   test("is refused if it has no keys", async () => {

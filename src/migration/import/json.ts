@@ -140,6 +140,11 @@ function* keysOf(
       continue;
     }
     const [name, value] = fieldOf(json);
+    if (name === "kvs" && value.includes('"mod_revision"'))
+      throw badInput(
+        line,
+        "the file is a reply of etcd whose fields were reordered; convert it with jq .kvs",
+      );
     noteName(name);
     if (value !== "null" || rules.keeps(null, line)) yield keyOf(name, value, line);
   }

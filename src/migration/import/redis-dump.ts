@@ -54,11 +54,13 @@ export function isDump(members: readonly JsonRecord[], job: Job): boolean {
   const sample = members.slice(0, SAMPLE_FIELDS);
   const other = sample.find((member) => !isDescription(member));
   if (!sample.some(isDescription)) return false;
-  job.warn(
-    other === undefined
-      ? "the file has the form of redis-dump, so each field describes a key; to store the descriptions as text instead, convert the file with jq 'map_values(tojson)'"
-      : `line ${other.line}: this field does not describe a key as redis-dump does, although others do, so all fields are stored as text`,
-  );
+  const advice = "to store the descriptions as text, convert the file with jq 'map_values(tojson)'";
+  if (other === undefined)
+    job.warn(`the file has the form of redis-dump, so each field describes a key; ${advice}`);
+  else {
+    const reason = `this field does not describe a key as redis-dump does, although others do, so all fields are stored as text. For a dump, remove the field; ${advice}`;
+    job.omissions.add("unchecked", { line: other.line }, reason);
+  }
   return other === undefined;
 }
 
