@@ -14,15 +14,7 @@ import { isUnknownCommand } from "../index-info.ts";
 import { Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { Channel } from "./channel.ts";
-import {
-  baseMsOf,
-  deadlineOf,
-  type Found,
-  NO_KEY,
-  readingCommands,
-  type Store,
-  storedKeyOf,
-} from "./store.ts";
+import { askForKeys, baseMsOf, deadlineOf, type Found, NO_KEY, type Store, storedKeyOf } from "./store.ts";
 
 /** Redis serves no other client while it collects the keys of a page. */
 const PAGE_KEYS = "500";
@@ -140,8 +132,11 @@ export class RedisStore implements Store {
 
   async readLarge(database: number, key: Uint8Array): Promise<Found> {
     const channel = this.#largeChannels[this.source.primaryOf(key)]!;
-    const commands = readingCommands(this).map((command) => [...command, key]);
-    const [payload = null, time] = (await this.#askIn(channel, database, commands)) ?? [];
+    const replies = await askForKeys(this, async (commands) => {
+      const sent = commands.map((command) => [...command, key]);
+      return [(await this.#askIn(channel, database, sent)) ?? []];
+    });
+    const [payload = null, time] = replies[0]!;
     const baseMs = baseMsOf(this, this.#job.env.clock);
     let problem = errorOfKey(payload);
     if (problem === undefined && channel.accepted("DUMP", payload) === null) return undefined;

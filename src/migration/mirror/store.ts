@@ -78,7 +78,7 @@ export async function readSmall(
   keys: Words,
   clock: Clock,
 ): Promise<(Found | typeof TOO_LARGE)[]> {
-  const replies = await store.ask(database, keys, readingCommands(store));
+  const replies = await askForKeys(store, (commands) => store.ask(database, keys, commands));
   const baseMs = baseMsOf(store, clock);
   return replies.map(([payload, time]) => {
     if (payload === null) return undefined;
@@ -88,9 +88,15 @@ export async function readSmall(
   });
 }
 
-/** The commands that return a key's payload and its expiry time. */
-export function readingCommands({ hasExactDeadlines }: Store): readonly Words[] {
-  return [DUMP, hasExactDeadlines ? PEXPIRETIME : PTTL];
+/** Returns the payload and the expiry time of each key. `ask` sends commands as `Store.ask` does. */
+export async function askForKeys<Reply>(
+  { hasExactDeadlines }: Store,
+  ask: (commands: readonly Words[]) => Promise<(readonly Reply[])[]>,
+): Promise<(readonly Reply[])[]> {
+  if (hasExactDeadlines) return ask([DUMP, PEXPIRETIME]);
+  // A time to live would be outdated after waiting behind large payloads.
+  const payloads = await ask([DUMP]);
+  return (await ask([PTTL])).map((time, at) => [...payloads[at]!, ...time]);
 }
 
 /** What to add to the expiry times that have just arrived. No key expires early in a copy. */
@@ -98,7 +104,7 @@ export function baseMsOf({ hasExactDeadlines }: Store, clock: Clock): number {
   return hasExactDeadlines ? 0 : Math.ceil(clock.wallMs()) + 1;
 }
 
-/** `time` is the reply to the second of `readingCommands`. A number is an unknown RDB type. */
+/** `time` comes from `askForKeys`. A number is an unknown RDB type. */
 export function storedKeyOf(
   source: ByteSource,
   payload: Uint8Array | undefined,

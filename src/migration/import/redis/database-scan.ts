@@ -58,19 +58,21 @@ export async function* scanDatabase(scan: Scan): AsyncGenerator<ItemPage, void> 
   for (;;) {
     const { cursor, keys, refused } = await keysOf(scan, scanned);
     job.progress.advance(refused.length);
-    const commands = keys.flatMap((key): RedisCommand[] => [
-      ["DUMP", key],
-      [deadlineCommand, key],
-    ]);
+    // The times to live come first, so that no slow DUMP lies between `sentMs` and their execution.
+    const commands = [deadlineCommand, "DUMP"].flatMap((name) =>
+      keys.map((key): RedisCommand => [name, key]),
+    );
     reads.send(cursor === "0" ? commands : [...commands, ["SCAN", cursor, "COUNT", `${pageKeys}`]]);
+    const deadlines = await reads.receive(keys.length);
+    const baseMs = hasExactDeadlines ? 0 : reads.sentMs;
 
     let itemPage: Item[] = refused;
     const undumped: Undumped[] = [];
     let itemBytes = 0;
     let pageBytes = 1;
-    for (const key of keys) {
-      const [payload, deadline] = (await reads.receive(2)) as [RedisReply, RedisReply];
-      const baseMs = hasExactDeadlines ? 0 : reads.sentMs;
+    for (const [at, key] of keys.entries()) {
+      const [payload] = (await reads.receive(1)) as [RedisReply];
+      const deadline = deadlines[at]!;
       job.progress.advance(1);
       if (deadline instanceof ErrorReply && /^(NOPERM .* to access |ERR (?!unknown))/.test(deadline.text)) {
         itemPage.push({ kind: "refused", keyspace, key, reason: shorten(deadline.text) });
