@@ -1,7 +1,8 @@
 /** The options that `runJob` reads for a command that lists them. */
 import { fromUtf8 } from "../lib/bytes.ts";
 import { Exclusions } from "../migration/exclusions.ts";
-import { OMISSION_KINDS, type OmissionKind } from "../migration/omissions.ts";
+import type { OmissionKind } from "../migration/items.ts";
+import { OMISSION_KINDS } from "../migration/omissions.ts";
 import { type CommandOption, type Options, UsageError } from "./command.ts";
 
 export const ACCEPT_OPTION: CommandOption = {

@@ -1,7 +1,6 @@
 /** The logical records that pass from a source to the importer, and from the exporter to an output format. */
 import type { KeyspaceOptions } from "../client/options.ts";
 import type { RdbValue } from "../redis/rdb/value.ts";
-import type { OmissionKind } from "./omissions.ts";
 
 export type Item = KeyItem | KeyspaceItem | LibraryItem | IndexItem | RefusedItem;
 
@@ -68,6 +67,32 @@ export interface RefusedItem {
   /** Default: `skipped`. */
   readonly omission?: OmissionKind | undefined;
   readonly reason: string;
+}
+
+export type OmissionKind =
+  /** A key, a record, a library or a part of one is missing from the copy. */
+  | "skipped"
+  /** Something has arrived, but differs or may differ from the source. */
+  | "altered"
+  /** The target has kept its own version of a key or a library, which differs from the source's. */
+  | "existing"
+  /** A search index or an alias is missing from the copy. */
+  | "indexes"
+  /** The target cannot hold a keyspace. */
+  | "keyspaces"
+  /** The copy may not show one moment of the source, or not the wanted moment. */
+  | "inconsistent"
+  /** The job could not find out whether something is complete. */
+  | "unchecked";
+
+/** What an omission concerns. If it is empty, the reason names the subject. */
+export interface Subject {
+  readonly keyspace?: string | undefined;
+  readonly key?: Uint8Array | undefined;
+  /** The position in a text file. */
+  readonly line?: number | undefined;
+  /** The reason names the part of the keyspace that is affected, such as an index. */
+  readonly isPart?: boolean | undefined;
 }
 
 /**

@@ -2,7 +2,7 @@
 import type { Outcome } from "../client/errors.ts";
 import type { Clock, Env, Transport } from "../env/env.ts";
 import type { Exclusions } from "./exclusions.ts";
-import type { Omissions } from "./omissions.ts";
+import type { OmissionKind, Subject } from "./items.ts";
 
 export interface Job {
   readonly env: JobEnv;
@@ -17,7 +17,7 @@ export interface Job {
   /** The values of `--exclude` and `--exclude-type`; `undefined`: neither is given. */
   readonly exclusions?: Exclusions | undefined;
   /** Takes all that the job has left out, changed or could not check, and decides the exit code. */
-  readonly omissions: Omissions;
+  readonly omissions: JobOmissions;
   /**
    * Prints a line on standard error, and escapes control characters. Lost or changed data goes to
    * `omissions`.
@@ -41,6 +41,37 @@ export interface PemTexts {
   readonly key?: string;
   /** The name that the server's certificate must have. Default: the host of the connection. */
   readonly servername?: string;
+}
+
+/** See `omissions.ts`. */
+export interface JobOmissions {
+  add(kind: OmissionKind, subject: Subject, reason: string): void;
+  /** Adds the subject as `skipped`. Throws `error` again unless it concerns only this subject. */
+  addError(subject: Subject, error: unknown): void;
+  /** Adds an omission that `withdraw` can take back, unless one with this `id` is held already. */
+  hold(id: string, kind: OmissionKind, subject: Subject, reason: string): void;
+  /** Does nothing if no omission with this `id` is held. */
+  withdraw(id: string): void;
+  readonly heldIds: readonly string[];
+  /** Without a kind, counts all omissions, also the accepted ones. */
+  count(kind?: OmissionKind): number;
+  accepts(kind: OmissionKind): boolean;
+  /** Whether the user has accepted all omissions so far. */
+  readonly areAccepted: boolean;
+  /** A line for the end of the output; `undefined`: there are no omissions. */
+  readonly summary: string | undefined;
+  /** Throws unless `areAccepted`. A job calls this before a step that declares its copy complete. */
+  expectAccepted(): void;
+  json(): { readonly skipped: number; readonly problems: readonly Problem[] };
+}
+
+/** An omission in the JSON result. */
+export interface Problem {
+  readonly kind: OmissionKind;
+  readonly keyspace: string | undefined;
+  readonly key: unknown;
+  readonly line: number | undefined;
+  readonly reason: string;
 }
 
 export type ProgressUnit = "bytes" | "keys" | "writes";

@@ -9,7 +9,7 @@ import { importItems } from "../../migration/import/import.ts";
 import { ImportTally, type SampleKey } from "../../migration/import/import-tally.ts";
 import { isRedisUrl } from "../../migration/import/redis/redis-url.ts";
 import type { SourceOptions } from "../../migration/import/source.ts";
-import type { Omissions } from "../../migration/omissions.ts";
+import type { JobOmissions } from "../../migration/job.ts";
 import { type Command, type JobAction, type Options, UsageError } from "../command.ts";
 import { ACCEPT_OPTION, EXCLUDE_OPTIONS } from "../job-options.ts";
 import { quoteWithin } from "../layout.ts";
@@ -138,7 +138,7 @@ const NOUNS: Readonly<Record<string, readonly [one: string, several?: string]>> 
   bloom: ["Bloom filter"],
 };
 
-function importReply(tally: ImportTally, omissions: Omissions, isDryRun: boolean): Reply {
+function importReply(tally: ImportTally, omissions: JobOmissions, isDryRun: boolean): Reply {
   const { written, existing, repeated, expired, excluded, libraries, indexes, keyspaces, sample } = tally;
   const lines = [`${isDryRun ? "would import" : "imported"} ${counted(written, "key")}`];
   if (libraries.written > 0)

@@ -40,6 +40,7 @@ test.each([
   ["HSET a:1 f v", "hash", ""],
   ["VADD a:1 VALUES 1 1 e", "vectorset", ""],
   ["JSON.SET a:1 $ 1", "ReJSON-RL", ""],
+  ["SET a:1 XX XX PXAT 5", "hash", "SET a:1 XX PXAT 5"],
   ["APPEND a:1 v", "string", ""],
   ["SET a:1 v", "string", "DEL a:1"],
   ["MSET a:1 1 x:1 2", "string", "DEL a:1"],

@@ -61,6 +61,9 @@ export function writeFilterOf(exclusions: Exclusions, keysOf: (args: Words) => W
     if (first === undefined) return [args];
     if (destination === undefined) return keys.some(isKept) ? [args] : [];
     if (!isKept(destination)) return isKept(first) ? removalOf(name, args) : [];
+    // The source has found the key, but the copy lacks it if it had an excluded type.
+    if (name === "SET" && exclusions.hasTypes)
+      return [args.filter((word, at) => at < 3 || upper(word) !== "XX")];
     const excluded = keys.find((key) => !isKept(key));
     if (excluded !== undefined && name === "SMOVE") return [wordsOf("SADD", destination, args[3]!)];
     if (excluded !== undefined) throw derivation(name, destination, `the excluded key ${quoteKey(excluded)}`);

@@ -11,17 +11,19 @@
  * 4. If the import is killed, the next run reads the marks of all shards, asks for the stream from 650, and
  *    skips 700.
  */
+import { THIS_LEVEL } from "../../../../protocol/feature-level.ts";
 import { quoteKey } from "../../../../protocol/quote-key.ts";
 import type { Client } from "../../../client/cluster-client.ts";
 import type { FileHandle } from "../../../env/env.ts";
 import { formatAddress } from "../../../lib/address.ts";
 import { CutOver, expectPermission } from "../../cut-over.ts";
 import { askerOf } from "../../index-info.ts";
+import type { OmissionKind } from "../../items.ts";
 import { type Job, JobError } from "../../job.ts";
 import { expectNoExport } from "../../mirror/export-mark.ts";
 import type { MirrorOptions } from "../../mirror/mirror.ts";
 import { mirrorImport, type Start } from "../../mirror/mirror-import.ts";
-import type { OmissionKind } from "../../omissions.ts";
+import { retrying } from "../../retries.ts";
 import { createIndex } from "../create-index.ts";
 import { isUnreachable } from "../redis/redis-link.ts";
 import { openTemporaryFile } from "../redis/temporary-file.ts";
@@ -30,7 +32,7 @@ import { type CommandInfo, type KeyFinder, keyFinderOf, sourceKeyFinderOf } from
 import { type WriteFilter, writeFilterOf } from "./excluded-writes.ts";
 import { CHANGED_DEFAULTS, encodeFilterDefaults } from "./filter-defaults.ts";
 import { Follower } from "./follower.ts";
-import { compareCopy, compareLibraries } from "./foreign-writes.ts";
+import { compareCopy, compareLibraries, findMissingIndexes } from "./foreign-writes.ts";
 import { dropIndexes, isIndexCommand } from "./index-commands.ts";
 import type { CopyState, FoundCopy, Mark, Position } from "./marks.ts";
 import { BacklogLost, RedisReplica, ReplicationRefused } from "./replica.ts";
@@ -66,6 +68,14 @@ const ABANDONED_MS = 10 * 60_000;
  * ends the run. A source that refuses replication is mirrored instead.
  */
 export async function followRedis(outer: Job, client: Client, options: FollowOptions): Promise<FollowResult> {
+  // Older nodes lack IMPORTMARK LIST.
+  if (
+    outer.exclusions !== undefined &&
+    ((await retrying(outer, () => client.topology())).featureLevel ?? 0) < THIS_LEVEL.level
+  )
+    throw new JobError("UNSUPPORTED_VERSION", "--follow can exclude keys only after all nodes are upgraded", {
+      outcome: "notDone",
+    });
   const outcome = await replicate(outer, client, options);
   if (typeof outcome === "object") return outcome;
   return { ...(await mirrorImport(outer, client, outcome, options)), isMirrored: true };
@@ -216,6 +226,7 @@ class Run {
         throw new BacklogLost(formatAddress(source.primaries[primary]!));
     }
     await this.#attach(source, state.positions);
+    await this.#target.noteSizeLimits();
     this.#target.state = state;
     this.#target.isReadOnly ||= this.#options.isReadOnly;
     // An interrupted run may have made only some of the marks read-only.
@@ -289,6 +300,7 @@ class Run {
     if (this.#mayEmpty)
       for (const { client } of await target.existingDatabases()) await dropIndexes(askerOf(job, client));
     await target.begin({ ...state, phase: "loading" });
+    await target.noteSizeLimits();
     for (const [reason, kind] of this.#omitted) target.omit(kind, reason);
     this.#result.keys = 0;
     for (const [primary, file] of files.entries()) {
@@ -340,6 +352,8 @@ class Run {
         throw new JobError("UNAVAILABLE", `${source.name} is a replica without a primary`);
       await follower.catchUp();
       await expectQuiet();
+      await this.#target.noteSizeLimits();
+      await findMissingIndexes(job, this.#client, source);
       if (this.#target.wasWritable) {
         await compareCopy(job, this.#client, source);
         await expectQuiet();

@@ -5,6 +5,7 @@
 import { quoteKey } from "../../../../protocol/quote-key.ts";
 import type { Client } from "../../../client/cluster-client.ts";
 import { bytesOfName, nameOfBytes } from "../../../lib/bytes.ts";
+import { askerOf, describeIndex, indexNames } from "../../index-info.ts";
 import type { Job } from "../../job.ts";
 import { ClusterStore } from "../../mirror/cluster-store.ts";
 import { compareStores } from "../../mirror/compare.ts";
@@ -59,4 +60,13 @@ export async function compareLibraries(job: Job, client: Client, source: Source)
       {},
       "the functions differ from those of the source; flotilla compare names the libraries",
     );
+}
+
+/** A client may have dropped an index. The import has already named those that the cluster has refused. */
+export async function findMissingIndexes(job: Job, client: Client, source: Source): Promise<void> {
+  if (job.omissions.count("indexes") > 0) return;
+  const copied = await indexNames(askerOf(job, client));
+  for (const index of await source.indexes({ ...job, warn: () => undefined }))
+    if (index.kind === "index" && !copied.includes(index.name))
+      job.omissions.add("indexes", {}, `${describeIndex(index.name)} is missing from the cluster`);
 }

@@ -1,6 +1,7 @@
 /** The content of the import marks, and what the marks of all shards say together. */
+
+import type { OmissionKind } from "../../items.ts";
 import { JobError } from "../../job.ts";
-import type { OmissionKind } from "../../omissions.ts";
 import type { AppliedRange } from "./applied-ranges.ts";
 import type { StreamPosition } from "./unit-reader.ts";
 
@@ -28,7 +29,7 @@ export interface CopyState {
   readonly mayDiffer?: boolean;
   /** The other kinds of omissions that the runs have reported. */
   readonly omitted?: readonly OmissionKind[];
-  /** Whether the cluster has accepted the writes of other clients at some time. */
+  /** Whether the cluster has accepted the writes of other clients, or could evict keys, at some time. */
   readonly wasWritable?: boolean;
   /** See `Exclusions.fingerprint`. */
   readonly exclusions?: string | undefined;

@@ -12,8 +12,8 @@ import { FileSource, type ReadableFile } from "../../../redis/rdb/file-source.ts
 import { openValue } from "../../../redis/rdb/found-value.ts";
 import { RdbInput } from "../../../redis/rdb/primitives.ts";
 import { RDB_TYPE, RdbError } from "../../../redis/rdb/value.ts";
+import type { OmissionKind } from "../../items.ts";
 import { checkpoints, type Job, JobError } from "../../job.ts";
-import type { OmissionKind } from "../../omissions.ts";
 import { keyspaceOf, valueOfFound } from "../redis/found-items.ts";
 import type { Applier } from "./applier.ts";
 import { ROUND_WEIGHT, type Unit, unitOfValue, type Words, weightOfUnit, wordsOf } from "./units.ts";

@@ -5,6 +5,7 @@
  */
 
 import { DATABASES, isDatabase } from "../../../../protocol/databases.ts";
+import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
 import { READ_ONLY_VERSION } from "../../../../protocol/import-marks.ts";
 import type { Keyspace } from "../../../../protocol/messages.ts";
 import type { BytesReply } from "../../../../protocol/resp/resp-reply.ts";
@@ -15,8 +16,8 @@ import { FlotillaError } from "../../../client/errors.ts";
 import type { RequestRunner } from "../../../client/request-runner.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { MARK_CHANGED } from "../../../redis/commands/import-mark.ts";
+import type { OmissionKind } from "../../items.ts";
 import { type Job, JobError } from "../../job.ts";
-import type { OmissionKind } from "../../omissions.ts";
 import { retrying, settled } from "../../retries.ts";
 import { Destinations } from "../destinations.ts";
 import { keyspaceOf } from "../redis/found-items.ts";
@@ -149,6 +150,15 @@ export class Target {
   omit(kind: OmissionKind, reason: string): void {
     this.omitted.add(kind);
     this.#job.omissions.hold(reason, kind, {}, reason);
+  }
+
+  /** Sets `wasWritable` if a database may evict keys. The counts of evictions do not survive a restart. */
+  async noteSizeLimits(): Promise<void> {
+    const usage = await retrying(this.#job, () => this.#default.client.keyspaceUsage());
+    this.wasWritable ||= usage.some(
+      ({ name, limit }) =>
+        (name === DEFAULT_KEYSPACE || isDatabase(name)) && limit !== undefined && limit.whenFull !== "refuse",
+    );
   }
 
   /** Whether the databases have no keys except excluded ones, and the cluster has no functions. */
