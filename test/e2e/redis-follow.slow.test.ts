@@ -333,15 +333,14 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     );
   });
 
-  test("does not complete a copy of which one shard was flushed", async () => {
+  test("does not complete a copy of which one shard has lost its mark", async () => {
     await using redis = await start();
     const key = keyPerShard(4)[3]!;
     await run(redis.client, [["SET", key, "1"]]);
     await using follow = await following(redis.url);
-    // With --redirect moved, FLUSHDB does this to the shards of one node.
+    // With --redirect moved, FLUSHDB deletes the marks of the shards of one node.
     const [version] = (await ask("IMPORTMARK", key, "GET")).split("\r\n")[1]!.split(" ");
     expect(await ask("IMPORTMARK", key, "SET", version!, "")).toBe("+OK");
-    expect(await ask("IMPORTMARK", key, "CLEAR")).toBe("+OK");
     follow.process.kill("SIGINT");
     await expectFailure(follow, /the cluster was flushed/);
   });

@@ -229,21 +229,6 @@ describe.skipIf(usualPeer === undefined)("a following import", () => {
     expectEnd(await flotilla(node, follow, () => write(redis, "SET n 3")), 0, /the copy is complete;/);
   });
 
-  test("finds the keys that an earlier run has lost to eviction", async () => {
-    await using node = await startNode();
-    await using redis = await startRedis();
-    await run(
-      redis.client,
-      Array.from({ length: 600 }, (_, at) => ["SET", `k${at}`, "x".repeat(1000)]),
-    );
-    await node.client.limitKeyspace("default", { bytes: 200_000, whenFull: "evict" });
-    const follow = ["import", redis.url, "--follow"];
-    const evicted = () => eventually("an eviction", async () => (await keysOf(node)).length < 600);
-    expectEnd(await flotilla(node, follow, evicted), 1);
-    await node.client.limitKeyspace("default", { bytes: 1e9, whenFull: "refuse" });
-    expectEnd(await flotilla(node, follow), 1, /exists only in Redis/);
-  });
-
   test("remembers that the copy may differ, until the user accepts that", async () => {
     await using node = await startNode();
     await using redis = await startRedis();

@@ -262,6 +262,8 @@ export class Applier {
     const reply = `the cluster replied ${error}`;
     if (error.includes("-cpu-ms"))
       return cannotApply(write, database, reply, "With a higher limit on the nodes, the import can continue");
+    if (error.startsWith("OOM"))
+      return cannotApply(write, database, reply, "With a higher size limit, the import can continue");
     if (!error.startsWith("ERR")) return cannotApply(write, database, reply);
     try {
       using link = await this.#source.connect(primary);

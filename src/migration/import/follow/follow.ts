@@ -226,7 +226,6 @@ class Run {
         throw new BacklogLost(formatAddress(source.primaries[primary]!));
     }
     await this.#attach(source, state.positions);
-    await this.#target.noteSizeLimits();
     this.#target.state = state;
     this.#target.isReadOnly ||= this.#options.isReadOnly;
     // An interrupted run may have made only some of the marks read-only.
@@ -300,7 +299,6 @@ class Run {
     if (this.#mayEmpty)
       for (const { client } of await target.existingDatabases()) await dropIndexes(askerOf(job, client));
     await target.begin({ ...state, phase: "loading" });
-    await target.noteSizeLimits();
     for (const [reason, kind] of this.#omitted) target.omit(kind, reason);
     this.#result.keys = 0;
     for (const [primary, file] of files.entries()) {
@@ -352,7 +350,6 @@ class Run {
         throw new JobError("UNAVAILABLE", `${source.name} is a replica without a primary`);
       await follower.catchUp();
       await expectQuiet();
-      await this.#target.noteSizeLimits();
       await findMissingIndexes(job, this.#client, source);
       if (this.#target.wasWritable) {
         await compareCopy(job, this.#client, source);

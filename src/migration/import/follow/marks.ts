@@ -29,7 +29,7 @@ export interface CopyState {
   readonly mayDiffer?: boolean;
   /** The other kinds of omissions that the runs have reported. */
   readonly omitted?: readonly OmissionKind[];
-  /** Whether the cluster has accepted the writes of other clients, or could evict keys, at some time. */
+  /** Whether the cluster has accepted the writes of other clients at some time. */
   readonly wasWritable?: boolean;
   /** See `Exclusions.fingerprint`. */
   readonly exclusions?: string | undefined;

@@ -5,7 +5,6 @@
  */
 
 import { DATABASES, isDatabase } from "../../../../protocol/databases.ts";
-import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
 import { READ_ONLY_VERSION } from "../../../../protocol/import-marks.ts";
 import type { Keyspace } from "../../../../protocol/messages.ts";
 import type { BytesReply } from "../../../../protocol/resp/resp-reply.ts";
@@ -150,15 +149,6 @@ export class Target {
   omit(kind: OmissionKind, reason: string): void {
     this.omitted.add(kind);
     this.#job.omissions.hold(reason, kind, {}, reason);
-  }
-
-  /** Sets `wasWritable` if a database may evict keys. The counts of evictions do not survive a restart. */
-  async noteSizeLimits(): Promise<void> {
-    const usage = await retrying(this.#job, () => this.#default.client.keyspaceUsage());
-    this.wasWritable ||= usage.some(
-      ({ name, limit }) =>
-        (name === DEFAULT_KEYSPACE || isDatabase(name)) && limit !== undefined && limit.whenFull !== "refuse",
-    );
   }
 
   /** Whether the databases have no keys except excluded ones, and the cluster has no functions. */
