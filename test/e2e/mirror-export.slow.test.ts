@@ -91,12 +91,12 @@ describe.skipIf(usualPeer === undefined)("export --follow", () => {
       ["XACK", "s", "g", "1"],
     ]);
     await follow.complete();
-    await expectCopyOf(usualPeer!, [redis], cluster());
     expect(await redis.client.call("FCALL", "greet", "0")).toBe("$5\r\nhello");
     expect(follow.err).toContain("left out keyspace named");
     expect(follow.err).toContain('the search index "books": run FT.CREATE again');
     await write([["FT.DROPINDEX", "books"]]);
     await cli(cluster().addresses(), "keyspace", "drop", "named", "--yes");
+    await expectCopyOf(usualPeer!, [redis], cluster());
   });
 
   test("never overwrites the write of another client, in this run or the next", async () => {

@@ -75,6 +75,16 @@ describe.skipIf(usualPeer === undefined)("a server whose INFO lists no database"
     await new ExportProcess(cluster(), service.url).fails(/has keys or functions/);
   });
 
+  test("cannot be checked if SELECT fails for another reason than a missing database", async () => {
+    await using redis = await start();
+    using service = await imitate(redis, (text) =>
+      text.replaceAll("DB index is out of range", "too many requests"),
+    );
+    expect((await flotilla("compare", service.url)).errors).toMatch(
+      /cannot check: whether .* too many requests/,
+    );
+  });
+
   test("cannot be checked without the permission for SELECT", async () => {
     await using redis = await start();
     await run(redis.client, [...TWO_DATABASES, ["ACL", "SETUSER", "default", "-select"]]);
@@ -285,8 +295,38 @@ describe.skipIf(usualPeer === undefined)("a mirror", () => {
     await using blocked = new ExportProcess(cluster(), redis.url, "--yes", ...flags);
     await blocked.caughtUp();
     blocked.process.kill("SIGINT");
-    await blocked.fails(/skipped key "theirs": .* has a key of this name whose type is excluded/);
+    await blocked.fails(/skipped key "theirs": .* one of the types is excluded/);
     expect(await redis.client.call("TYPE", "theirs")).toBe("+list");
+  });
+
+  test.each([
+    ["import", FollowProcess],
+    ["export", ExportProcess],
+  ])("asks before an %s continues with other exclusions", async (direction, Process) => {
+    await using redis = await start();
+    const onTarget = async (...words: Word[]) =>
+      direction === "import" ? ask(words) : redis.client.call(...words);
+    await onTarget("SET", "own:1", "1");
+    await using first = new Process(cluster(), redis.url, "--exclude", "own:*");
+    await first.caughtUp();
+    await first.kill();
+    await new Process(cluster(), redis.url).fails(/other values of --exclude.*Nothing was deleted/);
+    await using same = new Process(cluster(), redis.url, "--exclude", "own:*");
+    await same.complete();
+    expect(await onTarget("EXISTS", "own:1")).toBe(":1");
+  });
+
+  test("names a copied key whose type becomes an excluded one", async () => {
+    await using redis = await start();
+    await run(redis.client, [["SET", "k", "old"]]);
+    await using follow = new FollowProcess(cluster(), redis.url, "--exclude-type", "hash");
+    await follow.caughtUp();
+    await run(redis.client, [["MULTI"], ["DEL", "k"], ["HSET", "k", "f", "v"], ["EXEC"]]);
+    follow.process.kill("SIGINT");
+    await follow.fails(/skipped key "k": .* one of the types is excluded/);
+    expect((await flotilla("compare", redis.url, "--exclude-type", "hash")).output).toContain(
+      "differs in its type",
+    );
   });
 
   test("repeats a batch that times out in smaller parts", async () => {

@@ -92,7 +92,7 @@ export class Copier {
   async #finishExcluded(group: readonly Pending[]): Promise<Pending[]> {
     const { source, target } = this.#sides;
     const standings = await standingsOf(this.#job, source, target, databaseOf(group[0]!), group.map(keyOf));
-    const problem = `${target.name} has a key of this name whose type is excluded`;
+    const problem = `${target.name} has a key of this name with another type, and one of the types is excluded`;
     for (const [at, pending] of group.entries())
       if (standings[at] !== "included")
         this.#finish(pending, standings[at] === "blocked" ? problem : undefined);

@@ -18,17 +18,19 @@ export interface ExportMark {
   readonly serverId: string;
   /** How many write commands the server had run when the mark was set, including that SET. */
   readonly writes: number;
+  /** See `Exclusions.fingerprint`; empty if no key is excluded. */
+  readonly exclusions: string;
 }
 
-export function encodeExportMark({ clusterId, run, serverId, writes }: ExportMark): string {
-  return `${clusterId} ${run} ${serverId} ${writes}`;
+export function encodeExportMark({ clusterId, run, serverId, writes, exclusions }: ExportMark): string {
+  return `${clusterId} ${run} ${serverId} ${writes} ${exclusions}`;
 }
 
 /** `reply` is that of GET. */
 export function decodeExportMark(reply: RedisReply | undefined): ExportMark | undefined {
   if (!(reply instanceof Uint8Array)) return undefined;
-  const [clusterId = "", run = "", serverId = "", writes] = fromUtf8(reply).split(" ");
-  return { clusterId, run, serverId, writes: Number(writes) };
+  const [clusterId = "", run = "", serverId = "", writes, exclusions = ""] = fromUtf8(reply).split(" ");
+  return { clusterId, run, serverId, writes: Number(writes), exclusions };
 }
 
 /** A user who may only replicate cannot see the mark. */

@@ -2,8 +2,7 @@ import { quoteKey } from "../../../protocol/quote-key.ts";
 import { bytesOfName } from "../../lib/bytes.ts";
 import { differingLibraries } from "../difference.ts";
 import { wordsOf } from "../import/follow/units.ts";
-import { JobError } from "../job.ts";
-import type { Omissions } from "../omissions.ts";
+import { type Job, JobError } from "../job.ts";
 import type { Sides } from "./sides.ts";
 
 type Libraries = ReadonlyMap<string, Uint8Array>;
@@ -20,12 +19,12 @@ export interface CopiedLibraries {
 /** Copies the function libraries of a mirror's source, which no feed reports. */
 export class LibraryCopier {
   readonly #sides: Sides;
-  readonly #omissions: Omissions;
+  readonly #omissions: Job["omissions"];
   readonly #copied: CopiedLibraries;
   /** What the source had at the last copy. */
   #known: Libraries | undefined;
 
-  constructor(sides: Sides, omissions: Omissions, copied: CopiedLibraries) {
+  constructor(sides: Sides, omissions: Job["omissions"], copied: CopiedLibraries) {
     this.#copied = copied;
     this.#sides = sides;
     this.#omissions = omissions;

@@ -16,7 +16,7 @@ import { EXPORT_MARK } from "./export-mark.ts";
 import { type MirrorOptions, type MirrorResult, mirror } from "./mirror.ts";
 import { RedisStore } from "./redis-store.ts";
 import { isUntouched, RedisWriter } from "./redis-writer.ts";
-import { hasKeys } from "./selection.ts";
+import { hasKeys, OTHER_EXCLUSIONS } from "./selection.ts";
 import type { OpenSides } from "./sides.ts";
 
 /** Resolves when the copy is complete. */
@@ -44,7 +44,11 @@ export async function mirrorExport(
   }
   const idOfCluster = async (): Promise<string> => (await retrying(job, () => client.status())).clusterId;
   const clusterId = await idOfCluster();
-  const own = { clusterId, run: runner.drawToken().toString(36) };
+  const own = {
+    clusterId,
+    run: runner.drawToken().toString(36),
+    exclusions: job.exclusions?.fingerprint ?? "",
+  };
   const reportOmissions = omissionReporterOf(job, client);
   let isMarked = false;
   const open: OpenSides = async (attempt, backlog, resources) => {
@@ -95,8 +99,11 @@ async function mark(
 ): Promise<void> {
   let state = await writer.read();
   const isOwn = state.mark?.clusterId === clusterId;
-  if (isOwn && isUntouched(state)) job.warn("continuing the export; checking all keys");
-  else if ((await hasKeys(job, target)) || (await target.libraries()).size > 0) {
+  if (isOwn && isUntouched(state)) {
+    if (state.mark!.exclusions !== (job.exclusions?.fingerprint ?? ""))
+      await expectPermission(options, OTHER_EXCLUSIONS, "the server");
+    job.warn("continuing the export; checking all keys");
+  } else if ((await hasKeys(job, target)) || (await target.libraries()).size > 0) {
     const reason = isOwn
       ? `another client has written to ${target.name} since the last export, or it has restarted or failed over`
       : `${target.name} has keys or functions`;

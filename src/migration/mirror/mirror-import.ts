@@ -15,6 +15,7 @@ import { ClusterWriter } from "./cluster-writer.ts";
 import { type MirrorOptions, type MirrorResult, mirror } from "./mirror.ts";
 import { RedisFeed } from "./redis-feed.ts";
 import { RedisStore } from "./redis-store.ts";
+import { OTHER_EXCLUSIONS } from "./selection.ts";
 import type { OpenSides } from "./sides.ts";
 
 /**
@@ -71,13 +72,15 @@ async function mark(
 ): Promise<void> {
   const found = await target.takeOver();
   target.isReadOnly = true;
+  const exclusions = job.exclusions?.fingerprint;
   if (
     start === "continue" &&
     typeof found === "object" &&
     found.state.phase === "mirroring" &&
     (await target.hasAllDatabases())
   ) {
-    target.state = found.state;
+    if (found.state.exclusions !== exclusions) await expectPermission(options, OTHER_EXCLUSIONS);
+    target.state = { ...found.state, exclusions };
     return job.warn("continuing the import; checking all keys");
   }
   if (start !== "replace" && !(await target.isEmpty())) {
@@ -93,6 +96,7 @@ async function mark(
     source: source.name,
     layout: source.layout,
     savedMs: 0,
+    exclusions,
     positions: [],
   });
 }

@@ -30,14 +30,14 @@ export class RedisWriter implements Writer {
   /** Redis 7.0 reads no later version. */
   readonly payloadVersion = 10;
   readonly #channel: Channel;
-  readonly #own: Pick<ExportMark, "clusterId" | "run">;
+  readonly #own: Pick<ExportMark, "clusterId" | "run" | "exclusions">;
   readonly #writeFlags: WriteFlags;
   #evictedKeys: number | undefined;
   /** WATCH belongs to the connection, so transactions take turns. */
   #lastTurn: Promise<unknown> = Promise.resolve();
 
   /** No one else may use `channel`. */
-  constructor(channel: Channel, own: Pick<ExportMark, "clusterId" | "run">) {
+  constructor(channel: Channel, own: Pick<ExportMark, "clusterId" | "run" | "exclusions">) {
     this.#channel = channel;
     this.#own = own;
     this.#writeFlags = new WriteFlags(channel);

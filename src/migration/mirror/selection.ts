@@ -3,8 +3,11 @@ import { type Words, wordsOf } from "../import/follow/units.ts";
 import type { Job } from "../job.ts";
 import { isOwnKey, type Store } from "./store.ts";
 
-/** `blocked`: the source's key is to be copied, but the target has an excluded key of that name. */
+/** `blocked`: both stores have the key, and its type is excluded in only one of them. */
 export type Standing = "included" | "excluded" | "blocked";
+
+/** A mirror would delete the target's keys that only the earlier run has excluded. */
+export const OTHER_EXCLUSIONS = "the unfinished copy has other values of --exclude or --exclude-type";
 
 const TYPE = wordsOf("TYPE");
 
@@ -27,9 +30,9 @@ export async function standingsOf(
     ),
   );
   return ofSource!.map((type, at) => {
-    if (exclusions.hasType(type)) return "excluded";
-    if (!exclusions.hasType(ofTarget![at])) return "included";
-    return type === "none" ? "excluded" : "blocked";
+    const types = [type, ofTarget![at]!].filter((name) => name !== "none");
+    if (!types.some((name) => exclusions.hasType(name))) return "included";
+    return types.every((name) => exclusions.hasType(name)) ? "excluded" : "blocked";
   });
 }
 

@@ -45,6 +45,8 @@ const PAGE_KEYS_MAX = 1000;
 /** The sizes of keys without a payload are unknown, so fewer of them are read at a time. */
 const UNDUMPED_KEYS_MAX = 100;
 const NO_KEY = -2;
+/** The reason in the item of an excluded key. */
+export const EXCLUDED = "excluded";
 
 export async function* scanDatabase(scan: Scan): AsyncGenerator<ItemPage, void> {
   const { job, reads, keyspace, hasExactDeadlines, checksum } = scan;
@@ -150,7 +152,7 @@ async function keysOf(
     const isKnown = reply !== undefined && errorOfKey(reply) === undefined;
     const type = isKnown ? textOf(link, accepted(link, "TYPE", reply)) : undefined;
     if (!exclusions?.hasName(key) && !exclusions?.hasType(type)) return true;
-    refused.push({ kind: "refused", keyspace, key, type, reason: "excluded" });
+    refused.push({ kind: "refused", keyspace, key, type, reason: EXCLUDED });
     return false;
   });
   return { cursor: textOf(link, cursor), keys, refused };

@@ -20,6 +20,8 @@ export interface Databases {
 
 /** Redis has no database with this number, whatever its settings. */
 const NO_DATABASE = 2 ** 31 - 1;
+/** Other errors, such as those of a proxy that throttles, do not prove that a database is missing. */
+const NO_FURTHER_DATABASE = /^ERR .*(out of range|invalid|not allowed|supported|unknown|not available)/i;
 const SELECTS_PER_PIPELINE = 17;
 
 /** Afterwards, the link may be in any database. */
@@ -52,13 +54,12 @@ async function countDatabases(link: RedisLink): Promise<{ count: number; denial?
     const error = replies.find((reply) => reply instanceof ErrorReply);
     if (error === undefined) continue;
     const count = first + replies.indexOf(error);
-    if (error.text.startsWith("NOPERM"))
-      return {
-        count,
-        denial: `whether ${link.name} has keys in database ${count} or above: ${shorten(error.text)}`,
-      };
-    if (!error.text.startsWith("ERR ")) accepted(link, "SELECT", error);
-    return { count };
+    if (NO_FURTHER_DATABASE.test(error.text)) return { count };
+    if (!/^(ERR|NOPERM) /.test(error.text)) accepted(link, "SELECT", error);
+    return {
+      count,
+      denial: `whether ${link.name} has keys in database ${count} or above: ${shorten(error.text)}`,
+    };
   }
 }
 

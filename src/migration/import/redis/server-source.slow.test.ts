@@ -150,6 +150,7 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
       ],
     ],
     ["a new value", true, [["SET", "k", "w"], SAVE]],
+    ["a key that cannot be copied", true, [["EVAL", "redis.call('SADD', 'big', ('x'):rep(9e6))", "0"], SAVE]],
     ["a new member", true, [["SADD", "set", "new"], SAVE]],
     ["a new field", true, [["HSET", "hash", "new", "v"], SAVE]],
     ["a deletion", true, [["DEL", "k"], SAVE]],

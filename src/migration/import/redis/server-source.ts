@@ -11,7 +11,7 @@ import { checkpoints, type Job, JobError } from "../../job.ts";
 import { Omissions } from "../../omissions.ts";
 import type { ItemPage } from "../source.ts";
 import { type Connect, type ConnectionOptions, connectorOf } from "./connector.ts";
-import { countKeys, scanDatabase } from "./database-scan.ts";
+import { countKeys, EXCLUDED, scanDatabase } from "./database-scan.ts";
 import { databasesOf, noteDenial } from "./databases.ts";
 import { keyspaceOf, refusalOfDatabase } from "./found-items.ts";
 import type { RedisLink } from "./redis-link.ts";
@@ -94,6 +94,11 @@ async function* readServers(
 ): AsyncGenerator<ItemPage, void> {
   const counts = servers.flatMap(({ databases, keys }) => databases.map((number) => keys.get(number) ?? 0));
   job.progress.begin(phase, "keys", counts.reduce((sum, keys) => sum + keys, 0) || undefined);
+  const noted = (page: ItemPage): ItemPage => {
+    for (const item of page)
+      if (item.kind === "refused" && item.reason !== EXCLUDED) checksum?.addRefused(item);
+    return page;
+  };
   yield definitions;
   for (const server of servers) {
     const { hasExactDeadlines } = server;
@@ -102,10 +107,11 @@ async function* readServers(
       using reads = await openDatabase(job, connect, server, database);
       const keyspace = isRedirected ? undefined : keyspaceOf(database);
       const scan = { job, reads, keyspace, hasExactDeadlines, checksum };
-      if (database < DATABASES || isRedirected) yield* scanDatabase(scan);
+      if (database < DATABASES || isRedirected)
+        for await (const page of scanDatabase(scan)) yield noted(page);
       else {
         const keys = await countKeys(scan);
-        if (keys > 0) yield [refusalOfDatabase(database, keys)];
+        if (keys > 0) yield noted([refusalOfDatabase(database, keys)]);
       }
     }
   }

@@ -3,7 +3,7 @@ import { utf8 } from "../../../lib/bytes.ts";
 import { xxh64 } from "../../../lib/hash.ts";
 import { RDB_TYPE, RdbError, type RdbValue } from "../../../redis/rdb/value.ts";
 import { fingerprintOf } from "../../difference.ts";
-import { type Collection, type KeyItem, Refusal } from "../../items.ts";
+import { type Collection, type KeyItem, Refusal, type RefusedItem } from "../../items.ts";
 import { checkpoints, type Job } from "../../job.ts";
 import type { TypedValue } from "./typed-reads.ts";
 
@@ -59,6 +59,11 @@ export class SourceChecksum {
       // The importer meets the same error, and reports it.
       if (!(error instanceof Refusal || error instanceof RdbError)) throw error;
     });
+  }
+
+  /** Only the name of a key that cannot be copied counts, or else the reason. */
+  addRefused({ keyspace, key, reason }: RefusedItem): void {
+    this.#include(xxh64(key ?? utf8(reason), xxh64(utf8(`${keyspace}`))), Number.POSITIVE_INFINITY);
   }
 
   /** Ignores what expires up to `endMs`. */
