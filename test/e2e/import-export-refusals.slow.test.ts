@@ -137,7 +137,6 @@ test("an RDB file does not drop concurrent values silently", async () => {
   expect([code, errors]).toEqual([1, expect.stringMatching(/key "cart": .*concurrent values/)]);
 });
 
-
 test.each([
   '{"key":"parts","type":"list","value":["a"],"expiresAtMs":"soon","more":true}',
   '{"key":"parts","type":"list","value":["a",],"more": true}',

@@ -27,7 +27,6 @@ test.each([1, 3])("the first INFO keyspace after a crash of %d nodes has the las
   });
 });
 
-
 test("status shows how much of a snapshot the leader has sent", async () => {
   const spec = { nodes: 3, shards: "default", flags: ["--move-mib-per-second", "1"] } as const;
   await withCluster(spec, async (cluster) => {

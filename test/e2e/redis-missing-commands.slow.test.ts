@@ -7,9 +7,9 @@ import { warnOfMissingCommands } from "../../src/migration/import/follow/missing
 import type { Source } from "../../src/migration/import/follow/source.ts";
 import type { Target } from "../../src/migration/import/follow/target.ts";
 import { unitOfValue, type Words, wordsOf } from "../../src/migration/import/follow/units.ts";
+import { connectorOf } from "../../src/migration/import/redis/connector.ts";
 import type { RedisLink } from "../../src/migration/import/redis/redis-link.ts";
 import { parseRedisUrl } from "../../src/migration/import/redis/redis-url.ts";
-import { connectorOf } from "../../src/migration/import/redis/connector.ts";
 import { cli } from "../support/cli.ts";
 import { FollowProcess, SOURCE_OPTIONS } from "../support/followed-redis.ts";
 import { empty } from "../support/redis-round-trip.ts";

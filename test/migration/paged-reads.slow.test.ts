@@ -65,13 +65,23 @@ function changesOf(type: string, key: string): Record<string, Command[][]> {
 }
 
 /** `undefined`: the reader had ended before the request `first`. */
-async function readDuring(type: string, steps: Command[][], first: number): Promise<Chunk[] | Error | undefined> {
+async function readDuring(
+  type: string,
+  steps: Command[][],
+  first: number,
+): Promise<Chunk[] | Error | undefined> {
   let requests = 0;
   const commandBytes = async (command: Command): Promise<unknown> => {
     for (const change of steps[requests++ - first] ?? []) await client.command(change);
     return client.commandBytes(command);
   };
-  const parts = pagesOf(testJob(), { commandBytes } as CommandSender, utf8("k"), type as CollectionType, BYTES);
+  const parts = pagesOf(
+    testJob(),
+    { commandBytes } as CommandSender,
+    utf8("k"),
+    type as CollectionType,
+    BYTES,
+  );
   const result = await Array.fromAsync(chunksOf({ type: "parts", parts })).catch((error: Error) => error);
   return requests > first ? result : undefined;
 }

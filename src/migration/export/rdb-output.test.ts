@@ -64,7 +64,10 @@ function hash(deadlines: readonly (number | undefined)[], failure?: Error): Expo
     return deadlineMs === undefined ? field : ([...field, deadlineMs] as const);
   });
   const hasDeadlines = deadlines.some((deadlineMs) => deadlineMs !== undefined);
-  return { ...list("h", "default", 0), value: { type: "hash", elements: failingAfter(fields, failure), hasDeadlines } };
+  return {
+    ...list("h", "default", 0),
+    value: { type: "hash", elements: failingAfter(fields, failure), hasDeadlines },
+  };
 }
 
 test.each([

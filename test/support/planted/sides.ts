@@ -39,7 +39,10 @@ export async function startRedis(...options: string[]): Promise<Side> {
 export async function startNode(): Promise<Side> {
   const [port] = freePorts(1) as [number];
   const sockets = bunTransport();
-  const transport: Transport = { ...sockets, listen: (host, _, listener) => sockets.listen(host, port, listener) };
+  const transport: Transport = {
+    ...sockets,
+    listen: (host, _, listener) => sockets.listen(host, port, listener),
+  };
   const [started] = await startMemoryNodes(1, { shards: 4, groups: 2, transport });
   return sideOf(started!.port, port, () => started!.node.stop());
 }
