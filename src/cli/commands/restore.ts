@@ -57,7 +57,7 @@ export const RESTORE_COMMAND: Command<JobAction> = {
     "If the original required a login or TLS, the cluster must require them too.",
     "",
     "With --prefix, the command writes the keys of one keyspace that differ from the",
-    "backup. It lists the keys that the backup lacks, and --delete-extra deletes them.",
+    "backup. It lists the keys that the backup lacks; --delete-extra deletes them.",
     "It asks for confirmation, so a script must pass --yes.",
     "",
     "The exit code is 1 if anything is left out, differs or cannot be checked.",
