@@ -42,7 +42,7 @@ test("the manual's backups work, also after the command and the node were killed
         (await findBackup(store.child("backups"))).manifest.catalog.users.map(({ name }) => name),
       ).toContain("limited");
       expect(readFileSync(join(node.dataDirectory, "audit.log"), "utf8")).toContain(
-        '"event":"openBackup","user":"backup"',
+        '"event":"streamMoment","user":"backup"',
       );
 
       const [follow] = linesWith("--follow") as [string];

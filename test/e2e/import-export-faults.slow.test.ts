@@ -101,9 +101,11 @@ test("an import and an export survive the loss of leaders", () =>
     expect(await client.command<number>(["XLEN", "stream"])).toBe(14_000);
 
     const path = join(directory, "failover.jsonl");
+    // The export starts again if it loses a snapshot, so only its first attempt meets the fault.
+    let attempts = 0;
     await exportFile(job, client, {
       path,
-      format: interrupted(() => fail("1")),
+      format: interrupted(async () => attempts++ === 0 && (await fail("1"))),
       keyspace: undefined,
       prefix: undefined,
     });
