@@ -34,8 +34,11 @@ export const featureLevelSchema = record<FeatureLevel>(featureLevelFields);
 /** The level of metadata that states none. */
 export const FIRST_LEVEL: FeatureLevel = { level: 1, since: "0.1.0" };
 
+/** The features of this level stay off while a node of the previous release is a member. */
+export const LEVEL_10: FeatureLevel = { level: 10, since: "0.10.0" };
+
 /** The level of this version. */
-export const THIS_LEVEL: FeatureLevel = { level: 10, since: "0.10.0" };
+export const THIS_LEVEL: FeatureLevel = LEVEL_10;
 
 /** The lowest level that a peer may have, and at which a node serves clients. */
 export const LOWEST_LEVEL: FeatureLevel = { level: 9, since: "0.9.0" };

@@ -4,7 +4,7 @@ import { NO_LEADERLESS_REDELIVERY, type SizeLimit } from "../../protocol/client/
 import type { TransactionLists, TransactionResult } from "../../protocol/client/transaction-messages.ts";
 import { isDefaultKeyspace } from "../../protocol/databases.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
-import { THIS_LEVEL } from "../../protocol/feature-level.ts";
+import { LEVEL_10 } from "../../protocol/feature-level.ts";
 import { DEFAULT_KEYSPACE, groupId, type NodeId, nodeId, shardId } from "../../protocol/ids.ts";
 import type { Consistency } from "../../protocol/messages.ts";
 import {
@@ -625,8 +625,7 @@ export class Client {
   /** Turns the automatic splits of Raft groups on or off. `splitGroup` works either way. */
   async setAutoSplit(isOn: boolean): Promise<void> {
     // Below feature level 10, the metadata records "on" only as a change from "off".
-    if (isOn && ((await this.topology()).featureLevel ?? 0) < THIS_LEVEL.level)
-      await this.setAutoSplit(false);
+    if (isOn && ((await this.topology()).featureLevel ?? 0) < LEVEL_10.level) await this.setAutoSplit(false);
     await this.#runner.run({ kind: "setAutoSplit", isOn, forwarded: false }, BOOLEAN, "any");
   }
 

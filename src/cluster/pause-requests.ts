@@ -9,6 +9,7 @@
 import { decodeObject } from "../../protocol/cbor-object.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
+import { LEVEL_10 } from "../../protocol/feature-level.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ClientResponse, RedisClients } from "../../protocol/messages.ts";
 import { storedPauseSchema } from "../../protocol/stored-pause.ts";
@@ -31,7 +32,6 @@ export interface PauseRequestsDependencies {
   readonly timeoutMs: number;
 }
 
-const PAUSE_LEVEL = 10;
 const NOTHING = new Uint8Array(0);
 const DONE: ClientResponse = { kind: "boolean", value: true };
 const TOO_OLD = errorResponse(
@@ -61,7 +61,7 @@ export class PauseRequests {
   async #change(encoded: Uint8Array): Promise<ClientResponse> {
     const { host, isReachable, membership } = this.#deps;
     const begins = encoded.length > 0;
-    if (membership.metadata.featureLevel.level < PAUSE_LEVEL) return begins ? TOO_OLD : DONE;
+    if (membership.metadata.featureLevel.level < LEVEL_10.level) return begins ? TOO_OLD : DONE;
     const missing = begins ? membership.nodes.find(({ id }) => !isReachable(id)) : undefined;
     if (missing !== undefined)
       return errorResponse(

@@ -5,7 +5,7 @@
 import { decodeObject } from "../../protocol/cbor-object.ts";
 import { COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
 import { MOMENT_LEASE_MS, type Moment, momentSchema } from "../../protocol/client/moment-requests.ts";
-import { THIS_LEVEL } from "../../protocol/feature-level.ts";
+import { LEVEL_10 } from "../../protocol/feature-level.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import { SLOTS } from "../../protocol/limits.ts";
 import { ASK_TOPOLOGY } from "../../protocol/messages.ts";
@@ -33,7 +33,7 @@ class MomentLost extends JobError {}
 /** Whether all nodes are new enough to fix a moment. */
 export async function hasMoments(job: Job, runner: RequestRunner): Promise<boolean> {
   const { featureLevel = 0 } = await retrying(job, () => runner.run(ASK_TOPOLOGY, TOPOLOGY, "any"));
-  return featureLevel >= THIS_LEVEL.level;
+  return featureLevel >= LEVEL_10.level;
 }
 
 /**

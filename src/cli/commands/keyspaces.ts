@@ -8,7 +8,7 @@ import {
 } from "../../../protocol/client/keyspaces.ts";
 import { defaultOptionsOf } from "../../../protocol/client/topology.ts";
 import { isDatabase, isDefaultKeyspace } from "../../../protocol/databases.ts";
-import { THIS_LEVEL } from "../../../protocol/feature-level.ts";
+import { LEVEL_10 } from "../../../protocol/feature-level.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { Keyspace, QuorumSettings } from "../../../protocol/messages.ts";
 import { FlotillaError } from "../../client/client.ts";
@@ -148,7 +148,7 @@ function planKeyspace(args: readonly Uint8Array[], options: Options): Action {
     // Upgraded nodes check this too, but the request may reach a node of 0.9.0.
     return async (context) => {
       const { featureLevel = 0 } = await context.client.topology();
-      return featureLevel < THIS_LEVEL.level ? refused(howToKeepRedeliveryOff(name!)) : run(context);
+      return featureLevel < LEVEL_10.level ? refused(howToKeepRedeliveryOff(name!)) : run(context);
     };
   }
   return async (context) => {

@@ -21,7 +21,7 @@ import {
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import type { SearchIndex } from "../../../protocol/client/search-indexes.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
-import { THIS_LEVEL } from "../../../protocol/feature-level.ts";
+import { LEVEL_10 } from "../../../protocol/feature-level.ts";
 import { DEFAULT_KEYSPACE, type NodeId } from "../../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, ErrorResponse } from "../../../protocol/messages.ts";
 import type { Catalog } from "../../backup/format/catalog.ts";
@@ -52,7 +52,7 @@ const IDLE_POLL_MS = 1;
 
 const NOT_UPGRADED = errorResponse(
   "BAD_REQUEST",
-  `a snapshot of all groups needs Flotilla ${THIS_LEVEL.since} on all nodes`,
+  `a snapshot of all groups needs Flotilla ${LEVEL_10.since} on all nodes`,
 );
 const RESTING = errorResponse("OVERLOADED", "the cluster has just held its writes for a snapshot; try again");
 const TOO_SLOW = errorResponse(
@@ -81,7 +81,7 @@ export class MomentDriver {
   /** Without `permissions`, the user may read everything. */
   async open(request: OpenMoment, permissions: Permissions | undefined): Promise<ClientResponse> {
     const { clock, coordinator, holdMsMax, log, membership } = this.#deps;
-    if (membership.metadata.featureLevel.level < THIS_LEVEL.level) return NOT_UPGRADED;
+    if (membership.metadata.featureLevel.level < LEVEL_10.level) return NOT_UPGRADED;
     for (
       const giveUpMs = clock.nowMs() + holdMsMax;
       clock.nowMs() < this.#nextMs;

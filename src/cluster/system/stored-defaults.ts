@@ -7,16 +7,14 @@
  */
 
 import { isDefaultKeyspace } from "../../../protocol/databases.ts";
-import type { FeatureLevel, Program } from "../../../protocol/feature-level.ts";
+import { type FeatureLevel, LEVEL_10, type Program } from "../../../protocol/feature-level.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { withRedelivery } from "../../replica/state/keyspaces.ts";
 import { type ClusterMetadata, groupsOf } from "./cluster-metadata.ts";
 
-const DEFAULTS_LEVEL = 10;
-
 /** Whether the metadata stores "off" for redelivery, and has a value for every default. */
 export function storesDefaults({ featureLevel }: { readonly featureLevel: FeatureLevel }): boolean {
-  return featureLevel.level >= DEFAULTS_LEVEL;
+  return featureLevel.level >= LEVEL_10.level;
 }
 
 /** Whether groups split as the cluster grows. Below level 10, this is the value that the rise will store. */

@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import type { Moment } from "../../../protocol/client/moment-requests.ts";
 import { ADDED_FIELDS, type SearchIndex } from "../../../protocol/client/search-indexes.ts";
 import { isDefaultKeyspace } from "../../../protocol/databases.ts";
-import { THIS_LEVEL } from "../../../protocol/feature-level.ts";
+import { LEVEL_10 } from "../../../protocol/feature-level.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
@@ -94,7 +94,7 @@ async function writeAll(
   if (!(await hasMoments(job, runner)))
     throw new JobError(
       "BAD_REQUEST",
-      `an export needs Flotilla ${THIS_LEVEL.since} on all nodes; until then, run the program of the earlier version`,
+      `an export needs Flotilla ${LEVEL_10.since} on all nodes; until then, run the program of the earlier version`,
     );
   let writer: ExportWriter | undefined;
   try {
