@@ -1,4 +1,11 @@
-import { type GroupId, type LogIndex, logIndex, type NodeId, type Term } from "../../../protocol/ids.ts";
+import {
+  type GroupId,
+  type LogIndex,
+  logIndex,
+  type NodeId,
+  SYSTEM_GROUP,
+  type Term,
+} from "../../../protocol/ids.ts";
 import type { GroupMessage, SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import type { PeerLinks } from "../../../protocol/peer/peer-network.ts";
 import type { Clock, Log } from "../../env/env.ts";
@@ -77,7 +84,8 @@ export class SnapshotExchange {
     const { self, group, clock, space, sizes, budget, links, log, send } = this.#deps;
     for (const sender of this.#senders) if (sender.to === to) this.#end(sender);
     this.#waiting = this.#waiting.filter((node) => node !== to);
-    if (!budget.begin()) {
+    // The snapshot of the system group is small, and the cluster may be unable to change without it.
+    if (!budget.begin(group !== SYSTEM_GROUP)) {
       this.#waiting = [...this.#waiting, to];
       return;
     }

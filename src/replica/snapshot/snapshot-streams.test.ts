@@ -1,5 +1,13 @@
 import { expect, test } from "bun:test";
-import { groupId, type LogIndex, logIndex, type NodeId, nodeId, term } from "../../../protocol/ids.ts";
+import {
+  groupId,
+  type LogIndex,
+  logIndex,
+  type NodeId,
+  nodeId,
+  SYSTEM_GROUP,
+  term,
+} from "../../../protocol/ids.ts";
 import type { GroupMessage, SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { FAST_LINKS, plentiful } from "../../../test/support/replica/plentiful.ts";
@@ -24,7 +32,7 @@ const head = (index: number): SnapshotHead => ({
 });
 
 /** One side, with data for several parts in the active bank. */
-function end(self: typeof n1, parts: number, streams = 4) {
+function end(self: typeof n1, parts: number, streams = 4, group = groupId(1)) {
   const engine = new MemoryEngine();
   const space = new GroupSpace({ shards: shardRange(0), writeBack() {} }, engine, new EngineKeys());
   const writer = space.receive(() => {});
@@ -46,7 +54,7 @@ function end(self: typeof n1, parts: number, streams = 4) {
   const exchange = new SnapshotExchange({
     largeBytes: LARGE_BYTES,
     self,
-    group: groupId(1),
+    group,
     space,
     budget,
     links: FAST_LINKS,
@@ -206,4 +214,14 @@ test("members that are away or need no snapshot any more lose their turn, the ot
   sender.time.nowMs += DEFAULT_SNAPSHOT_SIZES.giveUpMs;
   expect(tick(sender, replicas)).toEqual([n5]);
   expect(new Set(partsOf(sender.sent).map(({ to }) => to))).toEqual(new Set([n6]));
+});
+
+test("only the snapshot of the system group does not wait for other streams", () => {
+  const begins = (group: typeof SYSTEM_GROUP): boolean => {
+    const { budget, exchange, sent } = end(n1, 1, 1, group);
+    budget.begin();
+    exchange.begin(n2, term(1));
+    return sent.length > 0;
+  };
+  expect([begins(SYSTEM_GROUP), begins(groupId(1))]).toEqual([true, false]);
 });

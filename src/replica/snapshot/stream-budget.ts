@@ -39,9 +39,9 @@ export class StreamBudget {
     return this.#active < this.#limits.streams;
   }
 
-  /** Begins a snapshot. Returns false if too many are being sent. */
-  begin(): boolean {
-    if (!this.hasRoom) return false;
+  /** Begins a snapshot. Returns false if too many are being sent, unless this one may not wait. */
+  begin(mayWait = true): boolean {
+    if (mayWait && !this.hasRoom) return false;
     this.#active++;
     return true;
   }
