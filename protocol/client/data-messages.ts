@@ -238,13 +238,18 @@ export interface OpenSnapshot extends InKeyspace {
 /**
  * When a key expires: in how many milliseconds, by the clock of the answering node (`left`), or at how many
  * milliseconds after the Unix epoch (`at`). The answer is an integer; -1: never, -2: there is no such key.
+ *
+ * `common` belongs to feature level 10. It is like `at`, but gives `NO_COMMON_DEADLINE` if the key's siblings
+ * have different deadlines, or if one read cannot return them all.
  */
 export interface Ttl extends InKeyspace {
   readonly kind: "ttl";
   readonly key: Uint8Array;
-  readonly form: "left" | "at";
+  readonly form: "left" | "at" | "common";
   readonly consistency: Consistency;
 }
+
+export const NO_COMMON_DEADLINE = -3n;
 
 /** Where the engine looks for a key, and what it finds: `cli explain`. */
 export interface Explain extends InKeyspace {

@@ -22,7 +22,7 @@ import {
 import type { RequestKind } from "./request-kind.ts";
 import { SEARCH_BODY } from "./search-messages.ts";
 
-const TTL_FORMS = ["left", "at"] as const satisfies readonly Ttl["form"][];
+const TTL_FORMS = ["left", "at", "common"] as const satisfies readonly Ttl["form"][];
 
 /** A read of one key. */
 const KEY_READ = { access: "read", target: "key", retry: "always", needsShards: true } as const;

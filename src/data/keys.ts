@@ -41,7 +41,7 @@ export function timeToLive(transaction: Transaction, { key, form }: Ttl): Client
   if (entry.expiresAt === 0) return NO_DEADLINE;
   const { nowMs, wallMs } = transaction;
   const atMs = deadlineOnWall(entry.expiresAt, nowMs, wallMs);
-  return { kind: "integer", value: BigInt(form === "at" ? atMs : Math.max(0, atMs - wallMs)) };
+  return { kind: "integer", value: BigInt(form === "left" ? Math.max(0, atMs - wallMs) : atMs) };
 }
 
 /** Copies an existing key with its deadline, and replaces `to`. */

@@ -1,5 +1,6 @@
 /** What clients read of a record. */
 
+import { NO_COMMON_DEADLINE } from "../../protocol/client/data-messages.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientResponse, Exists, Get, QuorumSettings, Ttl } from "../../protocol/messages.ts";
 import { hasExpired } from "../data/deadlines.ts";
@@ -38,10 +39,19 @@ export function responseToRead(
   if (request.kind === "exists") return { kind: "boolean", value: live !== undefined };
   if (live === undefined) return { kind: "integer", value: -2n };
   const { expiresAt } = live;
+  if (request.form === "common" && record?.kind === "siblings") {
+    const siblings = distinctSiblings(record, nowMs);
+    const bytes = siblings.reduce((sum, { value }) => sum + value.length, 0);
+    if (
+      siblings.some((sibling) => sibling.expiresAt !== expiresAt) ||
+      (siblings.length > 1 && bytes > SIBLINGS_BYTES_MAX)
+    )
+      return { kind: "integer", value: NO_COMMON_DEADLINE };
+  }
   if (expiresAt === 0) return { kind: "integer", value: -1n };
   return {
     kind: "integer",
-    value: BigInt(request.form === "at" ? expiresAt : Math.round(expiresAt - nowMs)),
+    value: BigInt(request.form === "left" ? Math.round(expiresAt - nowMs) : expiresAt),
   };
 }
 
@@ -70,11 +80,7 @@ export function liveValueOf(record: LeaderlessRecord | undefined, nowMs: number)
  * next read.
  */
 function siblingsResponse(record: SiblingsRecord, nowMs: number): ClientResponse {
-  const live = record.values.filter(({ expiresAt }) => !hasExpired(expiresAt, nowMs));
-  // A write that was retried on another node is stored twice.
-  const distinct = live.filter(
-    ({ value }, at) => live.findLastIndex((other) => equalBytes(other.value, value)) === at,
-  );
+  const distinct = distinctSiblings(record, nowMs);
   const omitted: Sibling[] = [];
   let bytes = distinct.at(-1)?.value.length ?? 0;
   for (const sibling of distinct.slice(0, -1)) {
@@ -88,4 +94,10 @@ function siblingsResponse(record: SiblingsRecord, nowMs: number): ClientResponse
     return oldest === undefined ? dot : { actor: dot.actor, timestamp: (oldest.timestamp - 1) as Timestamp };
   });
   return { kind: "siblings", values, context: encodeVector(seen) };
+}
+
+/** A write that was retried on another node is stored twice. */
+function distinctSiblings({ values }: SiblingsRecord, nowMs: number): readonly Sibling[] {
+  const live = values.filter(({ expiresAt }) => !hasExpired(expiresAt, nowMs));
+  return live.filter(({ value }, at) => live.findLastIndex((other) => equalBytes(other.value, value)) === at);
 }

@@ -362,3 +362,22 @@ test("an export is refused until all nodes can fix a moment", async () => {
   handler.topology = { ...(await handler.ownTopology()), featureLevel: LOWEST_LEVEL.level };
   await expect(exported(cluster.client)).rejects.toThrow("on all nodes");
 });
+
+test("an export names the keys whose siblings one line cannot hold", async () => {
+  await using cluster = await startCluster(1);
+  await cluster.client.createKeyspace("carts", { mode: "quorum", conflicts: "siblings" });
+  const carts = await cluster.client.keyspace("carts");
+  const expiresAtMs = Date.now() + 3_600_000;
+  const deadlines = {
+    none: [],
+    same: [expiresAtMs, expiresAtMs],
+    older: [expiresAtMs],
+    newer: [undefined, expiresAtMs],
+  };
+  for (const [key, ofKey] of Object.entries(deadlines))
+    for (const at of [0, 1]) await carts.put(key, `value ${at}`, { expiresAtMs: ofKey[at] });
+  const { job, values } = await exported(cluster.client);
+  expect(values.size).toBe(4);
+  const problems = job.omissions.json().problems.map(({ kind, key }) => `${kind} ${key}`);
+  expect(problems.sort()).toEqual(["altered newer", "altered older"]);
+});

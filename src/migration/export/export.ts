@@ -19,6 +19,7 @@ import type { IndexItem } from "../items.ts";
 import { checkpoints, type Job, JobError } from "../job.ts";
 import { atOneMoment, hasMoments } from "../moment.ts";
 import { isRejection, retrying } from "../retries.ts";
+import { checkSiblings } from "./check-siblings.ts";
 import { CollectionPages } from "./collection-pages.ts";
 import { HIDDEN_KEYS, momentKeys } from "./moment-keys.ts";
 import type { ExportedKey, Output, OutputFormat } from "./output.ts";
@@ -163,7 +164,9 @@ class ExportWriter {
       const client = await retrying(job, () => this.#client.keyspace(settings.name));
       // A leaderless keyspace holds only strings, so no value comes in parts.
       const keys = readKeys({ job, client, keyspace, prefix, settings }) as AsyncIterable<ExportedKey[]>;
-      if (await this.#writeKeyspace(selected, keys)) result.leaderless.push(settings.name);
+      const checked =
+        settings.quorum?.conflicts === "siblings" ? checkSiblings(job, client, settings, keys) : keys;
+      if (await this.#writeKeyspace(selected, checked)) result.leaderless.push(settings.name);
     }
     this.stopCounting();
     for (const { keyspace, reason } of result.omitted) job.omissions.add("keyspaces", { keyspace }, reason);

@@ -188,7 +188,7 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     kind: fc.constant("ttl" as const),
     keyspace,
     key,
-    form: fc.constantFrom("left" as const, "at" as const),
+    form: fc.constantFrom("left" as const, "at" as const, "common" as const),
     consistency,
   }),
   fc.record({
