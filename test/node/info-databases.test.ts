@@ -86,3 +86,17 @@ test("a node on a full disk lists exactly the databases with keys", async () => 
     await node!.node.stop();
   }
 });
+
+test("INFO in a transaction or script lists a database that no earlier INFO has seen", async () => {
+  const [{ node, port }] = (await startMemoryNodes(1, { timings })) as [MemoryNode];
+  try {
+    using client = await RespClient.connect(port);
+    await client.call("SELECT", "5");
+    await client.call("MSET", "a", "1", "b", "2");
+    const script = () => client.call("EVAL", "return redis.call('INFO', 'keyspace')", "0");
+    expect((await client.pipeline([["MULTI"], ["INFO"], ["EXEC"]]))[2]).toContain("db5:keys=");
+    await eventually("the count follows", async () => (await script()).includes("db5:keys=2,"));
+  } finally {
+    await node.stop();
+  }
+});

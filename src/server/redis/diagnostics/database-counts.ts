@@ -9,6 +9,8 @@ export interface DatabaseCounts {
    * empty are missing.
    */
   latest(): Promise<readonly DatabaseCount[]>;
+  /** For a caller that cannot wait: `cached`, and every other existing database. It begins a new count. */
+  atOnce(): readonly DatabaseCount[];
   /** The size of a whole database with a size limit, or `undefined` if a replica does not answer soon. */
   bytesOf(database: Keyspace | undefined): Promise<number | undefined>;
 }

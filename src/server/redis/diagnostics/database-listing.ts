@@ -124,7 +124,7 @@ export class DatabaseListing {
   }
 }
 
-function countOf(database: string, keys: number, expiring: number): DatabaseCount {
+export function countOf(database: string, keys: number, expiring: number): DatabaseCount {
   return { database, keys, expiring: Math.min(keys, expiring), averageTtlMs: 0, withExpiringFields: 0 };
 }
 

@@ -2,7 +2,7 @@ import { decodeResult } from "../../../../protocol/client/call-codec.ts";
 import type { ShardId } from "../../../../protocol/ids.ts";
 import type { Keyspace, KeyValue } from "../../../../protocol/messages.ts";
 import type { ScanPage } from "../../../data/transaction.ts";
-import type { Log } from "../../../env/env.ts";
+import type { Log, Timer } from "../../../env/env.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { HAS_EXPIRING_FIELDS } from "../../../redis/commands/field-expiry-step.ts";
 import { ALL_KEYS, scanRange } from "../../../redis/scan/scan.ts";
@@ -10,7 +10,7 @@ import { requestOf } from "../connection/local-call.ts";
 import type { ServerContext } from "../context.ts";
 import { DatabaseScope } from "../databases/database-scope.ts";
 import type { DatabaseCount, DatabaseCounts } from "./database-counts.ts";
-import { ALL_DATABASES, DatabaseListing } from "./database-listing.ts";
+import { ALL_DATABASES, countOf, DatabaseListing } from "./database-listing.ts";
 import { ask, databasesOf, type Estimate, estimateOf, nameOf, WAIT_MS, within } from "./own-requests.ts";
 
 type CountedServer = ServerContext & { readonly log: Log };
@@ -44,6 +44,8 @@ export class KeyCounts implements DatabaseCounts {
   #counting: Promise<void> | undefined;
   /** The count that starts when the current one ends. */
   #following: Promise<void> | undefined;
+  /** Set until the count that `atOnce` has begun ends. */
+  #refresh: Timer | undefined;
   #isFast = true;
   #nextCountMs = Number.NEGATIVE_INFINITY;
 
@@ -66,6 +68,23 @@ export class KeyCounts implements DatabaseCounts {
       return rough === undefined && asked.includes(name) ? [] : (counts.find(isNamed) ?? rough ?? []);
     });
     return this.cached;
+  }
+
+  atOnce(): readonly DatabaseCount[] {
+    const { clock } = this.#server;
+    // The caller is a step, during which no request may reach a replica.
+    this.#refresh ??= clock.timer(0, async () => {
+      await this.latest();
+      this.#refresh = undefined;
+    });
+    const existing = new Set(["0"]);
+    // The node answers this request synchronously.
+    ask(this.#server, { kind: "listKeyspaces", consistency: "stale", forwarded: false }, (response) => {
+      if (response.kind === "keyspaces") for (const { name } of response.keyspaces) existing.add(name);
+    }).catch(() => {});
+    return ALL_DATABASES.filter((name) => existing.has(name)).map(
+      (name) => this.cached.find(({ database }) => database === name) ?? countOf(name, 1, 0),
+    );
   }
 
   async bytesOf(database: Keyspace | undefined): Promise<number | undefined> {

@@ -35,7 +35,8 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
       "With more than 64 keys, `expires` and `avg_ttl` are estimates. With more than 64 hashes, " +
         "`subexpiry` is an estimate.",
       "`INFO keyspace` returns the previous counts if counting takes more than half a second. Inside a " +
-        "transaction or script, it returns the databases and counts of the node's last `INFO` outside of one.",
+        "transaction or script, it cannot wait: it returns the counts of the node's last `INFO`, and at least " +
+        "one key for every database that exists.",
       "`keyspace_hits` and `keyspace_misses` count only reads of strings, such as `GET`, `MGET` and `STRLEN`. " +
         "The leader counts pipelined reads, and the client's node counts a single `GET`.",
       "If the connection's database has a size limit, `maxmemory` is that limit, and `used_memory` is" +
@@ -139,7 +140,8 @@ export function currentInfo(
   const status = ownStatus(server);
   const limit = limitOfDatabase(status, server.shards, database);
   const asker = { server, database: database === "0" ? undefined : database };
-  return infoText(status, asker, server.keyCounts.cached, sections.map(sectionName), limit);
+  const names = sections.map(sectionName);
+  return infoText(status, asker, isWanted("Keyspace", names) ? server.keyCounts.atOnce() : [], names, limit);
 }
 
 /** `undefined`: the node is loading or stopping. */
