@@ -29,10 +29,13 @@ export class CutOver {
     this.#outer.progress.end();
   }
 
-  /** SIGTERM never completes the copy, because a supervisor sends it also when it restarts the command. */
+  /**
+   * Only Ctrl-C completes the copy. A supervisor sends SIGTERM also for a restart, and a closed terminal
+   * sends SIGHUP.
+   */
   readonly #interrupted = (): void => {
     const { reason } = this.#outer.signal;
-    if (!this.hasCaughtUp || reason.cause === "SIGTERM") this.#stop.abort(reason);
+    if (!this.hasCaughtUp || reason.cause !== "SIGINT") this.#stop.abort(reason);
   };
 }
 

@@ -85,7 +85,7 @@ async function followed(
     ...serverAt(primary.url),
     isReadOnly: true,
     mayEmpty: async () => false,
-    caughtUp: async () => job.stop.abort(new Error("interrupted")),
+    caughtUp: async () => job.stop.abort(new Error("interrupted", { cause: "SIGINT" })),
   });
   return job.warnings;
 }
@@ -134,7 +134,7 @@ test("a mirror copies and checks both types, also in pages", async () => {
   };
   const caughtUp = async (): Promise<void> => {
     await from.client.command(["BF.ADD", "filter:paged", "late"]);
-    outer.stop.abort(new Error("interrupted"));
+    outer.stop.abort(new Error("interrupted", { cause: "SIGINT" }));
   };
   await mirror(cutOver, open, { caughtUp });
   await marks.release();
@@ -287,7 +287,7 @@ test("an RDB export can be interrupted while it writes the zeros of a filter", a
   let writes = 0;
   const write = (): void => {
     writes++;
-    job.stop.abort(new Error("interrupted"));
+    job.stop.abort(new Error("interrupted", { cause: "SIGINT" }));
   };
   const output = new RdbOutput({ write, truncate: () => {} } as Partial<FileHandle> as FileHandle, job);
   const data = encodeLayout(newLayout({ ...DEFAULT_SETTINGS, capacity: 100_000_000 })!);
