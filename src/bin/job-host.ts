@@ -4,6 +4,7 @@ import { bunFileSystem } from "../env/bun-fs.ts";
 import { bunTransport } from "../env/bun-transport.ts";
 import { guardMemory } from "../env/memory-guard.ts";
 import { netTransport } from "../env/net-transport.ts";
+import { StopRequests } from "../env/stop-requests.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { systemRandom } from "../env/system-random.ts";
 
@@ -17,17 +18,8 @@ export function jobHost(): JobHost {
       transportWithTls: netTransport,
       guardMemory,
     },
-    onStop: (listener) => {
-      let isStopping = false;
-      for (const signal of ["SIGINT", "SIGTERM"]) {
-        process.on(signal, () => {
-          // A second signal does not wait for the job to clean up.
-          if (isStopping) process.exit(COMMAND_EXIT_CODES.interrupted);
-          isStopping = true;
-          listener(signal);
-        });
-      }
-    },
+    onStop: (listener) =>
+      void new StopRequests(() => process.exit(COMMAND_EXIT_CODES.interrupted)).first.then(listener),
     errorColumns: () => (process.stderr.isTTY === true ? process.stderr.columns : undefined),
   };
 }

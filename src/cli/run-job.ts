@@ -15,7 +15,7 @@ import type { Reply } from "./reply.ts";
 /** What jobs need from the process. */
 export interface JobHost {
   readonly env: JobEnv;
-  /** Called for Ctrl-C and SIGTERM, which then no longer end the process at once. */
+  /** Called for Ctrl-C, SIGTERM and SIGHUP, which then no longer end the process at once. */
   onStop(listener: (signal: string) => void): void;
   /** The width of standard error; `undefined`: it is not a terminal. */
   errorColumns(): number | undefined;

@@ -90,6 +90,21 @@ test("a signal that comes a second later ends the process at once", async () => 
   expect(never.out).toBe("started\nstopping\n");
 });
 
+test("a job takes one Ctrl-C that arrives twice, as under bun run, for one request", async () => {
+  const module = JSON.stringify(join(ROOT, "src/bin/job-host.ts"));
+  const job = start(
+    process.execPath,
+    "-e",
+    `const { jobHost } = await import(${module}); const timer = setInterval(() => {}, 1000);
+    jobHost().onStop((signal) => {
+      process.once("SIGINT", () => (console.log(signal), clearInterval(timer)));
+      process.kill(process.pid, "SIGINT");
+    });
+    process.kill(process.pid, "SIGINT");`,
+  );
+  expect([await job.exitCode(), job.out]).toEqual([0, "SIGINT\n"]);
+});
+
 test("a signal during the start stops the process as soon as signals are handled, also as process 1", async () => {
   const isPermitted =
     Bun.which("unshare") !== null && Bun.spawnSync(["unshare", "-Urpf", "true"]).exitCode === 0;
