@@ -298,7 +298,8 @@ test("a limited user rolls back its own keys, and is told what it may not do", a
   const kinds = (...names: string[]) => ({ code: 1, problems: names.map((kind) => ({ kind })) });
   expect(await restoreAs("shop:", "-del")).toMatchObject({ ...kinds("skipped"), written: 1, deleted: 0 });
   expect(await restoreAs("shop:", "-set")).toMatchObject({ ...kinds("skipped"), written: 0, deleted: 1 });
-  expect(await restoreAs("shop:", "-scan")).toMatchObject({ ...kinds("unchecked"), deleted: 0 });
+  const errors = expect.stringContaining("may differ from the backup");
+  expect(await restoreAs("shop:", "-scan")).toMatchObject({ ...kinds("unchecked"), deleted: 0, errors });
   expect(await restoreAs("shop:", "-dump", "-smembers", "-sscan")).toMatchObject(kinds("unchecked"));
   expect(await restoreAs("")).toMatchObject({ ...kinds("unchecked"), deleted: 0 });
   expect(await restoreAs("shop:", "-@dangerous", "+acl")).toMatchObject({ code: 0, written: 1, deleted: 1 });

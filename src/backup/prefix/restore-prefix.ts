@@ -40,6 +40,8 @@ export interface Preview {
   /** The existing keys that differ from the backup or cannot be read, and the first of them. */
   readonly replace: number;
   readonly differentKeys: readonly Uint8Array[];
+  /** Why some or all existing keys cannot be read. */
+  readonly failure: string | undefined;
   /** The existing keys that need no write. With `isOnlyMissing`, these are all existing keys. */
   readonly kept: number;
   /** With `sinceMs`, the first kept keys that differ from their deleted values. */
@@ -156,6 +158,7 @@ class PrefixRestore {
       create: tally.written,
       replace,
       differentKeys,
+      failure: before?.failure,
       kept: (before?.equal ?? 0) + tally.existing - replace,
       keptKeys: this.#keptKeys,
       extra: extra.size,

@@ -7,6 +7,7 @@ import { type PrefixOptions, type Preview, restorePrefix } from "../../backup/pr
 import { openStore } from "../../backup/store/open-store.ts";
 import { counted } from "../../lib/counted.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
+import { escapeControls } from "../../lib/printable-text.ts";
 import type { Job } from "../../migration/job.ts";
 import type { JobAction, Options } from "../command.ts";
 import { quoteWithin } from "../layout.ts";
@@ -117,10 +118,12 @@ export function planPrefixRestore(
   };
 }
 
-function differenceLines({ replace, differentKeys }: Preview): string[] {
+function differenceLines({ replace, differentKeys, failure }: Preview): string[] {
   if (replace === 0) return [];
   return [
-    `${counted(replace, "existing key differs", "existing keys differ")} from the backup, and would lose later changes:`,
+    failure === undefined
+      ? `${counted(replace, "existing key differs", "existing keys differ")} from the backup, and would lose later changes:`
+      : `${counted(replace, "existing key")} may differ from the backup, and lose later changes; not all can be read (${escapeControls(failure)}):`,
     ...differentKeys.map((key) => `  ${quoteWithin(key, KEY_COLUMNS)}`),
     ...(replace > differentKeys.length ? [`  and ${replace - differentKeys.length} more`] : []),
     "to restore only the deleted keys, use --only-missing",
