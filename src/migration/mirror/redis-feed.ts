@@ -47,7 +47,7 @@ const OF_DEFINITIONS = /^(function\b|_?ft\._?(create|alter|drop|alias))/;
 /** With a time in the past, Valkey reports these writes only as an expiry. */
 const MAY_EXPIRE = /^h?(p?expire(at)?|getex|setex)$/;
 const XINFO_GROUPS = wordsOf("XINFO", "GROUPS");
-const SECTIONS = ["commandstats", "stats", "replication", "persistence"];
+const SECTIONS = ["commandstats", "stats", "replication", "persistence", "clients"];
 /** An operator may change the setting of notifications at any time. */
 const PROBE_EVERY_MS = 10_000;
 /** The cut-over waits this long for a probe. */
@@ -88,7 +88,7 @@ export class RedisFeed implements Feed {
         probeKeyOf(job, store, index),
         (database, key, event) => {
           if (event === "evicted") primary.reportsEvictions = true;
-          audit.note(event);
+          audit.note(event, key);
           listener(database, key, event);
         },
       );
@@ -168,7 +168,10 @@ export class RedisFeed implements Feed {
     primary.info = info;
     const suspect = audit.end(before, info)?.toUpperCase();
     if (suspect !== undefined)
-      this.#doubt(`${name} has run ${suspect} more often than it has reported`, suspect);
+      this.#doubt(
+        `${name} has run ${suspect} more often than it has reported, or the counters cannot rule that out`,
+        suspect,
+      );
     const hasRisen = (counter: string): boolean => counterOf(info, counter) > counterOf(before, counter);
     if (hasRisen("evicted_keys") && !primary.reportsEvictions)
       throw lacksNotifications(name, "no notifications of the keys that it evicts");

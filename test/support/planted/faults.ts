@@ -123,12 +123,17 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "a lost notification",
     copies: ["import as a mirror"],
-    plant: (scene) => {
-      const { source, victim } = scene;
-      scene.whileFollowing = () => write(source, victim, "not announced");
-      const message = new RegExp(`\\*4\r\n\\$8\r\npmessage\r\n(?:.*\r\n){5}${victim.key}\r\n`, "g");
-      scene.wasMet = editing(source, (text) => text.replaceAll(message, ""));
-    },
+    plant: (scene) => loseNotifications(scene, ["SET", scene.victim.key, "not announced"]),
+  },
+  {
+    name: "a lost notification of an MSET",
+    copies: ["import as a mirror"],
+    plant: (scene) => loseNotifications(scene, ["MSET", "a", "1", scene.victim.key, "not announced"]),
+  },
+  {
+    name: "a lost notification of a RENAME",
+    copies: ["import as a mirror"],
+    plant: (scene) => loseNotifications(scene, ["RENAME", scene.victim.key, "renamed"]),
   },
   {
     name: "another value in the target",
@@ -236,6 +241,14 @@ function editing({ relay }: Side, edit: (text: string) => string | undefined): (
     return edited;
   };
   return () => isMet;
+}
+
+/** Drops the notifications of the victim, which `command` changes. */
+function loseNotifications(scene: Scene, command: readonly string[]): void {
+  const { source, victim } = scene;
+  scene.whileFollowing = () => run(source.client, [["SELECT", `${victim.database}`], command]);
+  const message = new RegExp(`\\*4\r\n\\$8\r\npmessage\r\n(?:.*\r\n){5}${victim.key}\r\n`, "g");
+  scene.wasMet = editing(source, (text) => text.replaceAll(message, ""));
 }
 
 /** Breaks the first connection that carries the key, in either direction. */
