@@ -21,6 +21,8 @@ export interface Comparison {
   readonly clock: Pick<Clock, "wallMs">;
   /** `false`: a deadline was computed from a time to live, so it is only approximate. */
   readonly hasExactDeadlines: boolean;
+  /** Ignores what Redis tells no replica: delivery counts, idle consumers, and the lag of groups. */
+  readonly isReplica?: boolean | undefined;
   /** See `checkpoints`. */
   readonly checkpoint: () => Promise<void> | undefined;
 }
@@ -45,7 +47,7 @@ interface Digest extends Record<Exclude<(typeof ASPECTS)[number], "type">, bigin
  * The stores are read at different moments, and their clocks differ. So a key or field that expires this soon
  * may be missing, and an approximate deadline may be off by this much.
  */
-const CLOCK_ERROR_MS = 1000;
+export const CLOCK_ERROR_MS = 1000;
 /** No comparison takes longer, so the fields with later deadlines share one sum. */
 const SECONDS_MAX = 3600;
 const ELEMENTS_PER_CHECKPOINT = 1024;
@@ -69,8 +71,8 @@ export async function differenceOf(
     return (await hasOnlyEndingFields(only.value, comparison)) ? undefined : "existence";
   }
   const startMs = comparison.clock.wallMs();
-  const first = await digestOf(a, startMs, comparison.checkpoint);
-  const second = await digestOf(b, startMs, comparison.checkpoint);
+  const first = await digestOf(a, startMs, comparison);
+  const second = await digestOf(b, startMs, comparison);
   const aspect = ASPECTS.find((name) => first[name] !== second[name]);
   if (aspect !== undefined) return aspect;
   if (first.bytes !== undefined && !isSameContent(first.type, first.bytes, second.bytes!)) return "value";
@@ -96,7 +98,7 @@ export async function fingerprintOf(
 ): Promise<string | undefined> {
   const { expiresAtMs } = content;
   if (expiresAtMs !== undefined && expiresAtMs <= nowMs) return undefined;
-  const { bytes, expiring, ...sums } = await digestOf(content, nowMs, checkpoint);
+  const { bytes, expiring, ...sums } = await digestOf(content, nowMs, { checkpoint });
   const unexpired = expiring.reduce<bigint>((total, sum = 0n, at) => (at === 0 ? total : total + sum), 0n);
   if (sums.type === "hash" && sums.value + unexpired === 0n) return undefined;
   return `${xxh3(utf8([...Object.values(sums), unexpired, bytes && xxh3(bytes), expiresAtMs].join()))}`;
@@ -126,7 +128,7 @@ function partsOf(value: Value): Iterable<RdbValue> | AsyncIterable<Collection> {
 async function digestOf(
   { value, siblings }: Content,
   startMs: number,
-  checkpoint: Comparison["checkpoint"],
+  { checkpoint, isReplica = false }: Pick<Comparison, "checkpoint" | "isReplica">,
 ): Promise<Digest> {
   const digest: Digest = {
     type: "",
@@ -153,7 +155,7 @@ async function digestOf(
     for (const bytes of [digest.bytes!, ...siblings]) digest.value += xxh64(bytes);
     digest.bytes = undefined;
   }
-  if (last!.type === "stream") addState(digest, last!.state());
+  if (last!.type === "stream") addState(digest, last!.state(), isReplica);
   return digest;
 }
 
@@ -205,17 +207,21 @@ function* addElements(digest: Digest, part: Collection, startMs: number): Genera
 }
 
 /** Times of deliveries and consumers are left out. DUMP lacks some, and a replica of Redis has others. */
-function addState(digest: Digest, { lastId, maxDeletedId, entriesAdded, groups }: RdbStreamState): void {
+function addState(
+  digest: Digest,
+  { lastId, maxDeletedId, entriesAdded, groups }: RdbStreamState,
+  isReplica: boolean,
+): void {
   const hashOf = (...parts: readonly (string | number)[]): bigint => xxh64(utf8(JSON.stringify(parts)));
   digest["stream counters"] = hashOf(formatId(lastId), formatId(maxDeletedId), entriesAdded);
   for (const { name, lastId: groupId, entriesRead, consumers } of groups) {
     const group = nameOfBytes(name);
-    digest["consumer groups"] += hashOf(group, formatId(groupId), entriesRead);
+    digest["consumer groups"] += hashOf(group, formatId(groupId), isReplica ? 0 : entriesRead);
     for (const { name: owner, pending } of consumers) {
       const consumer = nameOfBytes(owner);
-      digest["consumer groups"] += hashOf(group, consumer);
+      if (!isReplica) digest["consumer groups"] += hashOf(group, consumer);
       for (const { id, deliveries } of pending)
-        digest["pending entries"] += hashOf(group, consumer, formatId(id), deliveries);
+        digest["pending entries"] += hashOf(group, consumer, formatId(id), isReplica ? 0 : deliveries);
     }
   }
 }

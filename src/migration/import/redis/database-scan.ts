@@ -7,6 +7,7 @@ import { type FoundValue, findValue, MODULE_METADATA, openValue } from "../../..
 import { RdbInput } from "../../../redis/rdb/primitives.ts";
 import { isNewerType, RDB_TYPE, RdbError } from "../../../redis/rdb/value.ts";
 import { unknownType } from "../../../redis/rdb/value-skipper.ts";
+import { SeenMembers } from "../../export/seen-members.ts";
 import { type Item, type KeyItem, Refusal, type RefusedItem, type Value } from "../../items.ts";
 import type { Job } from "../../job.ts";
 import type { ItemPage } from "../source.ts";
@@ -44,6 +45,8 @@ const PAGE_BYTES = 2 * 1024 * 1024;
 const PAGE_KEYS_MAX = 1000;
 /** The sizes of keys without a payload are unknown, so fewer of them are read at a time. */
 const UNDUMPED_KEYS_MAX = 100;
+/** When its table shrinks, Redis repeats some of the keys that SCAN has returned last. */
+const RECENT_KEYS = 100_000;
 const NO_KEY = -2;
 /** The reason in the item of an excluded key. */
 export const EXCLUDED = "excluded";
@@ -52,13 +55,15 @@ export async function* scanDatabase(scan: Scan): AsyncGenerator<ItemPage, void> 
   const { job, reads, keyspace, hasExactDeadlines, checksum } = scan;
   const deadlineCommand = hasExactDeadlines ? "PEXPIRETIME" : "PTTL";
   const deadlineKind = hasExactDeadlines ? undefined : ("approximate" as const);
+  const isNew = repeatFilter();
   let pageKeys = 1;
   // Only for its name in errors.
   const { link } = reads;
   // Kvrocks 2.14 ends the scan if a page ends with the empty key, which comes first.
   let scanned = await reads.call("SCAN", "0", "COUNT", "2");
   for (;;) {
-    const { cursor, keys, refused } = await keysOf(scan, scanned);
+    const { cursor, keys: listed, refused } = await keysOf(scan, scanned);
+    const keys = listed.filter(isNew);
     job.progress.advance(refused.length);
     // The times to live come first, so that no slow DUMP lies between `sentMs` and their execution.
     const commands = [deadlineCommand, "DUMP"].flatMap((name) =>
@@ -119,6 +124,17 @@ export async function* scanDatabase(scan: Scan): AsyncGenerator<ItemPage, void> 
     const fitting = Math.ceil((PAGE_BYTES * Math.max(1, keys.length)) / pageBytes);
     pageKeys = Math.min(fitting, 2 * pageKeys, PAGE_KEYS_MAX);
   }
+}
+
+/** The result tells whether a key is new. It remembers between one and two times `RECENT_KEYS` keys. */
+function repeatFilter(): (key: Uint8Array) => boolean {
+  let [older, newer] = [new SeenMembers(), new SeenMembers()];
+  let count = 0;
+  return (key) => {
+    if (++count % RECENT_KEYS === 0) [older, newer] = [newer, new SeenMembers()];
+    newer.add(key);
+    return older.add(key);
+  };
 }
 
 /** Counts the keys that are not excluded. */

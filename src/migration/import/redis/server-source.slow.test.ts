@@ -174,6 +174,20 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     expect(job.omissions.count("inconsistent")).toBe(isChanged ? 1 : 0);
   });
 
+  test.each([
+    ["nothing but a save", false, [SAVE]],
+    ["a later expiry time", true, [["EXPIRE", "k", "2000"], SAVE]],
+  ])("after %s, the import reports a changed Redis 6.2: %p", async (_, isChanged, commands) => {
+    const program = peerNamed("Redis 6.2");
+    if (program === undefined) return;
+    await using redis = await startPeer(program);
+    await run(redis.client, [["SET", "k", "v", "EX", "1000"]]);
+    const job = testJob();
+    for await (const page of readRedisServer(`${redis.url}/0`, job, OPTIONS))
+      if ([...page].length > 0) await run(redis.client, commands);
+    expect(job.omissions.count("inconsistent")).toBe(isChanged ? 1 : 0);
+  });
+
   test("a quiet server is read once, and expiry is no change", async () => {
     const program = peerNamed("Redis 8.8");
     if (program === undefined) return;

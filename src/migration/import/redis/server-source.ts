@@ -6,6 +6,7 @@
  */
 import { DATABASES } from "../../../../protocol/databases.ts";
 import { formatAddress } from "../../../lib/address.ts";
+import { CLOCK_ERROR_MS } from "../../difference.ts";
 import type { Item } from "../../items.ts";
 import { checkpoints, type Job, JobError } from "../../job.ts";
 import { Omissions } from "../../omissions.ts";
@@ -61,8 +62,6 @@ interface Survey {
   readonly layout: ClusterLayout | undefined;
 }
 
-/** The clocks of the server and of the import may differ by this much. */
-const CLOCK_ERROR_MS = 1000;
 const KEYDB_DEADLINES = "the expiry times of EXPIREMEMBER, which only the RDB file of KeyDB has";
 const NAMED_KEYSPACE = "a URL of Redis reaches only numbered databases; use flotilla export, or a backup";
 
@@ -76,7 +75,7 @@ export async function* readRedisServer(
   const reading = { job, url, connect: connectorOf(url, job, options), isRedirected };
   const found = await survey(reading);
   const isChecked = !options.isDryRun && !job.omissions.accepts("inconsistent");
-  const checksum = isChecked ? new SourceChecksum(job, job.env.clock.wallMs()) : undefined;
+  const checksum = isChecked ? new SourceChecksum(job) : undefined;
   yield* readServers(reading, found, "importing", checksum);
   if (checksum !== undefined && (await hasChanged(reading, found, checksum)))
     job.omissions.add(
@@ -102,7 +101,6 @@ async function* readServers(
   yield definitions;
   for (const server of servers) {
     const { hasExactDeadlines } = server;
-    if (!hasExactDeadlines) checksum?.approximateDeadlines();
     for (const database of server.databases) {
       using reads = await openDatabase(job, connect, server, database);
       const keyspace = isRedirected ? undefined : keyspaceOf(database);
@@ -136,19 +134,12 @@ async function hasChanged(reading: Reading, before: Survey, checksum: SourceChec
   const ignore = (): void => {};
   const job = { ...reading.job, warn: ignore, omissions: new Omissions(ignore) };
   const after = await openPatiently(job, () => survey({ ...reading, job }));
-  const rises = before.servers.map(({ changes }, at) => {
-    const later = after.servers[at]?.changes;
-    return changes !== undefined && changes.period === later?.period
-      ? later.count - changes.count
-      : undefined;
-  });
-  if (rises.every((rise) => rise === 0)) return false;
-  const isWhole = reading.url.database === undefined && job.exclusions === undefined;
-  // A second reading would not notice new deadlines in such a server.
-  if (isWhole && rises.some((rise, at) => rise && !before.servers[at]!.hasExactDeadlines)) return true;
+  const hasSameCount = ({ changes }: Server, at: number): boolean =>
+    changes !== undefined && Bun.deepEquals(changes, after.servers[at]?.changes);
+  if (before.servers.every(hasSameCount)) return false;
   const definitionsOf = ({ definitions }: Survey): Set<Item> => new Set(definitions);
   if (!Bun.deepEquals(definitionsOf(before), definitionsOf(after))) return true;
-  const again = new SourceChecksum(job, checksum.startMs);
+  const again = new SourceChecksum(job, checksum);
   const checkpoint = checkpoints(job);
   const aheadMs = Math.max(0, ...after.servers.map(({ wallMs }) => wallMs - job.env.clock.wallMs()));
   for await (const _ of readServers({ ...reading, job }, after, "checking", again)) await checkpoint();

@@ -2,20 +2,15 @@
 import { utf8 } from "../../../lib/bytes.ts";
 import { xxh64 } from "../../../lib/hash.ts";
 import { RDB_TYPE, RdbError, type RdbValue } from "../../../redis/rdb/value.ts";
-import { fingerprintOf } from "../../difference.ts";
+import { CLOCK_ERROR_MS, fingerprintOf } from "../../difference.ts";
 import { type Collection, type KeyItem, Refusal, type RefusedItem } from "../../items.ts";
 import { checkpoints, type Job } from "../../job.ts";
 import type { TypedValue } from "./typed-reads.ts";
 
-type Place = Pick<KeyItem, "keyspace" | "key" | "expiresAtMs">;
+type Place = Pick<KeyItem, "keyspace" | "key" | "expiresAtMs" | "deadlineKind">;
 
 /** An import is assumed to end within this time, so all later deadlines share one sum. */
 const SECONDS_MAX = 24 * 3600;
-/**
- * An approximate deadline may fall into another second in each reading. So the sums count as equal if they
- * agree from one of this many seconds on.
- */
-const APPROXIMATE_SECONDS = 10;
 /** The payloads of these types change only with their values. Others depend on hash tables and on time. */
 const STABLE_TYPES: ReadonlySet<number> = new Set([
   RDB_TYPE.string,
@@ -31,28 +26,24 @@ const STABLE_TYPES: ReadonlySet<number> = new Set([
 ]);
 
 export class SourceChecksum {
-  /** Both readings must have the same start. */
-  readonly startMs: number;
+  readonly #startMs: number;
+  /** By the hash of its key: each approximate deadline as it was first read. Both readings share the map. */
+  readonly #deadlines: Map<number, number>;
   readonly #checkpoint: () => Promise<void> | undefined;
   /** Sums of the hashes of keys and hash fields, by the seconds from the start to their deadlines. */
   readonly #sums = new Map<number, bigint>();
-  #hasExactDeadlines = true;
 
-  constructor(job: Job, startMs: number) {
-    this.startMs = startMs;
+  /** The second reading passes the checksum of the `first`. */
+  constructor(job: Job, first?: SourceChecksum) {
+    this.#startMs = first === undefined ? job.env.clock.wallMs() : first.#startMs;
+    this.#deadlines = first === undefined ? new Map() : first.#deadlines;
     this.#checkpoint = checkpoints(job);
-  }
-
-  /** From now on, only the existence of a key's deadline counts. */
-  approximateDeadlines(): void {
-    this.#hasExactDeadlines = false;
   }
 
   /** `payload`: the result of DUMP, if it is in memory. Returns a promise if it must read the value. */
   add(place: Place, value: TypedValue, payload?: Uint8Array): Promise<void> | undefined {
-    const { keyspace, key, expiresAtMs = Number.POSITIVE_INFINITY } = place;
-    const deadline = this.#hasExactDeadlines ? expiresAtMs : Number.isFinite(expiresAtMs);
-    const seed = xxh64(key, xxh64(utf8(`${keyspace} ${deadline}`)));
+    const expiresAtMs = this.#deadlineOf(place);
+    const seed = xxh64(place.key, xxh64(utf8(`${place.keyspace} ${expiresAtMs}`)));
     if (payload !== undefined && STABLE_TYPES.has(payload[0]!))
       return void this.#include(xxh64(payload, seed), expiresAtMs);
     return this.#addValue(seed, value, expiresAtMs).catch((error) => {
@@ -68,11 +59,18 @@ export class SourceChecksum {
 
   /** Ignores what expires up to `endMs`. */
   equals(other: SourceChecksum, endMs: number): boolean {
-    const first = this.#secondOf(endMs) + 1;
-    const length = this.#hasExactDeadlines ? 1 : APPROXIMATE_SECONDS;
-    return Array.from({ length }, (_, at) => Math.min(first + at, SECONDS_MAX)).some(
-      (second) => this.#sumFrom(second) === other.#sumFrom(second),
-    );
+    const first = Math.min(this.#secondOf(endMs) + 1, SECONDS_MAX);
+    return this.#sumFrom(first) === other.#sumFrom(first);
+  }
+
+  /** A deadline from a time to live differs a little in each reading, so the first one stands for both. */
+  #deadlineOf({ keyspace, key, expiresAtMs, deadlineKind }: Place): number {
+    if (expiresAtMs === undefined || deadlineKind === undefined)
+      return expiresAtMs ?? Number.POSITIVE_INFINITY;
+    const id = Number(xxh64(key, xxh64(utf8(`${keyspace}`))));
+    const firstMs = this.#deadlines.get(id) ?? expiresAtMs;
+    this.#deadlines.set(id, firstMs);
+    return Math.abs(firstMs - expiresAtMs) <= CLOCK_ERROR_MS ? firstMs : expiresAtMs;
   }
 
   async #addValue(seed: bigint, value: TypedValue, expiresAtMs: number): Promise<void> {
@@ -110,7 +108,7 @@ export class SourceChecksum {
   }
 
   #secondOf(ms: number): number {
-    return Math.max(0, Math.min(Math.ceil((ms - this.startMs) / 1000), SECONDS_MAX));
+    return Math.max(0, Math.min(Math.ceil((ms - this.#startMs) / 1000), SECONDS_MAX));
   }
 
   #sumFrom(first: number): bigint {
