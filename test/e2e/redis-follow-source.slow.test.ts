@@ -340,5 +340,6 @@ test.skipIf(usualPeer === undefined).each(["Ctrl-C", "a write"])(
     ]);
     const detached = await cli(cluster().addresses(), "import", redis.url, "--detach");
     expect([detached.code, detached.errors]).toEqual([0, dropped]);
+    expect(detached.output).toContain("the copy is not complete");
   },
 );

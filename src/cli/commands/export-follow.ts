@@ -5,13 +5,13 @@ import { detachExport, mirrorExport } from "../../migration/mirror/mirror-export
 import { type CommandOption, type JobAction, type Options, UsageError } from "../command.ts";
 import { EXCLUDE_OPTIONS } from "../job-options.ts";
 import { textReply } from "../reply.ts";
-import { completionOf, dialogueOf, expectAllDatabases } from "./following.ts";
+import { completionOf, DETACHED, dialogueOf, expectAllDatabases } from "./following.ts";
 import { REDIS_OPTIONS, serverOpener } from "./import-server.ts";
 
 export const EXPORT_FOLLOW_OPTIONS: readonly CommandOption[] = [
   { flags: "--follow", summary: "keep copying the cluster to a Redis server until Ctrl-C" },
   { flags: "--yes", summary: "allow --follow to delete the keys and functions of the Redis server" },
-  { flags: "--detach", summary: "end an unfinished export with --follow, and keep the exported keys" },
+  { flags: "--detach", summary: "end an unfinished export with --follow, and accept the incomplete copy" },
   ...EXCLUDE_OPTIONS,
   ...REDIS_OPTIONS,
 ];
@@ -36,9 +36,7 @@ export function planExportFollow(location: string, options: Options): JobAction 
       const name = formatAddress(parseRedisUrl(location).address);
       if (options.detach !== undefined) {
         const detached = await detachExport(await openServer(location, job));
-        const text = detached
-          ? "ended the export; the copy may lack the last writes of the cluster"
-          : `${name} has no unfinished export`;
+        const text = detached ? `ended the export; ${DETACHED}` : `${name} has no unfinished export`;
         return textReply(true, text, { detached });
       }
       const question = `Delete all keys and functions of ${name}, and copy the cluster there?`;

@@ -7,6 +7,10 @@ import type { JobContext, Options } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { isConfirmed } from "./consent.ts";
 
+/** `--detach` exits with 0, because the flag itself accepts the copy as it is. */
+export const DETACHED =
+  "the copy is not complete: nothing was checked, and any key may be missing or outdated";
+
 export function expectAllDatabases({ keyspace }: JobContext, location: string): void {
   const problem = "--follow copies all databases, so";
   if (keyspace !== undefined)

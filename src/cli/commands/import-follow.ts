@@ -5,7 +5,7 @@ import { detach, followRedis } from "../../migration/import/follow/follow.ts";
 import { isRedisUrl } from "../../migration/import/redis/redis-url.ts";
 import { type CommandOption, type JobAction, type JobContext, type Options, UsageError } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
-import { completionOf, dialogueOf, expectAllDatabases } from "./following.ts";
+import { completionOf, DETACHED, dialogueOf, expectAllDatabases } from "./following.ts";
 import { serverOpener } from "./import-server.ts";
 import { withLimitWarnings } from "./size-limits.ts";
 
@@ -20,7 +20,7 @@ export const FOLLOW_OPTIONS: readonly CommandOption[] = [
     summary: "with --follow, accept the writes of other clients, and compare all keys at the end",
   },
   { flags: "--yes", summary: "allow --follow to empty the cluster and copy everything again" },
-  { flags: "--detach", summary: "end an unfinished import with --follow, and keep the imported keys" },
+  { flags: "--detach", summary: "end an unfinished import with --follow, and accept the incomplete copy" },
 ];
 
 const QUESTION = "Delete all keys of the databases 0 to 15 and all functions, and start again?";
@@ -79,8 +79,6 @@ export function planFollow(location: string, options: Options): JobAction | unde
 
 async function detachJob(job: JobContext): Promise<Reply> {
   const detached = await detach(job, await job.connect());
-  const text = detached
-    ? "ended the import; the copy may lack the last writes of the source"
-    : "the cluster has no unfinished import";
+  const text = detached ? `ended the import; ${DETACHED}` : "the cluster has no unfinished import";
   return textReply(true, text, { detached });
 }
