@@ -112,8 +112,7 @@ for (const name of ["Redis 8.8", "Valkey 9.1"]) {
     async () => {
       // The timeouts of blocking commands are checked `hz` times a second.
       await using source = await startPeer(program!, ...SOURCE_OPTIONS, "--hz", "500");
-      // The import reports the forms of XDELEX and BITFIELD that Redis does not always propagate.
-      await using follow = new FollowProcess(cluster(), source.url, "--accept", "altered");
+      await using follow = new FollowProcess(cluster(), source.url);
       await follow.caughtUp();
       for (const { type, words } of FORMS) {
         const text = words(["A", "B"]).map((word) => (typeof word === "string" ? word : fromUtf8(word)));

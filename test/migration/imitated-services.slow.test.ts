@@ -99,6 +99,20 @@ describe.skipIf(usualPeer === undefined)("a server whose INFO lists no database"
   });
 });
 
+test.skipIf(usualPeer === undefined)("a key that SCAN repeats is no change", async () => {
+  await using redis = await start();
+  await run(redis.client, [["SET", "twice", "1"]]);
+  const key = "$5\r\ntwice\r\n";
+  let isRepeated = false;
+  using service = await imitate(redis, (text) => {
+    const edited = isRepeated ? text : text.replace(`*1\r\n${key}`, `*2\r\n${key}${key}`);
+    isRepeated ||= edited !== text;
+    return edited.replaceAll("\nrdb_", "\nxxx_");
+  });
+  expect(await flotilla("import", `${service.url}/0`)).toMatchObject({ code: 0, errors: "" });
+  expect(isRepeated).toBe(true);
+});
+
 test("the databases of a Flotilla node are found without INFO, and none is created", async () => {
   await withCluster({ nodes: 1, shards: 2 }, async (source) => {
     using redis = await RespClient.connect(source.nodes[0]!.port);
@@ -234,6 +248,24 @@ describe.skipIf(usualPeer === undefined)("a mirror", () => {
     await follow.caughtUp();
     follow.process.kill("SIGINT");
     await follow.fails(/the search index "books" of database 4.*--accept indexes/s);
+  });
+
+  test("notices that a client has altered a search index of the copy", async () => {
+    await using redis = await start();
+    const request = (...words: string[]): string =>
+      `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
+    const info =
+      "{'index_name', 'books', 'attributes', {{'identifier', 'a', 'attribute', 'a', 'type', 'TAG'}}}";
+    using service = await imitate(redis, (text) =>
+      text
+        .replace(request("FT._LIST"), request("EVAL", "return {'books'}", "0"))
+        .replace(request("FT.INFO", "books"), request("EVAL", `return ${info}`, "0")),
+    );
+    await using follow = new FollowProcess(cluster(), service.url);
+    await follow.caughtUp();
+    await ask(["FT.ALTER", "books", "SCHEMA", "ADD", "b", "TAG"]);
+    follow.process.kill("SIGINT");
+    await follow.fails(/"books": it exists with another definition.*--accept indexes/s);
   });
 
   test("names the alternative if the server has no statistics of commands", async () => {

@@ -15,6 +15,7 @@ import { endExpiry, randomWrites, SOURCE_OPTIONS } from "../support/followed-red
 import { startNode, type TestNode, writeModuleKeys } from "../support/module-keys.ts";
 import { testSeed } from "../support/seed.ts";
 import {
+  DEADLINE_MS,
   everyEncoding,
   furtherPeers,
   LIBRARY,
@@ -233,7 +234,7 @@ describe.skipIf(usualPeer === undefined)("a following import", () => {
     await using node = await startNode();
     await using redis = await startRedis();
     const follow = ["import", redis.url, "--follow"];
-    const hidden = "BITFIELD bits OVERFLOW FAIL SET u8 0 1";
+    const hidden = "BITFIELD bits OVERFLOW FAIL SET u8 0 1, BITFIELD padded OVERFLOW FAIL INCRBY u2 0 9";
     expectEnd(
       await flotilla(node, follow, () => write(redis, hidden)),
       1,
@@ -242,6 +243,45 @@ describe.skipIf(usualPeer === undefined)("a following import", () => {
     expectEnd(await flotilla(node, follow), 1, /an earlier run/);
     expectEnd(await flotilla(node, [...follow, "--accept", "altered"]), 0, /is complete, except for/);
   });
+
+  test("needs no flag if a command that may hide changes has hidden none", async () => {
+    await using node = await startNode();
+    await using redis = await startRedis();
+    const ended = await flotilla(node, ["import", redis.url, "--follow"], () =>
+      write(redis, "BITFIELD bits OVERFLOW FAIL SET u8 0 1"),
+    );
+    expectEnd(ended, 0, /the copy is complete;/);
+  });
+
+  test("keeps the deadline of a key of an excluded type that SET replaces, also in a later run", async () => {
+    await using node = await startNode();
+    await using redis = await startRedis();
+    await write(redis, `HSET a f v, PEXPIREAT a ${DEADLINE_MS}, HSET b f v, PEXPIREAT b ${DEADLINE_MS}`);
+    const follow = ["import", redis.url, "--follow", "--exclude-type", "hash"];
+    const failed = await flotilla(node, follow, async () => {
+      await write(redis, "SET a v KEEPTTL, SET b v KEEPTTL, RENAME b c, SET d v KEEPTTL");
+      await node.client.command(["FUNCTION", "LOAD", LIBRARY]);
+    });
+    expectEnd(failed, 1, /functions differ/);
+    await node.client.command(["FUNCTION", "FLUSH"]);
+    expectEnd(await flotilla(node, follow), 0, /the copy is complete;/);
+    expectEnd(await flotilla(node, ["compare", redis.url]), 0, /compared 3 keys/);
+  });
+
+  test.each(furtherPeers().filter(({ version }) => version < 7))(
+    "corrects the deadlines that $name has set during an interruption",
+    async (program) => {
+      await using node = await startNode();
+      await using redis = await startRedis(program);
+      const follow = ["import", redis.url, "--follow"];
+      expectEnd(await flotilla(node, follow, () => node.client.command(["FUNCTION", "LOAD", LIBRARY])), 1);
+      await node.client.command(["FUNCTION", "FLUSH"]);
+      await write(redis, "SET a v EX 1000, SET b v, EXPIRE b 1000, SET clock v PX 1500");
+      await eventually("time passes", async () => (await redis.client.call("EXISTS", "clock")) === ":0");
+      expectEnd(await flotilla(node, follow), 0, /the copy is complete;/);
+      expectEnd(await flotilla(node, ["compare", redis.url]), 0, /compared 2 keys/);
+    },
+  );
 
   test.each(["FLUSHALL", "FLUSHDB", "MULTI, SET b 1, FLUSHDB, EXEC"])(
     "keeps the cluster's excluded keys, but no expired one, at %s",

@@ -7,7 +7,9 @@ import type { Client } from "../../src/client/client.ts";
 import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { FollowProcess } from "../support/followed-redis.ts";
+import { freePorts } from "../support/free-port.ts";
 import { startNode } from "../support/module-keys.ts";
+import { Relay } from "../support/planted/relay.ts";
 import { empty } from "../support/redis-round-trip.ts";
 import { definitionsOf, runLines, totalOf } from "../support/search/definitions.ts";
 import { MockRediSearch, type Reply } from "../support/search/mock-redisearch.ts";
@@ -191,4 +193,41 @@ test("--follow drops the indexes at each kind of flush, and when it may empty th
   await using second = new FollowProcess(cluster(), other.url, "--yes");
   await second.complete();
   expect(await namesIn(copy)).toEqual(["books"]);
+});
+
+test.each([
+  ["FT.ALTER books SCHEMA ADD shelf TAG", /"books": it exists with another definition/, "FT.DROPINDEX books"],
+  ["FT.ALIASDEL library", /the alias "library"/, undefined],
+  ["FT.ALIASUPDATE library mine", /the alias "library"/, undefined],
+  ["FT.ALIASADD extra books", /the alias "extra"/, "FT.ALIASDEL extra"],
+])("--follow notices a client's %s, also in a later run", async (change, message, undo) => {
+  // The mock does not list the aliases. The relay turns the reply for the second one into an error.
+  const aliases = { library: { value: ["index_name", "books", ...BOOKS] }, extra: { value: ["unknown"] } };
+  using redis = await MockRediSearch.start(Object.defineProperties({ books: BOOKS }, aliases));
+  const port = freePorts(1)[0]!;
+  using relay = await Relay.listen(port, Number(new URL(redis.url).port));
+  let offset = 0;
+  relay.edit = (text) => {
+    offset = Number(/PSYNC\r\n\$40\r\n\w+\r\n\$\d+\r\n(\d+)/.exec(text)?.[1] ?? offset);
+    // The mock cannot continue its stream by itself.
+    if (offset > 0 && text.startsWith("+FULLRESYNC"))
+      return `+CONTINUE\r\n${text.slice(text.indexOf("*") + offset - 1)}`;
+    return text.endsWith("\nunknown\r\n") ? "-Unknown index name\r\n" : text;
+  };
+  const copy = await cluster().connect();
+  await runLines(copy, "FT.CREATE mine SCHEMA owner TAG", "FT.ALIASADD own mine");
+  redis.replicate("FT._ALIASADDIFNX library books");
+  for (const isFirst of [true, false]) {
+    await using follow = new FollowProcess(cluster(), `redis://127.0.0.1:${port}`);
+    await follow.caughtUp();
+    if (isFirst) await runLines(copy, change);
+    else expect(follow.err).toContain("continuing the import");
+    follow.process.kill("SIGINT");
+    await follow.fails(message);
+  }
+  if (undo !== undefined) await runLines(copy, undo);
+  if (undo?.includes("DROP")) await runLines(copy, CREATE_BOOKS);
+  await runLines(copy, "FT.ALIASUPDATE library books");
+  await using last = new FollowProcess(cluster(), `redis://127.0.0.1:${port}`);
+  await last.complete();
 });

@@ -40,7 +40,7 @@ export type Verdict =
 export type Difference = Verdict &
   ({ readonly database: number; readonly key: Uint8Array } | { readonly library: string });
 
-export interface Stores {
+export interface Stores extends Pick<Comparison, "isReplica"> {
   readonly redis: Store;
   readonly cluster: Store;
 }
@@ -93,10 +93,11 @@ export async function compareStores(
 
 async function* verdictsOf(
   job: Job,
-  { redis, cluster }: Stores,
+  { redis, cluster, isReplica }: Stores,
   database: number,
   keys: Words,
 ): AsyncGenerator<[Uint8Array, Verdict], void> {
+  const comparison = { ...comparisonOf(job, redis, cluster), isReplica };
   const sizes = await sizesOf([redis, cluster], database, keys);
   const items = keys.map((key, at) => ({ key, bytes: sizes.bytes[at]! }));
   const large = items.filter(({ bytes }) => bytes > SMALL_BYTES_MAX).map(({ key }) => key);
@@ -109,7 +110,6 @@ async function* verdictsOf(
         job.env.clock,
       );
     const [ofRedis, ofCluster] = await Promise.all([read(redis), read(cluster)]);
-    const comparison = comparisonOf(job, redis, cluster);
     for (const [at, { key }] of batch.entries()) {
       const a = ofRedis[at];
       const b = ofCluster[at];
@@ -122,7 +122,7 @@ async function* verdictsOf(
   }
   for (const key of large) {
     const [a, b] = await Promise.all([redis.readLarge(database, key), cluster.readLarge(database, key)]);
-    const verdict = await verdictOf(a, b, comparisonOf(job, redis, cluster));
+    const verdict = await verdictOf(a, b, comparison);
     if (verdict !== undefined) yield [key, verdict];
   }
 }

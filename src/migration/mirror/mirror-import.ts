@@ -3,6 +3,7 @@ import type { Client } from "../../client/cluster-client.ts";
 import { counted } from "../../lib/counted.ts";
 import { CutOver, expectPermission } from "../cut-over.ts";
 import { createIndex } from "../import/create-index.ts";
+import { compareIndexes } from "../import/follow/copy-checks.ts";
 import { dropIndex, dropIndexes } from "../import/follow/index-commands.ts";
 import type { Source } from "../import/follow/source.ts";
 import { databaseDropped, notEmpty, Target } from "../import/follow/target.ts";
@@ -57,6 +58,8 @@ export async function mirrorImport(
       "KEYSPACE_FULL",
       "the copy is not complete, because the cluster has evicted keys; raise its size limits, and run the command again",
     );
+  await compareIndexes(job, client, source);
+  job.omissions.expectAccepted();
   await target.complete();
   await target.release();
   return result;

@@ -61,7 +61,7 @@ export class Applier {
     for (const whole of units) {
       const unit = this.#applied.remainderOf(whole);
       if (unit.writes.length === 0) continue;
-      for (const write of unit.writes) this.#warnOfDifference(write, unit.database);
+      for (const write of unit.writes) this.#noteDoubts(write, unit.database);
       if (unit.kind === "keys") independent.push(unit);
       else {
         await this.#applyInLanes(independent.splice(0));
@@ -72,7 +72,15 @@ export class Applier {
     await this.#applyInLanes(independent);
   }
 
-  #warnOfDifference(write: Write, database: number): void {
+  #noteDoubts(write: Write, database: number): void {
+    const { doubts } = this.#target;
+    // The write may keep the deadline of a key of an excluded type, which the copy lacks.
+    if (
+      this.#job.exclusions?.hasTypes &&
+      write.name === "SET" &&
+      write.args.slice(3).map(upper).includes("KEEPTTL")
+    )
+      doubts.add("deadlines");
     const named = this.#namedKeys;
     if (named.size === NAMED_KEYS_MAX) return;
     const difference = possibleDifference(write) ?? possibleLoss(write, this.#source.filterDefaults);
@@ -80,7 +88,12 @@ export class Applier {
     const key = `${database} ${nameOfBytes(write.args[1]!)}`;
     if (named.has(key)) return;
     named.add(key);
-    this.#target.omit("altered", `${describeWrite(write, database)} ${difference}`);
+    const reason = `${describeWrite(write, database)} ${difference}`;
+    if (this.#job.omissions.accepts("altered")) this.#target.omit("altered", reason);
+    else {
+      doubts.add("hiddenChanges");
+      this.#job.warn(`${reason}. The cut-over will compare all keys`);
+    }
     if (named.size === NAMED_KEYS_MAX) this.#job.warn("further keys that may differ are not named");
   }
 
@@ -188,9 +201,9 @@ export class Applier {
     if (write.name === "FUNCTION") await this.#changeFunctions(unit);
     else if (isIndexCommand(write.name)) {
       const ask = askerOf(this.#job, (await this.#databaseOf(unit)).client);
-      await applyIndexCommand(ask, write.name, write.args.slice(1).map(nameOfBytes), (reason) =>
-        target.omit("indexes", reason),
-      );
+      const words = write.args.slice(1).map(nameOfBytes);
+      if (write.name.includes("ALIAS")) target.aliases.add(words[0]!);
+      await applyIndexCommand(ask, write.name, words, (reason) => target.omit("indexes", reason));
     } else if (write.name === "FLUSHDB" || write.name === "FLUSHALL") {
       this.#expectNoCluster(write, unit.database);
       const databases =

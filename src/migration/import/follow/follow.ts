@@ -11,7 +11,7 @@
  * 4. If the import is killed, the next run reads the marks of all shards, asks for the stream from 650, and
  *    skips 700.
  */
-import { THIS_LEVEL } from "../../../../protocol/feature-level.ts";
+import { LEVEL_10 } from "../../../../protocol/feature-level.ts";
 import { quoteKey } from "../../../../protocol/quote-key.ts";
 import type { Client } from "../../../client/cluster-client.ts";
 import type { FileHandle } from "../../../env/env.ts";
@@ -29,10 +29,10 @@ import { isUnreachable } from "../redis/redis-link.ts";
 import { openTemporaryFile } from "../redis/temporary-file.ts";
 import { Applier } from "./applier.ts";
 import { type CommandInfo, type KeyFinder, keyFinderOf, sourceKeyFinderOf } from "./command-keys.ts";
+import { compareCopy, compareIndexes, compareLibraries, correctDeadlines } from "./copy-checks.ts";
 import { type WriteFilter, writeFilterOf } from "./excluded-writes.ts";
 import { CHANGED_DEFAULTS, encodeFilterDefaults } from "./filter-defaults.ts";
 import { Follower } from "./follower.ts";
-import { compareCopy, compareLibraries, findMissingIndexes } from "./foreign-writes.ts";
 import { dropIndexes, isIndexCommand } from "./index-commands.ts";
 import type { CopyState, FoundCopy, Mark, Position } from "./marks.ts";
 import { BacklogLost, RedisReplica, ReplicationRefused } from "./replica.ts";
@@ -59,6 +59,8 @@ export interface FollowResult {
 }
 
 const EARLIER_WARNINGS = "an earlier run has warned of this; its output has the details";
+const EARLIER_DOUBT = "an earlier run has warned that the copy may differ from the source";
+const WRONG_DEADLINES = "keys of the copy may expire late, or never";
 const CAUGHT_UP_MS = 1000;
 /** After this time, an interrupted load counts as abandoned, and the cluster may be in other use. */
 const ABANDONED_MS = 10 * 60_000;
@@ -71,7 +73,7 @@ export async function followRedis(outer: Job, client: Client, options: FollowOpt
   // Older nodes lack IMPORTMARK LIST.
   if (
     outer.exclusions !== undefined &&
-    ((await retrying(outer, () => client.topology())).featureLevel ?? 0) < THIS_LEVEL.level
+    ((await retrying(outer, () => client.topology())).featureLevel ?? 0) < LEVEL_10.level
   )
     throw new JobError("UNSUPPORTED_VERSION", "--follow can exclude keys only after all nodes are upgraded", {
       outcome: "notDone",
@@ -105,7 +107,8 @@ export async function detach(job: Job, client: Client): Promise<boolean> {
     job.warn("the copy was not completed, so its keys may come from different moments");
   if (found === "broken") job.warn("the import marks are incomplete, so the copy may lack keys");
   if (!(await target.hasAllDatabases())) job.warn(`${DATABASE_DROPPED}, so its keys are missing`);
-  if (target.omitted.size > 0) job.warn("an earlier run has warned that the copy may differ from the source");
+  if (target.omitted.size > 0 || target.doubts.has("hiddenChanges")) job.warn(EARLIER_DOUBT);
+  if (target.doubts.has("deadlines")) job.warn(WRONG_DEADLINES);
   await target.release();
   return found !== "none";
 }
@@ -231,6 +234,7 @@ class Run {
     // An interrupted run may have made only some of the marks read-only.
     if (this.#target.isReadOnly) await this.#target.saveEverywhere();
     this.#job.warn("continuing the import");
+    if (this.#target.doubts.has("hiddenChanges")) this.#job.warn(EARLIER_DOUBT);
     this.#repeatOmissions();
   }
 
@@ -329,8 +333,21 @@ class Run {
       findKeys,
       filter: await this.#filterOf(source, findKeys),
     });
-    job.progress.begin("following", "writes", undefined, () => follower.lagMs);
+    const { doubts, aliases } = this.#target;
+    // Redis 6.2 propagates times to live, which are outdated by the time that they take to arrive.
+    if (!(await source.facts(0)).hasExactDeadlines) doubts.add("deadlines");
+    const showProgress = (): void =>
+      job.progress.begin("following", "writes", undefined, () => follower.lagMs);
+    const checkDeadlines = (): Promise<void> =>
+      this.#check("unchecked", WRONG_DEADLINES, () => correctDeadlines(job, this.#client, source, applier));
+    showProgress();
     for (const replica of replicas) replica.acknowledge(replica.firstOffset);
+    // At the cut-over, the expiry of a key with a wrong deadline would look like the write of a client.
+    if (doubts.has("deadlines")) {
+      await follower.catchUp();
+      await checkDeadlines();
+      showProgress();
+    }
     for (
       let startMs = Number.NEGATIVE_INFINITY;
       job.env.clock.nowMs() - startMs > CAUGHT_UP_MS;
@@ -350,11 +367,15 @@ class Run {
         throw new JobError("UNAVAILABLE", `${source.name} is a replica without a primary`);
       await follower.catchUp();
       await expectQuiet();
-      await findMissingIndexes(job, this.#client, source);
-      if (this.#target.wasWritable) {
-        await compareCopy(job, this.#client, source);
-        await expectQuiet();
-      } else await compareLibraries(job, this.#client, source);
+      await compareIndexes(job, this.#client, source, aliases);
+      if (doubts.has("deadlines")) await checkDeadlines();
+      if (doubts.has("foreignWrites")) await compareCopy(job, this.#client, source);
+      else if (doubts.has("hiddenChanges"))
+        await this.#check("altered", "the source may have changes that it has not propagated", () =>
+          compareCopy(job, this.#client, source, true),
+        );
+      else await compareLibraries(job, this.#client, source);
+      if (doubts.size > 0) await expectQuiet();
       await this.#checkFilterDefaults(source);
     } catch (cause) {
       if (!isUnreachable(cause)) throw cause;
@@ -362,6 +383,19 @@ class Run {
       throw new JobError(cause.code, `cannot complete the copy: ${cause.message}. ${advice}`, { cause });
     }
     this.#result.writes = follower.writes;
+  }
+
+  /** `check` reads all keys, so it is skipped if the user accepts the omission that it could rule out. */
+  async #check(kind: OmissionKind, risk: string, check: () => Promise<void>): Promise<void> {
+    const { omissions, signal } = this.#job;
+    if (omissions.accepts(kind)) return omissions.hold(risk, kind, {}, risk);
+    try {
+      await check();
+      omissions.withdraw(risk);
+    } catch (error) {
+      if (!(error instanceof JobError) || signal.aborted) throw error;
+      omissions.hold(risk, kind, {}, `${risk}, and the check has failed: ${error.message}`);
+    }
   }
 
   async #filterOf(source: Source, findKeys: KeyFinder): Promise<WriteFilter | undefined> {

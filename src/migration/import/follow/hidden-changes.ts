@@ -1,7 +1,7 @@
 /**
  * Recognizes the programs whose changes Redis does not fully propagate. A real replica differs from its
- * primary after them too, so the import can only warn. It also warns of the JSON paths that Redis evaluates
- * incorrectly, because the target does not imitate those errors.
+ * primary after them too, so the cut-over must compare the copy. The same holds for the JSON paths that Redis
+ * evaluates incorrectly, because the target does not imitate those errors.
  */
 import { isUsablePattern } from "../../../data/json/patterns.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";

@@ -9,6 +9,15 @@ export interface Position extends StreamPosition {
   readonly replicationId: string;
 }
 
+/**
+ * A reason to check the copy at the cut-over:
+ *
+ * - `foreignWrites`: the cluster has accepted the writes of other clients at some time.
+ * - `hiddenChanges`: the source has run a command whose changes it may not propagate.
+ * - `deadlines`: the stream has not told all deadlines exactly.
+ */
+export type Doubt = "foreignWrites" | "hiddenChanges" | "deadlines";
+
 export interface CopyState {
   /** Identifies the copy. Each snapshot begins a new one. */
   readonly copy: number;
@@ -29,8 +38,9 @@ export interface CopyState {
   readonly mayDiffer?: boolean;
   /** The other kinds of omissions that the runs have reported. */
   readonly omitted?: readonly OmissionKind[];
-  /** Whether the cluster has accepted the writes of other clients at some time. */
-  readonly wasWritable?: boolean;
+  readonly doubts?: readonly Doubt[];
+  /** The aliases of search indexes that the stream has named. Redis cannot list its aliases. */
+  readonly aliases?: readonly string[];
   /** See `Exclusions.fingerprint`. */
   readonly exclusions?: string | undefined;
   /** By primary: all writes before this position are applied. */

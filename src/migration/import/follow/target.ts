@@ -27,6 +27,7 @@ import {
   beyond,
   type CopyState,
   copyOf,
+  type Doubt,
   decodeMark,
   encodeMark,
   type FoundCopy,
@@ -96,10 +97,10 @@ export class Target {
    * Whether the next marks make the cluster refuse other writes. Such a mark of an earlier run sets it too.
    */
   isReadOnly = false;
-  /** See `CopyState.wasWritable`. The mark of any shard may be the only one that has recorded it. */
-  wasWritable = false;
-  /** The kinds of omissions of this copy, also those of earlier runs. */
-  omitted = new Set<OmissionKind>();
+  /** These three sets include what earlier runs have found, which only one shard's mark may record. */
+  readonly omitted = new Set<OmissionKind>();
+  readonly doubts = new Set<Doubt>();
+  readonly aliases = new Set<string>();
   readonly #job: Job;
   readonly #runner: RequestRunner;
   readonly #default: Database;
@@ -197,7 +198,9 @@ export class Target {
         if (version === "") return undefined;
         const found = decodeMark(text);
         mark.applied = found.applied;
-        this.wasWritable ||= found.state.wasWritable === true || !version.startsWith(READ_ONLY_VERSION);
+        if (!version.startsWith(READ_ONLY_VERSION)) this.doubts.add("foreignWrites");
+        for (const doubt of found.state.doubts ?? []) this.doubts.add(doubt);
+        for (const alias of found.state.aliases ?? []) this.aliases.add(alias);
         for (const kind of found.state.omitted ?? []) this.omitted.add(kind);
         if (found.state.mayDiffer) this.omitted.add("altered");
         if ((await this.#swap(this.#markOnly(key), mark, text)).kind === "applied") return found;
@@ -218,9 +221,8 @@ export class Target {
   async begin(state: CopyState): Promise<void> {
     this.state = state;
     for (const mark of this.#marks) mark.applied = [];
-    this.#keyspaces.clear();
-    this.omitted.clear();
-    this.wasWritable = !this.isReadOnly;
+    for (const set of [this.#keyspaces, this.omitted, this.doubts, this.aliases]) set.clear();
+    if (!this.isReadOnly) this.doubts.add("foreignWrites");
     await this.saveEverywhere();
     for (const database of await this.existingDatabases()) await this.flush(database);
     await this.run(wordsOf("FUNCTION", "FLUSH"));
@@ -285,7 +287,8 @@ export class Target {
         keyspaces: [...this.#keyspaces],
         mayDiffer: this.omitted.has("altered"),
         omitted: [...this.omitted].filter((kind) => kind !== "altered"),
-        wasWritable: this.wasWritable,
+        doubts: [...this.doubts],
+        aliases: [...this.aliases],
       };
       const applied = withRanges(beyond(state.positions, mark.applied), block.applied);
       const outcome = await this.#swap(block, mark, encodeMark({ state, applied }));

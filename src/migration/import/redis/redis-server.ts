@@ -177,15 +177,18 @@ export async function indexesOf(
   keyspace: string | undefined,
   isFlotilla: boolean,
 ): Promise<(IndexItem | RefusedItem)[]> {
-  const ask: Ask = async (...words) => {
+  const items = await readIndexes(askerOfLink(link), keyspace);
+  if (!isFlotilla && items.some(({ kind }) => kind === "index"))
+    job.warn(`${link.name} does not report the aliases of its search indexes; add any with FT.ALIASADD`);
+  return items;
+}
+
+export function askerOfLink(link: RedisLink): Ask {
+  return async (...words) => {
     const reply = await link.call(...words.map(bytesOfName));
     if (reply instanceof ErrorReply) throw new Refusal(reply.text);
     return plainOf(reply, bytesOfName);
   };
-  const items = await readIndexes(ask, keyspace);
-  if (!isFlotilla && items.some(({ kind }) => kind === "index"))
-    job.warn(`${link.name} does not report the aliases of its search indexes; add any with FT.ALIASADD`);
-  return items;
 }
 
 /** Throws if the reply is an error. */
