@@ -68,6 +68,9 @@ export const EXPORT_COMMAND: Command<JobAction> = {
           result.indexes === 0 ? "" : ` and ${counted(result.indexes, "search index", "search indexes")}`;
         const lines = [
           `exported ${counted(result.keys, "key")}${libraries}${indexes} (${bytes(result.bytes)})`,
+          ...(result.keys === 0 && settings.prefix
+            ? ["no key begins with the prefix, which is not a pattern"]
+            : []),
           ...leaderlessNotes(result.leaderless),
         ];
         return textReply(true, lines.join("\n"), { ...result, ...job.omissions.json() });
