@@ -1,6 +1,9 @@
 import { type Job, JobError } from "./job.ts";
 import { patiently } from "./retries.ts";
 
+/** The source counts as quiet if it takes no write for this long. */
+export const QUIET_MS = 500;
+
 /**
  * Gives Ctrl-C its two meanings for a command that follows a store. Until the copy has caught up, it stops
  * the command. From then on, it asks the command to complete the copy.

@@ -48,6 +48,8 @@ interface Digest extends Record<Exclude<(typeof ASPECTS)[number], "type">, bigin
  * may be missing, and an approximate deadline may be off by this much.
  */
 export const CLOCK_ERROR_MS = 1000;
+/** The nodes lower later deadlines. */
+export const DEADLINE_MS_MAX = 2 ** 52;
 /** No comparison takes longer, so the fields with later deadlines share one sum. */
 const SECONDS_MAX = 3600;
 const ELEMENTS_PER_CHECKPOINT = 1024;

@@ -1,4 +1,3 @@
-import { quoteKey } from "../../../protocol/quote-key.ts";
 import { bytesOfName, fromUtf8 } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
@@ -6,10 +5,8 @@ import { keyspaceOf } from "../../migration/import/redis/found-items.ts";
 import { isRedisUrl, parseRedisUrl } from "../../migration/import/redis/redis-url.ts";
 import { JobError } from "../../migration/job.ts";
 import { ClusterStore } from "../../migration/mirror/cluster-store.ts";
-import { compareStores, type Difference } from "../../migration/mirror/compare.ts";
-import { describeKey } from "../../migration/mirror/copier.ts";
+import { compareStores, type Difference, describeDifference } from "../../migration/mirror/compare.ts";
 import { RedisStore } from "../../migration/mirror/redis-store.ts";
-import { predicateOf } from "../../migration/verdict-text.ts";
 import { type Command, type JobAction, UsageError } from "../command.ts";
 import { ACCEPT_OPTION, EXCLUDE_OPTIONS } from "../job-options.ts";
 import { type Reply, textReply } from "../reply.ts";
@@ -71,7 +68,6 @@ export const COMPARE_COMMAND: Command<JobAction> = {
 function replyOf(difference: Difference): Reply {
   const isKey = "key" in difference;
   const name = isKey ? difference.key : bytesOfName(difference.library);
-  const subject = isKey ? describeKey(difference.database, name) : `the function library ${quoteKey(name)}`;
   const json = { event: "difference", ...difference, [isKey ? "key" : "library"]: bytesAsJson(name) };
-  return textReply(true, `${subject} ${predicateOf(difference)}`, json);
+  return textReply(true, describeDifference(difference), json);
 }

@@ -16,7 +16,8 @@ import { isReply, NO_STREAM, streamParts, withActiveTimes } from "./read-stream.
 import { SeenMembers } from "./seen-members.ts";
 
 type Page = Collection & { readonly elements: readonly unknown[] };
-type Run = <Reply>(...command: CommandArgument[]) => Promise<Reply>;
+/** Throws an error reply. */
+export type Run = <Reply>(...command: CommandArgument[]) => Promise<Reply>;
 
 /** A larger collection is read in pages, when its consumer gets to it. */
 export const DUMPED_BYTES_MAX = 4 * 1024 * 1024;
@@ -88,7 +89,12 @@ export async function* pagesOf(
     else {
       let isEmpty = true;
       let pages = type === "list" ? listPages(run, key, length, count) : scanned(run, key, type, count);
-      if (type === "hash") pages = withDeadlines(job, run, key, pages);
+      if (type === "hash")
+        pages = withDeadlines(run, key, pages, (error) => {
+          if (!isReply(error, "NOPERM")) throw error;
+          const reason = "any deadlines of its fields are missing, because the user may not run HPEXPIRETIME";
+          job.omissions.add("altered", { key }, reason);
+        });
       for await (const page of pages) {
         isEmpty &&= page.elements.length === 0;
         yield page;
@@ -147,7 +153,7 @@ async function* listPages(
 }
 
 /** Yields each member once, with the value or score that it had when the scan first returned it. */
-async function* scanned(
+export async function* scanned(
   run: Run,
   key: Uint8Array,
   type: keyof typeof SCAN_COMMANDS,
@@ -170,19 +176,19 @@ async function* scanned(
     }
     const pairs = pairsOf(items).filter(([member]) => seen.add(member));
     if (type === "hash") yield { type, elements: pairs };
-    else yield { type, elements: pairs.map(([member, score]) => ({ member, score: parseDouble(score)! })) };
+    else yield { type, elements: pairs.map(([member, score]) => ({ member, score: scoreOf(score) })) };
   } while (cursor !== "0");
 }
 
 /**
  * Adds the deadlines to the pages of a hash, and leaves out the fields that have expired or were deleted
- * since the scan.
+ * since the scan. If HPEXPIRETIME fails and `excuse` returns, the remaining fields get no deadlines.
  */
-async function* withDeadlines(
-  job: Job,
+export async function* withDeadlines(
   run: Run,
   key: Uint8Array,
   pages: AsyncIterable<Page>,
+  excuse: (error: unknown) => void,
 ): AsyncGenerator<Page, void> {
   let isDenied = false;
   for await (const page of pages) {
@@ -192,10 +198,8 @@ async function* withDeadlines(
       if (!isDenied && fields.length > 0)
         times = await run("HPEXPIRETIME", key, "FIELDS", fields.length, ...fields.map(([name]) => name));
     } catch (error) {
-      if (!isReply(error, "NOPERM")) throw error;
+      excuse(error);
       isDenied = true;
-      const reason = "any deadlines of its fields are missing, because the user may not run HPEXPIRETIME";
-      job.omissions.add("altered", { key }, reason);
     }
     const elements = fields.flatMap(([name, value], at): RdbField[] => {
       const time = times?.[at] ?? NO_DEADLINE;
@@ -204,6 +208,12 @@ async function* withDeadlines(
     });
     yield { type: "hash", elements, hasDeadlines: elements.some((field) => field.length === 3) };
   }
+}
+
+function scoreOf(text: Uint8Array): number {
+  const score = parseDouble(text);
+  if (score === undefined) throw new Refusal("a score is not a number");
+  return score;
 }
 
 function pairsOf(items: readonly Uint8Array[]): [Uint8Array, Uint8Array][] {

@@ -1,10 +1,10 @@
 /** An import keeps a key that exists already. That is an omission only if the source has another value. */
 import { FlotillaError } from "../../client/errors.ts";
-import { RdbError } from "../../redis/rdb/value.ts";
-import { type Aspect, type Content, differenceOf } from "../difference.ts";
+import { type Aspect, type Content, DEADLINE_MS_MAX, differenceOf } from "../difference.ts";
 import { readCollection, Vanished } from "../export/read-collection.ts";
-import { type Collection, type KeyItem, Refusal, type Value } from "../items.ts";
+import type { Collection, KeyItem, Value } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
+import { refusalOf } from "../mirror/compare.ts";
 import { isRejection, retrying, settled } from "../retries.ts";
 import type { Destination } from "./destinations.ts";
 
@@ -14,9 +14,6 @@ export interface SourceKey {
   readonly type: string;
   readonly value: Value | Uint8Array;
 }
-
-/** The nodes lower later deadlines. */
-const DEADLINE_MS_MAX = 2 ** 52;
 
 /**
  * Compares `key` with the cluster's key, or with `earlier`, which has the same name and is written instead.
@@ -36,8 +33,11 @@ export async function checkKeptKey(
     if (aspect !== undefined)
       job.omissions.add("existing", subject, `the existing key differs in its ${aspect}`);
   } catch (error) {
-    if (!(error instanceof Refusal || error instanceof RdbError || isRejection(error))) throw error;
-    job.omissions.add("unchecked", subject, `the key exists, and cannot be compared: ${error.message}`);
+    job.omissions.add(
+      "unchecked",
+      subject,
+      `the key exists, and cannot be compared: ${refusalOf(error).message}`,
+    );
   }
 }
 

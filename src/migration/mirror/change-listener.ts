@@ -1,7 +1,7 @@
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { Job } from "../job.ts";
 import type { MirrorBacklog } from "./backlog.ts";
-import { describeKey } from "./copier.ts";
+import { describeKey } from "./compare.ts";
 import { hasIncludedName } from "./selection.ts";
 
 /**

@@ -9,11 +9,12 @@ import { shardOfSlot } from "../../../protocol/slots.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
-import { pagesOf } from "../export/read-collection.ts";
+import { DUMPED_BYTES_MAX, pagesOf } from "../export/read-collection.ts";
 import { field } from "../export/read-stream.ts";
 import { scanPages } from "../export/scan-pages.ts";
 import { KEYSPACE_DROPPED, sendOnce } from "../import/follow/target.ts";
 import { upper, type Words } from "../import/follow/units.ts";
+import { OF_ONE_KEY } from "../import/redis/database-scan.ts";
 import { Refusal } from "../items.ts";
 import { type Job, JobError } from "../job.ts";
 import { keyRunnerOf } from "../key-runner.ts";
@@ -29,9 +30,6 @@ interface Database {
 
 const PAGE_KEYS = 1000;
 const BATCH_KEYS_MIN = 16;
-/** A key that takes more memory is read in pages. */
-const DUMPED_BYTES_MAX = 4 * 1024 * 1024;
-const OF_ONE_KEY = /^(ERR |WRONGTYPE |NOPERM .* to access )/;
 
 export class ClusterStore implements Store {
   readonly name = "the cluster";

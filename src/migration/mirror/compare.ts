@@ -3,8 +3,10 @@
  * It scans every database that either side has, also one that seems empty, and looks up each key on the other
  * side. A server's own count of keys must not exceed what the scan has found.
  */
-import { concatBytes } from "../../lib/bytes.ts";
+import { quoteKey } from "../../../protocol/quote-key.ts";
+import { bytesOfName, concatBytes } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
+import { escapeControls } from "../../lib/printable-text.ts";
 import { RdbError } from "../../redis/rdb/value.ts";
 import {
   type Aspect,
@@ -89,6 +91,25 @@ export async function compareStores(
     else await report({ library, kind: ofRedis.has(library) ? "onlyInRedis" : "onlyInCluster" });
   }
   return count;
+}
+
+export function describeDifference(difference: Difference): string {
+  const subject =
+    "key" in difference
+      ? describeKey(difference.database, difference.key)
+      : `the function library ${quoteKey(bytesOfName(difference.library))}`;
+  return `${subject} ${predicateOf(difference)}`;
+}
+
+export function describeKey(database: number, key: Uint8Array): string {
+  return `the key ${quoteKey(key)} in database ${database}`;
+}
+
+/** The rest of a sentence about a key or a function library that differs. */
+export function predicateOf(verdict: Verdict): string {
+  if (verdict.kind === "differs") return `differs in its ${verdict.aspect}`;
+  if (verdict.kind === "unreadable") return `cannot be compared: ${escapeControls(verdict.reason)}`;
+  return `exists only in ${verdict.kind === "onlyInRedis" ? "Redis" : "the cluster"}`;
 }
 
 async function* verdictsOf(

@@ -1,5 +1,3 @@
-/** Copies keys from the source of a mirror to its target, and compares the result with what it has read. */
-import { quoteKey } from "../../../protocol/quote-key.ts";
 import { bytes as formatBytes } from "../../health/figures.ts";
 import { isDisputed } from "../../redis/rdb/listpack.ts";
 import { RDB_TYPE } from "../../redis/rdb/value.ts";
@@ -12,7 +10,7 @@ import { keyspaceOf } from "../import/redis/found-items.ts";
 import { Refusal } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
 import { BUSY_BYTES_MAX, databaseOf, keyOf, type MirrorBacklog, type Pending } from "./backlog.ts";
-import { compareFound, comparisonOf, refusalOf } from "./compare.ts";
+import { compareFound, comparisonOf, describeKey, refusalOf } from "./compare.ts";
 import { standingsOf } from "./selection.ts";
 import type { Sides } from "./sides.ts";
 import { inBatches, sizesOf } from "./sizes.ts";
@@ -242,10 +240,6 @@ export class Copier {
       `${describeKey(databaseOf(pending), keyOf(pending))} takes ${formatBytes(pending.bytes)}. A key above ${formatBytes(BUSY_BYTES_MAX)} is copied again only after it has stopped changing, or at the cut-over, and does not count toward the lag`,
     );
   }
-}
-
-export function describeKey(database: number, key: Uint8Array): string {
-  return `the key ${quoteKey(key)} in database ${database}`;
 }
 
 /** The command that replaces the key at once; `undefined`: the key needs several commands. */

@@ -12,7 +12,7 @@
  * A scan only lists keys in the same backlog, so each key is in at most one copy at a time.
  */
 import { FlotillaError } from "../../client/errors.ts";
-import type { Consent, CutOver } from "../cut-over.ts";
+import { type Consent, type CutOver, QUIET_MS } from "../cut-over.ts";
 import type { Source } from "../import/follow/source.ts";
 import { isUnreachable } from "../import/redis/redis-link.ts";
 import { type Job, JobError, waited } from "../job.ts";
@@ -51,8 +51,6 @@ const VERIFY_EVERY_MS = 1000;
 const SCANNED_KEYS_MAX = 3 * BATCH_KEYS;
 /** Scans for the keys of a type, and the copies of those keys, take at most this share of the time. */
 const TYPE_SCAN_SHARE = 1 / 10;
-/** The source counts as quiet if it takes no write for this long. */
-const QUIET_MS = 500;
 const RECONNECT_MS = 500;
 const PATIENCE_MS = 5 * 60_000;
 

@@ -4,6 +4,7 @@
  * feed does not know, or if a notification may be lost, the cut-over checks all keys.
  */
 import { utf8 } from "../../lib/bytes.ts";
+import { SLOTS_EVERY_MS } from "../import/follow/source.ts";
 import { type Words, wordsOf } from "../import/follow/units.ts";
 import { plainOf } from "../index-info.ts";
 import { type Job, JobError, waited } from "../job.ts";
@@ -52,7 +53,6 @@ const SECTIONS = ["commandstats", "stats", "replication", "persistence", "client
 const PROBE_EVERY_MS = 10_000;
 /** The cut-over waits this long for a probe. */
 const PROBE_MS_MAX = 1000;
-const SLOTS_EVERY_MS = 1000;
 
 export class RedisFeed implements Feed {
   readonly #job: Job;

@@ -5,7 +5,7 @@ import { FileSource } from "../../redis/rdb/file-source.ts";
 import { unknownType } from "../../redis/rdb/value-skipper.ts";
 import type { Source } from "../import/follow/source.ts";
 import { upper, type Words } from "../import/follow/units.ts";
-import { errorOfKey } from "../import/redis/database-scan.ts";
+import { errorOfKey, NO_KEY } from "../import/redis/database-scan.ts";
 import { type Databases, noteDenial } from "../import/redis/databases.ts";
 import { ErrorReply, type RedisCommand, type RedisReply, SpooledReply } from "../import/redis/redis-link.ts";
 import { factsOf, fieldOf, listOf, type ServerFacts, textOf } from "../import/redis/redis-server.ts";
@@ -14,7 +14,7 @@ import { isUnknownCommand } from "../index-info.ts";
 import { Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { Channel } from "./channel.ts";
-import { askForKeys, baseMsOf, deadlineOf, type Found, NO_KEY, type Store, storedKeyOf } from "./store.ts";
+import { askForKeys, baseMsOf, deadlineOf, type Found, type Store, storedKeyOf } from "./store.ts";
 
 /** Redis serves no other client while it collects the keys of a page. */
 const PAGE_KEYS = "500";

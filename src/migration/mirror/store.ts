@@ -4,8 +4,9 @@ import { nameOfBytes } from "../../lib/bytes.ts";
 import { ArraySource, type ByteSource } from "../../redis/rdb/byte-source.ts";
 import { openValue } from "../../redis/rdb/found-value.ts";
 import type { RdbValue } from "../../redis/rdb/value.ts";
+import { DEADLINE_MS_MAX } from "../difference.ts";
 import { type Words, wordsOf } from "../import/follow/units.ts";
-import { findInPayload } from "../import/redis/database-scan.ts";
+import { findInPayload, NO_KEY } from "../import/redis/database-scan.ts";
 import { type Collection, Refusal } from "../items.ts";
 
 export interface Store {
@@ -58,9 +59,6 @@ export const SMALL_BYTES_MAX = 256 * 1024;
 /** The beginning of the keys that a mirror keeps in Redis for itself. */
 export const OWN_PREFIX = "flotilla:mirror:";
 
-/** Flotilla lowers later deadlines. */
-const DEADLINE_MS_MAX = 2 ** 52;
-export const NO_KEY = -2;
 const OWN_KEY = new RegExp(`^${OWN_PREFIX}(export|probe:[0-9a-z]{1,7})$`);
 const DUMP = wordsOf("DUMP");
 const PEXPIRETIME = wordsOf("PEXPIRETIME");

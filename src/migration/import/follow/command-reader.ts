@@ -19,7 +19,7 @@ export interface StreamCommand {
  * Far above the limit of a value, because the import leaves out published messages, and divides the payload
  * of RESTORE.
  */
-export const ARGUMENT_BYTES_MAX = 2 * LARGE_VALUE_BYTES_MAX;
+const ARGUMENT_BYTES_MAX = 2 * LARGE_VALUE_BYTES_MAX;
 const DIGITS_MAX = 10;
 const [STAR, DOLLAR, CR, LF, ZERO] = [0x2a, 0x24, 0x0d, 0x0a, 0x30];
 

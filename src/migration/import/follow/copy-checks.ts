@@ -9,12 +9,12 @@ import { CLOCK_ERROR_MS } from "../../difference.ts";
 import { askerOf, describeIndex, readIndex } from "../../index-info.ts";
 import { type Job, JobError } from "../../job.ts";
 import { ClusterStore } from "../../mirror/cluster-store.ts";
-import { compareStores } from "../../mirror/compare.ts";
+import { compareStores, type Difference, describeDifference, predicateOf } from "../../mirror/compare.ts";
 import { RedisStore } from "../../mirror/redis-store.ts";
 import { hasIncludedName } from "../../mirror/selection.ts";
-import { deadlineOf, NO_KEY } from "../../mirror/store.ts";
-import { predicateOf } from "../../verdict-text.ts";
+import { deadlineOf } from "../../mirror/store.ts";
 import { createIndex } from "../create-index.ts";
+import { NO_KEY } from "../redis/database-scan.ts";
 import { keyspaceOf } from "../redis/found-items.ts";
 import { askerOfLink, librariesOf } from "../redis/redis-server.ts";
 import type { Applier } from "./applier.ts";
@@ -29,27 +29,13 @@ export async function compareCopy(
   isReplica = false,
 ): Promise<void> {
   using redis = await RedisStore.open(job, source);
-  await compareStores(
-    job,
-    { redis, cluster: new ClusterStore(job, client), isReplica },
-    undefined,
-    async (difference) => {
-      const kind = difference.kind === "unreadable" ? "unchecked" : "altered";
-      const predicate = predicateOf(difference);
-      if ("key" in difference)
-        job.omissions.add(
-          kind,
-          { keyspace: keyspaceOf(difference.database), key: difference.key },
-          `it ${predicate}`,
-        );
-      else
-        job.omissions.add(
-          kind,
-          {},
-          `the function library ${quoteKey(bytesOfName(difference.library))} ${predicate}`,
-        );
-    },
-  );
+  const report = async (difference: Difference): Promise<void> => {
+    const kind = difference.kind === "unreadable" ? "unchecked" : "altered";
+    if ("library" in difference) return job.omissions.add(kind, {}, describeDifference(difference));
+    const subject = { keyspace: keyspaceOf(difference.database), key: difference.key };
+    job.omissions.add(kind, subject, `it ${predicateOf(difference)}`);
+  };
+  await compareStores(job, { redis, cluster: new ClusterStore(job, client), isReplica }, undefined, report);
 }
 
 /** A read-only cluster still accepts changes of its functions. */

@@ -2,6 +2,8 @@
  * Applies the streams of all primaries in rounds. A round begins when all writes of the previous one are
  * applied.
  */
+import { QUIET_MS } from "../../cut-over.ts";
+import { CLOCK_ERROR_MS } from "../../difference.ts";
 import { type Job, JobError, waited } from "../../job.ts";
 import type { Applier } from "./applier.ts";
 import type { KeyFinder } from "./command-keys.ts";
@@ -9,7 +11,7 @@ import { dueTimeOf } from "./due-time.ts";
 import type { WriteFilter } from "./excluded-writes.ts";
 import type { Position } from "./marks.ts";
 import type { RedisReplica } from "./replica.ts";
-import { SLOTS_MOVED, type Source } from "./source.ts";
+import { SLOTS_EVERY_MS, SLOTS_MOVED, type Source } from "./source.ts";
 import { PIECE_MS } from "./spool.ts";
 import type { Target } from "./target.ts";
 import { UnitReader } from "./unit-reader.ts";
@@ -29,14 +31,6 @@ export interface FollowerParts {
 /** Shorter rounds would give each write a block and a mark of its own. */
 const ROUND_MS = 50;
 const SAVE_EVERY_MS = 250;
-const SLOTS_EVERY_MS = 1000;
-/** The source counts as quiet if it takes no write for this long. */
-const QUIET_MS = 500;
-/**
- * The clock of a replica may be behind that of the primary whose keys expire, and Redis 6.2 gives the copy
- * later deadlines.
- */
-const DEADLINE_ERROR_MS = 1000;
 
 export class Follower {
   /** The number of writes so far. */
@@ -93,7 +87,8 @@ export class Follower {
     this.#dueMs = 0;
     for (const endMs = job.env.clock.nowMs() + QUIET_MS; job.env.clock.nowMs() < endMs; ) await this.round();
     await this.catchUp();
-    return this.#dueMs <= (await source.facts(0)).wallMs + DEADLINE_ERROR_MS;
+    // The clock of a replica may be behind that of the primary whose keys expire.
+    return this.#dueMs <= (await source.facts(0)).wallMs + CLOCK_ERROR_MS;
   }
 
   /** Applies what has arrived, and then waits a moment unless more is waiting. */

@@ -22,6 +22,7 @@ import {
 import { type FilterDefaults, filterDefaultsOf } from "./filter-defaults.ts";
 
 export const SLOTS_MOVED = "hash slots of the Redis Cluster have moved, so the copy may lack keys";
+export const SLOTS_EVERY_MS = 1000;
 
 /** After this time, another node is asked for the hash slots. */
 const SLOTS_MS_MAX = 5000;

@@ -17,7 +17,7 @@ import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { MARK_CHANGED } from "../../../redis/commands/import-mark.ts";
 import type { OmissionKind } from "../../items.ts";
 import { type Job, JobError } from "../../job.ts";
-import { retrying, settled } from "../../retries.ts";
+import { patiently, retrying, settled } from "../../retries.ts";
 import { Destinations } from "../destinations.ts";
 import { keyspaceOf } from "../redis/found-items.ts";
 import { type AppliedRange, withRanges } from "./applied-ranges.ts";
@@ -75,12 +75,6 @@ interface ShardMark {
 export const OVERSIZED = "the command or one of its values exceeds the size limit";
 export const DATABASE_DROPPED = "a database of the copy was dropped";
 
-const PATIENCE_MS = 5 * 60_000;
-/**
- * While the cluster takes no writes, the import prints the reason at this interval. A failover is over
- * sooner.
- */
-const SILENCE_MS_MAX = 10_000;
 const [MULTI, EXEC, IMPORTMARK, SET] = wordsOf("MULTI", "EXEC", "IMPORTMARK", "SET") as [
   Uint8Array,
   Uint8Array,
@@ -110,10 +104,9 @@ export class Target {
   /** See `CopyState.keyspaces`. */
   readonly #keyspaces = new Set<number>();
   #versions = 0;
-  #warnedMs = 0;
 
   constructor(job: Job, client: Client) {
-    this.#job = job;
+    this.#job = patiently(job);
     this.#runner = Client.runnerOf(client);
     this.#run = this.#runner.drawToken().toString(36);
     this.#default = this.#databaseOf(client, slotOf, keyPerShard(this.#runner.shards));
@@ -390,20 +383,10 @@ export class Target {
 
   /** Repeats the commands until each has a reply that another attempt would not change. */
   #send(client: Client, key: Uint8Array, commands: readonly Words[]): Promise<BytesReply[]> {
-    const startMs = this.#job.env.clock.nowMs();
-    const attempt = async (isRepeated: boolean): Promise<BytesReply[]> => {
+    return retrying(this.#job, async (isRepeated) => {
       if (isRepeated) await this.#runner.refresh();
       return sendOnce(client, key, commands);
-    };
-    const shouldRetry = ({ retryable, message }: FlotillaError): boolean => {
-      const nowMs = this.#job.env.clock.nowMs();
-      if (retryable && nowMs >= Math.max(startMs, this.#warnedMs) + SILENCE_MS_MAX) {
-        this.#warnedMs = nowMs;
-        this.#job.warn(`still trying after ${Math.round((nowMs - startMs) / 1000)} seconds: ${message}`);
-      }
-      return retryable;
-    };
-    return retrying(this.#job, attempt, { patienceMs: PATIENCE_MS, shouldRetry });
+    });
   }
 }
 

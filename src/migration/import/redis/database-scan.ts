@@ -47,7 +47,9 @@ const PAGE_KEYS_MAX = 1000;
 const UNDUMPED_KEYS_MAX = 100;
 /** When its table shrinks, Redis repeats some of the keys that SCAN has returned last. */
 const RECENT_KEYS = 100_000;
-const NO_KEY = -2;
+/** The reply to PTTL and PEXPIRETIME for a missing key. */
+export const NO_KEY = -2;
+export const OF_ONE_KEY = /^(ERR |WRONGTYPE |NOPERM .* to access )/;
 /** The reason in the item of an excluded key. */
 export const EXCLUDED = "excluded";
 
@@ -185,8 +187,7 @@ async function readUndumped({ job, reads, checksum }: Scan, [place, problem]: Un
 
 /** The text of an error reply after which other commands or other keys may work. */
 export function errorOfKey(reply: unknown): string | undefined {
-  const isOfKey = reply instanceof ErrorReply && /^(ERR |WRONGTYPE |NOPERM .* to access )/.test(reply.text);
-  return isOfKey ? shorten(reply.text) : undefined;
+  return reply instanceof ErrorReply && OF_ONE_KEY.test(reply.text) ? shorten(reply.text) : undefined;
 }
 
 function sourceOf(link: RedisLink, payload: RedisReply): ByteSource {

@@ -5,14 +5,14 @@
 import { type KeyType, keyTypeNamed } from "../../../../protocol/key-types.ts";
 import { adjacentId, formatId, MIN_ID, parseId, type StreamId } from "../../../data/stream/id.ts";
 import type { Clock } from "../../../env/env.ts";
-import { nameOfBytes } from "../../../lib/bytes.ts";
+import { nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import { shorten } from "../../../lib/printable-text.ts";
-import { parseDouble } from "../../../redis/arguments.ts";
 import { uncheckedDocument } from "../../../redis/rdb/module-codec.ts";
-import type { RdbField, RdbGroup, RdbPending, RdbValue } from "../../../redis/rdb/value.ts";
-import { SeenMembers } from "../../export/seen-members.ts";
+import type { RdbGroup, RdbPending, RdbStreamState, RdbValue } from "../../../redis/rdb/value.ts";
+import { type Run, scanned, withDeadlines } from "../../export/read-collection.ts";
 import { isUnknownCommand } from "../../index-info.ts";
 import { type Collection, Refusal } from "../../items.ts";
+import { wordsOf } from "../follow/units.ts";
 import { ErrorReply, type RedisCommand, type RedisLink, type RedisReply } from "./redis-link.ts";
 import { accepted, fieldOf, listOf, textOf } from "./redis-server.ts";
 
@@ -25,15 +25,11 @@ export interface Caller {
 /** Each call reads the value from its start. The iteration throws `Refusal` and `RdbError`. */
 export type TypedValue = { open(): RdbValue } | { pages(): AsyncIterable<Collection> };
 
-/** Reads the page at a position. `next` is `undefined` after the last one. */
-type ReadPage = (position: string) => Promise<{ page: Collection; next: string | undefined }>;
-
 const PAGE_ELEMENTS = 1000;
-const NO_FIELD = -2;
 
 /**
- * `problem` says why DUMP has not worked. Returns `undefined` if the key is missing. The first page is read
- * at once, so that concurrent calls read small keys in a few round trips.
+ * `problem` says why DUMP has not worked. Returns `undefined` if the key is missing. A small key is read
+ * at once, so that concurrent calls share their round trips.
  */
 export async function readByType(
   caller: Caller,
@@ -83,63 +79,49 @@ class KeyReader {
       const bytes = bytesOf(reply);
       return { open: () => (type === "json" ? uncheckedDocument(() => bytes) : { type, bytes }) };
     }
-    let readPage: ReadPage = (position) => this.#listPage(position);
-    if (type === "stream") readPage = await this.#openStream();
-    else if (type !== "list") readPage = (position) => this.#scanPage(type, position);
-    const first = await readPage("0");
-    if (type !== "stream" && first.next === undefined && [...first.page.elements].length === 0)
-      return undefined;
+    const pages = type === "stream" ? await this.#openStream() : () => this.#pages(type);
+    const start = pages();
+    const first = (await start.next()).value!;
+    if (!(await start.next()).done) return { pages };
+    if (type !== "stream" && [...first.elements].length === 0) return undefined;
     return {
       async *pages() {
-        const seen = new SeenMembers();
-        for (let { page, next } = first; ; { page, next } = await readPage(next)) {
-          yield withoutRepeats(page, seen);
-          if (next === undefined) return;
-        }
+        yield first;
       },
     };
   }
 
-  async #listPage(start: string): ReturnType<ReadPage> {
-    const end = Number(start) + PAGE_ELEMENTS;
-    const elements = this.#strings(await this.run("LRANGE", this.#key, start, `${end - 1}`));
-    return { page: { type: "list", elements }, next: elements.length < PAGE_ELEMENTS ? undefined : `${end}` };
-  }
-
-  async #scanPage(type: "set" | "zset" | "hash", cursor: string): ReturnType<ReadPage> {
-    const command = `${type[0]!.toUpperCase()}SCAN`;
-    const reply = await this.run(command, this.#key, cursor, "COUNT", `${PAGE_ELEMENTS}`);
-    const [following, list] = listOf(this.#link, reply);
-    const next = textOf(this.#link, following) === "0" ? undefined : textOf(this.#link, following);
-    const strings = this.#strings(list);
-    if (type === "set") return { page: { type, elements: strings }, next };
-    const pairs = Array.from(
-      { length: strings.length / 2 },
-      (_, at) => [strings[2 * at]!, strings[2 * at + 1]!] as const,
-    );
-    if (type === "zset") {
-      const elements = pairs.map(([member, score]) => ({ member, score: this.#known(parseDouble(score)) }));
-      return { page: { type, elements }, next };
-    }
-    const elements = pairs.length === 0 ? [] : await this.#withDeadlines(pairs);
-    return { page: { type, elements, hasDeadlines: elements.some(({ length }) => length === 3) }, next };
-  }
-
-  async #withDeadlines(fields: readonly RdbField[]): Promise<readonly RdbField[]> {
-    const names = fields.map(([name]) => name);
-    const reply = await this.#caller.call("HPEXPIRETIME", this.#key, "FIELDS", `${names.length}`, ...names);
-    // A server without the command has no fields that expire.
-    if (reply instanceof ErrorReply && isUnknownCommand(reply.text)) return fields;
-    if (reply instanceof ErrorReply) throw new Refusal(shorten(reply.text));
-    const deadlines = listOf(this.#link, reply);
-    return fields.flatMap(([name, value], at): RdbField[] => {
-      const deadlineMs = this.#number(deadlines[at]);
-      return deadlineMs === NO_FIELD ? [] : [deadlineMs < 0 ? [name, value] : [name, value, deadlineMs]];
+  #pages(type: "list" | "set" | "zset" | "hash"): AsyncGenerator<Collection, void> {
+    if (type === "list") return this.#listPages();
+    const run = async (
+      name: string,
+      ...args: readonly (string | number | Uint8Array)[]
+    ): Promise<unknown> => {
+      const reply = listOf(this.#link, await this.run(name, ...wordsOf(...args)));
+      return name === "HPEXPIRETIME"
+        ? reply.map((time) => this.#number(time))
+        : [utf8(textOf(this.#link, reply[0])), this.#strings(reply[1])];
+    };
+    const pages = scanned(run as Run, this.#key, type, PAGE_ELEMENTS);
+    if (type !== "hash") return pages;
+    return withDeadlines(run as Run, this.#key, pages, (error) => {
+      // A server without the command has no fields that expire.
+      if (!(error instanceof Refusal && isUnknownCommand(error.message))) throw error;
     });
   }
 
+  async *#listPages(): AsyncGenerator<Collection, void> {
+    for (let at = 0; ; at += PAGE_ELEMENTS) {
+      const elements = this.#strings(
+        await this.run("LRANGE", this.#key, `${at}`, `${at + PAGE_ELEMENTS - 1}`),
+      );
+      yield { type: "list", elements };
+      if (elements.length < PAGE_ELEMENTS) return;
+    }
+  }
+
   /** Reads the groups first, and leaves out later entries. Kvrocks omits the groups in XINFO STREAM FULL. */
-  async #openStream(): Promise<ReadPage> {
+  async #openStream(): Promise<() => AsyncGenerator<Collection, void>> {
     const link = this.#link;
     const groups: RdbGroup[] = [];
     for (const group of listOf(link, await this.run("XINFO", "GROUPS", this.#key)))
@@ -152,21 +134,20 @@ class KeyReader {
       entriesAdded: this.#number(fieldOf(link, info, "entries-added") ?? fieldOf(link, info, "length")),
       groups,
     };
-    return async (start) => {
-      const reply = await this.run(
-        "XRANGE",
-        this.#key,
-        start,
-        formatId(state.lastId),
-        "COUNT",
-        `${PAGE_ELEMENTS}`,
-      );
-      const elements = listOf(link, reply).map((entry) => {
-        const [id, fields] = listOf(link, entry);
+    return () => this.#streamPages(state);
+  }
+
+  async *#streamPages(state: RdbStreamState): AsyncGenerator<Collection, void> {
+    const end = formatId(state.lastId);
+    for (let start: string | undefined = "0"; start !== undefined; ) {
+      const reply = await this.run("XRANGE", this.#key, start, end, "COUNT", `${PAGE_ELEMENTS}`);
+      const elements = listOf(this.#link, reply).map((entry) => {
+        const [id, fields] = listOf(this.#link, entry);
         return { id: this.#id(id), fields: this.#strings(fields) };
       });
-      return { page: { type: "stream", elements, state: () => state }, next: startAfter(elements) };
-    };
+      yield { type: "stream", elements, state: () => state };
+      start = startAfter(elements);
+    }
   }
 
   async #group(info: RedisReply): Promise<RdbGroup> {
@@ -238,18 +219,4 @@ function bytesOf(reply: RedisReply | undefined): Uint8Array {
 function startAfter(entries: readonly { readonly id: StreamId }[]): string | undefined {
   const next = entries.length < PAGE_ELEMENTS ? undefined : adjacentId(entries.at(-1)!.id, 1);
   return next && formatId(next);
-}
-
-/** A scan may return a member several times. */
-function withoutRepeats(page: Collection, seen: SeenMembers): Collection {
-  switch (page.type) {
-    case "set":
-      return { ...page, elements: [...page.elements].filter((member) => seen.add(member)) };
-    case "zset":
-      return { ...page, elements: [...page.elements].filter(({ member }) => seen.add(member)) };
-    case "hash":
-      return { ...page, elements: [...page.elements].filter(([field]) => seen.add(field)) };
-    default:
-      return page;
-  }
 }
