@@ -21,8 +21,8 @@ export interface Comparison {
   readonly clock: Pick<Clock, "wallMs">;
   /** `false`: a deadline was computed from a time to live, so it is only approximate. */
   readonly hasExactDeadlines: boolean;
-  /** Ignores what Redis tells no replica: delivery counts, idle consumers, and the lag of groups. */
-  readonly isReplica?: boolean | undefined;
+  /** Ignores the counters of streams and of their groups, which Redis 6.2 does not have. */
+  readonly lacksCounters?: boolean;
   /** See `checkpoints`. */
   readonly checkpoint: () => Promise<void> | undefined;
 }
@@ -130,7 +130,7 @@ function partsOf(value: Value): Iterable<RdbValue> | AsyncIterable<Collection> {
 async function digestOf(
   { value, siblings }: Content,
   startMs: number,
-  { checkpoint, isReplica = false }: Pick<Comparison, "checkpoint" | "isReplica">,
+  { checkpoint, lacksCounters = false }: Pick<Comparison, "checkpoint" | "lacksCounters">,
 ): Promise<Digest> {
   const digest: Digest = {
     type: "",
@@ -157,7 +157,7 @@ async function digestOf(
     for (const bytes of [digest.bytes!, ...siblings]) digest.value += xxh64(bytes);
     digest.bytes = undefined;
   }
-  if (last!.type === "stream") addState(digest, last!.state(), isReplica);
+  if (last!.type === "stream") addState(digest, last!.state(), lacksCounters);
   return digest;
 }
 
@@ -212,18 +212,21 @@ function* addElements(digest: Digest, part: Collection, startMs: number): Genera
 function addState(
   digest: Digest,
   { lastId, maxDeletedId, entriesAdded, groups }: RdbStreamState,
-  isReplica: boolean,
+  lacksCounters: boolean,
 ): void {
   const hashOf = (...parts: readonly (string | number)[]): bigint => xxh64(utf8(JSON.stringify(parts)));
-  digest["stream counters"] = hashOf(formatId(lastId), formatId(maxDeletedId), entriesAdded);
+  digest["stream counters"] = hashOf(
+    formatId(lastId),
+    ...(lacksCounters ? [] : [formatId(maxDeletedId), entriesAdded]),
+  );
   for (const { name, lastId: groupId, entriesRead, consumers } of groups) {
     const group = nameOfBytes(name);
-    digest["consumer groups"] += hashOf(group, formatId(groupId), isReplica ? 0 : entriesRead);
+    digest["consumer groups"] += hashOf(group, formatId(groupId), lacksCounters ? 0 : entriesRead);
     for (const { name: owner, pending } of consumers) {
       const consumer = nameOfBytes(owner);
-      if (!isReplica) digest["consumer groups"] += hashOf(group, consumer);
+      digest["consumer groups"] += hashOf(group, consumer);
       for (const { id, deliveries } of pending)
-        digest["pending entries"] += hashOf(group, consumer, formatId(id), isReplica ? 0 : deliveries);
+        digest["pending entries"] += hashOf(group, consumer, formatId(id), deliveries);
     }
   }
 }

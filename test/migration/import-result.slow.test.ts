@@ -283,6 +283,24 @@ describe.skipIf(usualPeer === undefined)("a following import", () => {
     },
   );
 
+  test.each(furtherPeers())("corrects the consumer groups that $name does not propagate", async (program) => {
+    await using node = await startNode();
+    await using redis = await startRedis(program);
+    const read = (key: string, consumer: string, id: string): string =>
+      `XREADGROUP GROUP g ${consumer} COUNT 2 STREAMS ${key} ${id}`;
+    const fill = (key: string): string =>
+      `XGROUP CREATE ${key} g $ MKSTREAM, XADD ${key} 1 f v, XADD ${key} 2 f v, XADD ${key} 3 f v, ${read(key, "c", ">")}`;
+    await write(redis, `${fill("old")}, ${read("old", "c", "0")}, XDEL old 1`);
+    const ended = await flotilla(node, ["import", redis.url, "--follow"], () =>
+      write(
+        redis,
+        `${read("old", "c", "0")}, ${read("old", "idle", "0")}, SELECT 2, ${fill("new")}, XACK new g 1`,
+      ),
+    );
+    expectEnd(ended, 0, /the copy is complete;/);
+    expectEnd(await flotilla(node, ["compare", redis.url]), 0, /compared 2 keys/);
+  });
+
   test.each(["FLUSHALL", "FLUSHDB", "MULTI, SET b 1, FLUSHDB, EXEC"])(
     "keeps the cluster's excluded keys, but no expired one, at %s",
     async (flush) => {

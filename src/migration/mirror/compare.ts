@@ -42,7 +42,7 @@ export type Verdict =
 export type Difference = Verdict &
   ({ readonly database: number; readonly key: Uint8Array } | { readonly library: string });
 
-export interface Stores extends Pick<Comparison, "isReplica"> {
+export interface Stores {
   readonly redis: Store;
   readonly cluster: Store;
 }
@@ -114,11 +114,11 @@ export function predicateOf(verdict: Verdict): string {
 
 async function* verdictsOf(
   job: Job,
-  { redis, cluster, isReplica }: Stores,
+  { redis, cluster }: Stores,
   database: number,
   keys: Words,
 ): AsyncGenerator<[Uint8Array, Verdict], void> {
-  const comparison = { ...comparisonOf(job, redis, cluster), isReplica };
+  const comparison = { ...comparisonOf(job, redis, cluster), lacksCounters: !redis.hasExactDeadlines };
   const sizes = await sizesOf([redis, cluster], database, keys);
   const items = keys.map((key, at) => ({ key, bytes: sizes.bytes[at]! }));
   const large = items.filter(({ bytes }) => bytes > SMALL_BYTES_MAX).map(({ key }) => key);

@@ -2,6 +2,7 @@
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { ArraySource } from "../../redis/rdb/byte-source.ts";
 import { FileSource } from "../../redis/rdb/file-source.ts";
+import type { RdbGroup } from "../../redis/rdb/value.ts";
 import { unknownType } from "../../redis/rdb/value-skipper.ts";
 import type { Source } from "../import/follow/source.ts";
 import { upper, type Words } from "../import/follow/units.ts";
@@ -9,7 +10,7 @@ import { errorOfKey, NO_KEY } from "../import/redis/database-scan.ts";
 import { type Databases, noteDenial } from "../import/redis/databases.ts";
 import { ErrorReply, type RedisCommand, type RedisReply, SpooledReply } from "../import/redis/redis-link.ts";
 import { factsOf, fieldOf, listOf, type ServerFacts, textOf } from "../import/redis/redis-server.ts";
-import { readByType } from "../import/redis/typed-reads.ts";
+import { type Caller, readByType, readGroups } from "../import/redis/typed-reads.ts";
 import { isUnknownCommand } from "../index-info.ts";
 import { Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
@@ -152,11 +153,15 @@ export class RedisStore implements Store {
       if (typeof found !== "number") return found;
       problem = unknownType(found).message;
     }
-    const call = async (...words: RedisCommand): Promise<RedisReply> =>
-      (await this.#askIn(channel, database, [words]))![0]!;
-    const value = await readByType({ link: channel.link, call }, this.#job.env.clock, key, problem);
+    const value = await readByType(this.#callerOf(channel, database), this.#job.env.clock, key, problem);
     if (value === undefined || value instanceof Refusal) return value;
     return { ...value, deadlineMs: deadlineOf(time, baseMs), bytes: 0 };
+  }
+
+  /** Throws `Refusal`. */
+  consumerGroups(database: number, key: Uint8Array): Promise<RdbGroup[]> {
+    const channel = this.#largeChannels[this.source.primaryOf(key)]!;
+    return readGroups(this.#callerOf(channel, database), this.#job.env.clock, key);
   }
 
   /** All primaries of a Redis Cluster are expected to have the libraries of the first. */
@@ -181,6 +186,13 @@ export class RedisStore implements Store {
 
   [Symbol.dispose](): void {
     this.#resources.dispose();
+  }
+
+  #callerOf(channel: Channel, database: number): Caller {
+    return {
+      link: channel.link,
+      call: async (...words) => (await this.#askIn(channel, database, [words]))![0]!,
+    };
   }
 
   /** Returns `undefined` if the server lacks the database. */

@@ -4,7 +4,7 @@
  */
 import { errorCodeOf } from "../../../../protocol/resp/single-command.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
-import { RdbError } from "../../../redis/rdb/value.ts";
+import { RdbError, TYPE_NAMES } from "../../../redis/rdb/value.ts";
 import { askerOf } from "../../index-info.ts";
 import { Refusal } from "../../items.ts";
 import { type Job, JobError } from "../../job.ts";
@@ -74,6 +74,8 @@ export class Applier {
 
   #noteDoubts(write: Write, database: number): void {
     const { doubts } = this.#target;
+    const restoresStream = write.name === "RESTORE" && TYPE_NAMES.get(write.args[3]?.[0] ?? 0) === "stream";
+    if (restoresStream || write.name === "XGROUP") doubts.add("groups");
     // The write may keep the deadline of a key of an excluded type, which the copy lacks.
     if (
       this.#job.exclusions?.hasTypes &&

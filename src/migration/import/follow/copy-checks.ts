@@ -21,13 +21,8 @@ import type { Applier } from "./applier.ts";
 import type { Source } from "./source.ts";
 import { type Unit, unitOfValue, wordsOf } from "./units.ts";
 
-/** Compares all keys and the functions. For `isReplica`, see `Comparison`. */
-export async function compareCopy(
-  job: Job,
-  client: Client,
-  source: Source,
-  isReplica = false,
-): Promise<void> {
+/** Compares all keys and the functions. */
+export async function compareCopy(job: Job, client: Client, source: Source): Promise<void> {
   using redis = await RedisStore.open(job, source);
   const report = async (difference: Difference): Promise<void> => {
     const kind = difference.kind === "unreadable" ? "unchecked" : "altered";
@@ -35,7 +30,7 @@ export async function compareCopy(
     const subject = { keyspace: keyspaceOf(difference.database), key: difference.key };
     job.omissions.add(kind, subject, `it ${predicateOf(difference)}`);
   };
-  await compareStores(job, { redis, cluster: new ClusterStore(job, client), isReplica }, undefined, report);
+  await compareStores(job, { redis, cluster: new ClusterStore(job, client) }, undefined, report);
 }
 
 /** A read-only cluster still accepts changes of its functions. */

@@ -29,6 +29,7 @@ import { isUnreachable } from "../redis/redis-link.ts";
 import { openTemporaryFile } from "../redis/temporary-file.ts";
 import { Applier } from "./applier.ts";
 import { type CommandInfo, type KeyFinder, keyFinderOf, sourceKeyFinderOf } from "./command-keys.ts";
+import { correctConsumerGroups, readConsumerGroups, type StreamGroups } from "./consumer-groups.ts";
 import { compareCopy, compareIndexes, compareLibraries, correctDeadlines } from "./copy-checks.ts";
 import { type WriteFilter, writeFilterOf } from "./excluded-writes.ts";
 import { CHANGED_DEFAULTS, encodeFilterDefaults } from "./filter-defaults.ts";
@@ -61,6 +62,7 @@ export interface FollowResult {
 const EARLIER_WARNINGS = "an earlier run has warned of this; its output has the details";
 const EARLIER_DOUBT = "an earlier run has warned that the copy may differ from the source";
 const WRONG_DEADLINES = "keys of the copy may expire late, or never";
+const WRONG_GROUPS = "consumer groups of the copy may lack idle consumers, delivery counts and their lag";
 const CAUGHT_UP_MS = 1000;
 /** After this time, an interrupted load counts as abandoned, and the cluster may be in other use. */
 const ABANDONED_MS = 10 * 60_000;
@@ -368,14 +370,22 @@ class Run {
       await follower.catchUp();
       await expectQuiet();
       await compareIndexes(job, this.#client, source, aliases);
+      if (doubts.has("groups")) {
+        let streams: readonly StreamGroups[] = [];
+        await this.#check("unchecked", WRONG_GROUPS, async () => {
+          streams = await readConsumerGroups(job, source);
+        });
+        await expectQuiet();
+        await correctConsumerGroups(job, this.#target, applier, streams);
+      }
       if (doubts.has("deadlines")) await checkDeadlines();
       if (doubts.has("foreignWrites")) await compareCopy(job, this.#client, source);
       else if (doubts.has("hiddenChanges"))
         await this.#check("altered", "the source may have changes that it has not propagated", () =>
-          compareCopy(job, this.#client, source, true),
+          compareCopy(job, this.#client, source),
         );
       else await compareLibraries(job, this.#client, source);
-      if (doubts.size > 0) await expectQuiet();
+      if (doubts.values().some((doubt) => doubt !== "groups")) await expectQuiet();
       await this.#checkFilterDefaults(source);
     } catch (cause) {
       if (!isUnreachable(cause)) throw cause;

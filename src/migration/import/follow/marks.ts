@@ -14,9 +14,10 @@ export interface Position extends StreamPosition {
  *
  * - `foreignWrites`: the cluster has accepted the writes of other clients at some time.
  * - `hiddenChanges`: the source has run a command whose changes it may not propagate.
+ * - `groups`: the copy has streams, whose consumer groups the source does not propagate exactly.
  * - `deadlines`: the stream has not told all deadlines exactly.
  */
-export type Doubt = "foreignWrites" | "hiddenChanges" | "deadlines";
+export type Doubt = "foreignWrites" | "hiddenChanges" | "groups" | "deadlines";
 
 export interface CopyState {
   /** Identifies the copy. Each snapshot begins a new one. */

@@ -192,7 +192,8 @@ export class Target {
         const found = decodeMark(text);
         mark.applied = found.applied;
         if (!version.startsWith(READ_ONLY_VERSION)) this.doubts.add("foreignWrites");
-        for (const doubt of found.state.doubts ?? []) this.doubts.add(doubt);
+        // Version 0.9.0 has not recorded whether the copy has streams.
+        for (const doubt of found.state.doubts ?? (["groups"] as const)) this.doubts.add(doubt);
         for (const alias of found.state.aliases ?? []) this.aliases.add(alias);
         for (const kind of found.state.omitted ?? []) this.omitted.add(kind);
         if (found.state.mayDiffer) this.omitted.add("altered");

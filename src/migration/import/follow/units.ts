@@ -59,8 +59,8 @@ export function weightOfUnit({ writes }: Unit): number {
 }
 
 /** A command that builds the value of its key, and has no place in a stream. */
-export function unitOfValue(database: number, args: Words): Unit {
-  const write = { name: upper(args[0]), args, keys: [args[1]!], id: undefined };
+export function unitOfValue(database: number, args: Words, key = args[1]!): Unit {
+  const write = { name: upper(args[0]), args, keys: [key], id: undefined };
   return { kind: "keys", primary: 0, database, writes: [write] };
 }
 

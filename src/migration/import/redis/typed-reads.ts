@@ -51,6 +51,11 @@ export async function readByType(
   }
 }
 
+/** Throws `Refusal`. */
+export function readGroups(caller: Caller, clock: Clock, key: Uint8Array): Promise<RdbGroup[]> {
+  return new KeyReader(caller, clock, key).groups();
+}
+
 class KeyReader {
   readonly #caller: Caller;
   readonly #link: RedisLink;
@@ -91,6 +96,13 @@ class KeyReader {
     };
   }
 
+  async groups(): Promise<RdbGroup[]> {
+    const groups: RdbGroup[] = [];
+    for (const group of listOf(this.#link, await this.run("XINFO", "GROUPS", this.#key)))
+      groups.push(await this.#group(group));
+    return groups;
+  }
+
   #pages(type: "list" | "set" | "zset" | "hash"): AsyncGenerator<Collection, void> {
     if (type === "list") return this.#listPages();
     const run = async (
@@ -123,9 +135,7 @@ class KeyReader {
   /** Reads the groups first, and leaves out later entries. Kvrocks omits the groups in XINFO STREAM FULL. */
   async #openStream(): Promise<() => AsyncGenerator<Collection, void>> {
     const link = this.#link;
-    const groups: RdbGroup[] = [];
-    for (const group of listOf(link, await this.run("XINFO", "GROUPS", this.#key)))
-      groups.push(await this.#group(group));
+    const groups = await this.groups();
     const info = await this.run("XINFO", "STREAM", this.#key);
     const deleted = fieldOf(link, info, "max-deleted-entry-id");
     const state = {
@@ -164,7 +174,7 @@ class KeyReader {
           id: this.#id(id),
           owner: nameOfBytes(bytesOf(owner)),
           deliveredMs: timeOf(idleMs),
-          deliveries: this.#number(deliveries),
+          deliveries: Math.min(this.#number(deliveries), Number.MAX_SAFE_INTEGER),
         };
       });
       pending.push(...rows);
@@ -182,6 +192,9 @@ class KeyReader {
         pending: byOwner.get(nameOfBytes(own)) ?? [],
       };
     });
+    // As in a payload, the entries that XNACK has released go to a consumer with an empty name.
+    if (byOwner.has("") && consumers.every(({ name }) => name.length > 0))
+      consumers.push({ name: new Uint8Array(), seenMs: timeOf(0), activeMs: -1, pending: byOwner.get("")! });
     if (consumers.reduce((sum, consumer) => sum + consumer.pending.length, 0) < pending.length)
       throw new Refusal("a pending entry belongs to no consumer");
     return {
