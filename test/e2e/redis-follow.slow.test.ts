@@ -95,7 +95,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     ]);
     await expectFailure(
       new FollowProcess(cluster(), redis.url),
-      /SWAPDB in database 0: Flotilla does not have this command. .* change the programs that send it/,
+      /SWAPDB in database 0: Flotilla does not have this command. .* change the programs that send it\. The import/,
     );
     expect(await ask("GET", "n")).toBe("$1\r\n1");
     expect((await cli(cluster().addresses(), "import", redis.url, "--detach")).output).toContain(

@@ -195,6 +195,9 @@ describe.skipIf(usualPeer === undefined)("a mirror", () => {
       ["SET", "lock", "1", "NX", "PX", "100000"],
       ["SET", "lock", "2", "NX"],
       ["LPOP", "none"],
+      ["MSET", "a", "1", "b", "2", "c", "3"],
+      ["RENAME", "a", "d"],
+      ["DEL", "b", "c", "none"],
     ]);
     await follow.complete();
     expect(follow.err).not.toContain("all keys");

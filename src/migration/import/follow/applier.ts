@@ -34,9 +34,8 @@ import { isRestoring, piecesOfRestore } from "./value-commands.ts";
 
 const SLOT_COMMANDS = ["RESTORE-ASKING", "CLUSTER", "TRIMSLOTS", "SFLUSH", "FLUSHSLOT"];
 const START_AGAIN =
-  "The import cannot get past this command; to start again, end it with --detach, and run FLUSHALL and FUNCTION FLUSH on the cluster";
+  "The import cannot get past this command; to start again, end it with --detach, and run FLUSHALL and FUNCTION FLUSH on the cluster. If the cluster has excluded keys of its own, delete the other keys instead of running FLUSHALL";
 const CHANGE_PROGRAMS = `Change the programs that send it first, or it will end the next import too. ${START_AGAIN}`;
-const EXCLUDE_KEYS = `Leave its keys behind with --exclude or --exclude-type, or change the programs that send it. ${START_AGAIN}`;
 const TRANSFERS = ["RENAME", "COPY"];
 const NAMED_KEYS_MAX = 20;
 
@@ -222,7 +221,12 @@ export class Applier {
         unit.database,
         "the source must replicate the effects of scripts; set lua-replicate-commands to yes",
       );
-    else throw cannotApply(write, unit.database, "Flotilla does not have this command", EXCLUDE_KEYS);
+    else {
+      const exclude =
+        write.keys.length === 0 ? "" : ", or leave its keys behind with --exclude or --exclude-type";
+      const advice = `Before the next import, change the programs that send it${exclude}. ${START_AGAIN}`;
+      throw cannotApply(write, unit.database, "Flotilla does not have this command", advice);
+    }
     await this.#record(unit);
   }
 
