@@ -8,6 +8,7 @@ import { wordsOf } from "../../src/migration/import/follow/units.ts";
 import { ClusterStore } from "../../src/migration/mirror/cluster-store.ts";
 import { cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";
+import { eventually } from "../support/eventually.ts";
 import { ExportProcess, FollowProcess, MANAGED_OPTIONS } from "../support/followed-redis.ts";
 import { freePorts } from "../support/free-port.ts";
 import { type Edit, Relay } from "../support/planted/relay.ts";
@@ -201,6 +202,17 @@ describe.skipIf(usualPeer === undefined)("a mirror", () => {
     ]);
     await follow.complete();
     expect(follow.err).not.toContain("all keys");
+  });
+
+  test("completes after a client's DEL, also if the server does not count its changes", async () => {
+    await using redis = await start();
+    await run(redis.client, [["SET", "k", "v"]]);
+    using service = await imitate(redis, (text) => text.replaceAll("\nrdb_", "\nxxx_"));
+    await using follow = new FollowProcess(cluster(), service.url);
+    await follow.caughtUp();
+    await run(redis.client, [["DEL", "k"]]);
+    await eventually("the warning", async () => follow.err.includes("will check all keys"));
+    await follow.complete();
   });
 
   test.each([

@@ -54,6 +54,15 @@ test("the deletions of the probe key need no count of changes", () => {
   expect(audit.end(infoOf(undefined, {}), infoOf(undefined, { sadd: 1, del: 1 }))).toBeUndefined();
 });
 
+test("a DEL that overtakes INFO may have several keys in the next period", () => {
+  const audit = new EventAudit();
+  audit.beginEnding();
+  audit.note("del", KEY);
+  expect(audit.end(infoOf(0, {}), infoOf(0, {}))).toBeUndefined();
+  audit.beginEnding();
+  expect(audit.end(infoOf(0, {}), infoOf(2, { del: 1 }))).toBe("del");
+});
+
 test("the pop of a client that was blocked does not replace an event", () => {
   const audit = new EventAudit();
   for (const event of ["rpush", "lpop"]) audit.note(event, KEY);

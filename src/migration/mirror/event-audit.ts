@@ -62,8 +62,10 @@ export class EventAudit {
   #previous: readonly [event: string, key: Uint8Array] = ["", new Uint8Array()];
   /** The last event of this period that has popped an element. */
   #pop: string | undefined;
-  /** Until a client deletes a key, each DEL must have one event, as those of the probe do. */
+  /** In a period in which no client deletes a key, each DEL must have one event, as those of the probe do. */
   #hasClientDeleted = false;
+  /** Whether a client's deletion is among the late events. */
+  #hasClientDeletedLate = false;
 
   note(event: string, key: Uint8Array): void {
     const family = familyOf(event);
@@ -73,7 +75,7 @@ export class EventAudit {
     this.#previous = [event, key];
     if (family === undefined || (equalBytes(key, earlierKey) && ONE_CALL.test(`${earlier} ${event}`))) return;
     if (/^[lrz]pop/.test(event)) this.#pop = event;
-    this.#hasClientDeleted ||= event === "del" && !isOwnKey(key);
+    if (event === "del" && !isOwnKey(key)) this.#hasClientDeleted = this.#hasClientDeletedLate = true;
     this.#events.set(family, (this.#events.get(family) ?? 0) + 1);
     this.#late.set(family, (this.#late.get(family) ?? 0) + 1);
   }
@@ -81,6 +83,7 @@ export class EventAudit {
   /** Call it right before INFO is sent. */
   beginEnding(): void {
     this.#late = new Map();
+    this.#hasClientDeletedLate = false;
   }
 
   /** Call it when all notifications up to `info` have arrived. Returns a command whose events may be lost. */
@@ -112,6 +115,7 @@ export class EventAudit {
     this.#events = new Map(
       this.#late.entries().map(([family, late]) => [family, Math.min(late, events.get(family)!)]),
     );
+    this.#hasClientDeleted = this.#hasClientDeletedLate;
     const pop = this.#pop;
     this.#pop = undefined;
     // Before Redis 7.2, a blocked client's pop has no call in this period, and may count as no change.
