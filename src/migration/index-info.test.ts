@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { DEFAULT_STOP_WORDS } from "../search/text.ts";
 import { createIndex } from "./import/create-index.ts";
 import { type Plain, readIndexes } from "./index-info.ts";
 import { type IndexItem, Refusal } from "./items.ts";
@@ -48,6 +49,20 @@ test("an index of valkey-search is read without its statistics", async () => {
       "title TEXT WEIGHT 1 NOSTEM year NUMERIC",
   );
   expect(await refusalsOf(index)).toEqual([]);
+});
+
+test("the default stop words, which valkey-search lists, are no other definition", async () => {
+  const listed = await readValkeyIndex("stop_words", DEFAULT_STOP_WORDS);
+  const info = ["index_name", "books", "attributes", [["identifier", "a", "attribute", "a", "type", "TEXT"]]];
+  const args = [...listed.args.slice(5, listed.args.indexOf("SCHEMA")), "SCHEMA", "a", "TEXT"];
+  const reasons: string[] = [];
+  await createIndex(
+    async () => info,
+    { ...listed, args },
+    true,
+    (reason) => reasons.push(reason),
+  );
+  expect([args[0], reasons]).toEqual(["STOPWORDS", []]);
 });
 
 test("an index of valkey-search that splits words differently is refused", async () => {

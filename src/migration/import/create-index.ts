@@ -4,6 +4,7 @@ import { quoteKey } from "../../../protocol/quote-key.ts";
 import { bytesOfName } from "../../lib/bytes.ts";
 import { parseDefinition } from "../../search/definition.ts";
 import { SearchError } from "../../search/errors.ts";
+import { DEFAULT_STOP_WORDS } from "../../search/text.ts";
 import { type Ask, describeIndex, ignoring, readIndex } from "../index-info.ts";
 import { type IndexItem, Refusal } from "../items.ts";
 
@@ -55,7 +56,8 @@ function meaningOf({ args, added }: Index): unknown {
     flags.difference(new Set(["UNF", "WITHSUFFIXTRIE"])),
     [space?.numberType, space?.dimensions, space?.metric],
   ]);
-  const stopWords = givenStopWords && new Set(givenStopWords);
+  // Valkey also reports the default list.
+  const stopWords = new Set(givenStopWords ?? DEFAULT_STOP_WORDS);
   return [
     type,
     keyPrefixes,
