@@ -301,6 +301,52 @@ describe.skipIf(usualPeer === undefined)("a following import", () => {
     expectEnd(await flotilla(node, ["compare", redis.url]), 0, /compared 2 keys/);
   });
 
+  test("corrects consumer groups with the permissions that the manual lists", async () => {
+    await using node = await startNode();
+    await using redis = await startRedis();
+    const rights = "+psync +replconf +info +function|list %R~* +select +scan +xinfo +xpending";
+    await write(redis, `ACL SETUSER mover on >secret ${rights}, SELECT 3, XGROUP CREATE s g $ MKSTREAM`);
+    const read = (id: string): string => `XREADGROUP GROUP g c STREAMS s ${id}`;
+    const ended = await flotilla(
+      node,
+      ["import", redis.url.replace("//", "//mover:secret@"), "--follow"],
+      () => write(redis, `XADD s 1 f v, ${read(">")}, ${read("0")}`),
+    );
+    expectEnd(ended, 0, /the copy is complete;/);
+    expectEnd(await flotilla(node, ["compare", redis.url]), 0, /compared 1 key/);
+  });
+
+  test.each([
+    "XGROUP DESTROY s g",
+    "SET s v",
+    "XREADGROUP GROUP g c NOACK STREAMS s >",
+    "XCLAIM s g d 0 1 RETRYCOUNT 1",
+    "XCLAIM s g c 0 1 RETRYCOUNT 5",
+  ])("with --no-read-only reports a client's %s, and does not undo it", async (change) => {
+    await using node = await startNode();
+    await using redis = await startRedis();
+    const read = (id: string): string => `XREADGROUP GROUP g c COUNT 1 STREAMS s ${id}`;
+    await write(redis, `XADD s 1 f v, XADD s 2 f v, XGROUP CREATE s g 0, ${read(">")}, ${read("0")}`);
+    await write(redis, "XGROUP CREATECONSUMER s g d");
+    const follow = ["import", redis.url, "--follow", "--no-read-only"];
+    const ended = await flotilla(node, follow, () => node.client.command(change.split(" ")));
+    expectEnd(ended, 1, /"s": it differs/);
+    expectEnd(await flotilla(node, [...follow, "--accept", "altered"]), 0, /"s": it differs/);
+  });
+
+  test("gives no deadline to a client's key of an excluded type", async () => {
+    await using node = await startNode();
+    await using redis = await startRedis();
+    await write(redis, `HSET own f v, PEXPIREAT own ${DEADLINE_MS}`);
+    const follow = ["import", redis.url, "--follow", "--no-read-only", "--exclude-type", "hash"];
+    const ended = await flotilla(node, follow, async () => {
+      await node.client.command(["HSET", "own", "f", "mine"]);
+      await write(redis, "SET a v KEEPTTL");
+    });
+    expectEnd(ended, 0, /the copy is complete;/);
+    expect(await node.client.command<number>(["PEXPIRETIME", "own"])).toBe(-1);
+  });
+
   test.each(["FLUSHALL", "FLUSHDB", "MULTI, SET b 1, FLUSHDB, EXEC"])(
     "keeps the cluster's excluded keys, but no expired one, at %s",
     async (flush) => {

@@ -3,7 +3,9 @@
  * without entries nor of a repeated delivery, and before version 8 not how many entries a group has read.
  */
 import { formatId } from "../../../data/stream/id.ts";
+import { equalBytes, nameOfBytes } from "../../../lib/bytes.ts";
 import type { RdbGroup } from "../../../redis/rdb/value.ts";
+import { field } from "../../export/read-stream.ts";
 import { Refusal } from "../../items.ts";
 import { type Job, JobError } from "../../job.ts";
 import { RedisStore } from "../../mirror/redis-store.ts";
@@ -21,6 +23,8 @@ export interface StreamGroups {
   /** They list only the pending entries that were delivered more than once. */
   readonly groups: readonly RdbGroup[];
 }
+
+type PendingRow = readonly [id: Uint8Array, owner: Uint8Array, idleMs: unknown, deliveries: unknown];
 
 const STREAMS_AT_ONCE = 100;
 
@@ -68,15 +72,27 @@ async function* correctionsOf(
 ): AsyncGenerator<Words, void> {
   const ask = <Reply>(...words: readonly (string | number | Uint8Array)[]): Promise<Reply> =>
     target.run<Reply>(wordsOf(...words), database);
-  if ((await ask("EXISTS", key)) === 0) return;
+  if ((await ask("TYPE", key)) !== "stream") return;
+  // What a client has done to the copy must stay, so that the comparison reports it.
+  const isShared = target.doubts.has("foreignWrites");
+  const positions = new Map(
+    (isShared ? await ask<Map<Uint8Array, unknown>[]>("XINFO", "GROUPS", key) : []).map((group) => [
+      nameOfBytes(field(group, "name")),
+      nameOfBytes(field(group, "last-delivered-id")),
+    ]),
+  );
   for (const { name, lastId, entriesRead, consumers } of groups) {
+    if (isShared && positions.get(nameOfBytes(name)) !== formatId(lastId)) continue;
     yield wordsOf("XGROUP", "SETID", key, name, formatId(lastId), "ENTRIESREAD", entriesRead);
     for (const { name: consumer, pending } of consumers) {
       yield wordsOf("XGROUP", "CREATECONSUMER", key, name, consumer);
       for (const { id, deliveries, deliveredMs } of pending) {
         const text = formatId(id);
-        const [copied] = await ask<unknown[][]>("XPENDING", key, name, text, text, 1);
-        if (Math.min(Number(copied?.[3]), Number.MAX_SAFE_INTEGER) === deliveries) continue;
+        const [copied] = await ask<PendingRow[]>("XPENDING", key, name, text, text, 1);
+        const count = Math.min(Number(copied?.[3]), Number.MAX_SAFE_INTEGER);
+        if (count === deliveries) continue;
+        if (isShared && (copied === undefined || count > deliveries || !equalBytes(copied[1], consumer)))
+          continue;
         // XCLAIM would remove a deleted entry from the pending ones.
         if ((await ask<unknown[]>("XRANGE", key, text, text)).length > 0)
           yield wordsOf(

@@ -11,7 +11,7 @@ import { type Job, JobError } from "../../job.ts";
 import { ClusterStore } from "../../mirror/cluster-store.ts";
 import { compareStores, type Difference, describeDifference, predicateOf } from "../../mirror/compare.ts";
 import { RedisStore } from "../../mirror/redis-store.ts";
-import { hasIncludedName } from "../../mirror/selection.ts";
+import { hasIncludedName, standingsOf } from "../../mirror/selection.ts";
 import { deadlineOf } from "../../mirror/store.ts";
 import { createIndex } from "../create-index.ts";
 import { NO_KEY } from "../redis/database-scan.ts";
@@ -100,7 +100,9 @@ export async function correctDeadlines(
   job.progress.begin("checking", "keys", await redis.estimateKeys());
   for (const database of await redis.databases()) {
     for await (const page of redis.scan(database)) {
-      const keys = page.filter((key) => hasIncludedName(job, key));
+      const named = page.filter((key) => hasIncludedName(job, key));
+      const standings = await standingsOf(job, redis, cluster, database, named);
+      const keys = named.filter((_, at) => standings[at] === "included");
       const sentMs = baseMs();
       const times = await redis.ask(database, keys, [wordsOf(isExact ? "PEXPIRETIME" : "PTTL")]);
       const receivedMs = baseMs();
