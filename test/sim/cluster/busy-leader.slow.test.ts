@@ -46,7 +46,7 @@ const LOADS: [string, Load, Layout & { readonly clients?: number }][] = [
   // The groups of a node take turns, so a neighbour waits for a few scripts of each. These must be shorter.
   ["scripts in four groups", script((client) => [client % 4], 10), { groups: 4, clients: 800 }],
   ["scripts across groups", SPANNING_SCRIPT, { groups: 4 }],
-  ["pipelines across groups", SPANNING_PIPELINE, { groups: 4 }],
+  ["pipelines across groups", SPANNING_PIPELINE, { groups: 4, pipelineOrder: "group" }],
   ["ordered pipelines across groups", SPANNING_PIPELINE, { groups: 4, pipelineOrder: "connection" }],
 ];
 
@@ -67,7 +67,8 @@ async function startLoad(busy: Busy, load: Load, clients = CLIENTS, nodes = [bus
 
 describe.each(LAYOUTS)("%s", (where, layout) => {
   test.each(LOADS)("%s: all run once, and light commands pass", async (name, load, variation) => {
-    const busy = await startBusy(`${name} ${where}`, { ...layout, ...variation });
+    // By default, the connections would hide timeouts by repeating their commands.
+    const busy = await startBusy(`${name} ${where}`, { ...layout, ...variation, redisOutage: "errors" });
     const stopNeighbours = await busy.startNeighbours(NEIGHBOURS);
     const outcomes = await busy.finish((await startLoad(busy, load, variation.clients)).outcomes);
     expect(new Set(outcomes.flatMap(({ replies }) => replies))).toEqual(new Set(["1"]));

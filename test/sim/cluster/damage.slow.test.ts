@@ -36,7 +36,8 @@ describe.each([1, 4])("with %d groups", (groups) => {
     ["conditional writes", KEYS.map((key) => `SET ${key} other NX`).join("\n")],
     ["single writes", KEYS.map((key) => `SETRANGE ${key} 0 k`).join("\n")],
   ])("a leader that meets damage in %s is rebuilt, and no client gets an error", async (_, pipeline) => {
-    const cluster = await DamagedCluster.start(SEED, { groups });
+    // By default, the connections would hide errors by repeating their commands.
+    const cluster = await DamagedCluster.start(SEED, { groups, redisOutage: "errors" });
     const { leader } = cluster;
     await cluster.startRedisClients(cluster.machines, LOAD);
     cluster.flip(leader);
@@ -584,6 +585,34 @@ test.each(["before-salvage", "disputed"])(
     expect(await keptValuesOf(drained, folder)).toEqual(expect.arrayContaining(KEYS.map(storedValue)));
   },
 );
+
+test("the snapshots that a damaged node cannot take do not hold up those of another node", async () => {
+  const layout = { nodes: 5, replicas: 5, groups: 4, autoRebuild: "off", sizes: { logBytesMax: 0 } } as const;
+  const cluster = await DamagedCluster.start(SEED, layout);
+  const { leader } = cluster;
+  const [damaged, intact] = cluster.followers as [SimulatedMachine, SimulatedMachine];
+  damaged.components!.damage.add("engine", "1.table", "a wrong checksum");
+  for (const machine of [damaged, intact]) machine.end("killed");
+  await cluster.pass(3000);
+  for (const { components } of cluster.machines)
+    for (const replica of components?.host.replicas ?? []) {
+      components!.host.hold(replica);
+      replica.transferLeadership(nodeId(leader.name));
+    }
+  await cluster.run((await cluster.connect(leader))(forAllKeys((key) => `SET ${key} new`)));
+  await cluster.flush();
+  damaged.boot();
+  await cluster.pass(1000);
+  intact.boot();
+  const startMs = cluster.clock.nowMs();
+  const indexOf = (machine: SimulatedMachine, shard: number) =>
+    machine.components?.host.replicaOf(shardId(shard))?.appliedIndex ?? 0;
+  const indexes = [0, 1, 2, 3].map((shard) => indexOf(leader, shard));
+  await cluster.until("the intact node catches up", () =>
+    indexes.every((index, shard) => indexOf(intact, shard) >= index),
+  );
+  expect(cluster.clock.nowMs() - startMs).toBeLessThan(DEFAULT_SNAPSHOT_SIZES.giveUpMs / 2);
+});
 
 test("the snapshots that a damaged node cannot take yet do not hold up that of the system group", async () => {
   const cluster = await DamagedCluster.start(SEED, { groups: 4, sizes: { logBytesMax: 0 } });

@@ -190,7 +190,8 @@ test("the stale reads of the client library do not wait", async () => {
 });
 
 test.each(["GET a", "GETRANGE a 0 -1"])("%s succeeds if the group splits while it waits", async (command) => {
-  const cluster = await start();
+  // By default, the connection would hide a failure by repeating the read.
+  const cluster = await start({ redisOutage: "errors" });
   const { leader, followers } = cluster;
   const read = await reader(cluster, followers[0]);
   const replica = replicaOn(followers[0])!;

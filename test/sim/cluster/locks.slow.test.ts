@@ -201,7 +201,7 @@ test.each([
 });
 
 test("pipelined commands keep their order on the undeclared key of a script", async () => {
-  const cluster = await SeveralGroups.start(SEED);
+  const cluster = await SeveralGroups.start(SEED, 4, { pipelineOrder: "group" });
   const append = ["EVAL", "return redis.call('APPEND', ARGV[1], 'b')", "1", A, B];
   const replies = cluster.pipeline(
     cluster.machines[1],

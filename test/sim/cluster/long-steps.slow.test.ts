@@ -44,7 +44,12 @@ describe.each(LAYOUTS)("%s", (where, layout) => {
     [4, 0],
     [4, 1],
   ])("a script of 25 s only delays the other clients, in %d groups, on shard %d", async (groups, shard) => {
-    const busy = await start(`long ${where}, ${groups}, ${shard}`, { ...layout, groups });
+    // By default, the connections would hide timeouts by repeating their commands.
+    const busy = await start(`long ${where}, ${groups}, ${shard}`, {
+      ...layout,
+      groups,
+      redisOutage: "errors",
+    });
     const stop = await busy.startNeighbours(NEIGHBOURS);
     await busy.cluster.wait(200);
     const { reply, seconds } = await call(busy, script(25, "", keyIn(shard, "count")));

@@ -11,7 +11,7 @@ import { SimulatedProcess } from "../world/process.ts";
 import type { LinkShape } from "../world/slow-link.ts";
 
 export interface Layout
-  extends Pick<MachineOptions, "timings" | "autoRebuild" | "replicas">,
+  extends Pick<MachineOptions, "timings" | "autoRebuild" | "replicas" | "redisOutage">,
     Partial<Pick<MachineOptions, "sizes" | "historyMs">> {
   readonly nodes: number;
   readonly groups: number;

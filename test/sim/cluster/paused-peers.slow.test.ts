@@ -1,5 +1,5 @@
 /** A command that needs the answer of another node waits while that node runs a long step. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { keyIn, type Words } from "../world/several-groups.ts";
 import { ask, type Busy, counting, FOLLOWER, startBusy } from "./busy-cluster.ts";
 
@@ -57,10 +57,17 @@ test("a change of the metadata waits for a voter in a long step", async () => {
   await busy.cluster.lead(0, blocked!);
   lost!.end("killed");
   await busy.cluster.wait(3000);
+  // The voter confirms the leadership, but gets the change only after its step.
+  const voter = blocked!.components!.host.systemReplica;
+  const receive = voter.receive.bind(voter);
+  const delay = spyOn(voter, "receive").mockImplementation((message, sentMs) => {
+    if (message.kind !== "append") receive(message, sentMs);
+  });
   const request = { kind: "createKeyspace", name: "new", mode: "raft", token: 1, forwarded: false } as const;
+  const startMs = busy.clock.nowMs();
   const answer = leader.execute(request, "forward");
-  // The voter has confirmed the leadership, but has not received the change yet.
   await busy.cluster.wait(links.roundTripMs);
-  void send(busy, counting([keyIn(0, "count")], 2000), blocked);
+  void send(busy, counting([keyIn(0, "count")], 2000), blocked).then(() => delay.mockRestore());
   expect(await busy.finish(answer)).toMatchObject({ kind: "integer" });
+  expect(busy.clock.nowMs() - startMs).toBeGreaterThan(15_000);
 });

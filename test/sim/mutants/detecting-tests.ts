@@ -338,7 +338,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "salvaged-node-passes-for-an-intact-one": "down during a salvage",
     "snapshot-replaces-the-last-copy": "down during a salvage",
     "snapshot-replaces-disputed-data": "a replica that has differed",
-    "declined-snapshot-keeps-its-stream": "do not hold up that of the system group",
+    "declined-snapshot-keeps-its-stream": "do not hold up those of another node",
     "lagging-node-misses-a-salvage": "keeps its data once",
     "last-copy-is-deleted": "its source may have been salvaged",
     "session-stores-the-response-to-damage": "1 groups a leader that meets damage in single writes",
