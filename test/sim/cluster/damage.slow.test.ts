@@ -1,5 +1,5 @@
 /** What nodes do about damaged tables: `docs/internals/decisions/damaged-tables.md`. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { checkDamage } from "../../../src/health/damage.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "../../../src/replica/snapshot/snapshot-format.ts";
@@ -602,6 +602,9 @@ test("the snapshots that a damaged node cannot take do not hold up those of anot
   await cluster.run((await cluster.connect(leader))(forAllKeys((key) => `SET ${key} new`)));
   await cluster.flush();
   damaged.boot();
+  await cluster.until("the damaged node runs", () => damaged.components !== undefined);
+  // The node keeps disputed data until an operator decides.
+  spyOn(damaged.components!.damage, "isDisputed").mockReturnValue(true);
   await cluster.pass(1000);
   intact.boot();
   const startMs = cluster.clock.nowMs();
