@@ -301,6 +301,21 @@ describe.skipIf(usualPeer === undefined)("a following import", () => {
     expectEnd(await flotilla(node, ["compare", redis.url]), 0, /compared 2 keys/);
   });
 
+  test("corrects the delivery counts of many entries, also one that has risen from 0 to 1", async () => {
+    await using node = await startNode();
+    await using redis = await startRedis();
+    const read = (id: string): string => `XREADGROUP GROUP g c STREAMS s ${id}`;
+    const entries = Array.from({ length: 250 }, (_, at) => `XADD s ${at + 1} f v`).join(", ");
+    const ended = await flotilla(node, ["import", redis.url, "--follow"], () =>
+      write(
+        redis,
+        `${entries}, XGROUP CREATE s g 0, ${read(">")}, XCLAIM s g c 0 7 RETRYCOUNT 0, ${read("0")}`,
+      ),
+    );
+    expectEnd(ended, 0, /the copy is complete;/);
+    expectEnd(await flotilla(node, ["compare", redis.url]), 0, /compared 1 key/);
+  });
+
   test("corrects consumer groups with the permissions that the manual lists", async () => {
     await using node = await startNode();
     await using redis = await startRedis();

@@ -10,7 +10,7 @@ import { Refusal } from "../../items.ts";
 import { type Job, JobError } from "../../job.ts";
 import { RedisStore } from "../../mirror/redis-store.ts";
 import { hasIncludedName } from "../../mirror/selection.ts";
-import { settled } from "../../retries.ts";
+import { isRejection, settled } from "../../retries.ts";
 import { keyspaceOf } from "../redis/found-items.ts";
 import type { Applier } from "./applier.ts";
 import type { Source } from "./source.ts";
@@ -20,13 +20,16 @@ import { type Unit, unitOfValue, type Words, wordsOf } from "./units.ts";
 export interface StreamGroups {
   readonly database: number;
   readonly key: Uint8Array;
-  /** They list only the pending entries that were delivered more than once. */
+  /** They omit the pending entries that were delivered exactly once. */
   readonly groups: readonly RdbGroup[];
 }
 
 type PendingRow = readonly [id: Uint8Array, owner: Uint8Array, idleMs: unknown, deliveries: unknown];
 
 const STREAMS_AT_ONCE = 100;
+const PAGE_ENTRIES = 100;
+/** The errors for a stream that has expired since it was found. */
+const EXPIRED = /^(ERR no such key|NOGROUP)/;
 
 /** Finds the streams of the source that have consumer groups. */
 export async function readConsumerGroups(job: Job, source: Source): Promise<StreamGroups[]> {
@@ -35,8 +38,7 @@ export async function readConsumerGroups(job: Job, source: Source): Promise<Stre
   const read = async (database: number, key: Uint8Array): Promise<void> => {
     const groups = await redis.consumerGroups(database, key).catch((error) => {
       if (!(error instanceof Refusal)) throw error;
-      // The stream may have expired since the scan.
-      if (/^(ERR no such key|NOGROUP)/.test(error.message)) return [];
+      if (EXPIRED.test(error.message)) return [];
       throw new JobError(
         "BAD_REQUEST",
         `${source.name} has refused to list consumer groups: ${error.message}`,
@@ -72,11 +74,16 @@ async function* correctionsOf(
 ): AsyncGenerator<Words, void> {
   const ask = <Reply>(...words: readonly (string | number | Uint8Array)[]): Promise<Reply> =>
     target.run<Reply>(wordsOf(...words), database);
+  const list = <Row>(...words: readonly (string | number | Uint8Array)[]): Promise<Row[]> =>
+    ask<Row[]>(...words).catch((error) => {
+      if (isRejection(error) && EXPIRED.test(error.message)) return [];
+      throw error;
+    });
   if ((await ask("TYPE", key)) !== "stream") return;
   // What a client has done to the copy must stay, so that the comparison reports it.
   const isShared = target.doubts.has("foreignWrites");
   const positions = new Map(
-    (isShared ? await ask<Map<Uint8Array, unknown>[]>("XINFO", "GROUPS", key) : []).map((group) => [
+    (isShared ? await list<Map<Uint8Array, unknown>>("XINFO", "GROUPS", key) : []).map((group) => [
       nameOfBytes(field(group, "name")),
       nameOfBytes(field(group, "last-delivered-id")),
     ]),
@@ -84,37 +91,34 @@ async function* correctionsOf(
   for (const { name, lastId, entriesRead, consumers } of groups) {
     if (isShared && positions.get(nameOfBytes(name)) !== formatId(lastId)) continue;
     yield wordsOf("XGROUP", "SETID", key, name, formatId(lastId), "ENTRIESREAD", entriesRead);
-    for (const { name: consumer, pending } of consumers) {
-      yield wordsOf("XGROUP", "CREATECONSUMER", key, name, consumer);
-      for (const { id, deliveries, deliveredMs } of pending) {
-        const text = formatId(id);
-        const [copied] = await ask<PendingRow[]>("XPENDING", key, name, text, text, 1);
-        const count = Math.min(Number(copied?.[3]), Number.MAX_SAFE_INTEGER);
-        if (count === deliveries) continue;
-        if (isShared && (copied === undefined || count > deliveries || !equalBytes(copied[1], consumer)))
-          continue;
-        // XCLAIM would remove a deleted entry from the pending ones.
-        if ((await ask<unknown[]>("XRANGE", key, text, text)).length > 0)
-          yield wordsOf(
-            "XCLAIM",
-            key,
-            name,
-            consumer,
-            0,
-            text,
-            "TIME",
-            deliveredMs,
-            "RETRYCOUNT",
-            deliveries,
-            "JUSTID",
-          );
-        else
-          job.omissions.add(
-            "altered",
-            { keyspace: keyspaceOf(database), key },
-            `the deleted entry ${text} has another delivery count`,
-          );
-      }
+    for (const consumer of consumers) yield wordsOf("XGROUP", "CREATECONSUMER", key, name, consumer.name);
+    const listed = new Map(
+      consumers.flatMap(({ name: consumer, pending }) =>
+        [...pending].map((entry) => [formatId(entry.id), { ...entry, consumer }] as const),
+      ),
+    );
+    const claimsOf = async ([id, owner, , copied]: PendingRow): Promise<Words[]> => {
+      const text = nameOfBytes(id);
+      const { deliveries = 1, deliveredMs, consumer = owner } = listed.get(text) ?? {};
+      const count = Math.min(Number(copied), Number.MAX_SAFE_INTEGER);
+      if (count === deliveries || (isShared && (count > deliveries || !equalBytes(owner, consumer))))
+        return [];
+      const time = deliveredMs === undefined ? [] : ["TIME", deliveredMs];
+      // XCLAIM would remove a deleted entry from the pending ones.
+      if ((await list("XRANGE", key, id, id)).length > 0)
+        return [wordsOf("XCLAIM", key, name, consumer, 0, id, ...time, "RETRYCOUNT", deliveries, "JUSTID")];
+      if ((await ask("EXISTS", key)) === 1)
+        job.omissions.add(
+          "altered",
+          { keyspace: keyspaceOf(database), key },
+          `the deleted entry ${text} has another delivery count`,
+        );
+      return [];
+    };
+    for (let start: string | undefined = "-"; start !== undefined; ) {
+      const rows: PendingRow[] = await list("XPENDING", key, name, start, "+", PAGE_ENTRIES);
+      yield* (await settled(rows.map(claimsOf))).flat();
+      start = rows.length < PAGE_ENTRIES ? undefined : `(${nameOfBytes(rows.at(-1)![0])}`;
     }
   }
 }
@@ -122,7 +126,7 @@ async function* correctionsOf(
 function withoutFirstDeliveries(group: RdbGroup): RdbGroup {
   const consumers = group.consumers.map((consumer) => ({
     ...consumer,
-    pending: [...consumer.pending].filter(({ deliveries }) => deliveries > 1),
+    pending: [...consumer.pending].filter(({ deliveries }) => deliveries !== 1),
   }));
   return { ...group, consumers };
 }
