@@ -65,6 +65,11 @@ async function startLoad(port: number, program: PeerProgram, random: Random) {
       isStopped = true;
       await writing;
       await Promise.all([worker.close(), queue.close()]);
+      // This key of BullMQ would expire within 30 seconds, perhaps during the comparison.
+      await client.pipeline([
+        ["SELECT", "3"],
+        ["PERSIST", "bull:jobs:stalled-check"],
+      ]);
       await endExpiry({ client } as Peer);
       client[Symbol.dispose]();
     },
