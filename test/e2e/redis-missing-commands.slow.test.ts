@@ -58,7 +58,7 @@ describe.skipIf(redis8 === undefined)("with Redis 8.8", () => {
     await run(redis.client, [["VADD", "vectors", "VALUES", "2", "1", "2", "a"]]);
     expect(await follow.exitCode()).toBe(1);
     expect(follow.err).toMatch(
-      /VADD on the key "vectors" .* does not have this command. Change the programs/,
+      /VADD on the key "vectors" .* does not have this command. Before the next import, change the programs/,
     );
     expect((await cli(cluster().addresses(), "import", redis.url, "--dry-run")).errors).toContain(
       "Flotilla lacks VADD",
