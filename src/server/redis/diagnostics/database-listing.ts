@@ -59,8 +59,16 @@ export class DatabaseListing {
     const check = async (database: string, existing: readonly (Keyspace | undefined)[]): Promise<void> => {
       const at = existing.map(nameOf).indexOf(database);
       const keyspace = existing[at];
-      const shard =
-        at < 0 ? null : await this.#searches[Number(database)]!.ask(() => this.#shardWithKey(keyspace));
+      const search =
+        at < 0 ? null : this.#searches[Number(database)]!.ask(() => this.#shardWithKey(keyspace));
+      // After many deletions, even the search for one key can be slow.
+      const isSlow = search !== null && (await within(this.#server.clock, WAIT_MS / 2, search)) === undefined;
+      if (isSlow && uncounted.includes(database)) {
+        const ranges = new DatabaseScope(this.#server, keyspace).listedRanges();
+        const estimate = ranges && (await estimateOf(this.#server, ranges, keyspace));
+        if (estimate !== undefined) listed.set(database, roughCountOf(keyspace, estimate));
+      }
+      const shard = await search;
       if (shard === null) listed.delete(database);
       else if (shard !== undefined && uncounted.includes(database))
         for await (const count of this.#extrapolations(keyspace, shard)) listed.set(database, count);
@@ -119,9 +127,13 @@ export class DatabaseListing {
       const others = parts.length > 1 ? parts.slice(1) : parts;
       const sum = { ...parts[0]! };
       for (const other of others) addEstimate(sum, other, (shards.length - 1) / others.length);
-      yield countOf(nameOf(keyspace), Math.max(1, Math.round(sum.keys)), Math.round(sum.expiring));
+      yield roughCountOf(keyspace, sum);
     }
   }
+}
+
+function roughCountOf(keyspace: Keyspace | undefined, { keys, expiring }: Estimate): DatabaseCount {
+  return countOf(nameOf(keyspace), Math.max(1, Math.round(keys)), Math.round(expiring));
 }
 
 export function countOf(database: string, keys: number, expiring: number): DatabaseCount {
