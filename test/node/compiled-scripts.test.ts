@@ -1,10 +1,5 @@
-/** Compiled scripts and hot keys meet the disk, the coordinator and the writes of earlier versions. */
+/** Compiled scripts meet the disk and the coordinator. */
 import { expect, test } from "bun:test";
-import { hotKeysOf } from "../../src/data/hot/hot-keys.ts";
-import { utf8 } from "../../src/lib/bytes.ts";
-import type { GroupScope } from "../../src/replica/group-scope.ts";
-import { LOCKED, type LockTable } from "../../src/replica/locks/lock-table.ts";
-import { laggingLeader } from "../support/replica/lagging-leader.ts";
 import { startColdNodes } from "../support/server/cold-node.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -34,16 +29,4 @@ test("the coordinator's guesses cause no bail-outs", async () => {
   const script = "local sum = 0 for i = 0, 7 do sum = sum + redis.call('GET', 'n' .. i) end return sum";
   expect(await client.call("EVAL", script, "1", "n0")).toBe(":8");
   expect(node!.server.commandRunner.compilations.bailOuts).toEqual({ error: 0, unsupported: 0, budget: 0 });
-});
-
-test("a hot key cannot be opened while a transaction across groups has locked it", () => {
-  const leader = laggingLeader();
-  leader.run((transaction) => transaction.put(utf8("k"), utf8("v"), 0, "set"));
-  leader.apply();
-  leader.run((transaction) => hotKeysOf(transaction)!.open("k"));
-  const response = leader.run((transaction) => {
-    (transaction.scope as GroupScope).respect({ isEmpty: false, hasKey: () => true } as unknown as LockTable);
-    hotKeysOf(transaction)!.open("k");
-  });
-  expect(response).toBe(LOCKED);
 });

@@ -145,19 +145,9 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "lease-is-too-long": "transcript lease.txt",
   },
   "src/redis/lua/compiled/compiled-scripts.test.ts": {
-    "hot-key-survives-a-rollback": "a step that is rolled back leaves no hot key behind",
     "bail-out-keeps-its-writes": "a bail-out leaves no trace alone",
     "bail-out-keeps-its-messages": "a bail-out leaves no trace alone",
     "bail-out-loses-compacted-writes": "a bail-out restores earlier writes",
-  },
-  "src/redis/lua/compiled/hot-commands.test.ts": {
-    "hot-key-survives-an-ordinary-write": "as the ordinary ones do, by default",
-    "hot-key-survives-a-flush": "as the ordinary ones do, by default",
-    "hot-key-survives-its-term": "as the ordinary ones do, by default",
-    "hot-key-never-expires": "as the ordinary ones do, by default",
-  },
-  "test/node/compiled-scripts.test.ts": {
-    "hot-key-ignores-locks": "a hot key cannot be opened while a transaction across groups has locked it",
   },
   "src/replica/write/combine-edits.test.ts": {
     "combined-edit-hides-a-change": "combined edits give the same pages",

@@ -32,8 +32,6 @@ export interface LeaderOptions {
   readonly rules?: string;
 }
 
-const FIRST = bytesOfName("first");
-
 export function scriptLeader(compilation: ScriptCompilation, options: LeaderOptions = {}) {
   const { pageCacheBytes, isMonitored = false, wantsMisses = false, rules } = options;
   const work = workMeter(options.clock);
@@ -98,9 +96,6 @@ export function scriptLeader(compilation: ScriptCompilation, options: LeaderOpti
       rest: textOf(rest),
     };
   };
-  // A group has hot keys only once it has applied a write.
-  leader.run((transaction) => transaction.put(FIRST, FIRST, 0, "set"));
-  leader.apply();
   return { ...leader, call, counts: runner.compilations, lastMutations: () => mutations };
 }
 

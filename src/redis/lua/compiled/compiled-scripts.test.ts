@@ -107,7 +107,7 @@ test("nothing is compiled if compilation is off", () => {
   expect(counts).toMatchObject({ runs: 0, bytes: 0 });
 });
 
-test("a step that is rolled back leaves no hot key behind", () => {
+test("a step that is rolled back leaves no write of a compiled script behind", () => {
   const { call } = scriptLeader("always");
   const increment = evalOf("return redis.call('INCR', 'n')");
   const tooLarge = evalOf("redis.call('INCR', 'n') return string.rep('x', 1e9)");

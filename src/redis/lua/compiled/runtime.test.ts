@@ -1,8 +1,8 @@
 /**
- * Runs the same commands on a leader with hot keys and on one that interprets its scripts. Both must reply,
- * log and count exactly the same.
+ * Runs the same commands on a leader that compiles its scripts and on one that interprets them. Both must
+ * reply, log and count exactly the same.
  */
-import { expect, spyOn, test } from "bun:test";
+import { expect, test } from "bun:test";
 import {
   evalOf,
   type LeaderOptions,
@@ -12,7 +12,6 @@ import {
 import { rounds } from "../../../../test/support/rounds.ts";
 import { testSeed } from "../../../../test/support/seed.ts";
 import { type Random, seededRandom } from "../../../lib/prng.ts";
-import { HOT_COMMANDS, type HotCommand } from "./hot-commands.ts";
 
 /** Runs the commands in ARGV, each of which follows its length. The command FAIL raises an error. */
 const RUN_ALL = `local replies, at = {}, 1
@@ -137,23 +136,13 @@ test.each<[string, LeaderOptions]>([
   ["by default", {}],
   ["with room for a few keys", { pageCacheBytes: 64 * 1024 }],
   ["for a limited user", { rules: "on +@all -hexists -incrby %R~k0 %W~k1 ~k[2-4]" }],
-])("hot commands reply, log and count as the ordinary ones do, %s", (name, options) => {
-  const random = seededRandom(testSeed("hot commands"), name.length);
-  const used = new Set<string>();
-  using spies = new DisposableStack();
-  for (const [command, run] of Object.entries(HOT_COMMANDS)) {
-    const counted: HotCommand = (...args) => {
-      const reply = run(...args);
-      if (reply !== undefined) used.add(command);
-      return reply;
-    };
-    spies.use(spyOn(HOT_COMMANDS as Record<string, HotCommand>, command).mockImplementation(counted));
-  }
+])("compiled scripts reply, log and count as interpreted ones do, %s", (name, options) => {
+  const random = seededRandom(testSeed("compiled commands"), name.length);
   const leaders = [scriptLeader("always", options), scriptLeader("off", options)];
   for (let round = rounds(600, 20_000); round > 0; round--) {
     const steps = Array.from({ length: 1 + random.below(3) }, () => randomStep(random));
-    const [hot, ordinary] = leaders.map(({ call }) => call(steps));
-    expect(hot!, JSON.stringify(steps)).toEqual(ordinary!);
+    const [compiled, interpreted] = leaders.map(({ call }) => call(steps));
+    expect(compiled!, JSON.stringify(steps)).toEqual(interpreted!);
     const [choice, passedMs] = [random.below(12), random.below(8)];
     for (const leader of leaders) {
       leader.clock.nowMs += passedMs;
@@ -166,10 +155,4 @@ test.each<[string, LeaderOptions]>([
       }
     }
   }
-  const denied = options.rules === undefined ? [] : ["hexists", "incrby"];
-  expect(
-    Object.keys(HOT_COMMANDS)
-      .filter((command) => !used.has(command))
-      .sort(),
-  ).toEqual(denied);
 });
