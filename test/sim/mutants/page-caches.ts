@@ -84,7 +84,7 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
     "kept-collection-survives-a-rollback",
     TRANSACTION,
     "#savepoint) this.forgetDecoded();",
-    "#savepoint) this.hotKeys?.clear();",
+    "#savepoint) {}",
   ),
   mutant(
     "kept-collection-survives-a-term",
