@@ -1,4 +1,5 @@
 import type { Edit, Splice } from "../../protocol/log/mutations.ts";
+import { lengthAfterSplice, spliceInPlace } from "../lib/splices.ts";
 import type { BufferSource } from "./buffer-pool.ts";
 import type { KeyEntry } from "./transaction.ts";
 
@@ -48,7 +49,8 @@ export class EditedEntry implements KeyEntry {
     else for (const splice of edit.splices) this.splice(splice);
   }
 
-  splice({ offset, length, value: bytes }: Splice): void {
+  splice(splice: Splice): void {
+    const { offset, length, value: bytes } = splice;
     const before = this.#length;
     const after = lengthAfterSplice(before, offset, length, bytes.length);
     if (after > this.#buffer.length) {
@@ -56,10 +58,7 @@ export class EditedEntry implements KeyEntry {
       larger.set(this.#buffer);
       this.#buffer = larger;
     }
-    const buffer = this.#buffer;
-    if (offset > before) buffer.fill(0, before, offset);
-    if (length !== bytes.length) buffer.copyWithin(offset + bytes.length, offset + length, before);
-    buffer.set(bytes, offset);
+    spliceInPlace(this.#buffer, 0, before, splice);
     if (after !== before) this.#view = undefined;
     this.#length = after;
     this.#onChange?.(
@@ -67,14 +66,6 @@ export class EditedEntry implements KeyEntry {
       length === bytes.length ? offset + length : Math.max(before, after),
     );
   }
-}
-
-/**
- * The length of a value of `before` bytes after up to `removed` bytes at `offset` are replaced with
- * `inserted` bytes.
- */
-export function lengthAfterSplice(before: number, offset: number, removed: number, inserted: number): number {
-  return offset + inserted + Math.max(0, before - offset - removed);
 }
 
 /** Returns a `KeyEntry` for a value without a deadline, such as a page. */

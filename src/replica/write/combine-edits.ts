@@ -1,7 +1,7 @@
 import type { Mutation, Splice } from "../../../protocol/log/mutations.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
-import { hashOfPage } from "../state/resident-pages.ts";
+import { hashOfPage } from "./page-hash.ts";
 
 type PageEdit = Extract<Mutation, { kind: "editPage" }>;
 

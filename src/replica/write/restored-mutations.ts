@@ -9,11 +9,12 @@ import {
 } from "../../../protocol/log/mutations.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { headerBytesOf, usageOf } from "../../data/collection-header.ts";
-import { EditedEntry, lengthAfterSplice, plainEntry } from "../../data/edited-entry.ts";
+import { EditedEntry, plainEntry } from "../../data/edited-entry.ts";
 import { DataError } from "../../data/errors.ts";
 import { firstDeadlineOf } from "../../data/field-expiry.ts";
 import { decodeReceipt } from "../../data/receipts.ts";
 import { NO_EVENT, type Settlement } from "../../data/transaction.ts";
+import { lengthAfterSplice } from "../../lib/splices.ts";
 import type { GroupData } from "../state/group-data.ts";
 import { holdsReceipts } from "../state/hidden-keyspaces.ts";
 import { loggedBytesOf } from "./compact-mutations.ts";

@@ -113,20 +113,7 @@ function editList(transaction: Transaction, length: number): void {
   }
 }
 
-test("an entry writes a page at most once, even if it edits more pages than may be resident", () => {
-  const { run, apply, machine } = laggingLeader(workMeter(), 8 * 3500);
-  run((transaction) => {
-    const list = createList(transaction, KEY);
-    for (let i = 0; i < 1000; i++) pushElement(list, "right", new Uint8Array(400));
-    list.save("rpush");
-  });
-  apply();
-  run((transaction) => editList(transaction, 1000));
-  apply();
-  expect(machine.rewrittenBytes).toBeLessThan(1.2 * 1000 * 400);
-});
-
-test("the deletion of a long collection leaves no page, whether it is resident or in the engine", () => {
+test("the deletion of a long collection leaves no page", () => {
   const leader = laggingLeader(workMeter(), 200 * 3500);
   leader.run((transaction) => {
     const list = createList(transaction, KEY);
@@ -137,60 +124,6 @@ test("the deletion of a long collection leaves no page, whether it is resident o
   leader.run((transaction) => transaction.delete(KEY, "del"));
   leader.apply();
   expect(storedKeys(leader)).toBe(0);
-});
-
-test("a snapshot has the pages that were resident, and keeps them", () => {
-  const { run, apply, machine } = laggingLeader();
-  const shard = shardId(1);
-  let id = 0;
-  run((transaction) => {
-    id = transaction.newCollectionId();
-    transaction.putPage(shard, id, 0, utf8("o"));
-    transaction.editPage(shard, id, 0, [{ offset: 1, length: 0, value: utf8("ld") }]);
-  });
-  apply();
-  using snapshot = machine.data.snapshot();
-  run((transaction) => transaction.editPage(shard, id, 0, [{ offset: 0, length: 3, value: utf8("new") }]));
-  apply();
-  expect(fromUtf8(machine.data.getPage(shard, undefined, id, 0, snapshot))).toBe("old");
-  expect(fromUtf8(machine.data.getPage(shard, undefined, id, 0))).toBe("new");
-});
-
-test("an edited page is read correctly after its eviction, and after it was replaced", () => {
-  const { run, apply, machine, buffer } = laggingLeader(workMeter(), 2 * 3500);
-  const shard = shardId(1);
-  const pages = [0, 1, 2];
-  const texts = () => pages.map((page) => fromUtf8(machine.data.getPage(shard, undefined, 1, page)));
-  run((transaction) => {
-    for (const page of pages) transaction.putPage(shard, 1, page, KEY);
-    for (const page of pages) transaction.editPage(shard, 1, page, [{ offset: 1, length: 0, value: KEY }]);
-  });
-  apply();
-  expect([buffer.residentPages.count, texts()]).toEqual([1, ["kk", "kk", "kk"]]);
-  run((transaction) => transaction.putPage(shard, 1, 2, KEY));
-  apply();
-  expect(texts()).toEqual(["kk", "kk", "k"]);
-});
-
-test("the deletion of an edited page removes it from the resident pages", () => {
-  const { run, apply, buffer } = laggingLeader();
-  run((transaction) => transaction.putPage(shardId(1), 1, 0, KEY));
-  run((transaction) => transaction.editPage(shardId(1), 1, 0, []));
-  apply();
-  expect(buffer.residentPages.count).toBe(1);
-  run((transaction) => transaction.deletePage(shardId(1), 1, 0));
-  apply();
-  expect(buffer.residentPages.count).toBe(0);
-});
-
-test("a Raft snapshot replaces the resident pages", () => {
-  const { run, apply, machine, buffer } = laggingLeader();
-  run((transaction) => transaction.putPage(shardId(1), 1, 0, KEY));
-  run((transaction) => transaction.editPage(shardId(1), 1, 0, []));
-  apply();
-  expect(buffer.residentPages.count).toBe(1);
-  machine.restore(machine.dump());
-  expect(buffer.residentPages.count).toBe(0);
 });
 
 test("a step of a restore makes the leader forget its kept collections", () => {
