@@ -23,6 +23,7 @@ interface Options extends Effort {
   readonly baselines: readonly string[];
   readonly keys: number;
   readonly redis?: true;
+  readonly together?: true;
 }
 
 /** Two turns in opposite order cancel a steady drift of the machine's speed. */
@@ -35,11 +36,12 @@ const BASELINES = RELEASES.map(({ version }) => version).filter((version) =>
 const options = workloadCommand("cost")
   .option("--baselines <list>", "releases, commits or checkouts to compare with", listOf(String), BASELINES)
   .option("--rows <regex>", "measure only the rows that match, such as 'three nodes: GET, lone'", pattern)
-  .option("--rounds <n>", "number of rounds, each with new servers", whole(1), 5)
+  .option("--rounds <n>", "number of rounds, each with new servers", whole(1), 4)
   .option("--scale <seconds>", "length of each of the two turns of a round", positive, 0.25)
   .option("--warmup <seconds>", "how long each load runs before it is measured", positive, 0.8)
-  .option("--keys <n>", "number of keys", whole(1), 20_000)
+  .option("--keys <n>", "number of keys", whole(1), 10_000)
   .option("--redis", "also measure Redis")
+  .option("--together", "load all sides at once: on a busy machine, the ratios hold, but not the rates")
   .parse()
   .opts<Options>();
 
@@ -79,11 +81,19 @@ async function measure({ count, nodes, redis, rows }: Setup): Promise<Measured[]
 
 async function measureRow(row: CostRow, sides: [string, Servers][], round: number): Promise<Measured> {
   const what = `servers ${round + 1} of ${options.rounds}, ${row.what}`;
-  for (const [name, servers] of sides) {
+  const warmUp = async ([name, servers]: [string, Servers]): Promise<void> => {
     tell(`${what}: warming up ${name}`);
     await row.prepare?.(servers);
     await (row.warmUp ?? row.measure)(servers, options.warmup);
+  };
+  if (options.together) {
+    await Promise.all(sides.map(warmUp));
+    const samples = await Promise.all(
+      sides.map(([, servers]) => row.measure(servers, TURNS * options.scale)),
+    );
+    return { what, samples: Object.fromEntries(sides.map(([name], i) => [name, [samples[i]!]])) };
   }
+  for (const side of sides) await warmUp(side);
   const turn = (servers: Servers): Promise<Sample> => row.measure(servers, options.scale);
   return await takeTurns(what, Object.fromEntries(sides), { rounds: TURNS }, turn);
 }

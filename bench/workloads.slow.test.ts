@@ -25,11 +25,13 @@ const TINY: Readonly<Record<string, readonly [args: string, ...prints: string[]]
     "Latency of three nodes[\\s|:\\w-]+`GET` latency, p50 . # ms . # ms",
   ],
   cost: [
-    `${SHORT} --keys 100 --redis --rows one.*HGET,.lone|database.*GET|70%|SET,.pipelines,.through`,
-    "one node: HGET, lone # # # \\S+ # # - #",
-    "in database 1: GET, pipelines # # # \\S+ # # - -",
-    "three nodes: 70% GET of 1 KB, 1,000 a second # # # \\S+ # # - #",
-    "three nodes: SET, pipelines, through a follower # # # \\S+ # # - -",
+    `${SHORT} --keys 100 --redis --rows one.*(HGET,.lone|large|ZADD|Bull)|database.*GET|70%|SET,.pipelines,.through`,
+    ...["HGET, lone", "large HSET, pipelines", "ZADD, pipelines", "BullMQ job"].map(
+      (row) => `one node: ${row} # \\S+ # # # - # # # - # #`,
+    ),
+    "in database 1: GET, pipelines # \\S+ # # # - # # # - - -",
+    "three nodes: 70% GET of 1 KB, 1,000 a second # \\S+ # # # - # # # - # #",
+    "three nodes: SET, pipelines, through a follower # \\S+ # # # - # # # - - -",
   ],
   compare: [
     `${SHORT} --kills 1 --rows transfers|MSET|absent|GET,.DEL|HTTP.*get`,

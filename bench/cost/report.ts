@@ -6,10 +6,11 @@ import type { Measured } from "../harness/turns.ts";
 
 export const REDIS = "redis";
 
-const HEAD = ["what", "a second", "main thread", "CPU", "best baseline", "its CPU", "ratio", "interval"];
+const HEAD = ["what", "a second", "best baseline"];
+const TIMES = { "main thread": "mainThreadMicros", CPU: "servingMicros" } as const;
 const LEGEND = `Times are microseconds per request, and medians of the rounds.
-CPU: all threads of all servers, without the compiler's. Main thread: that of the busiest server.
-Ratio: our CPU time divided by that of the baseline, so lower is better. It is the geometric mean of the rounds.
+Main thread: that of the busiest server. CPU: all threads of all servers, without the compiler's.
+Ratio: our time divided by that of the baseline, so lower is better. It is the geometric mean of the rounds.
 Interval: the ratio's 95% confidence interval, from three rounds on. By chance, one in twenty misses the true ratio.`;
 
 interface Pooled {
@@ -21,24 +22,30 @@ export function costTable(results: readonly Measured[]): string {
   const hasRedis = results.some(({ samples }) => REDIS in samples);
   const rows = results.map(({ what, samples: { ours, [REDIS]: redis, ...baselines } }): Cell[] => {
     const [best] = Object.entries(baselines)
-      .map(([name, theirs]) => ({ name, theirs, ...pool(ours!, theirs) }))
+      .map(([name, theirs]) => ({ name, theirs, ...pool(ours!, theirs, "servingMicros") }))
       .sort((a, b) => b.ratio - a.ratio);
-    const { opsPerSecond, mainThreadMicros, servingMicros } = medians(ours!);
-    const { name, theirs, ratio, interval } = best!;
+    const { name, theirs } = best!;
+    const times = Object.values(TIMES).flatMap((time) => {
+      const { ratio, interval } = pool(ours!, theirs, time);
+      return [medians(ours!)[time], medians(theirs)[time], ratio.toFixed(2), interval];
+    });
+    const ofRedis = redis && medians(redis);
     return [
-      ...[what, opsPerSecond, mainThreadMicros, servingMicros],
-      ...[name, medians(theirs).servingMicros, ratio.toFixed(2), interval],
-      ...(hasRedis ? [redis && medians(redis).servingMicros] : []),
+      ...[what, medians(ours!).opsPerSecond, name, ...times],
+      ...(hasRedis ? [ofRedis?.opsPerSecond, ofRedis?.servingMicros] : []),
     ];
   });
-  return `${tableOf([...HEAD, ...(hasRedis ? ["CPU of Redis"] : [])], rows)}\n\n${LEGEND}`;
+  const head = [
+    ...HEAD,
+    ...Object.keys(TIMES).flatMap((title) => [title, "theirs", "ratio", "interval"]),
+    ...(hasRedis ? ["Redis, a second", "its CPU"] : []),
+  ];
+  return `${tableOf(head, rows)}\n\n${LEGEND}`;
 }
 
 /** A disturbance affects all sides of a round, so each round has its own ratio. */
-function pool(ours: readonly Sample[], theirs: readonly Sample[]): Pooled {
-  const logs = ours.map(({ servingMicros }, round) =>
-    Math.log(servingMicros! / theirs[round]!.servingMicros!),
-  );
+function pool(ours: readonly Sample[], theirs: readonly Sample[], time: keyof Sample): Pooled {
+  const logs = ours.map((sample, round) => Math.log(sample[time]! / theirs[round]![time]!));
   const mean = sum(logs) / logs.length;
   const degrees = logs.length - 1;
   const error = Math.sqrt(sum(logs.map((log) => (log - mean) ** 2)) / degrees / logs.length);

@@ -5,6 +5,7 @@ import type { NodeOptions } from "../harness/nodes.ts";
 import { type RedisOptions, WAIT_AND_WAITAOF } from "../harness/peers.ts";
 import type { Servers } from "../harness/servers.ts";
 import { prepareClients } from "../latency/steady-load.ts";
+import { BULLMQ_ROW } from "../load/bullmq.ts";
 import { type RedisCase, redisRow } from "../load/redis-rows.ts";
 import { REDIS } from "./report.ts";
 
@@ -33,9 +34,16 @@ const MIXED_RATE = 1000;
 const WARM_UP_RATE = 8000;
 /** With few clients, batches stay small, and the code for each turn gets hot too. */
 const WARM_UP_CLIENTS = 4;
+const PIPELINE = 16;
+const GROWING_RATE = 60_000;
+/** The large hash has this many fields for each key of the other loads. */
+const LARGE_HASH_FACTOR = 8;
+/** Jobs run far more code than a single command does. */
+const JOBS_WARM_UP_FACTOR = 3;
 
 export function setupsOf(keys: number): Setup[] {
-  const atLeader = COMMANDS.flatMap(([name, rate]) => loadsOf({ name, keys }, rate));
+  const ofCommands = COMMANDS.flatMap(([name, rate]) => loadsOf({ name, keys }, rate));
+  const atLeader = [...ofCommands, ...collectionRows(keys)];
   const ofStrings = COMMANDS.filter(([name]) => !name.startsWith("H"));
   // A replica of Redis takes no writes, and its reads may be stale.
   const atFollower = ofStrings.flatMap(([name, rate]) =>
@@ -67,11 +75,31 @@ function loadsOf(given: RedisCase, perSecond: number): CostRow[] {
     what: `${given.name.split(" ")[0]}, ${load}${given.isOnFollower ? ", through a follower" : ""}`,
   });
   return [
-    named("pipelines", redisRow({ ...given, pipeline: 16 })),
+    named("pipelines", redisRow({ ...given, pipeline: PIPELINE })),
     named("50 clients", redisRow(given)),
     {
       ...named("lone", redisRow({ ...given, clients: 1, perSecond })),
       warmUp: redisRow({ ...given, clients: WARM_UP_CLIENTS }).measure,
+    },
+  ];
+}
+
+function collectionRows(keys: number): CostRow[] {
+  const pipelined = (what: string, given: RedisCase): CostRow => ({
+    ...redisRow({ ...given, pipeline: PIPELINE }),
+    what: `${what}, pipelines`,
+  });
+  return [
+    pipelined("large HSET", { name: "HSET in one large hash", keys: keys * LARGE_HASH_FACTOR }),
+    pipelined("LPUSH", { name: "LPUSH", keys, requestsPerSecond: GROWING_RATE }),
+    pipelined("ZADD", { name: "ZADD", keys, requestsPerSecond: GROWING_RATE }),
+    pipelined("HGETALL", { name: "HGETALL", keys }),
+    pipelined("LRANGE", { name: "LRANGE 100" }),
+    { ...redisRow({ name: "LRANGE 100" }), what: "LRANGE, 50 clients" },
+    {
+      ...BULLMQ_ROW,
+      what: "BullMQ job",
+      warmUp: (servers, seconds) => BULLMQ_ROW.measure(servers, seconds * JOBS_WARM_UP_FACTOR),
     },
   ];
 }

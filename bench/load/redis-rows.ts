@@ -23,6 +23,8 @@ const KEYS = 100_000;
 const ELEMENTS = Array<string>(1000).fill(VALUE);
 /** A list gets this many elements for each second of pops. A faster store ends its turn early. */
 const POPS_PER_SECOND = 40_000;
+/** A turn with a fixed number of requests ends early only if it takes this many times its nominal length. */
+const FIXED_TURN_STRETCH = 50;
 const FIELDS = Array.from({ length: 20 }, (_, i) => [`field:${i}`, VALUE]).flat();
 /** 1 KB, with the counter at its end, so that a path must skip all other members. */
 const DOCUMENT = JSON.stringify({
@@ -49,7 +51,9 @@ function on(name: string, ...args: readonly string[]): (key: string) => Words {
 
 const set = on("SET", VALUE);
 const setDocument = on("JSON.SET", "$", DOCUMENT);
-const setFields = on("HSET", ...FIELDS.slice(0, 6));
+const setFields = on("HSET", ...FIELDS.slice(0, 20));
+/** Uses the name of the key as a field, so that `keys` is the size of the hash. */
+const setInOneHash = (key: string): Words => ["HSET", `${KEY_PREFIX}large-hash`, key, VALUE];
 const pushElements = on("RPUSH", ...ELEMENTS);
 
 const COMMANDS = {
@@ -80,6 +84,7 @@ const COMMANDS = {
   "BF.ADD": { command: on("BF.ADD", `item:${ANY_NUMBER}`) },
   HGET: { command: on("HGET", "field:2"), fill: setFields, isRead: true },
   "HSET of a field": { command: on("HSET", "field:2", VALUE), fill: setFields, firstReply: "0" },
+  "HSET in one large hash": { command: setInOneHash, fill: setInOneHash, firstReply: "0" },
 } satisfies Record<string, Definition>;
 
 export interface RedisCase {
@@ -89,6 +94,8 @@ export interface RedisCase {
   readonly pipeline?: number;
   /** The most requests that each client sends in a second. */
   readonly perSecond?: number;
+  /** A fixed number of requests for each second of a turn, so that collections grow alike in all stores. */
+  readonly requestsPerSecond?: number;
   /** Whether the clients connect to a follower or replica, instead of the leader. */
   readonly isOnFollower?: boolean;
   readonly except?: readonly string[];
@@ -114,9 +121,9 @@ export function redisRow(given: RedisCase): Row {
     async measure(servers, seconds) {
       // A single collection starts each turn in the same state, or the faster store would get a larger one.
       if (collection && !isRead && keys === 1) await call(servers, ["DEL", lastKey]);
-      const operationsMax = collection === "shrinks" ? POPS_PER_SECOND * seconds : undefined;
-      if (operationsMax)
-        await fillRedis(servers, Math.ceil(operationsMax / ELEMENTS.length) + 1, () => pushElements(lastKey));
+      const pops = collection === "shrinks" ? POPS_PER_SECOND * seconds : undefined;
+      if (pops) await fillRedis(servers, Math.ceil(pops / ELEMENTS.length) + 1, () => pushElements(lastKey));
+      const requests = given.requestsPerSecond && given.requestsPerSecond * seconds;
       const leader = await servers.leader();
       const { port } = given.isOnFollower ? servers.processes.find((each) => each !== leader)! : leader;
       const load = {
@@ -125,8 +132,8 @@ export function redisRow(given: RedisCase): Row {
         pipeline,
         isRead,
         ports: [port],
-        seconds,
-        operationsMax,
+        seconds: requests ? seconds * FIXED_TURN_STRETCH : seconds,
+        operationsMax: requests ?? pops,
         perSecond: given.perSecond,
       };
       return loadRedis(servers, { ...load, command: command(prefix + ANY_KEY) });
