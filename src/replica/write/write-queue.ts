@@ -529,8 +529,6 @@ export class WriteQueue {
   /** Fails all proposals, because this node will not learn their outcome soon. They may still be applied. */
   leadershipLost(): void {
     this.#proposals.failAll(LEADERSHIP_LOST);
-    // The node's list of hot keys would keep a removed replica in memory.
-    this.#deps.executor?.forgetDecoded();
   }
 
   /**
