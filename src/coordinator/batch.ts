@@ -8,7 +8,7 @@ import type { ShardId } from "../../protocol/ids.ts";
 import type { BatchId } from "../../protocol/log/batch-commands.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
-import type { KeptPages } from "../data/tree/kept-pages.ts";
+import type { DraftCache } from "../data/draft-cache.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import { WORK } from "../time/kinds.ts";
@@ -34,7 +34,7 @@ export interface BatchContext {
   readonly replica: Pick<Replica, "currentTime">;
   readonly machine: Pick<KeyValueMachine, "data" | "gate">;
   readonly finisher: Pick<Finisher, "behindSinceMs">;
-  readonly keptPages: KeptPages;
+  readonly draftCache: DraftCache;
   readonly stats: CoordinatorStats;
   readonly queue: Pick<RequestQueue, "length" | "stalePops">;
   /** Whether this node has ceased to be the coordinator. */
@@ -83,7 +83,7 @@ export class CoordinatorBatch {
   readonly #guesses: (readonly [PendingRequest, KeyMap<KeyNeed>])[] = [];
 
   constructor(context: BatchContext, id: BatchId | UnlockedView, requests: PendingRequest[]) {
-    const { deps, machine, keptPages } = context;
+    const { deps, machine, draftCache } = context;
     // A group that is only slow gets more time with each attempt.
     const silentMs = deps.timings.silentMs * 2 ** Math.max(...requests.map(({ delays }) => delays));
     this.#context = context;
@@ -91,7 +91,7 @@ export class CoordinatorBatch {
     this.#requests = requests;
     this.#keys = new FetchedKeys(
       shardRange(0, deps.shards()),
-      keptPages,
+      draftCache,
       requests.some(({ request }) => request.isNoTouch === true),
     );
     this.runs = new Runs(deps, machine, this.#keys);
@@ -124,8 +124,8 @@ export class CoordinatorBatch {
     const touched = this.#keys.touched?.filter((need) => this.#keys.has(need));
     if (!touched?.length || this.#context.isOver()) return;
     // Fetch these keys once more without NO-TOUCH, so that their groups count them as used.
-    const { deps, keptPages } = this.#context;
-    const ignored = new FetchedKeys(this.#keys.shards, keptPages);
+    const { deps, draftCache } = this.#context;
+    const ignored = new FetchedKeys(this.#keys.shards, draftCache);
     await new Fetcher(deps, this.#id, ignored, deps.timings.silentMs).fetch(touched);
   }
 

@@ -8,7 +8,7 @@ import { utf8 } from "../lib/bytes.ts";
 import { FetchedKeys } from "./fetched-keys.ts";
 
 test("each hash whose fields keep expiring moves the time of a batch only a few times", () => {
-  const keys = new FetchedKeys(shardRange(0, 1), laggingLeader().machine.data.keptPages);
+  const keys = new FetchedKeys(shardRange(0, 1), laggingLeader().machine.data.draftCache);
   const state = encodeFieldExpiry({ first: 1, last: 1000, count: 1000, hasPersistentFields: false });
   const value = encodeMetadata({ ...emptyHeader("hash"), state }, new Uint8Array(0));
   const entry = { value, expiresAt: 0, revision: 2, isCollection: true };

@@ -10,10 +10,10 @@ import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
 import type { ErrorResponse } from "../../protocol/messages.ts";
 import { type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
 import { usageOf } from "../data/collection-header.ts";
+import type { DraftCache } from "../data/draft-cache.ts";
 import { TransactionAborted } from "../data/errors.ts";
 import { fieldExpiryOf, mayExpireBetween } from "../data/field-expiry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../data/transaction.ts";
-import type { KeptPages } from "../data/tree/kept-pages.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
 import { keyspaceShardOf } from "../replica/state/keyspace-shards.ts";
 import type { FullShards } from "../replica/write/size-change.ts";
@@ -85,7 +85,7 @@ export class FetchedKeys implements StoredKeys {
   /** So a write reads the key that it replaces, and thereby locks it. */
   readonly withDependents = { has: (): boolean => true };
   readonly shards: ShardRange;
-  readonly keptPages: KeptPages;
+  readonly draftCache: DraftCache;
   /** Those of the current run. */
   misses = new Misses(0);
   /** Once it is set, a miss aborts its step with this message. */
@@ -119,10 +119,10 @@ export class FetchedKeys implements StoredKeys {
   /** By `keyspaceShardOf`. */
   readonly #lockedShards = new Set<number>();
 
-  constructor(shards: ShardRange, keptPages: KeptPages, isNoTouch = false) {
+  constructor(shards: ShardRange, draftCache: DraftCache, isNoTouch = false) {
     this.touched = isNoTouch ? [] : undefined;
     this.shards = shards;
-    this.keptPages = keptPages;
+    this.draftCache = draftCache;
   }
 
   /** Fetched scans hold the keys that were alive at the former time. */

@@ -7,7 +7,7 @@ import { type BatchCommand, type BatchId, compareBatchIds } from "../../protocol
 import { encodeMutations } from "../../protocol/log/mutations.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import { shardRange, shardsIn } from "../../protocol/shard-range.ts";
-import { KeptPages } from "../data/tree/kept-pages.ts";
+import { DraftCache } from "../data/draft-cache.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import type { CoordinatorWrite } from "../replica/write/group-write.ts";
@@ -26,7 +26,7 @@ import { type PendingRequest, RequestQueue } from "./request-queue.ts";
  * which is too little to reach the limit.
  */
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
-const KEPT_PAGES_BYTES = 4 * 1024 * 1024;
+const DRAFT_CACHE_BYTES = 4 * 1024 * 1024;
 /**
  * Batches normally overlap: the next batch requests its locks before the previous batch has released any. A
  * popular key could thus stay locked forever, and starve commands such as BLPOP. So after a batch that took
@@ -73,7 +73,7 @@ export class Generation {
     waits: KeptWaits,
   ) {
     const finisher = new Finisher(deps, () => this.#wake?.());
-    const keptPages = new KeptPages(KEPT_PAGES_BYTES);
+    const draftCache = new DraftCache(DRAFT_CACHE_BYTES);
     this.replica = replica;
     this.term = replica.term;
     this.epoch = deps.epoch();
@@ -82,7 +82,16 @@ export class Generation {
     this.#machine = machine;
     this.#waits = waits;
     const queue = new RequestQueue(deps, finisher, replica);
-    this.#context = { deps, replica, machine, finisher, keptPages, stats, queue, isOver: () => this.#isOver };
+    this.#context = {
+      deps,
+      replica,
+      machine,
+      finisher,
+      draftCache,
+      stats,
+      queue,
+      isOver: () => this.#isOver,
+    };
     this.#queue = queue;
     this.#serve().catch(deps.fail);
   }

@@ -167,7 +167,8 @@ export class Runs {
   truncate(index: number): void {
     const length = this.list[index]?.repeatsFrom;
     if (length === undefined) return;
-    this.#transaction.forgetDecoded();
+    // Even a draft without writes may hold a value that is fetched again.
+    this.#overlay.drafts.clear();
     this.#overlay.truncate(this.list[length]!.start);
     this.list.length = length;
   }

@@ -2,7 +2,7 @@ import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { ClientResponse, Query } from "../../protocol/messages.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
-import { KeptPages } from "../data/tree/kept-pages.ts";
+import { DraftCache } from "../data/draft-cache.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import { notLeader } from "../replica/write/write-queue.ts";
@@ -14,7 +14,7 @@ import { pause, RETRY_MS } from "./participants.ts";
 import { type PendingRequest, RequestQueue } from "./request-queue.ts";
 import { UnlockedView } from "./unlocked-view.ts";
 
-const KEPT_PAGES_BYTES = 1024 * 1024;
+const DRAFT_CACHE_BYTES = 1024 * 1024;
 const STARVED = errorResponse(
   "BLOCKED",
   "a disk is full, so this read across groups could not lock its keys, and it did not complete in time without locks; see flotilla doctor",
@@ -47,7 +47,7 @@ export class UnlockedReads {
       replica,
       machine,
       finisher: NOTHING_TO_FINISH,
-      keptPages: new KeptPages(KEPT_PAGES_BYTES),
+      draftCache: new DraftCache(DRAFT_CACHE_BYTES),
       stats,
       queue,
       isOver,
@@ -87,7 +87,7 @@ export class UnlockedReads {
 
   /** Resolves to whether the request has got its response. */
   async #run(pending: PendingRequest): Promise<boolean> {
-    const { deps, keptPages, stats } = this.#context;
+    const { deps, draftCache, stats } = this.#context;
     // A changed or locked group counts as silent, but needs no longer timeout for that.
     pending.delays = 0;
     const view = new UnlockedView();
@@ -98,7 +98,7 @@ export class UnlockedReads {
     const checks = [...view.checks];
     const checked = new FetchedKeys(
       shardRange(0, deps.shards()),
-      keptPages,
+      draftCache,
       pending.request.isNoTouch === true,
     );
     await new Fetcher(deps, view, checked, deps.timings.waitMs).fetch(checks);

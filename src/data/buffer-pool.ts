@@ -13,7 +13,9 @@ export interface BufferSource {
 export const BUFFER_BYTES = 3072;
 const BUFFERS_MAX = 192;
 /** Extra bytes in a buffer that is allocated for one page, so that the page can grow. */
-export const SPARE_BYTES = 128;
+const SPARE_BYTES = 128;
+/** The sizes that `roomFor` chooses are multiples of this, so that their buffers can be reused. */
+export const SIZE_STEP = 256;
 
 /**
  * Buffers for short-lived copies of pages. A reused buffer is in the CPU's cache, and costs a tenth of a new
@@ -39,6 +41,12 @@ export class BufferPool implements BufferSource {
     this.#buffers = this.#buffers.slice(this.#used);
     this.#used = BUFFERS_MAX;
   }
+}
+
+/** The size of a buffer in which a page of `size` bytes can grow for a while. */
+export function roomFor(size: number): number {
+  const bytes = Math.ceil((size + size / 4 + 1) / SIZE_STEP) * SIZE_STEP;
+  return size < BUFFER_BYTES ? Math.min(bytes, BUFFER_BYTES) : bytes;
 }
 
 export function newBuffer(size: number): PageBuffer {

@@ -27,7 +27,6 @@ function storedTree(limits: PageLimits) {
     revision: 1,
     limits: HIGHEST_LIMITS,
     buffers: new BufferPool(),
-    keptPages: undefined,
     newCollectionId: () => 1,
     getPage: (_shard, _id, page) => {
       stored.reads++;

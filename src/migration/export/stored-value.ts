@@ -28,8 +28,6 @@ export function valueOfStored(
     expiredMs,
     get: () => ({ ...entry, revision: 0 }),
     getPage: (_shard, id, number) => page(id, number),
-    findKept: () => undefined,
-    keep: () => {},
     touch: () => {},
   };
   return loadValue(reader as Transaction, key, Number.POSITIVE_INFINITY)!;

@@ -9,7 +9,6 @@ const MOVED_BYTES_PER_US = 16 * 1024;
 
 /**
  * A key's value or a page after its pending writes. Edits are only collected until a command reads the value.
- * Most are never applied here, because the next command finds their result in a kept collection.
  */
 export class PendingValue {
   /** The value before `#edits`; `undefined`: the applied value. */

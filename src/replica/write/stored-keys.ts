@@ -4,7 +4,7 @@ import type { GroupData } from "../state/group-data.ts";
 export interface StoredKeys
   extends Pick<
     GroupData,
-    "shards" | "revision" | "keptPages" | "get" | "getPage" | "findPage" | "scan" | "isUnchanged"
+    "shards" | "revision" | "draftCache" | "get" | "getPage" | "findPage" | "scan" | "isUnchanged"
   > {
   readonly withDependents: Pick<ReadonlySet<number>, "has">;
   readonly draftOf?: GroupData["draftOf"];

@@ -126,10 +126,10 @@ test("the deletion of a long collection leaves no page", () => {
   expect(storedKeys(leader)).toBe(0);
 });
 
-test("a step of a restore makes the leader forget its kept collections", () => {
+test("a step of a restore makes the leader forget its drafts", () => {
   const { run } = laggingLeader();
   const kept: boolean[] = [];
-  const look = () => run((transaction) => kept.push(transaction.findKept(KEY) !== undefined));
+  const look = () => run((transaction) => kept.push(transaction.findDraft!(KEY) !== undefined));
   run((transaction) => {
     const list = createList(transaction, KEY);
     pushElement(list, "right", KEY);
