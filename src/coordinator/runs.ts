@@ -20,11 +20,8 @@ import type { KeyValueMachine } from "../replica/state/key-value-machine.ts";
 import { loggedBytesOf } from "../replica/write/compact-mutations.ts";
 import { needsRoom } from "../replica/write/group-write.ts";
 import { Overlay } from "../replica/write/overlay.ts";
-import {
-  FULL_EDITED_BYTES,
-  FULL_LOGGED_BYTES,
-  WriteTransaction,
-} from "../replica/write/write-transaction.ts";
+import { FULL_EDITED_BYTES, FULL_LOGGED_BYTES } from "../replica/write/write-sizes.ts";
+import { WriteTransaction } from "../replica/write/write-transaction.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import type { FetchedKeys } from "./fetched-keys.ts";
 import { Misses } from "./misses.ts";
@@ -218,15 +215,18 @@ export class Runs {
       stepEnded: (): void => void steps++,
     };
     this.#keys.misses = misses;
-    transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, this.#limits);
-    transaction.roomBytes = roomBytes;
-    transaction.fullShards = this.#keys.fullShardsIn(request.keyspace);
-    if (transaction.fullShards !== undefined)
-      transaction.onRefusal = () => void trial.reports.push(() => this.#deps.refused(request.keyspace));
+    const fullShards = this.#keys.fullShardsIn(request.keyspace);
+    const policy = {
+      limits: this.#limits,
+      roomBytes,
+      onRefusal: fullShards && (() => void trial.reports.push(() => this.#deps.refused(request.keyspace))),
+      fullShards,
+      isReadOnlyCopy: () => this.#machine.data.importKind === "readOnly",
+    };
     let response: WriteResponse | undefined;
     let bytes = 0;
     try {
-      transaction.isReadOnlyCopy = this.#machine.data.importKind === "readOnly";
+      transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, policy);
       response =
         remembered ??
         refusal ??
@@ -237,15 +237,15 @@ export class Runs {
       response = failureResponse(error, this.#deps.env.log);
       trial.waits.length = 0;
     }
-    this.#revision = transaction.finalRevision;
-    if (response === undefined || response.kind === "error") transaction.abort();
+    this.#revision = transaction.writes.finalRevision;
+    if (response === undefined || response.kind === "error") transaction.writes.abort();
     if (response === undefined) return false;
-    for (const { kind, shard, keyspace } of transaction.mutations())
+    for (const { kind, shard, keyspace } of transaction.writes.mutations())
       if (kind === "clear") misses.others.push({ kind: "shard", shard, keyspace });
     const share = Math.max(
       bytes / FULL_LOGGED_BYTES,
-      transaction.editedBytes / FULL_EDITED_BYTES,
-      roomBytes > NO_ROOM_YET ? transaction.addedBytes / roomBytes : 0,
+      transaction.writes.sizes.editedBytes / FULL_EDITED_BYTES,
+      roomBytes > NO_ROOM_YET ? transaction.writes.sizes.addedBytes / roomBytes : 0,
     );
     this.list.push({
       pending,
@@ -316,7 +316,7 @@ export class Runs {
    * exceed the limit.
    */
   #measure(response: WriteResponse | undefined, { waits }: Trial): number {
-    const mutations = this.#transaction.mutations();
+    const mutations = this.#transaction.writes.mutations();
     const replyBytes = response?.kind === "value" ? (response.value?.length ?? 0) : 0;
     const otherBytes = waits.reduce((sum, wait) => sum + bytesOfWait(wait), replyBytes);
     const estimate = mutations.reduce(

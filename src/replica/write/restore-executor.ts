@@ -21,7 +21,7 @@ export interface RestoreOutcome {
   readonly response: WriteResponse;
   /** The group's revision after the request. Its mutations are in the overlay. */
   readonly revision: number;
-  /** See `WriteTransaction.editedBytes`. */
+  /** See `WriteSizes.editedBytes`. */
   readonly editedBytes: number;
 }
 

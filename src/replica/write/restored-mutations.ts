@@ -19,7 +19,7 @@ import type { GroupData } from "../state/group-data.ts";
 import { holdsReceipts } from "../state/hidden-keyspaces.ts";
 import { loggedBytesOf } from "./compact-mutations.ts";
 import type { Overlay } from "./overlay.ts";
-import { FULL_EDITED_BYTES } from "./write-transaction.ts";
+import { FULL_EDITED_BYTES } from "./write-sizes.ts";
 
 const FULL_LOGGED_BYTES = 1024 * 1024;
 /** What a mutation counts whose cost the leader does not know: it copies pages, or deletes a range. */

@@ -81,8 +81,8 @@ export function scriptLeader(compilation: ScriptCompilation, options: LeaderOpti
     let editedBytes = 0;
     const response = leader.run((transaction) => {
       const result = runner.run(request as unknown as Call, transaction, work);
-      mutations = (transaction as WriteTransaction).mutations();
-      editedBytes = (transaction as WriteTransaction).addedBytes;
+      mutations = (transaction as WriteTransaction).writes.mutations();
+      editedBytes = (transaction as WriteTransaction).writes.sizes.addedBytes;
       return result;
     });
     if (response?.kind !== "value" || log.lines.length > 0)
