@@ -14,6 +14,7 @@ type Model = Map<string, { readonly value: string | readonly string[]; readonly 
 
 const NAMES = [..."abcd"];
 const KEY = utf8("k");
+const ALL_KEYS = { start: new Uint8Array(0), end: undefined, limit: 100, keysOnly: true, withTypes: true };
 
 function mutate(random: Random, transaction: Transaction, model: Model): void {
   const [name, other] = [NAMES[random.below(4)]!, NAMES[random.below(4)]!];
@@ -88,6 +89,9 @@ test.each([1, 8, 4096])(
         else model = changed;
         const name = NAMES[random.below(4)]!;
         expect(contentOf(transaction, name)).toEqual(model.get(name));
+        if (random.below(10) > 0) return;
+        const { entries } = transaction.scan(shardId(1), ALL_KEYS);
+        expect(entries.map(({ key }) => fromUtf8(key))).toEqual([...model.keys()].sort());
       });
       expect(response).toMatchObject({ kind: "value" });
       if (random.below(10) === 0) expire();

@@ -1,46 +1,62 @@
-/**
- * Bugs of the collections that a leader keeps decoded.
- */
+/** Bugs of the drafts: the collections that a leader keeps decoded. */
 import { type Mutant, mutant } from "./mutant.ts";
 
+const CACHE = "src/data/draft-cache.ts";
+const DRAFTS = "src/replica/write/drafts.ts";
 const EXECUTOR = "src/replica/write/executor.ts";
-const KEPT = "src/replica/write/kept-collections.ts";
+const OVERLAY = "src/replica/write/overlay.ts";
 const TRANSACTION = "src/replica/write/write-transaction.ts";
 
 export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant(
-    "kept-collection-survives-a-restore",
+    "evicted-draft-loses-its-pending-writes",
+    DRAFTS,
+    "if (!draft.isReplaced) this.lost",
+    "if (false) this.lost",
+  ),
+  mutant(
+    "rollback-leaves-drafted-writes-unindexed",
+    OVERLAY,
+    "this.#indexDrafted();\n    this.#index.clear();",
+    "this.#index.clear();",
+  ),
+  mutant(
+    "watch-ignores-drafts",
+    OVERLAY,
+    "if (this.#pendingDraft(shard, keyspace, key) !== undefined) return true;",
+    "",
+  ),
+  mutant("scan-ignores-drafts", OVERLAY, "ScanPage {\n    this.#indexDrafted();", "ScanPage {"),
+  mutant(
+    "damaged-draft-hides-its-pending-writes",
+    OVERLAY,
+    "needsRoot) this.#indexDrafted();",
+    "needsRoot) {}",
+  ),
+  mutant("replaced-draft-is-indexed-late", DRAFTS, "draft.isReplaced = true;", ""),
+  mutant("draft-survives-a-rollback", OVERLAY, "this.drafts.undo(mutations[i]!);", ";"),
+  mutant(
+    "draft-survives-a-restore",
     EXECUTOR,
-    "this.#transaction.forgetDecoded();\n    const outcome",
+    "this.#overlay.drafts.clear();\n    const outcome",
     "const outcome",
   ),
   mutant(
-    "kept-collection-survives-a-rollback",
-    TRANSACTION,
-    "#savepoint) this.forgetDecoded();",
-    "#savepoint) {}",
-  ),
-  mutant(
-    "kept-collection-survives-a-term",
+    "draft-survives-a-term",
     EXECUTOR,
-    "this.#transaction.forgetDecoded();\n    this.#overlay",
+    "this.#overlay.drafts.clear();\n    this.#overlay",
     "this.#overlay",
   ),
+  mutant("draft-survives-a-flush", DRAFTS, 'if (mutation.kind === "clear")', "if (false)"),
   mutant(
-    "kept-collection-survives-a-flush",
-    KEPT,
-    'if (kind === "clear") byKey.clear();',
-    'if (kind === "clear") return;',
+    "draft-survives-a-put",
+    DRAFTS,
+    "else this.#replace(draft);",
+    'else if (mutation.kind !== "put") this.#replace(draft);',
   ),
-  mutant("kept-collection-survives-a-put", KEPT, 'kind === "put" || ', ""),
-  mutant("kept-collection-has-its-old-deadline", KEPT, "decoded.deadline = mutation.deadline;", ""),
-  mutant(
-    "kept-collection-never-expires",
-    TRANSACTION,
-    "endOfKey(decoded.deadline, fieldExpiryIn(decoded.header))",
-    "0",
-  ),
-  mutant("damaged-collection-is-used-again", KEPT, " || found.isEdited", ""),
+  mutant("draft-has-its-old-deadline", DRAFTS, "draft.deadline = mutation.deadline;", ""),
+  mutant("draft-never-expires", TRANSACTION, "endOfKey(draft.deadline, fieldExpiryIn(draft.header))", "0"),
+  mutant("damaged-draft-is-used-again", TRANSACTION, " || draft.isEdited", ""),
   mutant(
     "evicted-page-loses-its-pending-edits",
     "src/data/decoded-collection.ts",
@@ -48,10 +64,22 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
     "",
   ),
   mutant(
-    "buffer-of-a-kept-page-is-reused",
-    "src/data/tree/kept-pages.ts",
+    "buffer-of-a-cached-page-is-reused",
+    CACHE,
     "page.owner === undefined ? page.release() : undefined",
     "page.release()",
+  ),
+  mutant(
+    "draft-grows-without-a-charge",
+    CACHE,
+    "const bytes = page.memoryBytes",
+    "const bytes = page.chargedBytes || page.memoryBytes",
+  ),
+  mutant(
+    "drafts-exceed-their-memory",
+    CACHE,
+    "this.#bytes > this.#bytesMax",
+    "this.#bytes > 2 * this.#bytesMax",
   ),
   mutant(
     "overlay-repeats-an-applied-edit",

@@ -131,10 +131,10 @@ const OF_PARTICIPANTS: readonly Mutant[] = [
   mutant("scan-ignores-locks", SCOPE, "this.#locks?.hasAnyKey(shard, this.#keyspace)", "false"),
   mutant("pcall-hides-a-lock", SCOPE, "this.#obstacle ??= obstacle;", ""),
   mutant(
-    "kept-collection-ignores-a-lock",
+    "draft-ignores-a-lock",
     "src/replica/write/write-transaction.ts",
-    "this.#kept.find(this.scope.useKey(key),",
-    "this.#kept.find((this.scope.respect(undefined), this.scope.useKey(key)),",
+    "drafts.find(this.scope.useKey(key),",
+    "drafts.find((this.scope.respect(undefined), this.scope.useKey(key)),",
   ),
   mutant(
     "write-overtakes-one-that-waits-for-a-lock",
