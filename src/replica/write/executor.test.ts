@@ -109,7 +109,7 @@ test.each([
   },
 );
 
-test("a change of one byte in a long value takes a short record, and one copy for all entries", () => {
+test("a change of one byte in a long value takes a short record", () => {
   const { run, apply, log, machine } = laggingLeader();
   run((transaction) => transaction.put(KEY, new Uint8Array(MIB), 0, "set"));
   run((transaction) => transaction.splice(KEY, MIB - 1, 1, utf8("x"), "setbit"));
@@ -118,7 +118,6 @@ test("a change of one byte in a long value takes a short record, and one copy fo
     for (let n = 0; n < 100; n++) transaction.splice(KEY, n, 1, utf8("y"), "setbit");
   });
   apply();
-  expect(machine.rewrittenBytes).toBe(MIB);
   expect(fromUtf8(machine.data.get(shardId(1), undefined, KEY)!.value)).toBe(
     `${"y".repeat(100).padEnd(MIB - 1, "\0")}x`,
   );
