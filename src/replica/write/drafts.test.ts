@@ -13,7 +13,13 @@ import { WriteTransaction } from "./write-transaction.ts";
 const SHARD = shardId(1);
 const KEY = utf8("k");
 const OTHER = utf8("other");
-const ALL_KEYS = { start: new Uint8Array(0), end: undefined, limit: 100, keysOnly: true, withTypes: true };
+const ALL_KEYS = {
+  start: new Uint8Array(0),
+  end: undefined,
+  limit: 100,
+  keysOnly: true,
+  withTypes: true,
+} as const;
 /** A root with such an element is saved as edits, which need the root before them. */
 const LONG = ".".repeat(200);
 

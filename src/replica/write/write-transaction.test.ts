@@ -14,7 +14,13 @@ type Model = Map<string, { readonly value: string | readonly string[]; readonly 
 
 const NAMES = [..."abcd"];
 const KEY = utf8("k");
-const ALL_KEYS = { start: new Uint8Array(0), end: undefined, limit: 100, keysOnly: true, withTypes: true };
+const ALL_KEYS = {
+  start: new Uint8Array(0),
+  end: undefined,
+  limit: 100,
+  keysOnly: true,
+  withTypes: true,
+} as const;
 
 function mutate(random: Random, transaction: Transaction, model: Model): void {
   const [name, other] = [NAMES[random.below(4)]!, NAMES[random.below(4)]!];
