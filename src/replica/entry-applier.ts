@@ -10,7 +10,7 @@ import type { Splitter } from "./split/splitter.ts";
 import type { KeyValueMachine } from "./state/key-value-machine.ts";
 import { LEADERSHIP_LOST, type WriteQueue } from "./write/write-queue.ts";
 
-type Dependencies = Pick<ReplicaDependencies, "self" | "machine" | "space" | "buffers" | "time">;
+type Dependencies = Pick<ReplicaDependencies, "self" | "space" | "buffers" | "time">;
 
 interface Parts {
   readonly state: Pick<AppliedState, "apply" | "membership" | "hasData">;
@@ -22,8 +22,6 @@ interface Parts {
 }
 
 const NO_ENTRIES: readonly Entry[] = [];
-/** The cost of an entry grows with the values that it rewrites. Changing one byte of 1 MB counts as 1 MB. */
-const REWRITTEN_BYTES_PER_US = 7 * 1024;
 /**
  * A follower stops acknowledging new entries while more than this many bytes of committed entries wait for
  * the time budget or the disk. An entry waits for the disk if it edits a value that is still being read.
@@ -83,7 +81,7 @@ export class EntryApplier {
   apply(nowMs: number): boolean {
     const committed = this.#unapplied;
     if (committed.length === 0 || this.#lookAhead?.isWaiting) return false;
-    const { machine, space, time } = this.#deps;
+    const { space, time } = this.#deps;
     const { state } = this.#parts;
     if (this.#hasBacklog && space?.isFull === true && state.hasData) return false;
     let count = 0;
@@ -92,9 +90,7 @@ export class EntryApplier {
       time.pauses.expect(entry.data.length);
       const proposed = this.#parts.writes.commandsOf(entry.index, entry.term);
       if (state.hasData && this.#lookAhead?.isReady(committed, count, proposed) === false) break;
-      const before = machine.rewrittenBytes ?? 0;
       this.#apply(entry, nowMs, this.#lookAhead?.takeCommands());
-      time.charge(((machine.rewrittenBytes ?? 0) - before) / REWRITTEN_BYTES_PER_US);
     }
     this.#hasBacklog = count < committed.length && !this.#lookAhead?.isWaiting;
     this.#unapplied = count < committed.length ? committed.slice(count) : NO_ENTRIES;

@@ -297,8 +297,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported" | "heardTerms"
    */
   remove(replica: Replica): void {
     replica.close();
-    // Move the pages that were edited in memory to the engine before the replica's data is deleted. If they
-    // were written after the deletion, they would stay in the engine forever.
+    // Move the resident values to the engine before the replica's data is deleted. If they were written
+    // after the deletion, they would stay in the engine forever.
     this.#deps.buffer.beforeSeal();
     this.#groups.delete(replica.group);
     for (const [shard, holder] of this.#byShard.entries())

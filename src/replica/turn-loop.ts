@@ -145,7 +145,7 @@ export class TurnLoop {
     advanced.clear();
     // Seal the memtable only at this point, where it holds exactly the writes up to each group's applied
     // index. A restart replays the log from that index, and must neither skip nor repeat a write.
-    engine.sealIfFull(buffer.heldBytes);
+    engine.sealIfFull(buffer.absorbedBytes);
     pacer.update();
   }
 

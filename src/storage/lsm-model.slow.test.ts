@@ -12,6 +12,7 @@ import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { consoleLog } from "../env/console-log.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { prefixEnd } from "../lib/bytes.ts";
+import type { Splice } from "../lib/splices.ts";
 import type {
   DurableEngine,
   Engine,
@@ -47,8 +48,12 @@ type Import = {
   cancelsAfter: number | undefined;
 };
 
+/** An edit of an existing key. `key` is a position among the keys. */
+type Edit = { key: number; splices: Splice[]; expiresAt: number; revision: number };
+
 type Step =
   | Import
+  | { kind: "edit"; edits: Edit[]; mayEnd: boolean }
   | { kind: "write"; writes: Write[] }
   | { kind: "writeUnlogged"; operations: Operation[]; mayEnd: boolean }
   | { kind: "get"; key: Uint8Array; snapshot: number; now: number | undefined }
@@ -118,7 +123,14 @@ const range: fc.Arbitrary<ScanRange> = fc
 const index = fc.nat({ max: 3 });
 const kind = <Kind extends string>(of: Kind): fc.Arbitrary<Kind> => fc.constant(of);
 const write = fc.record({ operations, sync: fc.boolean(), wal: fc.boolean() });
+const edit: fc.Arbitrary<Edit> = fc.record({
+  key: fc.oneof(fc.nat(2), fc.nat()),
+  splices: fc.array(fc.record({ offset: fc.nat(30), length: fc.nat(30), value }), { maxLength: 3 }),
+  expiresAt: fc.oneof({ weight: 3, arbitrary: fc.constant(0) }, time),
+  revision,
+});
 const step: fc.Arbitrary<Step> = fc.oneof(
+  { weight: 5, arbitrary: fc.record({ kind: kind("edit"), edits: fc.array(edit), mayEnd: fc.boolean() }) },
   {
     weight: 5,
     arbitrary: fc.record({
@@ -309,6 +321,10 @@ class Comparison {
         if (one.mayEnd) this.#engine.sealIfFull();
         this.#unlogged = true;
         return;
+      case "edit":
+        for (const each of one.edits) this.#edit(each);
+        if (one.mayEnd) this.#engine.sealIfFull();
+        return;
       case "get": {
         const snapshot = this.#snapshots[one.snapshot];
         const actual = this.#engine.getSync(one.key, snapshot?.actual, one.now);
@@ -378,6 +394,17 @@ class Comparison {
         this.#engine = await this.#open("/store");
         return;
     }
+  }
+
+  #edit({ key: position, splices, expiresAt, revision: next }: Edit): void {
+    const keys: Uint8Array[] = [];
+    for (const rows = this.#oracle.iterate({}); rows.next(); ) keys.push(rows.key);
+    const edited = keys[position % keys.length];
+    if (edited === undefined) return;
+    for (const engine of [this.#engine, this.#oracle])
+      engine.editUnlogged(edited, engine.getEntry(edited)!, splices, expiresAt, next);
+    expect(entryText(this.#engine.getEntry(edited))).toBe(entryText(this.#oracle.getEntry(edited)));
+    this.#unlogged = true;
   }
 
   /** Starts all writes in one turn. They must take effect in order. */

@@ -5,7 +5,7 @@
  */
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { Queue, Worker } from "bullmq";
-import { nodeId, shardId } from "../../protocol/ids.ts";
+import { nodeId } from "../../protocol/ids.ts";
 import { Page } from "../../src/data/tree/page.ts";
 import { bunTransport } from "../../src/env/bun-transport.ts";
 import type { Clock } from "../../src/env/env.ts";
@@ -66,31 +66,23 @@ afterAll(() => {
 });
 
 async function countsOf(request: (number: number) => Promise<unknown>) {
-  const { engine, host, logStore } = node.components!;
-  const writeBack = () => host.replicaOf(shardId(0))!.metaForSeal();
+  const { engine, logStore } = node.components!;
   for (let number = 0; number < REQUESTS; number++) await request(number);
-  writeBack();
   using engineReads = spyOn(engine, "getSync");
   using parsedPages = spyOn(Page, "load");
   using socketWrites = spyOn(Backpressure.prototype, "send");
-  let memtableBytes = 0;
-  const writeUnlogged = engine.writeUnlogged.bind(engine);
-  using _ = spyOn(engine, "writeUnlogged").mockImplementation((batch) => {
-    memtableBytes += batch.byteLength;
-    writeUnlogged(batch);
-  });
+  const { unloggedBytes } = engine;
   const logBytes = logStore.byteLength;
   let syncs = 0;
   fs.onOperation = (operation) => {
     if (operation === "sync") syncs++;
   };
   for (let number = REQUESTS; number < 2 * REQUESTS; number++) await request(number);
-  writeBack();
   return {
     engineReads: engineReads.mock.calls.length,
     parsedPages: parsedPages.mock.calls.length,
     logBytes: logStore.byteLength - logBytes,
-    memtableBytes,
+    memtableBytes: engine.unloggedBytes - unloggedBytes,
     syncs,
     socketWrites: socketWrites.mock.calls.length,
   };
@@ -111,11 +103,11 @@ test.each<[string, (n: number) => string[], ReturnType<typeof counts>]>([
   // Engine reads, parsed pages, log bytes, memtable bytes, syncs, socket writes.
   ["SET", (n) => ["SET", `key:${n}`, VALUE], counts(0, 0, 19_665, 13_400, 100, 100)],
   ["GET", (n) => ["GET", `key:${n}`], counts(100, 0, 0, 0, 0, 100)],
-  ["HSET", (n) => ["HSET", "hash", `field:${n}`, VALUE], counts(99, 0, 25_636, 40_089, 100, 100)],
+  ["HSET", (n) => ["HSET", "hash", `field:${n}`, VALUE], counts(216, 0, 25_636, 77_526, 100, 100)],
   [
     "ZADD",
     (n) => ["ZADD", "zset", String((n * 7919) % 1000), `member:${n}`],
-    counts(8, 0, 34_138, 29_441, 100, 100),
+    counts(199, 0, 34_138, 59_024, 100, 100),
   ],
 ])("the work of 100 %s commands", async (_name, command, expected) => {
   using client = await RespClient.connect(port);
@@ -133,7 +125,7 @@ test("the work of 100 BullMQ jobs, each added, fetched and completed", async () 
     await job!.moveToCompleted("done", "token", false);
   };
   try {
-    expect(await countsOf(runJob)).toEqual(counts(2014, 0, 201_428, 360_225, 300, 300));
+    expect(await countsOf(runJob)).toEqual(counts(4812, 0, 201_428, 493_903, 300, 300));
   } finally {
     await Promise.all([worker.close(), queue.close()]);
   }

@@ -126,6 +126,18 @@ export class StoreHistory implements SealListener {
     this.#known.push({ changes, logged: undefined, count: batch.count, first, refused: false });
   }
 
+  /** Replaces up to `length` characters at the start of a value in place, if the key exists. */
+  edit(key: string, length: number, text: string): void {
+    const first = this.#sequence() + 1;
+    const before = this.now.get(key);
+    const stored = this.#engine!.getEntry(utf8(key));
+    if (stored === undefined) return;
+    const { value, expiresAt } = before!;
+    this.#engine!.editUnlogged(utf8(key), stored, [{ offset: 0, length, value: utf8(text) }], expiresAt, 0);
+    const change: Change = { kind: "put", key, value: text + value.slice(length), expiresAt };
+    this.#known.push({ changes: [change], logged: undefined, count: 1, first, refused: false });
+  }
+
   /**
    * Writes a batch through the engine's queue. With `wal` it is logged. Rejects like the engine. A batch that
    * was rejected because of a full disk must not be in the store. After other errors its outcome is unknown.

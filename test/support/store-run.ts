@@ -1,7 +1,7 @@
 /**
  * Random runs on a store with tiny limits, so that everything happens often: all kinds of batches, alone and
- * concurrent, flushes, compactions, and reads of snapshots meanwhile. Time and threads are virtual, so one
- * seed gives the same run, operation by operation, as long as the disk behaves the same.
+ * concurrent, edits, flushes, compactions, and reads of snapshots meanwhile. Time and threads are virtual, so
+ * one seed gives the same run, operation by operation, as long as the disk behaves the same.
  */
 
 import { utf8 } from "../../src/lib/bytes.ts";
@@ -185,7 +185,7 @@ class StoreRun {
     // Time advances by itself only when nothing else happens. A little more time lets flushes run beside
     // writes.
     if (random.below(2) === 0) this.#clock.advance(1);
-    switch (random.below(16)) {
+    switch (random.below(18)) {
       case 0:
         return this.#history.write(this.#changes());
       case 1: {
@@ -230,6 +230,11 @@ class StoreRun {
       case 10:
         if (random.below(2) === 0) await this.#engine.compact(this.#span());
         return;
+      case 11:
+      case 12:
+        for (let edits = random.below(12); edits > 0; edits--)
+          this.#history.edit(this.#key(), random.below(12), `${++this.#batches}.`);
+        return this.#engine.sealIfFull();
       default:
         this.#history.writeUnlogged(this.#changes());
         this.#engine.sealIfFull();
@@ -255,24 +260,27 @@ class StoreRun {
     return new Promise((resolve) => this.#clock.timer(ms, resolve));
   }
 
+  #key(): string {
+    return `key${String(this.#random.below(16)).padStart(2, "0")}`;
+  }
+
   /** A few changes. No two batches write the same value. */
   #changes(): Change[] {
     const random = this.#random;
     const batch = ++this.#batches;
-    const key = (): string => `key${String(random.below(16)).padStart(2, "0")}`;
     return Array.from({ length: 1 + random.below(4) }, (_, index) => {
       switch (random.below(12)) {
         case 0:
         case 1:
-          return { kind: "delete", key: key() };
+          return { kind: "delete", key: this.#key() };
         case 2: {
-          const [gte, lt] = [key(), key()].sort() as [string, string];
+          const [gte, lt] = [this.#key(), this.#key()].sort() as [string, string];
           return { kind: "deleteRange", gte, lt: random.below(4) === 0 ? "l" : lt };
         }
         default: {
           const value = `${batch}.${index}.${"v".repeat(random.below(40))}`;
           const expiresAt = random.below(5) === 0 ? this.#history.time + random.below(100) : 0;
-          return { kind: "put", key: key(), value, expiresAt };
+          return { kind: "put", key: this.#key(), value, expiresAt };
         }
       }
     });

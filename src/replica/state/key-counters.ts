@@ -79,10 +79,9 @@ export class KeyCounters {
     counter.change(key, entry, 1);
   }
 
-  /** To be called with -1 before an entry is edited in place, and with 1 afterwards. */
+  /** To be called with -1 before a key that a counter `covers` is edited, and with 1 afterwards. */
   change(mutation: KeyMutation, entry: StoredEntry, sign: 1 | -1): void {
-    if (this.covers(mutation))
-      this.find(mutation.shard, mutation.keyspace)!.change(mutation.key, entry, sign);
+    this.find(mutation.shard, mutation.keyspace)!.change(mutation.key, entry, sign);
   }
 
   /** Drops the temporary counters that were unused for too long. Call it with the time of each entry. */

@@ -12,33 +12,6 @@ import { KeyValueMachine } from "./key-value-machine.ts";
 
 const keys = new EngineKeys();
 
-test("an entry that edits very many pages keeps the node alive while they are written to the engine", () => {
-  const buffer = new ApplyBuffer(new MemoryEngine(), 64 * 1024);
-  const residentCounts: number[] = [0];
-  const machine = KeyValueMachine.create(shardRange(2), buffer, keys, {
-    charge: chargeWith(() => void residentCounts.push(buffer.residentPages.count)),
-  });
-  const pages = Array.from({ length: 5000 }, (_, page) => ({
-    shard: shardId(2),
-    keyspace: undefined,
-    id: 2,
-    page,
-  }));
-  const splices = [{ offset: 0, length: 1, value: utf8("b") }];
-  const mutations = [
-    ...pages.map((page) => ({ ...page, kind: "putPage", value: utf8("a") }) as const),
-    ...pages.map((page) => ({ ...page, kind: "editPage", splices }) as const),
-  ];
-  const batch = new EntryEncoder(new EntryBuffers(1024));
-  batch.add({ kind: "effects", revision: 2, completion: undefined, mutations });
-  const reader = new EntryReader();
-  reader.open(batch.take(1, logIndex(0)));
-  machine.apply(reader, undefined);
-  residentCounts.push(buffer.residentPages.count);
-  const changes = residentCounts.slice(1).map((count, index) => Math.abs(count - residentCounts[index]!));
-  expect(Math.max(...changes)).toBeLessThanOrEqual(1024);
-});
-
 test("a mutation that copies very many pages keeps the node alive", () => {
   let keepAlives = 0;
   const machine = KeyValueMachine.create(shardRange(2), new ApplyBuffer(new MemoryEngine()), keys, {

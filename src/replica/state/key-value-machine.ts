@@ -7,8 +7,7 @@
  * which `../old-formats` turns into the same mutations.
  *
  * For example, the record of an `HSET` on a large hash has an `editPage` for a leaf and a `splice` for the
- * root. The machine edits the leaf in memory (`resident-pages.ts`), and writes the root, which is the key's
- * value, to the engine at the end of the entry.
+ * root. The machine edits both in place in the engine's memtable.
  *
  * Keys, pages, the expiry index and long replies live in the storage engine (`engine-keys.ts`). Sessions, the
  * revision, the latest deadline, the known keyspaces, the receipts and the locks (`../locks`) live
@@ -102,10 +101,6 @@ export class KeyValueMachine implements StateMachine {
     return this.data.latestDeadlineMs;
   }
 
-  get rewrittenBytes(): number {
-    return this.data.rewrittenBytes;
-  }
-
   /**
    * Applies one committed entry. `receiver` is set only on the node that proposed the entry, where clients
    * wait for responses.
@@ -142,7 +137,6 @@ export class KeyValueMachine implements StateMachine {
         );
       }
     }
-    data.flushEdits(this.#options.charge);
   }
 
   /**

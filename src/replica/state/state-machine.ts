@@ -14,8 +14,6 @@ export interface ResponseReceiver {
 export interface StateMachine {
   /** The latest deadline of any key, in log time. Once the log time has passed it, no key can expire. */
   readonly latestDeadlineMs: number;
-  /** Counts the bytes that applied entries have written in addition to those that they contain. */
-  readonly rewrittenBytes?: number;
   /** The system group has none. */
   readonly locks?: Pick<LockTable, "isEmpty" | "releases">;
   /** Applies the commands of one entry. Only the node that proposed the entry passes a `receiver`. */

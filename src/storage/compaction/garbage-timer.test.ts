@@ -281,3 +281,14 @@ test("a damaged table does not end the process while nothing reads it", async ()
   expect(() => setting.engine.getSync(key(5000))).toThrow("checksum");
   await setting.engine.close();
 });
+
+test("an idle store flushes after many edits in place, so that their writer can shorten its log", async () => {
+  const setting = await open();
+  const { engine } = setting;
+  await writeEach(engine, (batch, n) => batch.put(key(n), Uint8Array.of(0)), 1);
+  const splices = [{ offset: 0, length: 1, value: Uint8Array.of(1) }];
+  for (let n = 0; n < 100; n++) engine.editUnlogged(key(0), engine.getEntry(key(0))!, splices, 0, 0);
+  await idle(setting, HALF_A_MINUTE);
+  expect(engine.stats().flushes).toBe(1);
+  await engine.close();
+});

@@ -95,6 +95,12 @@ export class EmptySpans {
     }
   }
 
+  /** Like `written`, for an edit. It may give a later deadline to a key that a scan has found expired. */
+  edited(key: Uint8Array, newest: number): void {
+    this.#newest = newest;
+    if (this.#spans.length > 0) this.#cutAt(key, 0, key.length);
+  }
+
   /** Forgets all spans, because keys have appeared without `written`. `newest` is a new sequence number. */
   clear(newest: number): void {
     this.#newest = newest;

@@ -1,6 +1,5 @@
 /**
- * Resident pages and kept collections hold state outside of the log and the engine. Each test changes them
- * around one event.
+ * Replicas edit pages in place, and a leader keeps them decoded. Each test changes pages around one event.
  */
 import { describe, expect, test } from "bun:test";
 import { groupId, nodeId, shardId } from "../../../protocol/ids.ts";
@@ -168,8 +167,9 @@ describe.each([
   });
 });
 
-test("a removed replica leaves no page behind", async () => {
-  const { network, machines, follower, wait, flush } = await start({});
+test("a removed replica leaves no page and no resident string behind", async () => {
+  const { network, machines, follower, wait, send, flush } = await start({});
+  for (const offset of ["100000", "0"]) await send([["SETRANGE", "{a}large", offset, "x"]]);
   await wait();
   network.setLinks(follower.name, machines, "refused");
   const { host, engine } = follower.components!;

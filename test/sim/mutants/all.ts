@@ -10,6 +10,7 @@ import { COMPILED_SCRIPT_MUTANTS } from "./compiled-scripts.ts";
 import { CORE_MUTANTS } from "./core.ts";
 import { DISK_DAMAGE_MUTANTS } from "./disk-damage.ts";
 import { DOCUMENT_MUTANTS } from "./documents.ts";
+import { EDIT_MUTANTS } from "./edits.ts";
 import { ELECTION_MUTANTS } from "./elections.ts";
 import { ENGINE_MUTANTS } from "./engine.ts";
 import { EXPIRY_MUTANTS } from "./expiry.ts";
@@ -52,6 +53,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...WRITE_PATH_MUTANTS,
   ...EXPIRY_MUTANTS,
   ...COLLECTION_MUTANTS,
+  ...EDIT_MUTANTS,
   ...PAGE_CACHE_MUTANTS,
   ...COMPILED_SCRIPT_MUTANTS,
   ...COLD_DISK_MUTANTS,

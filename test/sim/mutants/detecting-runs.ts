@@ -42,7 +42,6 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "overlay-ignores-a-pending-delete",
     "overlay-ignores-a-pending-flush",
     "watch-ignores-pending-writes",
-    "splice-overwrites-a-later-put-of-its-entry",
     "snapshot-without-revisions",
     "snapshot-without-long-replies",
     "revision-counter-is-not-restored",

@@ -55,14 +55,14 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
   mutant(
     "edited-field-deadline-is-not-noted",
     "src/replica/state/group-data.ts",
-    "this.#noteDeadline(fieldExpiryOf(entry)?.last ?? 0);",
-    "",
+    "this.#noteDeadline(fields?.last ?? 0);",
+    "void 0;",
   ),
   mutant(
     "counter-misses-an-expiry",
     "src/replica/state/group-data.ts",
-    "this.#delete(this.#replace(this.#changing(mutation)));",
-    `if (mutation.event === "expired") this.#buffer.delete(this.#replace(this.#changing(mutation)));
-        else this.#delete(this.#replace(this.#changing(mutation)));`,
+    "this.#delete(this.#changing(mutation));",
+    `if (mutation.event === "expired") this.#buffer.delete(this.#changing(mutation));
+        else this.#delete(this.#changing(mutation));`,
   ),
 ];

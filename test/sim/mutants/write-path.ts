@@ -73,12 +73,6 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
     "if (this.#overlay.get(shard, keyspace, key) === undefined) this.put(",
   ),
   mutant(
-    "splice-overwrites-a-later-put-of-its-entry",
-    DATA,
-    "if (this.#edited.size > 0) this.#edited.delete(nameOfBytes(engineKey));",
-    "",
-  ),
-  mutant(
     "snapshot-without-revisions",
     "src/replica/snapshot/snapshot-format.ts",
     "if (revision !== 0) {",

@@ -151,7 +151,7 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
   };
   // From one page in each cache to all pages.
   const pageCacheBytes = 4096 << (2 * random.below(5));
-  // A small memtable is sealed with nearly every write of a page, so that no page stays resident.
+  // A small memtable is sealed with nearly every write of a page, so that few edits happen in place.
   const isRoomy = scenario === "any" && random.below(4) === 0;
   // A snapshot's shards are often large enough for an import, and often not.
   const largeSectionBytes = drawn.sizes.engine.memtableBytes / 2;
