@@ -7,7 +7,9 @@ import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { utf8 } from "../../../lib/bytes.ts";
+import { MemoryAccount } from "../../../memory/memory-account.ts";
 import { FastPath, SHORT_READS } from "./fast-path.ts";
+import * as observers from "./observers.ts";
 
 const start = serverPerTest();
 
@@ -302,6 +304,58 @@ test("each short read needs its own permission, and its denial is logged once", 
   using stranger = await RespClient.connect(port);
   for (const read of ALL_READS) expect(await stranger.call(...read)).toStartWith("-NOAUTH");
 });
+
+type Use = (client: RespClient, other: RespClient, stack: DisposableStack) => unknown;
+
+/** How each feature comes into use for `client`. */
+const USES: Record<observers.Observer, Use> = {
+  MULTI: (client) => client.call("MULTI"),
+  "a subscription": (client) => client.call("SUBSCRIBE", "news"),
+  "CLIENT TRACKING": (client) => client.call("CLIENT", "TRACKING", "ON"),
+  "CLIENT NO-TOUCH": (client) => client.call("CLIENT", "NO-TOUCH", "ON"),
+  "a refused SELECT": async (client) => {
+    await client.call(..."ACL SETUSER app on nopass ~* +@all -select".split(" "));
+    await client.call("AUTH", "app", "any");
+    await client.call("SELECT", "1");
+  },
+  "a missing login": async (client, other) => {
+    await other.call(..."ACL SETUSER root on nopass ~* &* +@all".split(" "));
+    await other.call("ACL", "SETUSER", "default", "off");
+    await client.call("RESET");
+  },
+  MONITOR: (_, other) => other.call("MONITOR"),
+  "CLIENT PAUSE": (_, other) => other.call("CLIENT", "PAUSE", "100000", "WRITE"),
+  "the event keymiss": async (_, other) => {
+    await other.call("CONFIG", "SET", "notify-keyspace-events", "Em");
+    await other.call("SUBSCRIBE", "__keyevent@0__:keymiss");
+  },
+  "a shortage of memory": (_client, _other, stack) => {
+    const usual = Object.getOwnPropertyDescriptor(MemoryAccount.prototype, "isShort")!;
+    Object.defineProperty(MemoryAccount.prototype, "isShort", { get: () => true });
+    stack.defer(() => Object.defineProperty(MemoryAccount.prototype, "isShort", usual));
+  },
+};
+
+test.each(Object.keys(USES) as observers.Observer[])(
+  "%s closes the fast path for every short read",
+  async (feature) => {
+    const { port, handler } = await start();
+    using stack = new DisposableStack();
+    const client = stack.use(await RespClient.connect(port));
+    const other = stack.use(await RespClient.connect(port));
+    const attempt = spyOn(handler, "answerAtOnce");
+    const countAttempts = async (): Promise<number> => {
+      attempt.mockClear();
+      for (const read of [["get", "k"], ...ALL_READS]) await client.call(...read);
+      return attempt.mock.calls.length;
+    };
+    await eventually("all reads try the fast path", async () => (await countAttempts()) > ALL_READS.length);
+    await USES[feature](client, other, stack);
+    const found = stack.use(spyOn(observers, "observerOf"));
+    expect(await countAttempts()).toBe(0);
+    expect(found).toHaveLastReturnedWith(feature);
+  },
+);
 
 test("a short read does not return a field or key that has expired by the clock", async () => {
   const clock = pushableClock();

@@ -27,6 +27,7 @@ import { recordCommand } from "../../activity/sampled-requests.ts";
 import { findCommand } from "../commands/command-table.ts";
 import type { Command } from "../commands/server-command.ts";
 import type { Client } from "./client.ts";
+import { observerOf } from "./observers.ts";
 import type { BatchSeries, PendingCommand } from "./pending-command.ts";
 
 type Reused<Request> = { -readonly [Field in keyof Request]: Request[Field] };
@@ -97,7 +98,7 @@ export class FastPath implements ReadSeries, ProbeWaiter {
   answerNext(writer: RespWriter): boolean {
     const { input } = this.#client;
     const found = input.peekGet();
-    if (found === undefined || !this.#isOpen()) return false;
+    if (found === undefined || observerOf(this.#client) !== undefined) return false;
     this.#endBytes = this.#parsedBytes + found.bytes;
     if (!this.#answer(GET, [found.name, found.key], writer)) return false;
     input.skip(found);
@@ -110,7 +111,7 @@ export class FastPath implements ReadSeries, ProbeWaiter {
     if (endBytes === this.#endBytes || !(command === GET || SHORT_READS.has(command))) return false;
     const countMax = command === GET || command.hasSeveralKeys ? 2 : ARGUMENTS_MAX;
     if (args.length < 2 || args.length > countMax || args[1]!.length > KEY_BYTES_MAX) return false;
-    if (!this.#isOpen()) return false;
+    if (observerOf(this.#client) !== undefined) return false;
     this.#endBytes = endBytes;
     return this.#answer(command, args, writer);
   }
@@ -167,16 +168,6 @@ export class FastPath implements ReadSeries, ProbeWaiter {
 
   get #parsedBytes(): number {
     return this.#client.connection.receivedBytes - this.#client.input.bufferedBytes;
-  }
-
-  /** Whether no feature is in use that must see each command, such as MONITOR or `keymiss` events. */
-  #isOpen(): boolean {
-    const client = this.#client;
-    const { keyEvents, memory, monitors, pause } = client.server;
-    if (client.transaction !== undefined || client.isSubscribed || client.tracker !== undefined) return false;
-    if (client.isNoTouch || client.lacksDatabase || memory.isShort || client.identity.caller === undefined)
-      return false;
-    return !(monitors.areWatching || pause.isActive || keyEvents.wantsMisses);
   }
 
   #answer(command: Command, args: Arguments, writer: RespWriter): boolean {
