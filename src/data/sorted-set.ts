@@ -19,7 +19,7 @@ import {
 } from "./hashed-keys.ts";
 import type { Transaction } from "./transaction.ts";
 import type { Cursor } from "./tree/cursor.ts";
-import { compareField, type ItemTest } from "./tree/fields.ts";
+import { type ByteSink, compareField, type ItemTest } from "./tree/fields.ts";
 import { NO_BYTES } from "./tree/page.ts";
 
 export interface ScoredMember {
@@ -158,9 +158,13 @@ export class SortedSet {
 
   /** The set must not change during the iteration. In reverse, it begins at `to - 1`. */
   *entries(from = 0, to = this.size, isReverse = false): Generator<ScoredMember, void> {
+    for (const cursor = this.ordered(from, to, isReverse); cursor.next(); ) yield decodeEntry(cursor.key());
+  }
+
+  /** Like `entries`, but returns a cursor over their keys. See `entrySink`. */
+  ordered(from: number, to: number, isReverse: boolean): Cursor {
     const { size } = this;
-    for (const cursor = this.range(size + from, size + to, isReverse); cursor.next(); )
-      yield decodeEntry(cursor.key());
+    return this.range(size + from, size + to, isReverse);
   }
 
   /** Returns ranks of the tree, for `range`. */
@@ -191,6 +195,17 @@ export class SortedSet {
 export function scoreAt(cursor: Cursor): number {
   const value = cursor.value();
   return value.length > 0 ? decodeScore(value, 0) : decodeScore(cursor.key(), 1);
+}
+
+/** Decodes the keys of `SortedSet.ordered`. `take` borrows the member, as a range of `bytes`. */
+export function entrySink(
+  hasScores: boolean,
+  take: (score: number, bytes: Uint8Array, start: number, end?: number) => void,
+): ByteSink {
+  return {
+    bulk: (bytes, start, end) =>
+      take(hasScores ? decodeScore(bytes, start + 1) : 0, bytes, start + MEMBER_OFFSET, end),
+  };
 }
 
 /** Selects the items of the hashed half whose ordered keys are from `first` to `last`, both included. */

@@ -1,5 +1,5 @@
-/** Searches a tree leaf by leaf, without copying its items and without filling the caches of pages. */
-import type { ItemTest } from "./fields.ts";
+/** Searches a tree leaf by leaf, without copying its items. */
+import { type ItemTest, indexOfKey } from "./fields.ts";
 import type { Page } from "./page.ts";
 import type { PageCache } from "./page-cache.ts";
 
@@ -12,9 +12,20 @@ export interface Search {
   readonly lengthMax: number;
 }
 
+/** The rank of `key` below `page` in a positional tree, or -1. */
+export function findKey(cache: PageCache, page: Page, key: Uint8Array): number {
+  if (page.height === 0) return indexOfKey(cache, page, key);
+  for (let child = 0; child < page.length; child++) {
+    const rank = findKey(cache, cache.load(page.childNumber(child)), key);
+    if (rank >= 0) return page.weightBefore(child) + rank;
+  }
+  return -1;
+}
+
 /**
  * Returns the ranks of the items that pass the test, in the order of the search. Yields after each leaf, and
- * after each overflow page, because the values of one leaf can have a gigabyte.
+ * after each overflow page, because the values of one leaf can have a gigabyte. The leaves stay out of the
+ * caches of pages.
  */
 export function* findItems(
   cache: PageCache,

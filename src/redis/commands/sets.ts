@@ -109,7 +109,7 @@ export const SET_COMMANDS = collectionCommands("set", "set", [
       const set = openSet(transaction, args[1]!);
       reply.setHeader(set?.size ?? 0);
       const cursor = set?.range();
-      return cursor && writeEach(cursor, () => reply.bulk(set!.fieldOf(cursor)));
+      return cursor && writeEach(cursor, () => set!.writeField(cursor, reply));
     },
   },
   {
@@ -188,7 +188,7 @@ function* pop(transaction: Transaction, args: Arguments, reply: Reply, { node }:
   if (set === undefined || popped === 0) return;
   if (popped === set.size) {
     const cursor = set.range();
-    yield* writeEach(cursor, () => reply.bulk(set.fieldOf(cursor)));
+    yield* writeEach(cursor, () => set.writeField(cursor, reply));
     return set.collection.discard("spop");
   }
   if (popped > SINGLE_POPS_MAX) yield* popMany(set, popped, node.random, reply);

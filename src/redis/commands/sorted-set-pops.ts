@@ -16,7 +16,7 @@ import {
   NOT_POSITIVE,
   parseMultiPop,
 } from "./collection-parts.ts";
-import { layoutOf, type ScoreLayout, writeEntries } from "./sorted-set-replies.ts";
+import { layoutOf, type ScoreLayout, writeRange } from "./sorted-set-replies.ts";
 
 const TAKE = ["RW", "access", "delete"];
 const ENDS = ["min", "max"] as const;
@@ -134,7 +134,7 @@ function* popSeveral(
 ): Resumable {
   const count = Math.min(countMax, set.size);
   const from = end === "min" ? 0 : set.size - count;
-  yield* writeEntries(reply, count, set.entries(from, from + count, end === "max"), layout);
+  yield* writeRange(reply, count, set.ordered(from, from + count, end === "max"), layout);
   set.removeRange({ from, to: from + count });
   set.collection.save(`zpop${end}`);
 }

@@ -1,12 +1,12 @@
 /** The commands that read, count, copy and remove a range of a sorted set. */
-import { createSortedSet, openSortedSet, type ScoredMember } from "../../data/sorted-set.ts";
+import { createSortedSet, openSortedSet, type SortedSet } from "../../data/sorted-set.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import { type CollectionRow, collectionCommands, STORE_IN_PARTS } from "./collection-parts.ts";
 import { parseRange, type RangeKind } from "./sorted-set-bounds.ts";
-import { layoutOf, writeEntries } from "./sorted-set-replies.ts";
+import { layoutOf, writeRange } from "./sorted-set-replies.ts";
 
 /** What the name of a command decides. Options may set the rest. */
 interface RangeForm {
@@ -16,8 +16,11 @@ interface RangeForm {
 }
 
 interface Selection {
+  /** `undefined` if nothing can be selected. */
+  readonly set: SortedSet | undefined;
+  readonly start: number;
   readonly count: number;
-  readonly entries: Iterable<ScoredMember>;
+  readonly isReverse: boolean;
   readonly withScores: boolean;
 }
 
@@ -73,9 +76,10 @@ export const SORTED_SET_RANGE_COMMANDS = collectionCommands("sorted-set", "sorte
     summary: "Stores a range of a sorted set, and returns the number of its members.",
     syntax: `destination:key source:key min max [BYSCORE | BYLEX] [REV] ${LIMIT}`,
     execute: function* (transaction, args, reply) {
-      const { count, entries } = select(transaction, args, { stores: true });
+      const { set, start, count, isReverse } = select(transaction, args, { stores: true });
       const target = createSortedSet(transaction, args[1]!);
-      for (const { member, score } of entries) yield target.replace(member, undefined, score);
+      for (const { member, score } of set?.entries(start, start + count, isReverse) ?? [])
+        yield target.replace(member, undefined, score);
       target.collection.save("zrangestore");
       reply.integer(count);
     },
@@ -96,8 +100,14 @@ function range(name: string, form: RangeForm, summary: string, syntax: string): 
     summary,
     syntax,
     execute: (transaction, args, reply) => {
-      const { count, entries, withScores } = select(transaction, args, form);
-      return writeEntries(reply, count, entries, layoutOf(reply, withScores));
+      const { set, start, count, isReverse, withScores } = select(transaction, args, form);
+      if (set === undefined) return reply.arrayHeader(0);
+      return writeRange(
+        reply,
+        count,
+        set.ordered(start, start + count, isReverse),
+        layoutOf(reply, withScores),
+      );
     },
   };
 }
@@ -150,12 +160,12 @@ function select(transaction: Transaction, args: Arguments, form: RangeForm): Sel
   const { kind, isReverse, withScores, offset, limit } = parseOptions(args, keyIndex + 3, form);
   const ranksIn = parseRange(kind, args[keyIndex + 1]!, args[keyIndex + 2]!, isReverse);
   const set = openSortedSet(transaction, args[keyIndex]!);
-  if (set === undefined || offset < 0) return { count: 0, entries: [], withScores };
+  if (set === undefined || offset < 0) return { set: undefined, start: 0, count: 0, isReverse, withScores };
   const { from, to } = ranksIn(set);
   const left = Math.max(0, to - from - offset);
   const count = limit < 0 ? left : Math.min(left, limit);
   const start = isReverse ? to - offset - count : from + offset;
-  return { count, entries: set.entries(start, start + count, isReverse), withScores };
+  return { set, start, count, isReverse, withScores };
 }
 
 function parseOptions(args: Arguments, first: number, form: RangeForm) {
