@@ -9,6 +9,15 @@ export const SAFE_DIGITS = 15;
  * `undefined`: it is invalid.
  */
 export function parseInt64(bytes: Uint8Array): bigint | undefined {
+  const rounded = parseRounded(bytes);
+  if (rounded === undefined) return undefined;
+  if (bytes.length <= SAFE_DIGITS) return BigInt(rounded);
+  const value = BigInt(String.fromCharCode(...bytes));
+  return isInt64(value) ? value : undefined;
+}
+
+/** Like `parseInt64`, but the result is exact and within its range only for at most `SAFE_DIGITS` digits. */
+export function parseRounded(bytes: Uint8Array): number | undefined {
   const start = bytes[0] === MINUS ? 1 : 0;
   const digits = bytes.length - start;
   if (digits < 1 || digits > DIGITS_MAX) return undefined;
@@ -19,9 +28,7 @@ export function parseInt64(bytes: Uint8Array): bigint | undefined {
     if (digit < 0 || digit > 9) return undefined;
     magnitude = magnitude * 10 + digit;
   }
-  if (digits <= SAFE_DIGITS) return BigInt(start === 0 ? magnitude : -magnitude);
-  const value = BigInt(String.fromCharCode(...bytes));
-  return isInt64(value) ? value : undefined;
+  return start === 0 ? magnitude : -magnitude;
 }
 
 /** The decimal digits of an integer. The caller owns them. */

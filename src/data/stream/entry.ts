@@ -2,6 +2,7 @@
  * The stored form of an entry's fields and values: their number, and then each one behind its length. Both
  * are LEB128 integers.
  */
+import { copyBytes } from "../../lib/copy-bytes.ts";
 import { readVarint, varintBytes, writeVarint } from "../../lib/varint.ts";
 
 /** Encodes the strings from the index `from` on. */
@@ -13,7 +14,7 @@ export function encodeFields(strings: readonly Uint8Array[], from = 0): Uint8Arr
   for (let i = from; i < strings.length; i++) {
     const string = strings[i]!;
     at = writeVarint(encoded, at, string.length);
-    encoded.set(string, at);
+    copyBytes(encoded, at, string, 0, string.length);
     at += string.length;
   }
   return encoded;

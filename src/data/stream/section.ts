@@ -1,4 +1,5 @@
 import { nameOfBytes, prefixEnd } from "../../lib/bytes.ts";
+import { copyBytes } from "../../lib/copy-bytes.ts";
 import type { Cursor } from "../tree/cursor.ts";
 import { type ItemTest, readField } from "../tree/fields.ts";
 import type { Tree } from "../tree/tree.ts";
@@ -108,8 +109,8 @@ export class Section {
   #fullKey(key: Uint8Array): Uint8Array {
     const prefix = this.#prefix;
     const fullKey = new Uint8Array(prefix.length + key.length);
-    fullKey.set(prefix);
-    fullKey.set(key, prefix.length);
+    copyBytes(fullKey, 0, prefix, 0, prefix.length);
+    copyBytes(fullKey, prefix.length, key, 0, key.length);
     return fullKey;
   }
 }
