@@ -17,7 +17,7 @@ const NO_DEADLINE: ClientResponse = { kind: "integer", value: -1n };
 const NO_KEY: ClientResponse = { kind: "integer", value: -2n };
 
 export function deleteKey(transaction: Transaction, { key }: Delete): WriteResponse {
-  if (transaction.get(key) === undefined) return FALSE;
+  if (transaction.get(key, false) === undefined) return FALSE;
   transaction.delete(key, "del");
   return TRUE;
 }
@@ -26,7 +26,7 @@ export function deleteKey(transaction: Transaction, { key }: Delete): WriteRespo
 export function expire(transaction: Transaction, request: Expire): WriteResponse {
   const { key, expiry, expiryMs, condition, answersOld } = request;
   const { nowMs, wallMs } = transaction;
-  const entry = answersOld ? getStringEntry(transaction, key) : transaction.get(key);
+  const entry = answersOld ? getStringEntry(transaction, key) : transaction.get(key, false);
   const old = answersOld ? copiedValue(entry?.value) : undefined;
   const deadline = deadlineOf(expiry, expiryMs, nowMs, wallMs);
   if (entry === undefined || !deadlineAllows(condition, entry.expiresAt, deadline)) return old ?? FALSE;
@@ -36,7 +36,7 @@ export function expire(transaction: Transaction, request: Expire): WriteResponse
 }
 
 export function timeToLive(transaction: Transaction, { key, form }: Ttl): ClientResponse {
-  const entry = transaction.get(key);
+  const entry = transaction.get(key, false);
   if (entry === undefined) return NO_KEY;
   if (entry.expiresAt === 0) return NO_DEADLINE;
   const { nowMs, wallMs } = transaction;

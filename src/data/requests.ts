@@ -75,7 +75,7 @@ export function executeRead(transaction: Transaction, request: DataRead, ageMs =
     case "getWithRevision":
       return getWithRevision(transaction, request, ageMs);
     case "exists":
-      return transaction.get(request.key) === undefined ? FALSE : TRUE;
+      return transaction.get(request.key, false) === undefined ? FALSE : TRUE;
     case "ttl":
       return timeToLive(transaction, request);
     case "scan":

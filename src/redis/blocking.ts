@@ -85,7 +85,7 @@ export function firstReadyKey(
   count = 1,
 ): Uint8Array | undefined {
   for (const key of keys) {
-    const entry = transaction.get(key);
+    const entry = transaction.get(key, false);
     if (entry === undefined) continue;
     if (typeOf(entry) === type) return key;
     if (!blocking.isRetry) throw wrongType();
@@ -97,7 +97,7 @@ export function firstReadyKey(
 
 export function popConsumer(type: CollectionType): Consumer {
   const supply: Supply = (transaction, key) => {
-    const entry = transaction.get(key);
+    const entry = transaction.get(key, false);
     if (entry === undefined || typeOf(entry) !== type) return 0;
     return type === "zset" ? openSortedSet(transaction, key)!.size : openList(transaction, key)!.tree.size;
   };

@@ -249,6 +249,7 @@ export interface Command {
   readonly isScriptable: boolean;
   /** Whether the command has the flag `denyoom`, so a full keyspace refuses it. */
   readonly mayAddData: boolean;
+  readonly touchesKeys: boolean;
   readonly execute: Execute | undefined;
   readonly translate: Translate | undefined;
   /** The subcommands, by name in upper case. */
@@ -285,6 +286,7 @@ export function defineCommand(row: Command["row"], name: string): Omit<Command, 
     isTransactional,
     mayAddData: flags.includes("denyoom"),
     isScriptable: isTransactional && !flags.includes("noscript"),
+    touchesKeys: row.touchesKeys === true,
     execute,
     translate,
   };

@@ -1,4 +1,4 @@
-/** Compiled scripts meet the disk and the coordinator. */
+/** Compiled scripts meet the disk, several shards and the coordinator. */
 import { expect, test } from "bun:test";
 import { startColdNodes } from "../support/server/cold-node.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
@@ -29,4 +29,19 @@ test("the coordinator's guesses cause no bail-outs", async () => {
   const script = "local sum = 0 for i = 0, 7 do sum = sum + redis.call('GET', 'n' .. i) end return sum";
   expect(await client.call("EVAL", script, "1", "n0")).toBe(":8");
   expect(node!.server.commandRunner.compilations.bailOuts).toEqual({ error: 0, unsupported: 0, budget: 0 });
+});
+
+test("a compiled script finds each key in its own shard", async () => {
+  const [node] = await startMemoryNodes(1, { shards: 8, groups: 1, compileScripts: "always" });
+  await using _stop = { [Symbol.asyncDispose]: () => node!.node.stop() };
+  using client = await RespClient.connect(node!.port);
+  const script = `for i = 1, 16 do
+    redis.call('RPUSH', i .. ':waiting-jobs', i, 0) redis.call('LMOVE', i .. ':waiting-jobs', 'to' .. i, 'LEFT', 'LEFT')
+  end return 1`;
+  expect(await client.call("EVAL", script, "0")).toBe(":1");
+  expect(node!.server.commandRunner.compilations.runs).toBe(1);
+  for (let i = 1; i <= 16; i++) {
+    const lengths = [await client.call("LLEN", `${i}:waiting-jobs`), await client.call("LLEN", `to${i}`)];
+    expect(lengths).toEqual([":1", ":1"]);
+  }
 });

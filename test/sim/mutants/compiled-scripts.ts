@@ -1,10 +1,15 @@
-/** Bugs that leave a trace of a compiled script which has bailed out. */
+/** Bugs that confuse the arguments of a compiled script, or leave a trace of one that has bailed out. */
 import { type Mutant, mutant } from "./mutant.ts";
 
 const TRANSACTION = "src/replica/write/transaction-writes.ts";
+const WORDS = "src/redis/lua/compiled/words.ts";
 const EXECUTION = "src/redis/runner/execution.ts";
 
 export const COMPILED_SCRIPT_MUTANTS: readonly Mutant[] = [
+  mutant("word-replaces-a-similar-text", WORDS, "word.name === name", "word.name.length === length"),
+  mutant("word-replaces-similar-bytes", WORDS, "isNameOf(name, bytes) ?", "name.length === length ?"),
+  mutant("word-has-a-wrong-slot", WORDS, "this.#slot = slotOf(this.bytes);", "this.#slot = 0;"),
+  mutant("slow-command-skips-the-time-limit", EXECUTION, "microseconds >= SLOW_COMMAND_US", "false"),
   mutant("bail-out-keeps-its-writes", EXECUTION, "this.#transaction.undoAttempt();", ""),
   mutant("bail-out-keeps-its-messages", EXECUTION, "this.messages.length = attempt.messages;", ""),
   mutant("bail-out-loses-compacted-writes", TRANSACTION, "attempt.earlier ??= ", "void "),

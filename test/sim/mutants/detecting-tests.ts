@@ -144,7 +144,15 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "lease-survives-a-leadership-transfer": "transcript lease.txt",
     "lease-is-too-long": "transcript lease.txt",
   },
+  "src/redis/lua/compiled/words.test.ts": {
+    "word-replaces-a-similar-text": "texts that compete for a place",
+    "word-replaces-similar-bytes": "texts that compete for a place",
+  },
+  "test/node/compiled-scripts.test.ts": {
+    "word-has-a-wrong-slot": "a compiled script finds each key in its own shard",
+  },
   "src/redis/lua/compiled/compiled-scripts.test.ts": {
+    "slow-command-skips-the-time-limit": "checks its time limit after each slow command",
     "bail-out-keeps-its-writes": "a bail-out leaves no trace alone",
     "bail-out-keeps-its-messages": "a bail-out leaves no trace alone",
     "bail-out-loses-compacted-writes": "a bail-out restores earlier writes",
@@ -575,6 +583,11 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "later-read-uses-the-connections-probe": "confirmation does not cover a read that arrives later",
     "later-read-is-handed-over-as-confirmed": "a read that arrives later does not join",
     "confirmation-outlasts-an-ordinary-command": "a command on the ordinary path ends",
+  },
+  "src/redis/commands/ranges.test.ts": {
+    "range-cannot-pause-after-a-long-key": "after SADD of long items",
+    "range-cannot-pause-after-a-long-value": "after RPUSH of long items",
+    "search-skips-long-fields": "each field of a compact hash is found",
   },
   "src/replica/read/confirmation.test.ts": {
     "probe-outlives-the-leadership": "an answer does not count after a change to",

@@ -25,6 +25,8 @@ export interface LeaderOptions {
   readonly pageCacheBytes?: number;
   /** The clock of the work meter. By default it stands still. */
   readonly clock?: { nowMs(): number };
+  /** How long each command of a script seems to take. */
+  readonly commandMs?: number;
   readonly isMonitored?: boolean;
   /** Whether a client subscribes to `keymiss`. */
   readonly wantsMisses?: boolean;
@@ -40,7 +42,9 @@ export function scriptLeader(compilation: ScriptCompilation, options: LeaderOpti
   const report = (...words: unknown[]): void => void reports.push(words.join(" "));
   const user = rules?.split(" ").reduce((before, rule) => withRule(before, rule) as User, newUser("u"));
   const permissions = user && new Permissions(user, NAMED_COMMANDS);
-  const clock = { nowMs: () => 0, wallMs: () => leader.clock.nowMs, timer: () => ({}) };
+  let readings = 0;
+  const nowMs = (): number => readings++ * (options.commandMs ?? 0);
+  const clock = { nowMs, wallMs: () => leader.clock.nowMs, timer: () => ({}) };
   const log = new MemoryLog();
   const runner = new RedisRunner({
     clock,

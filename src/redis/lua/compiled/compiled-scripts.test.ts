@@ -120,3 +120,21 @@ test("MONITOR shows each command of a frequent script once", () => {
   const { reports } = call([evalOf(`redis.call('INCR', 'n') ${BAIL}`)]);
   expect(reports.filter((report) => report.startsWith("monitor"))).toEqual(["monitor INCR n"]);
 });
+
+test("a compiled script checks its time limit after each slow command, and rarely after fast ones", () => {
+  const checksOf = (commandMs: number): number => {
+    let checks = 0;
+    const nowMs = (): number => {
+      checks++;
+      return 0;
+    };
+    const { call } = scriptLeader("always", { clock: { nowMs }, commandMs });
+    const script = evalOf("for i = 1, 40 do redis.call('EXISTS', 'k') end");
+    call([script]);
+    checks = 0;
+    call([script]);
+    return checks;
+  };
+  expect(checksOf(1)).toBeGreaterThanOrEqual(40);
+  expect(checksOf(0)).toBeLessThan(5);
+});

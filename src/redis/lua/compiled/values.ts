@@ -14,7 +14,7 @@ export const NO_RESULTS: readonly Value[] = [];
 /** A part of a longer string is copied. */
 const SHARED_BYTES_MAX = 256;
 
-/** A JavaScript slice keeps its whole string in memory, and a hot key may keep the slice for long. */
+/** A JavaScript slice keeps its whole string in memory, and `Words` may keep the slice for long. */
 export function sliceOf(text: string, start: number, end: number): string {
   const slice = text.slice(start, end);
   return text.length <= SHARED_BYTES_MAX ? slice : nameOfBytes(bytesOfName(slice));
