@@ -4,6 +4,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 const MARK = "protocol/client/read-mark.ts";
 const CATCH_UP = "src/replica/read/catch-up.ts";
 const CONFIRMATION = "src/replica/read/confirmation.ts";
+const CURSOR = "src/data/tree/cursor.ts";
 const FAST_PATH = "src/server/redis/connection/fast-path.ts";
 const MODE = "src/routing/raft-mode.ts";
 
@@ -67,6 +68,14 @@ export const READ_MUTANTS: readonly Mutant[] = [
     CONFIRMATION,
     "hasFreshLease(this.#deps.clock.nowMs())",
     "hasFreshLease(0)",
+  ),
+  mutant("range-cannot-pause-after-a-long-key", CURSOR, " || leaf.isOverflow(leaf.keyAt(index))", ""),
+  mutant("range-cannot-pause-after-a-long-value", CURSOR, " || leaf.isOverflow(leaf.valueAt(index))", ""),
+  mutant(
+    "search-skips-long-fields",
+    "src/data/tree/fields.ts",
+    "mayMatch || leaf.isOverflow(at)",
+    "mayMatch",
   ),
   mutant("later-read-uses-the-connections-probe", FAST_PATH, "if (!isProbed) this.group = undefined;", ""),
   mutant(
