@@ -29,7 +29,7 @@ const MERGED_MAX = 3 / 4;
  */
 export function splitOverfull(cache: PageCache, limits: PageLimits, path: Path): Page {
   const { pages, indexes } = path;
-  const root = pages.at(-1)!;
+  const root = pages[pages.length - 1]!;
   if (fillOf(limits, path.leaf) <= 1) return root;
   // If the item is the tree's first or last one, split off only that item instead of half the page. A queue
   // or a log keeps growing at that end, so splits in the middle would leave all its pages half empty.

@@ -18,23 +18,21 @@ const SPLICES_MAX = 64;
 export function combineEdits(mutations: readonly Mutation[]): readonly Mutation[] {
   if (mutations.length < MUTATIONS_MIN) return mutations;
   const combined: Mutation[] = [];
-  /** By `hashOfPage`: the mutation that takes the page's further edits. */
-  let open: Map<number, PageEdit & { readonly splices: Splice[] }> | undefined;
+  /** By `hashOfPage`: the position in `combined` of the mutation that takes the page's further edits. */
+  let open: Map<number, number> | undefined;
   for (let i = 0; i < mutations.length; i++) {
     const mutation = mutations[i]!;
     switch (mutation.kind) {
       case "editPage": {
-        const { kind, shard, keyspace, id, page, splices } = mutation;
-        const first = open?.get(hashOf(mutation));
+        open ??= new Map();
+        const at = open.get(hashOf(mutation));
+        const first = at === undefined ? undefined : (combined[at] as PageEdit);
         if (first !== undefined && canJoin(first, mutation) && !separatesChanges(mutations[i + 1])) {
-          for (const splice of splices) append(first.splices, splice);
+          combined[at!] = joined(first, mutation);
           continue;
         }
-        const copy = { kind, shard, keyspace, id, page, splices: splices.slice() };
-        open ??= new Map();
-        open.set(hashOf(mutation), copy);
-        combined.push(copy);
-        continue;
+        open.set(hashOf(mutation), combined.length);
+        break;
       }
       case "putPage":
       case "deletePage":
@@ -65,6 +63,12 @@ function canJoin(a: PageEdit, b: PageEdit): boolean {
  */
 function separatesChanges(next: Mutation | undefined): boolean {
   return next?.kind === "splice" && next.event === NO_EVENT;
+}
+
+function joined({ kind, shard, keyspace, id, page, splices: first }: PageEdit, next: PageEdit): PageEdit {
+  const splices = first.slice();
+  for (const splice of next.splices) append(splices, splice);
+  return { kind, shard, keyspace, id, page, splices };
 }
 
 /** A splice that overwrites exactly the bytes of the last one replaces it. */
