@@ -72,6 +72,38 @@ test("the pending writes of an evicted draft stay visible", () => {
   expect(read((transaction) => elementsOf(transaction, KEY))).toEqual([LONG, "a"]);
 });
 
+test("the pending edit of an evicted page stays visible while its draft is kept", () => {
+  const { read, apply, executor } = withPendingDraft(16 * 1024);
+  const elementAt = (rank: number) =>
+    read((transaction) => fromUtf8(openList(transaction, KEY)!.tree.valueAt(rank)));
+  read((transaction) => push(transaction, KEY, ...Array<string>(200).fill(LONG)));
+  apply();
+  // A new draft knows that all its pages are applied.
+  executor.reset(0);
+  const draft = read((transaction) => {
+    const list = openList(transaction, KEY)!;
+    list.tree.setValueAt(0, utf8("new"));
+    list.save("lset");
+    return transaction.findDraft!(KEY);
+  });
+  for (let rank = 20; rank < 200; rank += 10) elementAt(rank);
+  expect(read((transaction) => transaction.findDraft!(KEY))).toBe(draft);
+  expect(elementAt(0)).toBe("new");
+});
+
+test("a draft that is evicted while a command uses it is kept again when the command saves", () => {
+  const { read } = withPendingDraft(16 * 1024);
+  read((transaction) => {
+    const list = openList(transaction, KEY)!;
+    for (let i = 0; i < 100; i++) push(transaction, utf8(`list ${i}`), LONG);
+    expect(transaction.findDraft!(KEY)).toBeUndefined();
+    pushElement(list, "right", utf8("b"));
+    list.save("rpush");
+  });
+  expect(read((transaction) => transaction.findDraft!(KEY))).toBeDefined();
+  expect(read((transaction) => elementsOf(transaction, KEY))).toEqual([LONG, "a", "b"]);
+});
+
 test("a rollback keeps the earlier pending writes of a draft, and the drafts of other keys", () => {
   const { read } = withPendingDraft();
   read((transaction) => push(transaction, OTHER, "x"));

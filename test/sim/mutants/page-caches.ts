@@ -33,7 +33,7 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
     "needsRoot) this.#indexDrafted();",
     "needsRoot) {}",
   ),
-  mutant("replaced-draft-is-indexed-late", DRAFTS, "draft.isReplaced = true;", ""),
+  mutant("replaced-draft-is-indexed-late", OVERLAY, "?.isReplaced === false", " !== undefined"),
   mutant("draft-survives-a-rollback", OVERLAY, "this.drafts.undo(mutations[i]!);", ";"),
   mutant(
     "draft-survives-a-restore",
