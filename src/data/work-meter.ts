@@ -177,18 +177,28 @@ export class WorkMeter implements Work {
 
   /** Runs `work` under the limits of a command. Its time does not count toward an enclosing measurement. */
   measure<Result>(work: () => Result, extension?: Extension): Result {
-    const outer = this.#current;
-    const inner = new Measurement();
-    inner.extension = extension;
-    this.#current = inner;
+    const outer = this.enter(extension);
     try {
       return work();
     } finally {
-      this.#current = outer;
-      if (inner.elapsedMs >= 1) this.measuredCpuMs += this.cpuMs() - inner.startCpuMs;
-      if (outer !== undefined && inner.startMs !== undefined)
-        outer.startCpuMs += this.cpuMs() - inner.startCpuMs;
+      this.leave(outer);
     }
+  }
+
+  /** Like `measure`, without a closure. Pass the result to `leave`, also after an error. */
+  enter(extension: Extension | undefined): Measurement | undefined {
+    const outer = this.#current;
+    this.#current = new Measurement();
+    this.#current.extension = extension;
+    return outer;
+  }
+
+  leave(outer: Measurement | undefined): void {
+    const inner = this.#current!;
+    this.#current = outer;
+    if (inner.elapsedMs >= 1) this.measuredCpuMs += this.cpuMs() - inner.startCpuMs;
+    if (outer !== undefined && inner.startMs !== undefined)
+      outer.startCpuMs += this.cpuMs() - inner.startCpuMs;
   }
 
   /** Runs `work` without a limit. Its time does not count toward the current measurement. */

@@ -11,13 +11,20 @@ type Keys = readonly Uint8Array[];
 const KEEP_ELEMENTS: ReadonlySet<string> = new Set(["lpush", "rpush", "zadd", "xadd", "xack"]);
 
 /**
- * Checks, before a step writes anything, that this group can execute it. `keys` is the result of
- * `keysOfStep`.
+ * Checks, before a step writes anything, that this group can execute it.
  *
  * Returns `false` if a split has moved the keys, so that the sender must route the step again. Throws
  * `DataError` if a key is locked (BLOCKED), or if no single group can execute the step (CROSS_SHARD).
  */
-export function enterStep(scope: ShardScope, keys: Keys, isFirst: boolean, command?: Command): boolean {
+export function enterStep(
+  scope: ShardScope,
+  step: Step,
+  command: Command | undefined,
+  isFirst: boolean,
+  commands: CommandFinder,
+): boolean {
+  if (!scope.mayMeetObstacle) return scope.holds(scope.home);
+  const keys = keysOfStep(step, command, commands);
   if (command?.isDivisible) {
     if (keys.length === 0 && (command.isRead || command.isWrite)) return scope.holdsAll;
     for (const key of keys) if (!scope.holds(scope.shardOf(key))) return false;
@@ -28,7 +35,7 @@ export function enterStep(scope: ShardScope, keys: Keys, isFirst: boolean, comma
   }
   // Check the locks of all keys in advance. A long read may pause and continue on a snapshot, and waiting for
   // a lock is impossible after such a pause.
-  if (scope.mayMeetObstacle) for (const key of keys) scope.expectUnlocked(scope.shardOf(key), key);
+  for (const key of keys) scope.expectUnlocked(scope.shardOf(key), key);
   return true;
 }
 
