@@ -110,7 +110,7 @@ export interface ConnectionDependencies extends Pick<Env, "clock" | "log"> {
  */
 const SEND_AT_BYTES = 256 * 1024;
 const SHARED_BYTES_MIN = 4096;
-/** Short broadcasts are charged to the account in pieces of this size. */
+/** Short broadcasts are charged to the account in pieces of this size, and replies from this size on. */
 const UNCHARGED_BYTES = 2048;
 /** Input of up to this size counts as `WORK.requests`, and so does not wait behind long pipelines. */
 const SHORT_INPUT_BYTES = 4096;
@@ -410,7 +410,7 @@ export class BufferedConnection implements ServerConnection, Flushable, Writer, 
   written(): void {
     if (this.#phase === "closed") return;
     this.queueFlush();
-    this.#outputGrew();
+    if (this.output.length >= UNCHARGED_BYTES) this.#outputGrew();
   }
 
   #outputGrew(): void {

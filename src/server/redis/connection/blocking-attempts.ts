@@ -60,7 +60,7 @@ export function waitForElement(
 ): void {
   if (connection.isClosed) return;
   pending.stalledMs = undefined;
-  if (blocked.args.length > 0) pending.step = blocked.args.map((argument) => new Uint8Array(argument));
+  if (blocked.args.length > 0) pending.replaceStep(blocked.args.map((argument) => new Uint8Array(argument)));
   pending.tracking?.blocked();
   pending.blocking!.blocked(blocked, timeoutReply);
   if (!connection.isOpen) connection.queueFlush();
