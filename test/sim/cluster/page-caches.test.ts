@@ -173,9 +173,11 @@ test("a removed replica leaves no page and no resident string behind", async () 
   await wait();
   network.setLinks(follower.name, machines, "refused");
   const { host, engine } = follower.components!;
-  host.remove(replicaOn(follower)!);
+  const removed = replicaOn(follower)!;
+  host.remove(removed);
   await flush(follower);
-  for (const replica of host.replicas) replica.metaForSeal();
+  // The groups of a node share the resident strings, so any other group would write them back like this.
+  removed.metaForSeal();
   const [gte, lt] = spanOfShards(shardRange(SHARD));
   using keys = engine.iterate({ gte, lt });
   expect(keys.next()).toBe(false);
