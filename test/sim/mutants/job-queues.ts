@@ -92,8 +92,8 @@ const SETTLEMENTS: readonly Mutant[] = [
   mutant(
     "settlement-ignores-locks",
     "src/redis/runner/step-scope.ts",
-    "if (scope.mayMeetObstacle) for",
-    'if (scope.mayMeetObstacle && !command?.row.summary.startsWith("Settles")) for',
+    "for (const key of keys) scope.expectUnlocked(",
+    'if (!command?.row.summary.startsWith("Settles")) for (const key of keys) scope.expectUnlocked(',
   ),
   mutant(
     "stopping-node-drops-its-settlements",
