@@ -431,6 +431,8 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "src/replica/write/drafts.test.ts": {
     "evicted-draft-loses-its-pending-writes": "the pending writes of an evicted draft",
     "rollback-leaves-drafted-writes-unindexed": "the rollback of a deletion",
+    "evicted-page-loses-its-pending-edits": "the pending edit of an evicted page",
+    "buffer-of-a-cached-page-is-reused": "a draft that is evicted while a command uses it",
     "watch-ignores-drafts": "breaks a watch",
     "scan-ignores-drafts": "a scan sees a deadline",
     "damaged-draft-hides-its-pending-writes": "a command that fails between its edits",
@@ -444,8 +446,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "draft-has-its-old-deadline": "with caches of 4096 pages, collections match",
     "draft-never-expires": "with caches of 4096 pages, collections match",
     "damaged-draft-is-used-again": "with caches of 4096 pages, collections match",
-    "evicted-page-loses-its-pending-edits": "with caches of 8 pages, collections match",
-    "buffer-of-a-cached-page-is-reused": "with caches of 8 pages, collections match",
     "overlay-repeats-an-applied-edit": "with caches of 8 pages, collections match",
     "long-collection-leaves-pages": "the deletion of a long collection",
   },
