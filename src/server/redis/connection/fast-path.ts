@@ -23,6 +23,7 @@ import type { RespReader, RespWriter } from "../../../../protocol/resp/resp.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
+import { WORK } from "../../../time/kinds.ts";
 import { recordCommand } from "../../activity/sampled-requests.ts";
 import { findCommand } from "../commands/command-table.ts";
 import type { Command } from "../commands/server-command.ts";
@@ -33,20 +34,31 @@ import type { BatchSeries, PendingCommand } from "./pending-command.ts";
 type Reused<Request> = { -readonly [Field in keyof Request]: Request[Field] };
 
 const commandNamed = (name: string): Command => findCommand(utf8(name))!;
+const commandsNamed = (...lines: string[]): Command[] => lines.join(" ").split(" ").map(commandNamed);
 
 export const GET = commandNamed("get");
-/** The reads of one key, besides GET, whose work is small or stops when their reply gets long. */
-export const SHORT_READS: ReadonlySet<Command> = new Set(
-  [
-    "exists type ttl pttl expiretime pexpiretime strlen",
-    "hget hmget hexists hlen hstrlen hgetall hkeys hvals",
-    "llen lindex lrange scard sismember smismember smembers",
-    "zcard zscore zmscore zrank zrevrank zcount zrange zrevrange zrangebyscore zrevrangebyscore",
-    "xlen xrange xrevrange",
-  ]
-    .flatMap((names) => names.split(" "))
-    .map(commandNamed),
+/** The reads that leave the fast path when their reply gets too long. */
+const RANGES: ReadonlySet<Command> = new Set(
+  commandsNamed(
+    "hgetall hkeys hvals lrange smembers xrange xrevrange",
+    "zrange zrevrange zrangebyscore zrevrangebyscore",
+  ),
 );
+/** The reads of one key, besides GET, whose work is small or bounded. */
+export const SHORT_READS: ReadonlySet<Command> = new Set([
+  ...RANGES,
+  ...commandsNamed(
+    "exists type ttl pttl expiretime pexpiretime strlen",
+    "hget hmget hexists hlen hstrlen llen lindex scard sismember smismember",
+    "zcard zscore zmscore zrank zrevrank zcount xlen",
+  ),
+]);
+/**
+ * A range with a longer reply costs as much as several other reads. So the next `LONG_RANGES` ranges of its
+ * connection use the time of `WORK.pipelines`, and the short requests of other connections pass them.
+ */
+const SHORT_RANGE_BYTES = 4 * 1024;
+const LONG_RANGES = 16;
 const ARGUMENTS_MAX = 64;
 const NO_ARGUMENTS: Arguments = [];
 
@@ -73,7 +85,7 @@ export class FastPath implements ReadSeries, ProbeWaiter {
   group: GroupId | undefined = undefined;
   term = TERM_ZERO;
   waitedMs = 0;
-  /** Whether the connection must handle no command until a probe has ended. */
+  /** Whether the connection must handle no command until a probe has ended, or a long range has time. */
   isWaiting = false;
   readonly #client: Client & { readonly input: RespReader };
   /** How many bytes the client had sent when the latest wait began. */
@@ -84,6 +96,8 @@ export class FastPath implements ReadSeries, ProbeWaiter {
    * command must be tried again.
    */
   #endBytes = 0;
+  /** How many further ranges are expected to be long. */
+  #longRanges = 0;
   /** The confirmed reads that have left the fast path, while further ones may join their batch. */
   #handedOver: (BatchSeries & { readonly commands: PendingCommand[] }) | undefined;
 
@@ -113,7 +127,9 @@ export class FastPath implements ReadSeries, ProbeWaiter {
     if (args.length < 2 || args.length > countMax || args[1]!.length > KEY_BYTES_MAX) return false;
     if (observerOf(this.#client) !== undefined) return false;
     this.#endBytes = endBytes;
-    return this.#answer(command, args, writer);
+    return this.#longRanges > 0 && RANGES.has(command)
+      ? this.#answerLongRange(command, args, writer)
+      : this.#answer(command, args, writer);
   }
 
   /**
@@ -170,6 +186,23 @@ export class FastPath implements ReadSeries, ProbeWaiter {
     return this.#client.connection.receivedBytes - this.#client.input.bufferedBytes;
   }
 
+  #answerLongRange(command: Command, args: Arguments, writer: RespWriter): boolean {
+    const { connection, server } = this.#client;
+    const { time } = server;
+    if (time.hasTime(WORK.pipelines)) {
+      this.#longRanges--;
+      return time.run(WORK.pipelines, () => this.#answer(command, args, writer));
+    }
+    this.isWaiting = true;
+    this.#endBytes = 0;
+    time.defer(WORK.pipelines, (waitedMs) => {
+      time.recordWait(waitedMs);
+      this.isWaiting = false;
+      connection.resume();
+    });
+    return false;
+  }
+
   #answer(command: Command, args: Arguments, writer: RespWriter): boolean {
     const client = this.#client;
     const { connection, server } = client;
@@ -182,7 +215,10 @@ export class FastPath implements ReadSeries, ProbeWaiter {
     if (value !== undefined && !connection.memory.fits(value.length)) return false;
     if (value === undefined) writer.nullBulk();
     else if (command === GET) writer.bulk(value);
-    else writer.raw(value);
+    else {
+      writer.raw(value);
+      if (value.length > SHORT_RANGE_BYTES && RANGES.has(command)) this.#longRanges = LONG_RANGES;
+    }
     if (command === GET) server.times.lookedUp(value !== undefined);
     server.times.answered(command, args, client, startedMs, false);
     if (server.sampler.isDue()) recordCommand(server.sampler, command, args, client);
