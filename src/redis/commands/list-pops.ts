@@ -27,7 +27,7 @@ import {
   LOWER_COUNT,
   NOT_POSITIVE,
   parseMultiPop,
-  writeEach,
+  writeLeaves,
 } from "./collection-parts.ts";
 
 const TAKE = ["RW", "access", "delete"];
@@ -211,7 +211,7 @@ function* popSeveral(list: Collection, end: ListEnd, countMax: number, reply: Re
   reply.arrayHeader(count);
   if (count === 0) return;
   const cursor = cursorAt(list, end, count);
-  yield* writeEach(cursor, () => cursor.writeValue(reply));
+  yield* writeLeaves(cursor, reply, undefined, true);
   removeElements(list, end, count);
   list.save(POP_EVENTS[end]);
 }

@@ -3,6 +3,9 @@ import { expect, spyOn, test } from "bun:test";
 import { eventually } from "../../../test/support/eventually.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
+import { Hash } from "../../data/hash.ts";
+import { WORK } from "../../time/kinds.ts";
+import { TimeBudget } from "../../time/time-budget.ts";
 import { PausedReads } from "../runner/paused-reads.ts";
 
 const start = serverPerTest();
@@ -89,4 +92,41 @@ test("a range stays on the fast path for 32 KiB", async () => {
   };
   await eventually("300 elements take the fast path", () => isFast(300));
   expect(await isFast(400)).toBe(false);
+});
+
+test("long ranges wait for the time of pipelines, and short reads pass them", async () => {
+  const { port } = await start();
+  using long = await RespClient.connect(port);
+  using short = await RespClient.connect(port);
+  const items = Array<string>(100).fill("x".repeat(100));
+  const [range, reply] = [["LRANGE", "k", "0", "-1"], array(items.map(bulk))];
+  await long.call("RPUSH", "k", ...items);
+  using run = spyOn(TimeBudget.prototype, "run");
+  await eventually("the ranges count as long", async () => {
+    run.mockClear();
+    await long.call(...range);
+    return run.mock.calls.some(([kind]) => kind === WORK.pipelines);
+  });
+  using defer = spyOn(TimeBudget.prototype, "defer");
+  using hasTime = spyOn(TimeBudget.prototype, "hasTime").mockImplementation(
+    (kind) => kind !== WORK.pipelines,
+  );
+  expect(await long.call("LLEN", "k")).toBe(":100");
+  const replies = long.pipeline([range, ["DEL", "k"], range]);
+  await eventually("the range waits", () => defer.mock.calls.some(([kind]) => kind === WORK.pipelines));
+  for (let i = 0; i < 3; i++)
+    expect(await short.call("LRANGE", "k", "0", "0")).toBe(array([bulk(items[0]!)]));
+  hasTime.mockReturnValue(true);
+  expect(await replies).toEqual([reply, ":1", "*0"]);
+});
+
+test("the listings of a hash skip its expired fields", async () => {
+  using client = await RespClient.connect((await start()).port);
+  await client.call("HSET", "h", "a", "1", "b", "2");
+  using _ = spyOn(Hash.prototype, "removeExpired").mockReturnValue(false);
+  await client.call("HPEXPIRE", "h", "1", "FIELDS", "1", "a");
+  await eventually("the field has expired", async () => (await client.call("HLEN", "h")) === ":1");
+  expect(await client.pipeline(["HGETALL", "HKEYS", "HVALS"].map((name) => [name, "h"]))).toEqual(
+    [["b", "2"], ["b"], ["2"]].map((items) => array(items.map(bulk))),
+  );
 });

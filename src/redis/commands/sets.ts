@@ -22,7 +22,7 @@ import {
   pickedCount,
   pickRanks,
   scanCollection,
-  writeEach,
+  writeLeaves,
 } from "./collection-parts.ts";
 import { deleteFields } from "./hashes.ts";
 import { REPEATED_PICKS, SCAN_STEP, SMALL_SCAN } from "./shared-differences.ts";
@@ -108,8 +108,7 @@ export const SET_COMMANDS = collectionCommands("set", "set", [
     execute: (transaction, args, reply) => {
       const set = openSet(transaction, args[1]!);
       reply.setHeader(set?.size ?? 0);
-      const cursor = set?.range();
-      return cursor && writeEach(cursor, () => set!.writeField(cursor, reply));
+      return set && writeLeaves(set.range(), reply, set.keySkip, false);
     },
   },
   {
@@ -187,8 +186,7 @@ function* pop(transaction: Transaction, args: Arguments, reply: Reply, { node }:
   else if (set === undefined) reply.nullBulk();
   if (set === undefined || popped === 0) return;
   if (popped === set.size) {
-    const cursor = set.range();
-    yield* writeEach(cursor, () => set.writeField(cursor, reply));
+    yield* writeLeaves(set.range(), reply, set.keySkip, false);
     return set.collection.discard("spop");
   }
   if (popped > SINGLE_POPS_MAX) yield* popMany(set, popped, node.random, reply);

@@ -2,7 +2,7 @@ import { entrySink, type ScoredMember } from "../../data/sorted-set.ts";
 import type { Cursor } from "../../data/tree/cursor.ts";
 import type { Resumable } from "../command.ts";
 import type { Reply } from "../reply.ts";
-import { writeEach } from "./collection-parts.ts";
+import { writeLeaves } from "./collection-parts.ts";
 
 /** `flat`: each score follows its member. `paired`: each member is an array with its score. */
 export type ScoreLayout = "omitted" | "flat" | "paired";
@@ -30,7 +30,7 @@ export function writeRange(reply: Reply, count: number, cursor: Cursor, layout: 
   const sink = entrySink(layout !== "omitted", (score, bytes, start, end) =>
     writeEntry(reply, layout, score, bytes, start, end),
   );
-  return writeEach(cursor, () => cursor.writeKey(sink));
+  return writeLeaves(cursor, sink, 0, false);
 }
 
 function writeHeader(reply: Reply, count: number, layout: ScoreLayout): void {

@@ -106,7 +106,7 @@ describe.each(LAYOUTS)("%s", (where, layout) => {
     await busy.cluster.ask(busy.entry, ["HSET", key, ...fields]);
     const stopNeighbours = await busy.startNeighbours(NEIGHBOURS);
     const startMs = busy.clock.nowMs();
-    const load = await startLoad(busy, () => ({ keys: [], commands: [["HGETALL", key]] }));
+    const load = await startLoad(busy, () => ({ keys: [], commands: [["HGETALL", key]] }), 420);
     for (const { replies } of await busy.finish(load.outcomes)) expect(replies).toEqual([fields]);
     expect(busy.clock.nowMs() - startMs).toBeGreaterThan(REQUEST_TIMEOUT_MS);
     await stopNeighbours(NEIGHBOUR_MS_MAX);
