@@ -89,6 +89,13 @@ test("edits of one value take no memory, but fill the memtable", () => {
   expect(engine.stats().sealedMemtables).toBe(1);
 });
 
+test("a few edits that each move a long value fill the memtable, because a replay repeats the moves", () => {
+  put(engine, KEY, "x".repeat(MEMTABLE_BYTES / 4));
+  for (let i = 0; i < 128; i++) edit([splice(0, 1, "")]);
+  engine.sealIfFull();
+  expect(engine.stats().sealedMemtables).toBe(1);
+});
+
 test.each([
   ["grows byte by byte", (i: number) => edit([splice(i, 0, "x")])],
   ["gains and loses a deadline", (i: number) => edit([splice(19_999, 1, "x")], (i % 2) * 5000)],

@@ -115,6 +115,15 @@ test.each([
   expect(apply(edit(0, 1, ""))).toBeWithin(12, 25);
 });
 
+test("each entry that edits a value counts a share of the value toward the next seal", () => {
+  apply(put("x".repeat(30_000)));
+  for (let entry = 0; entry < 2; entry++) {
+    data.beginEntry(0);
+    apply(splice(0, 1, "a"), splice(1, 1, "b"), splice(2, 1, "c"));
+  }
+  expect(buffer.absorbedBytes).toBeWithin(19_000, 20_000);
+});
+
 test("edits of a resident string count toward the next seal", () => {
   apply(put(LARGE), splice(0, 1, "a"));
   expect(buffer.absorbedBytes).toBeGreaterThan(0);

@@ -109,7 +109,7 @@ export class KeyValueMachine implements StateMachine {
     const { timeMs } = commands;
     const { data } = this;
     const isOwn = receiver !== undefined;
-    data.counters.dropUnused(timeMs);
+    data.beginEntry(timeMs);
     for (let command = commands.next(); command !== undefined; command = commands.next()) {
       if (command.kind === "effects") this.#applyEffects(command, timeMs, isOwn);
       else if (command.kind === "keepKeyspaces") {
