@@ -36,12 +36,13 @@ test("a compiled script finds each key in its own shard", async () => {
   await using _stop = { [Symbol.asyncDispose]: () => node!.node.stop() };
   using client = await RespClient.connect(node!.port);
   const script = `for i = 1, 16 do
-    redis.call('RPUSH', i .. ':waiting-jobs', i, 0) redis.call('LMOVE', i .. ':waiting-jobs', 'to' .. i, 'LEFT', 'LEFT')
+    redis.call('RPUSH', 'from' .. i, i, 0) redis.call('RPOPLPUSH', 'from' .. i, 'to' .. i)
+    redis.call('LPUSH', 'from' .. i, 0)
   end return 1`;
   expect(await client.call("EVAL", script, "0")).toBe(":1");
   expect(node!.server.commandRunner.compilations.runs).toBe(1);
   for (let i = 1; i <= 16; i++) {
-    const lengths = [await client.call("LLEN", `${i}:waiting-jobs`), await client.call("LLEN", `to${i}`)];
-    expect(lengths).toEqual([":1", ":1"]);
+    const lengths = [await client.call("LLEN", `from${i}`), await client.call("LLEN", `to${i}`)];
+    expect(lengths).toEqual([":2", ":1"]);
   }
 });

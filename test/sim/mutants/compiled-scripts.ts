@@ -6,9 +6,8 @@ const WORDS = "src/redis/lua/compiled/words.ts";
 const EXECUTION = "src/redis/runner/execution.ts";
 
 export const COMPILED_SCRIPT_MUTANTS: readonly Mutant[] = [
-  mutant("word-replaces-a-similar-text", WORDS, "word.name === name", "word.name.length === length"),
-  mutant("word-replaces-similar-bytes", WORDS, "isNameOf(name, bytes) ?", "name.length === length ?"),
-  mutant("word-has-a-wrong-slot", WORDS, "this.#slot = slotOf(this.bytes);", "this.#slot = 0;"),
+  mutant("words-pile-up", WORDS, "this.#byName.size === WORDS_MAX", "false"),
+  mutant("word-has-a-wrong-slot", WORDS, "slotOf(this.bytes)", "0"),
   mutant("slow-command-skips-the-time-limit", EXECUTION, "microseconds >= SLOW_COMMAND_US", "false"),
   mutant("bail-out-keeps-its-writes", EXECUTION, "this.#transaction.undoAttempt();", ""),
   mutant("bail-out-keeps-its-messages", EXECUTION, "this.messages.length = attempt.messages;", ""),

@@ -145,8 +145,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "lease-is-too-long": "transcript lease.txt",
   },
   "src/redis/lua/compiled/words.test.ts": {
-    "word-replaces-a-similar-text": "texts that compete for a place",
-    "word-replaces-similar-bytes": "texts that compete for a place",
+    "words-pile-up": "words do not pile up",
   },
   "test/node/compiled-scripts.test.ts": {
     "word-has-a-wrong-slot": "a compiled script finds each key in its own shard",

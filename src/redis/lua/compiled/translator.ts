@@ -31,6 +31,8 @@ export interface Translation {
   readonly code: string;
   /** The globals that the code calls `g0`, `g1` and so on. */
   readonly globals: readonly string[];
+  /** The values of the script's string literals. */
+  readonly strings: readonly string[];
   readonly functions: number;
 }
 
@@ -82,6 +84,7 @@ class Translator {
   readonly #onProgress: () => void;
   readonly #scopes = new Scopes();
   readonly #globals: string[] = [];
+  readonly #strings = new Set<string>();
   /** The values of the expressions that Lua computes while it compiles. */
   readonly #constants = new Map<Node, number>();
   /** The cost of the current function or loop body so far. */
@@ -100,7 +103,7 @@ class Translator {
   translate(): Translation {
     const code = this.#function(() => ["KEYS", "ARGV", "...rest"], this.#tree.body);
     if (this.#scopes.dependsOnOrderOfReads) bail("unsupported");
-    return { code, globals: this.#globals, functions: this.#functions };
+    return { code, globals: this.#globals, strings: [...this.#strings], functions: this.#functions };
   }
 
   #function(declareParameters: () => readonly string[], body: readonly Statement[]): string {
@@ -388,6 +391,7 @@ class Translator {
       case "StringLiteral": {
         const value = stringOf(node);
         if (value === undefined) return UNSUPPORTED;
+        this.#strings.add(value);
         return literal(value);
       }
       case "Identifier":
