@@ -4,6 +4,8 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
 import { Hash } from "../../data/hash.ts";
+import { PageCache } from "../../data/tree/page-cache.ts";
+import { WorkMeter } from "../../data/work-meter.ts";
 import { WORK } from "../../time/kinds.ts";
 import { TimeBudget } from "../../time/time-budget.ts";
 import { PausedReads } from "../runner/paused-reads.ts";
@@ -129,4 +131,22 @@ test("the listings of a hash skip its expired fields", async () => {
   expect(await client.pipeline(["HGETALL", "HKEYS", "HVALS"].map((name) => [name, "h"]))).toEqual(
     [["b", "2"], ["b"], ["2"]].map((items) => array(items.map(bulk))),
   );
+});
+
+test("a range of tiny elements is charged for their number", async () => {
+  using client = await RespClient.connect((await start()).port);
+  const items = Array<string>(3200).fill("");
+  await client.call("RPUSH", "k", ...items);
+  using charge = spyOn(WorkMeter.prototype, "chargeBytes");
+  expect(await client.call("LRANGE", "k", "0", "-1")).toBe(array(items.map(bulk)));
+  expect(charge.mock.calls.length).toBeGreaterThanOrEqual(items.length / 16);
+});
+
+test("many searches of a small set do not each read its long members", async () => {
+  using client = await RespClient.connect((await start()).port);
+  const urls = Array.from({ length: 110 }, (_, i) => `${i}`.padStart(300));
+  await client.call("SADD", "k", ...urls.slice(0, 10));
+  using read = spyOn(PageCache.prototype, "peekOverflow");
+  expect(await client.call("SMISMEMBER", "k", ...urls.slice(10))).toBe(array(Array(100).fill(":0")));
+  expect(read.mock.calls.length).toBeWithin(1, 100);
 });
