@@ -584,8 +584,10 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "confirmation-outlasts-an-ordinary-command": "a command on the ordinary path ends",
   },
   "src/redis/commands/ranges.test.ts": {
-    "range-cannot-pause-after-a-long-key": "after SADD of long items",
-    "range-cannot-pause-after-a-long-value": "after RPUSH of long items",
+    "range-writes-the-reference-of-a-long-key": "after SADD of long items",
+    "range-writes-the-reference-of-a-long-value": "after RPUSH of long items",
+    "long-range-delays-short-reads": "long ranges wait for the time of pipelines",
+    "listing-shows-expired-fields": "the listings of a hash skip its expired fields",
     "search-skips-long-fields": "each field of a compact hash is found",
   },
   "src/replica/read/confirmation.test.ts": {

@@ -69,13 +69,25 @@ export const READ_MUTANTS: readonly Mutant[] = [
     "hasFreshLease(this.#deps.clock.nowMs())",
     "hasFreshLease(0)",
   ),
-  mutant("range-cannot-pause-after-a-long-key", CURSOR, " || leaf.isOverflow(leaf.keyAt(index))", ""),
-  mutant("range-cannot-pause-after-a-long-value", CURSOR, " || leaf.isOverflow(leaf.valueAt(index))", ""),
+  mutant("range-writes-the-reference-of-a-long-key", CURSOR, " || leaf.isOverflow(leaf.keyAt(index))", ""),
+  mutant(
+    "range-writes-the-reference-of-a-long-value",
+    CURSOR,
+    " || leaf.isOverflow(leaf.valueAt(index))",
+    "",
+  ),
   mutant(
     "search-skips-long-fields",
     "src/data/tree/fields.ts",
     "mayMatch || leaf.isOverflow(at)",
     "mayMatch",
+  ),
+  mutant("long-range-delays-short-reads", FAST_PATH, "if (time.hasTime(WORK.pipelines))", "if (true)"),
+  mutant(
+    "listing-shows-expired-fields",
+    "src/redis/commands/hashes.ts",
+    "return hash.hasExpiredFields",
+    "return false",
   ),
   mutant("later-read-uses-the-connections-probe", FAST_PATH, "if (!isProbed) this.group = undefined;", ""),
   mutant(
