@@ -188,7 +188,8 @@ const stallEviction = () =>
   spyOn(nodes[0]!.node.components!.host.systemReplica.age, "currentMs").mockReturnValue(2000);
 
 test.each([1, 4])("while %d groups cannot evict, only the steps that could add data wait", async (groups) => {
-  await start(1, { groups });
+  // By default, the writers' pipelines would be steps across groups, and could use up their extra room.
+  await start(1, { groups, pipelineOrder: "group" });
   await admin.createKeyspace("jobs");
   await limit("0", "evict");
   const [client, spanning, jobs] = [await database("0"), await database("0"), await database("jobs")];
