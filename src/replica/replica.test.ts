@@ -91,14 +91,18 @@ function setUp(
   const sent: GroupMessage[] = [];
   const awake = { count: 0 };
   const keys = new EngineKeys();
-  const machine = KeyValueMachine.create(shardRange(SHARD), buffer, keys);
-  const failures: Error[] = [];
   const turnEnds: (() => void)[] = [];
+  const budget = timeBudget({
+    nowMs: () => time.nowMs,
+    endOfTurn: (callback) => void turnEnds.push(callback),
+  });
+  const machine = KeyValueMachine.create(shardRange(SHARD), buffer, keys, { charge: budget.charge });
+  const failures: Error[] = [];
   const parts: HostedReplicaDependencies = {
     self: nodeId("n1"),
     group: GROUP,
     clock: { nowMs: () => time.nowMs, wallMs: () => time.wallMs },
-    time: timeBudget({ nowMs: () => time.nowMs, endOfTurn: (callback) => void turnEnds.push(callback) }),
+    time: budget,
     suspensions: { check: () => time.suspensions },
     logStore,
     ...dataPathOf(machine),
@@ -405,17 +409,17 @@ describe("transactions", () => {
     const { shard, core, turn } = setUp();
     const target = { shard: SHARD, keyspace: undefined, key: utf8("a"), event: "" };
     const splice = { kind: "splice", ...target, offset: 8_000_000, length: 1, value: utf8("x") } as const;
-    // Further splices would edit the value in memory.
-    const persist = { kind: "setDeadline", ...target, deadline: 0, indexedDeadline: 0 } as const;
-    const edits = [splice, ...Array<typeof persist>(6).fill(persist)].map((edit, n) =>
+    // Each of these moves the whole value.
+    const insert = { ...splice, offset: 0, length: 0 };
+    const edits = [splice, ...Array<typeof insert>(14).fill(insert)].map((edit, n) =>
       dataOf(1, 0, { kind: "effects", revision: n + 2, completion: undefined, mutations: [edit] }),
     );
     core.script({ committed: entriesFrom(1, 1, [dataOf(1, 0, put("a", "")), ...edits]) });
     turn();
-    expect(shard.appliedIndex).toBe(logIndex(6));
-    core.script({ committed: entriesFrom(9, 1, [dataOf(1, 0)]) });
+    expect(shard.appliedIndex).toBe(logIndex(11));
+    core.script({ committed: entriesFrom(17, 1, [dataOf(1, 0)]) });
     turn();
-    expect(shard.appliedIndex).toBe(logIndex(9));
+    expect(shard.appliedIndex).toBe(logIndex(17));
   });
 
   test("of a session take effect once, and a retry gets the same reply", () => {
