@@ -57,7 +57,7 @@ export class DraftCache implements BufferSource {
       if (++this.#hand >= this.#pages.length) this.#hand = 0;
       const next = this.#pages[this.#hand]!;
       if (next.isUsed) next.isUsed = false;
-      else if (next === next.owner!.root) this.drop(next.owner!);
+      else if (next === draftOf(next).root) this.drop(draftOf(next));
       else this.remove(next);
     }
   }
@@ -72,7 +72,7 @@ export class DraftCache implements BufferSource {
   /** Removes a page from the cache and from its draft, if it is in the cache. */
   remove(page: Page): void {
     if (page.owner === undefined) return;
-    page.owner.forget(page);
+    draftOf(page).forget(page);
     const last = this.#pages.pop()!;
     if (last !== page) this.#pages[page.place] = last;
     last.place = page.place;
@@ -95,4 +95,9 @@ export class DraftCache implements BufferSource {
   #spareOf(bytes: number): PageBuffer[] | undefined {
     return bytes % SIZE_STEP === 0 && bytes <= BUFFER_BYTES ? this.#spare[bytes / SIZE_STEP] : undefined;
   }
+}
+
+/** A page does not know the type of its draft, which is built from pages. */
+function draftOf(page: Page): DecodedCollection {
+  return page.owner as DecodedCollection;
 }

@@ -1,7 +1,6 @@
 import { slotOf } from "../../../../protocol/slots.ts";
 import type { KnownKey } from "../../../data/transaction.ts";
 import { bytesOfName } from "../../../lib/bytes.ts";
-import type { Command } from "../../command.ts";
 
 const WORDS_MAX = 1024;
 const WORD_BYTES_MAX = 256;
@@ -11,8 +10,8 @@ export class Word implements KnownKey {
   readonly name: string;
   readonly bytes: Uint8Array;
   readonly slot: number;
-  /** The script's caller sets it when it has found the command of this name. */
-  command: Command | undefined = undefined;
+  /** The script's caller sets it when it has found the command of this name. Only it knows that type. */
+  command: object | undefined = undefined;
 
   constructor(name: string) {
     this.name = name;
