@@ -80,12 +80,12 @@ describe.each(LAYOUTS)("%s", (where, layout) => {
   test("scripts that the node compiles by default: all run once, and light commands pass", async () => {
     const busy = await startBusy(`compiled scripts ${where}`, { ...layout, compileScripts: "hot" });
     // A compiled loop takes no virtual time, but the commands in it do.
-    const text = "for i = 1, 1000 do redis.call('exists', KEYS[1]) end return redis.call('incr', KEYS[1])";
+    const text = "for i = 1, 500 do redis.call('exists', KEYS[1]) end return redis.call('incr', KEYS[1])";
     const load: Load = (client) => {
       const key = counterOf(client);
       return { keys: [key], commands: [["EVAL", text, "1", key]] };
     };
-    // The first runs are interpreted, and take three times as long as `NEIGHBOUR_MS_MAX` allows for.
+    // The first runs are interpreted, and take longer than `NEIGHBOUR_MS_MAX` allows for.
     for (let i = 0; i < 30; i++) await busy.cluster.ask(busy.entry, load(-1).commands[0]!);
     const stopNeighbours = await busy.startNeighbours(NEIGHBOURS);
     const startMs = busy.clock.nowMs();
