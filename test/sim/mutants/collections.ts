@@ -42,7 +42,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     "long-collection-leaves-pages",
     DATA,
     "this.#buffer.deleteRange(...keys.pageSpan(shard, keyspace, id), true);",
-    "",
+    "{}",
   ),
   mutant(
     "third-level-of-a-tree-is-not-counted",
