@@ -30,8 +30,9 @@ export interface ProgressChecksOptions {
 export const CHECK_MS = 250;
 const COMMIT_MS_MAX = 10 * RUN_TIMING_OPTIONS.electionTimeoutMs;
 /**
- * A replica takes no entries while its engine flushes a snapshot, which has taken 4.5 s on a slow machine. It
- * does not count as healthy for this much of that time, and its group then has `COMMIT_MS_MAX` more.
+ * A replica takes no entries while it receives a snapshot, or its engine flushes one. On a slow machine, each
+ * has taken 4.5 s. It does not count as healthy for this much of that time, and its group then has
+ * `COMMIT_MS_MAX` more.
  */
 const INSTALL_MS_MAX = 5000;
 /**
@@ -86,7 +87,7 @@ export class ProgressChecks {
     const replicas = this.#replicas();
     this.#installingMs = new Map(
       replicas
-        .filter(({ machine, replica }) => replica.isInstalling && this.#isHealthy(machine))
+        .filter((each) => getsSnapshot(each, replicas) && this.#isHealthy(each.machine))
         .map(({ replica }) => [replica, (this.#installingMs.get(replica) ?? 0) + CHECK_MS]),
     );
     for (const [group, held] of Map.groupBy(replicas, ({ replica }) => replica.group)) {
@@ -162,7 +163,7 @@ export class ProgressChecks {
     const healthy = held.filter(
       ({ machine, replica }) =>
         this.#isHealthy(machine) &&
-        (!replica.isInstalling || this.#installingMs.get(replica)! > INSTALL_MS_MAX),
+        (this.#installingMs.get(replica) ?? Number.POSITIVE_INFINITY) > INSTALL_MS_MAX,
     );
     for (let chosen = 2 ** healthy.length - 1; chosen > 0; chosen--) {
       const some = healthy.filter((_, at) => chosen & (1 << at));
@@ -208,6 +209,13 @@ function proposeEmptyEntry(held: readonly Held[], watch: Watch): void {
     watch.appliedIndex = Math.max(watch.appliedIndex, replica.appliedIndex);
     if (watch.stalledMs >= CHECK_MS) machine.process!.run(() => void replica.proposeRaw(undefined));
   }
+}
+
+function getsSnapshot({ machine, replica }: Held, all: readonly Held[]): boolean {
+  const sendsToIt = ({ replica: other }: Held): boolean =>
+    other.group === replica.group &&
+    other.status().snapshots?.some(({ node }) => node === machine.name) === true;
+  return replica.isInstalling || all.some(sendsToIt);
 }
 
 function canWrite(machine: SimulatedMachine): boolean {
