@@ -11,6 +11,10 @@ export interface Workload {
 export const WORKLOADS: readonly Workload[] = [
   { name: "headline", summary: "the published tables: three secured nodes, one node, etcd and latency" },
   { name: "cost", summary: "CPU time of lone, concurrent and pipelined requests, beside the best release" },
+  {
+    name: "commands",
+    summary: "CPU time of every command and interface, at several sizes, beside Redis 8.8",
+  },
   { name: "compare", summary: "rates and CPU times beside Redis, Kvrocks, etcd and embedded engines" },
   { name: "latency", summary: "latency at a fixed rate, beside Kvrocks and Redis" },
   { name: "rebuild", summary: "a leader with a damaged table finds it and rebuilds itself, under load" },

@@ -19,6 +19,8 @@ import { type Access, redisClient, type ServerProcess, type Servers, type Words 
 import type { SlowLinks } from "./slow-links.ts";
 
 export interface RedisOptions {
+  /** The path of the program. Default: `redis-server` on the PATH. */
+  readonly program?: string;
   readonly replicas?: number;
   /** Sentinels, whose ports follow those of the primary and the replicas. */
   readonly sentinels?: number;
@@ -67,7 +69,7 @@ export async function startRedis(options: RedisOptions = {}): Promise<Servers> {
       const listener = isSecured ? securedListener(port, directory) : [`port ${port}`];
       mkdirSync(home);
       writeFileSync(file, ["bind 127.0.0.1", `dir "${home}"`, ...listener, ...role, ""].join("\n"));
-      return ["redis-server", file, ...(i > replicas ? ["--sentinel"] : [])];
+      return [options.program ?? "redis-server", file, ...(i > replicas ? ["--sentinel"] : [])];
     });
   });
   if (afterWrites !== undefined) {

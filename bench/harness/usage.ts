@@ -8,6 +8,9 @@ import { timeMs } from "./timing.ts";
 export const MIB = 1024 * 1024;
 const TICKS_PER_SECOND = 100;
 const SECTOR_BYTES = 512;
+const REST_MS_MAX = 100;
+const REST_POLL_MS = 0.02;
+const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4));
 
 interface Process {
   readonly pid: number;
@@ -22,6 +25,19 @@ export function cpuMicrosOf({ pid }: Process): number {
 /** The CPU time of the main thread so far. It is exact enough to time a single pipeline. */
 export function mainThreadMicrosOf({ pid }: Process): number {
   return Number.parseInt(readProc(`${pid}/schedstat`), 10) / 1000;
+}
+
+/**
+ * Like `mainThreadMicrosOf`, once the thread sleeps. The kernel's figure for a running thread lags by up to a
+ * tick, and a server may still work on a request after its reply.
+ */
+export function restingMicrosOf(server: Process): number {
+  const endMs = performance.now() + REST_MS_MAX;
+  while (server.pid !== process.pid && performance.now() < endMs) {
+    if (!/\) R /.test(readProc(`${server.pid}/task/${server.pid}/stat`))) break;
+    Atomics.wait(NEVER_NOTIFIED, 0, 0, REST_POLL_MS);
+  }
+  return mainThreadMicrosOf(server);
 }
 
 /**
