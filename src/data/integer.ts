@@ -17,18 +17,18 @@ export function parseInt64(bytes: Uint8Array): bigint | undefined {
 }
 
 /** Like `parseInt64`, but the result is exact and within its range only for at most `SAFE_DIGITS` digits. */
-export function parseRounded(bytes: Uint8Array): number | undefined {
-  const start = bytes[0] === MINUS ? 1 : 0;
-  const digits = bytes.length - start;
+export function parseRounded(bytes: Uint8Array, start = 0, end = bytes.length): number | undefined {
+  const first = bytes[start] === MINUS ? start + 1 : start;
+  const digits = end - first;
   if (digits < 1 || digits > DIGITS_MAX) return undefined;
-  if (bytes[start] === ZERO && bytes.length > 1) return undefined;
+  if (bytes[first] === ZERO && end - start > 1) return undefined;
   let magnitude = 0;
-  for (let i = start; i < bytes.length; i++) {
+  for (let i = first; i < end; i++) {
     const digit = bytes[i]! - ZERO;
     if (digit < 0 || digit > 9) return undefined;
     magnitude = magnitude * 10 + digit;
   }
-  return start === 0 ? magnitude : -magnitude;
+  return first === start ? magnitude : -magnitude;
 }
 
 /** The decimal digits of an integer. The caller owns them. */

@@ -1,5 +1,5 @@
 /** What the commands of streams share. */
-import { decodeFields } from "../../data/stream/entry.ts";
+import { streamSink, stringCountOf, writeFields } from "../../data/stream/entry.ts";
 import { type Consumer, ConsumerGroup } from "../../data/stream/group.ts";
 import { adjacentId, formatId, MAX_ID, MIN_ID, parseId, type StreamId } from "../../data/stream/id.ts";
 import type { Span } from "../../data/stream/section.ts";
@@ -8,7 +8,8 @@ import { NO_EVENT, type Transaction } from "../../data/transaction.ts";
 import { shownText } from "../arguments.ts";
 import type { Resumable } from "../command.ts";
 import { CommandError, NO_SUCH_KEY } from "../errors.ts";
-import { type Reply, writeItems } from "../reply.ts";
+import type { Reply } from "../reply.ts";
+import { writeLeaves } from "./collection-parts.ts";
 
 export const CONSUMER_CREATED = "xgroup-createconsumer";
 export const NONDETERMINISTIC = ["nondeterministic_output"];
@@ -123,16 +124,19 @@ export function writeId(reply: Reply, id: StreamId): void {
   reply.text(formatId(id));
 }
 
-/** `fields` is `undefined` for a pending entry that was deleted. */
-export function writeEntry(reply: Reply, id: StreamId, fields: Uint8Array | undefined): void {
+/** `fields` is `undefined` for a pending entry that was deleted. They begin at the offset `start`. */
+export function writeEntry(reply: Reply, id: StreamId, fields: Uint8Array | undefined, start = 0): void {
   reply.arrayHeader(2);
   writeId(reply, id);
   if (fields === undefined) reply.nullArray();
-  else writeItems(reply, decodeFields(fields));
+  else {
+    reply.arrayHeader(stringCountOf(fields, start));
+    writeFields(reply, fields, start);
+  }
 }
 
-export function* writeEntries(reply: Reply, { entries }: Stream, span: Span, isReverse = false): Resumable {
+export function writeEntries(reply: Reply, { entries }: Stream, span: Span, isReverse = false): Resumable {
   reply.arrayHeader(span.to - span.from);
-  for (const cursor = entries.range(span, isReverse); cursor.next(); )
-    yield writeEntry(reply, entries.keyOf(cursor), cursor.value());
+  const sink = streamSink((id, fields, start) => writeEntry(reply, id, fields, start));
+  return writeLeaves(entries.range(span, isReverse), sink, 0, true);
 }

@@ -9,7 +9,7 @@ import { seededRandom } from "../../lib/prng.ts";
 import { CommandError } from "../errors.ts";
 import { BAD_FOOTER, decodePayload, encodePayload, resultOf, withFooter } from "./dump-payload.ts";
 import { OPCODE } from "./file-header.ts";
-import { encodeListpack } from "./listpack.ts";
+import { ListpackWriter } from "./listpack.ts";
 import { RDB_TYPE, type RdbValue } from "./value.ts";
 
 const BAD_DATA = "ERR Bad data format";
@@ -37,8 +37,15 @@ function read(payload: Uint8Array): unknown {
   }
 }
 
-const packed = (...items: (string | number)[]): Uint8Array =>
-  encodeListpack(items.map((item) => (typeof item === "string" ? utf8(item) : item)));
+function packed(...items: (string | number)[]): Uint8Array {
+  const listpack = new ListpackWriter();
+  listpack.begin();
+  for (const item of items) {
+    if (typeof item === "string") listpack.string(utf8(item));
+    else listpack.integer(item);
+  }
+  return listpack.finish();
+}
 
 const EXPECTED: Readonly<Record<string, unknown>> = {
   list: ["a", "7", "-300", "70000", "5000000000", "a".repeat(40)],

@@ -10,7 +10,7 @@
  */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { formatInt64 } from "../../data/integer.ts";
-import { ArraySource, readSigned, readUnsigned } from "./byte-source.ts";
+import { ArraySource, readSigned, readUnsigned, viewOf } from "./byte-source.ts";
 import { writeLittleEndian } from "./primitives.ts";
 import { malformed } from "./value.ts";
 
@@ -58,41 +58,70 @@ function readItem(source: ArraySource, first: number): PackedItem {
   );
 }
 
-export function encodeListpack(items: readonly PackedItem[]): Uint8Array {
-  const writer = new ByteWriter(256);
-  writer.append(new Uint8Array(HEADER_BYTES));
-  for (const item of items) {
-    const start = writer.length;
-    if (item instanceof Uint8Array) writeStringItem(writer, item);
-    else writeIntegerItem(writer, item);
-    const size = writer.length - start;
+/** Writes one listpack after another. */
+export class ListpackWriter {
+  /** The number of items so far. */
+  count = 0;
+  /** See `isDisputed`. */
+  hasDisputedString = false;
+  readonly #writer = new ByteWriter(256);
+
+  /** Discards the previous listpack. */
+  begin(): void {
+    this.count = 0;
+    this.#writer.truncate(0);
+    this.#writer.extend(HEADER_BYTES);
+  }
+
+  string(bytes: Uint8Array, start = 0, end = bytes.length): void {
+    const writer = this.#writer;
+    const before = writer.length;
+    const length = end - start;
+    if (length < 64) writer.u8(0x80 | length);
+    else if (length < 4096) writer.u16(0xe000 | length);
+    else {
+      writer.u8(LONG_STRING);
+      writeLittleEndian(writer, length, 4);
+      this.hasDisputedString ||= isDisputed({ length });
+    }
+    writer.appendRange(bytes, start, end);
+    this.#endItem(writer.length - before);
+  }
+
+  integer(value: number | bigint): void {
+    const before = this.#writer.length;
+    writeIntegerItem(this.#writer, value);
+    this.#endItem(this.#writer.length - before);
+  }
+
+  /** Replaces the first item. Both must be integers from 0 to 127. */
+  replaceFirst(value: number): void {
+    this.#writer.extend(0)[HEADER_BYTES] = value;
+  }
+
+  /** The result is borrowed until `begin`. */
+  finish(): Uint8Array {
+    this.#writer.u8(END);
+    const bytes = this.#writer.view();
+    const header = viewOf(bytes);
+    header.setUint32(0, bytes.length, true);
+    header.setUint16(4, Math.min(this.count, COUNT_UNKNOWN), true);
+    return bytes;
+  }
+
+  #endItem(size: number): void {
+    this.count++;
     // Redis 7 expects a leading zero for the largest sizes that two and three bytes could hold. Redis 8.8 and
     // Valkey 9 reject it.
     const highest = size < 128 ? 0 : size < 16_383 ? 7 : size < 2_097_151 ? 14 : 21;
-    writer.u8(size >> highest);
-    for (let shift = highest - 7; shift >= 0; shift -= 7) writer.u8(128 | (size >> shift));
+    this.#writer.u8(size >> highest);
+    for (let shift = highest - 7; shift >= 0; shift -= 7) this.#writer.u8(128 | (size >> shift));
   }
-  writer.u8(END);
-  const bytes = writer.view();
-  const header = new DataView(bytes.buffer, bytes.byteOffset);
-  header.setUint32(0, bytes.length, true);
-  header.setUint16(4, Math.min(items.length, COUNT_UNKNOWN), true);
-  return bytes;
 }
 
 /** Whether Redis 7 and Redis 8.8 expect different bytes after this string. No encoding of it suits both. */
-export function isDisputed({ length }: Uint8Array): boolean {
+export function isDisputed({ length }: { readonly length: number }): boolean {
   return length === 16_378 || length === 2_097_146;
-}
-
-function writeStringItem(writer: ByteWriter, bytes: Uint8Array): void {
-  if (bytes.length < 64) writer.u8(0x80 | bytes.length);
-  else if (bytes.length < 4096) writer.u16(0xe000 | bytes.length);
-  else {
-    writer.u8(LONG_STRING);
-    writeLittleEndian(writer, bytes.length, 4);
-  }
-  writer.append(bytes);
 }
 
 function writeIntegerItem(writer: ByteWriter, value: number | bigint): void {

@@ -9,7 +9,7 @@
  * | 0xc3 | a compressed string: its two lengths, and LZF |
  */
 import type { ByteWriter } from "../../../protocol/cbor.ts";
-import { formatInt64, parseInt64 } from "../../data/integer.ts";
+import { formatInt64, parseRounded } from "../../data/integer.ts";
 import { UNMETERED, type Work } from "../../data/work-meter.ts";
 import { type ByteSource, readSigned, viewOf } from "./byte-source.ts";
 import { decompress, decompressInParts, LZF_RATIO_MAX } from "./lzf.ts";
@@ -20,6 +20,7 @@ const UINT64 = 0x81;
 const DIGITS = 0xc0;
 const COMPRESSED = 0xc3;
 const IMPOSSIBLE_LENGTH = "a compressed string declares an impossible length";
+const SCRATCH = new DataView(new ArrayBuffer(8));
 
 /** Reads the parts of one value. Its methods throw `RdbError`. */
 export class RdbInput {
@@ -145,24 +146,30 @@ export function writeUint64(writer: ByteWriter, value: bigint): void {
   }
 }
 
-/** Never compresses. */
-export function writeString(writer: ByteWriter, bytes: Uint8Array): void {
-  const integer = parseInt64(bytes);
-  const form =
-    integer === undefined ? -1 : [8, 16, 32].findIndex((bits) => BigInt.asIntN(bits, integer) === integer);
-  if (form < 0) {
-    writeCount(writer, bytes.length);
-    writer.append(bytes);
+/** Writes `bytes[start, end)`. Never compresses. */
+export function writeString(writer: ByteWriter, bytes: Uint8Array, start = 0, end = bytes.length): void {
+  const integer = parseRounded(bytes, start, end);
+  if (integer === undefined || (integer | 0) !== integer) {
+    writeCount(writer, end - start);
+    writer.appendRange(bytes, start, end);
   } else {
+    const form = (integer << 24) >> 24 === integer ? 0 : (integer << 16) >> 16 === integer ? 1 : 2;
     writer.u8(DIGITS + form);
-    writeLittleEndian(writer, integer!, 1 << form);
+    writeLittleEndian(writer, integer, 1 << form);
   }
+}
+
+export function writeDouble(writer: ByteWriter, value: number): void {
+  SCRATCH.setFloat64(0, value, true);
+  writer.u32(SCRATCH.getUint32(0));
+  writer.u32(SCRATCH.getUint32(4));
 }
 
 export function writeLittleEndian(writer: ByteWriter, value: number | bigint, length: number): void {
   if (length > 4) {
-    writeLittleEndian(writer, BigInt(value), 4);
-    writeLittleEndian(writer, BigInt(value) >> 32n, length - 4);
+    writeLittleEndian(writer, value, 4);
+    const high = typeof value === "number" ? Math.floor(value / 2 ** 32) : value >> 32n;
+    writeLittleEndian(writer, high, length - 4);
     return;
   }
   const bits = typeof value === "number" ? value : Number(BigInt.asUintN(32, value));

@@ -8,13 +8,20 @@ import { type Consumer, ConsumerGroup } from "../../data/stream/group.ts";
 import type { StreamId } from "../../data/stream/id.ts";
 import type { Stream } from "../../data/stream/stream.ts";
 import { type BuildLimit, checked } from "./build-limit.ts";
-import type { RdbConsumer, RdbEntry, RdbGroup, RdbPending, RdbStream } from "./value.ts";
+import {
+  type RdbConsumer,
+  type RdbEntry,
+  type RdbGroup,
+  type RdbPending,
+  type RdbStream,
+  withLeaves,
+} from "./value.ts";
 
 export function loadStream(stream: Stream): RdbStream {
   const { lastId, maxDeletedId, entriesAdded } = stream;
   return {
     type: "stream",
-    elements: loadEntries(stream),
+    elements: withLeaves(loadEntries(stream), stream.entries.range(stream.span), 0, true),
     state: () => ({
       lastId,
       maxDeletedId,
@@ -60,7 +67,8 @@ function loadConsumer(group: ConsumerGroup, consumer: Consumer): RdbConsumer {
   const pending: RdbPending[] = [];
   for (const cursor = owned.range(); cursor.next(); ) {
     const id = owned.keyOf(cursor);
-    pending.push({ id, ...group.findPending(id)! });
+    const { deliveredMs, deliveries } = group.findPending(id)!;
+    pending.push({ id, deliveredMs, deliveries });
   }
   return { ...consumer, pending };
 }

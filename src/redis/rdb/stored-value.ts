@@ -18,7 +18,7 @@ import { CommandError } from "../errors.ts";
 import { BuildLimit, checked } from "./build-limit.ts";
 import { buildFilter, loadFilter } from "./filter-codec.ts";
 import { fillStream, loadStream } from "./stored-stream.ts";
-import { malformed, type RdbField, type RdbHash, type RdbValue } from "./value.ts";
+import { malformed, type RdbField, type RdbHash, type RdbValue, withLeaves } from "./value.ts";
 
 /**
  * The stored size of a collection. Its payload is built in memory, and must fit into a frame between nodes.
@@ -57,14 +57,22 @@ export function loadValue(
   }
   const map = new FieldMap(collection);
   switch (type) {
-    case "list":
-      return { type, elements: each(tree.range(0, tree.size), (cursor) => cursor.value()) };
-    case "set":
-      return { type, elements: each(map.range(), (cursor) => map.fieldOf(cursor)) };
+    case "list": {
+      const cursor = tree.range(0, tree.size);
+      const elements = each(cursor, () => cursor.value());
+      return { type, elements: withLeaves(elements, cursor, undefined, true) };
+    }
+    case "set": {
+      const cursor = map.range();
+      const members = each(cursor, () => map.fieldOf(cursor));
+      return { type, elements: withLeaves(members, cursor, map.keySkip, false) };
+    }
     case "hash":
       return loadHash(transaction, new Hash(collection, transaction.expiredMs));
-    case "zset":
-      return { type, elements: new SortedSet(collection).entries() };
+    case "zset": {
+      const set = new SortedSet(collection);
+      return { type, elements: withLeaves(set.entries(), set.ordered(0, set.size, false), 0, false) };
+    }
     case "stream":
       return loadStream(Stream.open(transaction, key)!);
   }
@@ -135,9 +143,11 @@ function loadHash({ nowMs, wallMs }: Transaction, hash: Hash): RdbHash {
       ([field, value, deadline]): RdbField =>
         deadline === 0 ? [field, value] : [field, value, deadlineOnWall(deadline, nowMs, wallMs)],
     );
-  return { type: "hash", elements, hasDeadlines: hash.hasDeadlines };
+  const { hasDeadlines } = hash;
+  if (hasDeadlines || hash.hasExpiredFields) return { type: "hash", elements, hasDeadlines };
+  return { type: "hash", elements: withLeaves(elements, hash.range(), hash.keySkip, true), hasDeadlines };
 }
 
-function* each<Element>(cursor: Cursor, read: (cursor: Cursor) => Element): Generator<Element, void> {
-  while (cursor.next()) yield read(cursor);
+function* each<Element>(cursor: Cursor, read: () => Element): Generator<Element, void> {
+  while (cursor.next()) yield read();
 }

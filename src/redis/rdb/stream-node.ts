@@ -7,11 +7,14 @@
  * | each entry | flags; the two halves of its id, less those of the base; its content; the number of these items |
  * | content | values for the shared fields, or the number of fields and then fields and values in turn |
  */
+import type { ByteWriter } from "../../../protocol/cbor.ts";
 import { RESP_ARGUMENTS_MAX } from "../../../protocol/limits.ts";
-import { ID_BYTES, type StreamId } from "../../data/stream/id.ts";
-import { equalBytes } from "../../lib/bytes.ts";
+import { writeFields } from "../../data/stream/entry.ts";
+import { ID_BYTES, MIN_ID, type StreamId } from "../../data/stream/id.ts";
+import { NODE_BYTES_MAX, NODE_ENTRIES_MAX } from "../../data/stream/stream.ts";
 import { viewOf } from "./byte-source.ts";
-import { bytesOf, encodeListpack, listpackItems, type PackedItem } from "./listpack.ts";
+import { bytesOf, ListpackWriter, listpackItems, type PackedItem } from "./listpack.ts";
+import { writeCount, writeString } from "./primitives.ts";
 import { malformed, type RdbEntry } from "./value.ts";
 
 const DELETED = 1;
@@ -59,24 +62,100 @@ export function* nodeEntries(base: StreamId, listpack: Uint8Array): Generator<Rd
   if (live !== 0 || !items.next().done) malformed("a node of the stream declares a wrong number of entries");
 }
 
-/** The listpack of a node whose base is the id of its first entry. */
-export function encodeNode(entries: readonly RdbEntry[]): Uint8Array {
-  const first = entries[0]!;
-  const [baseMs, baseSequence] = halvesOf(first.id);
-  const shared = first.fields.filter((_, i) => i % 2 === 0);
-  const items: PackedItem[] = [entries.length, 0, shared.length, ...shared, 0];
-  for (const { id, fields } of entries) {
-    const isShared =
-      fields.length === first.fields.length && shared.every((field, i) => equalBytes(field, fields[2 * i]!));
-    const start = items.length;
-    items.push(isShared ? HAS_SHARED_FIELDS : 0);
-    const [ms, sequence] = halvesOf(id);
-    items.push(BigInt.asIntN(64, ms - baseMs), BigInt.asIntN(64, sequence - baseSequence));
-    if (!isShared) items.push(fields.length / 2);
-    for (const [i, item] of fields.entries()) if (!isShared || i % 2 === 1) items.push(item);
-    items.push(items.length - start);
+/**
+ * Divides the entries of a stream into nodes, and writes those. A node's base is the id of its first entry.
+ */
+export class NodeWriter {
+  nodes = 0;
+  entries = 0;
+  firstId: StreamId | undefined;
+  readonly #listpack = new ListpackWriter();
+  /** The current node. */
+  #base = MIN_ID;
+  #shared: readonly Uint8Array[] = [];
+  #count = 0;
+  #bytes = 0;
+  /** The start and the end of each field and value of the current entry. */
+  readonly #offsets: number[] = [];
+  #offsetCount = 0;
+
+  get hasDisputedString(): boolean {
+    return this.#listpack.hasDisputedString;
   }
-  return encodeListpack(items);
+
+  /** `encoded` has the stored form of the fields from the offset `start` on. */
+  add(writer: ByteWriter, id: StreamId, encoded: Uint8Array, start: number): void {
+    this.#offsetCount = 0;
+    writeFields(this, encoded, start);
+    if (this.#count++ === 0) this.#begin(id, encoded);
+    const listpack = this.#listpack;
+    const offsets = this.#offsets;
+    const isShared = this.#hasSharedFields(encoded);
+    const before = listpack.count;
+    listpack.integer(isShared ? HAS_SHARED_FIELDS : 0);
+    listpack.integer(difference(id, this.#base, 0));
+    listpack.integer(difference(id, this.#base, 8));
+    if (!isShared) listpack.integer(this.#offsetCount / 4);
+    for (let i = isShared ? 2 : 0; i < this.#offsetCount; i += isShared ? 4 : 2)
+      listpack.string(encoded, offsets[i], offsets[i + 1]);
+    listpack.integer(listpack.count - before);
+    if (this.#count === NODE_ENTRIES_MAX || this.#bytes >= NODE_BYTES_MAX) this.flush(writer);
+  }
+
+  /** For `writeFields`. */
+  bulk(_encoded: Uint8Array, start: number, end: number): void {
+    this.#offsets[this.#offsetCount++] = start;
+    this.#offsets[this.#offsetCount++] = end;
+    this.#bytes += end - start;
+  }
+
+  /** Writes the current node, if it has entries. */
+  flush(writer: ByteWriter): void {
+    if (this.#count === 0) return;
+    this.#listpack.replaceFirst(this.#count);
+    writeCount(writer, ID_BYTES);
+    writer.append(this.#base);
+    writeString(writer, this.#listpack.finish());
+    this.nodes++;
+    this.entries += this.#count;
+    this.#count = 0;
+    this.#bytes = 0;
+  }
+
+  #begin(id: StreamId, encoded: Uint8Array): void {
+    const listpack = this.#listpack;
+    const offsets = this.#offsets;
+    this.#base = new Uint8Array(id);
+    this.firstId ??= this.#base;
+    this.#shared = Array.from(
+      { length: this.#offsetCount / 4 },
+      (_, i) => new Uint8Array(encoded.subarray(offsets[4 * i], offsets[4 * i + 1])),
+    );
+    listpack.begin();
+    for (const count of [0, 0, this.#shared.length]) listpack.integer(count);
+    for (const field of this.#shared) listpack.string(field);
+    listpack.integer(0);
+  }
+
+  #hasSharedFields(encoded: Uint8Array): boolean {
+    const offsets = this.#offsets;
+    if (this.#offsetCount !== 4 * this.#shared.length) return false;
+    for (let i = 0; i < this.#offsetCount; i += 4) {
+      const field = this.#shared[i >> 2]!;
+      const start = offsets[i]!;
+      if (offsets[i + 1]! - start !== field.length) return false;
+      for (let at = 0; at < field.length; at++) if (encoded[start + at] !== field[at]) return false;
+    }
+    return true;
+  }
+}
+
+/** The difference of the halves at the offset `at` of two ids, as a signed integer of 64 bits. */
+function difference(id: StreamId, base: StreamId, at: number): number | bigint {
+  let value = 0;
+  for (let i = at; i < at + 8; i++) value = value * 256 + (id[i]! - base[i]!);
+  if (Math.abs(value) < 2 ** 52) return value;
+  return BigInt.asIntN(64, viewOf(id).getBigUint64(at) - viewOf(base).getBigUint64(at));
 }
 
 export function halvesOf(id: StreamId): [ms: bigint, sequence: bigint] {

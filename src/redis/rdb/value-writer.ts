@@ -4,16 +4,17 @@
  */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { isModuleType } from "../../../protocol/key-types.ts";
-import { ID_BYTES, MIN_ID, type StreamId } from "../../data/stream/id.ts";
-import { NODE_BYTES_MAX, NODE_ENTRIES_MAX } from "../../data/stream/stream.ts";
+import { entrySink } from "../../data/sorted-set.ts";
+import { encodeFields, streamSink } from "../../data/stream/entry.ts";
+import { MIN_ID, type StreamId } from "../../data/stream/id.ts";
+import type { ByteSink } from "../../data/tree/fields.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
 import type { Resumable } from "../command.ts";
 import { FilterWriter } from "./filter-codec.ts";
-import { isDisputed } from "./listpack.ts";
 import { writeDocumentItems, writeModuleId } from "./module-codec.ts";
-import { writeCount, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
-import { encodeNode, halvesOf } from "./stream-node.ts";
-import { RDB_TYPE, type RdbEntry, type RdbGroup, type RdbValue } from "./value.ts";
+import { writeCount, writeDouble, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
+import { halvesOf, NodeWriter } from "./stream-node.ts";
+import { type Elements, RDB_TYPE, type RdbGroup, type RdbValue } from "./value.ts";
 
 /** The RDB versions of Redis 7.0 and 7.2. Only the second stores when a consumer was last active. */
 export type RdbVersion = 10 | 11;
@@ -23,7 +24,7 @@ const VERSION_WITH_FIELD_DEADLINES = 12;
 
 type RdbCollection = Exclude<RdbValue, { type: "string" }>;
 
-/** Writes the type of a value, and the value. It yields after each element, but not within a string. */
+/** Writes the type of a value, and the value. It yields after every few elements, but not within a string. */
 export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVersion): Resumable {
   const type = typeByteOf(value, version);
   writer.u8(type);
@@ -57,18 +58,21 @@ export function typeByteOf(value: RdbValue, version: RdbVersion): number {
 export class CollectionWriter {
   /** The elements so far, or the nodes of a stream. */
   count = 0;
-  /** See `isDisputed`. */
-  hasDisputedString = false;
   readonly hasCount: boolean;
   readonly #hasDeadlines: boolean;
   #filter: FilterWriter | undefined;
-  #entries = 0;
-  #firstId: StreamId | undefined;
+  #nodes: NodeWriter | undefined;
+  #strings = 0;
 
   /** `type`: the result of `typeByteOf`. */
   constructor(type: number) {
     this.hasCount = type !== RDB_TYPE.module;
     this.#hasDeadlines = type === RDB_TYPE.hashWithDeadlines;
+  }
+
+  /** See `ListpackWriter`. */
+  get hasDisputedString(): boolean {
+    return this.#nodes?.hasDisputedString === true;
   }
 
   writeStart(writer: ByteWriter): void {
@@ -78,40 +82,44 @@ export class CollectionWriter {
   }
 
   *writeElements(writer: ByteWriter, part: RdbCollection): Resumable {
+    const strings: ByteSink = { bulk: (bytes, start, end) => this.#string(writer, bytes, start, end) };
     switch (part.type) {
       case "list":
       case "set":
-        return yield* this.#each(part.elements, (element) => writeString(writer, element));
+        yield* each(part.elements, strings, (element) => strings.bulk(element, 0));
+        this.count = this.#strings;
+        return;
       case "hash":
-        return yield* this.#each(part.elements, ([field, content, deadlineMs]) => {
+        yield* each(part.elements, strings, ([field, content, deadlineMs]) => {
           if (this.#hasDeadlines) writeUint64(writer, BigInt(deadlineMs ?? 0));
           else assert(deadlineMs === undefined, "cannot write the deadline of a field in a plain hash");
-          writeString(writer, field);
-          writeString(writer, content);
+          strings.bulk(field, 0);
+          strings.bulk(content, 0);
         });
-      case "zset": {
-        const bytes = Buffer.alloc(8);
-        return yield* this.#each(part.elements, ({ member, score }) => {
-          writeString(writer, member);
-          bytes.writeDoubleLE(score);
-          writer.append(bytes);
-        });
-      }
-      case "stream":
-        for (const entries of nodesOf(part.elements)) {
-          this.count++;
-          this.#entries += entries.length;
-          this.#firstId ??= entries[0]!.id;
-          this.hasDisputedString ||= entries.some(({ fields }) => fields.some(isDisputed));
-          writeCount(writer, ID_BYTES);
-          writer.append(entries[0]!.id);
-          writeString(writer, encodeNode(entries));
-          for (let i = 0; i < entries.length; i++) yield;
-        }
+        this.count = this.#strings / 2;
         return;
+      case "zset": {
+        const write = (score: number, member: Uint8Array, start: number, end?: number): void => {
+          this.#string(writer, member, start, end);
+          writeDouble(writer, score);
+        };
+        yield* each(part.elements, entrySink(true, write), ({ member, score }) => write(score, member, 0));
+        this.count = this.#strings;
+        return;
+      }
+      case "stream": {
+        this.#nodes ??= new NodeWriter();
+        const nodes = this.#nodes;
+        const sink = streamSink((id, encoded, start) => nodes.add(writer, id, encoded, start));
+        yield* each(part.elements, sink, ({ id, fields }) => nodes.add(writer, id, encodeFields(fields), 0));
+        nodes.flush(writer);
+        this.count = nodes.nodes;
+        return;
+      }
       case "json":
         writeModuleId(writer, part.type);
-        return yield* this.#each(part.elements, (text) => writeDocumentItems(writer, text));
+        for (const text of part.elements) yield writeDocumentItems(writer, text);
+        return;
       case "bloom":
         if (this.#filter === undefined) writeModuleId(writer, part.type);
         this.#filter ??= new FilterWriter();
@@ -126,20 +134,27 @@ export class CollectionWriter {
     if (this.#filter !== undefined) yield* this.#filter.end(writer);
     if (lastPart.type !== "stream") return;
     const { lastId, maxDeletedId, entriesAdded, groups } = lastPart.state();
-    writeCount(writer, this.#entries);
-    for (const id of [lastId, this.#firstId ?? MIN_ID, maxDeletedId]) writeId(writer, id);
+    writeCount(writer, this.#nodes!.entries);
+    for (const id of [lastId, this.#nodes!.firstId ?? MIN_ID, maxDeletedId]) writeId(writer, id);
     writeUint64(writer, BigInt(entriesAdded));
     writeCount(writer, groups.length);
     for (const group of groups) yield* writeGroup(writer, group, version);
   }
 
-  *#each<Element>(elements: Iterable<Element>, write: (element: Element) => void): Resumable {
-    for (const element of elements) {
-      write(element);
-      this.count++;
-      yield;
-    }
+  #string(writer: ByteWriter, bytes: Uint8Array, start: number, end: number | undefined): void {
+    this.#strings++;
+    writeString(writer, bytes, start, end);
   }
+}
+
+/** Passes the elements to `sink` if they come from a tree, and otherwise to `write`. */
+function* each<Element>(
+  elements: Elements<Element>,
+  sink: ByteSink,
+  write: (element: Element) => void,
+): Resumable {
+  if (elements.writeLeaf === undefined) for (const element of elements) yield write(element);
+  else while (elements.writeLeaf(sink)) yield;
 }
 
 function* writeCounted<Element>(
@@ -157,20 +172,6 @@ function* writeCounted<Element>(
   writeCount(writer, count);
   writer.append(body.view());
   body.reset();
-}
-
-function* nodesOf(entries: Iterable<RdbEntry>): Generator<RdbEntry[], void> {
-  let node: RdbEntry[] = [];
-  let bytes = 0;
-  for (const entry of entries) {
-    node.push(entry);
-    for (const item of entry.fields) bytes += item.length;
-    if (node.length < NODE_ENTRIES_MAX && bytes < NODE_BYTES_MAX) continue;
-    yield node;
-    node = [];
-    bytes = 0;
-  }
-  if (node.length > 0) yield node;
 }
 
 function* writeGroup(writer: ByteWriter, group: RdbGroup, version: RdbVersion): Resumable {

@@ -1,6 +1,8 @@
 /** A value on its way from or to RDB, Redis' format for snapshot files and DUMP. */
 import type { ScoredMember } from "../../data/sorted-set.ts";
 import type { StreamId } from "../../data/stream/id.ts";
+import type { Cursor } from "../../data/tree/cursor.ts";
+import type { ByteSink } from "../../data/tree/fields.ts";
 
 /**
  * Elements are produced on demand and can be iterated once. The reader rejects empty collections, but it does
@@ -8,12 +10,20 @@ import type { StreamId } from "../../data/stream/id.ts";
  */
 export type RdbValue =
   | { readonly type: "string"; readonly bytes: Uint8Array }
-  | { readonly type: "list" | "set"; readonly elements: Iterable<Uint8Array> }
+  | { readonly type: "list" | "set"; readonly elements: Elements<Uint8Array> }
   | RdbHash
-  | { readonly type: "zset"; readonly elements: Iterable<ScoredMember> }
+  | { readonly type: "zset"; readonly elements: Elements<ScoredMember> }
   | RdbStream
   | RdbDocument
   | RdbFilter;
+
+export interface Elements<Element> extends Iterable<Element> {
+  /**
+   * A stored collection may offer this instead of the iteration. Each call passes the next items to `sink` as
+   * the tree holds them (see `Cursor.writeLeaf`), and returns whether items are left.
+   */
+  readonly writeLeaf?: (sink: ByteSink) => boolean;
+}
 
 /** A JSON document. Its only element is its canonical text. */
 export interface RdbDocument {
@@ -40,7 +50,7 @@ export interface FilterChunk {
 export interface RdbHash {
   readonly type: "hash";
   /** Includes the fields whose deadlines have passed. */
-  readonly elements: Iterable<RdbField>;
+  readonly elements: Elements<RdbField>;
   /** Whether a field may have a deadline. A writer must know that before the first field. */
   readonly hasDeadlines?: boolean;
 }
@@ -51,7 +61,7 @@ export type RdbField = readonly [field: Uint8Array, value: Uint8Array, deadlineM
 export interface RdbStream {
   readonly type: "stream";
   /** In ascending order of their ids. */
-  readonly elements: Iterable<RdbEntry>;
+  readonly elements: Elements<RdbEntry>;
   /** Call it once, after the last element. */
   state(): RdbStreamState;
 }
@@ -148,6 +158,19 @@ export function isNewerType(type: number, isValkey: boolean): boolean {
 
 export function isHashWithDeadlines(type: number): boolean {
   return type >= RDB_TYPE.earlyHashWithDeadlines && type <= RDB_TYPE.hashListpackWithDeadlines;
+}
+
+/** Adds `Elements.writeLeaf`. The other arguments are those of `Cursor.writeLeaf`. */
+export function withLeaves<Element>(
+  elements: Iterable<Element>,
+  cursor: Cursor,
+  keySkip: number | undefined,
+  hasValues: boolean,
+): Elements<Element> {
+  return {
+    [Symbol.iterator]: () => elements[Symbol.iterator](),
+    writeLeaf: (sink) => cursor.writeLeaf(sink, keySkip, hasValues),
+  };
 }
 
 /** A value cannot be read. The message names the cause. */
