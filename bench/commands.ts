@@ -27,8 +27,8 @@ const options = workloadCommand("commands")
   .option("--rows <regex>", "measure only the rows that match, such as '^list 100000: (DUMP|SORT)'", pattern)
   .option("--list", "print the names of the rows, and measure nothing")
   .option("--rounds <n>", "number of turns of each side", whole(1), 3)
-  .option("--scale <seconds>", "CPU time of a turn", positive, 0.02)
-  .option("--warmup <seconds>", "least CPU time for which a row runs before it is measured", positive, 0.1)
+  .option("--scale <seconds>", "length of a turn", positive, 0.025)
+  .option("--warmup <seconds>", "how long each row runs at least before it is measured", positive, 0.12)
   .parse()
   .opts<Effort & { readonly baseline?: string; readonly list?: true }>();
 

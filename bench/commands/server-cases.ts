@@ -106,7 +106,6 @@ export const SERVER_FAMILIES: readonly Family[] = [
       PING|RESET|TIME
       HELLO 2
       AUTH default password
-      SELECT 1; SELECT 0
       (SET <a> <n>); WAIT 0 0 -> 0
       (SET <a> <n>); WAITAOF 1 0 0
       SUBSCRIBE channel; UNSUBSCRIBE channel

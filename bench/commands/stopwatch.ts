@@ -21,7 +21,7 @@ const SHARED_WARM_UPS = 30;
 /** A slow row is measured again after this many further warm-ups, in case its code was not yet compiled. */
 const FURTHER_WARM_UPS = 4;
 /** The peers are cheaper, so they serve as many requests in a shorter turn. */
-const PEER_SHARE = 0.25;
+const PEER_SHARE = 0.5;
 
 export class Stopwatch {
   readonly #effort: Effort;
@@ -66,7 +66,7 @@ export class Stopwatch {
 
   async #warmUp({ loads, peer, beside }: Row, factor: number): Promise<void> {
     const seconds = factor * this.#effort.warmup;
-    await Promise.all(Object.values(loads).map((load) => runFor(load, seconds)));
+    for (const load of Object.values(loads)) await runFor(load, seconds);
     if (beside !== undefined) await runFor(peer, PEER_SHARE * seconds);
   }
 
@@ -84,18 +84,21 @@ export class Stopwatch {
   }
 }
 
-/** Sends batches until they have taken `seconds` of CPU time. Returns the timed microseconds per request. */
+/** Sends batches for `seconds`, and at least one. Returns the CPU time of their timed phases per request. */
 async function runFor(load: Load, seconds: number): Promise<number> {
-  const startMicros = restingMicrosOf(load.process);
-  let [lastMicros, timedMicros, requests] = [startMicros, 0, 0];
+  let [micros, requests, isTiming] = [0, 0, false];
+  const setTiming = (isTimed: boolean): void => {
+    if (isTimed !== isTiming) micros += (isTimed ? -1 : 1) * restingMicrosOf(load.process);
+    isTiming = isTimed;
+  };
+  const endMs = performance.now() + seconds * 1000;
   do {
     for (const { isTimed, send } of load.next()) {
+      setTiming(isTimed);
       await send();
-      const micros = restingMicrosOf(load.process);
-      if (isTimed) timedMicros += micros - lastMicros;
-      lastMicros = micros;
     }
     requests += load.requests;
-  } while (lastMicros - startMicros < seconds * 1e6);
-  return timedMicros / requests;
+  } while (performance.now() < endMs);
+  setTiming(false);
+  return micros / requests;
 }
