@@ -4,8 +4,10 @@
  * below 0x80, so the same tree can hold other keys after the hashed ones.
  */
 import { readUint, writeUint } from "../lib/big-endian.ts";
+import { copyBytes } from "../lib/copy-bytes.ts";
 import { xxh32Of } from "../lib/hash.ts";
 import type { Tree } from "./tree/tree.ts";
+import type { Work } from "./work-meter.ts";
 
 /** The first byte of `Collection.state` in a hash or set that is sorted by `hashedKey`. */
 export const HASHED: Uint8Array = Uint8Array.of(1);
@@ -15,15 +17,23 @@ const HASH_END = 2 ** 31;
 /** Redis returns a small collection in one scan reply, unless one of its strings is longer than this. */
 export const WHOLE_SCAN_STRING_BYTES_MAX = 64;
 
-export function hashOf(member: Uint8Array): number {
-  return xxh32Of(member, 0, member.length) >>> 1;
+/** The hash of the member in `bytes[start, end)`. */
+export function hashOf(bytes: Uint8Array, start = 0, end = bytes.length): number {
+  return xxh32Of(bytes, start, end) >>> 1;
 }
 
 export function hashedKey(member: Uint8Array): Uint8Array {
   const key = new Uint8Array(HASH_BYTES + member.length);
   writeUint(key, 0, HASH_BYTES, hashOf(member));
-  key.set(member, HASH_BYTES);
+  copyBytes(key, HASH_BYTES, member, 0, member.length);
   return key;
+}
+
+export function hashedKeys(members: readonly Uint8Array[], work: Work): Uint8Array[] {
+  return members.map((member) => {
+    work.chargeBytes(member.length);
+    return hashedKey(member);
+  });
 }
 
 /** The items for one scan command, as index ranges [from, to), and the next cursor (0 at the end). */

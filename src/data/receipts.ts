@@ -129,9 +129,7 @@ export function putBack(
   if (source === "zset") {
     const set = openSortedSet(transaction, key) ?? createSortedSet(transaction, key, deadline);
     // A member that was added again keeps its newer score.
-    const missing = elements.filter(({ member }) => set.scoreOf(member) === undefined);
-    for (const { member, score } of missing) set.replace(member, undefined, score);
-    if (missing.length > 0) set.collection.save("zadd");
+    if (set.addAll(elements, (given, before) => before ?? given) > 0) set.collection.save("zadd");
   } else {
     const list = openList(transaction, key) ?? createList(transaction, key, deadline);
     for (const { member } of elements.toReversed()) pushElement(list, source, member);

@@ -1,8 +1,10 @@
 import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
+import { type Elements, inBatches, lengthOf } from "./batches.ts";
 import { Collection } from "./collection.ts";
-import { FieldMap } from "./field-map.ts";
+import { COMPACT_FIELDS_MAX, FieldMap } from "./field-map.ts";
 import { parseInt64 } from "./integer.ts";
 import type { Transaction } from "./transaction.ts";
+import type { Item } from "./tree/fields.ts";
 import { NO_BYTES } from "./tree/page.ts";
 import type { Work } from "./work-meter.ts";
 
@@ -27,13 +29,14 @@ export function isIntegerSet({ state }: Collection): boolean {
   return state[0] === INTEGERS[0];
 }
 
-/** Returns whether the member is new. */
-export function addMember(set: FieldMap, member: Uint8Array): boolean {
-  if (isIntegerSet(set.collection)) {
-    if (parseInt64(member) !== undefined) return addInteger(set, member);
-    set.collection.state = NO_BYTES;
+/** Adds the members in turn. Returns how many are new. */
+export function addMembers(set: FieldMap, members: Elements<Uint8Array>): number {
+  const { size, collection } = set;
+  for (const batch of inBatches(members, lengthOf, collection.work)) {
+    const rest = isIntegerSet(collection) ? batch.slice(addIntegers(set, batch)) : batch;
+    set.setAll(rest.map(itemOf));
   }
-  return set.set(member, NO_BYTES);
+  return set.size - size;
 }
 
 /**
@@ -77,17 +80,36 @@ function* membersOf(set: FieldMap | undefined): Generator<Uint8Array, void> {
   for (const cursor = set.range(); cursor.next(); ) yield set.fieldOf(cursor);
 }
 
-function addInteger(set: FieldMap, member: Uint8Array): boolean {
+/** Adds members for as long as the set remains one of integers. Returns how many it has taken. */
+function addIntegers(set: FieldMap, members: readonly Uint8Array[]): number {
+  const { collection } = set;
+  let taken = 0;
+  if (set.size === 0) {
+    const takenMax = Math.min(members.length, COMPACT_FIELDS_MAX);
+    while (taken < takenMax && parseInt64(members[taken]!) !== undefined) taken++;
+    set.setAll(members.slice(0, taken).sort(compareIntegers).map(itemOf));
+  }
+  while (taken < members.length && isIntegerSet(collection)) {
+    if (parseInt64(members[taken]!) === undefined) collection.state = NO_BYTES;
+    else addInteger(set, members[taken++]!);
+  }
+  return taken;
+}
+
+function addInteger(set: FieldMap, member: Uint8Array): void {
   let low = 0;
   for (let high = set.size; low < high; ) {
     const middle = (low + high) >>> 1;
     const order = compareIntegers(set.fieldAt(middle), member);
-    if (order === 0) return false;
+    if (order === 0) return;
     if (order < 0) low = middle + 1;
     else high = middle;
   }
   set.insertAt(low, member, NO_BYTES);
-  return true;
+}
+
+function itemOf(key: Uint8Array): Item {
+  return { key, value: NO_BYTES };
 }
 
 /** Compares the canonical decimal forms. */

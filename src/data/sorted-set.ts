@@ -9,10 +9,13 @@
  * as numbers do.
  */
 import { compareBytes, prefixEnd } from "../lib/bytes.ts";
+import { copyBytes } from "../lib/copy-bytes.ts";
+import { type Elements, inBatches, lengthOf } from "./batches.ts";
 import { Collection } from "./collection.ts";
 import {
   HASH_BYTES,
   hashedKey,
+  hashedKeys,
   type ScanRange,
   scanHashed,
   WHOLE_SCAN_STRING_BYTES_MAX,
@@ -33,6 +36,9 @@ export interface RankRange {
   readonly to: number;
 }
 
+/** `before` is `undefined` for a new member. */
+export type ScoreChoice = (given: number, before: number | undefined) => number | undefined;
+
 const ORDERED = 0x80;
 const MEMBER_OFFSET = 9;
 /**
@@ -44,7 +50,7 @@ const ORDERED_SCAN_MEMBERS_MAX = 128;
  * of the set.
  */
 const PASS_BYTES_PER_SEARCH = 2048;
-/** Up to this many members are always removed one by one. */
+/** Up to this many members are always searched for. */
 const SEARCHES_MAX = 32;
 const scratch = new DataView(new ArrayBuffer(8));
 
@@ -79,33 +85,27 @@ export class SortedSet {
     return value && decodeScore(value, 0);
   }
 
-  /** Adds a member or changes its score. Returns whether it is new. */
-  add(member: Uint8Array, score: number): boolean {
-    const before = this.scoreOf(member);
-    if (before !== score) this.replace(member, before, score);
-    return before === undefined;
+  /**
+   * Adds members or changes their scores, in turn. `choose` returns the score to store, or `undefined` to
+   * leave the member as it is. Returns the number of new members.
+   */
+  addAll(entries: Elements<ScoredMember>, choose: ScoreChoice = (given) => given): number {
+    const { size } = this;
+    for (const batch of inBatches(entries, bytesOfEntry, this.collection.work))
+      this.#update(batch.map(memberOf), (index, before) => choose(batch[index]!.score, before) ?? before);
+    return this.size - size;
   }
 
-  /** Like `add`, for a caller that has looked up the current score. */
-  replace(member: Uint8Array, before: number | undefined, score: number): void {
-    const { tree } = this.collection;
-    const key = orderedKey(score, member);
-    if (before !== undefined) tree.delete(orderedKey(before, member));
-    tree.set(hashedKey(member), key.slice(1, MEMBER_OFFSET));
-    tree.set(key, NO_BYTES);
-  }
-
-  /** Returns whether the member existed. */
-  delete(member: Uint8Array): boolean {
-    const score = this.scoreOf(member);
-    if (score === undefined) return false;
-    const { tree } = this.collection;
-    tree.delete(hashedKey(member));
-    return tree.delete(orderedKey(score, member));
+  /** Returns how many of the members existed. */
+  deleteAll(members: readonly Uint8Array[]): number {
+    const { size } = this;
+    for (const batch of inBatches(members, lengthOf, this.collection.work))
+      this.#update(batch, () => undefined);
+    return size - this.size;
   }
 
   removeRange({ from, to }: RankRange): void {
-    const { tree, bytes } = this.collection;
+    const { tree, bytes, work } = this.collection;
     const { size } = this;
     const count = to - from;
     if (count === size) tree.removeRange(0, 2 * size);
@@ -114,11 +114,13 @@ export class SortedSet {
       tree.removeRange(size + from, size + to);
       tree.removeSpans([0, size], test);
     } else {
-      // The members are removed in batches, which limits the memory for their copies.
-      for (let left = count; left > 0; left -= SEARCHES_MAX) {
-        const removed = [...this.entries(from, from + Math.min(left, SEARCHES_MAX))];
-        tree.removeRange(this.size + from, this.size + from + removed.length);
-        for (const { member } of removed) tree.delete(hashedKey(member));
+      for (let left = count; left > 0; ) {
+        // The tree changes, so each batch needs a new cursor.
+        const [batch] = inBatches(this.entries(from, from + left), bytesOfEntry, work);
+        const keys = hashedKeys(batch!.map(memberOf), work);
+        tree.removeRange(this.size + from, this.size + from + keys.length);
+        tree.update({ keys, isScattered: true, change: () => null });
+        left -= keys.length;
       }
     }
   }
@@ -186,6 +188,38 @@ export class SortedSet {
     return key.slice(key[0] === ORDERED ? MEMBER_OFFSET : HASH_BYTES);
   }
 
+  /**
+   * Gives each member the score that `scoreOf` returns, where `undefined` stands for a missing member. The
+   * pass over the hashed half finds the old scores, and so the changes of the ordered half.
+   */
+  #update(
+    members: readonly Uint8Array[],
+    scoreOf: (index: number, before: number | undefined) => number | undefined,
+  ): void {
+    const { tree, work } = this.collection;
+    const keys: Uint8Array[] = [];
+    const values: (Uint8Array | null)[] = [];
+    tree.update({
+      keys: hashedKeys(members, work),
+      isScattered: true,
+      change: (index, found) => {
+        const before = found && decodeScore(found.value(), 0);
+        const score = scoreOf(index, before);
+        if (score === before) return undefined;
+        if (before !== undefined) {
+          keys.push(orderedKey(before, members[index]!));
+          values.push(null);
+        }
+        if (score === undefined) return null;
+        const key = orderedKey(score, members[index]!);
+        keys.push(key);
+        values.push(NO_BYTES);
+        return key.slice(1, MEMBER_OFFSET);
+      },
+    });
+    tree.update({ keys, isScattered: false, change: (index) => values[index] });
+  }
+
   #rankOfKey(key: Uint8Array): number {
     return this.collection.tree.rankOf(key) - this.size;
   }
@@ -231,7 +265,7 @@ function orderedKey(score: number, member: Uint8Array, padding = 0): Uint8Array 
   const mask = score < 0 ? 0xff : 0;
   key[0] = ORDERED;
   for (let i = 0; i < 8; i++) key[1 + i] = scratch.getUint8(i) ^ (i === 0 ? mask | 0x80 : mask);
-  key.set(member, MEMBER_OFFSET);
+  copyBytes(key, MEMBER_OFFSET, member, 0, member.length);
   return key;
 }
 
@@ -243,4 +277,12 @@ function decodeScore(bytes: Uint8Array, at: number): number {
 
 function decodeEntry(key: Uint8Array): ScoredMember {
   return { member: key.slice(MEMBER_OFFSET), score: decodeScore(key, 1) };
+}
+
+function memberOf({ member }: ScoredMember): Uint8Array {
+  return member;
+}
+
+function bytesOfEntry({ member }: ScoredMember): number {
+  return member.length;
 }

@@ -1,5 +1,6 @@
 /** Splits and merges the pages of a tree. A function that returns the root may return a new page. */
 import { concatBytes } from "../../lib/bytes.ts";
+import { BUFFER_BYTES } from "../buffer-pool.ts";
 import { EMPTY_FIELD, encodeKey, readField, releaseField } from "./fields.ts";
 import { NO_BYTES, Page } from "./page.ts";
 import type { PageCache } from "./page-cache.ts";
@@ -23,35 +24,37 @@ export const PAGE_LIMITS: PageLimits = { leafBytes: TREE_PAGE_BYTES, innerBytes:
  */
 const UNDERFULL = 1 / 4;
 const MERGED_MAX = 3 / 4;
+/** A split within a tree leaves its pages about this full at most. */
+const SPLIT_FILL_MAX = 3 / 4;
 
 /**
- * Splits the pages on `path` that exceed a limit. Call it after the item at `path` was inserted or has grown.
+ * The end of the tree at which it has grown, if any. A queue or a log keeps growing at that end, so a split
+ * there fills the other pages. Even splits would leave them all half empty.
  */
-export function splitOverfull(cache: PageCache, limits: PageLimits, path: Path): Page {
+type Edge = "first" | "last" | undefined;
+
+/**
+ * Splits the pages on `path` that exceed a limit, each into as many pages as it needs. The leaf has grown by
+ * the `count` items at `path`. With a `count` of 0, the new pages get room to grow, wherever those items are.
+ */
+export function splitOverfull(cache: PageCache, limits: PageLimits, path: Path, count = 1): Page {
   const { pages, indexes } = path;
-  const root = pages[pages.length - 1]!;
-  if (fillOf(limits, path.leaf) <= 1) return root;
-  // If the item is the tree's first or last one, split off only that item instead of half the page. A queue
-  // or a log keeps growing at that end, so splits in the middle would leave all its pages half empty.
-  const isLast = pages.every((page, height) => indexes[height] === page.length - 1);
-  const isFirst = indexes.every((index) => index === 0);
-  for (const page of pages) {
-    if (fillOf(limits, page) <= 1 || page.length < 2) break;
-    const { height } = page;
-    const at = isLast ? page.length - 1 : isFirst ? 1 : middleOf(page);
-    const right = cache.create(height, page.items(at, page.length));
-    const bound = height === 0 ? encodeKey(cache, boundBefore(cache, page, at)) : takeFirstKey(right);
-    page.replaceItems(at, page.length - at, NO_BYTES);
-    const rightItem = Page.childItem(bound, right);
+  let root = pages[pages.length - 1]!;
+  if (!isOverfull(limits, path.leaf)) return root;
+  const edge = edgeOf(path, count);
+  for (let height = 0; ; height++) {
+    const page = pages[height] ?? root;
+    if (!isOverfull(limits, page) || page.length < 2) return root;
+    const siblings = splitOff(cache, page, cutsOf(limits, page, edge));
     if (page === root) {
-      const left = cache.create(height, page.items(0, at));
-      return cache.createRoot(height + 1, concatBytes([Page.childItem(EMPTY_FIELD, left), rightItem]));
+      const first = Page.childItem(EMPTY_FIELD, cache.create(height, page.items(0, page.length)));
+      root = cache.createRoot(height + 1, concatBytes([first, siblings]));
+    } else {
+      const parent = cache.editing(pages[height + 1]!);
+      parent.setChildWeight(indexes[height + 1]!, page.weight);
+      parent.replaceItems(indexes[height + 1]! + 1, 0, siblings);
     }
-    const parent = cache.editing(pages[height + 1]!);
-    parent.setChildWeight(indexes[height + 1]!, page.weight);
-    parent.replaceItems(indexes[height + 1]! + 1, 0, rightItem);
   }
-  return root;
 }
 
 /**
@@ -85,14 +88,63 @@ export function isUnderfull(limits: PageLimits, page: Page): boolean {
   return fillOf(limits, page) <= UNDERFULL;
 }
 
-function fillOf({ leafBytes, innerBytes, items }: PageLimits, page: Page): number {
-  return Math.max(page.size / (page.height === 0 ? leafBytes : innerBytes), page.length / items);
+export function isOverfull(limits: PageLimits, page: Page): boolean {
+  return fillOf(limits, page) > 1;
 }
 
-function middleOf(page: Page): number {
-  let index = 1;
-  while (index < page.length - 1 && page.keyAt(index + 1) <= page.size / 2) index++;
-  return index;
+/** How full a page with the items in [from, to) is. */
+function fillOf(
+  { leafBytes, innerBytes, items }: PageLimits,
+  page: Page,
+  from = 0,
+  to = page.length,
+): number {
+  const size = 1 + page.keyAt(to) - page.keyAt(from);
+  return Math.max(size / (page.height === 0 ? leafBytes : innerBytes), (to - from) / items);
+}
+
+function edgeOf({ pages, indexes }: Path, count: number): Edge {
+  if (count === 0) return undefined;
+  if (pages.every((page, height) => indexes[height]! + (height === 0 ? count : 1) === page.length))
+    return "last";
+  return indexes.every((index) => index === 0) ? "first" : undefined;
+}
+
+/** The ascending indexes of the items at which new pages begin. */
+function cutsOf(limits: PageLimits, page: Page, edge: Edge): number[] {
+  const { length } = page;
+  const fill = fillOf(limits, page);
+  const share = edge === undefined ? fill / Math.ceil(fill / SPLIT_FILL_MAX) : 1;
+  // Items are counted from the end at which the pages are filled first.
+  const fillBetween = (from: number, to: number): number =>
+    edge === "first" ? fillOf(limits, page, length - to, length - from) : fillOf(limits, page, from, to);
+  const cuts: number[] = [];
+  for (let start = 0, end = 1; end < length; end++) {
+    if (fillBetween(start, end) < share && fillBetween(start, end + 1) <= 1) continue;
+    cuts.push(edge === "first" ? length - end : end);
+    start = end;
+  }
+  return edge === "first" ? cuts.reverse() : cuts;
+}
+
+/** Moves the items from each cut on to a new page. Returns the items with which a parent refers to those. */
+function splitOff(cache: PageCache, page: Page, cuts: readonly number[]): Uint8Array {
+  const { height, length } = page;
+  const children = cuts.map((at, i) => {
+    const right = cache.create(
+      height,
+      page.bytes.subarray(page.keyAt(at), page.keyAt(cuts[i + 1] ?? length)),
+    );
+    cache.work.chargeBytes(right.size);
+    return Page.childItem(
+      height === 0 ? encodeKey(cache, boundBefore(cache, page, at)) : takeFirstKey(right),
+      right,
+    );
+  });
+  page.replaceItems(cuts[0]!, length - cuts[0]!, NO_BYTES);
+  // A cached page must not keep the memory of a long run of items.
+  if (page.bytes.length > BUFFER_BYTES) page.detach();
+  return concatBytes(children);
 }
 
 /** Returns the shortest key that separates the items `index - 1` and `index`: "ap" for "ant" and "apple". */

@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
 import { HIGHEST_LIMITS } from "../../../protocol/step-limits.ts";
 import { testSeed } from "../../../test/support/seed.ts";
@@ -10,9 +10,10 @@ import { DecodedCollection } from "../decoded-collection.ts";
 import type { PageStore } from "../transaction.ts";
 import { UNMETERED } from "../work-meter.ts";
 import { PAGE_LIMITS, type PageLimits } from "./balance.ts";
-import { hasValue } from "./fields.ts";
+import { hasValue, type Item } from "./fields.ts";
 import { NO_BYTES, Page, ROOT } from "./page.ts";
 import { PageCache } from "./page-cache.ts";
+import { Path } from "./path.ts";
 import { referencesIn } from "./references.ts";
 import { spansOf } from "./spans.ts";
 import { Tree } from "./tree.ts";
@@ -20,10 +21,10 @@ import { Tree } from "./tree.ts";
 const SMALL: PageLimits = { leafBytes: 2048, innerBytes: 1024, items: 8 };
 
 /** A tree whose pages are saved to a map, and loaded again, at each `reopen`. */
-function storedTree(limits: PageLimits) {
+function storedTree(limits: PageLimits, work = UNMETERED) {
   const pages = new Map<number, Uint8Array>();
   const store: PageStore = {
-    work: UNMETERED,
+    work,
     revision: 1,
     limits: HIGHEST_LIMITS,
     buffers: new BufferPool(),
@@ -52,8 +53,12 @@ function storedTree(limits: PageLimits) {
   let cache = cacheOf(emptyHeader("list"), first);
   const stored = {
     pages,
+    limits,
     reads: 0,
     writtenBytes: 0,
+    get cache() {
+      return cache;
+    },
     get usage() {
       return cache.usage;
     },
@@ -71,6 +76,10 @@ function storedTree(limits: PageLimits) {
 /** Some are long enough for overflow pages, and share more than the prefix that a page holds. */
 function randomText(random: Random): string {
   return "p".repeat([0, 0, 0, 0, 127, 255, 600][random.below(7)]!) + random.below(300);
+}
+
+function itemOf([key, value]: string[]): Item {
+  return { key: utf8(key!), value: utf8(value!) };
 }
 
 function itemsOf(tree: Tree, from = 0, to = tree.size, isReverse = false): string[][] {
@@ -103,7 +112,7 @@ test.each([
       expect(grows ? !tree.set(utf8(key), utf8(value)) : tree.delete(utf8(key))).toBe(exists);
       model.splice(rank, Number(exists), ...(grows ? [[key, value]] : []));
     } else if (grows) {
-      tree.insertAt(anyRank, utf8(key), utf8(value));
+      tree.insertAt(anyRank, [itemOf([key, value])]);
       model.splice(anyRank, 0, [key, value]);
     } else if (anyRank < model.length) {
       tree.setValueAt(anyRank, utf8(value));
@@ -129,10 +138,10 @@ test.each([
 });
 
 /**
- * Checks the saved tree: its weights and heights, that exactly its pages are stored, and the counts from
- * which a size limit computes its size.
+ * Checks the saved tree: its weights, heights and page sizes, that exactly its pages are stored, and the
+ * counts from which a size limit computes its size.
  */
-function expectIntact({ tree, pages, usage }: ReturnType<typeof storedTree>): void {
+function expectIntact({ tree, pages, usage, limits }: ReturnType<typeof storedTree>): void {
   const found = { numbers: [] as number[], treePages: 0, overflowBytes: 0 };
   const visit = (page: Page): void => {
     for (const { page: number, overflowBytes } of referencesIn(page.copy())) {
@@ -140,12 +149,14 @@ function expectIntact({ tree, pages, usage }: ReturnType<typeof storedTree>): vo
       if (overflowBytes === undefined) found.treePages++;
       else found.overflowBytes += pages.get(number)!.length;
     }
+    expect(page.length).toBeLessThanOrEqual(limits.items);
+    expect(page.size).toBeLessThanOrEqual(page.height === 0 ? limits.leafBytes : limits.innerBytes);
     if (page.height === 0) return;
     expect(page.valueAt(0) - page.keyAt(0)).toBe(2);
     for (let index = 0; index < page.length; index++) {
       const child = Page.load(new BufferPool(), 0, pages.get(page.childNumber(index))!);
       expect([child.height, child.weight]).toEqual([page.height - 1, page.childWeight(index)]);
-      expect(child.length).toBeWithin(1, PAGE_LIMITS.items + 1);
+      expect(child.length).toBeGreaterThan(0);
       visit(child);
     }
   };
@@ -182,7 +193,7 @@ test.each([
         const value = values[random.below(values.length)]!;
         const rank = kind === "sorted" ? stored.tree.rankOf(utf8(key)) : random.below(model.length + 1);
         if (kind === "sorted") stored.tree.set(utf8(key), utf8(value));
-        else stored.tree.insertAt(rank, utf8(key), utf8(value));
+        else stored.tree.insertAt(rank, [itemOf([key, value])]);
         model.splice(rank, 0, [key, value]);
       }
       if (random.below(2) === 0) stored.reopen();
@@ -223,11 +234,104 @@ test.each([
   },
 );
 
+const BULK_CASES = [
+  ["short", SMALL],
+  ["long", SMALL],
+  ["short", PAGE_LIMITS],
+  ["long", PAGE_LIMITS],
+] as const;
+const bulkSize = (random: Random): number => random.below([3, 12, 100, 1300][random.below(4)]!);
+
+test.each(BULK_CASES)("bulk updates of %s items equal those of a map (%j)", (length, limits) => {
+  const random = seededRandom(testSeed("tree.test.ts"));
+  const stored = storedTree(limits);
+  const text = (): string => (length === "long" ? randomText(random) : `${random.below(300)}`);
+  const model = new Map<string, string>();
+  for (let round = 0; round < 30; round++) {
+    // Keys lie anywhere, in one gap, or at an end. Some differ only in the number of their final zeros.
+    const prefix = ["", "", "15", `!${99 - round}`, `~${10 + round}`][random.below(5)]!;
+    const keys =
+      round % 10 === 9
+        ? [...model.keys()]
+        : Array.from({ length: bulkSize(random) }, () => prefix + text() + "\0".repeat(random.below(3)));
+    const deletedShare = round % 10 === 9 ? 9 + random.below(2) : [0, 0, 3, 9][random.below(4)]!;
+    const values = keys.map(() =>
+      random.below(10) < deletedShare ? null : random.below(9) === 0 ? undefined : text(),
+    );
+    const found: (string | undefined)[] = [];
+    stored.tree.update({
+      keys: keys.map(utf8),
+      isScattered: random.below(2) === 0,
+      change: (index, item) => {
+        found[index] = item && fromUtf8(item.value());
+        const value = values[index];
+        return typeof value === "string" ? utf8(value) : value;
+      },
+    });
+    const expected = keys.map((key, index) => {
+      const [before, value] = [model.get(key), values[index]];
+      if (value === null) model.delete(key);
+      else if (value !== undefined) model.set(key, value);
+      return before;
+    });
+    expect(found).toEqual(expected);
+    if (random.below(3) === 0) continue;
+    stored.reopen();
+    expectIntact(stored);
+    const sorted = [...model].sort(([a], [b]) => (a < b ? -1 : 1));
+    expect(itemsOf(stored.tree)).toEqual(sorted);
+    expect(sorted.map(([key]) => stored.tree.rankOf(utf8(key)))).toEqual([...sorted.keys()]);
+  }
+});
+
+test.each(BULK_CASES)("bulk insertions of %s items equal those of an array (%j)", (length, limits) => {
+  const random = seededRandom(testSeed("tree.test.ts"));
+  const stored = storedTree(limits);
+  const text = (): string => (length === "long" ? randomText(random) : `${random.below(300)}`);
+  const model: string[][] = [];
+  for (let round = 0; round < 16; round++) {
+    const rank = [0, model.length, random.below(model.length + 1)][random.below(3)]!;
+    const items = Array.from({ length: bulkSize(random) }, () => [text(), text()]);
+    stored.tree.insertAt(rank, items.map(itemOf));
+    model.splice(rank, 0, ...items);
+    if (random.below(3) === 0) continue;
+    stored.reopen();
+    expectIntact(stored);
+    expect(itemsOf(stored.tree)).toEqual(model);
+  }
+});
+
+test.each([
+  [true, 630, 700],
+  [false, 500, 530],
+])("a bulk update is metered, and leaves room in its pages if isScattered is %j", (isScattered, min, max) => {
+  let charges = 0;
+  let added = 0;
+  const stored = storedTree(PAGE_LIMITS, {
+    ...UNMETERED,
+    chargeBytes: () => charges++,
+    addedItem: () => added++,
+  });
+  const keys = Array.from({ length: 10_000 }, (_, index) => utf8(String(99_999 - index)));
+  using searches = spyOn(Path, "toKey");
+  stored.tree.update({ keys, isScattered, change: () => new Uint8Array(91) });
+  expect(stored.usage.treePages).toBeWithin(min, max);
+  expect(searches.mock.calls.length).toBeLessThan(30);
+  expect(added).toBe(10_000);
+  expect(charges).toBeGreaterThan(10_000);
+});
+
+test("a leaf does not keep the memory of a long run", () => {
+  const stored = storedList(100, () => new Uint8Array(96));
+  stored.tree.insertAt(50, Array(500).fill({ key: NO_BYTES, value: new Uint8Array(500) }));
+  expect(Path.toRank(stored.cache, stored.tree.root, 49).leaf.bytes.length).toBeLessThan(4096);
+});
+
 /** A saved list whose element at each rank is `valueAt(rank)`. */
 function storedList(length: number, valueAt: (rank: number) => Uint8Array): ReturnType<typeof storedTree> {
   const stored = storedTree(PAGE_LIMITS);
   for (let rank = 0; rank < length; rank++) {
-    stored.tree.insertAt(rank, NO_BYTES, valueAt(rank));
+    stored.tree.insertAt(rank, [{ key: NO_BYTES, value: valueAt(rank) }]);
     if (rank % 5000 === 0) stored.reopen();
   }
   stored.reopen();
@@ -277,18 +381,25 @@ test("a bulk removal merges sparse pages, but no more than fit into a log record
 
 test("returned bytes stay valid when their page changes", () => {
   const { tree } = storedTree(PAGE_LIMITS);
-  tree.insertAt(0, NO_BYTES, utf8("old"));
+  tree.insertAt(0, [itemOf(["", "old"])]);
   const value = tree.valueAt(0);
   tree.setValueAt(0, utf8("new"));
   expect(fromUtf8(value)).toBe("old");
 });
 
-test.each(["first", "last"])(
-  "a tree that grows at its %s item has full pages, and thinning it merges them",
-  (end) => {
+test.each([
+  ["first", 1],
+  ["last", 1],
+  ["first", 50],
+  ["last", 50],
+  ["first", 2000],
+  ["last", 2000],
+])(
+  "a tree that grows at its %s item by %d at a time has full pages, and thinning it merges them",
+  (end, count) => {
     const stored = storedTree(PAGE_LIMITS);
-    const value = new Uint8Array(96);
-    for (let i = 0; i < 10_000; i++) stored.tree.insertAt(end === "first" ? 0 : i, NO_BYTES, value);
+    const items = Array(count).fill({ key: NO_BYTES, value: new Uint8Array(96) });
+    for (let i = 0; i < 10_000; i += count) stored.tree.insertAt(end === "first" ? 0 : i, items);
     expect(stored.usage.treePages).toBeLessThan(520);
     for (let rank = 0; rank < 500; rank++) stored.tree.removeRange(rank + 1, rank + 20);
     expect(stored.usage.treePages).toBeLessThan(110);

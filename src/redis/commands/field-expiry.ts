@@ -10,6 +10,7 @@ import { type Reply, writeValue } from "../reply.ts";
 import { type CollectionRow, collectionCommands } from "./collection-parts.ts";
 import type { ExpiryChange, Unit } from "./expiry-options.ts";
 import { parseExpire, parseFieldOptions, parseFields } from "./field-options.ts";
+import { pairsOf } from "./hashes.ts";
 
 /** The replies for one field. */
 const NO_FIELD = -2;
@@ -199,7 +200,7 @@ function setAndExpire(transaction: Transaction, args: Arguments, reply: Reply): 
     return;
   }
   const keepsDeadlines = change !== undefined;
-  for (let i = 0; i < items.length; i += 2) hash.set(items[i]!, items[i + 1]!, keepsDeadlines);
+  hash.setAll(pairsOf(items, 0), keepsDeadlines);
   // Fields that expire at once are saved first, so that a new key is reported before it is deleted.
   const isOver = deadline !== undefined && hasExpired(deadline, transaction.nowMs);
   if (isOver) hash.save("hset");

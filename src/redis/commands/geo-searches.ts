@@ -1,7 +1,7 @@
 /** The commands that find the members within a circle, a box or a polygon. */
 import { positionOfScore } from "../../data/geo/geohash.ts";
 import { searchArea } from "../../data/geo/search.ts";
-import { createSortedSet, openSortedSet, type SortedSet } from "../../data/sorted-set.ts";
+import { createSortedSet, openSortedSet, type ScoredMember, type SortedSet } from "../../data/sorted-set.ts";
 import { HELD_ITEM_BYTES, type Work } from "../../data/work-meter.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import { Heap } from "../../lib/heap.ts";
@@ -109,14 +109,7 @@ function search(form: GeoForm): Execute {
       return;
     }
     const target = createSortedSet(transaction, query.destination);
-    for (let i = 0; i < count; i++) {
-      const { name, score, distance } = results.takeTop()!;
-      yield target.replace(
-        bytesOfName(name),
-        undefined,
-        query.flags.has("STOREDIST") ? distance / query.unit : score,
-      );
-    }
+    target.addAll(storedEntries(results, count, query));
     target.collection.save(form.center === "option" ? "geosearchstore" : "georadiusstore");
     reply.integer(count);
   };
@@ -139,6 +132,17 @@ function* collect(set: SortedSet | undefined, query: GeoQuery, work: Work): Gene
     yield;
   }
   return results;
+}
+
+function* storedEntries(
+  results: Heap<Result>,
+  count: number,
+  query: GeoQuery,
+): Generator<ScoredMember, void> {
+  for (let i = 0; i < count; i++) {
+    const { name, score, distance } = results.takeTop()!;
+    yield { member: bytesOfName(name), score: query.flags.has("STOREDIST") ? distance / query.unit : score };
+  }
 }
 
 function writeResult(reply: Reply, { name, score, distance }: Result, query: GeoQuery): void {

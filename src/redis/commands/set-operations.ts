@@ -1,7 +1,7 @@
 /** Intersections, unions and differences of sets. */
 import type { FieldMap } from "../../data/field-map.ts";
 import {
-  addMember,
+  addMembers,
   createSet,
   intersect,
   openSet,
@@ -97,11 +97,10 @@ function operation(
       howToDivide: STORE_IN_PARTS,
       summary: `Stores ${result}, and returns their number.`,
       syntax: "destination:key key ...",
-      execute: function* (transaction, args, reply) {
+      execute: (transaction, args, reply) => {
         const sets = openSets(transaction, args.slice(2));
         const target = createSet(transaction, args[1]!);
-        for (const member of combine(sets, transaction.work))
-          yield void (member && addMember(target, member));
+        addMembers(target, combine(sets, transaction.work));
         target.collection.save(`${name}store`);
         reply.integer(target.size);
       },

@@ -1,7 +1,7 @@
 /** The commands of sets, except those that combine several (`set-operations.ts`). */
 
 import type { FieldMap } from "../../data/field-map.ts";
-import { addMember, createSet, openSet } from "../../data/set.ts";
+import { addMembers, createSet, openSet } from "../../data/set.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { spansOf } from "../../data/tree/spans.ts";
 import { HELD_ITEM_BYTES } from "../../data/work-meter.ts";
@@ -24,7 +24,6 @@ import {
   scanCollection,
   writeLeaves,
 } from "./collection-parts.ts";
-import { deleteFields } from "./hashes.ts";
 import { REPEATED_PICKS, SCAN_STEP, SMALL_SCAN } from "./shared-differences.ts";
 
 const READ = [keyAt(1, "RO", "access")];
@@ -43,8 +42,7 @@ export const SET_COMMANDS = collectionCommands("set", "set", [
     syntax: "key member ...",
     execute: (transaction, args, reply) => {
       const set = openSet(transaction, args[1]!) ?? createSet(transaction, args[1]!);
-      let added = 0;
-      for (let i = 2; i < args.length; i++) if (addMember(set, args[i]!)) added++;
+      const added = addMembers(set, args.slice(2));
       if (added > 0) set.collection.save("sadd");
       reply.integer(added);
     },
@@ -59,7 +57,7 @@ export const SET_COMMANDS = collectionCommands("set", "set", [
     syntax: "key member ...",
     execute: (transaction, args, reply) => {
       const set = openSet(transaction, args[1]!);
-      const deleted = deleteFields(set, args);
+      const deleted = set?.deleteAll(args.slice(2)) ?? 0;
       if (deleted > 0) set!.collection.save("srem");
       reply.integer(deleted);
     },
@@ -173,7 +171,7 @@ function move(transaction: Transaction, from: Uint8Array, to: Uint8Array, member
   const target = openSet(transaction, to) ?? createSet(transaction, to);
   if (!source.delete(member)) return false;
   source.collection.save("srem");
-  if (addMember(target, member)) target.collection.save("sadd");
+  if (addMembers(target, [member]) > 0) target.collection.save("sadd");
   return true;
 }
 

@@ -1,7 +1,7 @@
 /** SORT and SORT_RO. Elements are strings with a character for each byte, which compare as the bytes do. */
 import { typeOf } from "../../data/collection-header.ts";
 import { wrongType } from "../../data/errors.ts";
-import { createList, openList, pushElement } from "../../data/list.ts";
+import { createList, openList, pushElements } from "../../data/list.ts";
 import { openSet } from "../../data/set.ts";
 import { openSortedSet } from "../../data/sorted-set.ts";
 import type { Transaction } from "../../data/transaction.ts";
@@ -108,10 +108,7 @@ function sort(mayStore: boolean): Execute {
     const elements = source === undefined ? [] : yield* select(transaction, source, options);
     if (destination !== undefined) {
       const list = createList(transaction, destination);
-      for (const element of elements) {
-        for (const pattern of gets)
-          yield pushElement(list, "right", new Uint8Array(lookUp(transaction, pattern, element) ?? NO_BYTES));
-      }
+      pushElements(list, "right", storedValues(transaction, elements, gets));
       list.save("sortstore");
       return reply.integer(list.tree.size);
     }
@@ -127,6 +124,15 @@ function sort(mayStore: boolean): Execute {
     for (const element of elements)
       for (const pattern of gets) yield writeValue(reply, lookUp(transaction, pattern, element));
   };
+}
+
+function* storedValues(
+  transaction: Transaction,
+  elements: readonly string[],
+  gets: readonly SortPattern[],
+): Generator<Uint8Array, void> {
+  for (const element of elements)
+    for (const pattern of gets) yield new Uint8Array(lookUp(transaction, pattern, element) ?? NO_BYTES);
 }
 
 /** Returns the elements within LIMIT, in order. */

@@ -101,11 +101,10 @@ function operation(
       howToDivide: STORE_IN_PARTS,
       summary: `Stores ${result}, and returns their number.`,
       syntax: `destination:key ${syntax}`,
-      execute: function* (transaction, args, reply) {
+      execute: (transaction, args, reply) => {
         const { operands, aggregate } = parseOperation(transaction, args, 2, options);
         const target = createSortedSet(transaction, args[1]!);
-        for (const entry of combine(operands, aggregate, transaction.work))
-          yield entry && target.replace(entry.member, undefined, entry.score);
+        target.addAll(combine(operands, aggregate, transaction.work));
         target.collection.save(`${name}store`);
         reply.integer(target.size);
       },

@@ -84,7 +84,7 @@ function blockingPop(end: End, summary: string): CollectionRow {
       if (key === undefined) return reply.nullArray();
       const set = openForPop(transaction, key, end, 1, blocking);
       const { member, score } = set.entryAt(end === "min" ? 0 : set.size - 1);
-      set.delete(member);
+      set.deleteAll([member]);
       set.collection.save(`zpop${end}`);
       reply.arrayHeader(3);
       reply.bulk(key);

@@ -75,11 +75,10 @@ export const SORTED_SET_RANGE_COMMANDS = collectionCommands("sorted-set", "sorte
     howToDivide: STORE_IN_PARTS,
     summary: "Stores a range of a sorted set, and returns the number of its members.",
     syntax: `destination:key source:key min max [BYSCORE | BYLEX] [REV] ${LIMIT}`,
-    execute: function* (transaction, args, reply) {
-      const { set, start, count, isReverse } = select(transaction, args, { stores: true });
+    execute: (transaction, args, reply) => {
+      const { set, start, count } = select(transaction, args, { stores: true });
       const target = createSortedSet(transaction, args[1]!);
-      for (const { member, score } of set?.entries(start, start + count, isReverse) ?? [])
-        yield target.replace(member, undefined, score);
+      target.addAll(set?.entries(start, start + count) ?? []);
       target.collection.save("zrangestore");
       reply.integer(count);
     },

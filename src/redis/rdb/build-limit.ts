@@ -15,11 +15,8 @@ export class BuildLimit {
     this.#work = work;
   }
 
-  /**
-   * Reads all elements before it passes the first one on. Reading is cheap, so a refusal comes before the
-   * expensive work.
-   */
-  *take<Element>(elements: Iterable<Element>): Generator<Element, void> {
+  /** Reads all elements. Reading is cheap, so a refusal comes before the expensive work. */
+  take<Element>(elements: Iterable<Element>): Element[] {
     const all: Element[] = [];
     for (const element of elements) {
       all.push(element);
@@ -30,7 +27,7 @@ export class BuildLimit {
         );
       }
     }
-    yield* all;
+    return all;
   }
 }
 

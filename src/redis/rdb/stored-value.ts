@@ -7,13 +7,14 @@ import type { EventName } from "../../data/events.ts";
 import { FieldMap } from "../../data/field-map.ts";
 import { createHash, Hash } from "../../data/hash.ts";
 import { openDocument, writeDocument } from "../../data/json/document.ts";
-import { createList, pushElement } from "../../data/list.ts";
+import { createList, pushElements } from "../../data/list.ts";
 import { noteRead } from "../../data/note-read.ts";
-import { addMember, createSet } from "../../data/set.ts";
+import { addMembers, createSet } from "../../data/set.ts";
 import { createSortedSet, SortedSet } from "../../data/sorted-set.ts";
 import { Stream } from "../../data/stream/stream.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Cursor } from "../../data/tree/cursor.ts";
+import type { Item } from "../../data/tree/fields.ts";
 import { CommandError } from "../errors.ts";
 import { BuildLimit, checked } from "./build-limit.ts";
 import { buildFilter, loadFilter } from "./filter-codec.ts";
@@ -96,33 +97,25 @@ export function buildValue(
     }
     case "list": {
       const list = createList(transaction, key, deadline);
-      for (const element of limit.take(value.elements))
-        pushElement(list, "right", checked(element, transaction.limits));
+      const elements = limit.take(value.elements);
+      for (const element of elements) checked(element, transaction.limits);
+      pushElements(list, "right", elements);
       return list;
     }
     case "set": {
       const set = createSet(transaction, key, deadline);
-      for (const member of limit.take(value.elements))
-        if (!addMember(set, checked(member))) malformed("a member occurs twice");
+      const members = limit.take(value.elements);
+      for (const member of members) checked(member);
+      if (addMembers(set, members) < members.length) malformed("a member occurs twice");
       return set.collection;
     }
-    case "hash": {
-      const hash = createHash(transaction, key, deadline);
-      const { nowMs, wallMs, expiredMs } = transaction;
-      for (const [field, content, atMs] of limit.take(value.elements)) {
-        const fieldDeadline = atMs === undefined ? 0 : deadlineOf("at", atMs, nowMs, wallMs);
-        if (hasExpired(fieldDeadline, expiredMs)) continue;
-        if (!hash.set(checked(field), checked(content, transaction.limits)))
-          malformed("a field occurs twice");
-        if (fieldDeadline !== 0) hash.setDeadline(field, fieldDeadline);
-      }
-      return hash.size === 0 ? undefined : hash;
-    }
+    case "hash":
+      return fillHash(transaction, createHash(transaction, key, deadline), limit.take(value.elements));
     case "zset": {
       const set = createSortedSet(transaction, key, deadline);
-      for (const { member, score } of limit.take(value.elements)) {
-        if (!set.add(checked(member), score)) malformed("a member occurs twice");
-      }
+      const entries = limit.take(value.elements);
+      for (const { member } of entries) checked(member);
+      if (set.addAll(entries) < entries.length) malformed("a member occurs twice");
       return set.collection;
     }
     case "stream":
@@ -134,6 +127,19 @@ export function buildValue(
     case "bloom":
       return buildFilter(transaction, key, value, deadline);
   }
+}
+
+function fillHash(transaction: Transaction, hash: Hash, fields: readonly RdbField[]): Hash | undefined {
+  const { nowMs, wallMs, expiredMs, limits } = transaction;
+  const items: (Item & { readonly deadline: number })[] = [];
+  for (const [field, content, atMs] of fields) {
+    const deadline = atMs === undefined ? 0 : deadlineOf("at", atMs, nowMs, wallMs);
+    if (!hasExpired(deadline, expiredMs))
+      items.push({ key: checked(field), value: checked(content, limits), deadline });
+  }
+  if (hash.setAll(items) < items.length) malformed("a field occurs twice");
+  for (const { key, deadline } of items) if (deadline !== 0) hash.setDeadline(key, deadline);
+  return items.length === 0 ? undefined : hash;
 }
 
 function loadHash({ nowMs, wallMs }: Transaction, hash: Hash): RdbHash {

@@ -46,7 +46,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "third-level-of-a-tree-is-not-counted",
-    "src/data/tree/tree.ts",
+    "src/data/tree/leaf-edits.ts",
     "height < pages.length;",
     "height < Math.min(2, pages.length);",
   ),
