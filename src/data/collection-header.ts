@@ -8,6 +8,8 @@
 import { type CollectionType, KEY_TYPES, type KeyType } from "../../protocol/key-types.ts";
 import { readUint, writeUint } from "../lib/big-endian.ts";
 import { copyBytes } from "../lib/copy-bytes.ts";
+import type { KeyEntry } from "./transaction.ts";
+import { lengthOf } from "./value-parts.ts";
 
 export type { CollectionType, KeyType };
 
@@ -39,8 +41,11 @@ export function emptyHeader(type: CollectionType): CollectionHeader {
   return { type, state: NO_STATE, usage: noPages() };
 }
 
-export function typeOf(entry: { readonly isCollection: boolean; readonly value: Uint8Array }): KeyType {
-  return entry.isCollection ? KEY_TYPES[entry.value[0]!]! : "string";
+type Stored = Pick<KeyEntry, "isCollection" | "value" | "lacksValue" | "length">;
+
+export function typeOf(entry: Stored): KeyType {
+  if (!entry.isCollection) return "string";
+  return entry.lacksValue ? "json" : KEY_TYPES[entry.value[0]!]!;
 }
 
 /** The offset of the root page. */
@@ -96,8 +101,8 @@ export function pageBytesOf({ treePages, overflowBytes }: PageUsage): number {
 }
 
 /** The length of a string, or the estimated size of a collection with its pages. */
-export function storedBytesOf(entry: { readonly isCollection: boolean; readonly value: Uint8Array }): number {
-  return entry.value.length + (entry.isCollection ? pageBytesOf(usageOf(entry.value)) : 0);
+export function storedBytesOf(entry: Stored): number {
+  return lengthOf(entry) + (entry.isCollection && !entry.lacksValue ? pageBytesOf(usageOf(entry.value)) : 0);
 }
 
 function noPages(): PageUsage {

@@ -15,15 +15,8 @@ export class EditedEntry implements KeyEntry {
   #buffer: Uint8Array;
   #length: number;
   #view: Uint8Array | undefined;
-  readonly #onChange: ((start: number, end: number) => void) | undefined;
 
-  /** `onChange` gets the range of the bytes that a splice has written, moved or removed. */
-  constructor(
-    { value, expiresAt, revision, isCollection }: KeyEntry,
-    buffers: BufferSource,
-    onChange?: (start: number, end: number) => void,
-  ) {
-    this.#onChange = onChange;
+  constructor({ value, expiresAt, revision, isCollection }: KeyEntry, buffers: BufferSource) {
     this.#buffer = buffers.take(value.length).bytes;
     this.#buffer.set(value);
     this.#length = value.length;
@@ -61,10 +54,6 @@ export class EditedEntry implements KeyEntry {
     spliceInPlace(this.#buffer, 0, before, splice);
     if (after !== before) this.#view = undefined;
     this.#length = after;
-    this.#onChange?.(
-      Math.min(offset, before),
-      length === bytes.length ? offset + length : Math.max(before, after),
-    );
   }
 }
 

@@ -21,7 +21,7 @@ export interface FieldExpiry {
 interface Stored {
   readonly isCollection: boolean;
   readonly value: Uint8Array;
-  readonly lacksValue?: true;
+  readonly lacksValue?: boolean;
 }
 
 interface StoredWithDeadline extends Stored {

@@ -4,7 +4,7 @@ import type { KeyValue } from "../../protocol/messages.ts";
 import { compareBytes } from "../lib/bytes.ts";
 import { Heap } from "../lib/heap.ts";
 import { typeOf } from "./collection-header.ts";
-import type { ScanPage } from "./transaction.ts";
+import type { KeyEntry, ScanPage } from "./transaction.ts";
 
 /**
  * A page ends here, long before the limits of the protocol: a node reads one page without a pause, and other
@@ -31,8 +31,8 @@ const SPARE_ENTRIES_MAX = 8192;
 const NO_VALUE = new Uint8Array(0);
 
 /** A collection in a scan with types. Its metadata never reaches a client. */
-export function collectionEntry(key: Uint8Array, metadata: Uint8Array): KeyValue {
-  return { key, value: NO_VALUE, type: typeOf({ isCollection: true, value: metadata }) as CollectionType };
+export function collectionEntry(key: Uint8Array, entry: KeyEntry): KeyValue {
+  return { key, value: NO_VALUE, type: typeOf(entry) as CollectionType };
 }
 
 interface Part {

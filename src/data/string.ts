@@ -19,10 +19,14 @@ const OVERFLOW = decodedError("NOT_AN_INTEGER", "the sum would overflow 64 bits"
 
 /**
  * Returns the entry of a string key, or `undefined` if the key is missing. Throws `DataError` (WRONG_TYPE) if
- * the key holds a collection.
+ * the key holds a collection. `needsValue` is as `needsRoot` in `Transaction.get`.
  */
-export function getStringEntry(transaction: Transaction, key: Uint8Array): KeyEntry | undefined {
-  const entry = transaction.get(key);
+export function getStringEntry(
+  transaction: Transaction,
+  key: Uint8Array,
+  needsValue = true,
+): KeyEntry | undefined {
+  const entry = transaction.get(key, needsValue);
   if (entry?.isCollection) throw wrongType();
   if (entry !== undefined) noteRead(transaction, key);
   return entry;
@@ -33,7 +37,11 @@ export function put(transaction: Transaction, request: Put | PutWith): WriteResp
   const { key, value, condition } = request;
   const { expiry, expiryMs, answersOld } = request.kind === "put" ? PLAIN_PUT : request;
   const isBlind = condition === "always" && expiry !== "keep" && !answersOld;
-  const entry = isBlind ? undefined : answersOld ? getStringEntry(transaction, key) : transaction.get(key);
+  const entry = isBlind
+    ? undefined
+    : answersOld
+      ? getStringEntry(transaction, key)
+      : transaction.get(key, false);
   const old = answersOld ? copiedValue(entry?.value) : undefined;
   if (condition === (entry === undefined ? "ifPresent" : "ifAbsent")) return old ?? FALSE;
   const { nowMs, wallMs } = transaction;

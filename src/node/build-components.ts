@@ -2,7 +2,9 @@
  * Assembles a node, feature by feature. Each function receives the parts that exist already. Some parts also
  * call parts that are built after them, and receive those through `later`.
  */
+
 import { encodeObject } from "../../protocol/cbor-object.ts";
+import { LEVEL_10 } from "../../protocol/feature-level.ts";
 import { Administrators } from "../cluster/access/administrators.ts";
 import { Requirements } from "../cluster/access/requirements.ts";
 import { recordLostData } from "../cluster/damage/damage-policy.ts";
@@ -44,6 +46,7 @@ export async function buildComponents(
   };
   const storage = await openStorage(services, identity);
   const base = { ...storage, ...buildMembership(services, identity, later) };
+  storage.buffer.chunks.isAllowed = () => base.membership.metadata.featureLevel.level >= LEVEL_10.level;
   const { time, server, timings } = services;
   const eventLoop = new EventLoopMonitor({ clock, time, backlog: server.backlog, tickMs: timings.tickMs });
   const host = buildHost(services, base, later, {

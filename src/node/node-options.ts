@@ -34,6 +34,8 @@ export interface NodeOptions {
   readonly snapshots?: SnapshotSizes;
   readonly feed?: FeedSizes;
   readonly pageCacheBytes?: number;
+  /** The size of the chunks of long values. */
+  readonly chunkBytes?: number;
   readonly logBytesMax?: number;
   readonly waiting?: WaitingLimits;
   /** The secrets of the cluster, the one in use first. */

@@ -56,6 +56,6 @@ export async function openStorage(
     open: () => openLsm({ ...env, disk }, directory, { ...engineOptions, onDamage }, seals),
   });
   const logStore = openLog();
-  const buffer = new ApplyBuffer(engine, services.options.pageCacheBytes);
+  const buffer = new ApplyBuffer(engine, services.options.pageCacheBytes, services.options.chunkBytes);
   return { disk, seals, engineOptions, damage, kept, engine, isEmptied, logStore, buffer };
 }

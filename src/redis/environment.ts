@@ -15,6 +15,7 @@ export interface Environment extends Scope, Blocking {
   readonly node: Scope["node"] & {
     readonly stepLimits: () => StepLimits;
     readonly memory: MemoryAccount;
+    readonly statistics: { lookedUp(exists: boolean): void };
     info(sections: Arguments, database: string | undefined): string;
   };
   /** The name of the transaction's keyspace, "0" for the default one. `undefined`: the sender omitted it. */

@@ -297,9 +297,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported" | "heardTerms"
    */
   remove(replica: Replica): void {
     replica.close();
-    // Move the resident values to the engine before the replica's data is deleted. If they were written
-    // after the deletion, they would stay in the engine forever.
-    this.#deps.buffer.beforeSeal();
+    // A batched write must not follow the deletion of the replica's data.
+    this.#deps.buffer.commit();
     this.#groups.delete(replica.group);
     for (const [shard, holder] of this.#byShard.entries())
       if (holder === replica) this.#byShard[shard] = undefined;

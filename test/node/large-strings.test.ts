@@ -1,8 +1,9 @@
-/** Edits of a large string stay in memory. Every other feature must still see them. */
+/** A long string is stored in chunks. Every other feature must still see the whole string. */
+
 import { afterAll, beforeEach, expect, spyOn, test } from "bun:test";
+import { shardId } from "../../protocol/ids.ts";
 import { connect } from "../../src/client/client.ts";
-import { ApplyBuffer } from "../../src/replica/state/apply-buffer.ts";
-import { ResidentValue } from "../../src/replica/state/resident-values.ts";
+import { checkStoredKeys } from "../sim/checks/stored-keys.ts";
 import { eventually } from "../support/eventually.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -24,31 +25,54 @@ beforeEach(async () => {
   await run("APPEND a end");
 });
 
-test("repeated edits neither store nor copy the string again", async () => {
-  using put = spyOn(ApplyBuffer.prototype, "put");
-  using draft = spyOn(ResidentValue.prototype, "draft");
+test.each([
+  "EXPIRE a 1000",
+  "PERSIST a",
+  "TTL a",
+  "TYPE a",
+  "EXISTS a",
+  "STRLEN a",
+  "OBJECT ENCODING a",
+  "MEMORY USAGE a",
+  "SET a b NX",
+  "GETRANGE a -10 -1",
+  "SETRANGE a 199990 x",
+  "APPEND a x",
+  "SETBIT a 1599990 1",
+  "GETBIT a 1599990",
+  "BITCOUNT a -2 -1",
+  "BITPOS a 1 -2",
+  "BITFIELD a INCRBY u8 #199990 1",
+  "SCAN 0",
+  "DEL a",
+])("%s reads and writes only a small part of the string", async (line) => {
+  const { engine } = node.components!;
+  await run("EXPIRE a 100");
+  const getEntry = engine.getEntry.bind(engine);
+  const writtenBytes = engine.unloggedBytes;
+  let readBytes = 0;
+  using _ = spyOn(engine, "getEntry").mockImplementation((...args) => {
+    const entry = getEntry(...args);
+    readBytes += entry?.value.length ?? 0;
+    return entry;
+  });
+  expect(await run(line)).not.toStartWith("-");
+  expect(readBytes + engine.unloggedBytes - writtenBytes).toBeLessThan(BYTES / 4);
+});
+
+test("the commands of a script see each other's edits", async () => {
   const script = "for i = 0, 6 do redis.call('SETBIT', KEYS[1], 8 * ARGV[1] + i, 1) end";
   for (let at = 0; at < 20; at++) {
     await redis.call("EVAL", script, "1", "a", String(at));
     for (const line of [`BITFIELD a INCRBY u8 #${at} 1`, "SETRANGE a 100 x", "APPEND a y", "EXPIRE a 1000"])
       await run(line);
   }
-  expect(put.mock.calls.filter(([, value]) => value.length >= BYTES)).toHaveLength(0);
-  expect(new Set(draft.mock.results.map(({ value }) => value)).size).toBe(1);
   expect([await run("BITCOUNT a 0 19"), await run("STRLEN a")]).toEqual([":160", `:${BYTES + 23}`]);
 });
 
 test.each([{}, { snapshot: true }])("a scan with %j sees the edits", async (options) => {
   const entries = await Array.fromAsync(client.scan(options));
   expect(entries.map(({ value }) => value.length)).toEqual([BYTES + 3]);
-});
-
-test("a seal writes the edits to the engine, because a restart skips the entries before it", async () => {
-  const { engine } = node.components!;
-  await engine.flush();
-  const lengths = [];
-  for (const rows = engine.iterate({}); rows.next(); ) lengths.push(rows.value.length);
-  expect(lengths).toContain(BYTES + 3);
 });
 
 test("a copy to another group has the edits, and later edits stay apart", async () => {
@@ -58,13 +82,15 @@ test("a copy to another group has the edits, and later edits stay apart", async 
 });
 
 test.each(["DEL a", "FLUSHDB", "PEXPIRE a 1", "RENAME a {a}b"])(
-  "after %s, the string does not return",
+  "after %s, the string does not return, and leaves no chunk behind",
   async (line) => {
     await run(line);
     await eventually("the key is gone", async () => (await run("EXISTS a")) === ":0");
     await run("APPEND a new");
     await node.components!.engine.flush();
     expect([await run("GET a"), await run("TTL a")]).toEqual(["$3\r\nnew", ":-1"]);
+    for (const shard of [0, 1])
+      expect(checkStoredKeys(node.components!, shardId(shard))!.problem).toBeUndefined();
   },
 );
 

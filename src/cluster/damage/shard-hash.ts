@@ -1,5 +1,7 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import { xxh64 } from "../../lib/hash.ts";
+import { LostChunk } from "../../replica/state/chunks/chunk-reader.ts";
+import { iterateWhole } from "../../replica/state/chunks/whole-rows.ts";
 import { DATA_PREFIX_BYTES, spanOfValuesAndPages } from "../../replica/state/engine-keys.ts";
 import type { GroupData } from "../../replica/state/group-data.ts";
 import { GrowingBytes } from "../../storage/encoding.ts";
@@ -16,7 +18,8 @@ const SORT_US = 100;
 
 /**
  * Hashes the values and pages that a shard had at the moment of construction. Replicas of different versions
- * compare the results, so the hash must never change.
+ * compare the results, so the hash must never change. It covers whole values, because their chunks differ
+ * between replicas.
  */
 export class ShardHash {
   /** Is set once all rows are hashed. */
@@ -42,7 +45,7 @@ export class ShardHash {
     while (this.#rows === undefined && !this.#isClosed) {
       const [gte, lt] = this.#span;
       if (!this.#data.prepareScan(SORTED_ENTRIES)) yield SORT_US;
-      else this.#rows = this.#engine.iterate({ gte, lt, snapshot: this.#snapshot });
+      else this.#rows = iterateWhole(this.#engine, { gte, lt, snapshot: this.#snapshot });
     }
     let bytes = 0;
     while (bytes < bytesMax && !this.#isClosed) {
@@ -53,7 +56,7 @@ export class ShardHash {
       }
       // Such a value comes from an old command. It expires without a log entry, at a time that differs by
       // node.
-      if (rows.revision !== 0 || rows.expiresAt === 0) this.#add(rows);
+      if (rows.revision !== 0 || rows.expiresAt === 0) this.#addUnlessLost(rows);
       const rowBytes = ROW_BYTES + rows.keyEnd - rows.keyStart + rows.valueEnd - rows.valueStart;
       bytes += rowBytes;
       yield rows.shouldYield ? BLOCKED : rowBytes / HASHED_BYTES_PER_US;
@@ -65,6 +68,15 @@ export class ShardHash {
     this.#isClosed = true;
     this.#rows?.close();
     this.#snapshot.release();
+  }
+
+  /** A replica that has lost a chunk must differ from the others, instead of having no digest. */
+  #addUnlessLost(row: EngineIterator): void {
+    try {
+      this.#add(row);
+    } catch (error) {
+      if (!(error instanceof LostChunk)) throw error;
+    }
   }
 
   #add(row: EngineIterator): void {

@@ -140,6 +140,7 @@ export class KeyspaceMeter {
           const values = data.estimate(shard, id);
           keys += values.keys;
           bytes += values.bytes + data.estimate(shard, id, SECTIONS.pages).bytes;
+          if (data.withChunks.size > 0) bytes += data.estimate(shard, id, SECTIONS.chunks).bytes;
           yield data.disk?.shouldYield ? BLOCKED : ESTIMATE_US;
         }
         known.set(id, { state, keys: Math.max(0, Math.round(keys)), bytes: Math.round(bytes) });

@@ -2,10 +2,11 @@
  * Reads all rows of a node's shards, and corrects what lost rows have made inconsistent.
  *
  * A lost row can uncover an older version of itself. A string or a small collection then has an older value,
- * and is only reported. But the pages of a large collection must all be from one moment, and a log entry can
- * edit only the version that its leader saw. So such keys are deleted. The survey also restores the rows of
- * the expiry index.
+ * and is only reported. But the pages of a large collection must all be from one moment, like the chunks of a
+ * long value, and a log entry can edit only the version that its leader saw. So such keys are deleted. The
+ * survey also restores the rows of the expiry index.
  */
+
 import { type KeyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../../protocol/slots.ts";
@@ -13,9 +14,13 @@ import { PageCheck } from "../../backup/format/page-check.ts";
 import { usageOf } from "../../data/collection-header.ts";
 import { fieldExpiryOf, firstDeadlineOf } from "../../data/field-expiry.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
+import { headOf } from "../../replica/state/chunks/chunk-format.ts";
 import {
   type Bank,
+  chunkKeyOf,
+  chunkPartsOf,
   DATA_PREFIX_BYTES,
+  directoryKeyOf,
   EngineKeys,
   pagePartsOf,
   parseExpiryRow,
@@ -28,6 +33,7 @@ import { keyspaceShardOf } from "../../replica/state/keyspace-shards.ts";
 import { isInside } from "../../storage/tools/lost-ranges.ts";
 import type { LeveledEntry } from "../../storage/tools/readable-entries.ts";
 import { EncodedBatch } from "../../storage/write-batch.ts";
+import { ChunkCheck } from "./chunk-check.ts";
 import { collectionName, type InKeyspace, type KeyPlace, keyName } from "./places.ts";
 import { isMetaRow, rangesAbove, type StoredTables } from "./stored-tables.ts";
 
@@ -49,6 +55,7 @@ export interface ShardFacts {
   revision: number;
   latestDeadlineMs: number;
   readonly withDependents: Set<number>;
+  readonly withChunks: Set<number>;
 }
 
 interface Root extends KeyPlace {
@@ -57,9 +64,9 @@ interface Root extends KeyPlace {
   readonly isOutdated: boolean;
 }
 
-interface Collection {
+/** A value that consists of several rows. */
+interface Spread {
   readonly keyspace: KeyspaceId | undefined;
-  readonly id: number;
   /** A key that was renamed can reappear, so there may be several. */
   readonly roots: Root[];
   /** The highest sequence number of its rows. */
@@ -67,6 +74,15 @@ interface Collection {
   /** Lost versions of its rows would have sequence numbers above this one. */
   lostAbove: number;
   isBroken: boolean;
+}
+
+interface Collection extends Spread {
+  readonly id: number;
+}
+
+interface ChunkedValue extends Spread {
+  readonly key: Uint8Array;
+  readonly check: ChunkCheck;
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -79,7 +95,7 @@ export class DataSurvey {
   readonly shards = new Map<ShardId, ShardFacts>();
   /** The keyspaces with rows, and whether they keep keys outside of the shards of their slots. */
   readonly areColocated = new Map<KeyspaceId, boolean>();
-  /** Collections that lack pages, or may have pages of different ages. They are deleted. */
+  /** Values that lack pages or chunks, or may have some of different ages. They are deleted. */
   readonly broken: KeyPlace[] = [];
   /** Keys that may have an older value, or may have been deleted. They stay. */
   readonly outdated: KeyPlace[] = [];
@@ -93,6 +109,7 @@ export class DataSurvey {
   readonly #input: SurveyInput;
   #shard = shardId(-1);
   readonly #collections = new Map<string, Collection>();
+  readonly #chunked = new Map<string, ChunkedValue>();
   readonly #pageCheck = new PageCheck(({ keyspace, id }) => {
     this.#collection(keyspace, id).isBroken ||= !this.#input.isRestoring(this.#shard);
   });
@@ -124,11 +141,19 @@ export class DataSurvey {
     }
     if (bank !== this.keys.bank(shard)) return;
     if (!this.shards.has(shard))
-      this.shards.set(shard, { revision: 0, latestDeadlineMs: 0, withDependents: new Set() });
+      this.shards.set(shard, {
+        revision: 0,
+        latestDeadlineMs: 0,
+        withDependents: new Set(),
+        withChunks: new Set(),
+      });
     const section = key[DATA_PREFIX_BYTES]!;
     if (section < SECTIONS.pages) this.#addValue(row);
     else if (section === SECTIONS.pages) this.#addPage(row);
     else if (section === SECTIONS.expiry) this.#addExpiryRow(key);
+    else if (section === SECTIONS.directories)
+      this.#addToChunked(partsOf(key.subarray(1)), row).check.addDirectory(row.entry.value);
+    else if (section === SECTIONS.chunks) this.#addChunk(row);
     // The repair ends all sessions, so their stored replies are obsolete.
     else this.corrections.delete(key);
   }
@@ -160,8 +185,14 @@ export class DataSurvey {
       deadline,
       isOutdated: rangesAbove(this.#input.tables, row).length > 0,
     };
-    const id = entry.isCollection ? usageOf(entry.value).id : 0;
-    if (id === 0) this.#settle(root);
+    const head = headOf(entry.isCollection, entry.value);
+    const id = entry.isCollection && head === undefined ? usageOf(entry.value).id : 0;
+    if (head !== undefined) {
+      const { roots, check } = this.#addToChunked(root, row);
+      roots.push(root);
+      check.length = head.length;
+      facts.withChunks.add(keyspaceShardOf(shard, keyspace));
+    } else if (id === 0) this.#settle(root);
     else {
       this.#addToCollection(keyspace, id, row).roots.push(root);
       this.#pageCheck.add({ ...entry, kind: "value", shard, keyspace, key, deadline });
@@ -172,6 +203,19 @@ export class DataSurvey {
     const { keyspace, id, page } = pagePartsOf(row.entry.key);
     this.#addToCollection(keyspace, id, row);
     this.#pageCheck.add({ kind: "page", shard: this.#shard, keyspace, id, page, value: row.entry.value });
+  }
+
+  #addChunk(row: LeveledEntry): void {
+    const parts = chunkPartsOf(row.entry.key);
+    this.#addToChunked(parts, row).check.addChunk(parts.number, row.entry.value.length);
+  }
+
+  #addToChunked({ keyspace, key }: Omit<KeyPlace, "shard">, row: LeveledEntry): ChunkedValue {
+    const name = keyName({ shard: this.#shard, keyspace, key });
+    const value = this.#chunked.get(name) ?? { ...noRows(keyspace), key, check: new ChunkCheck() };
+    this.#chunked.set(name, value);
+    this.#noteAge(value, row);
+    return value;
   }
 
   #addExpiryRow(engineKey: Uint8Array): void {
@@ -186,17 +230,21 @@ export class DataSurvey {
   #addToCollection(keyspace: KeyspaceId | undefined, id: number, row: LeveledEntry): Collection {
     const collection = this.#collection(keyspace, id);
     this.shards.get(this.#shard)!.withDependents.add(keyspaceShardOf(this.#shard, keyspace));
-    collection.newest = Math.max(collection.newest, row.entry.sequence);
-    for (const { newerThan } of rangesAbove(this.#input.tables, row))
-      collection.lostAbove = Math.min(collection.lostAbove, newerThan);
+    this.#noteAge(collection, row);
     return collection;
+  }
+
+  #noteAge(value: Spread, row: LeveledEntry): void {
+    value.newest = Math.max(value.newest, row.entry.sequence);
+    for (const { newerThan } of rangesAbove(this.#input.tables, row))
+      value.lostAbove = Math.min(value.lostAbove, newerThan);
   }
 
   #collection(keyspace: KeyspaceId | undefined, id: number): Collection {
     const name = collectionName({ shard: this.#shard, keyspace }, id);
     const found = this.#collections.get(name);
     if (found !== undefined) return found;
-    const collection = { keyspace, id, roots: [], newest: 0, lostAbove: Infinity, isBroken: false };
+    const collection = { ...noRows(keyspace), id };
     this.#collections.set(name, collection);
     return collection;
   }
@@ -205,19 +253,30 @@ export class DataSurvey {
     this.#pageCheck.finish();
     for (const name of this.#expectedRows) this.corrections.put(bytesOfName(name), NO_BYTES);
     for (const [name, collection] of this.#collections) {
-      const stays = this.#settleCollection(collection);
+      const stays = this.#settleSpread(collection);
       (stays && collection.lostAbove === Infinity ? this.intactCollections : this.lostCollections).add(name);
       if (!stays)
         this.corrections.deleteRange(...this.keys.pageSpan(this.#shard, collection.keyspace, collection.id));
     }
+    for (const value of this.#chunked.values()) this.#settleChunked(value);
     this.#expectedRows.clear();
     this.#collections.clear();
+    this.#chunked.clear();
   }
 
-  /** Returns whether the collection's pages stay. */
-  #settleCollection({ roots, newest, lostAbove, isBroken }: Collection): boolean {
+  #settleChunked(value: ChunkedValue): void {
+    const { keyspace, key, roots, check } = value;
+    const stays = roots.length > 0 && this.#settleSpread({ ...value, isBroken: !check.isComplete });
+    const directoryKey = directoryKeyOf(this.keys.of(this.#shard, keyspace, key));
+    if (!stays) this.corrections.delete(directoryKey);
+    for (const number of stays ? check.strays : check.stored)
+      this.corrections.delete(chunkKeyOf(directoryKey, number));
+  }
+
+  /** Returns whether the value's pages or chunks stay. */
+  #settleSpread({ roots, newest, lostAbove, isBroken }: Spread): boolean {
     if (roots.length === 0) return this.#input.isRestoring(this.#shard);
-    // A collection whose rows are all older than the lost ones is complete, as it was at an earlier time.
+    // A value whose rows are all older than the lost ones is complete, as it was at an earlier time.
     if (!isBroken && newest <= lostAbove && roots.length === 1)
       return this.#settle({ ...roots[0]!, isOutdated: lostAbove !== Infinity });
     for (const root of roots) this.#delete(root, this.broken);
@@ -247,4 +306,8 @@ export class DataSurvey {
   #isLost(engineKey: Uint8Array): boolean {
     return this.#input.tables.lostRanges.some((range) => isInside(range, engineKey));
   }
+}
+
+function noRows(keyspace: KeyspaceId | undefined): Spread {
+  return { keyspace, roots: [], newest: 0, lostAbove: Infinity, isBroken: false };
 }

@@ -235,6 +235,7 @@ export class GroupPlans {
       withDependents: [
         ...new Set([...dump.withDependents, ...facts.flatMap((fact) => [...fact.withDependents])]),
       ],
+      withChunks: facts.flatMap((fact) => [...fact.withChunks]),
     });
   }
 

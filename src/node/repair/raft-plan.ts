@@ -69,7 +69,7 @@ export function planRaftRepair({ fs, identity, tables, logDirectory, noted, nowM
   for (const place of data.broken) groups.filter.lost.delete(keyName(place));
   const { lost } = groups.filter;
   const inTables = [
-    ...places.ofKeys(data.broken, "the collection lacks a valid page"),
+    ...places.ofKeys(data.broken, "the value lacks a valid page or chunk"),
     ...places.ofKeys(lost.values(), "the Raft log edits a version of the key that the tables lack"),
   ];
   const inLog = [...system.faults, ...groups.faults];
@@ -91,7 +91,7 @@ export function planRaftRepair({ fs, identity, tables, logDirectory, noted, nowM
     ],
     losses: [
       ...ofTables,
-      ...places.ofKeys(data.broken, "deleted, because pages of the collection are lost"),
+      ...places.ofKeys(data.broken, "deleted, because parts of the value are lost"),
       ...places.ofKeys(
         lost.values(),
         "deleted, because the version that its last writes have edited is lost",

@@ -1,5 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { groupId, indexPlus, shardId } from "../../../protocol/ids.ts";
+import { problemOfChunks } from "../../../test/sim/checks/stored-chunks.ts";
 import { TestStore, takeBackup } from "../../../test/support/backups.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import type { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
@@ -72,6 +73,9 @@ async function servedData(fs: MemoryFileSystem, options?: MemoryNodeOptions): Pr
   await using copy = await startOn();
   using store = new TestStore();
   const data = await storedData(node.client);
+  const { engine, host } = node.node.components!;
+  const withChunks = new Set(host.replicas.flatMap(({ machine }) => [...(machine?.data.withChunks ?? [])]));
+  expect(problemOfChunks(engine, { gte: Uint8Array.of(1) }, withChunks)).toBeUndefined();
   await takeBackup(node.client, store);
   await restore(store, copy.client, testJob());
   expect(await storedData(copy.client)).toEqual(data);
@@ -110,6 +114,8 @@ function removeAll(fs: MemoryFileSystem, directory: string): void {
 test("the directory of a killed node has no problems, by whichever of its folders it is named", async () => {
   const { fs } = await killedAfter(async (node) => {
     await fillHash(node.client, "hash", "old");
+    await node.client.put("long", "x".repeat(200_000));
+    await node.client.command(["SETRANGE", "long", 5, "y"]);
     await node.flush();
     await fillHash(node.client, "hash", "new");
     await node.client.command(["COPY", "hash", "copy"]);
@@ -206,9 +212,7 @@ test("a collection that a repair of the bare store has left without a page is fo
   fs.rename("/data/engine", "/store");
   await runEngine(fs, "repair", "/store", "--yes");
   fs.rename("/store", "/data/engine");
-  expect((await runEngine(fs, "verify", "/data")).out).toContain(
-    'database 0, key "hash": the collection lacks',
-  );
+  expect((await runEngine(fs, "verify", "/data")).out).toContain('database 0, key "hash": the value lacks');
 });
 
 test("a collection with an older version of a page is deleted, although its tree is complete", async () => {
@@ -221,6 +225,27 @@ test("a collection with an older version of a page is deleted, although its tree
   damageBlocks(fs, isMiddlePage);
   expect(await repairedNode(fs)).toContain('key "hash": deleted');
   expect((await servedData(fs)).size).toBe(0);
+});
+
+test.each<[string, number, (entry: DataEntry) => boolean]>([
+  ["a chunk", 1, (entry) => sectionOf(entry) === SECTIONS.chunks && has(entry.value, "mark0")],
+  ["the newer version of a chunk", 2, (entry) => has(entry.value, "mark1")],
+  ["its directory", 1, (entry) => sectionOf(entry) === SECTIONS.directories && has(entry.key, "long")],
+  ["its head", 1, isValueOf("long")],
+])("a long string that lacks %s is deleted with all its chunks", async (_, rounds, isDamaged) => {
+  const { fs } = await killedAfter(async ({ client, flush }) => {
+    // These rows keep the metas, the head and the directory in different blocks.
+    await putAll(client, "value", HOUR_MS);
+    await client.put("long", "x".repeat(600_000));
+    for (let round = 0; round < rounds; round++) {
+      for (const offset of [300_000, 0])
+        await client.command(["SETRANGE", "long", offset, offset ? `mark${round}` : "y"]);
+      await flush();
+    }
+  });
+  damageBlocks(fs, isDamaged);
+  expect(await repairedNode(fs)).toMatch(/key "long": deleted|may be missing/);
+  expect((await servedData(fs)).has("long")).toBe(false);
 });
 
 test("older values and deleted keys that a lost block uncovers are named, and are never edited", async () => {

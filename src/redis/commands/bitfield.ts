@@ -8,7 +8,7 @@ import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import { BAD_OFFSET, bitOffset } from "./bits.ts";
-import { checkLength, getString } from "./string-value.ts";
+import { checkLength, StringParts } from "./string-value.ts";
 
 export const BITFIELD_COMMANDS: readonly CommandRow[] = [
   {
@@ -104,7 +104,7 @@ function run(
   key: Uint8Array,
   reply: Reply,
 ): void {
-  const old = getString(transaction, key) ?? new Uint8Array(0);
+  const old = new StringParts(transaction, key);
   const writes = subcommands.filter(({ name }) => name !== "GET");
   let length = old.length;
   for (const { offset, bits } of writes) length = Math.max(length, Math.floor((offset + bits - 1) / 8) + 1);
@@ -157,23 +157,25 @@ function fitted(value: bigint, bits: number, isSigned: boolean, overflow: string
   return value > 0n ? 2n * half - 1n : 0n;
 }
 
-function read(value: Uint8Array, changes: Changes, offset: number, bits: number, isSigned: boolean): bigint {
+function read(value: StringParts, changes: Changes, offset: number, bits: number, isSigned: boolean): bigint {
   const first = Math.floor(offset / 8);
   const last = Math.floor((offset + bits - 1) / 8);
+  const stored = value.read(first, last + 1);
   let found = 0n;
-  for (let at = first; at <= last; at++) found = (found << 8n) | BigInt(changes.get(at) ?? value[at] ?? 0);
+  for (let at = first; at <= last; at++)
+    found = (found << 8n) | BigInt(changes.get(at) ?? stored[at - first] ?? 0);
   found >>= BigInt((last + 1) * 8 - offset - bits);
   return isSigned ? BigInt.asIntN(bits, found) : BigInt.asUintN(bits, found);
 }
 
-function write(value: Uint8Array, changes: Changes, offset: number, bits: number, integer: bigint): void {
+function write(value: StringParts, changes: Changes, offset: number, bits: number, integer: bigint): void {
   const unsigned = BigInt.asUintN(bits, integer);
   for (let i = 0; i < bits; i++) {
     const at = offset + i;
     const mask = 0x80 >> (at % 8);
     const isSet = ((unsigned >> BigInt(bits - 1 - i)) & 1n) === 1n;
     const byte = Math.floor(at / 8);
-    const old = changes.get(byte) ?? value[byte] ?? 0;
+    const old = changes.get(byte) ?? value.at(byte);
     changes.set(byte, isSet ? old | mask : old & ~mask);
   }
 }

@@ -6,7 +6,7 @@ import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt, keysFrom } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import { CHECKS_KEY_FIRST } from "./shared-differences.ts";
-import { checkLength, getString } from "./string-value.ts";
+import { checkLength, getString, StringParts } from "./string-value.ts";
 
 export const BIT_COMMANDS: readonly CommandRow[] = [
   {
@@ -23,8 +23,8 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
       const at = Math.floor(offset / 8);
       checkLength(at + 1, transaction.limits);
       const mask = 0x80 >> (offset % 8);
-      const old = getString(transaction, args[1]!) ?? NOTHING;
-      const byte = old[at] ?? 0;
+      const old = new StringParts(transaction, args[1]!);
+      const byte = old.at(at);
       const wasSet = (byte & mask) !== 0;
       if (at >= old.length || wasSet !== (bit === 1n)) {
         transaction.splice(args[1]!, at, 1, Uint8Array.of(bit === 1n ? byte | mask : byte & ~mask), "setbit");
@@ -41,7 +41,7 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     syntax: "key offset:integer",
     execute: (transaction, args, reply) => {
       const offset = bitOffset(args[2]!);
-      const byte = getString(transaction, args[1]!)?.[Math.floor(offset / 8)] ?? 0;
+      const byte = new StringParts(transaction, args[1]!).at(Math.floor(offset / 8));
       reply.integer((byte >> (7 - (offset % 8))) & 1);
     },
   },
@@ -54,8 +54,8 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     differences: [CHECKS_KEY_FIRST],
     syntax: "key [start:integer end:integer [BYTE | BIT]]",
     execute: (transaction, args, reply) => {
-      const value = getString(transaction, args[1]!);
-      reply.integer(value === undefined ? 0 : countBits(value, args));
+      const value = new StringParts(transaction, args[1]!);
+      reply.integer(value.exists ? countBits(value, args) : 0);
     },
   },
   {
@@ -69,9 +69,9 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     execute: (transaction, args, reply) => {
       const bit = integer(args[2]!);
       if (bit !== 0 && bit !== 1) throw new CommandError("ERR The bit argument must be 1 or 0.");
-      const value = getString(transaction, args[1]!);
+      const value = new StringParts(transaction, args[1]!);
       // A missing value is an endless row of clear bits.
-      reply.integer(value === undefined ? -bit : firstBit(value, bit, args));
+      reply.integer(value.exists ? firstBit(value, bit, args) : -bit);
     },
   },
   {
@@ -86,6 +86,7 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
 ];
 
 const NOTHING = new Uint8Array(0);
+const FIRST_PART_BYTES = 4096;
 /** Redis' limit of a value, in bits. */
 const OFFSET_MAX = 512 * 1024 * 1024 * 8;
 
@@ -106,7 +107,7 @@ function isInBits(unit: Uint8Array | undefined): boolean {
 
 /** A range of bits, its end included. `first` and `last` may count from the end. */
 function bitRange(
-  value: Uint8Array,
+  value: StringParts,
   first: number,
   last: number,
   inBits: boolean,
@@ -117,7 +118,7 @@ function bitRange(
   return inBits ? [start, end] : [start * 8, end * 8 + 7];
 }
 
-function countBits(value: Uint8Array, args: Arguments): number {
+function countBits(value: StringParts, args: Arguments): number {
   if (args.length === 2) return countIn(value, 0, value.length * 8 - 1);
   if (args.length !== 4 && args.length !== 5) throw new CommandError(SYNTAX_ERROR);
   const first = integer(args[2]!);
@@ -126,18 +127,26 @@ function countBits(value: Uint8Array, args: Arguments): number {
   return countIn(value, ...bitRange(value, first, last, isInBits(args[4])));
 }
 
-function countIn(value: Uint8Array, start: number, end: number): number {
+function countIn(value: StringParts, start: number, end: number): number {
   if (start > end) return 0;
-  const firstByte = start >> 3;
-  const lastByte = end >> 3;
-  const words = new DataView(value.buffer, value.byteOffset, value.length);
+  const part = value.read(start >>> 3, (end >>> 3) + 1);
+  const before = part[0]! >> (8 - (start & 7));
+  const after = part.at(-1)! & (0x7f >> (end & 7));
+  return onesInBytes(part) - onesIn(before) - onesIn(after);
+}
+
+function onesInBytes(bytes: Uint8Array): number {
+  const words = wordsOf(bytes);
+  const { length } = bytes;
   let count = 0;
-  let at = firstByte;
-  for (; at + 3 <= lastByte; at += 4) count += onesIn(words.getInt32(at, true));
-  for (; at <= lastByte; at++) count += onesIn(value[at]!);
-  const before = value[firstByte]! >> (8 - (start & 7));
-  const after = value[lastByte]! & (0x7f >> (end & 7));
-  return count - onesIn(before) - onesIn(after);
+  let at = 0;
+  for (; at + 4 <= length; at += 4) count += onesIn(words.getInt32(at, true));
+  for (; at < length; at++) count += onesIn(bytes[at]!);
+  return count;
+}
+
+function wordsOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 /** The population count of 32 bits: sums of two bits, then of four and of eight, then of all bytes. */
@@ -147,23 +156,39 @@ function onesIn(word: number): number {
   return Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f_0f0f, 0x0101_0101) >>> 24;
 }
 
-function firstBit(value: Uint8Array, bit: number, args: Arguments): number {
+function firstBit(value: StringParts, bit: number, args: Arguments): number {
   if (args.length > 6) throw new CommandError(SYNTAX_ERROR);
   const first = args.length > 3 ? integer(args[3]!) : 0;
   const inBits = isInBits(args[5]);
   const last = args.length > 4 ? integer(args[4]!) : -1;
   const [start, end] = bitRange(value, first, last, inBits);
   if (start > end || value.length === 0) return -1;
-  // Words without the bit are skipped as a whole.
-  const words = new DataView(value.buffer, value.byteOffset, value.length);
-  const skipped = bit - 1;
-  for (let at = start; at <= end; ) {
-    if ((at & 31) === 0 && at + 31 <= end && words.getInt32(at >> 3, true) === skipped) at += 32;
-    else if (((value[at >> 3]! >> (7 - (at & 7))) & 1) === bit) return at;
-    else at++;
+  // The parts grow, so that the search reads little more than it must.
+  for (let offset = start >>> 3, bytes = FIRST_PART_BYTES; offset * 8 <= end; offset += bytes, bytes *= 8) {
+    const part = value.read(offset, Math.min(offset + bytes, (end >>> 3) + 1));
+    const skipped = offset * 8;
+    const at = firstBitIn(
+      part,
+      bit,
+      Math.max(0, start - skipped),
+      Math.min(part.length * 8 - 1, end - skipped),
+    );
+    if (at >= 0) return skipped + at;
   }
   // Clear bits follow the end of a value, unless the range has an end.
   return bit === 0 && args.length <= 4 ? value.length * 8 : -1;
+}
+
+function firstBitIn(bytes: Uint8Array, bit: number, start: number, end: number): number {
+  // Words without the bit are skipped as a whole.
+  const words = wordsOf(bytes);
+  const skipped = bit - 1;
+  for (let at = start; at <= end; ) {
+    if ((at & 31) === 0 && at + 31 <= end && words.getInt32(at >>> 3, true) === skipped) at += 32;
+    else if (((bytes[at >>> 3]! >> (7 - (at & 7))) & 1) === bit) return at;
+    else at++;
+  }
+  return -1;
 }
 
 type Operation = (a: number, b: number) => number;

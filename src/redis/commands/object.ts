@@ -7,6 +7,7 @@ import { FieldMap } from "../../data/field-map.ts";
 import { parseInt64 } from "../../data/integer.ts";
 import { isIntegerSet } from "../../data/set.ts";
 import type { KeyEntry, Transaction } from "../../data/transaction.ts";
+import { lengthOf } from "../../data/value-parts.ts";
 import type { CommandRow } from "../command.ts";
 import { CommandError } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
@@ -31,7 +32,7 @@ export const OBJECT_COMMANDS: readonly CommandRow[] = [
     summary: "Returns the type of a key, or none if the key does not exist.",
     syntax: "key",
     execute: (transaction, args, reply) => {
-      const entry = transaction.get(args[1]!);
+      const entry = transaction.get(args[1]!, false);
       reply.simple(entry === undefined ? "none" : KEY_TYPE_ROWS[typeOf(entry)].redisName);
     },
     translate: (args) => ({
@@ -72,8 +73,8 @@ export const OBJECT_COMMANDS: readonly CommandRow[] = [
 function encodingOf(entry: KeyEntry, transaction: Transaction, key: Uint8Array): string {
   const type = typeOf(entry);
   if (type === "string") {
-    if (parseInt64(entry.value) !== undefined) return "int";
-    if (entry.value.length <= EMBEDDED_STRING_BYTES_MAX) return "embstr";
+    if (lengthOf(entry) <= EMBEDDED_STRING_BYTES_MAX)
+      return parseInt64(entry.value) === undefined ? "embstr" : "int";
   } else if (type === "list" || type === "zset") {
     if (Collection.open(transaction, key, type)!.tree.root.height === 0) return "listpack";
   } else if (type === "set" || type === "hash") {
@@ -84,8 +85,9 @@ function encodingOf(entry: KeyEntry, transaction: Transaction, key: Uint8Array):
   return KEY_TYPE_ROWS[type].encoding;
 }
 
-function isShared({ isCollection, value }: KeyEntry): boolean {
-  const integer = isCollection ? undefined : parseInt64(value);
+function isShared(entry: KeyEntry): boolean {
+  const isShort = !entry.isCollection && lengthOf(entry) <= EMBEDDED_STRING_BYTES_MAX;
+  const integer = isShort ? parseInt64(entry.value) : undefined;
   return integer !== undefined && integer >= 0n && integer < 10_000n;
 }
 

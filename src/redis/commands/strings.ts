@@ -18,7 +18,7 @@ import { integerFrom } from "./collection-parts.ts";
 import { isUnit, UNITS_SYNTAX } from "./expiry-options.ts";
 import { parseSetOptions, type SetOptions } from "./set-options.ts";
 import { CONDITION_READS, DIVIDED_WHEN_LARGE, STORES_REPLY } from "./shared-differences.ts";
-import { getString } from "./string-value.ts";
+import { getString, StringParts } from "./string-value.ts";
 import { CONDITION_SYNTAX, conditionHolds, conditionOption } from "./value-conditions.ts";
 
 const SET_SYNTAX = `key value [NX | XX | ${CONDITION_SYNTAX}] [GET] [${UNITS_SYNTAX} | KEEPTTL]`;
@@ -132,6 +132,11 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     keys: [keyAt(1, "RO")],
     summary: "Returns the length of a value in bytes.",
     syntax: "key",
+    execute: (transaction, args, reply, { node }) => {
+      const { exists, length } = new StringParts(transaction, args[1]!);
+      node.statistics.lookedUp(exists);
+      reply.integer(length);
+    },
     translate: (args) => ({
       request: { kind: "get", key: args[1]!, consistency: "linearizable" },
       shape: SHAPE.length,

@@ -9,7 +9,7 @@ import { keyAt, keysFrom } from "../key-specs.ts";
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../long-double.ts";
 import type { Reply } from "../reply.ts";
 import { longestCommonSubsequence } from "./lcs.ts";
-import { checkLength, getString } from "./string-value.ts";
+import { checkLength, getString, StringParts } from "./string-value.ts";
 
 export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
   {
@@ -20,7 +20,7 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     summary: "Appends to the value of a key, and returns the new length.",
     syntax: "key value",
     execute: (transaction, args, reply) => {
-      const { length } = getString(transaction, args[1]!) ?? NOTHING;
+      const { length } = new StringParts(transaction, args[1]!);
       checkLength(length + args[2]!.length, transaction.limits);
       transaction.splice(args[1]!, length, 0, args[2]!, "append");
       reply.integer(length + args[2]!.length);
@@ -104,9 +104,9 @@ function rangeCommand(name: string, summary: string): CommandRow {
     execute: (transaction, args, reply) => {
       const first = integer(args[2]!);
       const last = integer(args[3]!);
-      const value = getString(transaction, args[1]!) ?? NOTHING;
+      const value = new StringParts(transaction, args[1]!);
       const [start, end] = rangeOf(first, last, value.length);
-      reply.bulk(value.subarray(start, end + 1));
+      reply.bulk(value.read(start, end + 1));
     },
   };
 }
@@ -126,7 +126,7 @@ function setRange(transaction: Transaction, args: Arguments, reply: Reply): void
   const [, key, , part] = args as [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
   const offset = integer(args[2]!);
   if (offset < 0) throw new CommandError("ERR offset is out of range");
-  const { length } = getString(transaction, key) ?? NOTHING;
+  const { length } = new StringParts(transaction, key);
   if (part.length === 0) {
     reply.integer(length);
     return;

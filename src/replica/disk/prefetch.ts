@@ -2,11 +2,13 @@
  * Starts reading from the disk the data that a request or an entry will need, without waiting for it. The
  * caller must then call `DiskReads.takeWait`, or the next request would inherit the wait.
  */
+
 import { isKeyNeed, type Need } from "../../../protocol/client/participant-requests.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import type { DeclaredKey } from "../../data/command-runner.ts";
+import { loadedValueOf } from "../../data/value-parts.ts";
 import type { GroupScope } from "../group-scope.ts";
 import { foundKey } from "../locks/locked-data.ts";
 import type { GroupData } from "../state/group-data.ts";
@@ -73,7 +75,8 @@ export function prefetchKeys(
       data.counters.find(shard, keyspace) !== undefined;
     const isRead = !isOverwritten || readsOld;
     if (!isRead || key.length > KEY_BYTES_MAX || !scope.holds(shard)) return undefined;
-    return data.get(shard, keyspace, key)?.value;
+    const entry = data.get(shard, keyspace, key);
+    return isOverwritten ? loadedValueOf(entry) : entry?.value;
   });
 }
 
@@ -84,7 +87,7 @@ export function prefetchNeeds(data: GroupData, overlay: Overlay, needs: readonly
     if (need.kind === "page") return overlay.findPage(shard, keyspace, need.id, need.page);
     if (!isKeyNeed(need)) return undefined;
     const entry = overlay.get(shard, keyspace, need.key);
-    const value = entry?.value;
+    const value = need.kind === "head" ? loadedValueOf(entry) : entry?.value;
     if (entry?.isCollection) foundKey(overlay, need, entry, []);
     return value;
   });

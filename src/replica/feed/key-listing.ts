@@ -144,7 +144,6 @@ function shardsToList({ data, layout }: KeyListingDependencies, request: WatchSt
 
 function encodeKey(writer: ByteWriter, key: Uint8Array, entry: EngineIterator, now: CurrentTime): void {
   const { isCollection } = entry;
-  const value = entry.valueBytes.subarray(entry.valueStart, entry.valueEnd);
   encodeChange(writer, {
     kind: isCollection ? "update" : "put",
     index: 0,
@@ -152,8 +151,8 @@ function encodeKey(writer: ByteWriter, key: Uint8Array, entry: EngineIterator, n
     revision: Math.max(entry.revision, FIRST_REVISION),
     key,
     operation: NO_EVENT,
-    type: typeOf({ isCollection, value }),
-    value: isCollection ? undefined : value,
+    type: typeOf(entry),
+    value: isCollection ? undefined : entry.value,
     deadline: deadlineOnWall(entry.expiresAt, now.clockMs, now.wallMs),
   });
 }

@@ -1,4 +1,5 @@
 import type { LogIndex } from "../../../protocol/ids.ts";
+import { loadedValueOf } from "../../data/value-parts.ts";
 import type { DiskReads } from "../../storage/table/disk-reads.ts";
 import { prefetch } from "../disk/prefetch.ts";
 import { PrefetchingWork } from "../disk/prefetching-work.ts";
@@ -62,7 +63,7 @@ export class Eviction {
     }
     const { data } = this.#limits;
     const read = ({ shard, key }: Victim): Uint8Array | undefined =>
-      data.get(shard, choice.limited.part.keyspace, key)?.value;
+      loadedValueOf(data.get(shard, choice.limited.part.keyspace, key));
     if (!this.#work.mayStart(() => prefetch(data, choice.victims, read))) return undefined;
     this.#choice = undefined;
     this.#rounds++;

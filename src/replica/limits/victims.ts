@@ -2,7 +2,8 @@ import type { SizeLimit } from "../../../protocol/client/keyspaces.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { isLockKey } from "../../../protocol/lock-keys.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
-import { pageBytesOf, storedBytesOf, usageOf } from "../../data/collection-header.ts";
+import { storedBytesOf } from "../../data/collection-header.ts";
+import { bytesReadOf, lengthOf } from "../../data/value-parts.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { Random } from "../../lib/prng.ts";
 import type { EngineIterator, StoredEntry } from "../../storage/engine.ts";
@@ -147,7 +148,7 @@ export class Victims {
   }
 
   #sample(shard: ShardId, budget: CountBudget): void {
-    const start = this.#data.keyLottery([shard], this.#part.keyspace, "bytes", this.#random).draw();
+    const start = this.#data.placeByBytes(shard, this.#part.keyspace, this.#random);
     unlessDamaged(() => this.#run(shard, SECTIONS.values, start, budget));
   }
 
@@ -231,7 +232,7 @@ export class Victims {
     const { keyspace } = this.#part;
     const key = new Uint8Array(parseExpiryRow(row.key, keyspace).key);
     const entry = this.#data.get(shard, keyspace, key)!;
-    budget.entries -= entry.value.length / BYTES_PER_ENTRY;
+    budget.entries -= bytesReadOf(entry, false) / BYTES_PER_ENTRY;
     return this.#offer(shard, key, entry);
   }
 
@@ -280,7 +281,7 @@ export class Victims {
 }
 
 function pageBytesIn(row: EngineIterator): number {
-  return row.isCollection ? pageBytesOf(usageOf(row.value)) : 0;
+  return row.isCollection ? storedBytesOf(row) - lengthOf(row) : 0;
 }
 
 /** The index at which the sum of the weights exceeds `point`. */

@@ -27,11 +27,13 @@ export function foundKey(
   unchanged: readonly boolean[],
 ): Found {
   if (entry === undefined) return { kind: "key", entry, unchanged, pages: [] };
-  const { value, expiresAt, revision, isCollection } = entry;
+  const { expiresAt, revision, isCollection } = entry;
   if (need.kind === "head" && !isCollection) return { kind: "head", expiresAt, revision, unchanged };
   if (need.kind === "head" && typeOf(entry) === "json")
     return { kind: "documentHead", expiresAt, revision, unchanged };
-  if (need.kind === "head" || !isCollection) return { kind: "key", entry, unchanged, pages: [] };
+  const { value } = entry;
+  if (need.kind === "head" || !isCollection)
+    return { kind: "key", entry: { value, expiresAt, revision, isCollection }, unchanged, pages: [] };
   const copy = { value: new Uint8Array(value), expiresAt, revision, isCollection };
   return { kind: "key", entry: copy, unchanged, pages: outerPages(overlay, need, copy) };
 }

@@ -221,6 +221,7 @@ export class GroupReader {
           table: table ?? null,
         })),
         valueBytes: isExpired ? null : (valueBytes ?? null),
+        ...(entry?.lacksValue && { valueBytes: storedBytesOf(entry) }),
         ...(entry?.isCollection && { type: typeOf(entry), valueBytes: storedBytesOf(entry) }),
         expiresAtMs:
           expiresAt === 0 || isExpired ? null : deadlineOnWall(expiresAt, time.clockMs, time.wallMs),

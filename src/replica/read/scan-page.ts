@@ -113,13 +113,12 @@ export class PageBuilder {
 
   add(entry: EngineIterator): void {
     const key = this.#keyOf(entry);
-    const { valueBytes, valueStart, valueEnd } = entry;
     this.#bytes += key.length;
     if (entry.isCollection) {
-      this.#entries.push(collectionEntry(key, valueBytes.subarray(valueStart, valueEnd)));
+      this.#entries.push(collectionEntry(key, entry));
       return;
     }
-    const value = this.#range.keysOnly ? NOTHING : valueBytes.slice(valueStart, valueEnd);
+    const value = this.#range.keysOnly ? NOTHING : entry.valueBytes.slice(entry.valueStart, entry.valueEnd);
     this.#bytes += value.length;
     this.#entries.push({ key, value });
   }

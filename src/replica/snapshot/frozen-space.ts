@@ -2,6 +2,7 @@ import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
 import { concatBytes, prefixEnd } from "../../lib/bytes.ts";
 import type { Engine, EngineIterator, Snapshot } from "../../storage/engine.ts";
+import { iterateWhole } from "../state/chunks/whole-rows.ts";
 import { type Bank, DATA_PREFIX_BYTES, type EngineKeys } from "../state/engine-keys.ts";
 
 const BANK_OFFSET = DATA_PREFIX_BYTES - 1;
@@ -40,7 +41,7 @@ export class FrozenSpace {
   iterate(now: number): EngineIterator[] {
     return shardsIn(this.shards).map((shard) => {
       const [gte, lt] = this.#keys.span(shard, this.#bank);
-      return this.#engine.iterate({ gte, lt, snapshot: this.#snapshot, now });
+      return iterateWhole(this.#engine, { gte, lt, snapshot: this.#snapshot, now });
     });
   }
 
@@ -65,6 +66,6 @@ export class FrozenSpace {
   #between(gte: Uint8Array, lt: Uint8Array): EngineIterator {
     gte[BANK_OFFSET] = this.#bank;
     lt[BANK_OFFSET] = this.#bank;
-    return this.#engine.iterate({ gte, lt, snapshot: this.#snapshot });
+    return iterateWhole(this.#engine, { gte, lt, snapshot: this.#snapshot });
   }
 }

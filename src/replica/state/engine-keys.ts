@@ -9,6 +9,8 @@
  * | 01 shard(2) bank(1) F1 keyspace id(7) page(6) | a page of a collection (`src/data/tree`) |
  * | 01 shard(2) bank(1) F3 session(8) sequence(8) | a long reply that a session keeps for a retry (`stored-replies.ts`) |
  * | 01 shard(2) bank(1) F4 keyspace deadline(7) key | nothing: a row of the expiry index (`expiry-index.ts`) |
+ * | 01 shard(2) bank(1) F5 keyspace key | the directory of a long value's chunks (`chunks/`) |
+ * | 01 shard(2) bank(1) F6 keyspace key number(6) | a chunk of a long value |
  *
  * A keyspace id up to EF takes one byte, and 00 is the default keyspace. A higher id is written as F0 and
  * four bytes. So no encoded id is a prefix of another, and the common ids cost one byte.
@@ -32,13 +34,18 @@ const REPLY = 0xf3;
 const PREFIX_BYTES_MAX = DATA_PREFIX_BYTES + LONG_KEYSPACE_BYTES;
 const ID_BYTES = 7;
 const PAGE_NUMBER_BYTES = 6;
+export const CHUNK_NUMBER_BYTES = 6;
 const DEADLINE_BYTES = 7;
 const ENGINE_KEY_BYTES_MAX = PREFIX_BYTES_MAX + 1 + DEADLINE_BYTES + KEY_BYTES_MAX;
 
-/**
- * The three ranges of engine keys that a keyspace has, with the byte that marks each. Values have no marker.
- */
-export const SECTIONS = { values: undefined, pages: 0xf1, expiry: 0xf4 } as const;
+/** The ranges of engine keys that a keyspace has, with the byte that marks each. Values have no marker. */
+export const SECTIONS = {
+  values: undefined,
+  pages: 0xf1,
+  expiry: 0xf4,
+  directories: 0xf5,
+  chunks: 0xf6,
+} as const;
 export type Section = (typeof SECTIONS)[keyof typeof SECTIONS];
 
 /** One of a shard's two key ranges in the engine: one is active, the other receives snapshots. */
@@ -122,6 +129,34 @@ export function pageNumberOf(engineKey: Uint8Array): number {
   return readUint(engineKey, engineKey.length - PAGE_NUMBER_BYTES, PAGE_NUMBER_BYTES);
 }
 
+/** The engine key of the directory of the value with this engine key. The caller owns the result. */
+export function directoryKeyOf(engineKey: Uint8Array): Uint8Array {
+  const key = new Uint8Array(engineKey.length + 1);
+  key.set(engineKey, 1);
+  copyBytes(key, 0, engineKey, 0, DATA_PREFIX_BYTES);
+  key[DATA_PREFIX_BYTES] = SECTIONS.directories;
+  return key;
+}
+
+/** The caller owns the result. */
+export function chunkKeyOf(directoryKey: Uint8Array, number: number): Uint8Array {
+  const key = new Uint8Array(directoryKey.length + CHUNK_NUMBER_BYTES);
+  key.set(directoryKey);
+  key[DATA_PREFIX_BYTES] = SECTIONS.chunks;
+  writeUint(key, directoryKey.length, CHUNK_NUMBER_BYTES, number);
+  return key;
+}
+
+/** Splits the engine key of a chunk. The returned key is a view of `engineKey`. */
+export function chunkPartsOf(engineKey: Uint8Array): {
+  readonly keyspace: KeyspaceId | undefined;
+  readonly key: Uint8Array;
+  readonly number: number;
+} {
+  const end = engineKey.length - CHUNK_NUMBER_BYTES;
+  return { ...partsOf(engineKey.subarray(1, end)), number: readUint(engineKey, end, CHUNK_NUMBER_BYTES) };
+}
+
 /** `EngineKeys` creates a view of its buffer in advance for each key length up to this one. */
 const VIEWS_KEY_BYTES_MAX = 128;
 
@@ -192,10 +227,7 @@ export class EngineKeys {
     return this.in(shard, this.bank(shard), tail);
   }
 
-  /**
-   * The range of engine keys that holds a keyspace's values, pages or expiry index, as `section` selects. The
-   * caller owns the result.
-   */
+  /** The range of engine keys that holds one section of a keyspace. The caller owns the result. */
   keyspaceSpan(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,

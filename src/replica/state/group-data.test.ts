@@ -6,7 +6,6 @@ import { shardRange } from "../../../protocol/shard-range.ts";
 import { openQuietStore } from "../../../test/support/storage/quiet-store.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import type { DurableEngine } from "../../storage/engine.ts";
-import { GroupSpace } from "../snapshot/group-space.ts";
 import { ApplyBuffer } from "./apply-buffer.ts";
 import { EngineKeys } from "./engine-keys.ts";
 import { GroupData } from "./group-data.ts";
@@ -15,7 +14,6 @@ const SHARD = shardId(0);
 const KEY = utf8("k");
 const ON_KEY = { shard: SHARD, keyspace: undefined, key: KEY, event: "", indexedDeadline: 0 };
 const ON_PAGE = { shard: SHARD, keyspace: undefined, id: 2, page: 0 };
-/** A string of this length becomes resident. */
 const LARGE = "x".repeat(100_000);
 
 const keys = new EngineKeys();
@@ -108,7 +106,6 @@ test.each(["small", LARGE.slice(40_000), LARGE].map((text) => [text.length, text
 test.each([
   ["a page", putPage(LARGE), editPage],
   ["a small string", put(LARGE.slice(50_000)), splice],
-  ["a resident string", put(LARGE), splice],
 ])("an edit of %s reports the bytes that it moves as work", (_, first, edit) => {
   apply(first, edit(0, 0, "a"));
   expect(apply(edit(0, 1, "b"))).toBe(0);
@@ -122,23 +119,6 @@ test("each entry that edits a value counts a share of the value toward the next 
     apply(splice(0, 1, "a"), splice(1, 1, "b"), splice(2, 1, "c"));
   }
   expect(buffer.absorbedBytes).toBeWithin(19_000, 20_000);
-});
-
-test("edits of a resident string count toward the next seal", () => {
-  apply(put(LARGE), splice(0, 1, "a"));
-  expect(buffer.absorbedBytes).toBeGreaterThan(0);
   data.beforeSeal();
   expect(buffer.absorbedBytes).toBe(0);
-});
-
-test("a Raft snapshot has the edits of a resident string", () => {
-  apply(put(LARGE), splice(0, LARGE.length, "a"));
-  using snapshot = new GroupSpace(data, engine, keys).snapshot();
-  expect(engine.getSync(data.engineKey(SHARD, undefined, KEY), snapshot)).toHaveLength(1);
-});
-
-test("no string stays resident once a Raft snapshot has replaced the data", () => {
-  apply(put(LARGE), splice(0, 1, "a"));
-  data.restored(undefined);
-  expect(buffer.residentValues.isEmpty).toBe(true);
 });

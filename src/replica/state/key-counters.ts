@@ -75,7 +75,8 @@ export class KeyCounters {
     const { keyspace, key } = partsOf(engineKey);
     const counter = this.find(shardOfEngineKey(engineKey), keyspace);
     if (!counter?.covers(key)) return;
-    counter.change(key, this.#buffer.reader().getEntry(engineKey), -1);
+    const stored = this.#buffer.findStored(engineKey);
+    counter.change(key, stored && this.#buffer.chunks.entryOf(engineKey, stored), -1);
     counter.change(key, entry, 1);
   }
 

@@ -172,6 +172,7 @@ export class KeyValueMachine implements StateMachine {
       activeRestore: this.activeRestore,
       counters: this.data.counters.dump(),
       receipts: this.data.receipts.dump(),
+      withChunks: [...this.data.withChunks],
     });
   }
 
@@ -207,9 +208,10 @@ export class KeyValueMachine implements StateMachine {
       locks = NO_LOCKS,
       counters,
       receipts = [],
+      withChunks,
     } = decodeDump(dump);
     const { data } = this;
-    data.restored(counters);
+    data.restored(counters, withChunks);
     const end = shardId(data.shards.first + sessions.length);
     if (end < data.shards.end) data.splitOff(end).deleteAll();
     data.receipts.restore(receipts);

@@ -23,6 +23,8 @@ export interface MachineDump {
   /** Of the keyspaces with a size limit. */
   readonly counters?: CountersDump | undefined;
   readonly receipts?: ReceiptsDump | undefined;
+  /** See `GroupData.withChunks`. */
+  readonly withChunks?: readonly number[] | undefined;
 }
 
 const count = whole(0, Number.MAX_SAFE_INTEGER);
@@ -35,6 +37,7 @@ const additionsSchema = record({
     return items as CountersDump[number];
   }),
   receipts: optional<ReceiptsDump | undefined>(receiptsDumpSchema),
+  withChunks: optional<readonly number[] | undefined>(list(count)),
 });
 
 /**
@@ -51,9 +54,15 @@ export function encodeDump({
   locks,
   counters = [],
   receipts = [],
+  withChunks = [],
 }: MachineDump): unknown {
   const short = [sessions[0], latestDeadlineMs, keyspaces];
   const restore = activeRestore === undefined ? [] : [activeRestore.epoch, activeRestore.baseRevision];
+  const additions = {
+    counters,
+    ...(receipts.length > 0 && { receipts }),
+    ...(withChunks.length > 0 && { withChunks }),
+  };
   return revision === 0
     ? short
     : [
@@ -65,7 +74,7 @@ export function encodeDump({
         withDependents,
         ...restore,
         ...(locks ? [locks] : []),
-        ...(receipts.length > 0 ? [{ counters, receipts }] : counters.length > 0 ? [{ counters }] : []),
+        ...(counters.length + receipts.length + withChunks.length > 0 ? [additions] : []),
       ];
 }
 

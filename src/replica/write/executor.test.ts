@@ -31,7 +31,7 @@ function mutate(random: Random, transaction: Transaction, model: Model): void {
     transaction.put(key, utf8(text), deadline, "set");
     model.set(name, { value: text, deadline });
   } else if (choice < 14) {
-    const [offset, length] = [random.below(9), random.below(4)];
+    const [offset, length] = [random.below(16), random.below(4)];
     transaction.splice(key, offset, length, utf8(text), "setrange");
     const padded = (old?.value ?? "").padEnd(offset, "\0");
     model.set(name, {
@@ -62,52 +62,48 @@ function contentOf(transaction: Transaction, limit: number): [string, unknown][]
 }
 
 test.each([
-  ["no", undefined],
-  ["some", 25],
-  ["all", 500],
-])(
-  "with %s resident values, transactions match a model while apply lags and some roll back",
-  (_, cacheBytes) => {
-    const random = seededRandom(SEED);
-    const { run, apply, clock } = laggingLeader(workMeter(), cacheBytes);
-    const models: Model[] = [new Map(), new Map()];
-    for (let step = 0; step < 4000; step++) {
-      clock.nowMs += random.below(2);
-      const at = random.below(2);
-      const keyspace = at === 0 ? undefined : keyspaceId(300);
-      models[at] = new Map(
-        [...models[at]!].filter(([, { deadline }]) => deadline === 0 || deadline > clock.nowMs),
-      );
-      const throws = random.below(10) === 0;
-      const response = run(
-        (transaction) => {
-          let saved = models[at]!;
-          for (let commands = random.below(3); commands > 0; commands--) {
-            const model = new Map(saved);
-            transaction.savepoint();
-            for (let writes = random.below(4); writes > 0; writes--) mutate(random, transaction, model);
-            if (random.below(5) === 0) transaction.rollBack();
-            else saved = model;
-          }
-          if (throws) throw new TypeError("a bug in a command");
-          models[at] = saved;
-        },
-        { keyspace },
-      );
-      expect(response?.kind === "error").toBe(throws);
-      if (random.below(3) === 0) apply(random.below(10));
-      if (random.below(3) > 0) continue;
-      let content: unknown;
-      run(
-        (transaction) => {
-          content = contentOf(transaction, 1 + random.below(4));
-        },
-        { keyspace },
-      );
-      expect(content).toEqual([...models[at]!].sort());
-    }
-  },
-);
+  ["whole", undefined],
+  ["chunked", 1],
+])("with %s values, transactions match a model while apply lags and some roll back", (_, chunkBytes) => {
+  const random = seededRandom(SEED);
+  const { run, apply, clock } = laggingLeader(workMeter(), undefined, chunkBytes);
+  const models: Model[] = [new Map(), new Map()];
+  for (let step = 0; step < 4000; step++) {
+    clock.nowMs += random.below(2);
+    const at = random.below(2);
+    const keyspace = at === 0 ? undefined : keyspaceId(300);
+    models[at] = new Map(
+      [...models[at]!].filter(([, { deadline }]) => deadline === 0 || deadline > clock.nowMs),
+    );
+    const throws = random.below(10) === 0;
+    const response = run(
+      (transaction) => {
+        let saved = models[at]!;
+        for (let commands = random.below(3); commands > 0; commands--) {
+          const model = new Map(saved);
+          transaction.savepoint();
+          for (let writes = random.below(4); writes > 0; writes--) mutate(random, transaction, model);
+          if (random.below(5) === 0) transaction.rollBack();
+          else saved = model;
+        }
+        if (throws) throw new TypeError("a bug in a command");
+        models[at] = saved;
+      },
+      { keyspace },
+    );
+    expect(response?.kind === "error").toBe(throws);
+    if (random.below(3) === 0) apply(random.below(10));
+    if (random.below(3) > 0) continue;
+    let content: unknown;
+    run(
+      (transaction) => {
+        content = contentOf(transaction, 1 + random.below(4));
+      },
+      { keyspace },
+    );
+    expect(content).toEqual([...models[at]!].sort());
+  }
+});
 
 test("a change of one byte in a long value takes a short record", () => {
   const { run, apply, log, machine } = laggingLeader();

@@ -124,7 +124,7 @@ function reader({ machine }: Leader, logMs: number, clockMs = logMs): ReadTransa
 }
 
 function storedKeys({ buffer }: Leader): number {
-  buffer.writeBack();
+  buffer.commit();
   let count = 0;
   for (const rows = buffer.reader().iterate({}); rows.next(); ) count++;
   return count;

@@ -2,10 +2,14 @@ import type { Edit } from "../../../protocol/log/mutations.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
+import { lengthOf } from "../../data/value-parts.ts";
 import type { Charge } from "../../time/time-budget.ts";
+import { PatchedEntry, type PendingEdit } from "./patched-entry.ts";
 
 /** An edit may move the whole value. */
 const MOVED_BYTES_PER_US = 16 * 1024;
+/** Looking at a pending edit takes about as long as copying this many bytes. */
+const PATCH_BYTES = 32;
 
 /**
  * A key's value or a page after its pending writes. Edits are only collected until a command reads the value.
@@ -13,7 +17,9 @@ const MOVED_BYTES_PER_US = 16 * 1024;
 export class PendingValue {
   /** The value before `#edits`; `undefined`: the applied value. */
   #entry: KeyEntry | undefined;
-  #edits: { readonly edit: Edit; readonly revision: number }[] = [];
+  #edits: PendingEdit[] = [];
+  /** The cost of the patches since an entry was last applied. Once a copy would cost less, one is made. */
+  #patchedBytes = 0;
 
   constructor(entry?: KeyEntry) {
     this.#entry = entry;
@@ -25,12 +31,19 @@ export class PendingValue {
 
   /**
    * The result is borrowed until the next read. After a rollback, a read repeats all pending edits of the
-   * value, so it charges each edit. If `readApplied` returns an `EditedEntry`, that is edited in
-   * place.
+   * value, so it charges each edit.
    */
   read(buffers: BufferPool, readApplied: () => KeyEntry, charge?: Charge): KeyEntry {
     const before = this.#entry ?? readApplied();
     if (this.#edits.length === 0) return before;
+    if (!before.lacksValue) return this.#applyEdits(before, buffers, charge);
+    this.#patchedBytes += this.#edits.length * PATCH_BYTES;
+    const readWhole = (): KeyEntry => this.#applyEdits(this.#entry ?? before, buffers, charge);
+    const isCheaper = this.#patchedBytes < lengthOf(before);
+    return (isCheaper && PatchedEntry.of(before, this.#edits, readWhole)) || readWhole();
+  }
+
+  #applyEdits(before: KeyEntry, buffers: BufferPool, charge: Charge | undefined): KeyEntry {
     const entry = before instanceof EditedEntry ? before : new EditedEntry(before, buffers);
     for (const { edit, revision } of this.#edits) {
       entry.apply(edit, revision);
@@ -45,6 +58,7 @@ export class PendingValue {
   discard(applied: number): boolean {
     if (this.#entry !== undefined && this.#entry.revision > applied) return false;
     this.#entry = undefined;
+    this.#patchedBytes = 0;
     this.#edits = this.#edits.filter(({ revision }) => revision > applied);
     return this.#edits.length === 0;
   }

@@ -14,6 +14,7 @@ import { DataError } from "../../data/errors.ts";
 import { firstDeadlineOf } from "../../data/field-expiry.ts";
 import { decodeReceipt } from "../../data/receipts.ts";
 import { NO_EVENT, type Settlement } from "../../data/transaction.ts";
+import { lengthOf } from "../../data/value-parts.ts";
 import { lengthAfterSplice } from "../../lib/splices.ts";
 import type { GroupData } from "../state/group-data.ts";
 import { holdsReceipts } from "../state/hidden-keyspaces.ts";
@@ -86,15 +87,16 @@ export class RestoredMutations {
       return indexedDeadline === mutation.indexedDeadline ? mutation : { ...mutation, indexedDeadline };
     }
     const entry = this.#overlay.get(shard, keyspace, key) ?? refuse(mutation, "edits a missing key");
-    let { length } = entry.value;
+    const before = lengthOf(entry);
+    let length = before;
     if (kind === "splice") {
       length = lengthAfterSplice(length, mutation.offset, mutation.length, mutation.value.length);
       if (length > LARGE_VALUE_BYTES_MAX) refuse(mutation, "results in a value that is too long");
-      if (length !== entry.value.length)
+      if (length !== before)
         this.editedBytes += Math.floor((length - mutation.offset) / MOVED_PER_EDITED_BYTE);
     }
-    if (!(entry instanceof EditedEntry)) this.editedBytes += entry.value.length;
-    this.editedBytes += Math.max(0, length - entry.value.length);
+    if (!(entry instanceof EditedEntry || entry.lacksValue)) this.editedBytes += before;
+    this.editedBytes += Math.max(0, length - before);
     return kind === "splice" ? mutation : { ...mutation, indexedDeadline: firstDeadlineOf(entry) };
   }
 

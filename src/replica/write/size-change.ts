@@ -3,6 +3,7 @@ import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protoco
 import { headerBytesOf, type PageUsage, usageOf } from "../../data/collection-header.ts";
 import { PAGE_LIMITS } from "../../data/tree/balance.ts";
 import { referencesIn } from "../../data/tree/references.ts";
+import { lengthOf } from "../../data/value-parts.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { Overlay } from "./overlay.ts";
 
@@ -99,8 +100,8 @@ function countKeys(
     try {
       const entry = overlay.get(shard, keyspace, key);
       if (entry === undefined) continue;
-      changes.get(shard)!.addedBytes += sign * (key.length + entry.value.length);
-      const usage = entry.isCollection ? usageOf(entry.value) : undefined;
+      changes.get(shard)!.addedBytes += sign * (key.length + lengthOf(entry));
+      const usage = entry.isCollection && !entry.lacksValue ? usageOf(entry.value) : undefined;
       if (usage === undefined || usage.id === 0) continue;
       collections.set(nameOf(shard, usage.id), {
         shard,

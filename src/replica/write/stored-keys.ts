@@ -7,7 +7,6 @@ export interface StoredKeys
     "shards" | "revision" | "draftCache" | "get" | "getPage" | "findPage" | "scan" | "isUnchanged"
   > {
   readonly withDependents: Pick<ReadonlySet<number>, "has">;
-  readonly draftOf?: GroupData["draftOf"];
   readonly touch?: GroupData["touch"];
   readonly randomPlace?: GroupData["randomPlace"];
   readonly pages?: GroupData["pages"];

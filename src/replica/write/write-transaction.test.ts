@@ -72,7 +72,7 @@ function contentOf(transaction: Transaction, name: string): unknown {
 }
 
 function storedKeys({ buffer }: ReturnType<typeof laggingLeader>): number {
-  buffer.writeBack();
+  buffer.commit();
   let count = 0;
   for (const rows = buffer.reader().iterate({}); rows.next(); ) count++;
   return count;

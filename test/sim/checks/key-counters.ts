@@ -1,9 +1,11 @@
 /** Starts the key counters of a replica, and compares those that are complete with a scan. */
+
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { storedBytesOf } from "../../../src/data/collection-header.ts";
 import { hasExpired } from "../../../src/data/deadlines.ts";
 import { endOf } from "../../../src/data/field-expiry.ts";
 import { decodeMeta } from "../../../src/replica/group-meta.ts";
+import { iterateWhole } from "../../../src/replica/state/chunks/whole-rows.ts";
 import { DATA_PREFIX_BYTES, EngineKeys, partsOf, SECTIONS } from "../../../src/replica/state/engine-keys.ts";
 import { holdsReceipts } from "../../../src/replica/state/hidden-keyspaces.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
@@ -29,7 +31,7 @@ export function checkKeyCounters(machine: SimulatedMachine, shard: ShardId, entr
   const { bank, logTimeMs } = decodeMeta(replica.metaForSeal());
   const [gte, lt] = KEYS.span(shard, bank);
   const scanned = new Map<KeyspaceId | undefined, Counts>([[undefined, noCounts()]]);
-  using entry = engine.iterate({ gte, lt, now: logTimeMs });
+  using entry = iterateWhole(engine, { gte, lt, now: logTimeMs });
   while (entry.next() && entry.key[DATA_PREFIX_BYTES]! < SECTIONS.pages) {
     const { keyspace, key } = partsOf(entry.key);
     // Nodes do not count receipts, and so would not update such a counter.

@@ -1,7 +1,8 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import type { Components } from "../../../src/node/components.ts";
 import { decodeMeta } from "../../../src/replica/group-meta.ts";
-import { DATA_PREFIX_BYTES, EngineKeys } from "../../../src/replica/state/engine-keys.ts";
+import { iterateWhole } from "../../../src/replica/state/chunks/whole-rows.ts";
+import { DATA_PREFIX_BYTES, EngineKeys, SECTIONS } from "../../../src/replica/state/engine-keys.ts";
 import type { MachineDump } from "../../../src/replica/state/machine-dump.ts";
 
 /** Replicas with the same applied index must have the same digest. */
@@ -29,8 +30,9 @@ export function digestOfReplica({ host, engine }: Components, shard: ShardId): R
     revisions: 0,
     state: xxHash32(JSON.stringify(withoutCounters(dump), withBigInts)),
   };
-  using entry = engine.iterate({ gte, lt, now: logTimeMs });
-  while (entry.next()) {
+  using entry = iterateWhole(engine, { gte, lt, now: logTimeMs });
+  // Each replica chooses its own chunks. `stored-chunks.ts` checks them.
+  while (entry.next() && entry.key[DATA_PREFIX_BYTES]! < SECTIONS.directories) {
     hashes.keys = xxHash32(entry.key.subarray(DATA_PREFIX_BYTES), hashes.keys);
     hashes.values = xxHash32(entry.value, hashes.values + Number(entry.isCollection));
     hashes.deadlines = xxHash32(String(entry.expiresAt), hashes.deadlines);

@@ -2,6 +2,7 @@
  * The keys of a store, built from committed writes or read from a replica's engine, so that the two can be
  * compared.
  */
+
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import {
   isKeyMutation,
@@ -14,6 +15,7 @@ import { fieldExpiryOf } from "../../../src/data/field-expiry.ts";
 import { nameOfBytes } from "../../../src/lib/bytes.ts";
 import type { Components } from "../../../src/node/components.ts";
 import { decodeMeta } from "../../../src/replica/group-meta.ts";
+import { iterateWhole } from "../../../src/replica/state/chunks/whole-rows.ts";
 import {
   DATA_PREFIX_BYTES,
   EngineKeys,
@@ -51,7 +53,7 @@ export class StoreModel {
   /** Adds what a node stores of a shard that it has, expired keys included. */
   load({ host, engine }: Components, shard: ShardId): void {
     const [gte, lt] = KEYS.span(shard, decodeMeta(host.replicaOf(shard)!.metaForSeal()).bank);
-    using entry = engine.iterate({ gte, lt, now: 0 });
+    using entry = iterateWhole(engine, { gte, lt, now: 0 });
     while (entry.next()) {
       const section = entry.key[DATA_PREFIX_BYTES]!;
       const value = nameOfBytes(entry.value);

@@ -1,4 +1,6 @@
-/** Checks that the keys of a replica agree with its pages, its expiry index and its open receipts. */
+/**
+ * Checks that the keys of a replica agree with its pages, its chunks, its expiry index and its open receipts.
+ */
 
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { usageOf } from "../../../src/data/collection-header.ts";
@@ -7,6 +9,7 @@ import { readUint } from "../../../src/lib/big-endian.ts";
 import { nameOfBytes } from "../../../src/lib/bytes.ts";
 import type { Components } from "../../../src/node/components.ts";
 import { decodeMeta } from "../../../src/replica/group-meta.ts";
+import { iterateWhole } from "../../../src/replica/state/chunks/whole-rows.ts";
 import {
   DATA_PREFIX_BYTES,
   EngineKeys,
@@ -18,6 +21,7 @@ import { FIRST_REVISION } from "../../../src/replica/state/group-data.ts";
 import { holdsReceipts, ownerOf } from "../../../src/replica/state/hidden-keyspaces.ts";
 import { keyspaceShardOf, shardAt } from "../../../src/replica/state/keyspace-shards.ts";
 import { decodeDump } from "../../../src/replica/state/machine-dump.ts";
+import { problemOfChunks } from "./stored-chunks.ts";
 import { checkStoredTree } from "./stored-tree.ts";
 
 export interface StoredKeys {
@@ -53,7 +57,7 @@ export function checkStoredKeys({ host, engine }: Components, shard: ShardId): S
   const keyspaces = new Map<KeyspaceId | undefined, StoredKeyspace>();
   const receiptRows = new Set<string>();
   let hasOverdueKeys = false;
-  using entry = engine.iterate({ gte, lt, now: logTimeMs });
+  using entry = iterateWhole(engine, { gte, lt, now: logTimeMs });
   while (entry.next()) {
     const section = entry.key[DATA_PREFIX_BYTES]!;
     const isValue = section < SECTIONS_START;
@@ -80,7 +84,7 @@ export function checkStoredKeys({ host, engine }: Components, shard: ShardId): S
       stored.pages.set(number, pages.set(pageNumberOf(entry.key), Buffer.from(entry.value)));
     }
   }
-  const { withDependents, receipts = [] } = decodeDump(dump);
+  const { withDependents, receipts = [], withChunks = [] } = decodeDump(dump);
   const open = receipts.flatMap(([name, place, , , row]) =>
     shardAt(place) === shard && row === null ? `${place} ${name}` : [],
   );
@@ -94,7 +98,7 @@ export function checkStoredKeys({ host, engine }: Components, shard: ShardId): S
     const problem = problemOf(stored, withDependents.includes(keyspaceShardOf(shard, keyspace)));
     if (problem !== undefined) return { problem: `keyspace ${keyspace ?? 0}: ${problem}`, hasOverdueKeys };
   }
-  return { problem: undefined, hasOverdueKeys };
+  return { problem: problemOfChunks(engine, { gte, lt }, new Set(withChunks)), hasOverdueKeys };
 }
 
 function problemOf(stored: StoredKeyspace, expectsDependents: boolean): string | undefined {

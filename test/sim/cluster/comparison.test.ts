@@ -3,7 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { Replica } from "../../../src/replica/replica.ts";
-import { spanOfShards } from "../../../src/replica/state/engine-keys.ts";
+import { DATA_PREFIX_BYTES, SECTIONS, spanOfShards } from "../../../src/replica/state/engine-keys.ts";
 import type { EngineIterator, WriteBatch } from "../../../src/storage/engine.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import { ReadCluster, replicaOn } from "./read-cluster.ts";
@@ -41,15 +41,13 @@ const differing = ({ machines }: ReadCluster): string[] =>
 
 type Change = (batch: WriteBatch, row: EngineIterator) => void;
 
-/**
- * Changes the first or last row of shard 1 on one node, behind the log. Those are the key `a`, and a page.
- */
-function corrupt(machine: SimulatedMachine, change: Change, isPage = false): void {
+/** Changes the first row of shard 1 on one node, behind the log: the key `a`, or a row of `section`. */
+function corrupt(machine: SimulatedMachine, change: Change, section = 0): void {
   const { engine } = machine.components!;
   const [gte, lt] = spanOfShards({ first: shardId(1), end: shardId(2) });
   const batch = engine.newBatch();
-  using row = engine.iterate({ gte, lt, reverse: isPage });
-  row.next();
+  using row = engine.iterate({ gte, lt });
+  while (row.next() && row.key[DATA_PREFIX_BYTES]! < section);
   change(batch, row);
   engine.writeUnlogged(batch);
 }
@@ -111,8 +109,18 @@ test("each part of a row counts, and a finding ends when the replica agrees agai
     await cluster.send(cluster.leader, "SET a old");
     expect(await scrub(cluster)).toEqual(EQUAL);
   }
-  corrupt(victim, withValue("odd"), true);
+  corrupt(victim, withValue("odd"), SECTIONS.pages);
   expect(await scrub(cluster)).toEqual(DIFFERS);
+});
+
+test.each<[string, Change]>([
+  ["another", (batch, { key, value }) => batch.put(key, new Uint8Array(value.length).fill(1))],
+  ["a missing", (batch, { key }) => batch.delete(key)],
+])("a replica with %s chunk of a long string differs", async (_, change) => {
+  const cluster = await start();
+  const [victim] = cluster.followers;
+  corrupt(victim, change, SECTIONS.chunks);
+  expect(await scrub(cluster)).toEqual({ ...EQUAL, differing: [`${victim.name}: 1`] });
 });
 
 test("a leader that differs hands over, and is rebuilt only on request", async () => {

@@ -167,17 +167,14 @@ describe.each([
   });
 });
 
-test("a removed replica leaves no page and no resident string behind", async () => {
+test("a removed replica leaves no page and no chunk behind", async () => {
   const { network, machines, follower, wait, send, flush } = await start({});
   for (const offset of ["100000", "0"]) await send([["SETRANGE", "{a}large", offset, "x"]]);
   await wait();
   network.setLinks(follower.name, machines, "refused");
   const { host, engine } = follower.components!;
-  const removed = replicaOn(follower)!;
-  host.remove(removed);
+  host.remove(replicaOn(follower)!);
   await flush(follower);
-  // The groups of a node share the resident strings, so any other group would write them back like this.
-  removed.metaForSeal();
   const [gte, lt] = spanOfShards(shardRange(SHARD));
   using keys = engine.iterate({ gte, lt });
   expect(keys.next()).toBe(false);

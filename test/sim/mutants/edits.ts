@@ -1,9 +1,9 @@
-/** Bugs of the edits that every replica applies: in the memtable, or to a resident string. */
+/** Bugs of the edits that every replica applies: in the memtable, or to the chunks of a long value. */
 import { type Mutant, mutant } from "./mutant.ts";
 
 const MEMTABLE = "src/storage/memtable/memtable.ts";
 const BUFFER = "src/replica/state/apply-buffer.ts";
-const VALUES = "src/replica/state/resident-values.ts";
+const CHUNKS = "src/replica/state/chunks/chunks.ts";
 const DATA = "src/replica/state/group-data.ts";
 
 export const EDIT_MUTANTS: readonly Mutant[] = [
@@ -45,42 +45,26 @@ export const EDIT_MUTANTS: readonly Mutant[] = [
     "",
   ),
   mutant("edit-is-counted-twice", DATA, "if (isCounted) this.counters.change(edit, before, -1);", ""),
+  mutant("put-leaves-chunks-behind", CHUNKS, "this.#delete(directoryKey, unused);", ""),
+  mutant("flush-leaves-chunks-behind", DATA, "sections.push(SECTIONS.directories, SECTIONS.chunks);", ";"),
   mutant(
-    "draft-keeps-rolled-back-edits",
-    VALUES,
-    "this.applied, OWN_BUFFERS, this.#changed)",
-    "this.applied, OWN_BUFFERS)",
-  ),
-  mutant(
-    "resident-value-survives-a-put",
-    BUFFER,
-    "this.residentValues.delete(key);\n    this.#batch.put(",
-    "this.#batch.put(",
-  ),
-  mutant(
-    "resident-values-survive-a-raft-snapshot",
-    DATA,
-    "to the old data.\n    this.writeBack();",
-    "to the old data.",
-  ),
-  mutant(
-    "resident-values-survive-their-replica",
-    "src/replica/replica-host.ts",
-    "this.#deps.buffer.beforeSeal();",
+    "restart-forgets-the-shards-with-chunks",
+    "src/replica/state/key-value-machine.ts",
+    "withChunks: [...this.data.withChunks],",
     "",
   ),
+  mutant("joined-value-survives-a-raft-snapshot", DATA, "this.#buffer.chunks.joined.clear();", ""),
   mutant(
-    "scan-lacks-resident-values",
-    BUFFER,
-    "range.snapshot === undefined ? having(range) : engine",
-    "engine",
+    "snapshot-reads-the-newest-chunks",
+    DATA,
+    "(key) => this.#lookUp(key, snapshot)",
+    "(key) => this.#lookUp(key, undefined)",
   ),
-  mutant("evicted-value-is-not-written", VALUES, "this.#evict(oldest);", "this.#remove(oldest);"),
-  mutant("seal-lacks-resident-values", BUFFER, "    this.residentValues.writeBack();\n", ""),
+  mutant("chunks-below-level-10", CHUNKS, " && this.isAllowed()", ""),
   mutant(
-    "raft-snapshot-lacks-resident-values",
-    "src/replica/snapshot/group-space.ts",
-    "this.#group.writeBack();",
+    "repair-keeps-chunks-of-different-ages",
+    "src/node/repair/data-survey.ts",
+    "this.#noteAge(value, row);",
     "",
   ),
 ];

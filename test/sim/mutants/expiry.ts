@@ -61,8 +61,9 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
   mutant(
     "counter-misses-an-expiry",
     "src/replica/state/group-data.ts",
-    "this.#delete(this.#changing(mutation));",
-    `if (mutation.event === "expired") this.#buffer.delete(this.#changing(mutation));
-        else this.#delete(this.#changing(mutation));`,
+    "const movedBytes = this.#delete(this.#changing(mutation), mutation);",
+    `const movedBytes = 0;
+        if (mutation.event === "expired") this.#buffer.delete(this.#changing(mutation));
+        else this.#delete(this.#changing(mutation), mutation);`,
   ),
 ];

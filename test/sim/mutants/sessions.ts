@@ -62,7 +62,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   mutant(
     "command-misses-the-previous-write",
     "src/replica/state/apply-buffer.ts",
-    "    this.commit();\n    return this.residentValues.isEmpty",
-    "    return this.residentValues.isEmpty",
+    "    this.commit();\n    return this.chunks.isUsed",
+    "    return this.chunks.isUsed",
   ),
 ];

@@ -80,7 +80,15 @@ export interface Profile {
   readonly lastingRounds?: number;
   readonly sizes: Pick<
     NodeOptions,
-    "engine" | "log" | "replication" | "snapshots" | "feed" | "waiting" | "server" | "pageCacheBytes"
+    | "engine"
+    | "log"
+    | "replication"
+    | "snapshots"
+    | "feed"
+    | "waiting"
+    | "server"
+    | "pageCacheBytes"
+    | "chunkBytes"
   > & {
     readonly logBytesMax: number;
   };
@@ -151,6 +159,8 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
   };
   // From one page in each cache to all pages.
   const pageCacheBytes = 4096 << (2 * random.below(5));
+  // Most strings and documents are then stored in chunks.
+  const chunkBytes = pageCacheBytes === 4096 ? 32 : 8;
   // A small memtable is sealed with nearly every write of a page, so that few edits happen in place.
   const isRoomy = scenario === "any" && random.below(4) === 0;
   // A snapshot's shards are often large enough for an import, and often not.
@@ -160,7 +170,7 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
     ...changed,
     ...(options.scenario === undefined && drawGroups(scenarioRandom, changed)),
     ...(WITH_FEW_WATCHERS.includes(scenario) && scenarioRandom.below(3) === 0 && { watch: FEW_WATCHERS }),
-    sizes: { ...changed.sizes, engine, server, pageCacheBytes },
+    sizes: { ...changed.sizes, engine, server, pageCacheBytes, chunkBytes },
     // A snapshot must not take much longer than its scenario allows.
     collectionBytes: Math.min(
       changed.collectionBytes,

@@ -12,9 +12,10 @@ import { workMeter } from "../work-meters.ts";
 import { dataPathOf, NO_WAITERS } from "./data-path.ts";
 
 /** A leader whose entries wait in `log` until the test applies them. */
-export function laggingLeader(work = workMeter(), pageCacheBytes?: number) {
+export function laggingLeader(work = workMeter(), pageCacheBytes?: number, chunkBytes?: number) {
   const engine = new MemoryEngine();
-  const buffer = new ApplyBuffer(engine, pageCacheBytes);
+  const buffer = new ApplyBuffer(engine, pageCacheBytes, chunkBytes);
+  buffer.chunks.isAllowed = () => true;
   const events: string[] = [];
   const machine = KeyValueMachine.create(shardRange(1), buffer, new EngineKeys(), {
     effectsReader: (mutations) => events.push(...mutations.flatMap((m) => ("event" in m && m.event) || [])),

@@ -1,0 +1,31 @@
+/** Reads the length or a range of a value, which for a long one is much cheaper than `KeyEntry.value`. */
+import type { Splice } from "../lib/splices.ts";
+import type { KeyEntry } from "./transaction.ts";
+
+export function lengthOf(entry: Pick<KeyEntry, "value" | "length">): number {
+  return entry.length ?? entry.value.length;
+}
+
+/** The bytes in [start, end), as far as the value has them. They are borrowed like the value. */
+export function partOf(entry: KeyEntry, start: number, end: number): Uint8Array {
+  if (entry.part === undefined) return entry.value.subarray(start, end);
+  const last = Math.min(end, lengthOf(entry));
+  return start < last ? entry.part(start, last) : new Uint8Array(0);
+}
+
+/** The bytes that a splice replaces, or else the byte beside which it inserts. */
+export function splicedPartOf(entry: KeyEntry, { offset, length }: Omit<Splice, "value">): Uint8Array {
+  return partOf(entry, Math.max(0, Math.min(offset, lengthOf(entry) - 1)), offset + Math.max(1, length));
+}
+
+/** The bytes that a lookup counts as work. See `Transaction.get` for `needsValue`. */
+export function bytesReadOf(entry: KeyEntry | undefined, needsValue: boolean): number {
+  if (entry === undefined) return 0;
+  if (!entry.lacksValue) return entry.value.length;
+  return needsValue ? (entry.length ?? 0) : 0;
+}
+
+/** The value, unless it would take a further read. */
+export function loadedValueOf(entry: KeyEntry | undefined): Uint8Array | undefined {
+  return entry === undefined || entry.lacksValue ? undefined : entry.value;
+}
