@@ -24,7 +24,10 @@ export interface Pipeline {
    */
   readonly scripts: readonly { readonly sha: string; readonly text: Uint8Array | undefined }[];
   readonly steps: readonly Step[];
-  /** Set if the pipeline is a single step that may block, such as BLPOP. */
+  /**
+   * Set if a step may block, as BLPOP may. The pipeline ends before such a step if it finds nothing, or after
+   * it if it is the first. Before level 10, a pipeline with a ticket has only one step.
+   */
   readonly ticket?: Ticket | undefined;
   /**
    * Set if the first step is a read whose reply may come in parts. 0 requests the first part. Further steps
@@ -56,8 +59,13 @@ export interface Ticket {
    * The client's place in the queue of blocked clients, as assigned by the leader; 0 at the first attempt.
    */
   readonly order: number;
-  /** Set if a pop must store a receipt with this id. */
+  /** Set if pops must store receipts. See `receiptOfStep`. */
   readonly receipt?: string | undefined;
+}
+
+/** The id of the receipt that the step with this index stores, given that of the ticket. */
+export function receiptOfStep(receipt: string | undefined, step: number): string | undefined {
+  return receipt === undefined || step === 0 ? receipt : `${receipt}.${step}`;
 }
 
 /**

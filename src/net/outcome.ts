@@ -50,6 +50,7 @@ export interface Retry {
 /** The batch that a result belongs to. */
 export interface SentSteps {
   readonly length: number;
+  /** Whether any step may block. */
   readonly isBlocking: boolean;
   /** Whether the first step is a read of several keys that can also be sent as smaller requests. */
   readonly isDivisibleRead: boolean;
@@ -69,7 +70,7 @@ export function outcomeOfResult({ replies, blocked, part, restMs }: CallResult, 
   if (blocked !== undefined) return { kind: "partlyDone", left: "wait", blocked };
   if (part !== undefined) return { kind: "partlyDone", left: "parts" };
   if (restMs !== undefined) return retry("mustRest", restMs);
-  // An empty result has two meanings. Only a blocking command has attempts, and it never names a script.
+  // An empty result has two meanings. A batch with a blocking command is repeated without it first.
   if (replies.length === 0) return retry(steps.isBlocking ? "staleAttempt" : "missingScript");
   if (steps.isDivisibleRead && isErrorReply(replies[0]!)) return retry("readFailed");
   return replies.length < steps.length

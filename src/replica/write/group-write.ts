@@ -48,12 +48,12 @@ export function nativeKeysOf(request: GroupWrite): readonly Uint8Array[] {
  * Whether a write must not be delayed when `WritePacer` slows writes down. These writes are urgent:
  * - opening a session, or ending a transaction across groups, because other requests wait for it;
  * - a blocking command such as BLPOP, because its client could disconnect during the delay, and the popped
- *   element would be lost.
+ *   element would be lost. That does not hold for a pipeline with such a command.
  */
 export function isUrgent(request: GroupWrite): boolean {
   const { kind } = request;
   if (kind !== "call") return kind === "openSession" || kind === "finishBatch" || kind === "coordinatorWrite";
-  return ticketOf(request) !== undefined;
+  return ticketOf(request) !== undefined && pipelineOf(request).steps.length === 1;
 }
 
 /** Whether a write may add data, and so must wait while its keyspace is at its size limit. */
@@ -75,8 +75,8 @@ export function holdOf(write: GroupWrite, runner: CommandRunner): Hold | undefin
   if (isCrossGroupWrite(write) || write.kind === "openSession") return undefined;
   if (write.kind !== "call") return waiters.holdOf(write.keyspace, nativeKeysOf(write));
   try {
-    const ticket = ticketOf(write);
-    if (ticket !== undefined) return waiters.turnOf(write.caller?.user, ticket);
+    const { ticket, steps } = pipelineOf(write);
+    if (ticket !== undefined && steps.length === 1) return waiters.turnOf(write.caller?.user, ticket);
     if (!hasReservedKeys) return undefined;
     return waiters.holdOf(
       write.keyspace,

@@ -185,6 +185,12 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "loading-follows-a-write": "behind a write that has run",
   },
   "test/sim/cluster/outage.slow.test.ts": { "write-passes-a-fence": "after TIMEOUT at its group" },
+  "test/sim/cluster/pipelined-pops.slow.test.ts": {
+    "pipeline-continues-behind-a-blocked-pop": "no command takes effect before a pop",
+    "later-pop-blocks-within-its-batch": "no command takes effect before a pop",
+    "lane-passes-a-blocked-pop": "no command takes effect before a pop",
+    "pops-of-a-batch-share-a-receipt": "all pops of a batch return",
+  },
   "src/server/redis/connection/lanes.test.ts": {
     "pipelined-reads-go-back-in-time": "a read waits for the read in flight",
     "read-overtakes-a-double-read": "a read waits for a read across groups",

@@ -67,8 +67,8 @@ const SETTLEMENTS: readonly Mutant[] = [
   mutant(
     "node-confirms-before-sending",
     DELIVERY,
-    "connection.hasHandedOver(this.#endByte)",
-    "connection.sentBytes >= this.#endByte",
+    "connection.hasHandedOver(endByte)",
+    "connection.sentBytes >= endByte",
   ),
   mutant(
     "reply-to-a-departed-client-is-confirmed",
@@ -80,8 +80,8 @@ const SETTLEMENTS: readonly Mutant[] = [
   mutant(
     "receipt-of-a-slow-reader-is-not-renewed",
     DELIVERY,
-    '    this.#deps.settlements.settle(this.#receipt!, "renewed");\n',
-    "",
+    'this.#deps.settlements.settle(receipt, "renewed");',
+    ";",
   ),
   mutant(
     "receipt-ids-are-reused-after-a-restart",

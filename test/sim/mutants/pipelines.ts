@@ -4,6 +4,8 @@ import { type Mutant, mutant } from "./mutant.ts";
 const SCHEDULER = "src/server/redis/connection/scheduler.ts";
 const BATCHES = "src/server/redis/connection/batches.ts";
 const DISPATCHER = "src/server/redis/connection/dispatcher.ts";
+const POPS = "src/server/redis/connection/pipelined-pops.ts";
+const RUNNER = "src/redis/runner/runner.ts";
 
 const ENQUEUE = 'if (timing === "queued")';
 const EXCLUDE = "isExclusive ||= isSpanning || pending.mayLeaveGroup;";
@@ -29,7 +31,7 @@ export const PIPELINE_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "query-continues-after-a-paused-step",
-    "src/redis/runner/runner.ts",
+    RUNNER,
     "commands.length - 1 || execution.paused !== undefined;",
     "commands.length - 1;",
   ),
@@ -66,5 +68,19 @@ export const PIPELINE_MUTANTS: readonly Mutant[] = [
     DISPATCHER,
     "if (pending === this.#barrier) this.publish(pending);",
     "for (const step of pipeline) {\nthis.publish(step);\nstep.messages = undefined;\n}",
+  ),
+  mutant("pipeline-continues-behind-a-blocked-pop", RUNNER, "if (execution.wait !== undefined) break;", ""),
+  mutant(
+    "later-pop-blocks-within-its-batch",
+    RUNNER,
+    "if (execution.wait !== undefined && !isFirst) return SEND_AGAIN;",
+    "",
+  ),
+  mutant("lane-passes-a-blocked-pop", POPS, "pop.mayLeaveGroup = true;", ""),
+  mutant(
+    "pops-of-a-batch-share-a-receipt",
+    "protocol/client/call-codec.ts",
+    "receipt === undefined || step === 0 ?",
+    "true ?",
   ),
 ];

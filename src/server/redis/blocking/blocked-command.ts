@@ -1,5 +1,4 @@
-import type { Blocked, Ticket } from "../../../../protocol/client/call-codec.ts";
-import type { NodeId } from "../../../../protocol/ids.ts";
+import type { Blocked } from "../../../../protocol/client/call-codec.ts";
 import type { Clock, Timer } from "../../../env/env.ts";
 import { WAIT_RENEWAL_MS } from "../../../redis/blocking.ts";
 import type { Stalls } from "../../../time/stalls.ts";
@@ -14,12 +13,8 @@ const POSTPONEMENTS_MAX = 6;
 export interface BlockedCommandDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
   readonly stalls: Pick<Stalls, "isCatchingUp" | "awaitPop">;
-  readonly node: NodeId;
-  readonly client: number;
   /** Changes whenever the leader of the command's keys may have lost its waiters. */
   leadership(): string;
-  /** A new id for the receipt of an attempt, or `undefined` if the attempt needs none. */
-  nextReceipt(): string | undefined;
   /** Sends the command again. */
   repeat(): void;
   /** Ends the command with a reply in RESP, or with an error. */
@@ -35,8 +30,6 @@ export interface BlockedCommandDependencies {
  * because that reply tells the client that the keys were empty.
  */
 export class BlockedCommand {
-  /** The id under which the latest attempt stores a receipt, if it takes anything. */
-  receipt: string | undefined;
   readonly #deps: BlockedCommandDependencies;
   readonly #startedMs: number;
   #order = 0;
@@ -92,13 +85,11 @@ export class BlockedCommand {
     return true;
   }
 
-  /** To be called for each attempt. */
-  ticket(): Ticket {
-    const { node, client, leadership } = this.#deps;
-    this.#leadership = leadership();
+  /** To be called for each attempt. Returns the `order` of its ticket. */
+  beginAttempt(): number {
+    this.#leadership = this.#deps.leadership();
     this.#isWoken = false;
-    this.receipt = this.#deps.nextReceipt();
-    return { node, client, order: this.#order, receipt: this.receipt };
+    return this.#order;
   }
 
   /** The attempt has found nothing. `reply` is borrowed. */

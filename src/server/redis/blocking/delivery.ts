@@ -22,16 +22,15 @@ const CR = 0x0d;
 const ARRAY_HEADER_BYTES = 4;
 
 /**
- * Follows the reply of a pop with a receipt on its way to the client's socket, and then settles the receipt.
- * A connection has at most one such reply: its next blocking pop waits until this one is settled.
+ * Follows the replies of pops with receipts on their way to the client's socket, and then settles the
+ * receipts. A connection admits no further blocking pop until all are settled.
  */
 export class Delivery {
   readonly #deps: DeliveryDependencies;
   readonly #connection: BufferedConnection;
-  #receipt: ReceiptName | undefined;
-  /** The number of bytes that the connection has written up to the end of the reply. */
-  #endByte = 0;
-  /** Set if the reply was taken right after a stall, so that the client's state is still unknown. */
+  /** Oldest first. `endByte` is the number of bytes that the connection has written up to the reply's end. */
+  readonly #replies: { readonly receipt: ReceiptName; readonly endByte: number }[] = [];
+  /** Set if the oldest reply was taken right after a stall, so that the client's state is still unknown. */
   #isCatchingUp = false;
   #timer: Timer | undefined;
   #recheck: Timer | undefined;
@@ -42,27 +41,32 @@ export class Delivery {
   }
 
   get isPending(): boolean {
-    return this.#receipt !== undefined;
+    return this.#replies.length > 0;
   }
 
   /** Call it when the reply is the last thing in the connection's output. */
   begin(receipt: ReceiptName): void {
-    this.#receipt = receipt;
-    this.#endByte = this.#connection.sentBytes + this.#connection.output.length;
+    this.#replies.push({ receipt, endByte: this.#connection.sentBytes + this.#connection.output.length });
   }
 
   /** Call it after the connection has sent bytes, and when its client may have left. */
   review(): void {
-    if (this.#receipt === undefined) return;
+    for (let oldest = this.#replies[0]; oldest !== undefined; oldest = this.#replies[0]) {
+      this.#reviewOldest(oldest.endByte);
+      if (oldest === this.#replies[0]) return;
+    }
+  }
+
+  #reviewOldest(endByte: number): void {
     const connection = this.#connection;
-    const isTaken = !connection.isClosed && connection.hasHandedOver(this.#endByte);
+    const isTaken = !connection.isClosed && connection.hasHandedOver(endByte);
     if (connection.hasLeft && (!isTaken || this.#isCatchingUp)) {
-      this.#settle("abandoned");
+      while (this.isPending) this.#settle("abandoned");
       // The client must not get the rest of the reply, or another client would get the element too.
       if (!connection.isClosed)
         connection.disconnect("it has left before it got the reply of a blocking pop");
     } else if (!isTaken) {
-      if (connection.sentBytes < this.#endByte) return;
+      if (connection.sentBytes < endByte) return;
       const { clock } = this.#deps;
       this.#timer ??= clock.timer(RENEWAL_MS, this.#renew);
       if (connection.queuedBytes === 0) this.#recheck ??= clock.timer(RECHECK_MS, this.#checkAgain);
@@ -89,7 +93,7 @@ export class Delivery {
 
   readonly #renew = (): void => {
     this.#timer = undefined;
-    this.#deps.settlements.settle(this.#receipt!, "renewed");
+    for (const { receipt } of this.#replies) this.#deps.settlements.settle(receipt, "renewed");
     this.#connection.queueFlush();
   };
 
@@ -99,8 +103,7 @@ export class Delivery {
   };
 
   #settle(settlement: Settlement): void {
-    this.#deps.settlements.settle(this.#receipt!, settlement);
-    this.#receipt = undefined;
+    this.#deps.settlements.settle(this.#replies.shift()!.receipt, settlement);
     this.#isCatchingUp = false;
     this.#timer?.cancel();
     this.#timer = undefined;

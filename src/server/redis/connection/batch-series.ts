@@ -7,8 +7,8 @@ import type { ActiveBatch, BatchSeries, PendingCommand } from "./pending-command
 
 /** Gives the first command a series before the batch is sent, if the batch can use one. */
 export function beginSeries({ commands, first, isGuest }: ActiveBatch, nowMs: number): void {
-  if (!first.isReadOnly || first.blocking !== undefined) return;
-  if (first.plan === "coordinated" || isGuest) first.series = undefined;
+  if (!first.isReadOnly) return;
+  if (first.plan === "coordinated" || isGuest || first.mayBlock) first.series = undefined;
   else if (first.series !== undefined) first.series.sentMs = nowMs;
   else if (commands.length > 1 || !first.command.row.flags.includes("fast"))
     first.series = { group: undefined, term: TERM_ZERO, commands, steps: commands.length, sentMs: nowMs };

@@ -1,5 +1,5 @@
 /** Connects a `BlockedCommand` to its connection: starts its attempts, and handles their results. */
-import type { Blocked } from "../../../../protocol/client/call-codec.ts";
+import { type Blocked, receiptOfStep, type Ticket } from "../../../../protocol/client/call-codec.ts";
 import { COORDINATOR_SHARD } from "../../../../protocol/client/coordinated.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
@@ -13,7 +13,7 @@ import type { ReplyQueue } from "./reply-queue.ts";
 /** Call it before the first attempt. Each later attempt sends the command's batch again. */
 export function startBlocking(client: Client, replies: ReplyQueue, pending: PendingCommand): BlockedCommand {
   const { id, server, database, connection } = client;
-  const { cluster, clock, guard, times, settlements } = server;
+  const { cluster, clock, guard, times } = server;
   const own = [...new Set((pending.keys ?? [pending.key ?? NO_KEY]).map((key) => shardOf(client, key)))];
   const send = (): void => {
     pending.tracking?.repeating();
@@ -24,8 +24,6 @@ export function startBlocking(client: Client, replies: ReplyQueue, pending: Pend
   const command = new BlockedCommand({
     clock,
     stalls: server.time.stalls,
-    node: cluster.self,
-    client: id,
     leadership: () => {
       // This string identifies the current leaders of the command's groups. When the string changes, the
       // blocked command is sent again, because a new leader may not know that the client is waiting.
@@ -33,8 +31,6 @@ export function startBlocking(client: Client, replies: ReplyQueue, pending: Pend
       const places = used.map((shard) => cluster.topology()?.shards[shard]);
       return `${places.map((place) => `${place?.leader} ${place?.term}`)} ${cluster.groupsOf(database).count}`;
     },
-    nextReceipt: () =>
-      pending.command.row.storesReceipt && server.redelivers(database?.id) ? settlements.nextId() : undefined,
     // Resend a blocked read only at the end of the turn, because the replica wakes it in the middle of
     // applying an entry. Resend a blocked write at once, so that it can join the log entry that this node
     // is building as leader.
@@ -49,6 +45,29 @@ export function startBlocking(client: Client, replies: ReplyQueue, pending: Pend
   });
   server.blocked.add(id, command);
   return command;
+}
+
+/** Call it for each attempt of a batch. Gives its pops new receipts. `undefined`: no command may block. */
+export function issueTicket(
+  { database, id, server }: Client,
+  commands: readonly PendingCommand[],
+): Ticket | undefined {
+  if (!commands.some(mayBlock)) return undefined;
+  const stores = ({ command }: PendingCommand): boolean => command.row.storesReceipt === true;
+  const receipt =
+    commands.some(stores) && server.redelivers(database?.id) ? server.settlements.nextId() : undefined;
+  for (const [step, pending] of commands.entries())
+    pending.receipt = stores(pending) ? receiptOfStep(receipt, step) : undefined;
+  return {
+    node: server.cluster.self,
+    client: id,
+    order: commands[0]!.blocking?.beginAttempt() ?? 0,
+    receipt,
+  };
+}
+
+export function mayBlock(pending: PendingCommand): boolean {
+  return pending.mayBlock;
 }
 
 /** Handles an attempt that has found nothing. `timeoutReply` is borrowed. */
@@ -89,8 +108,7 @@ export function deliverElement(
 }
 
 /** Asks for the return of what a pop with an unknown outcome may have taken, from each shard of its keys. */
-export function abandonReceipt(client: Client, { blocking, keys }: PendingCommand): void {
-  const id = blocking?.receipt;
+export function abandonReceipt(client: Client, { receipt: id, keys }: PendingCommand): void {
   if (id === undefined) return;
   for (const key of new Map(keys!.map((key) => [shardOf(client, key), key])).values())
     client.server.settlements.abandonUnknown({ id, keyspace: client.database?.id, key });

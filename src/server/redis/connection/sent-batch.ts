@@ -15,7 +15,7 @@ import { type Remedy, remedyOf } from "../../../net/retry-policy.ts";
 import { errorText } from "../../../redis/errors.ts";
 import type { BackloggedBatch } from "./backlog-line.ts";
 import { beginSeries } from "./batch-series.ts";
-import { abandonReceipt, waitForElement } from "./blocking-attempts.ts";
+import { abandonReceipt, mayBlock, waitForElement } from "./blocking-attempts.ts";
 import type { Client } from "./client.ts";
 import { releaseParts, streamReply } from "./long-reads.ts";
 import { RETRY_MS } from "./patience.ts";
@@ -43,7 +43,7 @@ export interface BatchOwner {
   later(pending: PendingCommand, work: () => void): void;
   /** Returns unexecuted commands to their places in the queue. */
   putBack(commands: Commands): void;
-  flush(): void;
+  readonly flush: () => void;
   holds(pending: PendingCommand): boolean;
   isPatient(position: number): boolean;
   cancels(commands: Commands): boolean;
@@ -91,7 +91,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
   }
 
   get isBlocking(): boolean {
-    return this.first.blocking !== undefined;
+    return this.commands.some(mayBlock);
   }
 
   get isDivisibleRead(): boolean {
@@ -103,7 +103,10 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
    */
   send(): void {
     const { blocking, isReadOnly, tracking } = this.first;
-    if (blocking === undefined && this.#owner.client.server.backlog.holds(this)) this.#joinBacklog();
+    const { connection, server } = this.#owner.client;
+    const isHeld = server.backlog.holds(this);
+    if (isHeld || connection.hasLeft || server.time.stalls.isCatchingUp) this.#separatePops();
+    if (blocking === undefined && isHeld) this.#joinBacklog();
     else if (isReadOnly || !blocking?.postpones()) this.#sendNow();
     else tracking?.blocked();
   }
@@ -136,7 +139,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
       const { client } = owner;
       beginSeries(this, client.server.times.startMs());
       const call = callOf(client, commands, this, 0, first.series && owner.replyBytes);
-      const isFirm = this.isBlocking || this.backlogged?.isFirm === true;
+      const isFirm = (first.mayBlock && commands.length === 1) || this.backlogged?.isFirm === true;
       call.mayReturn = !isFirm;
       this.#request(scoped(client, call));
     } catch (error) {
@@ -171,6 +174,15 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
     }
   }
 
+  /**
+   * Ends the batch before its first pop, or after it if the pop leads. Only a pop that is alone can wait for
+   * its turn, and check before each attempt that its client is still there.
+   */
+  #separatePops(): void {
+    const at = this.commands.findIndex(mayBlock);
+    if (at >= 0 && this.length > 1) this.#shorten(Math.max(1, at));
+  }
+
   #remedyOf(reason: RetryReason): Remedy | undefined {
     const { client } = this.#owner;
     const { command, isReadOnly, plan, plannedGroups } = this.first;
@@ -183,7 +195,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
       runsInParts: command.row.runsInParts === true,
       mayCoordinate: plan !== "coordinated" && sendsPipelines(client),
       hasSeveralGroups: (plannedGroups?.count ?? 1) > 1,
-      isBlocking: this.isBlocking,
+      isBlocking: this.first.mayBlock,
       staleAttempts: this.#staleAttempts,
     });
   }
@@ -194,6 +206,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
     const { client } = owner;
     const { first } = this;
     const remedy = this.#remedyOf(reason);
+    if (remedy !== undefined) this.#separatePops();
     switch (remedy) {
       case undefined:
         return false;
@@ -256,7 +269,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
   /** A pop for a client that has left would lose its element. */
   #repeat(): void {
     const { connection, server } = this.#owner.client;
-    if (this.isBlocking && connection.hasLeft) connection.finish();
+    if (this.first.mayBlock && connection.hasLeft) connection.finish();
     else server.guard.later(() => this.send());
   }
 
@@ -272,7 +285,9 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
       owner.replies.list(this.first.position, streamReply(owner.client, this.first, this.#query!, result));
     } else {
       this.#staleAttempts = 0;
+      this.#separatePops();
       waitForElement(owner.client, this.first, outcome.blocked, result.replies[0]!);
+      if (this.first.stage !== undefined) owner.later(this.first, owner.flush);
     }
   }
 
@@ -282,7 +297,7 @@ export class SentBatch implements ActiveBatch, CallOptions, SentSteps {
     const hasNoEffect = response.kind === "error" && ERRORS[response.error].outcome === "notDone";
     if (response.kind === "error") {
       owner.client.server.handler.countError?.(response.error);
-      if (!hasNoEffect) abandonReceipt(owner.client, first);
+      if (!hasNoEffect) for (const pending of commands) abandonReceipt(owner.client, pending);
     }
     // A node that rejects writes may still serve reads. But if the call may have run, its reads fail too,
     // because a retry could see a write that the client sent after the read.
