@@ -15,6 +15,8 @@ const ZEROS = new Uint8Array(BLOCK_BYTES);
  */
 export class SparseBits {
   readonly #tree: Tree;
+  /** The key of the last single bit. */
+  readonly #key = new Uint8Array(KEY_BYTES);
 
   constructor(tree: Tree) {
     this.#tree = tree;
@@ -22,12 +24,12 @@ export class SparseBits {
 
   has(bit: number): boolean {
     const offset = Math.floor(bit / 8);
-    return ((this.#tree.byteOf(keyAt(offset), offset % BLOCK_BYTES) ?? 0) & maskOf(bit)) !== 0;
+    return ((this.#tree.byteOf(keyAt(offset, this.#key), offset % BLOCK_BYTES) ?? 0) & maskOf(bit)) !== 0;
   }
 
   set(bit: number): void {
     const offset = Math.floor(bit / 8);
-    const key = keyAt(offset);
+    const key = keyAt(offset, this.#key);
     const index = offset % BLOCK_BYTES;
     if (!this.#tree.setBits(key, index, maskOf(bit))) this.#tree.set(key, ZEROS.with(index, maskOf(bit)));
   }
@@ -82,8 +84,7 @@ export class SparseBits {
 }
 
 /** The key of the block that holds the byte at `offset`. */
-function keyAt(offset: number): Uint8Array {
-  const key = new Uint8Array(KEY_BYTES);
+function keyAt(offset: number, key = new Uint8Array(KEY_BYTES)): Uint8Array {
   writeUint(key, 0, KEY_BYTES, Math.floor(offset / BLOCK_BYTES));
   return key;
 }

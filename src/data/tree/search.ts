@@ -16,7 +16,7 @@ export interface Search {
 export function findKey(cache: PageCache, page: Page, key: Uint8Array): number {
   if (page.height === 0) return indexOfKey(cache, page, key);
   for (let child = 0; child < page.length; child++) {
-    const rank = findKey(cache, cache.load(page.childNumber(child)), key);
+    const rank = findKey(cache, cache.borrow(page.childNumber(child)), key);
     if (rank >= 0) return page.weightBefore(child) + rank;
   }
   return -1;
