@@ -89,11 +89,11 @@ export class ConsumerGroup {
 
   static #decode(stream: Stream, name: Uint8Array, record: Uint8Array): ConsumerGroup {
     const end = NUMBER_BYTES + ID_BYTES;
-    const lastId = record.subarray(NUMBER_BYTES, end);
+    const lastId = record.slice(NUMBER_BYTES, end);
     return new ConsumerGroup(
       stream,
       name,
-      record.subarray(0, NUMBER_BYTES),
+      record.slice(0, NUMBER_BYTES),
       lastId,
       readUint(record, end, U56) - 1,
     );
@@ -108,7 +108,7 @@ export class ConsumerGroup {
   }
 
   destroy(): void {
-    this.#section().clear();
+    new Section(this.stream.tree, Uint8Array.of(1, ...this.#number)).clear();
     groupsOf(this.stream).delete(this.name);
   }
 
@@ -161,7 +161,7 @@ export class ConsumerGroup {
 
   /** For reading. Keys are the ids of the consumer's pending entries. */
   pendingOf({ number }: Consumer): Section {
-    return this.#section(2, ...number);
+    return this.#section(2, number);
   }
 
   findPending(id: StreamId): Pending | undefined {
@@ -210,14 +210,19 @@ export class ConsumerGroup {
     this.pendingOf(this.consumer(owner)!).delete(id);
   }
 
-  #section(...suffix: readonly number[]): Section {
-    return new Section(this.stream.tree, Uint8Array.of(1, ...this.#number, ...suffix));
+  #section(kind: number, consumer = NO_BYTES): Section {
+    const prefix = new Uint8Array(2 + NUMBER_BYTES + consumer.length);
+    prefix[0] = 1;
+    prefix.set(this.#number, 1);
+    prefix[1 + NUMBER_BYTES] = kind;
+    prefix.set(consumer, 2 + NUMBER_BYTES);
+    return new Section(this.stream.tree, prefix);
   }
 }
 
 export function decodePending(record: Uint8Array): Pending {
   return {
-    owner: record.subarray(2 * U56),
+    owner: record.slice(2 * U56),
     deliveredMs: readUint(record, 0, U56),
     deliveries: readUint(record, U56, U56),
   };
@@ -226,7 +231,7 @@ export function decodePending(record: Uint8Array): Pending {
 function decodeConsumer(name: Uint8Array, record: Uint8Array): Consumer {
   return {
     name,
-    number: record.subarray(0, NUMBER_BYTES),
+    number: record.slice(0, NUMBER_BYTES),
     seenMs: readUint(record, NUMBER_BYTES, U56),
     activeMs: readUint(record, NUMBER_BYTES + U56, U56) - 1,
   };

@@ -136,13 +136,13 @@ export function writeWideCount(writer: ByteWriter, count: number): void {
 }
 
 /** Writes the lowest 64 bits of `value`. */
-export function writeUint64(writer: ByteWriter, value: bigint): void {
-  const bits = BigInt.asUintN(64, value);
+export function writeUint64(writer: ByteWriter, value: number | bigint): void {
+  const bits = typeof value === "number" && value >= 0 ? value : BigInt.asUintN(64, BigInt(value));
   if (bits < 2 ** 32) writeCount(writer, Number(bits));
   else {
     writer.u8(UINT64);
-    writer.u32(Number(bits >> 32n));
-    writer.u32(Number(BigInt.asUintN(32, bits)));
+    writer.u32(Number(BigInt(bits) >> 32n));
+    writer.u32(Number(BigInt.asUintN(32, BigInt(bits))));
   }
 }
 

@@ -91,7 +91,7 @@ export class CollectionWriter {
         return;
       case "hash":
         yield* each(part.elements, strings, ([field, content, deadlineMs]) => {
-          if (this.#hasDeadlines) writeUint64(writer, BigInt(deadlineMs ?? 0));
+          if (this.#hasDeadlines) writeUint64(writer, deadlineMs ?? 0);
           else assert(deadlineMs === undefined, "cannot write the deadline of a field in a plain hash");
           strings.bulk(field, 0);
           strings.bulk(content, 0);
@@ -136,7 +136,7 @@ export class CollectionWriter {
     const { lastId, maxDeletedId, entriesAdded, groups } = lastPart.state();
     writeCount(writer, this.#nodes!.entries);
     for (const id of [lastId, this.#nodes!.firstId ?? MIN_ID, maxDeletedId]) writeId(writer, id);
-    writeUint64(writer, BigInt(entriesAdded));
+    writeUint64(writer, entriesAdded);
     writeCount(writer, groups.length);
     for (const group of groups) yield* writeGroup(writer, group, version);
   }
@@ -177,12 +177,12 @@ function* writeCounted<Element>(
 function* writeGroup(writer: ByteWriter, group: RdbGroup, version: RdbVersion): Resumable {
   writeString(writer, group.name);
   writeId(writer, group.lastId);
-  writeUint64(writer, BigInt(group.entriesRead));
+  writeUint64(writer, group.entriesRead);
   const allPending = group.consumers.flatMap(({ pending }) => pending);
   yield* writeCounted(writer, allPending, (body, { id, deliveredMs, deliveries }) => {
     body.append(id);
     writeLittleEndian(body, deliveredMs, 8);
-    writeUint64(body, BigInt(deliveries));
+    writeUint64(body, deliveries);
   });
   yield* writeCounted(writer, group.consumers, (body, { name, seenMs, activeMs, pending }) => {
     writeString(body, name);
