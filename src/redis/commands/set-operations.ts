@@ -1,4 +1,5 @@
 /** Intersections, unions and differences of sets. */
+import { ByteWriter } from "../../../protocol/cbor.ts";
 import type { FieldMap } from "../../data/field-map.ts";
 import {
   addMembers,
@@ -20,11 +21,11 @@ import type { Reply } from "../reply.ts";
 import { type CollectionRow, collectionCommands, integerFrom, STORE_IN_PARTS } from "./collection-parts.ts";
 
 /** A reply begins with its length. A longer result is computed twice instead of being kept in memory. */
-const KEPT_BYTES_MAX = 1024 * 1024;
+const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /**
  * The overhead of keeping a member in memory. It counts toward `KEPT_BYTES_MAX`, besides the member's bytes.
  */
-const BYTES_PER_MEMBER = 96;
+const BYTES_PER_MEMBER = 8;
 /**
  * Larger inputs are merged instead of being collected in memory. Only the latter keeps the order of small
  * sets.
@@ -72,20 +73,30 @@ function operation(
       execute: function* (transaction, args, reply) {
         const { work } = transaction;
         const sets = openSets(transaction, args.slice(1));
-        const kept: Uint8Array[] = [];
+        const kept = new ByteWriter(256);
+        const ends = [0];
         let count = 0;
         let bytes = 0;
         for (const member of combine(sets, work)) {
           if (member !== undefined) {
             count++;
             bytes += BYTES_PER_MEMBER + member.length;
-            if (bytes <= KEPT_BYTES_MAX) kept.push(member);
+            if (bytes <= KEPT_BYTES_MAX) {
+              work.hold(BYTES_PER_MEMBER + member.length);
+              kept.appendRange(member, 0, member.length);
+              ends.push(kept.length);
+            }
           }
           yield;
         }
         reply.setHeader(count);
-        for (const member of count === kept.length ? kept : combine(sets, work))
-          yield member && reply.bulk(member);
+        if (bytes > KEPT_BYTES_MAX)
+          for (const member of combine(sets, work)) yield member && reply.bulk(member);
+        else {
+          const members = kept.view();
+          for (let i = 0; i < count; i++) yield reply.bulk(members, ends[i], ends[i + 1]);
+        }
+        kept.reset();
       },
     },
     {
