@@ -258,17 +258,19 @@ export class ReplicaFactory {
       restore: () => membership.metadata.restore,
     };
     const { first } = machine.data.shards;
+    const executor = new Executor(writes);
     return {
       machine,
       reader: new GroupReader({
         ...commands,
+        drafts: executor.drafts,
         snapshots: this.readings,
         searches: this.#deps.searches,
         feedSizes: this.#deps.feedSizes,
         history: () => historyOf(membership.metadata),
       }),
       sizeLimits,
-      executor: new Executor(writes),
+      executor,
       space: new GroupSpace(machine.data, engine, this.#keys),
       splits: {
         recordedShards: () => membership.replicaSets[first]!.shards,

@@ -22,6 +22,7 @@ import { LOCKED, type LockTable } from "../locks/lock-table.ts";
 import { readUnlocked } from "../locks/unlocked-read.ts";
 import type { Searches } from "../search/searches.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
+import type { AppliedDrafts } from "../write/drafts.ts";
 import { Overlay } from "../write/overlay.ts";
 import { countedShards, countKeys, scansKeys } from "./count-keys.ts";
 import { MergedScans } from "./merged-scans.ts";
@@ -36,6 +37,7 @@ export interface GroupReaderDependencies {
   readonly runner: CommandRunner;
   readonly layout: KeyLayout;
   readonly work: WorkMeter;
+  readonly drafts: AppliedDrafts;
   readonly searches: Pick<Searches, "read" | "isOpen">;
 }
 
@@ -57,7 +59,7 @@ export class GroupReader {
 
   constructor(deps: GroupReaderDependencies) {
     this.#deps = deps;
-    this.#transaction = new ReadTransaction(deps.machine.data, deps.work);
+    this.#transaction = new ReadTransaction(deps.machine.data, deps.work, deps.drafts);
   }
 
   /**

@@ -2,12 +2,16 @@ import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { DecodedCollection, DraftKeeper } from "../../data/decoded-collection.ts";
 import type { DraftCache } from "../../data/draft-cache.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
 import { keyspaceShardOf } from "../state/keyspace-shards.ts";
 import type { KeyNames } from "./key-names.ts";
 
+/** What a read may know of the drafts. */
+export type AppliedDrafts = Pick<Drafts, "findApplied">;
+
 /**
  * Finds the drafts of one overlay by their keys. Drafts include uncommitted writes, so read-only requests
- * must not use them.
+ * may use only `findApplied`.
  *
  * The node's `DraftCache` refers to this object through the drafts. So this object must not refer to its
  * group, which would stay in memory after its removal.
@@ -15,6 +19,11 @@ import type { KeyNames } from "./key-names.ts";
 export class Drafts implements DraftKeeper {
   /** The highest revision of a draft that was dropped while its key stayed. The overlay resets it. */
   lostRevision = 0;
+  /**
+   * The writes up to this revision are no longer pending. The group's own revision does not prove that: a
+   * deposed leader may install a snapshot in which other writes have the revisions of its pending ones.
+   */
+  appliedRevision = 0;
   readonly #cache: DraftCache;
   readonly #names: KeyNames;
   /** By keyspace shard and name. A node may have a thousand groups, most of which never have a draft. */
@@ -28,6 +37,17 @@ export class Drafts implements DraftKeeper {
   /** The result may have expired, or hold edits that were not saved. */
   find(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): DecodedCollection | undefined {
     return this.#shards?.get(keyspaceShardOf(shard, keyspace))?.get(this.#names.of(key));
+  }
+
+  /** Like `find`, but only a draft without pending writes. */
+  findApplied(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    key: Uint8Array,
+  ): DecodedCollection | undefined {
+    // `#names` would keep the key of the last read, and so its whole request, in memory.
+    const draft = this.#shards?.get(keyspaceShardOf(shard, keyspace))?.get(nameOfBytes(key));
+    return draft !== undefined && draft.revision <= this.appliedRevision ? draft : undefined;
   }
 
   /** Makes `draft` the draft of the key. Call it again after each save, which may change the draft's size. */

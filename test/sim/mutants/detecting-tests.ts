@@ -433,6 +433,12 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "hash-outlives-its-last-field": "a hash whose fields have all expired",
     "edited-field-deadline-is-not-noted": "the group knows its latest deadline",
   },
+  "src/replica/read/read-transaction.test.ts": {
+    "read-uses-a-pending-draft": "that another leader has overtaken",
+    "read-uses-a-newer-draft": "a paused read keeps its view",
+    "read-uses-a-damaged-draft": "the edits of a command that has failed",
+    "paused-cursor-holds-a-page-of-a-draft": "a paused read keeps its view",
+  },
   "src/replica/write/drafts.test.ts": {
     "evicted-draft-loses-its-pending-writes": "the pending writes of an evicted draft",
     "rollback-leaves-drafted-writes-unindexed": "the rollback of a deletion",

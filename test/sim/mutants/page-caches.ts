@@ -2,6 +2,7 @@
 import { type Mutant, mutant } from "./mutant.ts";
 
 const CACHE = "src/data/draft-cache.ts";
+const DECODED = "src/data/decoded-collection.ts";
 const DRAFTS = "src/replica/write/drafts.ts";
 const EXECUTOR = "src/replica/write/executor.ts";
 const OVERLAY = "src/replica/write/overlay.ts";
@@ -59,7 +60,7 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant("damaged-draft-is-used-again", TRANSACTION, " || draft.isEdited", ""),
   mutant(
     "evicted-page-loses-its-pending-edits",
-    "src/data/decoded-collection.ts",
+    DECODED,
     "this.missingRevision = Math.max(this.missingRevision, page.revision);",
     "",
   ),
@@ -80,6 +81,15 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
     CACHE,
     "this.#bytes > this.#bytesMax",
     "this.#bytes > 2 * this.#bytesMax",
+  ),
+  mutant("read-uses-a-pending-draft", DRAFTS, " && draft.revision <= this.appliedRevision", ""),
+  mutant("read-uses-a-newer-draft", DECODED, " || this.revision !== revision", ""),
+  mutant("read-uses-a-damaged-draft", DECODED, "this.isEdited || ", ""),
+  mutant(
+    "paused-cursor-holds-a-page-of-a-draft",
+    "src/data/tree/tree.ts",
+    "this.#toRank(isReverse ? to - 1 : from)",
+    'this.#toRank(isReverse ? to - 1 : from, "lookup")',
   ),
   mutant(
     "overlay-repeats-an-applied-edit",

@@ -52,17 +52,19 @@ export function dataPathOf(
     pendingBytesOfNode: () => 0,
     returnStats: new ReturnStats(),
   };
+  const executor = new Executor(writes);
   return {
     machine,
     work,
     reader: new GroupReader({
       ...commands,
       machine,
+      drafts: executor.drafts,
       snapshots: NO_SNAPSHOTS,
       searches: { read: () => undefined, isOpen: () => false },
       history: () => "",
       feedSizes: DEFAULT_FEED_SIZES,
     }),
-    executor: new Executor(writes),
+    executor,
   };
 }
