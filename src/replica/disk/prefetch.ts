@@ -8,7 +8,7 @@ import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import type { DeclaredKey } from "../../data/command-runner.ts";
-import { loadedValueOf } from "../../data/value-parts.ts";
+import { lengthOf, loadedValueOf } from "../../data/value-parts.ts";
 import type { GroupScope } from "../group-scope.ts";
 import { foundKey } from "../locks/locked-data.ts";
 import type { GroupData } from "../state/group-data.ts";
@@ -25,6 +25,8 @@ const SAMPLES = 4;
  * large values, and reading the rest would waste time.
  */
 const FOUND_BYTES_MAX = 16 * 1024 * 1024;
+/** The chunks of a longer value are not prefetched, because the request may need only one of them. */
+const CHUNKED_BYTES_MAX = 1024 * 1024;
 const MISSED = new Error("not in memory");
 const CONTINUE = { missed: (): Error => MISSED };
 
@@ -76,7 +78,8 @@ export function prefetchKeys(
     const isRead = !isOverwritten || readsOld;
     if (!isRead || key.length > KEY_BYTES_MAX || !scope.holds(shard)) return undefined;
     const entry = data.get(shard, keyspace, key);
-    return isOverwritten ? loadedValueOf(entry) : entry?.value;
+    const isWanted = entry !== undefined && !isOverwritten && lengthOf(entry) <= CHUNKED_BYTES_MAX;
+    return isWanted ? entry.value : loadedValueOf(entry);
   });
 }
 

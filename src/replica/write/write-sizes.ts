@@ -18,6 +18,8 @@ interface StepBytes {
   mutations: number;
   reply: number;
   values: number;
+  /** The part of `values` in chunks that the edits leave alone. It counts only toward the limit of a step. */
+  untouched: number;
   pages: number;
 }
 
@@ -35,7 +37,7 @@ export interface SizeMark {
  * and copied pages have a limit of their own.
  */
 export class WriteSizes {
-  readonly step: StepBytes = { mutations: 0, reply: 0, values: 0, pages: 0 };
+  readonly step: StepBytes = { mutations: 0, reply: 0, values: 0, untouched: 0, pages: 0 };
   #limits = LOWEST_LIMITS;
   /** The sums of the earlier steps. */
   #loggedBytes = 0;
@@ -54,7 +56,7 @@ export class WriteSizes {
 
   /** The total size of the values and pages that the transaction edits. */
   get editedBytes(): number {
-    return this.#editedBytes + this.step.values + this.step.pages;
+    return this.#editedBytes + this.step.values - this.step.untouched + this.step.pages;
   }
 
   /** An approximate upper bound on the bytes that the transaction adds to its keyspace. */
@@ -89,7 +91,8 @@ export class WriteSizes {
     this.#writtenPages &&= new Set(this.#writtenPages.values().take(writtenPages));
   }
 
-  countValue(bytes: number): void {
+  countValue(bytes: number, untouchedBytes = 0): void {
+    this.step.untouched += untouchedBytes;
     this.step.values += bytes;
     const { stepBytesMax, remedy } = this.#limits;
     if (this.step.values <= stepBytesMax) return;
@@ -120,6 +123,7 @@ export class WriteSizes {
     step.mutations = 0;
     step.reply = 0;
     step.values = 0;
+    step.untouched = 0;
     step.pages = 0;
   }
 }

@@ -269,6 +269,22 @@ test("a leader reads its pending edits of chunked values, while apply lags and s
   }
 });
 
+test("an edit of a chunked value does not fill its pipeline", () => {
+  const { run, apply } = laggingLeader();
+  const keys = Array.from({ length: 17 }, (_, n) => Uint8Array.of(n));
+  for (const key of keys) run((transaction) => transaction.put(key, new Uint8Array(2 ** 20), 0, "set"));
+  apply();
+  let isFull: boolean | undefined;
+  run((transaction) => {
+    for (const key of keys) {
+      transaction.savepoint();
+      transaction.setDeadline(key, 5000, "expire");
+    }
+    ({ isFull } = transaction);
+  });
+  expect(isFull).toBe(false);
+});
+
 test("below level 10, a replica stores whole values, and the next edit cuts them", async () => {
   const replica = await TestReplica.open();
   const append: Mutation = { ...ON_KEY, kind: "splice", offset: 100_000, length: 0, value: ON_KEY.key };
