@@ -6,10 +6,8 @@ import { RANK_BITS, REGISTERS } from "./format.ts";
 
 const ALPHA = 1 / (2 * Math.LN2);
 
-/** Estimates the number of distinct elements from the rank of each register. */
-export function estimate(ranks: Uint8Array): bigint {
-  const histogram = new Uint32Array(64);
-  for (let i = 0; i < REGISTERS; i++) histogram[ranks[i]!]!++;
+/** Estimates the number of distinct elements from the number of registers with each rank. */
+export function estimate(histogram: Int32Array): bigint {
   let sum = REGISTERS * tau(1 - histogram[RANK_BITS + 1]! / REGISTERS);
   for (let rank = RANK_BITS; rank >= 1; rank--) sum = (sum + histogram[rank]!) / 2;
   sum += REGISTERS * sigma(histogram[0]! / REGISTERS);

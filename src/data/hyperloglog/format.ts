@@ -15,6 +15,8 @@
 export const REGISTERS = 16_384;
 /** The bits of a hash that remain after those that select the register. */
 export const RANK_BITS = 50;
+/** The values that the six bits of a register can have. */
+export const RANKS = 64;
 export const HEADER_BYTES = 16;
 export const CACHE_OFFSET = 8;
 /** The highest bit of the cached cardinality marks it as stale. */
@@ -91,6 +93,29 @@ export function mergeRanks(ranks: Uint8Array, sketch: Uint8Array): void {
     register = end;
   }
   if (register !== REGISTERS) throw new CorruptSketch();
+}
+
+/** The number of registers with each rank. Throws `CorruptSketch`. */
+export function histogramOf(sketch: Uint8Array): Int32Array {
+  const histogram = new Int32Array(RANKS);
+  if (isDense(sketch)) {
+    for (let at = HEADER_BYTES; at < DENSE_BYTES; at += 3) {
+      const four = sketch[at]! | (sketch[at + 1]! << 8) | (sketch[at + 2]! << 16);
+      histogram[four & 63]!++;
+      histogram[(four >> 6) & 63]!++;
+      histogram[(four >> 12) & 63]!++;
+      histogram[four >> 18]!++;
+    }
+    return histogram;
+  }
+  let registers = 0;
+  for (let at = HEADER_BYTES; at < sketch.length && registers <= REGISTERS; at += runBytes(sketch[at]!)) {
+    const length = runLength(sketch, at);
+    histogram[runRank(sketch[at]!)]! += length;
+    registers += length;
+  }
+  if (registers !== REGISTERS) throw new CorruptSketch();
+  return histogram;
 }
 
 /** The size of the run that begins with the byte `first`. */

@@ -10,10 +10,12 @@ import { estimate } from "./estimate.ts";
 import {
   CACHE_OFFSET,
   emptySketch,
+  histogramOf,
   isDense,
   isSketch,
   mergeRanks,
   RANK_BITS,
+  RANKS,
   REGISTERS,
   STALE,
   STALE_OFFSET,
@@ -56,16 +58,21 @@ export function addElements(
 
 /** Estimates the number of distinct elements in the union of the keys. */
 export function countElements(transaction: Transaction, keys: readonly Uint8Array[]): bigint {
+  if (keys.length === 1) return countOf(getSketch(transaction, keys[0]!));
   const ranks = new Uint8Array(REGISTERS);
   for (const key of keys) {
     const sketch = getSketch(transaction, key);
-    if (sketch === undefined) continue;
-    if (keys.length === 1 && sketch[STALE_OFFSET]! < STALE) {
-      return new DataView(sketch.buffer, sketch.byteOffset).getBigInt64(CACHE_OFFSET, true);
-    }
-    mergeRanks(ranks, sketch);
+    if (sketch !== undefined) mergeRanks(ranks, sketch);
   }
-  return estimate(ranks);
+  const histogram = new Int32Array(RANKS);
+  for (let register = 0; register < REGISTERS; register++) histogram[ranks[register]!]!++;
+  return estimate(histogram);
+}
+
+function countOf(sketch: Uint8Array | undefined): bigint {
+  if (sketch === undefined) return 0n;
+  if (sketch[STALE_OFFSET]! >= STALE) return estimate(histogramOf(sketch));
+  return new DataView(sketch.buffer, sketch.byteOffset).getBigInt64(CACHE_OFFSET, true);
 }
 
 /** Stores the result of `countElements` for one key, as PFCOUNT does in Redis. */

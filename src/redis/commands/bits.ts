@@ -180,28 +180,35 @@ function firstBit(value: StringParts, bit: number, args: Arguments): number {
 }
 
 function firstBitIn(bytes: Uint8Array, bit: number, start: number, end: number): number {
-  // Words without the bit are skipped as a whole.
+  // Words and bytes without the bit are skipped as a whole.
   const words = wordsOf(bytes);
   const skipped = bit - 1;
+  const wordsEnd = ((end + 1) >>> 3) - 3;
   for (let at = start; at <= end; ) {
-    if ((at & 31) === 0 && at + 31 <= end && words.getInt32(at >>> 3, true) === skipped) at += 32;
-    else if (((bytes[at >>> 3]! >> (7 - (at & 7))) & 1) === bit) return at;
+    let byte = at >>> 3;
+    if ((at & 7) === 0) while (byte < wordsEnd && words.getInt32(byte, true) === skipped) byte += 4;
+    if (byte !== at >>> 3) at = byte * 8;
+    else if (bytes[byte] === (skipped & 0xff)) at = byte * 8 + 8;
+    else if (((bytes[byte]! >> (7 - (at & 7))) & 1) === bit) return at;
     else at++;
   }
   return -1;
 }
 
-type Operation = (a: number, b: number) => number;
+/**
+ * An operation on two bits a and b, as the XOR of some of the terms a AND b, a and b. The mask of a term is
+ * -1 if the operation has it, and otherwise 0. So one loop without a call serves all operations.
+ */
+type Operation = readonly [both: number, a: number, b: number];
 
-const OR: Operation = (a, b) => a | b;
-const AND: Operation = (a, b) => a & b;
-const OPERATIONS: Readonly<Record<string, Operation>> = { AND, OR, XOR: (a, b) => a ^ b };
-/** These combine the first source with the OR of the others. */
-const WITH_FIRST: Readonly<Record<string, Operation>> = {
-  DIFF: (first, others) => first & ~others,
-  DIFF1: (first, others) => ~first & others,
-  ANDOR: AND,
-};
+const AND: Operation = [-1, 0, 0];
+const OR: Operation = [-1, -1, -1];
+const XOR: Operation = [0, -1, -1];
+const ONLY_A: Operation = [-1, -1, 0];
+const ONLY_B: Operation = [-1, 0, -1];
+const OPERATIONS: Readonly<Record<string, Operation>> = { AND, OR, XOR };
+/** These combine the OR of the other sources, as a, with the first source. */
+const WITH_FIRST: Readonly<Record<string, Operation>> = { DIFF: ONLY_B, DIFF1: ONLY_A, ANDOR: AND };
 
 function combine(transaction: Transaction, args: Arguments, reply: Reply): void {
   const result = resultOf(transaction, optionName(args[1]!), args.slice(3));
@@ -215,45 +222,55 @@ function resultOf(transaction: Transaction, name: string, keys: Arguments): Uint
   if (name === "ONE") return setOnce(transaction, keys);
   if (name === "NOT") {
     if (keys.length > 1) throw new CommandError("ERR BITOP NOT must be called with a single source key.");
-    const result = fold(transaction, keys, OR);
-    for (let i = 0; i < result.length; i++) result[i] = ~result[i]!;
-    return result;
+    const source = getString(transaction, keys[0]!) ?? NOTHING;
+    return combined(new Uint8Array(source.length).fill(0xff), source, XOR);
   }
   const operation = WITH_FIRST[name];
   if (operation === undefined) throw new CommandError(SYNTAX_ERROR);
   if (keys.length < 2)
     throw new CommandError(`ERR BITOP ${name} must be called with at least two source keys.`);
   const others = fold(transaction, keys.slice(1), OR);
-  const first = getString(transaction, keys[0]!) ?? NOTHING;
-  const result = extended(others, first.length);
-  for (let i = 0; i < result.length; i++) result[i] = operation(i < first.length ? first[i]! : 0, result[i]!);
-  return result;
+  return combined(others, getString(transaction, keys[0]!) ?? NOTHING, operation);
 }
 
 function fold(transaction: Transaction, keys: Arguments, operation: Operation): Uint8Array<ArrayBuffer> {
   const [first, ...others] = withoutRepeatedPairs(keys);
   let result = new Uint8Array(getString(transaction, first!) ?? NOTHING);
-  for (const key of others) {
-    const source = getString(transaction, key) ?? NOTHING;
-    result = extended(result, source.length);
-    for (let i = 0; i < source.length; i++) result[i] = operation(result[i]!, source[i]!);
-    if (operation === AND) result.fill(0, source.length);
-  }
+  for (const key of others) result = combined(result, getString(transaction, key) ?? NOTHING, operation);
   return result;
 }
 
 /** The bits that exactly one source has. */
 function setOnce(transaction: Transaction, keys: Arguments): Uint8Array {
-  let [once, seen] = [new Uint8Array(0), new Uint8Array(0)];
+  let [seen, repeated] = [new Uint8Array(0), new Uint8Array(0)];
   for (const key of withoutRepeatedPairs(keys)) {
     const source = getString(transaction, key) ?? NOTHING;
-    [once, seen] = [extended(once, source.length), extended(seen, source.length)];
-    for (let i = 0; i < source.length; i++) {
-      once[i] = (once[i]! & ~source[i]!) | (source[i]! & ~seen[i]!);
-      seen[i] = seen[i]! | source[i]!;
-    }
+    repeated = combined(repeated, combined(seen.slice(0, source.length), source, AND), OR);
+    seen = combined(seen, source, OR);
   }
-  return once;
+  return combined(seen, repeated, ONLY_A);
+}
+
+/**
+ * Combines `target`, as a, with `source`. The shorter one is padded with zeros. Use only the result
+ * afterwards.
+ */
+function combined(
+  target: Uint8Array<ArrayBuffer>,
+  source: Uint8Array,
+  [both, onA, onB]: Operation,
+): Uint8Array<ArrayBuffer> {
+  const { length } = source;
+  const result = extended(target, length);
+  const words = new Int32Array(result.buffer, 0, length >>> 2);
+  const others = wordsOf(source);
+  for (let i = 0; i < words.length; i++) {
+    const b = others.getInt32(i << 2, true);
+    words[i] = (words[i]! & ((b & both) ^ onA)) ^ (b & onB);
+  }
+  for (let i = words.length * 4; i < length; i++)
+    result[i] = (result[i]! & ((source[i]! & both) ^ onA)) ^ (source[i]! & onB);
+  return onA === 0 ? result.fill(0, length) : result;
 }
 
 /** Pads `bytes` with zeros to at least `length`. Use only the result afterwards. */
