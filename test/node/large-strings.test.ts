@@ -60,6 +60,19 @@ test.each([
   expect(readBytes + engine.unloggedBytes - writtenBytes).toBeLessThan(BYTES / 4);
 });
 
+test("the reply to GET, whose chunks are joined in the output buffer, stays in its place in a pipeline", async () => {
+  const value = `$${BYTES + 3}\r\n${".end".padStart(BYTES + 3, "\0")}`;
+  const replies = await redis.pipeline(
+    ["STRLEN a", "GET a", "GET a", "GET b"].map((line) => line.split(" ")),
+  );
+  expect(replies.map((reply) => (reply === value ? "value" : reply.slice(0, 20)))).toEqual([
+    `:${BYTES + 3}`,
+    "value",
+    "value",
+    "$-1",
+  ]);
+});
+
 test("the commands of a script see each other's edits", async () => {
   const script = "for i = 0, 6 do redis.call('SETBIT', KEYS[1], 8 * ARGV[1] + i, 1) end";
   for (let at = 0; at < 20; at++) {
