@@ -32,7 +32,7 @@ export function parseRounded(bytes: Uint8Array, start = 0, end = bytes.length): 
 }
 
 /** The decimal digits of an integer. The caller owns them. */
-export function formatInt64(value: bigint): Uint8Array {
+export function formatInt64(value: number | bigint): Uint8Array {
   const text = String(value);
   const bytes = new Uint8Array(text.length);
   for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);

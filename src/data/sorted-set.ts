@@ -20,6 +20,7 @@ import {
   scanHashed,
   WHOLE_SCAN_STRING_BYTES_MAX,
 } from "./hashed-keys.ts";
+import { type NumberFormat, updateNumbers } from "./numbered-keys.ts";
 import type { Transaction } from "./transaction.ts";
 import type { Cursor } from "./tree/cursor.ts";
 import { type ByteSink, compareField, type ItemTest } from "./tree/fields.ts";
@@ -52,6 +53,11 @@ const ORDERED_SCAN_MEMBERS_MAX = 128;
 const PASS_BYTES_PER_SEARCH = 2048;
 /** Up to this many members are always searched for. */
 const SEARCHES_MAX = 32;
+const SCORES: NumberFormat = {
+  numberBytes: 8,
+  decode: (value) => decodeScore(value, 0),
+  indexKey: orderedKey,
+};
 const scratch = new DataView(new ArrayBuffer(8));
 
 /** See `Collection.open`. */
@@ -188,36 +194,12 @@ export class SortedSet {
     return key.slice(key[0] === ORDERED ? MEMBER_OFFSET : HASH_BYTES);
   }
 
-  /**
-   * Gives each member the score that `scoreOf` returns, where `undefined` stands for a missing member. The
-   * pass over the hashed half finds the old scores, and so the changes of the ordered half.
-   */
   #update(
     members: readonly Uint8Array[],
     scoreOf: (index: number, before: number | undefined) => number | undefined,
   ): void {
     const { tree, work } = this.collection;
-    const keys: Uint8Array[] = [];
-    const values: (Uint8Array | null)[] = [];
-    tree.update({
-      keys: hashedKeys(members, work),
-      isScattered: true,
-      change: (index, found) => {
-        const before = found && decodeScore(found.value(), 0);
-        const score = scoreOf(index, before);
-        if (score === before) return undefined;
-        if (before !== undefined) {
-          keys.push(orderedKey(before, members[index]!));
-          values.push(null);
-        }
-        if (score === undefined) return null;
-        const key = orderedKey(score, members[index]!);
-        keys.push(key);
-        values.push(NO_BYTES);
-        return key.slice(1, MEMBER_OFFSET);
-      },
-    });
-    tree.update({ keys, isScattered: false, change: (index) => values[index] });
+    updateNumbers(tree, SCORES, hashedKeys(members, work), members, scoreOf);
   }
 
   #rankOfKey(key: Uint8Array): number {

@@ -8,9 +8,11 @@
  *     state = last id, greatest deleted id, u56 entries added, u48 length, u48 next number
  */
 import { readUint, writeUint } from "../../lib/big-endian.ts";
+import { copyBytes } from "../../lib/copy-bytes.ts";
 import { Collection } from "../collection.ts";
 import type { EventName } from "../events.ts";
 import type { Transaction } from "../transaction.ts";
+import type { Item } from "../tree/fields.ts";
 import type { Spans } from "../tree/spans.ts";
 import type { Tree } from "../tree/tree.ts";
 import { compareIds, ID_BYTES, MIN_ID, type StreamId } from "./id.ts";
@@ -101,6 +103,21 @@ export class Stream {
     this.lastId = id;
     this.entriesAdded = Math.min(this.entriesAdded + 1, Number.MAX_SAFE_INTEGER);
     this.#length++;
+  }
+
+  /**
+   * Gives a new stream its entries, as ascending ids with encoded fields. The caller sets `lastId` and
+   * `entriesAdded`.
+   */
+  fill(entries: readonly Item[]): void {
+    const items = entries.map(({ key: id, value }) => {
+      const key = new Uint8Array(ENTRIES.length + ID_BYTES);
+      key[0] = ENTRIES[0]!;
+      copyBytes(key, ENTRIES.length, id, 0, ID_BYTES);
+      return { key, value };
+    });
+    this.tree.insertAt(0, items);
+    this.#length = items.length;
   }
 
   /** Returns whether the entry existed. */

@@ -3,6 +3,7 @@ import { deadlineAllows, deadlineOf, deadlineOnWall, hasExpired } from "../../da
 import type { EventName } from "../../data/events.ts";
 import { createHash, type Hash, openHash, validateExpiringField } from "../../data/hash.ts";
 import type { Transaction } from "../../data/transaction.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
 import type { Arguments } from "../arguments.ts";
 import type { Execute, Resumable } from "../command.ts";
 import { keyAt } from "../key-specs.ts";
@@ -96,19 +97,22 @@ function expiring(name: string, unit: Unit, time: string, summary: string): Coll
     const { time, condition, fields } = parseExpire(args, unit, transaction.wallMs);
     const deadline = newDeadline(transaction, time, fields)!;
     const isOver = hasExpired(deadline, transaction.nowMs);
-    let isChanged = false;
+    // The fields are changed together, but a repeated field must see its earlier change.
+    const changed = new Map<string, Uint8Array>();
     reply.arrayHeader(fields.length);
     for (const field of fields) {
-      const before = hash?.deadlineOf(field);
+      const text = nameOfBytes(field);
+      const before = !changed.has(text) ? hash?.deadlineOf(field) : isOver ? undefined : deadline;
       if (before === undefined) reply.integer(NO_FIELD);
       else if (!deadlineAllows(condition, before, deadline)) reply.integer(REFUSED);
       else {
-        changeDeadline(transaction, hash!, field, deadline);
-        isChanged = true;
+        changed.set(text, field);
         reply.integer(isOver ? DELETED : CHANGED);
       }
     }
-    if (isChanged) hash!.save(eventOf(transaction, deadline));
+    if (changed.size === 0) return;
+    changeDeadlines(transaction, hash!, [...changed.values()], deadline);
+    hash!.save(eventOf(transaction, deadline));
   };
   const syntax = `key ${time} [NX | XX | GT | LT] ${FIELDS}`;
   return { name, arity: -6, flags: ["write", "fast"], keys: UPDATE, summary, syntax, execute };
@@ -204,7 +208,7 @@ function setAndExpire(transaction: Transaction, args: Arguments, reply: Reply): 
   // Fields that expire at once are saved first, so that a new key is reported before it is deleted.
   const isOver = deadline !== undefined && hasExpired(deadline, transaction.nowMs);
   if (isOver) hash.save("hset");
-  if (deadline !== undefined) for (const field of fields) changeDeadline(transaction, hash, field, deadline);
+  if (deadline !== undefined) changeDeadlines(transaction, hash, fields, deadline);
   hash.save(isOver ? "hdel" : "hset");
   if (deadline !== undefined && !isOver) transaction.notify(key, "hexpire");
   reply.integer(CHANGED);
@@ -228,6 +232,11 @@ function changeDeadline({ nowMs }: Transaction, hash: Hash, field: Uint8Array, d
   if (deadline === 0 && hash.deadlineOf(field) === 0) return false;
   hash.setDeadline(field, deadline);
   return true;
+}
+
+function changeDeadlines(transaction: Transaction, hash: Hash, fields: Arguments, deadline: number): void {
+  if (deadline > transaction.nowMs) hash.setDeadlines(fields.map((key) => ({ key, deadline })));
+  else for (const field of fields) changeDeadline(transaction, hash, field, deadline);
 }
 
 function eventOf({ nowMs }: Transaction, deadline: number): EventName {

@@ -10,6 +10,7 @@ import { CommandError } from "../errors.ts";
 import { BAD_FOOTER, decodePayload, encodePayload, resultOf, withFooter } from "./dump-payload.ts";
 import { OPCODE } from "./file-header.ts";
 import { ListpackWriter } from "./listpack.ts";
+import { idOfHalves } from "./stream-node.ts";
 import { RDB_TYPE, type RdbValue } from "./value.ts";
 
 const BAD_DATA = "ERR Bad data format";
@@ -254,4 +255,23 @@ test("a damaged payload is refused, or is read as a value that can be written an
     expect(read(decodePayload(payload, (found) => resultOf(encodePayload(found, 11))))).toEqual(value);
   }
   expect(accepted).toBeGreaterThan(100);
+});
+
+test("the ids of a stream survive offsets of any size and sign from the base of their node", () => {
+  const random = seededRandom(testSeed("dump-payload.test.ts"));
+  const upTo = (bits: number): bigint =>
+    (BigInt(random.below(2 ** 20)) << BigInt(random.below(bits + 1))) >> 20n;
+  let ms = 2n ** 32n - 1000n;
+  const ids = Array.from({ length: 2000 }, () => {
+    ms += 1n + upTo(29);
+    return idOfHalves(ms, 2n ** 40n + upTo(36) - upTo(20));
+  });
+  const payload = resultOf(
+    encodePayload({
+      type: "stream",
+      elements: ids.map((id) => ({ id, fields: [id, id] })),
+      state: () => ({ lastId: ids.at(-1)!, maxDeletedId: ids[0]!, entriesAdded: 2000, groups: [] }),
+    }),
+  );
+  expect(read(payload)).toMatchObject({ entries: ids.map((id) => ({ id: formatId(id) })) });
 });

@@ -43,7 +43,7 @@ export function* listpackItems(bytes: Uint8Array): Generator<PackedItem, void> {
 }
 
 export function bytesOf(item: PackedItem): Uint8Array {
-  return item instanceof Uint8Array ? item : formatInt64(BigInt(item));
+  return typeof item === "object" ? item : formatInt64(item);
 }
 
 function readItem(source: ArraySource, first: number): PackedItem {

@@ -5,8 +5,8 @@ import { LOWEST_LIMITS } from "../../../protocol/step-limits.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { decodeFields, encodeFields } from "../../data/stream/entry.ts";
 import { type Consumer, ConsumerGroup } from "../../data/stream/group.ts";
-import type { StreamId } from "../../data/stream/id.ts";
 import type { Stream } from "../../data/stream/stream.ts";
+import type { Item } from "../../data/tree/fields.ts";
 import { type BuildLimit, checked } from "./build-limit.ts";
 import {
   type RdbConsumer,
@@ -33,7 +33,7 @@ export function loadStream(stream: Stream): RdbStream {
 
 /** Reads all of `value` into an empty stream, and returns that. */
 export function fillStream(stream: Stream, value: RdbStream, limit: BuildLimit): Stream {
-  for (const [id, fields] of limit.take(encodeEntries(value.elements))) stream.append(id, fields);
+  stream.fill(limit.take(encodeEntries(value.elements)));
   const state = value.state();
   stream.lastId = state.lastId;
   stream.maxDeletedId = state.maxDeletedId;
@@ -77,12 +77,12 @@ function loadConsumer(group: ConsumerGroup, consumer: Consumer): RdbConsumer {
  * The entries of a node share their field names, so a short payload can hold far more bytes than a
  * transaction.
  */
-function* encodeEntries(entries: Iterable<RdbEntry>): Generator<[StreamId, Uint8Array], void> {
+function* encodeEntries(entries: Iterable<RdbEntry>): Generator<Item, void> {
   let bytes = 0;
   for (const { id, fields } of entries) {
     const encoded = checked(encodeFields(fields));
     bytes += encoded.length;
     if (bytes > CALL_BYTES_MAX) throw transactionTooLarge(LOWEST_LIMITS);
-    yield [id, encoded];
+    yield { key: id, value: encoded };
   }
 }

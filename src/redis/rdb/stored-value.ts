@@ -5,7 +5,7 @@ import { typeOf } from "../../data/collection-header.ts";
 import { deadlineOf, deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import type { EventName } from "../../data/events.ts";
 import { FieldMap } from "../../data/field-map.ts";
-import { createHash, Hash } from "../../data/hash.ts";
+import { createHash, type FieldDeadline, Hash } from "../../data/hash.ts";
 import { openDocument, writeDocument } from "../../data/json/document.ts";
 import { createList, pushElements } from "../../data/list.ts";
 import { noteRead } from "../../data/note-read.ts";
@@ -131,14 +131,14 @@ export function buildValue(
 
 function fillHash(transaction: Transaction, hash: Hash, fields: readonly RdbField[]): Hash | undefined {
   const { nowMs, wallMs, expiredMs, limits } = transaction;
-  const items: (Item & { readonly deadline: number })[] = [];
+  const items: (Item & FieldDeadline)[] = [];
   for (const [field, content, atMs] of fields) {
     const deadline = atMs === undefined ? 0 : deadlineOf("at", atMs, nowMs, wallMs);
     if (!hasExpired(deadline, expiredMs))
       items.push({ key: checked(field), value: checked(content, limits), deadline });
   }
   if (hash.setAll(items) < items.length) malformed("a field occurs twice");
-  for (const { key, deadline } of items) if (deadline !== 0) hash.setDeadline(key, deadline);
+  hash.setDeadlines(items.filter(({ deadline }) => deadline !== 0));
   return items.length === 0 ? undefined : hash;
 }
 

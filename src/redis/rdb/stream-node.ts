@@ -38,7 +38,6 @@ export function* nodeEntries(base: StreamId, listpack: Uint8Array): Generator<Rd
     const value = count();
     return 2 * value > RESP_ARGUMENTS_MAX ? malformed("an entry of the stream has too many fields") : value;
   };
-  const [baseMs, baseSequence] = halvesOf(base);
 
   let live = count();
   const total = live + count();
@@ -47,7 +46,7 @@ export function* nodeEntries(base: StreamId, listpack: Uint8Array): Generator<Rd
   if (count() !== 0) malformed("a node of the stream has a wrong header");
   for (let i = 0; i < total; i++) {
     const flags = count();
-    const id = idOfHalves(baseMs + BigInt(integer()), baseSequence + BigInt(integer()));
+    const id = offsetId(base, integer(), integer());
     const isShared = (flags & HAS_SHARED_FIELDS) !== 0;
     const length = isShared ? shared.length : fieldCount();
     const fields: Uint8Array[] = [];
@@ -156,6 +155,21 @@ function difference(id: StreamId, base: StreamId, at: number): number | bigint {
   for (let i = at; i < at + 8; i++) value = value * 256 + (id[i]! - base[i]!);
   if (Math.abs(value) < 2 ** 52) return value;
   return BigInt.asIntN(64, viewOf(id).getBigUint64(at) - viewOf(base).getBigUint64(at));
+}
+
+/** Adds to each half of `base`. A `number` has 32 bits. Longer offsets are rare, and `bigint` is slow. */
+function offsetId(base: StreamId, ms: number | bigint, sequence: number | bigint): StreamId {
+  if (typeof ms === "bigint" || typeof sequence === "bigint") {
+    const [baseMs, baseSequence] = halvesOf(base);
+    return idOfHalves(baseMs + BigInt(ms), baseSequence + BigInt(sequence));
+  }
+  const id = new Uint8Array(ID_BYTES);
+  for (let at = ID_BYTES - 1, carry = sequence; at >= 0; at--) {
+    const sum = base[at]! + (carry & 0xff);
+    id[at] = sum;
+    carry = at === 8 ? ms : (carry >> 8) + (sum >> 8);
+  }
+  return id;
 }
 
 export function halvesOf(id: StreamId): [ms: bigint, sequence: bigint] {

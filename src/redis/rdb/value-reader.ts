@@ -1,6 +1,6 @@
 /** Reads a value in any encoding of Redis 6.2 to 8 and Valkey 9. */
 import { parseDouble } from "../arguments.ts";
-import { ArraySource, readSigned, readUnsigned, viewOf } from "./byte-source.ts";
+import { ArraySource, readSigned, readUnsigned } from "./byte-source.ts";
 import { fieldsWithDeadlines } from "./hash-reader.ts";
 import { bytesOf, listpackItems, type PackedItem } from "./listpack.ts";
 import { readModuleValue } from "./module-codec.ts";
@@ -11,6 +11,7 @@ import { ziplistItems } from "./ziplist.ts";
 
 const PLAIN_NODE = 1;
 const PACKED_NODE = 2;
+const SCRATCH = new DataView(new ArrayBuffer(8));
 
 /**
  * Begins to read a value of the given `RDB_TYPE`. The input is at the end of the value once the caller has
@@ -25,17 +26,17 @@ export function readValue(input: RdbInput, type: number, isValkey: boolean): Rdb
     case RDB_TYPE.list:
       return { type: "list", elements: counted(input, string) };
     case RDB_TYPE.listZiplist:
-      return { type: "list", elements: strings(ziplistItems(string())) };
+      return { type: "list", elements: strings([ziplistItems(string())]) };
     case RDB_TYPE.listOfZiplists:
-      return { type: "list", elements: strings(flatten(counted(input, () => ziplistItems(string())))) };
+      return { type: "list", elements: strings(counted(input, () => ziplistItems(string()))) };
     case RDB_TYPE.listOfListpacks:
-      return { type: "list", elements: strings(flatten(counted(input, () => listNode(input)))) };
+      return { type: "list", elements: strings(counted(input, () => listNode(input))) };
     case RDB_TYPE.set:
       return { type: "set", elements: counted(input, string) };
     case RDB_TYPE.intset:
-      return { type: "set", elements: strings(intsetItems(string())) };
+      return { type: "set", elements: strings([intsetItems(string())]) };
     case RDB_TYPE.setListpack:
-      return { type: "set", elements: strings(listpackItems(string())) };
+      return { type: "set", elements: strings([listpackItems(string())]) };
     case RDB_TYPE.hash:
       return { type: "hash", elements: counted(input, () => [string(), string()]) };
     case RDB_TYPE.hashZiplist:
@@ -90,15 +91,13 @@ function* counted<Element>(input: RdbInput, read: () => Element): Generator<Elem
   for (let i = 0; i < count; i++) yield read();
 }
 
-function* flatten(nodes: Iterable<Iterable<PackedItem>>): Generator<PackedItem, void> {
-  for (const node of nodes) yield* node;
-}
-
-function* strings(items: Iterable<PackedItem>): Generator<Uint8Array, void> {
+function* strings(nodes: Iterable<Iterable<PackedItem>>): Generator<Uint8Array, void> {
   let isEmpty = true;
-  for (const item of items) {
-    isEmpty = false;
-    yield bytesOf(item);
+  for (const items of nodes) {
+    for (const item of items) {
+      isEmpty = false;
+      yield bytesOf(item);
+    }
   }
   if (isEmpty) malformed("the collection is empty");
 }
@@ -107,7 +106,7 @@ function* pairs<Pair>(
   items: Generator<PackedItem, void>,
   combine: (first: Uint8Array, second: PackedItem) => Pair,
 ): Generator<Pair, void> {
-  for (const first of strings(items)) {
+  for (const first of strings([items])) {
     yield combine(first, items.next().value ?? malformed("the last pair is incomplete"));
   }
 }
@@ -147,6 +146,7 @@ function textScore({ source }: RdbInput): number {
 }
 
 function binaryScore({ source }: RdbInput): number {
-  const score = viewOf(source.bytes(8)).getFloat64(0, true);
+  for (let at = 0; at < 8; at++) SCRATCH.setUint8(at, source.byte());
+  const score = SCRATCH.getFloat64(0, true);
   return Number.isNaN(score) ? malformed("a score is not a number") : score;
 }
