@@ -114,13 +114,15 @@ function edgeOf({ pages, indexes }: Path, count: number): Edge {
 function cutsOf(limits: PageLimits, page: Page, edge: Edge): number[] {
   const { length } = page;
   const fill = fillOf(limits, page);
-  const share = edge === undefined ? fill / Math.ceil(fill / SPLIT_FILL_MAX) : 1;
+  const evenParts = edge === undefined ? Math.ceil(fill / SPLIT_FILL_MAX) : 1;
   // Items are counted from the end at which the pages are filled first.
   const fillBetween = (from: number, to: number): number =>
     edge === "first" ? fillOf(limits, page, length - to, length - from) : fillOf(limits, page, from, to);
   const cuts: number[] = [];
   for (let start = 0, end = 1; end < length; end++) {
-    if (fillBetween(start, end) < share && fillBetween(start, end + 1) <= 1) continue;
+    const part = cuts.length + 1;
+    const exceedsShare = part < evenParts && fillBetween(0, end + 1) > (part * fill) / evenParts;
+    if (!exceedsShare && fillBetween(start, end + 1) <= 1) continue;
     cuts.push(edge === "first" ? length - end : end);
     start = end;
   }
