@@ -16,6 +16,8 @@ const REDUCER_US = 0.1;
 const GROUPS_PER_ROW_MAX = 4096;
 /** A single map of a million groups would block the node for 100 ms when it grows. */
 const MAPS = 32;
+/** The first groups share one map, so that their rows need no hash to choose it. */
+const EARLY_GROUPS = 4096;
 /** No byte string begins with this character. */
 const IDENTITY_MARK = "\u0100";
 
@@ -29,7 +31,8 @@ export class Groups {
   readonly #reducers: readonly Reducer[];
   readonly #random: Random;
   /** By the value of the only property, unless that is a list. Otherwise by the identity of the values. */
-  readonly #numbers: Map<Value, number>[] = [];
+  readonly #earlyNumbers = new Map<Value, number>();
+  readonly #laterNumbers: Map<Value, number>[] = [];
   /** These have one item for each property, or for each reducer, of each group. */
   readonly #values: Value[] = [];
   readonly #states: unknown[] = [];
@@ -82,12 +85,14 @@ export class Groups {
   /** Adds the group if it is new. */
   #numberOf(values: readonly Value[]): number {
     const isSimple = values.length === 1 && !Array.isArray(values[0]);
+    if (values.length === 0 && this.count > 0) return 0;
     const key = isSimple ? values[0]! : IDENTITY_MARK + identityOf(values);
-    const map = Bun.hash.crc32(String(key)) % MAPS;
-    const known = this.#numbers[map]?.get(key);
+    const early = this.#earlyNumbers.get(key);
+    if (early !== undefined) return early;
+    const numbers = this.count < EARLY_GROUPS ? this.#earlyNumbers : this.#laterNumbersFor(key);
+    const known = numbers.get(key);
     if (known !== undefined) return known;
-    this.#numbers[map] ??= new Map();
-    this.#numbers[map].set(key, this.count);
+    numbers.set(key, this.count);
     this.bytes += GROUP_BYTES + (isSimple ? 0 : bytesOfValue(key));
     for (const value of values) {
       this.#values.push(value);
@@ -98,6 +103,12 @@ export class Groups {
       this.bytes += ITEM_BYTES + reducer.bytes;
     }
     return this.count++;
+  }
+
+  #laterNumbersFor(key: Value): Map<Value, number> {
+    const map = Bun.hash.crc32(String(key)) % MAPS;
+    this.#laterNumbers[map] ??= new Map();
+    return this.#laterNumbers[map];
   }
 }
 
