@@ -1,7 +1,8 @@
 /** The ids of stream entries. */
 import { readUint, writeUint } from "../../lib/big-endian.ts";
-import { nameOfBytes } from "../../lib/bytes.ts";
+import { nameOfBytes, nameOfSlice, writeName } from "../../lib/bytes.ts";
 import { SAFE_DIGITS } from "../integer.ts";
+import type { ByteSink } from "../tree/fields.ts";
 
 /**
  * Milliseconds and a sequence number as two big-endian u64, so ids sort as their bytes do. Never modified.
@@ -15,6 +16,10 @@ export const MAX_ID: StreamId = new Uint8Array(ID_BYTES).fill(0xff);
 
 const ID_TEXT = /^\s*\+?(\d+)(?:-\s*\+?(\d+))?$/;
 const ID_TEXT_BYTES_MAX = 127;
+/** Room for two numbers of 20 digits, and the dash between them. */
+const TEXT = new Uint8Array(41);
+const DASH = 0x2d;
+const ZERO = 0x30;
 
 /** Parses `ms-sequence`, or `ms` with the sequence number of `fallback`. `undefined`: the text is invalid. */
 export function parseId(text: Uint8Array, fallback = MIN_ID): StreamId | undefined {
@@ -26,7 +31,12 @@ export function parseId(text: Uint8Array, fallback = MIN_ID): StreamId | undefin
 }
 
 export function formatId(id: StreamId): string {
-  return `${readHalf(id, 0)}-${readHalf(id, HALF)}`;
+  return nameOfSlice(TEXT, printId(id), TEXT.length);
+}
+
+/** Like `formatId`, without the cost of a string. */
+export function writeId(sink: ByteSink, id: StreamId): void {
+  sink.bulk(TEXT, printId(id), TEXT.length);
 }
 
 /** Faster than `compareBytes` for so few bytes. */
@@ -58,9 +68,26 @@ export function adjacentId(id: StreamId, step: 1 | -1): StreamId | undefined {
   return undefined;
 }
 
-function readHalf(id: StreamId, at: number): number | bigint {
-  const value = readUint(id, at, HALF);
-  return Number.isSafeInteger(value) ? value : new DataView(id.buffer, id.byteOffset).getBigUint64(at);
+/** Puts the text of an id at the end of `TEXT`, and returns the offset at which it begins. */
+function printId(id: StreamId): number {
+  const dash = printHalf(id, HALF, TEXT.length) - 1;
+  TEXT[dash] = DASH;
+  return printHalf(id, 0, dash);
+}
+
+function printHalf(id: StreamId, at: number, end: number): number {
+  let rest = readUint(id, at, HALF);
+  if (!Number.isSafeInteger(rest)) {
+    const digits = String(new DataView(id.buffer, id.byteOffset).getBigUint64(at));
+    return writeName(TEXT, end - digits.length, digits) - digits.length;
+  }
+  let start = end;
+  do {
+    const tens = Math.floor(rest / 10);
+    TEXT[--start] = ZERO + (rest - 10 * tens);
+    rest = tens;
+  } while (rest > 0);
+  return start;
 }
 
 function writeHalf(id: StreamId, at: number, digits: string): boolean {

@@ -1,7 +1,7 @@
 /** XCLAIM and XAUTOCLAIM. */
 
 import type { Consumer, ConsumerGroup } from "../../data/stream/group.ts";
-import { compareIds, MAX_ID, MIN_ID, parseId, type StreamId } from "../../data/stream/id.ts";
+import { compareIds, MAX_ID, MIN_ID, parseId, type StreamId, writeId } from "../../data/stream/id.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, optionName, parseCount, shownText } from "../arguments.ts";
 import type { Environment } from "../environment.ts";
@@ -17,7 +17,6 @@ import {
   NONDETERMINISTIC,
   parseBound,
   writeEntry,
-  writeId,
 } from "./stream-parts.ts";
 import { BASE_BYTES, Room } from "./stream-room.ts";
 

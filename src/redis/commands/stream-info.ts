@@ -1,6 +1,6 @@
 /** XINFO. */
 import { type Consumer, ConsumerGroup, decodePending, UNKNOWN } from "../../data/stream/group.ts";
-import { formatId, MAX_ID, MIN_ID, type StreamId } from "../../data/stream/id.ts";
+import { formatId, MAX_ID, MIN_ID, type StreamId, writeId } from "../../data/stream/id.ts";
 import { lagOf } from "../../data/stream/lag.ts";
 import type { Section } from "../../data/stream/section.ts";
 import type { Stream } from "../../data/stream/stream.ts";
@@ -13,14 +13,7 @@ import { CommandError, wrongSubcommand } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import { collectionCommands } from "./collection-parts.ts";
-import {
-  existingStream,
-  groupIn,
-  NONDETERMINISTIC,
-  writeEntries,
-  writeEntry,
-  writeId,
-} from "./stream-parts.ts";
+import { existingStream, groupIn, NONDETERMINISTIC, writeEntries, writeEntry } from "./stream-parts.ts";
 
 /** `undefined` is written as null. */
 type Properties = Readonly<Record<string, number | string | Uint8Array | undefined>>;

@@ -1,7 +1,7 @@
 /** What the commands of streams share. */
 import { streamSink, stringCountOf, writeFields } from "../../data/stream/entry.ts";
 import { type Consumer, ConsumerGroup } from "../../data/stream/group.ts";
-import { adjacentId, formatId, MAX_ID, MIN_ID, parseId, type StreamId } from "../../data/stream/id.ts";
+import { adjacentId, MAX_ID, MIN_ID, parseId, type StreamId, writeId } from "../../data/stream/id.ts";
 import type { Span } from "../../data/stream/section.ts";
 import { Stream } from "../../data/stream/stream.ts";
 import { NO_EVENT, type Transaction } from "../../data/transaction.ts";
@@ -118,10 +118,6 @@ export function actAsConsumer(
   consumer.seenMs = wallMs;
   group.saveConsumer(consumer);
   group.stream.save(known === undefined ? CONSUMER_CREATED : NO_EVENT);
-}
-
-export function writeId(reply: Reply, id: StreamId): void {
-  reply.text(formatId(id));
 }
 
 /** `fields` is `undefined` for a pending entry that was deleted. They begin at the offset `start`. */

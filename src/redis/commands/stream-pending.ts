@@ -1,7 +1,7 @@
 /** XACK and XPENDING. */
 
 import { type ConsumerGroup, decodePending, type Pending } from "../../data/stream/group.ts";
-import type { StreamId } from "../../data/stream/id.ts";
+import { type StreamId, writeId } from "../../data/stream/id.ts";
 import { NO_EVENT, type Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
 import type { Resumable } from "../command.ts";
@@ -10,7 +10,7 @@ import { keyAt } from "../key-specs.ts";
 import type { Reply } from "../reply.ts";
 import { collectionCommands } from "./collection-parts.ts";
 import { CHANGES_STREAM } from "./shared-differences.ts";
-import { exactId, existingGroup, NONDETERMINISTIC, openGroup, parseBound, writeId } from "./stream-parts.ts";
+import { exactId, existingGroup, NONDETERMINISTIC, openGroup, parseBound } from "./stream-parts.ts";
 
 export const STREAM_PENDING_COMMANDS = collectionCommands("stream", "stream", [
   {

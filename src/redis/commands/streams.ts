@@ -1,7 +1,15 @@
 /** The commands that add, remove and list the entries of a stream. */
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { encodeFields } from "../../data/stream/entry.ts";
-import { adjacentId, compareIds, haveSameTime, idAt, MIN_ID, type StreamId } from "../../data/stream/id.ts";
+import {
+  adjacentId,
+  compareIds,
+  haveSameTime,
+  idAt,
+  MIN_ID,
+  type StreamId,
+  writeId,
+} from "../../data/stream/id.ts";
 import { Stream } from "../../data/stream/stream.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
@@ -18,7 +26,6 @@ import {
   POLICY_SYNTAX,
   parseBound,
   writeEntries,
-  writeId,
 } from "./stream-parts.ts";
 import { parseTrimming, trim } from "./stream-trimming.ts";
 
