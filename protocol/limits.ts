@@ -4,7 +4,7 @@
 export const KEY_BYTES_MAX = 65_535;
 /** Longest value that every cluster accepts. `step-limits.ts` raises this limit and the next ones. */
 export const VALUE_BYTES_MAX = 8 * 1024 * 1024;
-/** Longest string, hash value or list element in any cluster. */
+/** Longest string, hash value, list element or JSON document in any cluster. */
 export const LARGE_VALUE_BYTES_MAX = 64 * 1024 * 1024;
 /**
  * Longest list of commands of a call or a query, and the most bytes that a step of a call may change and

@@ -4,6 +4,7 @@ import { KEY_TYPE_ROWS, type KeyType, type ModuleType } from "../../protocol/key
 import { FIXED_LIMITS, HIGHEST_LIMITS, remedyFor } from "../../protocol/step-limits.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { bodyOf, isOfValkey } from "../redis/rdb/dump-payload.ts";
+import { LARGE_TYPES } from "../redis/rdb/found-value.ts";
 import { RdbInput } from "../redis/rdb/primitives.ts";
 import { type RdbEntry, type RdbField, type RdbValue, TYPE_NAMES } from "../redis/rdb/value.ts";
 import { readValue } from "../redis/rdb/value-reader.ts";
@@ -61,7 +62,7 @@ export async function* chunksOf(value: Value, limits = HIGHEST_LIMITS): AsyncGen
   for await (const part of partsOf(value)) {
     last = part;
     for (const element of part.elements) {
-      const size = sizeOf(element, part.type === "list" || part.type === "hash" ? limits : FIXED_LIMITS);
+      const size = sizeOf(element, LARGE_TYPES.has(part.type) ? limits : FIXED_LIMITS);
       if (elements.length === CHUNK_ELEMENTS || (elements.length > 0 && bytes + size > CHUNK_BYTES)) {
         yield chunk(part.type, false);
         elements = [];

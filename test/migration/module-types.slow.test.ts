@@ -4,9 +4,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
+import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { type Client, type CommandArgument, connect } from "../../src/client/client.ts";
 import { DEFAULT_SETTINGS, encodeLayout, newLayout } from "../../src/data/bloom/layout.ts";
-import { DOCUMENT_BYTES_MAX } from "../../src/data/json/text.ts";
+import { STATE_OFFSET } from "../../src/data/collection-header.ts";
 import type { FileHandle } from "../../src/env/env.ts";
 import { CutOver } from "../../src/migration/cut-over.ts";
 import { exportFile } from "../../src/migration/export/export.ts";
@@ -34,6 +35,8 @@ import { serverAt, testJob } from "../support/test-job.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "flotilla-module-types-"));
 const SERVER = { password: undefined, tls: undefined, temporaryDirectory: directory, hasKeyspace: false };
+/** With the lowest `--step-mib`. */
+const DOCUMENT_BYTES_MAX = VALUE_BYTES_MAX - STATE_OFFSET;
 const source = await startNode();
 await writeModuleKeys(source.client);
 const STATE = await stateOf(source.client);
@@ -104,6 +107,21 @@ test.each(["all.jsonl", "all.rdb"])("an export to %s is imported unchanged", asy
     false,
   ]);
 });
+
+test.each(["large.jsonl", "large.rdb", "a server"])(
+  "a document above 8 MiB moves through %s, into a cluster that allows it",
+  async (name) => {
+    await using from = await startNode({ stepMib: 21 });
+    await using copy = await startNode({ stepMib: 21 });
+    await using small = await startNode();
+    const text = JSON.stringify({ text: "x".repeat(VALUE_BYTES_MAX), last: 1 });
+    await from.client.command(["JSON.SET", "large", "$", text]);
+    const location = name === "a server" ? `redis://${from.address}` : await exported(from.client, name);
+    expect(await imported(copy.client, location)).toEqual([]);
+    expect((await copy.client.command(["JSON.GET", "large"])) === text).toBe(true);
+    expect(await imported(small.client, location)).toEqual([expect.stringContaining("raise --step-mib")]);
+  },
+);
 
 test("two tasks of an import may open a new database at the same time", async () => {
   await using copy = await startNode();

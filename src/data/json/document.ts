@@ -15,8 +15,8 @@ import { wrongType } from "../errors.ts";
 import type { EventName } from "../events.ts";
 import { noteRead } from "../note-read.ts";
 import type { Transaction } from "../transaction.ts";
-import { checkedSize, coalesced, growthOf } from "./splices.ts";
-import { rootOf, type Value } from "./text.ts";
+import { coalesced, growthOf } from "./splices.ts";
+import { checkedSize, rootOf, type Value } from "./text.ts";
 
 export interface Document {
   /** Its text is borrowed until the next call of a method of the transaction. */
@@ -29,8 +29,12 @@ export interface Document {
 const HEADER = emptyHeader("json");
 /** About the size of a splice in the log, without its key and its value. */
 const SPLICE_BYTES = 24;
-/** Each splice moves the rest of the text on every replica. One edit moves at most about this many bytes. */
+/**
+ * A splice may move the rest of the text in memory. One edit moves at most about this many bytes, or has at
+ * most about `FEW_SPLICES`.
+ */
 const MOVED_BYTES_MAX = 64 * 1024 * 1024;
+const FEW_SPLICES = 8;
 
 /** Returns `undefined` if the key is missing. Throws `DataError` (WRONG_TYPE) if it has another type. */
 export function openDocument(transaction: Transaction, key: Uint8Array): Document | undefined {
@@ -68,8 +72,12 @@ export function editDocument(
   event: EventName,
 ): void {
   if (splices.length === 0) return;
-  const size = checkedSize(text.length + growthOf(splices));
-  const gapMin = Math.max(key.length + SPLICE_BYTES, (text.length * size) / MOVED_BYTES_MAX);
+  const size = checkedSize(text.length + growthOf(splices), transaction.limits);
+  const splicesMax = Math.max(FEW_SPLICES, MOVED_BYTES_MAX / size);
+  const gapMin = Math.max(
+    key.length + SPLICE_BYTES,
+    splices.length > splicesMax ? text.length / splicesMax : 0,
+  );
   const joined = splices.length === 1 ? splices : coalesced(text, splices, gapMin, transaction.work);
   // The splices are applied from the end, so that the offsets of the others stay valid. Those that shrink the
   // text go first, because a restore from a backup checks the limit of a value after each splice.

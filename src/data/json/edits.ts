@@ -3,14 +3,16 @@
  * leaves the document unchanged.
  */
 import type { Splice } from "../../../protocol/log/mutations.ts";
+import type { StepLimits } from "../../../protocol/step-limits.ts";
 import { concatBytes, nameOfBytes } from "../../lib/bytes.ts";
 import { HELD_ITEM_BYTES, type Work } from "../work-meter.ts";
 import type { Path } from "./path.ts";
 import { type Change, rebuilt } from "./rebuild.ts";
 import { select } from "./select.ts";
-import { checkedSize, growthOf, replacing, spliced } from "./splices.ts";
+import { growthOf, replacing, spliced } from "./splices.ts";
 import {
   COLON,
+  checkedSize,
   contentOf,
   DEPTH_MAX,
   depthOf,
@@ -22,9 +24,8 @@ import {
   membersByName,
   nameOf,
   nextSibling,
-  rootOf,
   SEPARATOR,
-  type Value,
+  Value,
 } from "./text.ts";
 
 /** The change of one value, and what the command replies for it. */
@@ -51,7 +52,7 @@ const EDITED_MATCH_BYTES = 8 * HELD_ITEM_BYTES;
  */
 export function editEach<Result>(
   matches: readonly Value[],
-  work: Work,
+  { work, limits }: { readonly work: Work; readonly limits: StepLimits },
   edit: (value: Value) => Edit<Result> | undefined,
 ): Edit<(Result | undefined)[]> {
   const result = new Array<Result | undefined>(matches.length);
@@ -60,19 +61,19 @@ export function editEach<Result>(
   let growth = 0;
   for (const index of indexesByOffset(matches, -1, work)) {
     const match = matches[index]!;
-    const { start, end, nameStart, depth } = match;
+    const { start, nameStart, depth } = match;
     const inner: Splice[] = [];
-    while (pending.length > 0 && pending.at(-1)!.offset < end) inner.push(pending.pop()!);
+    while (pending.length > 0 && pending.at(-1)!.offset < match.end) inner.push(pending.pop()!);
     const text = inner.length > 0 ? spliced(match, inner, work) : undefined;
-    const value = text === undefined ? match : { ...rootOf(text), nameStart: nameStart - start, depth };
+    const value = text === undefined ? match : new Value(text, nameStart - start, 0, depth, text.length);
     const edited = edit(value);
     work.chargeBytes();
     result[index] = edited?.result;
     let splices = edited?.splices ?? inner;
     if (edited !== undefined && text !== undefined)
-      splices = [replacing(start, end, spliced(value, splices, work))];
+      splices = [replacing(start, match.end, spliced(value, splices, work))];
     // The remaining edits cannot remove more than the whole document, so this growth can no longer fit.
-    growth = checkedSize(growth + growthOf(splices) - growthOf(inner));
+    growth = checkedSize(growth + growthOf(splices) - growthOf(inner), limits);
     for (let i = splices.length - 1; i >= 0; i--) pending.push(splices[i]!);
   }
   return { splices: pending.reverse(), result };
@@ -161,6 +162,7 @@ export function merge(target: Value, patch: Value, work: Work): Splice[] {
   for (let member = firstChild(target, work); member !== undefined; member = nextSibling(member, work)) {
     const name = latin1Of(nameOf(member));
     if (patched.has(name)) members.set(name, member);
+    if (members.size === patched.size) break;
   }
   const changes: Change[] = [];
   for (const [name, value] of patched) {
@@ -190,9 +192,10 @@ function withoutNulls(patch: Value, work: Work): Splice[] {
 export function deleteWithin(container: Value, targets: Value[], work: Work): Splice[] {
   const changes: Change[] = [];
   for (let child = firstChild(container, work); child !== undefined; child = nextSibling(child, work)) {
-    if (targets.at(-1)?.start === child.start) changes.push({ child: targets.pop()!, splices: undefined });
-    else if (hasTarget(child, targets)) changes.push({ child, splices: deleteWithin(child, targets, work) });
-    if (!hasTarget(container, targets)) break;
+    const { start } = targets.at(-1)!;
+    if (start === child.start) changes.push({ child: targets.pop()!, splices: undefined });
+    else if (child.endsAfter(start)) changes.push({ child, splices: deleteWithin(child, targets, work) });
+    if (targets.length === 0) break;
   }
   const isObject = kindOf(container) === "object";
   return rebuilt(container, isObject ? inOrderOfRemoval(changes, work) : changes, isObject, work);

@@ -21,9 +21,17 @@ export interface Layout {
   readonly space: Uint8Array;
 }
 
-/** The caller owns the result. Throws `JsonError` if it would be too large for a reply. */
-export function formatJson(text: Uint8Array, { indent, newline, space }: Layout, work: Work): Uint8Array {
-  const output = new ByteWriter(undefined, checkedReplySize);
+/**
+ * The caller owns the result. Throws `JsonError` if it would be too large for a reply about the document with
+ * the text `whole`.
+ */
+export function formatJson(
+  text: Uint8Array,
+  { indent, newline, space }: Layout,
+  work: Work,
+  whole?: Uint8Array,
+): Uint8Array {
+  const output = new ByteWriter(undefined, (bytes) => checkedReplySize(bytes, whole));
   let written = 0;
   for (let at = 0, depth = 0; at < text.length; ) {
     const byte = text[at]!;
@@ -40,7 +48,7 @@ export function formatJson(text: Uint8Array, { indent, newline, space }: Layout,
     if (byte !== COLON && indent.length > 0) for (let i = 0; i < depth; i++) output.append(indent);
   }
   output.appendRange(text, written, text.length);
-  checkedReplySize(output.length);
+  checkedReplySize(output.length, whole);
   const formatted = output.copy();
   output.reset();
   return formatted;

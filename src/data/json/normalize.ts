@@ -4,6 +4,7 @@
  * keeps its first position and its last value. The error messages are those of Redis.
  */
 import { isUtf8 } from "node:buffer";
+import type { StepLimits } from "../../../protocol/step-limits.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
 import { SAFE_DIGITS } from "../integer.ts";
@@ -15,9 +16,8 @@ import {
   CLOSE_OBJECT,
   COLON,
   COMMA,
+  checkedSize,
   DEPTH_MAX,
-  DOCUMENT_BYTES_MAX,
-  documentTooLarge,
   JsonError,
   membersByName,
   OPEN_ARRAY,
@@ -37,23 +37,25 @@ const LISTED_NAMES_MAX = 24;
 const KEPT_ESCAPES = utf8('"\\bfnrt');
 
 /** Returns the canonical text of `input`, which the caller owns. Throws `JsonError`. */
-export function normalizeJson(input: Uint8Array, work: Work = UNMETERED): Uint8Array {
+export function normalizeJson(input: Uint8Array, work: Work = UNMETERED, limits?: StepLimits): Uint8Array {
   if (!isUtf8(input)) throw new JsonError(NOT_UTF8);
-  return new Normalizer(input, work).run();
+  return new Normalizer(input, work, limits).run();
 }
 
 class Normalizer {
   readonly #input: Uint8Array;
   readonly #work: Work;
+  readonly #limits: StepLimits | undefined;
   /** Always has room for the rest of the input. Only a number can become longer. */
   #output: Uint8Array;
   #at = 0;
   #length = 0;
   #chargedAt = 0;
 
-  constructor(input: Uint8Array, work: Work) {
+  constructor(input: Uint8Array, work: Work, limits: StepLimits | undefined) {
     this.#input = input;
     this.#work = work;
+    this.#limits = limits;
     this.#output = new Uint8Array(input.length);
   }
 
@@ -283,7 +285,7 @@ class Normalizer {
   }
 
   #chargeProgress(): void {
-    if (this.#length > DOCUMENT_BYTES_MAX) throw documentTooLarge();
+    checkedSize(this.#length, this.#limits);
     // Converting a byte takes about as long as copying 16.
     this.#work.chargeBytes(16 * (this.#at - this.#chargedAt));
     this.#chargedAt = this.#at;

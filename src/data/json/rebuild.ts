@@ -27,7 +27,7 @@ interface Part extends Pick<Change, "splices"> {
 /**
  * The splices that apply the changes in their order. Most children stay where they are, and the others are
  * written again. The largest part always stays. `fillsGaps`: as in an object of Redis, the last child takes
- * the place of a removed one.
+ * the place of a removed one. Without it, the changes must be in the order of the text, and add no child.
  */
 export function rebuilt(
   container: Value,
@@ -35,7 +35,10 @@ export function rebuilt(
   fillsGaps: boolean,
   work: Work,
 ): Splice[] {
-  const parts = partsAfter(container, changes, fillsGaps, work);
+  // If no child moves, the rest of the container need not be read.
+  if (changes.every(({ child, splices }) => splices !== undefined && child.text === container.text))
+    return changes.toSorted((a, b) => a.child.start - b.child.start).flatMap(({ splices }) => splices!);
+  const { parts, end } = partsAfter(container, changes, fillsGaps, work);
   const sizeOf = (part?: Part): number => (part?.text === container.text ? part.end - part.start : 0);
   let largest = 0;
   for (const [i, part] of parts.entries()) if (sizeOf(part) > sizeOf(parts[largest])) largest = i;
@@ -63,12 +66,17 @@ export function rebuilt(
     from = part.end;
     gap = [];
   }
-  closeGap(container.end - 1);
+  closeGap(end);
   return splices;
 }
 
-/** The parts of which the container consists after the changes. */
-function partsAfter(container: Value, changes: readonly Change[], fillsGaps: boolean, work: Work): Part[] {
+/** The parts that replace the children up to the offset `end`. The later children stay as they are. */
+function partsAfter(
+  container: Value,
+  changes: readonly Change[],
+  fillsGaps: boolean,
+  work: Work,
+): { parts: Part[]; end: number } {
   const changed = changes.map(partOf);
   const byStart = new Map<number, Part>();
   let removals = 0;
@@ -85,13 +93,16 @@ function partsAfter(container: Value, changes: readonly Change[], fillsGaps: boo
     part.position = parts.push(part) - 1;
   };
   let isOpen = false;
+  let end = container.start + 1;
   for (let child = firstChild(container, work); child !== undefined; child = nextSibling(child, work)) {
     const part = byStart.get(child.nameStart);
     if (fixed-- > 0 && isOpen && part === undefined) parts.at(-1)!.end = child.end;
     else add(part ?? partOf({ child, splices: [] }));
     isOpen = part === undefined;
+    end = child.end;
+    if (!fillsGaps && child.start > changes.at(-1)!.child.start) break;
   }
-  if (!fillsGaps) return parts.filter(({ splices }) => splices !== undefined);
+  if (!fillsGaps) return { parts: parts.filter(({ splices }) => splices !== undefined), end };
   for (const part of changed) {
     if (part.text !== container.text) add(part);
     else if (part.splices === undefined) {
@@ -100,7 +111,7 @@ function partsAfter(container: Value, changes: readonly Change[], fillsGaps: boo
       if (last !== part) parts[part.position] = last;
     }
   }
-  return parts;
+  return { parts, end };
 }
 
 function partOf({ child: { text, nameStart, end }, splices }: Change): Part {

@@ -280,3 +280,13 @@ test("matches count as held memory only during the evaluation, so JSON.MGET can 
     expect(() => matchesOf("$.*", documentOf(WIDE), work)).toThrow("a command may hold at most");
   });
 });
+
+test("a long string ends at its first quote that is not escaped", () => {
+  const part = fc.constantFrom('"', "\\", "]", "x".repeat(30));
+  fc.assert(
+    fc.property(fc.array(part, { maxLength: 20, size: "max" }), (parts) => {
+      const string = JSON.stringify(parts.join(""));
+      expect(textsOf("$[*]", documentOf(`[${string},[${string}],1]`))).toEqual([string, `[${string}]`, "1"]);
+    }),
+  );
+});

@@ -6,7 +6,7 @@ import type { Splice } from "../../../protocol/log/mutations.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
 import { NO_BYTES } from "../tree/page.ts";
 import type { Work } from "../work-meter.ts";
-import { DOCUMENT_BYTES_MAX, documentTooLarge, type Range } from "./text.ts";
+import type { Range } from "./text.ts";
 
 export function replacing(start: number, end: number, value: Uint8Array): Splice {
   return { offset: start, length: end - start, value };
@@ -23,15 +23,9 @@ export function growthOf(splices: readonly Splice[]): number {
   return growth;
 }
 
-/** Returns `bytes`, or throws `JsonError` if a document cannot be that large. */
-export function checkedSize(bytes: number): number {
-  if (bytes > DOCUMENT_BYTES_MAX) throw documentTooLarge();
-  return bytes;
-}
-
 /** A copy of a range, with the splices applied. All of them must lie within the range. */
 export function spliced({ text, start, end }: Range, splices: readonly Splice[], work: Work): Uint8Array {
-  const result = new Uint8Array(checkedSize(end - start + growthOf(splices)));
+  const result = new Uint8Array(end - start + growthOf(splices));
   work.chargeBytes(result.length);
   let from = start;
   let at = 0;

@@ -1,19 +1,25 @@
 /**
  * Reads canonical JSON text, which `normalize.ts` produces. Such text is valid and has no white space, so
  * these functions skip over it without checking it. A value is a range of bytes; nothing is parsed into
- * objects.
+ * objects. The end of an array or object is found only when it is needed, so a path costs only the text that
+ * precedes its match.
  */
-import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { HIGHEST_LIMITS, remedyFor, type StepLimits } from "../../../protocol/step-limits.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { STATE_OFFSET } from "../collection-header.ts";
-import type { Work } from "../work-meter.ts";
+import { UNMETERED, type Work } from "../work-meter.ts";
 
 /** The most arrays and objects that may enclose a value. As in Redis, the value itself is level 128. */
 export const DEPTH_MAX = 127;
-/** The text shares the limit of a value with the header that precedes it. */
-export const DOCUMENT_BYTES_MAX = VALUE_BYTES_MAX - STATE_OFFSET;
-/** Repeated matches and white space can make a reply much larger than its document. */
+/**
+ * Repeated matches and white space can make a reply much larger than its document. A reply may have this
+ * size, or twice that of the document.
+ */
 const REPLY_BYTES_MAX = 32 * 1024 * 1024;
+/** Beyond this length, the native search for the end of a string is faster than a loop. */
+const SHORT_STRING_BYTES = 64;
+/** While an array or object is skipped, the work is charged in portions of this size. */
+const CHARGED_BYTES = 1024 * 1024;
 
 export const QUOTE = 0x22;
 export const COMMA = 0x2c;
@@ -34,14 +40,23 @@ export class JsonError extends Error {
   override readonly name = "JsonError";
 }
 
-export function documentTooLarge(): JsonError {
-  return new JsonError(`ERR a JSON document may have at most ${DOCUMENT_BYTES_MAX} bytes`);
+/**
+ * Returns `bytes`, or throws `JsonError` if a document cannot be that large. Its text shares the limit of a
+ * string with the header that precedes it.
+ */
+export function checkedSize(bytes: number, limits: StepLimits = HIGHEST_LIMITS): number {
+  const bytesMax = limits.bulkBytesMax - STATE_OFFSET;
+  if (bytes <= bytesMax) return bytes;
+  const remedy = remedyFor(bytes + STATE_OFFSET, limits);
+  throw new JsonError(`ERR a JSON document may have at most ${bytesMax} bytes${remedy}`);
 }
 
-/** Returns `bytes`, or throws `JsonError` if a reply cannot hold that much text. */
-export function checkedReplySize(bytes: number): number {
-  if (bytes > REPLY_BYTES_MAX)
-    throw new JsonError(`ERR a reply may have at most ${REPLY_BYTES_MAX} bytes of JSON`);
+/**
+ * Returns `bytes`, or throws `JsonError` if a reply about a document with this `text` cannot be that large.
+ */
+export function checkedReplySize(bytes: number, text?: Uint8Array): number {
+  const bytesMax = Math.max(REPLY_BYTES_MAX, 2 * (text?.length ?? 0));
+  if (bytes > bytesMax) throw new JsonError(`ERR a reply may have at most ${bytesMax} bytes of JSON`);
   return bytes;
 }
 
@@ -52,18 +67,54 @@ export interface Range {
   readonly end: number;
 }
 
-/** The range of one JSON value. */
-export interface Value extends Range {
+/** The range of one JSON value. Reading `end` may scan the text, and charge the work of its creator. */
+export class Value implements Range {
+  readonly text: Uint8Array;
   /** The offset of the opening quote of a member's name. For any other value, it equals `start`. */
   readonly nameStart: number;
+  readonly start: number;
   /** The number of arrays and objects that enclose the value. */
   readonly depth: number;
+  /** Set by the first function that reaches the end. */
+  knownEnd: number | undefined;
+  /** Set by `countChildren`. */
+  lastChild: { readonly index: number; readonly nameStart: number } | undefined;
+  readonly #work: Work;
+
+  constructor(
+    text: Uint8Array,
+    nameStart: number,
+    start: number,
+    depth: number,
+    end?: number,
+    work = UNMETERED,
+  ) {
+    this.text = text;
+    this.nameStart = nameStart;
+    this.start = start;
+    this.depth = depth;
+    this.knownEnd = end;
+    this.#work = work;
+  }
+
+  get end(): number {
+    this.knownEnd ??= endOfValue(this.text, this.nameStart, this.start, this.#work);
+    return this.knownEnd;
+  }
+
+  /** Like `end > offset`, but scans no further than `offset`. */
+  endsAfter(offset: number): boolean {
+    const reached =
+      this.knownEnd ?? endOfValue(this.text, this.nameStart, this.start, this.#work, offset + 1);
+    if (reached <= offset) this.knownEnd = reached;
+    return reached > offset;
+  }
 }
 
 export type Kind = "object" | "array" | "string" | "number" | "boolean" | "null";
 
 export function rootOf(text: Uint8Array): Value {
-  return { text, start: 0, end: text.length, nameStart: 0, depth: 0 };
+  return new Value(text, 0, 0, 0, text.length);
 }
 
 export function kindOf({ text, start }: Value): Kind {
@@ -88,6 +139,10 @@ export function isContainer({ text, start }: Value): boolean {
   return text[start] === OPEN_OBJECT || text[start] === OPEN_ARRAY;
 }
 
+export function hasChildren(value: Value): boolean {
+  return isContainer(value) && NESTING[value.text[value.start + 1]!] !== -1;
+}
+
 /** A view of the value's text. */
 export function bytesOf({ text, start, end }: Range): Uint8Array {
   return text.subarray(start, end);
@@ -99,22 +154,35 @@ export function isTrue({ text, start }: Value): boolean {
 
 /** The first element or member. Returns `undefined` if there is none, or if `parent` is a scalar. */
 export function firstChild(parent: Value, work: Work): Value | undefined {
-  const { text, start, end, depth } = parent;
-  return isContainer(parent) && end - start > 2 ? childAt(text, start + 1, depth + 1, work) : undefined;
+  const { text, start, depth } = parent;
+  return hasChildren(parent)
+    ? childAt(text, start + 1, text[start] === OPEN_OBJECT, depth + 1, work)
+    : undefined;
 }
 
-export function nextSibling({ text, end, depth }: Value, work: Work): Value | undefined {
-  return text[end] === COMMA ? childAt(text, end + 1, depth, work) : undefined;
+export function nextSibling({ text, nameStart, start, end, depth }: Value, work: Work): Value | undefined {
+  return text[end] === COMMA ? childAt(text, end + 1, nameStart < start, depth, work) : undefined;
 }
 
 export function countChildren(parent: Value, work: Work): number {
-  let count = 0;
-  for (let child = firstChild(parent, work); child !== undefined; child = nextSibling(child, work)) count++;
-  return count;
+  if (!hasChildren(parent)) return 0;
+  const { text } = parent;
+  const isObject = text[parent.start] === OPEN_OBJECT;
+  for (let index = 0, nameStart = parent.start + 1; parent.lastChild === undefined; index++) {
+    const end = endOfValue(text, nameStart, startOfChild(text, nameStart, isObject), work);
+    if (text[end] !== COMMA) {
+      parent.lastChild = { index, nameStart };
+      parent.knownEnd = end + 1;
+    }
+    nameStart = end + 1;
+  }
+  return parent.lastChild.index + 1;
 }
 
 /** The element at an index that is not negative, or `undefined` if the array is shorter. */
 export function elementAt(array: Value, index: number, work: Work): Value | undefined {
+  if (index === array.lastChild?.index)
+    return childAt(array.text, array.lastChild.nameStart, false, array.depth + 1, work);
   let element = firstChild(array, work);
   for (let i = 0; i < index && element !== undefined; i++) element = nextSibling(element, work);
   return element;
@@ -122,16 +190,16 @@ export function elementAt(array: Value, index: number, work: Work): Value | unde
 
 /** Finds a member of an object. `name` is the canonical text of a string, with its quotes. */
 export function memberNamed(object: Value, name: Uint8Array, work: Work): Value | undefined {
-  const { text, end, depth } = object;
-  if (text[object.start] !== OPEN_OBJECT) return undefined;
-  for (let at = object.start + 1; at < end - 1; ) {
+  const { text, start, depth } = object;
+  if (text[start] !== OPEN_OBJECT || !hasChildren(object)) return undefined;
+  let at = start + 1;
+  do {
     let same = 0;
     while (same < name.length && text[at + same] === name[same]) same++;
-    if (same === name.length) return childAt(text, at, depth + 1, work);
-    const next = endOfValue(text, endOfString(text, at) + 1) + 1;
-    work.chargeBytes(next - at);
-    at = next;
-  }
+    if (same === name.length) return childAt(text, at, true, depth + 1, work);
+    at = endOfValue(text, at, endOfString(text, at) + 1, work) + 1;
+  } while (text[at - 1] === COMMA);
+  object.knownEnd = at;
   return undefined;
 }
 
@@ -145,7 +213,7 @@ export function membersByName(object: Value, work: Work): Map<string, Value> {
 
 /** The name of a member, as a string value. */
 export function nameOf({ text, nameStart, start, depth }: Value): Value {
-  return { text, start: nameStart, end: start - 1, nameStart, depth };
+  return new Value(text, nameStart, nameStart, depth, start - 1);
 }
 
 /** The value's text with one character per byte, for a number or as the key of a `Map`. */
@@ -180,38 +248,50 @@ export function depthOf(text: Uint8Array): number {
 /** The offset after the closing quote of the string that begins at `start`. */
 export function endOfString(text: Uint8Array, start: number): number {
   let at = start + 1;
-  for (; at < text.length; at++) {
+  for (const stop = Math.min(text.length, at + SHORT_STRING_BYTES); at < stop; at++) {
     const byte = text[at]!;
-    if (byte === QUOTE) break;
+    if (byte === QUOTE) return at + 1;
     if (byte === BACKSLASH) at++;
   }
-  return at + 1;
-}
-
-function childAt(text: Uint8Array, nameStart: number, depth: number, work: Work): Value {
-  let start = nameStart;
-  let end = endOfValue(text, start);
-  if (text[end] === COLON) {
-    start = end + 1;
-    end = endOfValue(text, start);
+  for (at = text.indexOf(QUOTE, at); at >= 0; at = text.indexOf(QUOTE, at + 1)) {
+    let backslashes = 0;
+    while (text[at - 1 - backslashes] === BACKSLASH) backslashes++;
+    if (backslashes % 2 === 0) return at + 1;
   }
-  work.chargeBytes(end - nameStart);
-  return { text, start, end, nameStart, depth };
+  return text.length;
 }
 
-function endOfValue(text: Uint8Array, start: number): number {
+function childAt(text: Uint8Array, nameStart: number, isMember: boolean, depth: number, work: Work): Value {
+  const start = startOfChild(text, nameStart, isMember);
+  const end = NESTING[text[start]!] === 0 ? endOfValue(text, nameStart, start, work) : undefined;
+  return new Value(text, nameStart, start, depth, end, work);
+}
+
+function startOfChild(text: Uint8Array, nameStart: number, isMember: boolean): number {
+  return isMember ? endOfString(text, nameStart) + 1 : nameStart;
+}
+
+/** Charges the text from `nameStart` on. Within an array or object, it stops once it has reached `limit`. */
+function endOfValue(
+  text: Uint8Array,
+  nameStart: number,
+  start: number,
+  work: Work,
+  limit = text.length,
+): number {
   const first = text[start]!;
-  if (first === QUOTE) return endOfString(text, start);
-  const { length } = text;
-  let at = start + 1;
-  if (NESTING[first] === 0) {
-    while (at < length && text[at] !== COMMA && NESTING[text[at]!] === 0) at++;
-    return at;
-  }
-  for (let depth = 1; depth > 0 && at < length; ) {
-    const byte = text[at]!;
-    depth += NESTING[byte]!;
-    at = byte === QUOTE ? endOfString(text, at) : at + 1;
-  }
+  let at = first === QUOTE ? endOfString(text, start) : start + 1;
+  let charged = nameStart;
+  let depth = NESTING[first]!;
+  if (depth === 0) while (at < limit && text[at] !== COMMA && NESTING[text[at]!] === 0) at++;
+  do {
+    for (const stop = Math.min(limit, at + CHARGED_BYTES); depth > 0 && at < stop; ) {
+      const byte = text[at]!;
+      depth += NESTING[byte]!;
+      at = byte === QUOTE ? endOfString(text, at) : at + 1;
+    }
+    work.chargeBytes(at - charged);
+    charged = at;
+  } while (depth > 0 && at < limit);
   return at;
 }

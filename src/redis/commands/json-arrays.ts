@@ -2,9 +2,10 @@
 import { isEqual } from "../../data/json/compare.ts";
 import { appending, checkDepth, type Edit } from "../../data/json/edits.ts";
 import { normalizeJson } from "../../data/json/normalize.ts";
-import { checkedSize, removing, replacing, spliced } from "../../data/json/splices.ts";
+import { removing, replacing, spliced } from "../../data/json/splices.ts";
 import {
   COMMA,
+  checkedSize,
   countChildren,
   depthOf,
   elementAt,
@@ -110,13 +111,13 @@ function nearest(index: number, length: number): number {
 
 /** Without an index, appends the values. */
 function insert(transaction: Transaction, args: Arguments, index: number | undefined, reply: Reply): void {
-  const { work } = transaction;
+  const { work, limits } = transaction;
   const path = pathOf(transaction, args[2]);
   const values = args.slice(index === undefined ? 3 : 4);
   let size = 0;
   const pieces = values.flatMap((value) => {
-    const text = normalizeJson(value, work);
-    size = checkedSize(size + text.length + 1);
+    const text = normalizeJson(value, work, limits);
+    size = checkedSize(size + text.length + 1, limits);
     return [text, SEPARATOR];
   });
   const withComma = concatBytes(pieces);
@@ -147,7 +148,9 @@ function pop(transaction: Transaction, args: Arguments, reply: Reply): void {
   // As in Redis, an index that is not an integer means the last element.
   const index = (indexArgument && parseCount(indexArgument)) ?? -1;
   const popped = editMatches(transaction, args[1]!, path, "array", "json.arrpop", (array) => {
-    const element = elementAt(array, nearest(index, countChildren(array, work)), work);
+    const element =
+      (index < 0 ? undefined : elementAt(array, index, work)) ??
+      elementAt(array, nearest(index, countChildren(array, work)), work);
     if (element === undefined) return { splices: [], result: null };
     const { text, start, end } = element;
     const isLast = text[end] !== COMMA;
@@ -192,7 +195,7 @@ function findIndexes(transaction: Transaction, args: Arguments, reply: Reply): v
 
 /** `stop` is exclusive, and 0 means the end. */
 function indexOf(array: Value, wanted: Value, start: number, stop: number, work: Work): number {
-  const length = countChildren(array, work);
+  const length = start === 0 && stop >= 0 ? Number.POSITIVE_INFINITY : countChildren(array, work);
   const end = stop > 0 ? stop : length + stop;
   let index = nearest(start, length);
   let element = elementAt(array, index, work);

@@ -142,7 +142,7 @@ export function editMatches<Result>(
 ): (Result | undefined)[] {
   const { work } = transaction;
   const document = existingDocument(transaction, key);
-  const { splices, result } = editEach(select(path, document.root, work), work, (value) =>
+  const { splices, result } = editEach(select(path, document.root, work), transaction, (value) =>
     kindOf(value) === kind ? edit(value) : undefined,
   );
   editDocument(transaction, key, document, splices, event);

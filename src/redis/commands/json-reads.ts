@@ -162,20 +162,23 @@ function get(transaction: Transaction, args: Arguments, reply: Reply): void {
     reply.arrayHeader(paths.length);
     for (const path of paths) {
       const matches = select(path, root, work);
-      size = checkedReplySize(size + sizeOfAll(matches));
+      size = checkedReplySize(size + sizeOfAll(matches), root.text);
       reply.arrayHeader(matches.length);
       for (const match of matches) {
         // White space can multiply each match, so the limit must apply to their sum.
         if (layout !== undefined && expansion === "EXPAND1") {
           const text = bytesOf(match);
-          size = checkedReplySize(size + formatJson(text, layout, work).length - text.length);
+          size = checkedReplySize(
+            size + formatJson(text, layout, work, root.text).length - text.length,
+            root.text,
+          );
         }
         writeExpanded(reply, match, expansion, layout, work);
       }
     }
   } else if (paths.length === 1)
-    writeText(reply, textAt(root, paths[0]!, paths[0]!.isLegacy, work), layout, work);
-  else writeText(reply, objectOfPaths(root, paths, names, work), layout, work);
+    writeText(reply, textAt(root, paths[0]!, paths[0]!.isLegacy, work), root.text, layout, work);
+  else writeText(reply, objectOfPaths(root, paths, names, work), root.text, layout, work);
 }
 
 function parseGet(args: Arguments, { protocolVersion }: Reply, work: Work): GetOptions {
@@ -211,7 +214,7 @@ function objectOfPaths(
   let size = 0;
   for (const [name, path] of new Map(names.map((name, i) => [fromUtf8(name), paths[i]!]))) {
     const text = textAt(root, path, isLegacy, work);
-    size = checkedReplySize(size + text.length);
+    size = checkedReplySize(size + text.length, root.text);
     pieces.push(utf8(`${pieces.length === 0 ? "{" : ","}${JSON.stringify(name)}:`), text);
   }
   return concatBytes([...pieces, utf8("}")]);

@@ -45,7 +45,7 @@ export function parseFormat(argument: Uint8Array, textFormat: "STRING" | "STRING
 export function sizeOfAll(values: readonly Range[]): number {
   let size = 1;
   for (const { start, end } of values) size += end - start + 1;
-  return checkedReplySize(Math.max(2, size));
+  return checkedReplySize(Math.max(2, size), values[0]?.text);
 }
 
 /** The text of a JSON array of the values. */
@@ -63,8 +63,15 @@ export function arrayOf(values: readonly Range[], work: Work): Uint8Array {
   return array;
 }
 
-export function writeText(reply: Reply, text: Uint8Array, layout: Layout | undefined, work: Work): void {
-  reply.bulk(layout === undefined ? text : formatJson(text, layout, work));
+/** `whole` is the text of the document. */
+export function writeText(
+  reply: Reply,
+  text: Uint8Array,
+  whole: Uint8Array,
+  layout: Layout | undefined,
+  work: Work,
+): void {
+  reply.bulk(layout === undefined ? text : formatJson(text, layout, work, whole));
 }
 
 export function writeLength(container: Value, reply: Reply, work: Work): void {
@@ -100,7 +107,7 @@ export function writeExpanded(
   else if (kind === "number") writeNumber(reply, numberOf(value));
   else if (kind === "boolean" && form === "RESP") reply.simple(latin1Of(value));
   else if (kind === "boolean") reply.boolean(isTrue(value));
-  else if (form === "EXPAND1") writeText(reply, bytesOf(value), layout, work);
+  else if (form === "EXPAND1") writeText(reply, bytesOf(value), value.text, layout, work);
   else if (kind === "string") reply.bulk(contentOf(value, work));
   else {
     const count = countChildren(value, work);

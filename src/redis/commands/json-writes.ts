@@ -15,8 +15,16 @@ import {
 import { normalizeJson } from "../../data/json/normalize.ts";
 import type { Path } from "../../data/json/path.ts";
 import { select } from "../../data/json/select.ts";
-import { checkedSize, growthOf, removing, replacing, spliced } from "../../data/json/splices.ts";
-import { depthOf, isContainer, kindOf, latin1Of, rootOf, type Value } from "../../data/json/text.ts";
+import { growthOf, removing, replacing, spliced } from "../../data/json/splices.ts";
+import {
+  checkedSize,
+  depthOf,
+  hasChildren,
+  kindOf,
+  latin1Of,
+  rootOf,
+  type Value,
+} from "../../data/json/text.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Work } from "../../data/work-meter.ts";
 import { fromUtf8, nameOfBytes, utf8 } from "../../lib/bytes.ts";
@@ -106,7 +114,7 @@ function set(transaction: Transaction, args: Arguments, reply: Reply): void {
   const condition = parseOptions(args, "json.set");
   const path = pathOf(transaction, args[2]);
   const document = openDocument(transaction, key);
-  const text = normalizeJson(args[3]!, work);
+  const text = normalizeJson(args[3]!, work, transaction.limits);
   let isSet = condition !== (document === undefined ? "XX" : "NX");
   if (path.segments.length === 0) {
     if (isSet) writeDocument(transaction, key, text, document?.deadline ?? 0, "json.set");
@@ -154,7 +162,7 @@ function setMany(transaction: Transaction, args: Arguments, reply: Reply): void 
     const name = nameOfBytes(key);
     const path = pathOf(transaction, args[i + 1]);
     const stored = openDocument(transaction, key)?.root;
-    const text = normalizeJson(args[i + 2]!, work);
+    const text = normalizeJson(args[i + 2]!, work, transaction.limits);
     const earlier = edited.get(name);
     const root = earlier === undefined ? stored : rootOf(earlier);
     let splices: Splice[] | undefined;
@@ -165,7 +173,7 @@ function setMany(transaction: Transaction, args: Arguments, reply: Reply): void 
       const places = placesOf(stored, path, undefined, work);
       const values = earlier && counterparts(stored, root, outermost(places.values, work).reverse(), work);
       splices = assign(values === undefined ? places : { ...places, values }, text, work);
-      checkedSize(root!.end + growthOf(splices));
+      checkedSize(root!.end + growthOf(splices), transaction.limits);
     }
     assignments.push({ key, text, splices });
     work.hold(text.length);
@@ -187,7 +195,7 @@ function mergePatch(transaction: Transaction, args: Arguments, reply: Reply): vo
   parseOptions(args, "json.merge");
   const path = pathOf(transaction, args[2]);
   const document = openDocument(transaction, key);
-  const patch = normalizeJson(args[3]!, work);
+  const patch = normalizeJson(args[3]!, work, transaction.limits);
   if (document === undefined) {
     if (path.segments.length > 0) throw new CommandError(NOT_AT_ROOT);
     writeDocument(transaction, key, patch, 0, "json.merge");
@@ -196,7 +204,7 @@ function mergePatch(transaction: Transaction, args: Arguments, reply: Reply): vo
   }
   const matches = select(path, document.root, work);
   const depth = depthOf(patch);
-  let { splices } = editEach(matches, work, (target) => {
+  let { splices } = editEach(matches, transaction, (target) => {
     checkDepth(target.depth + depth);
     return { splices: merge(target, rootOf(patch), work), result: undefined };
   });
@@ -232,7 +240,7 @@ function clear(transaction: Transaction, args: Arguments, reply: Reply): void {
   for (const value of outermost(select(path, document.root, transaction.work), transaction.work)) {
     const { start, end } = value;
     transaction.work.chargeBytes();
-    if (isContainer(value) && end - start > 2) splices.push(removing(start + 1, end - 1));
+    if (hasChildren(value)) splices.push(removing(start + 1, end - 1));
     else if (kindOf(value) === "number" && Number(latin1Of(value)) !== 0)
       splices.push(replacing(start, end, ZERO));
   }

@@ -1,6 +1,7 @@
 /** The JSON commands on a node with several groups. `json-cases.ts` has their exact replies in RESP2. */
 import { afterAll, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import fc from "fast-check";
+import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import {
   applyEdit,
   commandOf,
@@ -12,7 +13,8 @@ import {
 import { bytesLoggedDuring } from "../../../test/support/server/logged-bytes.ts";
 import { startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
-import { DOCUMENT_BYTES_MAX } from "../../data/json/text.ts";
+import { STATE_OFFSET } from "../../data/collection-header.ts";
+import { WorkMeter } from "../../data/work-meter.ts";
 import { WriteTransaction } from "../../replica/write/write-transaction.ts";
 
 const { node, port } = (await startMemoryNodes(1, { shards: 4, groups: 4 }))[0]!;
@@ -27,6 +29,8 @@ const bulk = (text: string): string => `$${Buffer.byteLength(text)}\r\n${text}`;
 const decoded = (reply: string): string => Buffer.from(reply, "latin1").toString();
 const nested = (depth: number): string => `${'{"a":'.repeat(depth - 1)}[]${"}".repeat(depth - 1)}`;
 const stringOf = (bytes: number): string => `"${"x".repeat(bytes - 2)}"`;
+/** With the lowest `--step-mib`. */
+const DOCUMENT_BYTES_MAX = VALUE_BYTES_MAX - STATE_OFFSET;
 /** These keys belong to all four groups. */
 const KEYS = ["a", "b", "c", "d"];
 
@@ -162,7 +166,7 @@ describe("a command beyond a limit changes nothing", () => {
       ["JSON.STRAPPEND", "b", '"x"'],
       ["JSON.DEBUG", "MEMORY", "b"],
     ]);
-    const refusal = `-ERR ${TOO_LARGE}`;
+    const refusal = `-ERR ${TOO_LARGE}. To allow more, raise --step-mib, which is 17 on n1`;
     expect(replies).toEqual([
       "+OK",
       ":1",
@@ -269,6 +273,44 @@ test.each([
   const [name, ...args] = command.split(" ");
   const bytes = await bytesLoggedDuring(async () => {
     expect(await client.call(`JSON.${name}`, "k", ...args)).not.toStartWith("-");
+  });
+  expect(bytes).toBeWithin(1, 300);
+});
+
+test.each([
+  ["GET $.a.list[0].n", 0],
+  ["TYPE $.a.list", 0],
+  ["SET $.a.list[0].n 2", 0],
+  ["SET $.a.list[0].new 2", 0],
+  ["NUMINCRBY $.a.list[1].n 1", 0],
+  ['MERGE $ {"a":{"first":2}}', 0],
+  ["DEL $.a.list[0].n", 0],
+  ["DEL $.a.list[1]", 0],
+  ["ARRPOP $.a.list 0", 0],
+  ['ARRINDEX $.a.list {"n":1}', 0],
+  ["GET $.a.list[-1].n", 1],
+  ["ARRAPPEND $.a.list 1", 1],
+  ["ARRPOP $.a.list", 1],
+])("JSON.%s scans a long array %d times", async (command, scans) => {
+  const list = JSON.stringify(Array(5000).fill({ n: 1 }));
+  await client.call(
+    "JSON.SET",
+    "k",
+    "$",
+    `{"a":{"first":1,"list":${list}},"b":${stringOf(4 * list.length)}}`,
+  );
+  const [name, ...args] = command.split(" ");
+  using charge = spyOn(WorkMeter.prototype, "chargeBytes");
+  expect(await client.call(`JSON.${name}`, "k", ...args)).not.toStartWith("-");
+  // Larger amounts stand for the lookup or the edit of the whole value.
+  const amounts = charge.mock.calls.map(([bytes = 0]) => bytes).filter((bytes) => bytes < 2 * list.length);
+  expect(Math.round(amounts.reduce((sum, bytes) => sum + bytes, 0) / list.length)).toBe(scans);
+});
+
+test("edits that are far apart in a large document are logged separately", async () => {
+  await client.call("JSON.SET", "k", "$", `[1,${stringOf(500_000)},1,${stringOf(7_500_000)}]`);
+  const bytes = await bytesLoggedDuring(async () => {
+    expect(await client.call("JSON.NUMINCRBY", "k", "$[0,2]", "9")).toBe(bulk("[10,10]"));
   });
   expect(bytes).toBeWithin(1, 300);
 });

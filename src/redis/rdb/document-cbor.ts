@@ -7,7 +7,7 @@
 import { isUtf8 } from "node:buffer";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { formatNumber, type JsonNumber } from "../../data/json/number.ts";
-import { DEPTH_MAX, DOCUMENT_BYTES_MAX, documentTooLarge, JsonError } from "../../data/json/text.ts";
+import { checkedSize, DEPTH_MAX, JsonError } from "../../data/json/text.ts";
 import type { Work } from "../../data/work-meter.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { ArraySource, viewOf } from "./byte-source.ts";
@@ -89,7 +89,7 @@ function readChildren(source: ArraySource, text: Text, first: number, depth: num
 
 function readString(source: ArraySource, text: Text, first: number): void {
   const bytes = contentOf(source, first, MAJOR.text);
-  if (bytes.length > DOCUMENT_BYTES_MAX) throw documentTooLarge();
+  checkedSize(bytes.length);
   text.add(isUtf8(bytes) ? utf8(JSON.stringify(DECODER.decode(bytes))) : malformed(BAD_ITEM));
 }
 
@@ -130,7 +130,10 @@ class Text {
   /** A string must be ASCII. */
   add(piece: string | Uint8Array): void {
     this.#work.chargeBytes(piece.length);
-    if (this.writer.length + piece.length > DOCUMENT_BYTES_MAX) throw documentTooLarge();
+    // A short payload can expand to a long text. The buffer grows by doubling, and the text is copied once
+    // more.
+    this.#work.hold(3 * piece.length);
+    checkedSize(this.writer.length + piece.length);
     if (typeof piece === "string") this.writer.ascii(piece);
     else this.writer.append(piece);
   }

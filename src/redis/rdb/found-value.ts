@@ -13,6 +13,8 @@ const PACKED_BYTES_MAX = LARGE_VALUE_BYTES_MAX + VALUE_BYTES_MAX;
 
 /** The types that `readValue` may refuse. */
 const DOUBTFUL_TYPES: ReadonlySet<number> = new Set([RDB_TYPE.hashZipmap, RDB_TYPE.array, RDB_TYPE.module]);
+/** The types whose elements may be as long as a string. */
+export const LARGE_TYPES: ReadonlySet<string> = new Set(["list", "hash", "json"]);
 
 export const MODULE_METADATA = "the key has metadata of a module, which is not supported";
 
@@ -44,7 +46,7 @@ export function findValue(input: RdbInput, type: number, isValkey: boolean): Fou
     const value = openValue(found);
     // A filter comes in small chunks, whatever its size.
     const size = value.type === "bloom" ? 0 : largestElement(value);
-    const bytesMax = value.type === "list" || value.type === "hash" ? LARGE_VALUE_BYTES_MAX : VALUE_BYTES_MAX;
+    const bytesMax = LARGE_TYPES.has(value.type) ? LARGE_VALUE_BYTES_MAX : VALUE_BYTES_MAX;
     return size > bytesMax ? tooLarge("an element", size, bytesMax) : found;
   } catch (error) {
     if (error instanceof RdbError && error.kind === "unsupported") return error.message;

@@ -54,7 +54,7 @@ test("other encodings, other types and invalid documents are refused", () => {
   expect(read(documentId(3), 5, "{", 0)).toStartWith("ERR cannot store the JSON document: EOF");
   expect(read(documentId(3), 2, 7, 0)).toBe(BAD_DATA);
   expect(read(documentId(3), 5, "7", 5, "8", 0)).toBe(BAD_DATA);
-  expect(read(documentId(3), 5, compressedRun(30_000_000), 0)).toMatch(TOO_LARGE);
+  expect(read(documentId(3), 5, compressedRun(30_000_000), 0)).toContain("expands to more than");
 });
 
 test("a payload that RedisJSON 8.8.0 wrote, with each type of array, has the text that was stored", async () => {
@@ -126,7 +126,7 @@ test("encoding 4 keeps to the limits of a document", () => {
   expect(nested(DEPTH_MAX)).toHaveLength(2 * DEPTH_MAX + 1);
   for (const depth of [DEPTH_MAX + 1, 1_000_000]) expect(nested(depth)).toContain("recursion limit");
   // Each of these bytes takes six characters.
-  expect(readCbor(concatBytes([bytesOf("7a 00200000"), new Uint8Array(0x200000)]))).toMatch(TOO_LARGE);
+  expect(readCbor(concatBytes([bytesOf("7a 00b00000"), new Uint8Array(0xb00000)]))).toMatch(TOO_LARGE);
 });
 
 test("damaged CBOR is refused, or is read as valid JSON", () => {

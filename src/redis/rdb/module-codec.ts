@@ -5,7 +5,7 @@
 import type { ByteWriter } from "../../../protocol/cbor.ts";
 import { KEY_TYPE_ROWS, type ModuleType } from "../../../protocol/key-types.ts";
 import { normalizeJson } from "../../data/json/normalize.ts";
-import { DOCUMENT_BYTES_MAX, documentTooLarge, JsonError } from "../../data/json/text.ts";
+import { JsonError } from "../../data/json/text.ts";
 import type { Work } from "../../data/work-meter.ts";
 import { textOfCbor } from "./document-cbor.ts";
 import { readFilter } from "./filter-codec.ts";
@@ -15,8 +15,6 @@ import { MODULE_TAG, type RdbDocument, RdbError, type RdbFilter } from "./value.
 const NAME_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 /** Encoding 3 of a document is its text, which Redis and Valkey both read. */
 const WRITTEN_ENCODINGS: Readonly<Record<ModuleType, number>> = { json: 3, bloom: 4 };
-/** A number may take more bytes in CBOR than in the text. */
-const ENCODED_BYTES_MAX = 3 * DOCUMENT_BYTES_MAX;
 
 /** Both this function and the iteration of the elements throw `RdbError`. */
 export function readModuleValue(input: RdbInput): RdbDocument | RdbFilter {
@@ -71,9 +69,7 @@ function readDocument(input: RdbInput, encoding: number): RdbDocument {
       "unsupported",
       `the JSON document has the encoding ${encoding}, which is not supported`,
     );
-  if (input.tagged(MODULE_TAG.string).ahead().skipString() > ENCODED_BYTES_MAX)
-    throw refusalOf(documentTooLarge());
-  const bytes = input.string();
+  const bytes = input.tagged(MODULE_TAG.string).string();
   // Encoding 2 may also name the document's place in a search index, with two strings.
   if (encoding === 2 && input.tagged(MODULE_TAG.unsigned).count() > 0)
     for (let i = 0; i < 2; i++) input.tagged(MODULE_TAG.string).skipString();
