@@ -60,7 +60,7 @@ test.each([
   expect(readBytes + engine.unloggedBytes - writtenBytes).toBeLessThan(BYTES / 4);
 });
 
-test("the reply to GET, whose chunks are joined in the output buffer, stays in its place in a pipeline", async () => {
+test("each GET of a pipeline returns the whole string", async () => {
   const value = `$${BYTES + 3}\r\n${".end".padStart(BYTES + 3, "\0")}`;
   const replies = await redis.pipeline(
     ["STRLEN a", "GET a", "GET a", "GET b"].map((line) => line.split(" ")),

@@ -229,15 +229,15 @@ test("a collection with an older version of a page is deleted, although its tree
 
 test.each<[string, number, (entry: DataEntry) => boolean]>([
   ["a chunk", 1, (entry) => sectionOf(entry) === SECTIONS.chunks && has(entry.value, "mark0")],
-  ["the newer version of a chunk", 2, (entry) => has(entry.value, "mark1")],
+  ["the newer version of a chunk", 3, (entry) => has(entry.value, "mark2")],
   ["its directory", 1, (entry) => sectionOf(entry) === SECTIONS.directories && has(entry.key, "long")],
   ["its head", 1, isValueOf("long")],
 ])("a long string that lacks %s is deleted with all its chunks", async (_, rounds, isDamaged) => {
   const { fs } = await killedAfter(async ({ client, flush }) => {
-    // These rows keep the metas, the head and the directory in different blocks.
-    await putAll(client, "value", HOUR_MS);
     await client.put("long", "x".repeat(600_000));
     for (let round = 0; round < rounds; round++) {
+      // These rows keep the metas, the head and the directory in different blocks.
+      await putAll(client, "value", HOUR_MS);
       for (const offset of [300_000, 0])
         await client.command(["SETRANGE", "long", offset, offset ? `mark${round}` : "y"]);
       await flush();

@@ -284,16 +284,19 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "edit-keeps-its-revision": "each edit gives the key its revision",
     "edit-overtakes-a-batched-put": "puts and edits take effect in the order of the log",
     "edit-is-counted-twice": "the counter follows the edits",
-    "raft-snapshot-lacks-resident-values": "a Raft snapshot has the edits",
-    "resident-values-survive-a-raft-snapshot": "no string stays resident",
   },
-  "src/replica/state/resident-values.test.ts": {
-    "draft-keeps-rolled-back-edits": "a new draft equals the applied value",
+  "src/node/repair/repair-node.slow.test.ts": {
+    "repair-keeps-chunks-of-different-ages": "a long string that lacks the newer version",
+  },
+  "src/replica/state/chunks/chunks.test.ts": {
+    "put-leaves-chunks-behind": "replicas with different layouts match a model",
+    "flush-leaves-chunks-behind": "replicas with different layouts match a model",
+    "restart-forgets-the-shards-with-chunks": "replicas with different layouts match a model",
+    "joined-value-survives-a-raft-snapshot": "replicas with different layouts match a model",
+    "snapshot-reads-the-newest-chunks": "replicas with different layouts match a model",
+    "chunks-below-level-10": "below level 10, a replica stores whole values",
   },
   "src/replica/write/executor.test.ts": {
-    "resident-value-survives-a-put": "all resident values, transactions match a model",
-    "scan-lacks-resident-values": "all resident values, transactions match a model",
-    "evicted-value-is-not-written": "some resident values, transactions match a model",
     "splice-edits-an-expired-value": "transactions match a model",
     "watch-ignores-applied-splices": "an applied splice invalidates a watch token",
     "watched-keys-never-change": "an applied splice invalidates",
@@ -421,7 +424,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "parked-write-stays-with-the-parent": "a parked write moves to the new group",
   },
   "test/sim/cluster/page-caches.test.ts": {
-    "resident-values-survive-their-replica": "a removed replica leaves no page",
     "draft-survives-a-rollback": "after a transaction was rolled back",
     "draft-survives-a-term": "after another node has led meanwhile",
     "draft-survives-a-flush": "after it was copied, flushed and written again",
@@ -480,9 +482,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "table-is-not-synced": "a crash at any operation of such a recovery",
     "table-is-deleted-before-its-manifest-edit-is-durable":
       "a dropped table survives a start with a power loss while the edit",
-  },
-  "test/node/large-strings.test.ts": {
-    "seal-lacks-resident-values": "a seal writes the edits",
   },
   "test/node/across-groups-strain.slow.test.ts": {
     "lone-voter-ignores-locks": "a group with one voter answers no GET",

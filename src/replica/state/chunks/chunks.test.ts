@@ -23,7 +23,7 @@ import { chunksIn } from "./chunk-format.ts";
 const SEED = testSeed("chunks.test.ts");
 const SHARD = shardId(1);
 const SHARDS = { first: shardId(0), end: shardId(2) };
-const CHUNK_BYTES = 16;
+const CHUNK_BYTES = 8;
 const DAMAGE = corrupt("table", 0, "a wrong checksum");
 /** One key is a prefix of others, and one looks like the key of a chunk. */
 const NAMES = ["", "a", "ab", "a\0\0\0\0\0\0"];
@@ -123,7 +123,7 @@ class TestReplica {
 }
 
 function randomText(random: Random): string {
-  const length = random.below(2 ** random.below(12));
+  const length = random.below(2 ** random.below(13));
   return nameOfBytes(Uint8Array.from({ length }, () => (random.below(2) === 0 ? 0xff : random.below(256))));
 }
 
@@ -210,11 +210,14 @@ test.each([undefined, keyspaceId(300)])(
       const at = random.below(2);
       const replica = replicas[at]!;
       const event = random.below(60);
+      if (at === 0 && event >= 3 && event < 6) {
+        // The snapshot does not outlast a restart, or the bank of its data.
+        kept?.snapshot.release();
+        kept = undefined;
+      }
       if (event < 3) replica.isAllowed = event > 0;
       else if (event === 3) await replica.restart();
       else if (event < 6) {
-        if (at === 0) kept?.snapshot.release();
-        if (at === 0) kept = undefined;
         // Each replica first joins a value that the snapshot then replaces.
         replica.data.get(SHARD, keyspace, bytesOfName(name))?.value;
         replicas[1 - at]!.apply(nextMutation(name));
@@ -269,7 +272,7 @@ test("a leader reads its pending edits of chunked values, while apply lags and s
   }
 });
 
-test("an edit of a chunked value does not fill its pipeline", () => {
+test("a new deadline of a chunked value does not fill its pipeline", () => {
   const { run, apply } = laggingLeader();
   const keys = Array.from({ length: 17 }, (_, n) => Uint8Array.of(n));
   for (const key of keys) run((transaction) => transaction.put(key, new Uint8Array(2 ** 20), 0, "set"));

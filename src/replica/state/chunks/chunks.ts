@@ -2,8 +2,8 @@
  * This folder stores long strings and JSON documents in chunks, so that the deadline, the length and a part
  * of such a value can be read and changed without the rest (`docs/internals/decisions/long-values.md`).
  *
- * For example, `SET` of 1 MB writes a head, a directory and 15 chunks. `EXPIRE` then rewrites only the head.
- * The first `SETBIT` in a chunk cuts it into smaller ones, and later ones edit one of those in place.
+ * For example, `SET` of 4 MB writes a head, a directory and 6 chunks. `EXPIRE` then rewrites only the head.
+ * The first `SETBIT`s in a chunk cut it into smaller ones, and later ones edit one of those in place.
  *
  * Each replica chooses its own layout, so replicas may differ. The log knows nothing of chunks, and
  * `ChunkedEntry` and `iterateWhole` show whole values to the readers. Only Raft snapshots and the repair of a
@@ -31,8 +31,12 @@ import { JoinedValue } from "./joined-value.ts";
 
 /** An edited chunk has up to twice this size, and so has the longest value that stays whole. */
 const DEFAULT_CHUNK_BYTES = 8 * 1024;
-/** Bytes that are written in bulk get chunks of this many times that size, which are faster to read. */
+/** A put writes chunks of this many times that size, so that GET of 1 MiB has no chunks to join. */
+const PUT_FACTOR = 80;
+/** A splice cuts a long range into chunks of this many times that size, which are faster to read. */
 const BULK_FACTOR = 8;
+/** The longest chunk of a string with a short key. A splice may rewrite it. */
+export const CHUNK_BYTES_MAX = 2 * PUT_FACTOR * DEFAULT_CHUNK_BYTES;
 /** Deleting a row takes about as long as moving this many bytes. */
 const ROW_BYTES = 4096;
 
@@ -81,7 +85,7 @@ export class Chunks {
     const directoryKey = directoryKeyOf(engineKey);
     const unused = new Set(this.#replacedChunks(directoryKey));
     // Commands read a document as a whole, so it is cut only when it is edited.
-    const size = isCollection ? value.length : BULK_FACTOR * this.#chunkBytesOf(engineKey);
+    const size = isCollection ? value.length : PUT_FACTOR * this.#chunkBytesOf(engineKey);
     let next = 0;
     const chunks = this.#write(directoryKey, value, 0, size, () => next++);
     for (const { number } of chunks) unused.delete(number);
@@ -131,7 +135,7 @@ export class Chunks {
       spliceInPlace(bytes, 0, end - first.start, local);
       const unused = old.map(({ number }) => number);
       let next = nextNumberIn(reader.directory().value);
-      const cut = size < 4 * BULK_FACTOR * chunkBytes ? chunkBytes : BULK_FACTOR * chunkBytes;
+      const cut = size < 8 * BULK_FACTOR * chunkBytes ? chunkBytes : BULK_FACTOR * chunkBytes;
       const newNumber = (): number => unused.pop() ?? next++;
       chunks = this.#write(reader.directoryKey, bytes.subarray(0, size), first.start, cut, newNumber);
       this.#delete(reader.directoryKey, unused);
