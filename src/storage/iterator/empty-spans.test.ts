@@ -10,7 +10,7 @@ import { seededRandom } from "../../lib/prng.ts";
 import type { DurableEngine, Engine, ScanRange, WriteBatch } from "../engine.ts";
 import { openLsm } from "../lsm.ts";
 import { EncodedBatch } from "../write-batch.ts";
-import { EmptySpans } from "./empty-spans.ts";
+import { EmptySpans, SPANS_MAX } from "./empty-spans.ts";
 
 const SEED = testSeed("empty-spans.test.ts");
 const key = (n: number): Uint8Array => utf8(`key${String(n).padStart(6, "0")}`);
@@ -62,6 +62,24 @@ test("only the first scan steps over a long run of deleted keys, in tables and m
     expect(passedBy(engine, () => expect(first(engine, before)).toBe("key007000"))).toBeLessThan(20);
     await engine.close();
   }
+});
+
+test("a second scan skips hundreds of runs of deleted keys", async () => {
+  const engine = await open();
+  write(engine, (batch) => {
+    for (let i = 0; i < 20_000; i++)
+      if (i % 100 === 0) batch.put(key(i), utf8("value"));
+      else batch.delete(key(i));
+  });
+  const scan = (): void => {
+    using iterator = engine.iterate({});
+    let keys = 0;
+    while (iterator.next()) keys++;
+    expect(keys).toBe(200);
+  };
+  scan();
+  expect(passedBy(engine, scan)).toBeLessThan(2000);
+  await engine.close();
 });
 
 test("taking the first key of a queue costs the same however many were taken before", async () => {
@@ -184,7 +202,7 @@ test("spans that touch are joined, puts cut them, and the oldest are forgotten",
   batch.delete(utf8("n"));
   spans.written(batch.bytes, 12, batch.count, 7);
   expect(shown().replaceAll("\0", "0")).toBe("b-c c0-f m-p");
-  for (let i = 0; i < 100; i++) add(`x${i + 100}`, `x${i + 100}!`, 7);
-  expect(spans.all.length).toBe(64);
+  for (let i = 0; i < SPANS_MAX; i++) add(`x${i + 10_000}`, `x${i + 10_000}!`, 7);
+  expect(spans.all.length).toBeWithin(SPANS_MAX / 2, SPANS_MAX + 1);
   expect(shown()).not.toContain("b-c");
 });

@@ -6,7 +6,7 @@
  * A span says: a reader at `sequence` or later, and at the time `now` or later, finds no key in [start, end).
  * A put within a span splits the span. Spans are only in memory, and only the newest are kept.
  */
-import { compareBytes } from "../../lib/bytes.ts";
+import { compareBytes, equalBytes } from "../../lib/bytes.ts";
 import { readU32 } from "../encoding.ts";
 import { compareRanges } from "../entry.ts";
 import { OPERATION_DELETE, OPERATION_DELETE_RANGE, OPERATION_HEADER_BYTES } from "../write-batch.ts";
@@ -22,8 +22,12 @@ export interface EmptySpan {
   readonly now: number;
 }
 
-/** The maximum number of spans. It is small because every put searches the spans. */
-const SPANS_MAX = 64;
+/**
+ * The maximum number of spans. Every put searches them. But a scan that needs more spans than this replaces
+ * each before it meets it again, and it needs one for each shard, and one more for each key between deleted
+ * ones.
+ */
+export const SPANS_MAX = 2048;
 
 export class EmptySpans {
   #spans: EmptySpan[] = [];
@@ -64,18 +68,17 @@ export class EmptySpans {
   add(found: EmptySpan): void {
     if (!this.accepts(found.sequence) || compareBytes(found.start, found.end) >= 0) return;
     let { start, end, now } = found;
-    const others: EmptySpan[] = [];
-    for (const span of this.#spans) {
-      if (compareBytes(span.end, start) < 0 || compareBytes(span.start, end) > 0) {
-        others.push(span);
-        continue;
-      }
+    const spans = this.#spans;
+    let first = this.#firstBehind(start, 0, start.length);
+    if (first > 0 && equalBytes(spans[first - 1]!.end, start)) first--;
+    let next = first;
+    for (; next < spans.length && compareBytes(spans[next]!.start, end) <= 0; next++) {
+      const span = spans[next]!;
       if (compareBytes(span.start, start) < 0) start = span.start;
       if (compareBytes(span.end, end) > 0) end = span.end;
       now = Math.max(now, span.now);
     }
-    others.push({ start, end, sequence: found.sequence, now });
-    this.#replace(others);
+    this.#replace(first, next - first, [{ start, end, sequence: found.sequence, now }]);
   }
 
   /**
@@ -117,16 +120,15 @@ export class EmptySpans {
     const parts: EmptySpan[] = [];
     if (compareBytes(span.start, key) < 0) parts.push({ ...span, end: key });
     if (compareBytes(behind, span.end) < 0) parts.push({ ...span, start: behind });
-    this.#replace([...this.#spans.slice(0, index), ...parts, ...this.#spans.slice(index + 1)]);
+    this.#replace(index, 1, parts);
   }
 
-  #replace(spans: EmptySpan[]): void {
-    if (spans.length > SPANS_MAX) {
-      let oldest = 0;
-      for (let i = 1; i < spans.length; i++) if (spans[i]!.sequence < spans[oldest]!.sequence) oldest = i;
-      spans.splice(oldest, 1);
-    }
-    this.#spans = spans.sort((a, b) => compareBytes(a.start, b.start));
+  /** Forgets the older half of the spans if there are too many, so that most puts need not look for them. */
+  #replace(first: number, count: number, spans: readonly EmptySpan[]): void {
+    this.#spans.splice(first, count, ...spans);
+    if (this.#spans.length <= SPANS_MAX) return;
+    const newer = new Set(this.#spans.toSorted((a, b) => a.sequence - b.sequence).slice(-SPANS_MAX / 2));
+    this.#spans = this.#spans.filter((span) => newer.has(span));
   }
 
   /** The index of the first span that ends after the key `bytes[start, end)`. */
