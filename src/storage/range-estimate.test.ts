@@ -23,6 +23,21 @@ test("the estimates of many ranges do not follow their first keys", async () => 
   await engine.close();
 });
 
+test("the estimates of a growing memtable include its newest keys", async () => {
+  const fs = new MemoryFileSystem();
+  const env = { fs, background: inlineBackground(fs), clock: systemClock(), log: new MemoryLog() };
+  const engine = await openLsm(env, "/store");
+  const keysOf = (prefix: string): number => engine.estimate(utf8(`${prefix}:`), utf8(`${prefix};`)).keys;
+  for (let count = 10; count <= 2000; count += 10) {
+    const batch = engine.newBatch();
+    for (let i = count - 10; i < count; i++) batch.put(utf8(`${i % 2 === 0 ? "b" : "a"}:${i}`), utf8("v"));
+    engine.writeUnlogged(batch);
+    expect(keysOf("a") + keysOf("b")).toBeCloseTo(count);
+    expect(keysOf("a")).toBeWithin(0.4 * count, 0.6 * count);
+  }
+  await engine.close();
+});
+
 test("an estimate ignores neighbors of another size and deleted ranges, in a memtable and in tables", async () => {
   const fs = new MemoryFileSystem();
   const env = { fs, background: inlineBackground(fs), clock: systemClock(), log: new MemoryLog() };
