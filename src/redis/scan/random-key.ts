@@ -5,7 +5,7 @@
  */
 import type { Count, Counted, KeyPlace } from "../../../protocol/client/count-messages.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
-import type { Scan } from "../../../protocol/messages.ts";
+import type { KeyValue, Scan } from "../../../protocol/messages.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
 import type { Random } from "../../lib/prng.ts";
 import type { Scope, WriteReply } from "../translation.ts";
@@ -15,6 +15,8 @@ import { ALL_KEYS, type Scanning, scanRange } from "./scan.ts";
 const STEPS_MAX = 1000;
 /** Without a place, the choice is among this many keys at the beginning of a shard. */
 const SHARD_KEYS_MAX = 500;
+/** After this many empty shards, the database probably has few keys, so one scan of all shards follows. */
+const EMPTY_SHARDS_MAX = 4;
 
 export function* randomKey(scope: Scope): Generator<Scan | Count, WriteReply, never> {
   const { random } = scope.node;
@@ -31,8 +33,8 @@ function* chooseInFirstShard(shards: readonly ShardId[], random: Random): Scanni
   const first = random.below(shards.length);
   let chosen: Uint8Array | undefined;
   let seen = 0;
-  for (let i = 0; i < shards.length && seen === 0; i++) {
-    const shard = shards[(first + i) % shards.length];
+  for (let i = 0; i < Math.min(shards.length, EMPTY_SHARDS_MAX + 1) && seen === 0; i++) {
+    const shard = i < EMPTY_SHARDS_MAX ? shards[(first + i) % shards.length] : undefined;
     yield* scanRange({ ...ALL_KEYS, shard, limit: SHARD_KEYS_MAX }, ({ key }) => {
       if (random.below(++seen) === 0) chosen = new Uint8Array(key);
     });
@@ -70,17 +72,17 @@ function* randomPlace(
 /** Moves forward from a place by a random number of keys. The first key of the shard follows the last. */
 function* moveFrom({ shard, start }: KeyPlace, random: Random): Scanning<Uint8Array | undefined> {
   const limit = 1 + random.below(STEPS_MAX);
-  const keys: Uint8Array[] = [];
+  let seen = 0;
+  let chosen: Uint8Array | undefined;
+  // If the scan sees the whole shard, each of its keys has the same chance.
+  const visit = ({ key }: KeyValue): undefined => {
+    if (++seen === limit || random.below(seen) === 0) chosen = new Uint8Array(key);
+  };
   for (const range of [
     { start, end: undefined },
     { start: ALL_KEYS.start, end: start },
   ]) {
-    yield* scanRange(
-      { ...range, shard, limit: limit - keys.length },
-      ({ key }) => void keys.push(new Uint8Array(key)),
-    );
-    if (keys.length === limit) return keys.at(-1);
+    if (seen < limit) yield* scanRange({ ...range, shard, limit: limit - seen }, visit);
   }
-  // The scan has seen the whole shard.
-  return keys.length === 0 ? undefined : keys[random.below(keys.length)];
+  return chosen;
 }

@@ -133,7 +133,11 @@ export function* scanFrom(
     shard = shards.find((id) => id === position.shard) ?? shards[0];
     start = position.start;
   } else {
-    if (position.shard === 0 && scope.prefersMergedScans() && (yield* scanAtOnce(range, limit, visit)))
+    if (
+      position.shard === 0 &&
+      scope.prefersMergedScans() &&
+      (yield* scanAtOnce(listed, range, limit, visit))
+    )
       return undefined;
     shard = listed.find((id) => id >= position.shard);
   }
@@ -173,7 +177,15 @@ function* findPosition(
  * Visits the keys of all shards if there are at most `limit`. Otherwise visits none, because a cursor is a
  * position within one shard.
  */
-function* scanAtOnce(range: KeyRange, limit: number, visit: (entry: KeyValue) => void): Scanning<boolean> {
+function* scanAtOnce(
+  shards: readonly ShardId[],
+  range: KeyRange,
+  limit: number,
+  visit: (entry: KeyValue) => void,
+): Scanning<boolean> {
+  // A merged scan searches every shard. It is in vain if one shard has far more than its share of the limit.
+  const share = 1 + Math.ceil((2 * limit) / shards.length);
+  if (yield* scanRange({ ...range, shard: shards[0], limit: share }, () => undefined)) return false;
   const entries: KeyValue[] = [];
   const options = { ...range, shard: undefined, limit: Math.min(limit, PAGE_ENTRIES_MAX) };
   const last = yield* scanRange(
