@@ -4,7 +4,7 @@ import { slotOf } from "../../../protocol/slots.ts";
 import { parseInt64 } from "../../data/integer.ts";
 import { put as executePut } from "../../data/string.ts";
 import type { Transaction } from "../../data/transaction.ts";
-import { nameOfBytes } from "../../lib/bytes.ts";
+import { equalBytes, nameOfBytes } from "../../lib/bytes.ts";
 import type { KeyUse } from "../../security/permissions.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import type { CommandRow, Variant } from "../command.ts";
@@ -21,6 +21,7 @@ import { CONDITION_READS, DIVIDED_WHEN_LARGE, STORES_REPLY } from "./shared-diff
 import { getString, StringParts } from "./string-value.ts";
 import { CONDITION_SYNTAX, conditionHolds, conditionOption } from "./value-conditions.ts";
 
+const SHARED_BYTES_MIN = 4096;
 const SET_SYNTAX = `key value [NX | XX | ${CONDITION_SYNTAX}] [GET] [${UNITS_SYNTAX} | KEEPTTL]`;
 
 /**
@@ -316,14 +317,21 @@ export function compareAndSet(args: Arguments, value: Uint8Array | undefined): T
 
 function getMany(args: Arguments): Translation {
   const values: (Uint8Array | undefined)[] = new Array(args.length - 1);
+  // A short request can repeat a key until the reply reaches its limit, so equal long values share a copy.
+  let lastLong: Uint8Array | undefined;
   const series = fanOut(
     args.slice(1),
     (key) => ({ kind: "get", key, consistency: "linearizable" }),
     values,
     (index, response) => {
       if (response.kind !== "value" || response.value === undefined) return 0;
-      values[index] = new Uint8Array(response.value);
-      return response.value.length;
+      const { value } = response;
+      if (value.length < SHARED_BYTES_MIN) values[index] = new Uint8Array(value);
+      else {
+        if (lastLong === undefined || !equalBytes(lastLong, value)) lastLong = new Uint8Array(value);
+        values[index] = lastLong;
+      }
+      return value.length;
     },
   );
   return { ...series, skipsCollections: true };
